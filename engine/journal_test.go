@@ -452,6 +452,12 @@ func FuzzJournalFrame(f *testing.F) {
 
 // What only the journal has made durable is written out a little at a time, not when the journal is flushed.
 func TestJournaledSegmentsAreWrittenBack(t *testing.T) {
+	t.Run("small rounds", func(t *testing.T) { testWriteback(t, 4<<10, journaledWriteback) })
+	t.Run("large rounds", func(t *testing.T) { testWriteback(t, 24<<10, writebackRounds*24<<10) })
+}
+
+// testWriteback appends one batch a round, and expects writeback when about enough bytes have come.
+func testWriteback(t *testing.T, batch, enough int64) {
 	cfg := journalConfig(vfs.NewMem())
 	cfg.JournalBytes = journalFiles << 20
 	m, logs := journaledLogsOf(t, cfg, 2, 2)
@@ -462,18 +468,20 @@ func TestJournaledSegmentsAreWrittenBack(t *testing.T) {
 		l.SetConfig(large)
 	}
 	flushes := m.Dirs()[0].Commits.Journal.Flushes
-	for range 4 * journaledWriteback / (10 << 10) {
+	most := int64(0)
+	for range 2 * enough / batch {
 		for _, l := range logs {
-			appendBatch(t, l, batchSpec{padBytes: 10 << 10})
+			appendBatch(t, l, batchSpec{padBytes: int(batch)})
 		}
 		m.Step()
 		for _, l := range logs {
 			segments := l.segmentList()
 			s := segments[len(segments)-1]
-			if left := s.size.Load() - s.writtenBack.Load(); left >= journaledWriteback+vfs.BlockBytes {
-				t.Fatalf("%s: %d of %d bytes are left to a flush", l.tp, left, s.size.Load())
-			}
+			most = max(most, s.size.Load()-s.writtenBack.Load())
 		}
+	}
+	if most < enough-2*batch || most >= enough+vfs.BlockBytes {
+		t.Errorf("up to %d bytes were left to a flush, want nearly %d", most, enough)
 	}
 	if m.Dirs()[0].Commits.Journal.Flushes != flushes {
 		t.Error("the journal was flushed, so this shows nothing")

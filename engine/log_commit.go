@@ -169,7 +169,7 @@ func (c *commit) endCommit(err error) error {
 	l.advanceDurable(end)
 	if c.journaled { // between rounds, when the device has time
 		for _, r := range c.ranges {
-			l.dir.keeper.behind(r.s, journaledWriteback)
+			l.dir.keeper.behind(r.s, max(journaledWriteback, writebackRounds*(r.to-r.from)))
 		}
 	}
 	return nil

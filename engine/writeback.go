@@ -12,9 +12,13 @@ import (
 // Writeback of a segment begins when so many bytes have come to it since it last did.
 const (
 	// journaledWriteback: so segments reach the device at the rate at which records come, and the syncs behind the commit
-	// journal find little to do. It is the most that a round may meet on its way: of 8 MB/s in requests of 4 KiB over 16
+	// journal find little to do. It is the most that a small round may meet: of 8 MB/s in requests of 4 KiB over 16
 	// partitions the p99 was the same with 16 to 64 KiB, and twice as much with 256 KiB.
 	journaledWriteback = 64 << 10
+	// writebackRounds: where rounds bring a segment more, its writeback waits for the bytes of so many.
+	// Fewer and larger writes leave the device more time for rounds. With batches of 16 KiB at full
+	// speed, 8 raised the rate by 15 % at the same p99; 32 added no rate and nearly doubled the p99.
+	writebackRounds = 8
 	// relaxedWriteback leaves little to the syncs of topics that have one only now and then (flush.messages, flush.ms).
 	// Those that never have one leave writeback to the kernel.
 	relaxedWriteback = 8 << 20
