@@ -490,3 +490,22 @@ func TestThrottledMove(t *testing.T) {
 	}
 	waitFor(t, "the new replica in sync", func() bool { return len(nodes[0].topic(t, "t").Partitions[0].ISR) == 2 })
 }
+
+// The connections that voters opened for the first election fall idle. Their end starts no other.
+func TestIdleConnectionsStartNoElection(t *testing.T) {
+	nodes := startNodes(t, 3, "connections.max.idle.ms", "2000", "controller.quorum.election.timeout.ms", "3000")
+	before := epochOf(nodes[0])
+	for range 2 { // when the first is closed, so are the voters'; the second gives them time to elect
+		conn, err := net.Dial("tcp", nodes[0].address())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if _, err := conn.Read(make([]byte, 1)); err == nil {
+			t.Fatal("the broker sent something unasked")
+		}
+	}
+	if after := epochOf(nodes[0]); after != before {
+		t.Errorf("the controllers went from epoch %d to %d", before, after)
+	}
+}

@@ -70,7 +70,10 @@ func (b *Node) sendToController(to quorum.Member, m quorum.Message) {
 	})
 }
 
-// peerDisconnected looks at once whether a node has gone: the quorum, whether it was its leader.
+// peerDisconnected looks at once whether a node has gone that closed a connection from this one.
+//
+// That says nothing of the quorum's leader. Voters answer it on its own connections, so theirs to it
+// are idle, and it closes them after connections.max.idle.ms.
 func (b *Node) peerDisconnected(to peer.Node, class string) {
 	if class == probeClass {
 		return // probe looks itself
@@ -78,7 +81,7 @@ func (b *Node) peerDisconnected(to peer.Node, class string) {
 	if b.absences.begin(to.ID) {
 		b.probe(to.ID)
 	}
-	if q := b.control.quorum; q != nil && class == raftClass {
+	if q := b.control.quorum; q != nil && class == raftClass && to.ID != q.Status().Leader {
 		q.Disconnected(to.ID)
 	}
 }

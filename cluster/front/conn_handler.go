@@ -128,7 +128,7 @@ func (f *connHandler) Closed(c *netio.Conn, err error) {
 	f.mu.Unlock()
 	k := c.Attachment.(*conn)
 	f.loginOver(c, k)
-	k.client.Disconnected(f.broker)
+	k.client.Disconnected(f.broker, errors.Is(err, netio.ErrIdle))
 	if k.waiting != nil {
 		k.waiting.req.Cancel()
 	}

@@ -198,8 +198,9 @@ func TestBetweenNodes(t *testing.T) {
 	if got := run(t, b, from, heartbeat).(*kmsg.BrokerHeartbeatResponse); got.ErrorCode != int16(protocol.StaleBrokerEpoch) {
 		t.Errorf("%+v", got)
 	}
-	from.Disconnected(b)
-	(&Client{}).Disconnected(b)
+	from.Disconnected(b, false)
+	from.Disconnected(b, true) // idle
+	(&Client{}).Disconnected(b, false)
 	if !slices.Equal(control.gone, []int32{4}) {
 		t.Errorf("told that brokers %v are gone", control.gone)
 	}
@@ -207,7 +208,7 @@ func TestBetweenNodes(t *testing.T) {
 	if got := run(t, b, from, messages).(*protocol.RaftMessagesResponse); got.ErrorCode != int16(protocol.InconsistentClusterID) {
 		t.Errorf("%+v", got)
 	}
-	if from.Disconnected(b); !slices.Equal(control.gone, []int32{4, 3}) {
+	if from.Disconnected(b, false); !slices.Equal(control.gone, []int32{4, 3}) {
 		t.Errorf("told that nodes %v are gone", control.gone)
 	}
 	if !reflect.DeepEqual(control.received.Messages, messages.Messages) || control.received.From != 3 {

@@ -78,14 +78,15 @@ type Client struct {
 }
 
 // Disconnected tells who has to know that the client's connection has closed. The connection front calls it.
-func (c *Client) Disconnected(b *Broker) {
+// idle says that this broker closed it for lack of use, which is no sign that a node has gone.
+func (c *Client) Disconnected(b *Broker, idle bool) {
 	if c.Telemetry.Load() {
 		b.Telemetry.Disconnected(c)
 	}
 	if c.Shares.Load() {
 		b.Shares.Disconnected(c)
 	}
-	if id := c.broker.Load() - 1; id >= 0 {
+	if id := c.broker.Load() - 1; id >= 0 && !idle {
 		b.Control.Disconnected(id)
 	}
 }

@@ -31,7 +31,7 @@ func (r *running) accept(port int32) (serve func(kmsg.Request, func(kmsg.Respons
 	}
 	return c.handle, func() {
 		c.loop.Post(func() {
-			c.client.Disconnected(r.Requests())
+			c.client.Disconnected(r.Requests(), false)
 			if c.current != nil {
 				c.current.req.Cancel()
 			}
