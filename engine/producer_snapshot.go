@@ -76,7 +76,7 @@ func (p *producerState) decode(r io.ReaderAt, size, end int64) error {
 		return err
 	}
 	p.clear(end)
-	entries := bufio.NewReaderSize(io.NewSectionReader(r, snapshotHeadBytes, size-snapshotHeadBytes), snapshotReadBytes)
+	entries := bufio.NewReaderSize(io.NewSectionReader(r, snapshotHeadBytes, size-snapshotHeadBytes), int(min(size, snapshotReadBytes)))
 	var b [snapshotEntryBytes]byte
 	limit := 2 * int(p.most)
 	for range n {

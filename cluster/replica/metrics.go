@@ -66,7 +66,7 @@ func (m *Manager) Traffic() []Traffic {
 
 // Counts counts what this broker hosts.
 func (m *Manager) Counts() (c Counts) {
-	topics, _ := m.snapshot()
+	topics, _ := m.unsorted()
 	c.Topics = len(topics)
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -92,11 +92,16 @@ func (m *Manager) Counts() (c Counts) {
 
 // snapshot lists the topics by name, for reading without the lock that requests need.
 func (m *Manager) snapshot() (topics []*Topic, deleted Traffic) {
-	m.mu.RLock()
-	topics, deleted = slices.AppendSeq(make([]*Topic, 0, len(m.byName)), maps.Values(m.byName)), m.deleted
-	m.mu.RUnlock()
+	topics, deleted = m.unsorted()
 	slices.SortFunc(topics, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
 	return topics, deleted
+}
+
+// unsorted is snapshot for callers that only count.
+func (m *Manager) unsorted() (topics []*Topic, deleted Traffic) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.AppendSeq(make([]*Topic, 0, len(m.byName)), maps.Values(m.byName)), m.deleted
 }
 
 // name decides whether a new topic's traffic is told apart. Called with mu.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -46,7 +45,7 @@ func showBrokers(v *visit) (any, error) {
 }
 
 // brokers lists all that are registered, fenced ones too, where the cluster tells of them.
-func (c *connection) brokers(ctx context.Context, m kadm.Metadata) ([]brokerRow, error) {
+func (c *connection) brokers(ctx context.Context, m *metadata) ([]brokerRow, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType, req.IncludeFencedBrokers = 1, true
 	resp, err := req.RequestWith(ctx, c.Client)

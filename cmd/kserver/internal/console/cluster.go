@@ -59,7 +59,7 @@ type connection struct {
 	bulk    *kgo.Client
 	bulkLag *lag.Tracker
 
-	metadata   gathered[kadm.Metadata]
+	metadata   gathered[*metadata]
 	storage    gathered[*storage]
 	groups     gathered[[]groupLine]
 	lags       gathered[lag.Report] // of all groups
@@ -99,21 +99,14 @@ func (c *connection) scaled(age time.Duration) time.Duration {
 }
 
 // Metadata returns brokers, topics and partitions. Nobody may change what it returns.
-func (c *connection) Metadata(ctx context.Context) (kadm.Metadata, error) {
-	return c.metadata.get(ctx, c.scaled(metadataAge), gatherTimeout, func(ctx context.Context) (kadm.Metadata, error) {
-		m, err := c.Admin.Metadata(ctx)
+func (c *connection) Metadata(ctx context.Context) (*metadata, error) {
+	return c.metadata.get(ctx, c.scaled(metadataAge), gatherTimeout, func(ctx context.Context) (*metadata, error) {
+		m, err := askMetadata(ctx, c.Client)
 		if err == nil {
-			c.partitions.Store(int64(countPartitions(m)))
+			c.partitions.Store(int64(m.Partitions))
 		}
 		return m, err
 	})
-}
-
-func countPartitions(m kadm.Metadata) (n int) {
-	for _, t := range m.Topics {
-		n += len(t.Partitions)
-	}
-	return n
 }
 
 // Storage returns the log directories of all brokers and what topics take there. Nobody may change

@@ -41,6 +41,7 @@
 //	login.go    users and their sessions, for listeners with SASL
 //	cluster.go  connections to the cluster, shared by those who log in alike
 //	gathered.go answers about the whole cluster, kept for all pages
+//	metadata.go brokers, topics and partitions
 //	messages.go the search for messages; message.go shows one, send.go sends one. Packages records and payload do the work
 //	form.go     forms that run commands; forms.go has them all
 //	access.go   lists of users, rules, quotas, transactions, controllers and features, with links to forms

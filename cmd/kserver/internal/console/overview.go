@@ -40,7 +40,7 @@ func showOverview(v *visit) (any, error) {
 	answers.Go(func() { disks, noDisks = v.cluster.Storage(v.ctx) })
 	answers.Go(func() { groups, _, noGroups = v.groups() })
 	answers.Wait()
-	o := overview{Cluster: m.Cluster, Topics: len(m.Topics), Partitions: countPartitions(m), Size: -1, Groups: -1}
+	o := overview{Cluster: m.Cluster, Topics: len(m.Topics), Partitions: m.Partitions, Size: -1, Groups: -1}
 	if o.Brokers, err = v.cluster.brokers(v.ctx, m); err != nil {
 		return nil, err
 	}

@@ -2,10 +2,9 @@ package console
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // topicRow is what the list tells of a topic.
@@ -19,8 +18,8 @@ type topicRow struct {
 	Size            int64 // of all replicas, in bytes; -1 if unknown
 }
 
-func newTopicRow(t kadm.TopicDetail) topicRow {
-	row := topicRow{Name: t.Topic, Internal: t.IsInternal, Partitions: len(t.Partitions), Size: -1}
+func newTopicRow(t kmsg.MetadataResponseTopic) topicRow {
+	row := topicRow{Name: *t.Topic, Internal: t.IsInternal, Partitions: len(t.Partitions), Size: -1}
 	for _, p := range t.Partitions {
 		row.Replicas = max(row.Replicas, len(p.Replicas))
 		if len(p.ISR) < len(p.Replicas) {
@@ -58,12 +57,11 @@ func showTopics(v *visit) (any, error) {
 	for _, t := range m.Topics {
 		if internal || !t.IsInternal {
 			row := newTopicRow(t)
-			if size, ok := sizes[t.Topic]; ok {
+			if size, ok := sizes[row.Name]; ok {
 				row.Size = size
 			}
 			rows = append(rows, row)
 		}
 	}
-	slices.SortFunc(rows, func(a, b topicRow) int { return strings.Compare(a.Name, b.Name) })
 	return newList(v.URL, rows, func(t topicRow) string { return t.Name }, topicColumns), nil
 }

@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // trouble is something that a person should look at.
@@ -26,7 +24,7 @@ const (
 )
 
 // troubles lists what is wrong, grave things first. disks is nil if they are not known.
-func (v *visit) troubles(m kadm.Metadata, brokers []brokerRow, disks *storage, groups []groupRow) (list []trouble) {
+func (v *visit) troubles(m *metadata, brokers []brokerRow, disks *storage, groups []groupRow) (list []trouble) {
 	add := func(grave bool, path, link, format string, args ...any) {
 		list = append(list, trouble{grave, fmt.Sprintf(format, args...), path, link})
 	}
@@ -42,7 +40,7 @@ func (v *visit) troubles(m kadm.Metadata, brokers []brokerRow, disks *storage, g
 		sum.Leaderless += row.Leaderless
 		sum.UnderReplicated += row.UnderReplicated
 		if row.UnderReplicated > 0 {
-			behind = append(behind, t.Topic)
+			behind = append(behind, row.Name)
 		}
 	}
 	const worst = "/topics?internal=1&sort=state"
@@ -126,11 +124,10 @@ func saturated(resource string) string {
 }
 
 // underMinISR counts the partitions that take no records with acks=all, among topics with replicas that are not in sync.
-func (v *visit) underMinISR(m kadm.Metadata, topics []string) (n int) {
+func (v *visit) underMinISR(m *metadata, topics []string) (n int) {
 	if len(topics) == 0 {
 		return 0
 	}
-	slices.Sort(topics)
 	configs, err := v.cluster.Admin.DescribeTopicConfigs(v.ctx, topics[:min(len(topics), maxMinISR)]...)
 	if err != nil {
 		return 0 // who may not see settings sees the replicas that are not in sync
@@ -142,7 +139,7 @@ func (v *visit) underMinISR(m kadm.Metadata, topics []string) (n int) {
 				least, _ = strconv.Atoi(entry.MaybeValue())
 			}
 		}
-		for _, p := range m.Topics[c.Name].Partitions {
+		for _, p := range m.partitionsOf(c.Name) {
 			if p.Leader >= 0 && len(p.ISR) < least {
 				n++
 			}
