@@ -62,7 +62,7 @@ func (l *Log) swapIn(out *cleanedSegment, old []*LogSegment, aborts int64) error
 		return l.dir.fail(fmt.Errorf("compaction of %s: %w", l.tp, err))
 	}
 	s.txns.cleaned = false
-	l.removeFilesLater(gone)
+	l.m.remover.after(l.cfg.Load().FileDeleteDelayMs, gone...)
 	return nil
 }
 

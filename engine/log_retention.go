@@ -136,19 +136,8 @@ func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
 			return err
 		}
 	}
-	l.removeFilesLater(renamed)
+	l.m.remover.after(l.cfg.Load().FileDeleteDelayMs, renamed...)
 	return nil
-}
-
-// removeFilesLater removes renamed files when file.delete.delay.ms has passed.
-func (l *Log) removeFilesLater(paths []string) {
-	l.m.janitor.after(msDuration(l.cfg.Load().FileDeleteDelayMs), func() {
-		for _, path := range paths {
-			if err := l.m.cfg.FS.Remove(path); err != nil && !isNotExist(err) {
-				l.m.logger.Warn("could not remove a deleted file", "path", path, "err", err)
-			}
-		}
-	})
 }
 
 // errIsFinal tells errors that mean a failing disk from those that concern one log. A file that cannot be opened or read

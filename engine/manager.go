@@ -24,6 +24,7 @@ type LogManager struct {
 	away    *logDir // of logs that Reopen does not find, see AssumeAway; nil if there is none
 	pool    *handlePool
 	janitor *janitor
+	remover remover
 	cleaner *logCleaner
 	scrub   *scrubber
 
@@ -56,7 +57,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	}
 	m.brokerEpoch.Store(-1)
 	m.janitor = newJanitor(cfg.Clock, m.background.stepLater)
-	m.background.m = m
+	m.background.m, m.remover.m = m, m
 	m.cleaner = newLogCleaner(m)
 	m.scrub = newScrubber(m)
 	m.SetProducerIDExpiration(cfg.ProducerIDExpiration)
@@ -289,7 +290,7 @@ func (d *logDir) openLogs() error {
 			d.retired.note(e.Name)
 		}
 		if e.Dir && strings.HasSuffix(e.Name, deleteDirSuffix) {
-			d.m.removeLater(path, 0)
+			d.m.remover.after(0, path)
 			continue
 		}
 		tp, ok := parsePartitionDir(e.Name)
@@ -408,7 +409,7 @@ func (m *LogManager) OpenFiles() int { return m.pool.openFiles() }
 func (m *LogManager) Delete(tp TopicPartition) error {
 	l, dir, err := m.retire(tp, deleteDirSuffix)
 	if err == nil && dir != "" {
-		m.removeLater(dir, l.cfg.Load().FileDeleteDelayMs)
+		m.remover.after(l.cfg.Load().FileDeleteDelayMs, dir)
 	}
 	return err
 }
@@ -473,14 +474,6 @@ func retiredDirName(tp TopicPartition, id [16]byte, suffix string) string {
 	tail := fmt.Sprintf(".%x%s", id, suffix)
 	name := tp.String()
 	return name[:min(len(name), maxDirName-len(tail))] + tail
-}
-
-func (m *LogManager) removeLater(path string, delayMs int64) {
-	m.janitor.after(msDuration(delayMs), func() {
-		if err := m.cfg.FS.RemoveAll(path); err != nil {
-			m.logger.Warn("could not remove a deleted partition", "path", path, "err", err)
-		}
-	})
 }
 
 // Checkpoint writes the recovery points, log start offsets and high watermarks of all directories.
@@ -568,6 +561,7 @@ func (m *LogManager) Close() error {
 	m.scrub.stop()
 	m.cleaner.stop()
 	m.janitor.stop()
+	m.remover.closeFile()
 	var errs []error
 	for _, d := range m.dirs {
 		d.keeper.stop()

@@ -1,0 +1,46 @@
+package vfs
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// Shrinker is an FS on which freeing a large file takes the device's time. It finds the files that
+// may be cut short step by step before they are removed. Neither method follows a symbolic link.
+type Shrinker interface {
+	// LargeFiles lists the files at or below path that have at least so many bytes.
+	LargeFiles(path string, least int64) []string
+	// OpenUnshared opens a file for writing if it has no other name and is open nowhere else.
+	OpenUnshared(path string) (f File, ok bool)
+}
+
+func (osFS) LargeFiles(path string, least int64) (files []string) {
+	_ = filepath.Walk(path, func(name string, info fs.FileInfo, err error) error { // never fails
+		if err == nil && info.Mode().IsRegular() && info.Size() >= least {
+			files = append(files, name)
+		}
+		return nil
+	})
+	return files
+}
+
+// OpenUnshared asks for a write lease, which the kernel grants only to the sole user: see fcntl(2).
+func (osFS) OpenUnshared(path string) (File, bool) {
+	f, err := openOS(path, os.O_RDWR|unix.O_NOFOLLOW)
+	if err != nil {
+		return nil, false
+	}
+	lease := func(kind int) bool {
+		_, err := unix.FcntlInt(uintptr(f.Fd()), unix.F_SETLEASE, kind)
+		return err == nil
+	}
+	var st unix.Stat_t
+	if unix.Fstat(f.Fd(), &st) == nil && st.Nlink == 1 && lease(unix.F_WRLCK) && lease(unix.F_UNLCK) {
+		return f, true
+	}
+	_ = f.Close() // nothing was written
+	return nil, false
+}
