@@ -41,6 +41,7 @@ type options struct {
 	warmUp   time.Duration
 	prime    time.Duration
 	touchGiB int64
+	once     bool
 	stderr   io.Writer
 	stdout   io.Writer
 }
@@ -71,6 +72,7 @@ func newCommand() *cobra.Command {
 	f.DurationVar(&o.warmUp, "warm-up", time.Second, "load before measuring, in every run")
 	f.DurationVar(&o.prime, "prime", 2*time.Second, "duration of the runs of the round that does not count")
 	f.Int64Var(&o.touchGiB, "touch", 16, "GiB of free memory to write to before each scenario, so that none pays for memory that a virtual machine gets on first use; 0 for none")
+	f.BoolVar(&o.once, "once", false, "do not repeat runs beside which the machine was busy; the kernel's work for a broker's disk counts as that, too")
 	return cmd
 }
 
@@ -226,6 +228,9 @@ func (o *options) compare(ctx context.Context, s *scenario.Scenario, p *programs
 	cmd := exec.CommandContext(ctx, p.kbench, "compare", "--systems", file, "--out", o.out, "--targets", fmt.Sprintf("--short=%t", o.quick),
 		"--rounds", fmt.Sprint(o.rounds), "--duration", o.duration.String(), "--warm-up", o.warmUp.String(), "--prime", o.prime.String(),
 		filepath.Join(o.root, "bench", "scenarios", s.Name+scenario.Extension))
+	if o.once {
+		cmd.Args = append(cmd.Args, "--max-others=0")
+	}
 	cmd.Stdout, cmd.Stderr = o.stdout, o.stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
