@@ -72,7 +72,8 @@ func newCommand() *cobra.Command {
 	f.DurationVar(&o.warmUp, "warm-up", time.Second, "load before measuring, in every run")
 	f.DurationVar(&o.prime, "prime", 2*time.Second, "duration of the runs of the round that does not count")
 	f.Int64Var(&o.touchGiB, "touch", 16, "GiB of free memory to write to before each scenario, so that none pays for memory that a virtual machine gets on first use; 0 for none")
-	f.BoolVar(&o.once, "once", false, "do not repeat runs beside which the machine was busy; the kernel's work for a broker's disk counts as that, too")
+	f.BoolVar(&o.once, "once", false,
+		"do not repeat runs beside which the machine was busy; the kernel's work for a broker's disk counts as that, too")
 	return cmd
 }
 
