@@ -254,7 +254,8 @@ func TestFileDeletedWhileItIsRead(t *testing.T) {
 			t.Error("nothing is being read")
 		}
 		f.delete()
-		wg.Wait() // all are woken
+		wg.Wait()  // all are woken
+		r.settle() // a read ahead has no waiter, and may still have the file
 		if s := r.Stats(); s.Errors == 0 || f.held() != 0 {
 			t.Errorf("%+v, %d pins", s, f.held())
 		}
@@ -387,8 +388,7 @@ func TestReadersAreBounded(t *testing.T) {
 	})
 }
 
-// A log that is cached costs no reads and no readers.
-// Who has been silent for long is forgotten when others read, and its file is not held on to: it may be deleted.
+// A reader that has been silent for long is forgotten when others read. Its file may be deleted then.
 func TestSilentReadersAreForgotten(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		for range 5 {
@@ -408,6 +408,7 @@ func TestSilentReadersAreForgotten(t *testing.T) {
 	})
 }
 
+// A log that is cached costs no reads and no readers.
 func TestCachedFileIsLeftAlone(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(50)
