@@ -70,19 +70,21 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 	}
 	cfg := l.cfg.Load()
 	appendTime := int64(-1)
+	var batches checkedBatches
+	var err error
 	if o.Origin == OriginClient {
 		now := l.nowMs()
-		var err error
-		if b, err = l.validate(b, cfg, now, &o); err != nil {
-			return AppendInfo{}, err
-		}
+		batches, err = l.validate(b, cfg, now, &o)
 		if cfg.LogAppendTime {
 			appendTime = now
 		}
-	} else if err := checkBatches(b); err != nil {
+	} else {
+		batches, err = checkWholeBatches(b)
+	}
+	if err != nil {
 		return AppendInfo{}, err
 	}
-	info, relaxedEnd, err := l.appendLocked(b, cfg, &o)
+	info, relaxedEnd, err := l.appendLocked(batches, cfg, &o)
 	if err != nil {
 		return AppendInfo{}, err
 	}
@@ -127,7 +129,7 @@ func costly(b []byte, cfg *LogConfig, limit int64) bool {
 }
 
 // validate checks a client's batch; the result may lie in memory of its own.
-func (l *Log) validate(b []byte, cfg *LogConfig, now int64, a *AppendOptions) ([]byte, error) {
+func (l *Log) validate(b []byte, cfg *LogConfig, now int64, a *AppendOptions) (checkedBatches, error) {
 	limit := maxDecompressed(len(b), cfg)
 	quick := a.MaxDecompressed > 0 && a.MaxDecompressed < limit
 	if quick {
@@ -150,30 +152,12 @@ func (l *Log) validate(b []byte, cfg *LogConfig, now int64, a *AppendOptions) ([
 	if quick && errors.Is(err, recordbatch.ErrDecompressedSize) {
 		return nil, ErrCostly
 	}
-	return v.Batch, err
-}
-
-// checkBatches makes sure that b is a sequence of whole batches with good checksums.
-func checkBatches(b []byte) error {
-	for first := true; first || len(b) > 0; first = false {
-		batch, rest, err := recordbatch.Next(b)
-		if err == nil {
-			err = batch.CheckCRC()
-		}
-		if err == nil && (batch.LastOffsetDelta() < 0 || batch.Count() < 0) {
-			err = fmt.Errorf("%w: negative count", ErrCorrupt)
-		}
-		if err != nil {
-			return &recordbatch.InvalidError{Kind: recordbatch.KindCorruptMessage, Message: err.Error(), Cause: err}
-		}
-		b = rest
-	}
-	return nil
+	return checkedBatches(v.Batch), err
 }
 
 // appendLocked does the part of a leader's append that needs the log's lock. relaxedEnd is the new durable
 // end when the topic asks for no sync, else -1.
-func (l *Log) appendLocked(b []byte, cfg *LogConfig, o *AppendOptions) (info AppendInfo, relaxedEnd int64, err error) {
+func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (info AppendInfo, relaxedEnd int64, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.usableLocked(); err != nil {
@@ -197,9 +181,7 @@ func (l *Log) appendLocked(b []byte, cfg *LogConfig, o *AppendOptions) (info App
 	}
 	first := l.logEnd.Load()
 	next := first
-	for rest := b; len(rest) > 0; {
-		var batch recordbatch.Batch
-		batch, rest, _ = recordbatch.Next(rest)
+	for _, batch := range b.all() {
 		batch.SetBaseOffset(next)
 		batch.SetPartitionLeaderEpoch(o.LeaderEpoch)
 		next = batch.NextOffset()
@@ -215,10 +197,8 @@ func (l *Log) appendLocked(b []byte, cfg *LogConfig, o *AppendOptions) (info App
 
 // checkProducers applies the idempotent producer's rules to the batches of an append. For a client's batch
 // seen before, it returns where it is.
-func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup producerBatch, found bool, err error) {
-	for rest := b; len(rest) > 0; {
-		var batch recordbatch.Batch
-		batch, rest, _ = recordbatch.Next(rest)
+func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producerBatch, found bool, err error) {
+	for _, batch := range b.all() {
 		switch {
 		case !batch.HasProducerID():
 		case batch.IsControl():
@@ -255,39 +235,22 @@ func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) 
 	if err := l.makeDir(); err != nil {
 		return AppendInfo{}, err
 	}
-	b = wholeBatches(b)
-	if len(b) == 0 {
+	batches, err := checkBatches(b)
+	if err != nil {
+		return AppendInfo{}, err
+	}
+	if len(batches) == 0 {
 		end := l.logEnd.Load()
 		return AppendInfo{FirstOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch}, nil
 	}
-	if err := checkBatches(b); err != nil {
-		return AppendInfo{}, err
-	}
-	cfg := l.cfg.Load()
-	info, relaxedEnd, err := l.appendFollowerLocked(b, leaderEpoch, cfg)
+	info, relaxedEnd, err := l.appendFollowerLocked(batches, leaderEpoch, l.cfg.Load())
 	if err == nil && relaxedEnd >= 0 {
 		l.advanceDurable(relaxedEnd)
 	}
 	return info, err
 }
 
-// wholeBatches cuts off a trailing part of a batch, as a fetch response may end with.
-func wholeBatches(b []byte) []byte {
-	n := 0
-	for n < len(b) {
-		batch, _, err := recordbatch.Next(b[n:])
-		if errors.Is(err, recordbatch.ErrTruncated) {
-			break
-		}
-		if err != nil {
-			return b // checkBatches says what is wrong
-		}
-		n += len(batch)
-	}
-	return b[:n]
-}
-
-func (l *Log) appendFollowerLocked(b []byte, leaderEpoch int32, cfg *LogConfig) (info AppendInfo, relaxedEnd int64, err error) {
+func (l *Log) appendFollowerLocked(b checkedBatches, leaderEpoch int32, cfg *LogConfig) (info AppendInfo, relaxedEnd int64, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.usableLocked(); err != nil {
@@ -298,9 +261,7 @@ func (l *Log) appendFollowerLocked(b []byte, leaderEpoch int32, cfg *LogConfig) 
 	}
 	next := l.logEnd.Load()
 	info = AppendInfo{FirstOffset: -1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch}
-	for rest := b; len(rest) > 0; {
-		var batch recordbatch.Batch
-		batch, rest, _ = recordbatch.Next(rest)
+	for _, batch := range b.all() {
 		if batch.BaseOffset() < next {
 			return info, -1, fmt.Errorf("%w: %s: batch at offset %d, log end %d", ErrUnexpectedOffset, l.tp, batch.BaseOffset(), next)
 		}
@@ -321,8 +282,8 @@ func (l *Log) appendFollowerLocked(b []byte, leaderEpoch int32, cfg *LogConfig) 
 
 // write rolls if need be and appends b, whose offsets are final, to the active segment. Only when the bytes
 // are in the file does it change indexes, producer state, epochs and offsets. appendMu is held.
-func (l *Log) write(b []byte, cfg *LogConfig) error {
-	sum := summarize(b)
+func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
+	sum := b.summary()
 	if err := l.maybeRoll(cfg, sum, int64(len(b))); err != nil {
 		return l.writeFailed(nil, 0, err)
 	}
@@ -352,43 +313,20 @@ func (l *Log) write(b []byte, cfg *LogConfig) error {
 	return nil
 }
 
-// batchSummary is what rolling needs to know of an append.
-type batchSummary struct {
-	first, last  int64
-	maxTimestamp int64
-}
-
-func summarize(b []byte) (sum batchSummary) {
-	sum = batchSummary{first: -1, maxTimestamp: -1}
-	for len(b) > 0 {
-		batch, rest, _ := recordbatch.Next(b)
-		if sum.first < 0 {
-			sum.first = batch.BaseOffset()
-		}
-		sum.last = batch.LastOffset()
-		sum.maxTimestamp = max(sum.maxTimestamp, batch.MaxTimestamp())
-		b = rest
-	}
-	return sum
-}
-
 // noteBatches takes written batches into indexes, producer state and epochs. appendMu is held.
-func (l *Log) noteBatches(s *LogSegment, b []byte, position int64, cfg *LogConfig) error {
+func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *LogConfig) error {
 	ix := indexer{
 		interval: cfg.IndexIntervalBytes, sinceEntry: s.bytesSinceIndex,
 		maxTimestamp: s.maxTimestamp.Load(), offsetOfMax: s.offsetOfMaxTimestamp.Load(),
 	}
 	var firstErr error
-	for rest := b; len(rest) > 0; {
-		var batch recordbatch.Batch
-		batch, rest, _ = recordbatch.Next(rest)
-		at := placeOf(batch, position, int64(len(batch)))
+	for from, batch := range b.all() {
+		at := placeOf(batch, position+from, int64(len(batch)))
 		if err := ix.add(s, at); err != nil && firstErr == nil {
 			firstErr = err
 		}
 		l.epochs.assign(batch.PartitionLeaderEpoch(), at.base)
 		l.producers.apply(batch)
-		position = at.end()
 	}
 	for _, t := range l.producers.aborted {
 		if err := s.txns.append(l.m.cfg.FS, t); err != nil && firstErr == nil {
@@ -405,14 +343,11 @@ func (l *Log) noteBatches(s *LogSegment, b []byte, position int64, cfg *LogConfi
 }
 
 // publishAppend makes written batches visible to readers. appendMu and viewMu are held.
-func (l *Log) publishAppend(s *LogSegment, b []byte, position int64, sum batchSummary) {
-	for len(b) > 0 {
-		batch, rest, _ := recordbatch.Next(b)
-		l.recent.add(newRecentBatch(batch, position))
-		position += int64(len(batch))
-		b = rest
+func (l *Log) publishAppend(s *LogSegment, b checkedBatches, position int64, sum batchSummary) {
+	for from, batch := range b.all() {
+		l.recent.add(newRecentBatch(batch, position+from))
 	}
-	s.size.Store(position)
+	s.size.Store(position + int64(len(b)))
 	if !s.dirty.Swap(true) {
 		l.dirty = append(l.dirty, s)
 	}

@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+
+	"kserver/protocol/recordbatch"
+)
+
+// checkedBatches are the bytes of one append: whole batches whose framing and checksums were found
+// good. Later steps of the append find each batch by its length alone.
+type checkedBatches []byte
+
+// checkBatches checks the batches at the start of b. If b ends with a part of a batch, that part is
+// left out of the result, as a fetch response may end so.
+func checkBatches(b []byte) (checkedBatches, error) {
+	n := 0
+	for n < len(b) {
+		batch, _, err := recordbatch.Next(b[n:])
+		if errors.Is(err, recordbatch.ErrTruncated) {
+			break
+		}
+		if err == nil {
+			err = batch.CheckCRC()
+		}
+		if err == nil && (batch.LastOffsetDelta() < 0 || batch.Count() < 0) {
+			err = fmt.Errorf("%w: negative count", ErrCorrupt)
+		}
+		if err != nil {
+			return nil, corruptBatch(err)
+		}
+		n += len(batch)
+	}
+	return b[:n], nil
+}
+
+// checkWholeBatches is checkBatches for bytes that must be one or more batches and nothing else.
+func checkWholeBatches(b []byte) (checkedBatches, error) {
+	checked, err := checkBatches(b)
+	if err == nil && (len(checked) == 0 || len(checked) < len(b)) {
+		return nil, corruptBatch(recordbatch.ErrTruncated)
+	}
+	return checked, err
+}
+
+func corruptBatch(cause error) error {
+	return &recordbatch.InvalidError{Kind: recordbatch.KindCorruptMessage, Message: cause.Error(), Cause: cause}
+}
+
+// all visits the batches in order, each with its position in c.
+func (c checkedBatches) all() iter.Seq2[int64, recordbatch.Batch] {
+	return func(yield func(int64, recordbatch.Batch) bool) {
+		for at := 0; at < len(c); {
+			// The length is the last field of those that it does not count.
+			end := at + recordbatch.LengthOverhead
+			end += int(binary.BigEndian.Uint32(c[end-4:]))
+			if !yield(int64(at), recordbatch.Batch(c[at:end:end])) {
+				return
+			}
+			at = end
+		}
+	}
+}
+
+// batchSummary is what rolling needs to know of an append.
+type batchSummary struct {
+	first, last  int64
+	maxTimestamp int64
+}
+
+func (c checkedBatches) summary() batchSummary {
+	sum := batchSummary{first: recordbatch.Batch(c).BaseOffset(), maxTimestamp: -1}
+	for _, batch := range c.all() {
+		sum.last = batch.LastOffset()
+		sum.maxTimestamp = max(sum.maxTimestamp, batch.MaxTimestamp())
+	}
+	return sum
+}
