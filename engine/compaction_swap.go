@@ -27,8 +27,8 @@ var cleanedFiles = []string{".index", ".timeindex", txnIndexSuffix, ".log"}
 // all of the old or all of the new (see completeSwaps):
 //
 //	new.cleaned -> new.swap      the exchange is decided
-//	old         -> old.deleted   all but those of the new one's name, if there are others
-//	new.swap    -> new           and the old one of that name goes
+//	old         -> old.deleted   a single old one needs no sync: the next step takes its name
+//	new.swap    -> new
 func (l *Log) swapIn(out *cleanedSegment, old []*LogSegment, aborts int64) error {
 	back, err := l.leaveJournal()
 	if err != nil {
@@ -62,7 +62,7 @@ func (l *Log) swapIn(out *cleanedSegment, old []*LogSegment, aborts int64) error
 		return l.dir.fail(fmt.Errorf("compaction of %s: %w", l.tp, err))
 	}
 	s.txns.cleaned = false
-	l.m.remover.after(l.cfg.Load().FileDeleteDelayMs, gone...)
+	l.m.remover.after(l.dir, l.cfg.Load().FileDeleteDelayMs, gone...)
 	return nil
 }
 

@@ -197,7 +197,10 @@ func (l *Log) loadLocked(unclean bool) error {
 		if len(files.bases) == 0 {
 			break // they tell why, see checkPresent
 		}
-		if err := fsys.Remove(filepath.Join(l.path, name)); err != nil && !isNotExist(err) {
+		path := filepath.Join(l.path, name)
+		if strings.HasSuffix(name, segmentSuffix[logFile]+deletedFileSuffix) { // large: the load does not wait for it
+			l.m.remover.after(l.dir, 0, path)
+		} else if err := fsys.Remove(path); err != nil && !isNotExist(err) {
 			return err
 		}
 	}

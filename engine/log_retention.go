@@ -136,7 +136,7 @@ func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
 			return err
 		}
 	}
-	l.m.remover.after(l.cfg.Load().FileDeleteDelayMs, renamed...)
+	l.m.remover.after(l.dir, l.cfg.Load().FileDeleteDelayMs, renamed...)
 	return nil
 }
 

@@ -290,7 +290,7 @@ func (d *logDir) openLogs() error {
 			d.retired.note(e.Name)
 		}
 		if e.Dir && strings.HasSuffix(e.Name, deleteDirSuffix) {
-			d.m.remover.after(0, path)
+			d.m.remover.after(d, 0, path)
 			continue
 		}
 		tp, ok := parsePartitionDir(e.Name)
@@ -409,7 +409,7 @@ func (m *LogManager) OpenFiles() int { return m.pool.openFiles() }
 func (m *LogManager) Delete(tp TopicPartition) error {
 	l, dir, err := m.retire(tp, deleteDirSuffix)
 	if err == nil && dir != "" {
-		m.remover.after(l.cfg.Load().FileDeleteDelayMs, dir)
+		m.remover.after(l.dir, l.cfg.Load().FileDeleteDelayMs, dir)
 	}
 	return err
 }

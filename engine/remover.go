@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 
@@ -15,7 +16,8 @@ var shrinkStep = int64(os.Getpagesize()) << 11
 // as long as each step took, so that commits reach the device in between. On ext4 with the option
 // discard, freeing 2 GiB held up producers for 1,300 ms at once, and for 9 ms this way.
 //
-// Its fields belong to the janitor. What is left at a stop is found again after the start.
+// Its fields belong to the janitor. Only large files wait in the queue, so the size of the disks
+// bounds it. What is left at a stop is found again after the start.
 type remover struct {
 	m     *LogManager
 	queue []removal
@@ -24,20 +26,21 @@ type remover struct {
 
 // removal is a file or a directory to remove.
 type removal struct {
+	dir   *logDir
 	path  string
 	large []string // its files that are still to be cut
 }
 
-// after removes files or directories, which were renamed for that, after a delay.
-func (r *remover) after(delayMs int64, paths ...string) {
+// after removes files or directories below d, which were renamed for that, after a delay.
+func (r *remover) after(d *logDir, delayMs int64, paths ...string) {
 	r.m.janitor.after(msDuration(delayMs), func() {
 		for _, path := range paths {
-			r.begin(path)
+			r.begin(d, path)
 		}
 	})
 }
 
-func (r *remover) begin(path string) {
+func (r *remover) begin(d *logDir, path string) {
 	var large []string
 	if s, ok := r.m.cfg.FS.(vfs.Shrinker); ok {
 		large = s.LargeFiles(path, shrinkStep)
@@ -46,7 +49,7 @@ func (r *remover) begin(path string) {
 		r.remove(path)
 		return
 	}
-	if r.queue = append(r.queue, removal{path, large}); len(r.queue) == 1 {
+	if r.queue = append(r.queue, removal{d, path, large}); len(r.queue) == 1 {
 		r.step()
 	}
 }
@@ -57,6 +60,9 @@ func (r *remover) step() {
 	var err error
 	next := &r.queue[0]
 	switch {
+	case next.dir.offline() != nil: // the next start finds what is left
+		r.closeFile()
+		r.queue = r.queue[1:]
 	case r.file != nil:
 		err = r.cut()
 	case len(next.large) > 0:
@@ -65,7 +71,10 @@ func (r *remover) step() {
 		r.remove(next.path)
 		r.queue = r.queue[1:]
 	}
-	if err != nil {
+	switch {
+	case errIsFinal(err):
+		next.dir.fail(fmt.Errorf("free %s: %w", next.path, err))
+	case err != nil:
 		r.m.logger.Warn("could not free a deleted file step by step: it goes at once", "path", next.path, "err", err)
 		r.closeFile()
 	}

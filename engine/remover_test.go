@@ -13,26 +13,40 @@ import (
 	"kserver/engine/vfs"
 )
 
-// slowCuts is the real file system, on which each cut of a file takes time.
-type slowCuts struct {
+// watchedCuts is a real file system that calls before for each cut of a file. Its error fails the cut.
+type watchedCuts struct {
 	vfs.FS
 	vfs.Shrinker
-	pass func()
+	before func() error
 }
 
-type slowCutFile struct {
+func watchCuts(fsys vfs.FS, before func() error) vfs.FS {
+	return watchedCuts{fsys, vfs.OS.(vfs.Shrinker), before}
+}
+
+type watchedFile struct {
 	vfs.File
-	pass func()
+	before func() error
 }
 
-func (s slowCuts) OpenUnshared(path string) (vfs.File, bool) {
+func (s watchedCuts) OpenUnshared(path string) (vfs.File, bool) {
 	f, ok := s.Shrinker.OpenUnshared(path)
-	return slowCutFile{f, s.pass}, ok
+	return watchedFile{f, s.before}, ok
 }
 
-func (f slowCutFile) Truncate(n int64) error {
-	f.pass()
+func (f watchedFile) Truncate(n int64) error {
+	if err := f.before(); err != nil {
+		return err
+	}
 	return f.File.Truncate(n)
+}
+
+// sparseFile makes a file of so many bytes, which take no space.
+func sparseFile(t *testing.T, path string, size int64) {
+	t.Helper()
+	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // A large file is emptied in steps with pauses, but never under somebody who still has it.
@@ -57,9 +71,7 @@ func TestRemovalOfLargeFiles(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
 			file := filepath.Join(dir, "large")
-			if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, size)); err != nil {
-				t.Fatal(err)
-			}
+			sparseFile(t, file, size)
 			witness, err := os.OpenFile(file, unix.O_PATH, 0) // does not count as open
 			if err != nil {
 				t.Fatal(err)
@@ -70,9 +82,10 @@ func TestRemovalOfLargeFiles(t *testing.T) {
 			}
 			clock := newManualClock()
 			pass := func() { clock.Advance(time.Millisecond) }
-			m := openManager(t, Config{FS: slowCuts{vfs.OS, vfs.OS.(vfs.Shrinker), pass}, Dirs: []string{t.TempDir()}, Clock: clock, Stepped: true})
+			slow := watchCuts(vfs.OS, func() error { pass(); return nil })
+			m := openManager(t, Config{FS: slow, Dirs: []string{t.TempDir()}, Clock: clock, Stepped: true})
 			defer m.Close()
-			m.remover.after(0, dir)
+			m.remover.after(m.dirs[0], 0, dir)
 			for i, want := range c.left {
 				m.Step()
 				info, err := witness.Stat()
@@ -88,5 +101,62 @@ func TestRemovalOfLargeFiles(t *testing.T) {
 				t.Errorf("the directory is not gone: %v", err)
 			}
 		})
+	}
+}
+
+// A sync or a cut that fails is final for the log directory, and nothing more is removed there.
+// Without room for a cut, the file goes at once.
+func TestRemovalOnAFailingDisk(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		sync, cut error
+		offline   bool
+	}{
+		{"sync", unix.EIO, nil, true},
+		{"cut", nil, unix.EIO, true},
+		{"full", nil, unix.ENOSPC, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "large")
+			sparseFile(t, file, 2*shrinkStep)
+			faults := vfs.NewFault(vfs.OS)
+			m := openManager(t, Config{FS: watchCuts(faults, func() error { return c.cut }), Dirs: []string{t.TempDir()}, Stepped: true})
+			defer m.Close()
+			if c.sync != nil {
+				faults.AddRule(vfs.Rule{Op: vfs.OpSyncDir, Glob: filepath.Dir(file), Err: c.sync})
+			}
+			m.remover.after(m.dirs[0], 0, file)
+			m.Step()
+			if err := m.Dirs()[0].Err; errors.Is(err, ErrStorage) != c.offline {
+				t.Errorf("the directory has the error %v, want offline: %v", err, c.offline)
+			}
+			if _, err := os.Stat(file); (err == nil) != c.offline {
+				t.Errorf("the file: %v, want it kept: %v", err, c.offline)
+			}
+		})
+	}
+}
+
+// A segment whose delay had not passed at a stop is freed in steps after the start.
+func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
+	cuts, tp := 0, TopicPartition{Topic: "t"}
+	cfg := Config{FS: watchCuts(vfs.OS, func() error { cuts++; return nil }), Dirs: []string{t.TempDir()}, Stepped: true}
+	m := openManager(t, cfg)
+	l := create(t, m, tp, testLogConfig())
+	appendBatch(t, l, batchSpec{})
+	left := filepath.Join(l.path, offsetFileName(0)+".log"+deletedFileSuffix)
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	sparseFile(t, left, 3*shrinkStep)
+	m = openManager(t, cfg)
+	defer m.Close()
+	l, _ = m.Log(tp)
+	if err := l.ensureLoaded(); err != nil {
+		t.Fatal(err)
+	}
+	m.Step()
+	if _, err := os.Stat(left); !errors.Is(err, fs.ErrNotExist) || cuts != 3 {
+		t.Errorf("after %d cuts, want 3, the file: %v", cuts, err)
 	}
 }
