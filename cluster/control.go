@@ -100,6 +100,7 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 	cfg := quorum.Config{
 		Self: b.controllerSelf(log),
 		Log:  metadataLog{log}, StatePath: quorumPath(log), FS: b.cfg.fs(), Partitions: b.withoutMetadata != nil,
+		TailCut:  log.TailCut(),
 		AutoJoin: b.cfg.Broker.Quorum.AutoJoin, Dir: metadataLogDir(log), Image: c.follower.Latest, Restored: c.restored,
 		SnapshotBytes: m.SnapshotBytes, SnapshotInterval: m.SnapshotInterval, RetentionBytes: m.RetentionBytes, Retention: m.Retention,
 		Background: b.env.Executor(),

@@ -53,6 +53,7 @@ type Log struct {
 	flushScheduled bool    // a relaxed log has a flush.ms timer running
 	changed        bool    // since it was loaded: a clean stop has something to write
 	txnSumsLost    bool    // the checksums of the transaction indexes are to be written again
+	tailCut        bool    // recovery has cut off what looked like a torn write
 	unsnapshotted  int64   // bytes appended since the newest producer snapshot
 	snapshots      []int64 // offsets of the producer snapshots on disk, sorted
 	checkpointEnd  int64   // log end at the last checkpoint

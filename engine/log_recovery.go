@@ -34,6 +34,7 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 			if err := l.dropFrom(i); err != nil {
 				return 0, err
 			}
+			l.tailCut = true
 			break
 		}
 		torn := false
@@ -57,6 +58,17 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 		}
 	}
 	return end, nil
+}
+
+// TailCut reports whether recovery has cut off the end of the log since this start. Mostly that was a
+// torn write, but damage to records that were synced after the last checkpoint looks the same.
+func (l *Log) TailCut() bool {
+	if l.ensureLoaded() != nil {
+		return false
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	return l.tailCut
 }
 
 // endsEarly is the error of a log that has lost records which were durable. It stays closed, because going on
@@ -272,6 +284,7 @@ func (l *Log) cutTorn(s *LogSegment, f vfs.File, pos, end int64) error {
 		return err
 	}
 	s.size.Store(pos)
+	l.tailCut = true
 	return f.Sync()
 }
 

@@ -89,6 +89,7 @@ type testNode struct {
 	voters     []quorum.Member
 	autoJoin   bool
 	partitions bool // it has partitions at its start
+	tailCut    bool // its log was cut at its start
 	fs         vfs.FS
 	log        *quorumtest.Log
 	// directory changes with the disk.
@@ -194,7 +195,7 @@ func (n *testNode) start() {
 		Self: quorum.Member{ID: n.id, Directory: n.directory, Host: fmt.Sprint("c", n.id), Port: 9093}, Voters: n.voters, Addresses: n.addresses(),
 		Log: n.log, FS: n.fs, StatePath: "/d/quorum", Dir: "/d", Clock: n, Executor: n, Background: n, Random: n,
 		Image: func() *metadata.MetadataImage { return n.image }, Restored: n.restored, SnapshotBytes: n.snapshots, RetentionBytes: 2 * n.snapshots,
-		Partitions: n.partitions, AutoJoin: n.autoJoin, Changed: func() {},
+		Partitions: n.partitions, TailCut: n.tailCut, AutoJoin: n.autoJoin, Changed: func() {},
 		Send: n.send, Committed: n.committed, Logger: slog.New(slog.DiscardHandler),
 		Suggest: func(c quorum.Change) { n.q.Change(c, func(int64, error, error) {}) },
 		Leading: func(epoch int32) {

@@ -58,6 +58,8 @@ type Config struct {
 	AutoJoin bool
 	// Partitions says that this node has partitions of a cluster: it does not agree to begin another one.
 	Partitions bool
+	// TailCut says that recovery has cut off the end of Log, which may have held confirmed entries.
+	TailCut bool
 
 	Log Log
 	// StatePath is the file that keeps the vote and the voters, on FS.

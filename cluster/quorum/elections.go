@@ -76,7 +76,7 @@ func (q *Quorum) turn() {
 	switch {
 	case heard:
 		wait = q.timing.heard.Add(q.cfg.LeaderTimeout).Sub(q.cfg.Clock.Now())
-	case q.votes:
+	case q.votes && !q.abstains():
 		q.campaign()
 		spread = min(spread, electionPause)
 		wait = spread

@@ -76,3 +76,41 @@ func TestVoteLost(t *testing.T) {
 		}
 	}
 }
+
+// TestCutLogElectsNobody: the leader loses a committed entry to damage, and only one other voter has it.
+// The two without it wait for that one.
+func TestCutLogElectsNobody(t *testing.T) {
+	for seed := range uint64(10) {
+		w := formed(t, seed, 3)
+		damaged := w.leader()
+		has, lacks := w.nodes[(damaged.id+1)%3], w.nodes[(damaged.id+2)%3]
+		lacks.kill()
+		damaged.q.Propose(record("x"), func(int64, error) {})
+		w.run(100*time.Millisecond, nil)
+		has.kill()
+		damaged.kill()
+		damaged.log.Batches, damaged.tailCut = damaged.log.Batches[:len(damaged.log.Batches)-1], true
+		damaged.start()
+		lacks.start()
+		if w.run(1500*time.Millisecond, func() bool { return w.leader() != nil }) {
+			t.Fatalf("seed %d: node %d leads without a committed entry", seed, w.leader().id)
+		}
+		has.start()
+		if !w.run(10*time.Second, w.settled) {
+			t.Fatalf("seed %d: the voters did not come to agree", seed)
+		}
+	}
+}
+
+// TestAllLogsCut: after a power loss all voters may have a torn write. They elect a leader all the same.
+func TestAllLogsCut(t *testing.T) {
+	w := formed(t, 1, 3)
+	for _, n := range w.nodes {
+		n.kill()
+		n.tailCut = true
+	}
+	w.heal()
+	if !w.run(5*time.Second, w.settled) {
+		t.Fatal("the voters did not come to agree")
+	}
+}

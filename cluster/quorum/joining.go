@@ -218,7 +218,24 @@ func (q *Quorum) becomeMember() {
 }
 
 // mayVote reports whether this voter's vote in a term is still its own to give.
-func (q *Quorum) mayVote(term uint64) bool { return q.state.Remembers && term > q.state.JoinedIn }
+func (q *Quorum) mayVote(term uint64) bool {
+	return q.state.Remembers && term > q.state.JoinedIn && !q.abstains()
+}
+
+// abstainTimeouts is for how many Config.LeaderTimeout a voter with a cut log leaves elections to the
+// others. They need two, unless their votes split.
+const abstainTimeouts = 5
+
+// abstain keeps a voter whose log was cut out of elections for a while. Its vote could elect a leader
+// without an entry that only this voter and a minority had.
+func (q *Quorum) abstain() {
+	wait := abstainTimeouts * q.cfg.LeaderTimeout
+	q.abstainsUntil = q.cfg.Clock.Now().Add(wait)
+	q.cfg.Logger.Warn("the end of the metadata log was cut off: this controller votes when it has caught up, or after a wait", "wait", wait)
+}
+
+// abstains reports whether that time goes on. It ends early when the voter has caught up with a leader.
+func (q *Quorum) abstains() bool { return !q.current && q.cfg.Clock.Now().Before(q.abstainsUntil) }
 
 // startOver has the log sent anew to a voter that lost what it had. A leader never takes
 // back what it knows of a voter; the next leader begins without such knowledge.

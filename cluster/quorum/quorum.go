@@ -63,8 +63,9 @@ type Quorum struct {
 	role              role
 	timing            timing
 	joining           joining
-	current           bool   // Current was called
-	handed            func() // HandOver's done, while it waits
+	abstainsUntil     time.Time // zero unless the log was cut
+	current           bool      // Current was called
+	handed            func()    // HandOver's done, while it waits
 	// changing is the entry of the last change of the controllers that this leader proposed, and suggested
 	// the time when it had one made by itself.
 	changing  uint64
@@ -105,6 +106,9 @@ func Open(cfg Config) (*Quorum, error) {
 	}
 	if err := q.newNode(max(q.state.Applied, q.store.base)); err != nil {
 		return nil, err
+	}
+	if cfg.TailCut && !q.alone() && !planted.Is(planted.CutLogVotes) {
+		q.abstain()
 	}
 	q.publishStatus()
 	return q, nil

@@ -30,7 +30,7 @@ type MemberStatus struct {
 func (q *Quorum) Status() Status { return *q.status.Load() }
 
 func (q *Quorum) publishStatus() {
-	s := &Status{Leader: q.role.leader, Epoch: q.role.epoch, LogEnd: q.store.log.End(), Voting: q.state.Remembers && q.votes}
+	s := &Status{Leader: q.role.leader, Epoch: q.role.epoch, LogEnd: q.store.log.End(), Voting: q.state.Remembers && q.votes && !q.abstains()}
 	if q.applied > 0 {
 		s.Committed = q.store.end(q.applied)
 	}

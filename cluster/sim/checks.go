@@ -199,7 +199,7 @@ func (c *checks) quorum(m *machine) {
 		c.w.failf("node %d has shown version %d of the metadata, and its log ends at %d", m.id, m.shown, s.LogEnd)
 	}
 	if s.Voting && s.LogEnd <= m.owes {
-		c.w.failf("node %d votes with a new disk, whose metadata ends at %d; version %d was committed before", m.id, s.LogEnd, m.owes)
+		c.w.failf("node %d votes after its disk lost data, and its metadata ends at %d; version %d was committed before", m.id, s.LogEnd, m.owes)
 	}
 	if s.Leader == quorum.NoLeader {
 		return

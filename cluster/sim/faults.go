@@ -1,10 +1,6 @@
 package sim
 
-import (
-	"time"
-
-	"kserver/engine/vfs"
-)
+import "time"
 
 // fault is something that goes wrong.
 type fault struct {
@@ -31,23 +27,8 @@ var faults = []fault{
 		}
 		return m.up()
 	}},
-	{"new disk", func(w *world, m *machine) bool {
-		// One at a time, and nothing else meanwhile: the others must have what was on it.
-		w.heal()
-		w.settled = true
-		defer func() { w.settled = false }()
-		if !w.run(10*time.Second, w.whole) {
-			return false
-		}
-		b, _ := m.Requests().Image().Broker(m.id)
-		m.crash(false)
-		m.disk, m.lost, m.shown, m.owes = vfs.NewMem(), b.LogDirs[0], -1, w.checks.newest.Version
-		m.start()
-		if !w.run(20*time.Second, w.whole) {
-			w.failf("node %d is not in sync 20 s after it got a new disk: %s", m.id, w.behind())
-		}
-		return true
-	}},
+	{"new disk", func(w *world, m *machine) bool { return w.harmDisk(m, m.replaceDisk) }},
+	{"damaged log", func(w *world, m *machine) bool { return w.harmDisk(m, m.damageLog) }},
 	{"cut off", func(w *world, m *machine) bool {
 		w.net.Isolate(m.id)
 		return true

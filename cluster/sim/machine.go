@@ -24,9 +24,11 @@ type machine struct {
 	disk *vfs.Mem
 	lost metadata.UUID // the log directory before, if its disk was replaced
 	skew time.Duration // of its clock
-	// shown is the newest version of the metadata that the node has shown from this disk, and owes the one that was committed
-	// when it got the disk: it must have that before it votes.
+	// shown is the newest version of the metadata that the node has shown from this disk, and owes the one that it must have
+	// before it votes, after the disk was replaced or damaged.
 	shown, owes int64
+	// damaged says that the disk has damage, so the node may refuse to start.
+	damaged bool
 	*running
 }
 
@@ -45,11 +47,12 @@ type running struct {
 const (
 	clientListener, controllerListener = "PLAINTEXT", "CONTROLLER"
 	clientPort, controllerPort         = 9092, 9093
+	dataDir                            = "/data"
 )
 
 // settings are those of each node, besides its id and the voters.
 var settings = []string{
-	"log.dirs", "/data", "log.journal.max.bytes", "0",
+	"log.dirs", dataDir, "log.journal.max.bytes", "0",
 	"num.partitions", "2", "default.replication.factor", "3", "min.insync.replicas", "2",
 	"offsets.topic.num.partitions", "2", "offsets.topic.replication.factor", "3",
 	"transaction.state.log.num.partitions", "2", "transaction.state.log.replication.factor", "3",
@@ -129,6 +132,11 @@ func (m *machine) start() {
 	if err != nil {
 		if r.fault.Crashed() {
 			return // afterEvent sees it
+		}
+		if m.damaged {
+			w.note("node %d refuses to start: %v", m.id, err)
+			m.crash(false)
+			return
 		}
 		w.failf("node %d does not start: %w", m.id, err)
 	}

@@ -28,6 +28,7 @@ const (
 	PublishedTooSoon // a node that comes back does nothing before it knows what has changed
 	MetadataUnsynced // a controller has synced the metadata that it confirms
 	EmptyDiskVotes   // who votes has what it once confirmed
+	CutLogVotes      // also when its log was damaged
 
 	// Transactions.
 	MarkersNotAwaited  // a transaction begins when the one before has all its markers

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"kserver/engine"
+	"kserver/engine/vfs"
+)
+
+const (
+	// maxDamage is how many bytes at the end of a log are damaged at most.
+	maxDamage = 4096
+	// repairTime is how long a node may take to copy from the others what its disk has lost.
+	repairTime = 20 * time.Second
+)
+
+// harmDisk has a disk lose what it had synced, and waits until the node has it again. That happens to
+// one disk at a time, and nothing else goes wrong meanwhile: the others must have what was on it.
+func (w *world) harmDisk(m *machine, harm func()) bool {
+	w.heal()
+	w.settled = true
+	defer func() { w.settled = false }()
+	if !w.run(10*time.Second, w.whole) {
+		return false
+	}
+	harm()
+	if !w.run(repairTime, w.whole) {
+		w.failf("node %d is not in sync %v after its disk has lost data: %s", m.id, repairTime, w.behind())
+	}
+	return true
+}
+
+// replaceDisk starts the node with an empty disk.
+func (m *machine) replaceDisk() {
+	b, _ := m.w.checks.newest.Broker(m.id)
+	if m.up() {
+		m.crash(false)
+	}
+	m.disk, m.lost = vfs.NewMem(), b.LogDirs[0]
+	m.shown, m.owes = -1, m.w.checks.newest.Version
+	m.start()
+}
+
+// damageLog cuts the power and overwrites the end of one log, which may be that of the metadata. The
+// node either takes that for a torn write and copies the records again, or reports the damage.
+func (m *machine) damageLog() {
+	m.crash(true)
+	dir, err := m.overwriteEndOfALog()
+	if err != nil {
+		m.w.failf("node %d: damaging a log: %w", m.id, err)
+	}
+	m.w.note("node %d: the end of %s is damaged", m.id, dir)
+	m.damaged = true
+	m.shown, m.owes = -1, m.shown
+	m.start()
+	reported := func() bool { return !m.up() || slices.ContainsFunc(m.checked.replicas, corrupt) }
+	m.w.run(repairTime, func() bool { return reported() || m.w.whole() })
+	m.damaged = false
+	if reported() {
+		m.replaceDisk()
+	}
+}
+
+func corrupt(r *checkedReplica) bool { return errors.Is(r.Log().Err(), engine.ErrCorrupt) }
+
+// overwriteEndOfALog durably puts random bytes over the end of a random log, and returns its directory.
+func (m *machine) overwriteEndOfALog() (dir string, err error) {
+	files, err := newestSegments(m.disk)
+	if err != nil {
+		return "", err
+	}
+	name := files[m.w.rand.IntN(len(files))] // there is the metadata at least
+	f, err := m.disk.OpenReadWrite(name, false)
+	if err != nil {
+		return "", err
+	}
+	size, err := f.Size()
+	if err == nil {
+		noise := make([]byte, min(size, 4+m.w.rand.Int64N(maxDamage-3)))
+		for i := range noise {
+			noise[i] = byte(m.w.rand.Uint32())
+		}
+		_, err = f.WriteAt(noise, size-int64(len(noise)))
+	}
+	return path.Dir(name), errors.Join(err, f.Sync(), f.Close())
+}
+
+// newestSegments lists the newest segment file of each log on a disk.
+func newestSegments(disk vfs.FS) (files []string, err error) {
+	dirs, err := disk.List(dataDir)
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range dirs {
+		if !dir.Dir || strings.HasSuffix(dir.Name, "-delete") {
+			continue
+		}
+		entries, err := disk.List(path.Join(dataDir, dir.Name))
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range slices.Backward(entries) {
+			if strings.HasSuffix(e.Name, ".log") {
+				files = append(files, path.Join(dataDir, dir.Name, e.Name))
+				break
+			}
+		}
+	}
+	return files, nil
+}
