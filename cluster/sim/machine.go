@@ -52,7 +52,7 @@ const (
 
 // settings are those of each node, besides its id and the voters.
 var settings = []string{
-	"log.dirs", dataDir, "log.journal.max.bytes", "0",
+	"log.dirs", dataDir,
 	"num.partitions", "2", "default.replication.factor", "3", "min.insync.replicas", "2",
 	"offsets.topic.num.partitions", "2", "offsets.topic.replication.factor", "3",
 	"transaction.state.log.num.partitions", "2", "transaction.state.log.replication.factor", "3",
@@ -70,9 +70,10 @@ var settings = []string{
 var parsed sync.Map // of nodeOf to *configs.Broker
 
 type nodeOf struct {
-	id    int32
-	nodes int
-	lost  metadata.UUID
+	id           int32
+	nodes        int
+	lost         metadata.UUID
+	journalBytes int
 }
 
 func configOf(n nodeOf) *configs.Broker {
@@ -85,6 +86,7 @@ func configOf(n nodeOf) *configs.Broker {
 	}
 	list := []configs.Setting{
 		configs.FlagSetting("node.id", fmt.Sprint(n.id)), configs.FlagSetting("controller.quorum.voters", strings.Join(voters, ",")),
+		configs.FlagSetting("log.journal.max.bytes", fmt.Sprint(n.journalBytes)),
 		configs.FlagSetting("listeners", fmt.Sprintf("%s://node%d:%d", clientListener, n.id, clientPort)),
 	}
 	for i := 0; i < len(settings); i += 2 {
@@ -115,7 +117,7 @@ func (m *machine) start() {
 	m.disk.SetClock(r.Now)
 	var err error
 	r.Node, err = cluster.NewNode(cluster.Config{
-		Broker: configOf(nodeOf{m.id, len(w.machines), m.lost}), Logger: w.logger(m.id), FS: r.fault, DisableWarm: true,
+		Broker: configOf(nodeOf{m.id, len(w.machines), m.lost, w.journalBytes}), Logger: w.logger(m.id), FS: r.fault, DisableWarm: true,
 	}, cluster.Environment{
 		Endpoints: map[string]handlers.Endpoint{clientListener: {Host: fmt.Sprint("node", m.id), Port: clientPort}},
 		Do:        func(_ int64, f func()) { r.AfterFunc(w.upTo(time.Millisecond), f) },

@@ -22,6 +22,9 @@ func (w *world) live() {
 	if w.chance(0.2) {
 		w.skews = []time.Duration{30 * time.Minute, -30 * time.Minute}
 	}
+	if w.chance(0.5) {
+		w.journalBytes = 1 << 20 // so small that its files are used again many times
+	}
 	w.begin(nodes)
 	for i := range int32(partitions) {
 		to := partition{topicName, i}

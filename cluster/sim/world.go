@@ -69,15 +69,16 @@ type world struct {
 	members  []*member
 	joined   int // members there have been
 	// The members of a streams group, and the offsets of its tasks.
-	streamers []*streamer
-	streamed  map[partition]stored
-	shared    map[int32]*shared
-	counts    Counts
-	skews     []time.Duration // of the clocks of the first machines
-	pace      time.Duration   // the longest time between two requests of a client
-	moving    bool            // a node has been asked to move a partition, and has not answered
-	healing   bool            // nothing goes wrong any more, and clients come to an end
-	settled   bool            // no replicas are moved for a while
+	streamers    []*streamer
+	streamed     map[partition]stored
+	shared       map[int32]*shared
+	counts       Counts
+	skews        []time.Duration // of the clocks of the first machines
+	pace         time.Duration   // the longest time between two requests of a client
+	journalBytes int             // of the commit journal of each node; 0 is none
+	moving       bool            // a node has been asked to move a partition, and has not answered
+	healing      bool            // nothing goes wrong any more, and clients come to an end
+	settled      bool            // no replicas are moved for a while
 }
 
 // finding is a broken promise on its way up to Run.
