@@ -310,33 +310,50 @@ func TestLostDiskOfLastInSync(t *testing.T) {
 func TestReassignment(t *testing.T) {
 	f := newFleet(t)
 	topic := f.topic("t", 2, 3)
-	move := func(to ...int32) {
-		t.Helper()
-		outcomes, err := f.AlterReassignments(t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, to}}}})
-		if err != nil || outcomes[0].Partitions[0].Err != nil {
-			t.Fatal(err, outcomes)
-		}
-	}
-	move(4, 3)
+	f.move(4, 3)
 	f.expect("t", "2 0 [2 3] +[4] -[2]")
 	if got := f.alter(topic, 2, 0, 1, 2, 3, 4); got.ErrorCode != 0 || got.LeaderID != 4 {
 		t.Errorf("%+v", got)
 	}
 	f.expect("t", "4 1 [3 4]")
-	move(3)
+	f.move(3)
 	f.expect("t", "3 2 [3]")
 	// The leader epoch tells whoever was asleep that its replica is gone, also where the leader stays.
-	move(3, 2)
+	f.move(3, 2)
 	f.expect("t", "3 2 [3] +[2] -[]")
-	move() // cancels
+	f.move() // cancels
 	f.expect("t", "3 3 [3]")
-	move(3, 2)
+	f.move(3, 2)
 	if got := f.alter(topic, 3, 3, f.partition("t").PartitionEpoch, 3, 2); got.ErrorCode != 0 || got.LeaderEpoch != 3 {
 		t.Errorf("%+v", got)
 	}
 	f.expect("t", "3 3 [3 2]")
-	move(3)
+	f.move(3)
 	f.expect("t", "3 4 [3]")
+}
+
+// A move to fewer replicas waits until all that stay are in sync. Else it would delete a good copy
+// while another one is behind.
+func TestReassignmentToFewerReplicas(t *testing.T) {
+	f := newFleet(t)
+	topic := f.topic("t", 2, 3, 4)
+	f.Unreachable(4)
+	f.move(3, 4)
+	f.expect("t", "2 0 [2 3] +[] -[2]")
+	f.join(4, 2)
+	if got := f.alter(topic, 2, 0, f.partition("t").PartitionEpoch, 2, 3, 4); got.ErrorCode != 0 {
+		t.Errorf("%+v", got)
+	}
+	f.expect("t", "3 1 [3 4]")
+}
+
+// move gives the first partition of the topic t other replicas. Without any it cancels a move.
+func (f *fleet) move(to ...int32) {
+	f.t.Helper()
+	outcomes, err := f.AlterReassignments(f.t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, to}}}})
+	if err != nil || outcomes[0].Partitions[0].Err != nil {
+		f.t.Fatal(err, outcomes)
+	}
 }
 
 func TestProducerIDs(t *testing.T) {

@@ -116,7 +116,8 @@ func directoriesOf(image *metadata.MetadataImage, p *metadata.Partition, replica
 }
 
 // finishReassignment ends a move whose new replicas are all in the ISR of p: the replicas that were to leave do. It
-// changes p and the record alike, and reports whether it did.
+// changes p and the record alike, and reports whether it did. A move to fewer replicas also waits for all
+// that stay, as Kafka's PartitionReassignmentReplicas does: else it could leave a single good copy.
 func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord) bool {
 	if !p.Reassigning() {
 		return false
@@ -128,10 +129,10 @@ func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, ch
 			return false
 		}
 	}
-	if len(isr) == 0 {
+	replicas, leaves := selected(p.Replicas, stays), len(p.Removing) > 0
+	if fewer := len(p.Adding) < len(p.Removing); len(isr) == 0 || fewer && len(isr) < len(replicas) {
 		return false
 	}
-	replicas, leaves := selected(p.Replicas, stays), len(p.Removing) > 0
 	if p.Directories != nil {
 		change.Directories = directoriesOf(image, p, replicas)
 		p.Directories = change.Directories
