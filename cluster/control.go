@@ -81,6 +81,7 @@ func (b *Node) openControl() (*control, error) {
 	cfg.Await = c.follower.Await
 	cfg.ClusterID = b.newClusterID
 	cfg.Settings, cfg.Unclean, cfg.MinISR = settingRules{b.live}, b.uncleanElection, b.minISR
+	cfg.Synced = b.synced
 	cfg.Clock, cfg.Executor, cfg.Random = b.env.Clock, b.env.Executor(), b.env.Random
 	if c.controller, err = controller.New(cfg); err != nil {
 		return nil, err
@@ -158,6 +159,12 @@ func (b *Node) minISR(_ *metadata.MetadataImage, t *metadata.Topic) int {
 		return int(own)
 	}
 	return b.live.Current().Topics.MinInsyncReplicas
+}
+
+// synced reports whether the replicas of a topic sync each record before they confirm it.
+func (b *Node) synced(t *metadata.Topic) bool {
+	topic, _ := configs.ResolveStored(b.live.Current(), t.Configs) // its brokers report what they ignore
+	return topic.Log.FlushMessages == 1
 }
 
 // newClusterID names a new cluster: as its first leader is configured, or by chance.

@@ -19,6 +19,8 @@ type fleet struct {
 	*node
 	t      *testing.T
 	epochs map[int32]int64
+	// stoppedClean has brokers that join say that they did not crash.
+	stoppedClean bool
 }
 
 func newFleet(t *testing.T) *fleet { return newFleetWith(t, func(*Config) {}) }
@@ -48,6 +50,9 @@ func (f *fleet) joinWith(id int32, start byte, dir [16]byte) {
 	f.t.Helper()
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.BrokerID, req.IncarnationID, req.LogDirs, req.Features = id, [16]byte{byte(id), start}, [][16]byte{dir}, ownFeatures()
+	if f.stoppedClean {
+		req.PreviousBrokerEpoch = f.epochs[id]
+	}
 	resp := serve[*kmsg.BrokerRegistrationResponse](f.node, req)
 	if resp.ErrorCode != 0 {
 		f.t.Fatalf("broker %d: registration %d", id, resp.ErrorCode)

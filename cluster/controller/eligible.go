@@ -98,3 +98,44 @@ func forgetEligible(image *metadata.MetadataImage, settings []metadata.Record) (
 	}
 	return changes
 }
+
+// forgetCrashed takes a broker that has crashed out of the eligible replicas of topics that are not
+// synced: it may have lost committed records. The last candidate of a partition stays, because no
+// other replica is known to have more. done hears when all changes are in force.
+func (c *Controller) forgetCrashed(id int32, done func(error)) {
+	var changes []metadata.Record
+	c.start(&operation{
+		plan: func(image *metadata.MetadataImage) []metadata.Record {
+			changes = c.withoutCrashed(image, id)
+			return changes
+		},
+		done: func(err error) {
+			if err != nil || len(changes) < metadata.MaxRecordsPerBatch {
+				done(err)
+				return
+			}
+			c.cfg.Executor.Post(func() { c.forgetCrashed(id, done) })
+		},
+	})
+}
+
+// withoutCrashed lists the changes of forgetCrashed, as many as fit into a batch.
+func (c *Controller) withoutCrashed(image *metadata.MetadataImage, id int32) (changes []metadata.Record) {
+	leaves := func(p *metadata.Partition) bool { return slices.Contains(p.ELR, id) && len(p.ISR)+len(p.ELR) > 1 }
+	for t := range image.Topics() {
+		if !slices.ContainsFunc(t.Partitions, leaves) || c.cfg.Synced(t) {
+			continue
+		}
+		for i, p := range t.Partitions {
+			if !leaves(p) {
+				continue
+			}
+			others := selected(p.ELR, func(other int32) bool { return other != id })
+			changes = append(changes, &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(i), ELR: others})
+			if len(changes) == metadata.MaxRecordsPerBatch {
+				return changes
+			}
+		}
+	}
+	return changes
+}

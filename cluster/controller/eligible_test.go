@@ -98,3 +98,28 @@ func TestEligibleAfterMinISR(t *testing.T) {
 	}
 	f.expectEligible("2 [2] [] []")
 }
+
+// Where records are not synced, a broker that has crashed leads only if no other candidate is left.
+func TestEligibleReplicaCrashes(t *testing.T) {
+	leaderless := func() *fleet {
+		f := newFleetWith(t, func(c *Config) {
+			c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 2 }
+			c.Synced = func(*metadata.Topic) bool { return false }
+		})
+		f.topic("t", 2, 3)
+		f.Unreachable(3)
+		f.Unreachable(2)
+		f.expectEligible("-1 [] [2 3] [2]")
+		return f
+	}
+	f := leaderless()
+	f.join(3, 2)
+	f.expectEligible("-1 [] [2] [2]")
+	f.join(2, 2)
+	f.expectEligible("2 [2] [] []")
+
+	f = leaderless()
+	f.stoppedClean = true
+	f.join(3, 2)
+	f.expectEligible("3 [3] [2] []")
+}

@@ -36,7 +36,8 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		refuse(protocol.UnsupportedVersion)
 		return
 	}
-	if old, ok := c.draft.Broker(b.ID); ok && !old.Fenced && !old.InControlledShutdown && old.Incarnation != b.Incarnation {
+	old, known := c.draft.Broker(b.ID)
+	if known && !old.Fenced && !old.InControlledShutdown && old.Incarnation != b.Incarnation {
 		heard, ok := c.sessions.heard[b.ID]
 		if ok && b.ID != c.cfg.NodeID && c.cfg.Clock.Now().Sub(heard) < c.cfg.SessionTimeout/2 && !c.restarted(old, &b) {
 			c.log.Warn("another node with the id of this broker wants to register: it may when this one is silent", "broker", b.ID)
@@ -47,17 +48,25 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	}
 	b.Fenced = b.ID != c.cfg.NodeID || !alone(c.draft, b.ID)
 	var epoch int64
-	c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
-		epoch = image.Version + 1
-		b.Epoch = epoch
-		return &metadata.RegisterBrokerRecord{Broker: b}
-	}, func(err error) {
+	answer := func(err error) {
 		if err != nil {
 			refuse(protocol.CodeOf(err))
 			return
 		}
 		resp.BrokerEpoch = epoch
 		done(resp)
+	}
+	c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
+		epoch = image.Version + 1
+		b.Epoch = epoch
+		return &metadata.RegisterBrokerRecord{Broker: b}
+	}, func(err error) {
+		if crashed := known && req.PreviousBrokerEpoch != old.Epoch; err != nil || !crashed {
+			answer(err)
+			return
+		}
+		// Before the answer: without its epoch the broker stays fenced, and cannot be elected.
+		c.cfg.Executor.Post(func() { c.forgetCrashed(b.ID, answer) })
 	})
 	if c.epoch == 0 { // the lead was lost with the proposal
 		return
