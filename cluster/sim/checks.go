@@ -274,6 +274,10 @@ func (c *checks) committed(m *machine, name partition, known *committedLog, at i
 		if err != nil {
 			c.w.failf("%s: node %d, behind offset %d: %w", name, m.id, from, err)
 		}
+		if m.damaged && batch.CheckCRC() != nil { // below the recovery point, where a start reads headers only
+			m.badChecksum = true
+			return at
+		}
 		if at == len(known.batches) {
 			known.batches = append(known.batches, batch)
 			c.grown = true

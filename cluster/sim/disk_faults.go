@@ -46,7 +46,8 @@ func (m *machine) replaceDisk() {
 }
 
 // damageLog cuts the power and overwrites the end of one log, which may be that of the metadata. The
-// node either takes that for a torn write and copies the records again, or reports the damage.
+// node either takes that for a torn write and copies the records again, or reports the damage and
+// gets a new disk.
 func (m *machine) damageLog() {
 	m.crash(true)
 	dir, err := m.overwriteEndOfALog()
@@ -57,12 +58,12 @@ func (m *machine) damageLog() {
 	m.damaged = true
 	m.shown, m.owes = -1, m.shown
 	m.start()
-	reported := func() bool { return !m.up() || slices.ContainsFunc(m.checked.replicas, corrupt) }
+	reported := func() bool { return !m.up() || m.badChecksum || slices.ContainsFunc(m.checked.replicas, corrupt) }
 	m.w.run(repairTime, func() bool { return reported() || m.w.whole() })
-	m.damaged = false
 	if reported() {
 		m.replaceDisk()
 	}
+	m.damaged, m.badChecksum = false, false
 }
 
 func corrupt(r *checkedReplica) bool { return errors.Is(r.Log().Err(), engine.ErrCorrupt) }

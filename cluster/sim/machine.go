@@ -27,8 +27,9 @@ type machine struct {
 	// shown is the newest version of the metadata that the node has shown from this disk, and owes the one that it must have
 	// before it votes, after the disk was replaced or damaged.
 	shown, owes int64
-	// damaged says that the disk has damage, so the node may refuse to start.
-	damaged bool
+	// damaged says that the disk has damage, so the node may refuse to start. badChecksum says that the
+	// checks have met it in a batch. They stand in for the scrub, which has a goroutine and is left out.
+	damaged, badChecksum bool
 	*running
 }
 
