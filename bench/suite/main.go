@@ -71,7 +71,7 @@ func newCommand() *cobra.Command {
 	f.DurationVar(&o.duration, "duration", 4*time.Second, "measured time of a run")
 	f.DurationVar(&o.warmUp, "warm-up", time.Second, "load before measuring, in every run")
 	f.DurationVar(&o.prime, "prime", 2*time.Second, "duration of the runs of the round that does not count")
-	f.Int64Var(&o.touchGiB, "touch", 64, "GiB of free memory to fill with page cache before each scenario, as on a broker that has run for a while; 0 for none")
+	f.Int64Var(&o.touchGiB, "touch", 16, "GiB of free memory to write to before each scenario, so that none pays for memory that a virtual machine gets on first use; 0 for none")
 	f.BoolVar(&o.once, "once", false,
 		"do not repeat runs beside which the machine was busy; the kernel's work for a broker's disk counts as that, too")
 	return cmd
@@ -216,8 +216,8 @@ func (o *options) compare(ctx context.Context, s *scenario.Scenario, p *programs
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	if o.touchGiB > 0 {
-		if err := fillPageCache(ctx, dir, o.touchGiB<<30); err != nil {
-			return fmt.Errorf("fill the page cache: %w", err)
+		if err := touchMemory(o.touchGiB << 30); err != nil {
+			return fmt.Errorf("touch memory: %w", err)
 		}
 	}
 	running := &runningBrokers{dir: dir, programs: p}

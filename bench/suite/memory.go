@@ -1,24 +1,27 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
-// fillChunk is how much is read at a time, between two looks at the context.
-const fillChunk = 1 << 20
+const (
+	pageBytes = 4 << 10
+	// touchChunk is how much memory is mapped and touched at a time, between two looks at the clock.
+	touchChunk = 256 << 20
+	// touchTimeout bounds the touching.
+	touchTimeout = 30 * time.Second
+)
 
-// fillPageCache reads a new file of zeros in dir until the free memory is in use, at most most bytes.
-// The file takes no space on the disk. Its pages stay until others need them, or it is removed.
-//
-// So a scenario begins like the day of a broker that has run for an hour: new pages come from old
-// ones. A hypervisor takes free memory back, and its first use then costs several times as much:
-// whoever happens to get such pages looks slow.
-func fillPageCache(ctx context.Context, dir string, most int64) (err error) {
+// touchMemory writes to free memory, at most most bytes of it, and gives it back. The memory of a virtual machine may be
+// given to it only when it is first used, and taken away again when it is free; a page then costs many times what it
+// costs otherwise. Without this, who happens to get such pages for the page cache looks several times as slow.
+func touchMemory(most int64) error {
 	text, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
 		return err
@@ -27,23 +30,31 @@ func fillPageCache(ctx context.Context, dir string, most int64) (err error) {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, "zeros-*")
-	if err != nil {
-		return err
+	var chunks [][]byte
+	deadline := time.Now().Add(touchTimeout)
+	for left := min(most, free); left >= touchChunk && time.Now().Before(deadline); left -= touchChunk {
+		m, err := unix.Mmap(-1, 0, touchChunk, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+		if err != nil {
+			break // as much as there is
+		}
+		for i := 0; i < len(m); i += pageBytes {
+			m[i] = 1
+		}
+		chunks = append(chunks, m)
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	size := min(most, free)
-	err = f.Truncate(size)
-	chunk := make([]byte, fillChunk)
-	for at := int64(0); at+fillChunk <= size && err == nil; at += fillChunk {
-		_, err = f.ReadAt(chunk, at)
-		err = errors.Join(err, ctx.Err())
+	for _, m := range chunks {
+		if err := unix.Munmap(m); err != nil {
+			return fmt.Errorf("munmap: %w", err)
+		}
 	}
-	return err
+	return nil
 }
 
-// freeMemory reads from the text of /proc/meminfo how many bytes are free. Memory that holds cached
-// files is not.
+// spareMemory is left untouched, for everybody else.
+const spareMemory = 1 << 30
+
+// freeMemory reads from the text of /proc/meminfo how many bytes are free, less what is spared. Memory that holds cached
+// files is not free: it has been used.
 func freeMemory(meminfo string) (int64, error) {
 	for line := range strings.Lines(meminfo) {
 		rest, ok := strings.CutPrefix(line, "MemFree:")
@@ -52,7 +63,7 @@ func freeMemory(meminfo string) (int64, error) {
 		}
 		if f := strings.Fields(rest); len(f) > 0 {
 			kib, err := strconv.ParseInt(f[0], 10, 64)
-			return kib << 10, err
+			return max(0, kib<<10-spareMemory), err
 		}
 	}
 	return 0, fmt.Errorf("/proc/meminfo does not say what is free")
