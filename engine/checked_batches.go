@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -53,9 +52,11 @@ func corruptBatch(cause error) error {
 func (c checkedBatches) all() iter.Seq2[int64, recordbatch.Batch] {
 	return func(yield func(int64, recordbatch.Batch) bool) {
 		for at := 0; at < len(c); {
-			// The length is the last field of those that it does not count.
-			end := at + recordbatch.LengthOverhead
-			end += int(binary.BigEndian.Uint32(c[end-4:]))
+			size, err := recordbatch.PeekSize(c[at:])
+			if err != nil {
+				panic(fmt.Sprintf("engine: checked batch at byte %d of %d: %v", at, len(c), err))
+			}
+			end := at + size
 			if !yield(int64(at), recordbatch.Batch(c[at:end:end])) {
 				return
 			}
