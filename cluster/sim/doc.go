@@ -20,7 +20,8 @@
 //   - all nodes agree on each version of the metadata, and versions never go back
 //   - who leads is in sync and not fenced
 //   - who is in sync has all that is committed on its disk
-//   - a node has the metadata on its disk that it has shown, and votes with a new or damaged disk only when it has what was committed before
+//   - a node has the metadata on its disk that it has shown, and votes with a new or damaged disk
+//     only when it has what was committed before
 //
 // Clients check that what was acknowledged is there, once, in its order, and that the latest offset never goes back.
 // Others run transactions; internal/history judges what they and the readers of committed records saw.
