@@ -197,10 +197,7 @@ func (l *Log) loadLocked(unclean bool) error {
 		if len(files.bases) == 0 {
 			break // they tell why, see checkPresent
 		}
-		path := filepath.Join(l.path, name)
-		if strings.HasSuffix(name, segmentSuffix[logFile]+deletedFileSuffix) { // large: the load does not wait for it
-			l.m.remover.after(l.dir, 0, path)
-		} else if err := fsys.Remove(path); err != nil && !isNotExist(err) {
+		if err := l.removeLeftover(filepath.Join(l.path, name)); err != nil && !isNotExist(err) {
 			return err
 		}
 	}
@@ -280,6 +277,16 @@ func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment,
 		segments[i] = s
 	}
 	return segments, nil
+}
+
+// removeLeftover removes a file that a stop has left. A large deleted one goes to the remover, so that
+// the load does not wait while it is freed. Temporary names may be needed again at once.
+func (l *Log) removeLeftover(path string) error {
+	if info, err := l.m.cfg.FS.Stat(path); err == nil && info.Size >= shrinkStep && strings.HasSuffix(path, deletedFileSuffix) {
+		l.m.remover.after(l.dir, 0, path)
+		return nil
+	}
+	return l.m.cfg.FS.Remove(path)
 }
 
 // loadActive finds the log end, recovering what has to be, before which settle makes it durable. l.segments may lose
