@@ -33,6 +33,7 @@ type Loop struct {
 	turnNo     uint64 // one more before every wait
 	shares     int    // connections served in turn sharesTurn
 	sharesTurn uint64
+	restsUntil uint64 // the first turn in which the loop counts as busy
 
 	conns     []*Conn  // by slot, nil: free
 	gens      []uint32 // by slot
@@ -154,12 +155,25 @@ func (l *Loop) turn() {
 	err := l.drv.wait(timeout)
 	l.mail.asleep.Store(false)
 	l.stats.turns.Add(1)
+	if time.Duration(l.nowNs-end) >= longWait {
+		l.restsUntil = l.turnNo + restTurns
+	}
 	if err != nil {
 		l.fail(err)
 	}
 	// What the completions brought is handled before the next wait, in the
 	// next turn, which starts at once.
 }
+
+const (
+	// longWait is a wait after which the loop rests. Go takes the P of a thread that waits so long in any case.
+	longWait = 10 * time.Millisecond
+	// restTurns is for how many turns it rests then: enough to answer the heartbeats of a few nodes.
+	restTurns = 32
+)
+
+// resting reports that the loop has little to do, so that its next wait is likely to be long.
+func (l *Loop) resting() bool { return l.turnNo < l.restsUntil }
 
 // tick reads the clock. The driver calls it when the kernel has returned, and
 // that time holds for the dispatch and the turn after it.

@@ -45,7 +45,8 @@ func room(importPath string) string {
 // /... stands for a room and all below it; the first line that matches a room counts. A line may be loosened
 // only with a reason in the commit that does it.
 var allowed = []rule{
-	{"netio/uring", nil},
+	{"netio/doze", nil},
+	{"netio/uring", []string{"netio/doze"}},
 	{"netio/uring/uringtest", []string{"netio/uring"}},
 	{"sendfile", nil},
 	{"pagecache", nil},
@@ -55,7 +56,7 @@ var allowed = []rule{
 	{"protocol/recordbatch", nil},
 	{"protocol/flexible", nil},
 	{"engine/vfs", nil},
-	{"netio", []string{"netio/uring", "sendfile"}},
+	{"netio", []string{"netio/doze", "netio/uring", "sendfile"}},
 	{"protocol", []string{"protocol/recordbatch"}},
 	{"internal/histogram", nil},
 	{"internal/clock", nil},
@@ -127,7 +128,7 @@ var clients = []string{"cmd/kbench/...", "cmd/kserver/internal/...", "bench/..."
 var clientLibraries = []string{"github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kadm", "github.com/twmb/franz-go/pkg/kfake"}
 
 // unsafeRooms are the rooms that may import unsafe.
-var unsafeRooms = []string{"netio/uring/..."}
+var unsafeRooms = []string{"netio/doze", "netio/uring/..."}
 
 // matches reports whether a pattern of the tables stands for a room.
 func matches(pattern, room string) bool {

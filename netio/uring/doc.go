@@ -3,7 +3,7 @@
 // us have one at all.
 //
 // It knows nothing of sockets, connections or logs; netio and the engine's
-// committer build on it. It is the only room that uses unsafe.
+// committer build on it.
 //
 //	SQE()    -> Prep...()  fill entries, nothing is sent
 //	Wait()                 one system call: submit all, wait, run completions

@@ -13,6 +13,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/netio/doze"
 )
 
 // Implementation names the code behind Ring.
@@ -24,6 +26,7 @@ type Ring struct {
 	enterFd  uintptr // fd, or its index once registered
 	enterReg uintptr // enterRegisteredRing then
 	flags    uint32
+	idle     bool
 
 	ringMem, sqeMem []byte
 
@@ -208,6 +211,9 @@ func (r *Ring) Wait(n int, timeout time.Duration) error {
 	return nil
 }
 
+// SetIdle says whether waits are expected to be long; package doze says what that saves.
+func (r *Ring) SetIdle(idle bool) { r.idle = idle }
+
 func (r *Ring) enter(wait uint32, flags uintptr, timeout time.Duration) error {
 	atomic.StoreUint32(r.sqTail, r.next)
 	atomic.StoreUint32(r.cqHead, r.head)
@@ -220,8 +226,11 @@ func (r *Ring) enter(wait uint32, flags uintptr, timeout time.Duration) error {
 		flags |= enterExtArg
 	}
 	r.count.Enters++
-	_, _, e := syscall.Syscall6(unix.SYS_IO_URING_ENTER, r.enterFd, uintptr(r.next-before), uintptr(wait),
-		flags|r.enterReg, arg, size)
+	call := syscall.Syscall6
+	if r.idle && wait > 0 {
+		call = doze.Syscall6
+	}
+	_, _, e := call(unix.SYS_IO_URING_ENTER, r.enterFd, uintptr(r.next-before), uintptr(wait), flags|r.enterReg, arg, size)
 	// The head tells what was taken whatever the result says.
 	r.count.Submitted += uint64(atomic.LoadUint32(r.sqHead) - before)
 	switch e {

@@ -127,6 +127,9 @@ func (r *Ring) Wait(n int, timeout time.Duration) error {
 	return nil
 }
 
+// SetIdle does nothing: giouring makes its system calls itself.
+func (r *Ring) SetIdle(bool) {}
+
 // enter counts around a call that submits.
 func (r *Ring) enter(f func() error) error {
 	before := r.Pending()
