@@ -44,7 +44,7 @@ var deviations = []Deviation{
 		Reason: "the system's own sizing is better, near and far"},
 	{Key: "broker.session.timeout.ms", Ours: "1200", Kafka: "9000",
 		Reason: "partitions of a broker that was cut off get another leader sooner"},
-	{Key: "broker.heartbeat.interval.ms", Ours: "300", Kafka: "2000",
+	{Key: "broker.heartbeat.interval.ms", Ours: "400", Kafka: "2000",
 		Reason: "broker.session.timeout.ms needs it"},
 	{Key: "controller.quorum.election.timeout.ms", Ours: "600", Kafka: "1000",
 		Reason: "a controller that was cut off is replaced sooner; one that stops or crashes is replaced at once"},

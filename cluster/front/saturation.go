@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kserver/internal/clock"
 )
 
 // What clients wait for when the broker cannot keep up is said in one metric and in
@@ -152,11 +154,14 @@ func (w *watch) wake() {
 	}
 	w.was = nil
 	if w.timer == nil {
-		w.timer = time.AfterFunc(watchInterval, w.tick)
+		w.timer = time.AfterFunc(nextSample(), w.tick)
 		return
 	}
-	w.timer.Reset(watchInterval)
+	w.timer.Reset(nextSample())
 }
+
+// nextSample is the time until a sample is due. In a cluster there always is one: heartbeats count as requests.
+func nextSample() time.Duration { return clock.InStep(clock.System, watchInterval) }
 
 // tick takes a sample.
 func (w *watch) tick() {
@@ -166,7 +171,7 @@ func (w *watch) tick() {
 		return
 	}
 	if w.sample(time.Now(), w.read()) {
-		w.timer.Reset(watchInterval)
+		w.timer.Reset(nextSample())
 		return
 	}
 	w.awake.Store(false)

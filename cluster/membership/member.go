@@ -207,7 +207,7 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 func (m *Member) beaten(resp kmsg.Response, err error) {
 	var serving, left func()
 	m.mu.Lock()
-	again := m.cfg.HeartbeatInterval
+	again := clock.InStep(m.cfg.Clock, m.cfg.HeartbeatInterval)
 	if m.urgent {
 		again = 0
 	}

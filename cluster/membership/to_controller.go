@@ -53,7 +53,8 @@ type attempts struct {
 	mu sync.Mutex
 	// number is the attempt under way, from 1 on; what comes of an earlier one is too late. -1: it
 	// is over.
-	number int
+	number    int
+	stopWatch func() // nil if no attempt went to another node
 }
 
 // begin makes an attempt the next after the one that has ended, unless that was not the last.
@@ -73,6 +74,9 @@ func (a *attempts) finish(number int, resp kmsg.Response, err error) {
 	last := a.number == number
 	if last {
 		a.number = -1
+		if a.stopWatch != nil {
+			a.stopWatch()
+		}
 	}
 	a.mu.Unlock()
 	if last {
@@ -112,13 +116,12 @@ func (a *attempts) later(number int) { a.t.Clock.AfterFunc(a.t.RetryPause, func(
 
 // watch gives an attempt up when another controller has become the active one.
 func (a *attempts) watch(number int, asked peer.Node) {
-	a.t.Clock.AfterFunc(watchInterval, func() {
-		a.mu.Lock()
-		waits := a.number == number
-		a.mu.Unlock()
-		if !waits {
-			return
-		}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.number != number {
+		return
+	}
+	a.stopWatch = a.t.Clock.AfterFunc(watchInterval, func() {
 		if node, here, found := a.t.Active(); found && (here || node != asked) {
 			a.next(number)
 			return

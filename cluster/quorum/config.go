@@ -118,7 +118,7 @@ type Config struct {
 const NoLeader int32 = -1
 
 // heartbeats is how many heartbeats a leader sends at least within Config.LeaderTimeout.
-const heartbeats = 4
+const heartbeats = 3
 
 // heartbeatInterval is the time between two heartbeats of a leader: a second at most, because a voter that comes back
 // learns by them where the log ends.

@@ -6,6 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"kserver/internal/clock"
 )
 
 // leaderGoneDelay is the most that a voter waits with its election after the connection to the
@@ -61,7 +63,7 @@ func (q *Quorum) turn() {
 			q.sendAgain()
 		}
 		q.work()
-		q.after(q.cfg.heartbeatInterval())
+		q.after(clock.InStep(q.cfg.Clock, q.cfg.heartbeatInterval()))
 		return
 	case q.alone():
 		q.campaign()

@@ -483,7 +483,13 @@ func (n *simNode) serve(req kmsg.Request, answer func(kmsg.Response)) {
 		f.reply(results)
 		return
 	}
-	n.s.clock.AfterFunc(time.Duration(f.req.MaxWaitMillis)*time.Millisecond, func() { f.Counted(0, true) })
+	wait := time.Duration(f.req.MaxWaitMillis) * time.Millisecond
+	for _, r := range results {
+		if r.Throttled > 0 {
+			wait = min(wait, r.Throttled)
+		}
+	}
+	n.s.clock.AfterFunc(wait, func() { f.Counted(0, true) })
 	f.ctx.Wait(f, f.parts)
 }
 

@@ -9,6 +9,7 @@ import (
 // All transactions of a client of version 1 have the same epoch, so that markers do not say which one they end.
 func TestLateMarkers(t *testing.T) {
 	const late = 30*time.Second + 150*time.Millisecond // a little more than request.timeout.ms
+	const enough = 100                                 // transactions
 	for seed := range uint64(8) {
 		w := newWorld(Config{Seed: seed})
 		w.begin(3)
@@ -25,11 +26,12 @@ func TestLateMarkers(t *testing.T) {
 		w.run(time.Second, nil)
 		w.heal()
 		w.run(late+time.Second, nil)
+		w.run(time.Second, func() bool { return w.counts.Transactions >= enough }) // most seeds have them by now
 		w.healing = true
 		if !w.run(time.Minute, w.ended) {
 			t.Fatalf("seed %d: clients have not come to an end", seed)
 		}
-		if n := w.counts.Transactions; n < 100 {
+		if n := w.counts.Transactions; n < enough {
 			t.Errorf("seed %d: %d transactions are committed", seed, n)
 		}
 		if found := w.judged(); len(found) > 0 {

@@ -20,7 +20,7 @@ const (
 func (w *world) live() {
 	nodes := int32(3 + 2*w.rand.IntN(2))
 	if w.chance(0.2) {
-		w.skews = []time.Duration{30 * time.Minute, -30 * time.Minute}
+		w.skews = []time.Duration{30*time.Minute + w.upTo(time.Second), -30*time.Minute - w.upTo(time.Second)}
 	}
 	if w.chance(0.5) {
 		w.journalBytes = 1 << 20 // so small that its files are used again many times
