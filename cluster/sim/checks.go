@@ -25,6 +25,7 @@ type checks struct {
 	// more is committed since, which others must have, too.
 	ran   map[int32]bool
 	grown bool
+	off   bool // for clusters that are too large to look at after each event
 }
 
 // committedLog is what any replica of a partition has shown as committed.
@@ -65,7 +66,7 @@ func newChecks(w *world) checks {
 
 // afterEvent checks the nodes that have done something.
 func (c *checks) afterEvent() {
-	if len(c.ran) == 0 {
+	if len(c.ran) == 0 || c.off {
 		return
 	}
 	for _, m := range c.w.machines {
@@ -141,7 +142,10 @@ func (c *checks) metadata(m *machine) {
 
 // shows notes what a new image gives the node: the partitions are there before the image is shown.
 func (r *running) shows(image *metadata.MetadataImage, logOf func(partition) *committedLog) {
-	before := r.checked.replicas
+	compared := make(map[*replica.Partition]int, len(r.checked.replicas))
+	for _, before := range r.checked.replicas {
+		compared[before.Partition] = before.batches
+	}
 	broker, ok := image.Broker(r.machine.id)
 	r.checked = checked{image: image, active: ok && broker.Active()}
 	for t := range image.Topics() {
@@ -154,10 +158,7 @@ func (r *running) shows(image *metadata.MetadataImage, logOf func(partition) *co
 				continue
 			}
 			name := partition{t.Name, int32(i)}
-			now := &checkedReplica{Partition: p, name: name, state: t.Partitions[i], known: logOf(name)}
-			if at := slices.IndexFunc(before, func(r *checkedReplica) bool { return r.Partition == p }); at >= 0 {
-				now.batches = before[at].batches
-			}
+			now := &checkedReplica{Partition: p, name: name, state: t.Partitions[i], known: logOf(name), batches: compared[p]}
 			r.checked.replicas = append(r.checked.replicas, now)
 		}
 	}

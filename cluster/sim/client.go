@@ -30,7 +30,7 @@ type client struct {
 type leader struct{ node, epoch int32 }
 
 // firstClient is the id of the first client in the network.
-const firstClient = 100
+const firstClient = 1000
 
 // retryPause is how long a client waits after an error.
 const retryPause = 50 * time.Millisecond

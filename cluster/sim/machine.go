@@ -67,6 +67,9 @@ var settings = []string{
 	"replica.lag.time.max.ms", "3000", "broker.session.timeout.ms", "3000", "broker.heartbeat.interval.ms", "500",
 }
 
+// maxVoters is how many nodes are controllers, too. The others of a larger cluster are only brokers.
+const maxVoters = 5
+
 // parsed are the configurations of nodes: they are the same in all simulations.
 var parsed sync.Map // of nodeOf to *configs.Broker
 
@@ -82,7 +85,7 @@ func configOf(n nodeOf) *configs.Broker {
 		return cfg.(*configs.Broker)
 	}
 	var voters []string
-	for i := 1; i <= n.nodes; i++ {
+	for i := 1; i <= min(n.nodes, maxVoters); i++ {
 		voters = append(voters, fmt.Sprintf("%d@node%d:%d", i, i, controllerPort))
 	}
 	list := []configs.Setting{
@@ -92,6 +95,9 @@ func configOf(n nodeOf) *configs.Broker {
 	}
 	for i := 0; i < len(settings); i += 2 {
 		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
+	}
+	if n.id > maxVoters {
+		list = append(list, configs.FlagSetting("process.roles", "broker"))
 	}
 	if !n.lost.IsZero() {
 		list = append(list, configs.FlagSetting("lost.log.dirs", n.lost.String()))
@@ -189,8 +195,18 @@ func (r *running) leave() {
 // maxDown is the longest time that a node is down.
 const maxDown = 4 * time.Second
 
-// crash ends the life of the node until another one begins. With power it loses what was not synced.
+// crash has the node die, and begins another life a while later.
 func (m *machine) crash(power bool) {
+	m.die(power)
+	m.w.AfterFunc(m.w.upTo(maxDown), func() {
+		if !m.up() {
+			m.start()
+		}
+	})
+}
+
+// die ends the life of the node. With power it loses what was not synced.
+func (m *machine) die(power bool) {
 	m.w.note("node %d dies, power loss %t", m.id, power)
 	m.over, m.running = true, nil
 	m.w.net.Crash(m.id)
@@ -199,9 +215,4 @@ func (m *machine) crash(power bool) {
 	} else {
 		m.disk = m.disk.Kill()
 	}
-	m.w.AfterFunc(m.w.upTo(maxDown), func() {
-		if !m.up() {
-			m.start()
-		}
-	})
 }

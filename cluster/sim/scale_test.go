@@ -1,0 +1,105 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+)
+
+var (
+	largeBrokers    = flag.Int("sim.brokers", 10, "brokers of TestLargeCluster")
+	largePartitions = flag.Int("sim.partitions", 500, "partitions of TestLargeCluster")
+)
+
+// TestIdleNodesWakeTogether: what an idle cluster repeats happens at a few moments of each second.
+func TestIdleNodesWakeTogether(t *testing.T) {
+	const seconds, most = 10, 9 // five beats, and two voters that look twice whether their leader is silent
+	w := newWorld(Config{})
+	w.begin(3)
+	w.create(t, 30)
+	w.run(5*time.Second, nil)
+	moments, last := 0, w.Now()
+	w.run(seconds*time.Second, func() bool {
+		if w.Now().Sub(last) > 5*time.Millisecond {
+			moments++
+		}
+		last = w.Now()
+		return false
+	})
+	if moments > most*seconds {
+		t.Errorf("something happens at %d moments in %d s", moments, seconds)
+	}
+}
+
+// TestLargeCluster: partitions have new leaders soon after a node dies, also where most nodes are only brokers. Virtual
+// time is that of messages, timers and disks; computing takes none. The figures for 100,000 partitions on 100 brokers:
+//
+//	go test ./cluster/sim -run TestLargeCluster -v -timeout 1h -sim.partitions 100000 -sim.brokers 100
+func TestLargeCluster(t *testing.T) {
+	w := newWorld(Config{})
+	w.begin(int32(*largeBrokers))
+	w.checks.off = *largePartitions > 1000
+	w.create(t, *largePartitions)
+	kill := func(what string, m *machine, most time.Duration) {
+		w.run(time.Second, nil) // until all followers wait at their leaders
+		began, computing := w.Now(), time.Now()
+		m.die(false)
+		if !w.run(most, w.allShow(func(p *metadata.Partition) bool { return p.Leader != m.id && p.Leader != metadata.NoLeader })) {
+			t.Fatalf("%v after %s died, not all brokers know the new leaders", most, what)
+		}
+		t.Logf("%s dies: all brokers know the new leaders after %v; simulating all nodes took %v", what, w.Now().Sub(began), time.Since(computing))
+	}
+	kill("a broker", w.machines[len(w.machines)-1], 500*time.Millisecond)
+	kill("the active controller", w.controller(), time.Second)
+}
+
+// controller is the machine of the active one.
+func (w *world) controller() *machine { return w.machines[w.machines[0].Requests().Quorum().Leader-1] }
+
+// create makes topics with so many partitions in all, and waits until every node shows them.
+func (w *world) create(t *testing.T, partitions int) {
+	t.Helper()
+	const each = 1000
+	admin := w.newClient()
+	for made := 0; made < partitions; made += each {
+		req, topic := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
+		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = fmt.Sprint("topic-", made/each), int32(min(each, partitions-made)), 3
+		req.Version, req.Topics = 7, append(req.Topics, topic)
+		var answer kmsg.Response
+		admin.send(w.controller().id, req, func(r kmsg.Response) { answer = r })
+		lacks := func(m *machine) bool {
+			_, ok := m.Requests().Image().Topic(topic.Topic)
+			return !ok
+		}
+		if !w.run(time.Minute, func() bool { return !slices.ContainsFunc(w.machines, lacks) }) {
+			t.Fatalf("not all nodes show %s; the answer was %+v", topic.Topic, answer)
+		}
+	}
+}
+
+// allShow returns whether all partitions are good in the images of all nodes that are up. It looks at each version once.
+func (w *world) allShow(good func(*metadata.Partition) bool) func() bool {
+	judged := map[int64]bool{}
+	bad := func(m *machine) bool {
+		if !m.up() {
+			return false
+		}
+		image := m.Requests().Image()
+		if _, ok := judged[image.Version]; !ok {
+			judged[image.Version] = false
+			for t := range image.Topics() {
+				if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return !good(p) }) {
+					judged[image.Version] = true
+				}
+			}
+		}
+		return judged[image.Version]
+	}
+	return func() bool { return !slices.ContainsFunc(w.machines, bad) }
+}
