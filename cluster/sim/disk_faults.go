@@ -60,10 +60,26 @@ func (m *machine) damageLog() {
 	m.start()
 	reported := func() bool { return !m.up() || m.badChecksum || slices.ContainsFunc(m.checked.replicas, corrupt) }
 	m.w.run(repairTime, func() bool { return reported() || m.w.whole() })
+	if !reported() { // the checks read up to the high watermark, which a follower learns late
+		committed := m.commitsWhatItHas()
+		m.w.run(repairTime, func() bool { return reported() || committed() })
+	}
 	if reported() {
 		m.replaceDisk()
 	}
 	m.damaged, m.badChecksum = false, false
+}
+
+// commitsWhatItHas returns whether the node knows all records as committed that it has now.
+func (m *machine) commitsWhatItHas() func() bool {
+	ends := map[partition]int64{}
+	for _, r := range m.checked.replicas {
+		if r.Loaded() {
+			ends[r.name] = r.Log().LogEndOffset()
+		}
+	}
+	waits := func(r *checkedReplica) bool { return r.Loaded() && r.HighWatermark() < ends[r.name] }
+	return func() bool { return !slices.ContainsFunc(m.checked.replicas, waits) }
 }
 
 func corrupt(r *checkedReplica) bool { return errors.Is(r.Log().Err(), engine.ErrCorrupt) }
