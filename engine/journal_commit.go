@@ -81,7 +81,7 @@ func (c *committer) makeDurable(commits []commit) (files int, err error) {
 	targets, names, fresh := c.targets[:0], 0, false
 	for i := range commits {
 		m := &commits[i]
-		if m.journaled {
+		if m.journaled = m.journaled || m.empty(); m.journaled {
 			continue
 		}
 		m.direct()

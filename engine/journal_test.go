@@ -487,3 +487,36 @@ func testWriteback(t *testing.T, batch, enough int64) {
 		t.Error("the journal was flushed, so this shows nothing")
 	}
 }
+
+// An append that comes when a round has taken its log, but has not looked at it yet, is part of that round and asks for
+// another. That one has nothing to sync, and what only the journal has is still known as that.
+func TestRoundWithoutNewBytesSyncsNothing(t *testing.T) {
+	mem := vfs.NewMem()
+	m, logs := journaledLogs(t, mem, 3, 2)
+	fresh := create(t, m, TopicPartition{"j", 3}, testLogConfig()) // not even its name is synced
+	appendBatch(t, fresh, batchSpec{value: "first"})
+	m.Step()
+	before := m.Dirs()[0].Commits
+	for _, l := range append(logs, fresh) {
+		l.dir.committer.request(l)
+	}
+	m.Step()
+	if now := m.Dirs()[0].Commits; now.Rounds == before.Rounds || now.Files != before.Files {
+		t.Errorf("%d rounds have synced %d files", now.Rounds-before.Rounds, now.Files-before.Files)
+	}
+
+	if err := m.dirs[0].flushJournal(false); err != nil {
+		t.Fatal(err)
+	}
+	appendBatch(t, logs[0], batchSpec{value: "its frame tells that those before are not needed"})
+	m.Step()
+	after := openManager(t, Config{FS: mem.Crash(0), Stepped: true})
+	for _, l := range append(logs, fresh) {
+		if found, ok := after.Log(l.tp); !ok || found.LogEndOffset() != l.LogEndOffset() {
+			t.Errorf("%s has lost records", l.tp)
+		}
+	}
+	if err := errors.Join(m.Close(), after.Close()); err != nil {
+		t.Fatal(err)
+	}
+}

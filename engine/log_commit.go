@@ -16,7 +16,7 @@ type commit struct {
 	syncNames  bool          // names of segments in dir are not durable
 	syncParent bool          // nor are partition.metadata and the name of dir
 	saves      int           // syncs saved if it goes to the journal
-	journaled  bool          // it does
+	journaled  bool          // it does, or it is empty: what only the journal has stays there
 	segments   []*LogSegment // to be synced: pinned, with syncMu held; only if not journaled
 	err        error
 }
@@ -91,6 +91,12 @@ func (c *commit) bytes() (n int64) {
 		n += r.to - r.from
 	}
 	return n
+}
+
+// empty says that the round before has taken all: an append between its begin and beginCommit asks for one more. The
+// segments need no sync then, unless the log leaves the journal.
+func (c *commit) empty() bool {
+	return len(c.ranges) == 0 && !c.syncNames && !c.syncParent && c.log.outside.Load() == 0
 }
 
 // direct decides that the commit goes to the segments, and takes those along that only the journal has made durable so
