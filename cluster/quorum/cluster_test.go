@@ -20,14 +20,15 @@ import (
 // world is a cluster of voters in one goroutine: virtual time, a network that loses and delays, disks
 // that survive their node. The same seed makes the same history.
 type world struct {
-	t      *testing.T
-	rnd    *rand.Rand
-	now    time.Time
-	events events
-	order  int
-	nodes  []*testNode
-	cut    map[[2]int32]bool // one way
-	loss   float64
+	t       *testing.T
+	rnd     *rand.Rand
+	now     time.Time
+	events  events
+	order   int
+	nodes   []*testNode
+	cut     map[[2]int32]bool // one way
+	loss    float64
+	timeout time.Duration // LeaderTimeout of nodes that start, 0 for the default
 
 	leaders   map[int32]int32  // by epoch
 	committed map[int64][]byte // what any voter called committed, by offset
@@ -195,7 +196,7 @@ func (n *testNode) start() {
 		Self: quorum.Member{ID: n.id, Directory: n.directory, Host: fmt.Sprint("c", n.id), Port: 9093}, Voters: n.voters, Addresses: n.addresses(),
 		Log: n.log, FS: n.fs, StatePath: "/d/quorum", Dir: "/d", Clock: n, Executor: n, Background: n, Random: n,
 		Image: func() *metadata.MetadataImage { return n.image }, Restored: n.restored, SnapshotBytes: n.snapshots, RetentionBytes: 2 * n.snapshots,
-		Partitions: n.partitions, TailCut: n.tailCut, AutoJoin: n.autoJoin, Changed: func() {},
+		Partitions: n.partitions, TailCut: n.tailCut, AutoJoin: n.autoJoin, LeaderTimeout: n.w.timeout, Changed: func() {},
 		Send: n.send, Committed: n.committed, Logger: slog.New(slog.DiscardHandler),
 		Suggest: func(c quorum.Change) { n.q.Change(c, func(int64, error, error) {}) },
 		Leading: func(epoch int32) {
@@ -494,6 +495,28 @@ func TestFailoverOfCutLeader(t *testing.T) {
 		}
 		if last, heard := w.leader().last.id, w.leader().last.heard; last != l.id || from.Sub(heard) > 150*time.Millisecond {
 			t.Errorf("seed %d: %d led before and was heard %v before the cut, not %d", seed, last, from.Sub(heard), l.id)
+		}
+	}
+}
+
+// TestLeaderWaitsForAnswers: a leader gives the others the whole timeout to answer, also where it sends heartbeats more
+// often than it has to.
+func TestLeaderWaitsForAnswers(t *testing.T) {
+	for seed := range uint64(30) {
+		w := newWorld(t, seed, 3)
+		w.timeout = time.Second
+		w.heal()
+		if !w.run(10*time.Second, w.settled) {
+			t.Fatal("no cluster")
+		}
+		w.run(time.Second+time.Duration(w.rnd.Int64N(int64(time.Second))), nil)
+		l, from := w.leader(), w.now
+		for _, other := range w.nodes {
+			w.cut[[2]int32{other.id, l.id}] = true
+		}
+		w.run(5*time.Second, func() bool { return l.leading == 0 })
+		if took := w.now.Sub(from); took < 950*time.Millisecond || took > 2*time.Second {
+			t.Errorf("seed %d: the leader steps down %v after the last answer could come", seed, took)
 		}
 	}
 }

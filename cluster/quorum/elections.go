@@ -56,14 +56,14 @@ func (q *Quorum) turn() {
 			return
 		}
 		q.node.Tick()
-		if q.timing.beats++; q.timing.beats >= int(q.cfg.LeaderTimeout/q.cfg.heartbeatInterval()) {
-			q.timing.beats = 0
+		if q.timing.waited >= q.cfg.LeaderTimeout-q.cfg.heartbeatInterval()/2 {
+			q.timing.waited = 0
 			q.checkMajority()
 			q.forgetSilent()
 			q.sendAgain()
 		}
 		q.work()
-		q.after(clock.InStep(q.cfg.Clock, q.cfg.heartbeatInterval()))
+		q.nextBeat()
 		return
 	case q.alone():
 		q.campaign()
@@ -94,10 +94,17 @@ func (q *Quorum) LastLeader() (id int32, heard time.Time) { return q.timing.lead
 
 // beat begins the heartbeats of a leader.
 func (q *Quorum) beat() {
-	q.timing.beats = 0
+	q.timing.waited = 0
 	if !q.solitary() {
-		q.after(q.cfg.heartbeatInterval())
+		q.nextBeat()
 	}
+}
+
+// nextBeat has a leader wait for its next heartbeat.
+func (q *Quorum) nextBeat() {
+	wait := clock.InStep(q.cfg.Clock, q.cfg.heartbeatInterval())
+	q.timing.waited += wait
+	q.after(wait)
 }
 
 // checkMajority has a leader that a majority does not answer step down.

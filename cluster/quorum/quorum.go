@@ -548,6 +548,8 @@ type timing struct {
 	heard  time.Time // a sign of the leader
 	leader int32     // who gave it
 	gone   time.Time // a connection with the leader was closed
-	beats  int       // since the last look at who answers
 	stop   func()    // the one timer
+	// waited is the time between beats since the last look at who answers, as it was planned: a leader that has stood
+	// still does not blame the others.
+	waited time.Duration
 }
