@@ -115,7 +115,7 @@ type unit struct {
 // ceiling is a round number that is not below v.
 func (u unit) ceiling(v float64) float64 {
 	if v <= 0 {
-		return 1
+		return 2 // so that the middle is a whole number
 	}
 	scale := math.Pow(u.base, math.Floor(math.Log(v)/math.Log(u.base)))
 	for _, step := range []float64{1, 2, 4, 5, 8, 10, 20, 40, 50, 80, 100, 200, 400, 500, 800, 1000} {
