@@ -18,7 +18,12 @@ var faults = []fault{
 		}
 		return true
 	}},
-	{"power loss in a write", func(w *world, m *machine) bool { return w.stop(m, func() { m.fault.CrashAfter(1 + w.rand.IntN(30)) }) }},
+	{"power loss in a write", func(w *world, m *machine) bool {
+		return w.stop(m, func() {
+			m.doomed = true
+			m.fault.CrashAfter(1 + w.rand.IntN(30))
+		})
+	}},
 	{"kill", func(w *world, m *machine) bool { return w.stop(m, func() { m.crash(false) }) }},
 	{"controlled stop", func(w *world, m *machine) bool { return w.stop(m, m.leave) }},
 	{"standstill", func(w *world, m *machine) bool {

@@ -40,6 +40,7 @@ type running struct {
 	machine *machine
 	fault   *vfs.Fault
 	leaving bool
+	doomed  bool // it loses power in one of its next writes
 	closed  bool // its logs
 	checked checked
 	early   []func() // requests of clients that came before the node served

@@ -143,10 +143,10 @@ func (w *world) behind() (names string) {
 	return names
 }
 
-// whole reports whether the cluster can lose one disk: it has recovered, no node stands still, all replicas are in sync and
-// stay where they are, and all controllers may vote.
+// whole reports whether the cluster can lose one disk: it has recovered, no node stands still or is about to go, all replicas
+// are in sync and stay where they are, and all controllers may vote.
 func (w *world) whole() bool {
-	if !w.recovered() || w.moving || slices.ContainsFunc(w.machines, func(m *machine) bool { return m.asleep.After(w.Now()) }) {
+	if !w.recovered() || w.moving || slices.ContainsFunc(w.machines, func(m *machine) bool { return m.leaving || m.doomed || m.asleep.After(w.Now()) }) {
 		return false
 	}
 	for t := range w.machines[0].Requests().Image().Topics() {
