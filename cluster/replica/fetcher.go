@@ -54,6 +54,8 @@ type fetcher struct {
 	epoch   int32 // of the session's next request
 	sent    int   // fetches, ever; every other one goes on a connection of its own
 	waiting int   // fetches under way
+	// brokerEpoch is this broker's when the session began.
+	brokerEpoch int64
 	// sessionless: the leader does not keep a session.
 	sessionless bool
 	paused      bool // after a failure
@@ -246,6 +248,10 @@ func (f *fetcher) fetch() {
 	if !ok {
 		f.pause()
 		return
+	}
+	if epoch := f.m.cfg.BrokerEpoch(); epoch > f.brokerEpoch && f.waiting == 0 {
+		// A leader keeps the old epoch for each partition until it is named again, and lets that one into no ISR.
+		f.session, f.brokerEpoch = 0, epoch
 	}
 	if f.session == 0 {
 		f.tellAll()

@@ -595,3 +595,16 @@ func TestIdleReplicasJoin(t *testing.T) {
 		}
 	}
 }
+
+// TestNewBrokerEpoch: a follower that has registered anew while it ran joins the ISR again, also where nothing is written.
+func TestNewBrokerEpoch(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(time.Second)
+	s.nodes[2].epoch = s.image.Version + 1
+	s.change(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 3, Epoch: s.nodes[2].epoch}},
+		&metadata.PartitionChangeRecord{TopicID: testID, ISR: []int32{1, 2}})
+	s.run(2 * time.Second)
+	if state := s.state(0); len(state.ISR) != 3 {
+		t.Errorf("%+v", *state)
+	}
+}

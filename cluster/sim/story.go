@@ -60,7 +60,7 @@ func (w *world) live() {
 		w.failf("the cluster has not recovered a minute after the last fault")
 	}
 	if !w.run(time.Minute, w.ended) {
-		w.failf("clients have not come to an end a minute after the cluster has recovered")
+		w.failf("clients have not come to an end a minute after the cluster has recovered; not in sync: %s", w.behind())
 	}
 	w.history.complete()
 	if found := w.judged(); len(found) > 0 {
