@@ -8,17 +8,23 @@ import (
 const (
 	// maxGap bounds the gap: with 512 KiB in a read, pacing leaves readers 260 MB/s at least.
 	maxGap = 2 * time.Millisecond
+	// Commits that are still late after cureTime of a wideGap have another cause than reads.
+	wideGap  = maxGap * 9 / 10
+	cureTime = time.Second
 	// gapGain and gapHalfLife set where the gap comes to rest. It grows by 1/gapGain of the time by
-	// which commits are late. So a gap of 1 ms holds when commits are late for 0.14 % of the time,
+	// which commits are late. So a gap of 1 ms holds when commits are late for 0.28 % of the time,
 	// which leaves their 99th percentile alone.
-	gapGain     = 8
+	gapGain     = 16
 	gapHalfLife = 4 * time.Second
 	// leastUsual is the least that a commit is expected to take. Waiting for a processor can cost
 	// that much, and fewer reads would not help.
 	leastUsual = 500 * time.Microsecond
-	// usualStep is the share by which the estimate of the usual time rises: 1/8. It falls 100 times
-	// slower, and so settles where one commit in a hundred takes longer.
-	usualStep = 8
+	// usualStep is the share by which the estimate of the usual time rises: 1/32. It falls 100 times
+	// slower, and so settles where one of a hundred commits takes longer, of the last few thousand.
+	usualStep = 32
+	// forgetStep is the share by which that estimate falls with each commit beside reads, from which
+	// it cannot learn. So one that has become too high is tested anew, within minutes.
+	forgetStep = 400_000
 	// readsLinger is for how long after a read late commits are blamed on reads.
 	readsLinger = 100 * time.Millisecond
 	// catchUpFactor is how many bytes may be read without a gap for each byte that is committed, so
@@ -39,6 +45,7 @@ const (
 type pacer struct {
 	usual  time.Duration // the 99th percentile of commits when reads are not to blame
 	gap    time.Duration // from the start of one read to that of the next, as of asked
+	narrow time.Time     // when a commit last found it below wideGap
 	asked  time.Time     // when the last read asked for its turn
 	turn   time.Time     // the turn of that read
 	credit int64         // bytes that may be read without a gap
@@ -52,11 +59,16 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 		p.credit = min(p.credit+catchUpFactor*bytes, maxCredit)
 		p.gap = min(p.gap+max(0, took-2*p.usual)/gapGain, maxGap)
 	}
+	if p.gap < wideGap {
+		p.narrow = ended
+	}
 	switch {
-	case took <= p.usual:
-		p.usual -= p.usual / (100 * usualStep)
-	case !reading || p.gap == maxGap: // what the widest gap does not cure has another cause
+	case reading && ended.Sub(p.narrow) < cureTime: // the reads may be to blame
+		p.usual -= p.usual / forgetStep
+	case took > p.usual:
 		p.usual += p.usual / usualStep
+	default:
+		p.usual -= p.usual / (100 * usualStep)
 	}
 }
 

@@ -1,17 +1,23 @@
 package pagecache
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 )
 
 // paceFor runs a pacer for a minute, with a reader that wants 2,600 MB/s and a commit of so many
-// bytes each millisecond. commitTime says how long a commit takes, given the MB/s of the last 100 ms.
+// bytes each millisecond. The commits have begun 10 s before the reader. commitTime says how long a
+// commit takes, given the MB/s of the last 100 ms.
 // It returns the reader's MB/s and the share of commits that took over 2 ms.
 func paceFor(bytes int64, commitTime func(rate int) time.Duration) (rate int, slow float64) {
 	const read, readTime, seconds = jobPieces * pieceBytes, 200 * time.Microsecond, 60
 	var p pacer
 	start := time.Unix(1_700_000_000, 0)
+	for ms := -10_000; ms < 0; ms++ {
+		now := start.Add(time.Duration(ms) * time.Millisecond)
+		p.committed(now, now.Add(commitTime(0)), bytes)
+	}
 	var reads []time.Time
 	next, recent := start, 0
 	for ms := range seconds * 1000 {
@@ -48,6 +54,47 @@ func TestPacer(t *testing.T) {
 	}
 	if rate, _ := paceFor(1000, always(10*time.Millisecond)); rate < 2000 {
 		t.Errorf("beside commits that are slow in any case reads get %d MB/s", rate)
+	}
+}
+
+// A virtual disk has slow commits now and then, whoever reads.
+func TestPacerDoesNotBlameReadsForNoise(t *testing.T) {
+	chance := rand.New(rand.NewPCG(1, 1))
+	noisy := func(int) time.Duration {
+		if chance.IntN(50) == 0 {
+			return time.Millisecond + time.Duration(chance.Int64N(int64(4*time.Millisecond)))
+		}
+		return 200 * time.Microsecond
+	}
+	if rate, _ := paceFor(1000, noisy); rate < 2000 {
+		t.Errorf("reads get %d MB/s", rate)
+	}
+}
+
+func TestPacerLearnsThatCommitsHaveBecomeSlow(t *testing.T) {
+	commits := 0
+	slower := func(int) time.Duration {
+		if commits++; commits > 15_000 {
+			return 10 * time.Millisecond
+		}
+		return 200 * time.Microsecond
+	}
+	if rate, _ := paceFor(1000, slower); rate < 2000 {
+		t.Errorf("reads get %d MB/s", rate)
+	}
+}
+
+// The usual time of a burst of writes does not excuse late commits for as long as reads go on.
+func TestPacerForgetsBesideReads(t *testing.T) {
+	now := time.Unix(1_700_000_000, 0)
+	p := pacer{usual: 20 * time.Millisecond, asked: now, turn: now}
+	for range 600_000 {
+		now = now.Add(time.Millisecond)
+		p.reserve(now, pieceBytes)
+		p.committed(now, now.Add(200*time.Microsecond), 0)
+	}
+	if p.committed(now, now.Add(10*time.Millisecond), 0); p.gap == 0 {
+		t.Errorf("after 10 minutes of commits of 0.2 ms one of 10 ms is not late: the usual time is %v", p.usual)
 	}
 }
 

@@ -461,6 +461,7 @@ func TestLateCommitSlowsReads(t *testing.T) {
 		c := &r.deviceLocked(1).commits
 		stalled := c.Begin()
 		r.reader(r.newFile(10)).through(10*mib, 0)
+		time.Sleep(gapGain * maxGap)
 		c.End(stalled, 0)
 		began := time.Now()
 		r.reader(r.newFile(10)).through(10*mib, 0)
