@@ -53,7 +53,8 @@ func TestLargeCluster(t *testing.T) {
 		if !w.run(most, w.allShow(func(p *metadata.Partition) bool { return p.Leader != m.id && p.Leader != metadata.NoLeader })) {
 			t.Fatalf("%v after %s died, not all brokers know the new leaders", most, what)
 		}
-		t.Logf("%s dies: all brokers know the new leaders after %v; simulating all nodes took %v", what, w.Now().Sub(began), time.Since(computing))
+		t.Logf("%s dies: all brokers know the new leaders after %v; simulating all nodes took %v",
+			what, w.Now().Sub(began), time.Since(computing))
 	}
 	kill("a broker", w.machines[len(w.machines)-1], 500*time.Millisecond)
 	kill("the active controller", w.controller(), time.Second)

@@ -146,7 +146,8 @@ func (w *world) behind() (names string) {
 // whole reports whether the cluster can lose one disk: it has recovered, no node stands still or is about to go, all replicas
 // are in sync and stay where they are, and all controllers may vote.
 func (w *world) whole() bool {
-	if !w.recovered() || w.moving || slices.ContainsFunc(w.machines, func(m *machine) bool { return m.leaving || m.doomed || m.asleep.After(w.Now()) }) {
+	absent := func(m *machine) bool { return m.leaving || m.doomed || m.asleep.After(w.Now()) }
+	if !w.recovered() || w.moving || slices.ContainsFunc(w.machines, absent) {
 		return false
 	}
 	for t := range w.machines[0].Requests().Image().Topics() {
