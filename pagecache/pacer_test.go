@@ -7,15 +7,14 @@ import (
 )
 
 // paceFor runs a pacer for a minute, with a reader that wants 2,600 MB/s and a commit of so many
-// bytes each millisecond. The commits have begun 10 s before the reader. commitTime says how long a
+// bytes each millisecond. The commits begin earlier by quiet. commitTime says how long a
 // commit takes, given the MB/s of the last 100 ms.
 // It returns the reader's MB/s and the share of commits that took over 2 ms.
-func paceFor(bytes int64, commitTime func(rate int) time.Duration) (rate int, slow float64) {
+func paceFor(quiet time.Duration, bytes int64, commitTime func(rate int) time.Duration) (rate int, slow float64) {
 	const read, readTime, seconds = jobPieces * pieceBytes, 200 * time.Microsecond, 60
 	var p pacer
 	start := time.Unix(1_700_000_000, 0)
-	for ms := -10_000; ms < 0; ms++ {
-		now := start.Add(time.Duration(ms) * time.Millisecond)
+	for now := start.Add(-quiet); now.Before(start); now = now.Add(time.Millisecond) {
 		p.committed(now, now.Add(commitTime(0)), bytes)
 	}
 	var reads []time.Time
@@ -46,14 +45,18 @@ func TestPacer(t *testing.T) {
 		}
 		return 200 * time.Microsecond
 	}
-	if rate, _ := paceFor(1000, always(200*time.Microsecond)); rate < 2600 {
-		t.Errorf("reads that hurt no commit get %d MB/s", rate)
-	}
-	if rate, slow := paceFor(1000, quota); rate < 300 || slow > 0.01 {
-		t.Errorf("on a device with a quota of 600 MB/s reads get %d MB/s, and %.1f %% of the commits are slow", rate, 100*slow)
-	}
-	if rate, _ := paceFor(1000, always(10*time.Millisecond)); rate < 2000 {
-		t.Errorf("beside commits that are slow in any case reads get %d MB/s", rate)
+	for _, quiet := range []time.Duration{0, 10 * time.Second} { // after a restart, reads come with the first commit
+		t.Run(quiet.String(), func(t *testing.T) {
+			if rate, _ := paceFor(quiet, 1000, always(200*time.Microsecond)); rate < 2600 {
+				t.Errorf("reads that hurt no commit get %d MB/s", rate)
+			}
+			if rate, slow := paceFor(quiet, 1000, quota); rate < 300 || slow > 0.01 {
+				t.Errorf("on a device with a quota of 600 MB/s reads get %d MB/s, and %.1f %% of the commits are slow", rate, 100*slow)
+			}
+			if rate, _ := paceFor(quiet, 1000, always(10*time.Millisecond)); rate < 2000 {
+				t.Errorf("beside commits that are slow in any case reads get %d MB/s", rate)
+			}
+		})
 	}
 }
 
@@ -66,7 +69,7 @@ func TestPacerDoesNotBlameReadsForNoise(t *testing.T) {
 		}
 		return 200 * time.Microsecond
 	}
-	if rate, _ := paceFor(1000, noisy); rate < 2000 {
+	if rate, _ := paceFor(10*time.Second, 1000, noisy); rate < 2000 {
 		t.Errorf("reads get %d MB/s", rate)
 	}
 }
@@ -79,7 +82,7 @@ func TestPacerLearnsThatCommitsHaveBecomeSlow(t *testing.T) {
 		}
 		return 200 * time.Microsecond
 	}
-	if rate, _ := paceFor(1000, slower); rate < 2000 {
+	if rate, _ := paceFor(10*time.Second, 1000, slower); rate < 2000 {
 		t.Errorf("reads get %d MB/s", rate)
 	}
 }
