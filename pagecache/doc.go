@@ -14,7 +14,8 @@
 //
 // and leaves again: a piece that a Warmer brought in, that its reader has passed and no other one is near, and that
 // does not lie in the tail of a log, is dropped 8 MiB of passed pieces later. So readers that catch up leave the page
-// cache as they found it, and what producers wrote and tail consumers read stays.
+// cache as they found it, and what producers wrote and tail consumers read stays. So does a file of which
+// twice its size has been dropped without a minute's rest: it is read over and over.
 //
 // A wrong "resident" (the kernel evicts when memory is short) costs one stall of the sender, never wrong data; see
 // Warmer.Missed.

@@ -46,7 +46,7 @@ type piece struct {
 	prev, next *piece
 	state      pieceState
 	warmed     bool      // a Warmer has brought it in, so it may be dropped
-	keep       bool      // belongs to the tail: not dropped
+	keep       bool      // belongs to the tail, or to a file that is read over and over: not dropped
 	waiters    []*waiter // while coming
 }
 

@@ -23,6 +23,9 @@ const (
 	maxAhead = 32
 	// firstAhead is how many are read ahead of one that begins a file or is found to read on.
 	firstAhead = 2
+	// dropsOfFile is how often a file's size is dropped of it until it counts as read over and over. Two readers that catch
+	// up far from each other still leave nothing behind.
+	dropsOfFile = 2
 )
 
 // stream is a reader that goes through a file, as far as it can be told from what is asked.
@@ -32,7 +35,7 @@ type stream struct {
 	dev  *device
 	next int64 // position it is expected to ask for
 	used time.Time
-	keep bool // it has reached the tail
+	keep bool // it has reached the tail, or its file is read over and over
 	at   *list.Element
 
 	ahead    int   // pieces to read ahead of it; grows with what is found cold, shrinks with what is not
@@ -48,13 +51,14 @@ type stream struct {
 // streamTable is a bounded number of streams; the one that was silent for longest goes first, at the latest when others have
 // read on for streamKept.
 type streamTable struct {
-	files  map[FileID][]*stream
-	recent list.List // of *stream, the latest first
-	limit  int
+	files   map[FileID][]*stream
+	dropped map[FileID]int64 // bytes, of the files that have streams
+	recent  list.List        // of *stream, the latest first
+	limit   int
 }
 
 func newStreamTable(limit int) *streamTable {
-	return &streamTable{files: map[FileID][]*stream{}, limit: max(limit, 1)}
+	return &streamTable{files: map[FileID][]*stream{}, dropped: map[FileID]int64{}, limit: max(limit, 1)}
 }
 
 // find returns the stream that is expected at off, nil when there is none.
@@ -95,8 +99,19 @@ func (t *streamTable) remove(s *stream) {
 	clear(t.files[s.id][len(left):])
 	if t.files[s.id] = left; len(left) == 0 {
 		delete(t.files, s.id)
+		delete(t.dropped, s.id)
 	}
 }
+
+// noteDropped counts a piece that is dropped behind the readers of a file.
+func (t *streamTable) noteDropped(id FileID) {
+	if len(t.files[id]) > 0 {
+		t.dropped[id] += pieceBytes
+	}
+}
+
+// readOften reports that a file comes from the disk over and over, because it is dropped over and over.
+func (t *streamTable) readOften(id FileID, size int64) bool { return t.dropped[id] >= dropsOfFile*size }
 
 // advance notes that the reader asks for the n bytes at off.
 func (t *streamTable) advance(s *stream, off int64, n int, now time.Time) {

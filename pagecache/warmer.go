@@ -178,13 +178,14 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 
 func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake func()) bool {
 	left, ours := 0, false
+	keep := r.Tail || w.streams.readOften(r.ID, max(r.Size, r.Off+int64(r.N)))
 	for i := first; i <= last; i++ {
 		switch p := w.pieces.get(pieceKey{r.ID, i}); {
 		case p == nil || p.state == pieceComing:
 			left++
 		default:
 			w.pieces.touch(p)
-			p.keep = p.keep || r.Tail
+			p.keep = p.keep || keep
 			ours = ours || p.warmed
 		}
 	}
@@ -197,7 +198,7 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 		w.resident.Add(1)
 		return true
 	}
-	s.file, s.keep = r.File, r.Tail
+	s.file, s.keep = r.File, keep
 	if ours && goesOn && r.Off+int64(r.N) > s.next {
 		// The next range is read here. Else sending it would drive the kernel's read-ahead.
 		s.ahead = max(s.ahead, int(last-first)+1)
@@ -271,8 +272,8 @@ func (w *Warmer) readAheadLocked(s *stream, from, size int64, now time.Time) {
 	}
 }
 
-// passLocked queues what the reader has passed to be dropped, unless it was there before the reader came, or lies in
-// the tail.
+// passLocked queues what the reader has passed to be dropped, unless it was there before the reader came, or is to
+// be kept.
 func (w *Warmer) passLocked(s *stream) {
 	to := (s.next - passedBehind) >> pieceShift / folioPieces * folioPieces
 	for ; s.passedTo < to; s.passedTo++ {

@@ -88,6 +88,38 @@ func TestWhatIsPassedIsDropped(t *testing.T) {
 	})
 }
 
+// Two readers that catch up leave nothing of a file behind. One that is read over and over stays, until it has had a rest.
+func TestFileThatIsReadOverAndOverStays(t *testing.T) {
+	bubble(t, Config{}, func(r *rig) {
+		f := r.newFile(100)
+		pass := func() (loaded uint64, cached int) {
+			before := r.Stats().WarmedBytes
+			r.reader(f).through(f.size, time.Millisecond)
+			r.settle()
+			return r.Stats().WarmedBytes - before, r.disk.count(f.id)
+		}
+		const few = passedLag + passedBehind/pieceBytes + dropAtOnce + 1
+		for i := range 2 {
+			if _, cached := pass(); cached > few {
+				t.Errorf("%d pieces are cached after pass %d", cached, i+1)
+			}
+		}
+		pass()
+		pass()
+		if loaded, cached := pass(); loaded != 0 || cached != 400 {
+			t.Errorf("the fifth pass read %d bytes from the disk, and left %d of 400 pieces", loaded, cached)
+		}
+
+		time.Sleep(streamKept)
+		r.reader(r.newFile(1)).ask(mib)
+		clear(r.disk.cached)
+		r.Missed(f.id)
+		if _, cached := pass(); cached > few {
+			t.Errorf("%d pieces are cached after one pass, a minute later", cached)
+		}
+	})
+}
+
 // A reader that reaches the tail drops nothing there, and goes on without dropping.
 func TestReaderAtTheTailStopsDropping(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {

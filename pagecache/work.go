@@ -150,6 +150,7 @@ func (w *Warmer) takePassedLocked(d *device) (run dropRun) {
 		}
 		d.passed.pop()
 		w.pieces.remove(p)
+		w.streams.noteDropped(next.key.file)
 		run.n++
 	}
 	return run
