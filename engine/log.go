@@ -45,7 +45,7 @@ type Log struct {
 	readings int
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
-	appendMu       sync.Mutex
+	appendMu       appendLock
 	path           string // guarded by appendMu after the log was published; changes when the log is deleted
 	producers      *producerState
 	closed         bool    // no more appends
