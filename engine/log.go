@@ -42,7 +42,7 @@ type Log struct {
 	loadMu  sync.Mutex
 	loadErr error // guarded by loadMu; a failed load is not tried again
 	// readings counts how often the files were read, the background's recovery included. Guarded by loadMu.
-	readings int
+	readings int32
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
 	appendMu       appendLock

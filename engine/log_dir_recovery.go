@@ -142,7 +142,7 @@ func (r *recoverer) batch(logs []*Log) error {
 // read once more.
 type recoveredLog struct {
 	log      *Log
-	readings int
+	readings int32
 	file     checkpointedOffsets
 }
 
