@@ -22,6 +22,7 @@ type committer struct {
 
 	mu      sync.Mutex
 	queue   []*Log
+	asked   time.Time // when the first of the queue came
 	leaving []departure
 	stopped bool
 	wake    chan struct{} // capacity 1
@@ -53,10 +54,17 @@ func (c *committer) request(l *Log) {
 		c.mu.Unlock()
 		return
 	}
-	l.commitQueued = true
-	c.queue = append(c.queue, l)
+	c.enqueueLocked(l)
 	c.mu.Unlock()
 	c.poke()
+}
+
+func (c *committer) enqueueLocked(l *Log) {
+	if len(c.queue) == 0 {
+		c.asked = c.dir.m.cfg.Clock.Now()
+	}
+	l.commitQueued = true
+	c.queue = append(c.queue, l)
 }
 
 func (c *committer) poke() {
@@ -87,7 +95,7 @@ func (c *committer) run() {
 func (c *committer) turn() (more, end bool) {
 	c.mu.Lock()
 	c.taken, c.queue = c.queue, c.taken[:0]
-	leaving := c.leaving
+	leaving, asked := c.leaving, c.asked
 	c.leaving = nil
 	for _, l := range c.taken {
 		l.commitQueued = false
@@ -109,13 +117,14 @@ func (c *committer) turn() (more, end bool) {
 	if len(c.taken) == 0 && len(leaving) == 0 {
 		return false, false
 	}
-	c.round(c.taken, leaving)
+	c.round(c.taken, leaving, asked)
 	clear(c.taken)
 	return true, false
 }
 
-// round makes durable what the logs have written, and voids what the journal holds of those that leave it.
-func (c *committer) round(logs []*Log, leaving []departure) {
+// round makes durable what the logs have written, and voids what the journal holds of those that leave it. The first of the
+// logs has waited since asked.
+func (c *committer) round(logs []*Log, leaving []departure, asked time.Time) {
 	began := c.dir.m.cfg.Clock.Now()
 	c.began.Store(began.UnixNano())
 	for len(c.commits) < len(logs) {
@@ -132,7 +141,11 @@ func (c *committer) round(logs []*Log, leaving []departure) {
 			logs[i].advanceDurable(commits[i].end)
 		}
 	}
-	syncing := c.device.Begin()
+	var waited time.Duration
+	if len(logs) > 0 {
+		waited = c.dir.m.cfg.Clock.Now().Sub(asked)
+	}
+	syncing := c.device.Begin(waited)
 	files, err := c.makeDurable(commits)
 	c.device.End(syncing, bytes)
 	for i := range commits {

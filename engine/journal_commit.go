@@ -54,8 +54,7 @@ func (c *committer) depart(leaving []departure) error {
 	}
 	for _, d := range leaving { // in the same round: what the journal holds is void only when the segments are durable
 		if d.log != nil && !d.log.commitQueued {
-			d.log.commitQueued = true
-			c.queue = append(c.queue, d.log)
+			c.enqueueLocked(d.log)
 		}
 	}
 	c.leaving = append(c.leaving, leaving...)

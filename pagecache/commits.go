@@ -28,8 +28,9 @@ type Commits struct {
 	pace    pacer
 }
 
-// Begin says that a commit begins. End must follow, with the time that Begin returns.
-func (c *Commits) Begin() (began time.Time) {
+// Begin says that a commit begins, which has waited so long for that. End must follow, with the
+// time that Begin returns.
+func (c *Commits) Begin(waited time.Duration) (began time.Time) {
 	if c == nil {
 		return began
 	}
@@ -37,7 +38,7 @@ func (c *Commits) Begin() (began time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running++
-	return c.now()
+	return c.now().Add(-waited)
 }
 
 // End says that a commit of so many bytes has ended.

@@ -11,13 +11,16 @@ const (
 	// Commits that are still late after cureTime of a wideGap have another cause than reads.
 	wideGap  = maxGap * 9 / 10
 	cureTime = time.Second
-	// gapGain and gapHalfLife set where the gap comes to rest. It grows by 1/gapGain of the time by
-	// which commits are late. So a gap of 1 ms holds when commits are late for 0.28 % of the time,
-	// which leaves their 99th percentile alone.
-	gapGain     = 16
-	gapHalfLife = 4 * time.Second
-	// leastUsual is the least that a commit is expected to take. Waiting for a processor can cost
-	// that much, and fewer reads would not help.
+	// latePercent of the usual time makes a commit late. Requests may take twice as long beside reads,
+	// and they wait in event loops, too.
+	latePercent = 140
+	// gapStep is how much a late commit widens the gap. Any other narrows it by a hundredth of that,
+	// so it comes to rest where one commit of a hundred is late.
+	gapStep = 20 * time.Microsecond
+	// gapHalfLife narrows the gap where commits are too few for that.
+	gapHalfLife = 10 * time.Second
+	// leastUsual is the least that a commit is expected to take. Waking a thread can cost that much,
+	// and fewer reads would not help.
 	leastUsual = 500 * time.Microsecond
 	// usualStep is the share by which the estimate of the usual time rises: 1/32. It falls 100 times
 	// slower, and so settles where one of a hundred commits takes longer, of the last few thousand.
@@ -40,8 +43,9 @@ const (
 // enough for that: a device with a quota, as most virtual ones have, is fast until the quota is
 // spent and then stops for everybody.
 //
-// A commit is late when it takes over twice the usual time. Late commits widen the gap between
-// reads, and time narrows it. Where reads do not hurt commits, there is no gap.
+// Reads take processors, too. So the time of a commit counts from when it was asked for. Late
+// commits widen the gap between reads, and the others narrow it. Where reads do not hurt commits,
+// there is no gap.
 type pacer struct {
 	usual  time.Duration // the 99th percentile of commits when reads are not to blame
 	gap    time.Duration // from the start of one read to that of the next, as of asked
@@ -57,7 +61,7 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	p.usual = max(p.usual, leastUsual)
 	if reading {
 		p.credit = min(p.credit+catchUpFactor*bytes, maxCredit)
-		p.gap = min(p.gap+max(0, took-2*p.usual)/gapGain, maxGap)
+		p.gap = min(max(0, p.gap+p.widening(took)), maxGap)
 	}
 	if p.gap < wideGap {
 		p.narrow = ended
@@ -70,6 +74,15 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	default:
 		p.usual -= p.usual / (100 * usualStep)
 	}
+}
+
+// widening is what a commit beside reads does to the gap. A long one has held up many requests, and
+// counts accordingly.
+func (p *pacer) widening(took time.Duration) time.Duration {
+	if late := p.usual * latePercent / 100; took > late {
+		return gapStep * (took / late)
+	}
+	return -gapStep / 100
 }
 
 // reserve gives a read of so many bytes its turn, and returns the time until then.

@@ -74,6 +74,20 @@ func TestPacerDoesNotBlameReadsForNoise(t *testing.T) {
 	}
 }
 
+// Reads take processors, and so make some commits a little slower: the more reads, the more commits.
+func TestPacerHoldsThe99thPercentile(t *testing.T) {
+	chance := rand.New(rand.NewPCG(1, 1))
+	crowded := func(rate int) time.Duration {
+		if chance.IntN(10_000) < rate-500 { // one of a hundred at 600 MB/s
+			return 2100 * time.Microsecond
+		}
+		return 1100 * time.Microsecond
+	}
+	if rate, slow := paceFor(10*time.Second, 1000, crowded); rate < 500 || slow > 0.015 {
+		t.Errorf("reads get %d MB/s, and %.1f %% of the commits are slow", rate, 100*slow)
+	}
+}
+
 func TestPacerLearnsThatCommitsHaveBecomeSlow(t *testing.T) {
 	commits := 0
 	slower := func(int) time.Duration {

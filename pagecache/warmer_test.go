@@ -223,14 +223,14 @@ func TestBudgetHoldsUnderAThousandReaders(t *testing.T) {
 				stop := make(chan struct{})
 				var commits, wg sync.WaitGroup
 				if tt.commits {
-					d.commits.End(d.commits.Begin(), 0)
+					d.commits.End(d.commits.Begin(0), 0)
 					commits.Go(func() {
 						for {
 							select {
 							case <-stop:
 								return
 							case <-time.After(sharedFor / 2):
-								d.commits.End(d.commits.Begin(), 0)
+								d.commits.End(d.commits.Begin(0), 0)
 							}
 						}
 					})
@@ -319,7 +319,7 @@ func TestReadsYieldToCommits(t *testing.T) {
 		rd := r.reader(f)
 		rd.off = mib // nothing is read ahead of who begins here
 		began := time.Now()
-		c.Begin()
+		c.Begin(0)
 		time.AfterFunc(300*time.Microsecond, func() { c.End(began, 0) })
 		rd.ask(pieceBytes)
 		if took := time.Since(began); took != 300*time.Microsecond+pieceTime {
@@ -328,7 +328,7 @@ func TestReadsYieldToCommits(t *testing.T) {
 		rd = r.reader(r.newFile(10))
 		rd.off = mib
 		began = time.Now()
-		c.Begin()
+		c.Begin(0)
 		rd.ask(pieceBytes)
 		if took := time.Since(began); took != commitYield+pieceTime {
 			t.Errorf("a read beside a commit without end took %v", took)
@@ -338,7 +338,7 @@ func TestReadsYieldToCommits(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		var none *Commits
-		none.End(none.Begin(), 0)
+		none.End(none.Begin(0), 0)
 	})
 }
 
@@ -352,7 +352,7 @@ func TestLessInFlightBesideCommits(t *testing.T) {
 		}
 		r.disk.most = 0
 		c := &r.deviceLocked(1).commits
-		c.End(c.Begin(), 0)
+		c.End(c.Begin(0), 0)
 		r.reader(r.newFile(20)).through(20*mib, 0)
 		r.settle()
 		if r.disk.most != 512<<10 {
@@ -489,16 +489,27 @@ func TestReadyAllocatesNothing(t *testing.T) {
 
 // A commit that stalls beside reads slows them down.
 func TestLateCommitSlowsReads(t *testing.T) {
-	bubble(t, Config{}, func(r *rig) {
-		c := &r.deviceLocked(1).commits
-		stalled := c.Begin()
-		r.reader(r.newFile(10)).through(10*mib, 0)
-		time.Sleep(gapGain * maxGap)
-		c.End(stalled, 0)
-		began := time.Now()
-		r.reader(r.newFile(10)).through(10*mib, 0)
-		if took := time.Since(began); took < 15*maxGap || took > 21*maxGap {
-			t.Errorf("20 reads took %v", took)
-		}
-	})
+	const stall = maxGap / gapStep * leastUsual * latePercent / 100
+	for name, commit := range map[string]func(*Commits){
+		"at the device": func(c *Commits) {
+			began := c.Begin(0)
+			time.Sleep(stall)
+			c.End(began, 0)
+		},
+		"before it began": func(c *Commits) { c.End(c.Begin(stall), 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, Config{}, func(r *rig) {
+				c := &r.deviceLocked(1).commits
+				c.End(c.Begin(0), 0)
+				r.reader(r.newFile(10)).through(10*mib, 0)
+				commit(c)
+				began := time.Now()
+				r.reader(r.newFile(10)).through(10*mib, 0)
+				if took := time.Since(began); took < 15*maxGap || took > 21*maxGap {
+					t.Errorf("20 reads took %v", took)
+				}
+			})
+		})
+	}
 }
