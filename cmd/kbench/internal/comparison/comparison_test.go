@@ -103,18 +103,24 @@ func TestCompareInterleaves(t *testing.T) {
 		if round == 0 {
 			duration, theirs, verify = "2s", "3s", " --verify"
 		}
-		want = append(want,
+		first := []string{
 			"settle ours",
 			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7%s -t tail-%d --rate 10", duration, verify, round),
 			"settle ours", "evict /ours",
 			fmt.Sprintf("kbench consume --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7 -t cold", duration),
 			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7%s -t tail-%d", duration, verify, round),
+		}
+		second := []string{
 			"settle theirs",
 			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:2 --topic tail-theirs --warm-up 1s --duration %s -t tail-%d --rate 10 --topic-config a=b", theirs, round),
 			"settle theirs", "evict /theirs",
 			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:2 --topic tail-theirs --warm-up 1s --duration %s -t tail-%d --topic-config a=b", theirs, round),
 			fmt.Sprintf("reader --for %s 1s -t cold", theirs),
-		)
+		}
+		if round == 2 {
+			first, second = second, first
+		}
+		want = append(append(want, first...), second...)
 	}
 	// What runs beside another begins before or after it.
 	for i := range log[:len(log)-1] {
@@ -136,7 +142,7 @@ func TestCompareInterleaves(t *testing.T) {
 		}
 	}
 	wantRuns := []string{"1ours quiet", "1ours loaded", "1ours readers", "1theirs quiet", "1theirs loaded", "1theirs readers",
-		"2ours quiet", "2ours loaded", "2ours readers", "2theirs quiet", "2theirs loaded", "2theirs readers"}
+		"2theirs quiet", "2theirs loaded", "2theirs readers", "2ours quiet", "2ours loaded", "2ours readers"}
 	if diff := cmp.Diff(wantRuns, runs); diff != "" {
 		t.Error(diff)
 	}

@@ -2,7 +2,7 @@
 // every run said, and makes tables and a report of it.
 //
 //	System    an endpoint, or a program that measures something else, with what it promises     (system.go)
-//	Compare   runs a scenario: A B C, A B C, ...                                                (rounds.go)
+//	Compare   runs a scenario: A B C, C B A, ...                                                (rounds.go)
 //	Outcome   what came of it, raw; Results is many of them, a file                             (outcome.go)
 //	Figure    a number of a run's result, found by its name                                     (figure.go)
 //	Line      a figure of all systems, with spreads, ratios and verdicts                        (line.go, spread.go)

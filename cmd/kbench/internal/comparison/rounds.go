@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,7 +75,7 @@ func Compare(ctx context.Context, o *Options) (*Outcome, error) {
 		}
 	}
 	for round := range o.Rounds + 1 {
-		for i := range o.Systems {
+		for i := range turns(o.Systems, round) {
 			for j := range o.Scenario.Runs {
 				s, r := &o.Systems[i], &o.Scenario.Runs[j]
 				if err := c.undisturbed(ctx, round, s, r); err != nil {
@@ -91,6 +92,15 @@ func Compare(ctx context.Context, o *Options) (*Outcome, error) {
 		out.Systems = append(out.Systems, Side{Name: s.Name, Durability: s.Durability, Version: s.Version, Settings: s.Settings})
 	}
 	return out, nil
+}
+
+// turns is the order of the systems in a round: backwards in every second one that counts. A system finds memory and disk
+// as the one before it has left them, and that must not always be the same one.
+func turns(systems []System, round int) iter.Seq2[int, System] {
+	if round > 0 && round%2 == 0 {
+		return slices.Backward(systems)
+	}
+	return slices.All(systems)
 }
 
 // counted is the duration of a run that counts.
