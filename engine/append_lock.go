@@ -14,8 +14,8 @@ type appendLock struct {
 	spinning atomic.Bool
 }
 
-// appendSpins is how often a taken lock is tried: for some 50 us, the time of two writes of 16 KiB. With two loops that write such
-// batches to the page cache, that gave 1.2 times the rate at half the p99. Half of it gave less, four times as much no more.
+// appendSpins is how often a taken lock is tried: for tens of microseconds, as long as a write of 16 KiB takes. With two
+// loops that write such batches to the page cache, that gave 1.0 to 1.2 times the rate at half the p99.
 const appendSpins = 50_000
 
 // lockSoon is Lock for those who expect the holder to be another append. One of them spins for a while; more would burn
