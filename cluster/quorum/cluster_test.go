@@ -464,9 +464,9 @@ func TestEmptyDisksElectNobody(t *testing.T) {
 	}
 }
 
-// TestFailover measures in virtual time how long a cluster is without leader after a crash.
+// TestFailover measures in virtual time how long a cluster is without leader after a crash. A split vote would take longer.
 func TestFailover(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(300) {
 		w := formed(t, seed, 3)
 		l, from := w.leader(), w.now
 		l.kill()
@@ -475,6 +475,34 @@ func TestFailover(t *testing.T) {
 		}
 		if took := w.now.Sub(from); took > 200*time.Millisecond {
 			t.Errorf("seed %d: %v without leader", seed, took)
+		}
+	}
+}
+
+// TestNewLeaderStays: the voters of a leader do not stand against it, neither in a new cluster nor after a crash.
+func TestNewLeaderStays(t *testing.T) {
+	for seed := range uint64(300) {
+		w := newWorld(t, seed, 3)
+		w.heal()
+		for _, when := range []string{"in a new cluster", "after a crash"} {
+			if !w.run(5*time.Second, func() bool { return w.leader() != nil }) {
+				t.Fatalf("seed %d: no leader %s", seed, when)
+			}
+			l, followed := w.leader(), map[*testNode]bool{}
+			left := func() bool {
+				for _, n := range w.nodes {
+					follows := n.q.Status().Leader == l.id
+					if n.up && followed[n] && !follows {
+						return true
+					}
+					followed[n] = follows
+				}
+				return false
+			}
+			if w.run(2*time.Second, left) {
+				t.Fatalf("seed %d: a voter leaves the leader %s", seed, when)
+			}
+			l.kill()
 		}
 	}
 }

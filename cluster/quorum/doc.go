@@ -13,8 +13,8 @@
 //
 // One voter alone leads at once. With more, a voter that has not heard from a leader for a random
 // time asks the others for their votes. A voter that hears of a closed connection to the leader
-// does not wait for that time. Raft's own clock runs on the leader only: time and chance of
-// elections come from Config, so that a simulator repeats them.
+// does not wait for that time. One that gives its vote waits for the outcome. Raft's own clock runs on
+// the leader only: time and chance of elections come from Config, so that a simulator repeats them.
 //
 // # A voter that lost its disk, or has an older one
 //

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -80,7 +81,7 @@ func (q *Quorum) turn() {
 		wait = q.timing.heard.Add(q.cfg.LeaderTimeout).Sub(q.cfg.Clock.Now())
 	case q.votes && !q.abstains():
 		q.campaign()
-		spread = min(spread, electionPause)
+		spread = q.electionTime()
 		wait = spread
 	}
 	if !heard && !q.votes || q.outdated() || q.cfg.AutoJoin && !q.votes {
@@ -88,6 +89,12 @@ func (q *Quorum) turn() {
 	}
 	q.after(wait + q.randomUpTo(spread))
 }
+
+// electionTime is what an election is given at least before the next one.
+func (q *Quorum) electionTime() time.Duration { return min(q.cfg.LeaderTimeout/4, electionPause) }
+
+// awaitCandidate has a voter that has given its vote wait with an election of its own, which would depose the winner.
+func (q *Quorum) awaitCandidate() { q.after(q.electionTime() + q.randomUpTo(q.electionTime())) }
 
 // LastLeader is the voter that led before this one, NoLeader if none was heard of, and when that was. Leading may call it.
 func (q *Quorum) LastLeader() (id int32, heard time.Time) { return q.timing.leader, q.timing.heard }
@@ -155,8 +162,17 @@ func (q *Quorum) Disconnected(node int32) {
 			return
 		}
 		q.timing.gone = q.cfg.Clock.Now()
-		q.after(q.randomUpTo(leaderGoneDelay))
+		q.after(q.ownMoment())
 	})
+}
+
+// ownMoment is when this voter asks for votes after all have learned at once that nobody leads. Each has its part of
+// leaderGoneDelay, in the order of their ids, and leaves half of it free for the messages: two that ask at once split the votes.
+func (q *Quorum) ownMoment() time.Duration {
+	others := slices.DeleteFunc(slices.Clone(q.voters), func(id int32) bool { return id == q.role.leader })
+	place, _ := slices.BinarySearch(others, q.cfg.Self.ID)
+	part := leaderGoneDelay / time.Duration(len(others)+1)
+	return time.Duration(place)*part + q.randomUpTo(part/2)
 }
 
 // randomUpTo returns a duration in [0, d). Without random bytes it is 0.

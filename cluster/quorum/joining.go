@@ -210,7 +210,7 @@ func (q *Quorum) becomeMember() {
 		q.fail(err)
 		return
 	}
-	q.after(q.randomUpTo(leaderGoneDelay))
+	q.after(q.ownMoment())
 	if q.store.last() > 0 {
 		q.after(q.cfg.LeaderTimeout)
 	}

@@ -334,6 +334,9 @@ func (q *Quorum) step(m *pb.Message) {
 		q.cfg.Logger.Debug("message between controllers ignored", "from", nodeID(m.GetFrom()), "type", m.GetType().String(), "err", err)
 	}
 	q.work()
+	if m.GetType() == pb.MsgVote && m.GetTerm() == q.state.Term && m.GetFrom() == q.state.Vote {
+		q.awaitCandidate()
+	}
 	q.caughtUp(m)
 	if c := m.GetCommit(); c > 0 && q.applied >= c && q.state.Remembers && m.GetTerm() == q.state.Term {
 		q.nowCurrent()
@@ -461,6 +464,9 @@ func (q *Quorum) changeRole() {
 	if s.Lead != raft.None {
 		leader = nodeID(s.Lead)
 	}
+	if epoch != q.role.epoch {
+		q.timing.gone = time.Time{}
+	}
 	if leader != q.role.leader || epoch != q.role.epoch {
 		q.abandon(ErrNotCommitted)
 		q.role = role{leader: leader, epoch: epoch}
@@ -547,7 +553,7 @@ func (q *Quorum) Close(done func()) {
 type timing struct {
 	heard  time.Time // a sign of the leader
 	leader int32     // who gave it
-	gone   time.Time // a connection with the leader was closed
+	gone   time.Time // a connection with the leader of this epoch was closed
 	stop   func()    // the one timer
 	// waited is the time between beats since the last look at who answers, as it was planned: a leader that has stood
 	// still does not blame the others.
