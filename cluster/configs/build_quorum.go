@@ -91,6 +91,9 @@ const (
 // leastTimeout is what is waited at least for a sign of life of another node.
 const leastTimeout = 100 * time.Millisecond
 
+// longestBackoff bounds the pause before a controller is asked again: an election does not end that pause.
+const longestBackoff = time.Second
+
 // rackAware reports whether consumers read from the replica in their rack.
 func (p *parser) rackAware() bool {
 	switch p.text("replica.selector.class") {
@@ -120,7 +123,7 @@ func (p *parser) buildCluster(b *Broker) {
 		AutoJoin:        p.boolean("controller.quorum.auto.join.enable"),
 		ElectionTimeout: max(leastTimeout, p.duration("controller.quorum.election.timeout.ms")),
 		RequestTimeout:  max(leastTimeout, p.duration("controller.quorum.request.timeout.ms")),
-		RetryBackoff:    p.duration("controller.quorum.retry.backoff.ms"),
+		RetryBackoff:    min(longestBackoff, p.duration("controller.quorum.retry.backoff.ms")),
 	}
 	m := &b.Quorum.Metadata
 	if m.SnapshotInterval == 0 {

@@ -27,7 +27,7 @@ var quorumKeys = []*Def{
 	obeyed(Int, "controller.quorum.request.timeout.ms", "2000", atLeast(0), ReadOnly,
 		"Time to wait for a controller's answer, in milliseconds; at least 100."),
 	obeyed(Int, "controller.quorum.retry.backoff.ms", "20", atLeast(0), ReadOnly,
-		"Pause before a controller is asked again, in milliseconds."),
+		"Pause before a controller is asked again, in milliseconds; at most 1000."),
 	obeyed(Boolean, "controller.quorum.auto.join.enable", "false", nil, ReadOnly,
 		"Whether a new controller gets a vote by itself, when it has caught up. Without that, kserver cluster add gives it one."),
 	inert(Int, "controller.quorum.fetch.max.bytes", "1048576", atLeast(1), ReadOnly, notePushed,

@@ -32,11 +32,11 @@ func TestLimitsDocument(t *testing.T) {
 	}
 }
 
-// TestTimesBetweenNodes: with the smallest times that are accepted nodes still reach each other.
+// TestTimesBetweenNodes: with the smallest times and the longest pause that are accepted nodes still reach each other.
 func TestTimesBetweenNodes(t *testing.T) {
 	b, err := ParseBroker(FlagSetting("log.dirs", "/d"), FlagSetting("controller.quorum.request.timeout.ms", "0"),
-		FlagSetting("replica.fetch.wait.max.ms", "-5"))
-	if err != nil || b.Quorum.RequestTimeout != leastTimeout || b.Replication.FetchWaitMax != 0 {
-		t.Errorf("%v, %v, %v", err, b.Quorum.RequestTimeout, b.Replication.FetchWaitMax)
+		FlagSetting("replica.fetch.wait.max.ms", "-5"), FlagSetting("controller.quorum.retry.backoff.ms", "2147483647"))
+	if err != nil || b.Quorum.RequestTimeout != leastTimeout || b.Replication.FetchWaitMax != 0 || b.Quorum.RetryBackoff != longestBackoff {
+		t.Errorf("%v, %v, %v, %v", err, b.Quorum.RequestTimeout, b.Replication.FetchWaitMax, b.Quorum.RetryBackoff)
 	}
 }

@@ -116,6 +116,9 @@ func (m *Member) Unready(sessionTimeout time.Duration) string {
 // requestTimeout bounds a request to the controller; it is sent anew after that.
 const requestTimeout = 10 * time.Second
 
+// longestPause bounds the wait after a registration or a heartbeat that failed, however rare heartbeats are.
+const longestPause = time.Second
+
 // Start registers the broker, however long that takes.
 func (m *Member) Start() {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
@@ -161,7 +164,7 @@ func (m *Member) registered(resp kmsg.Response, err error) {
 		if !again {
 			m.cfg.Logger.Warn("the controller has not registered this broker yet: trying again", "err", err)
 		}
-		m.cfg.Clock.AfterFunc(m.cfg.HeartbeatInterval, m.Start)
+		m.cfg.Clock.AfterFunc(min(m.cfg.HeartbeatInterval, longestPause), m.Start)
 		return
 	}
 	epoch := resp.(*kmsg.BrokerRegistrationResponse).BrokerEpoch
@@ -210,6 +213,9 @@ func (m *Member) beaten(resp kmsg.Response, err error) {
 	again := clock.InStep(m.cfg.Clock, m.cfg.HeartbeatInterval)
 	if m.urgent {
 		again = 0
+	}
+	if err != nil || codeOf(resp) != protocol.None {
+		again = min(again, longestPause)
 	}
 	m.asking, m.urgent = false, false
 	if err == nil {

@@ -112,7 +112,10 @@ func copyOf(req kmsg.Request) kmsg.Request {
 	return c.Interface().(kmsg.Request)
 }
 
-func (a *attempts) later(number int) { a.t.Clock.AfterFunc(a.t.RetryPause, func() { a.next(number) }) }
+// later makes the next attempt after a pause, which ends with the time of the request at the latest.
+func (a *attempts) later(number int) {
+	a.t.Clock.AfterFunc(min(a.t.RetryPause, a.end.Sub(a.t.Clock.Now())), func() { a.next(number) })
+}
 
 // watch gives an attempt up when another controller has become the active one.
 func (a *attempts) watch(number int, asked peer.Node) {

@@ -70,6 +70,18 @@ func answerOf(req kmsg.Request, id int32) kmsg.Response {
 	return resp
 }
 
+// TestToControllerEndsInTime: no pause between attempts outlasts the request.
+func TestToControllerEndsInTime(t *testing.T) {
+	now := clock.NewManual(time.Unix(1_000_000, 0))
+	to := &ToController{Clock: now, RetryPause: time.Second, Active: func() (peer.Node, bool, bool) { return peer.Node{}, false, false }}
+	var outcome error
+	to.Send("control", kmsg.NewPtrBrokerHeartbeatRequest(), 100*time.Millisecond, func(_ kmsg.Response, err error) { outcome = err })
+	now.Advance(100 * time.Millisecond)
+	if !errors.Is(outcome, ErrNoController) {
+		t.Errorf("at the timeout: %v", outcome)
+	}
+}
+
 // TestToControllerMoved: NOT_CONTROLLER is no answer.
 func TestToControllerMoved(t *testing.T) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))

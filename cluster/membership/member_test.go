@@ -1,0 +1,53 @@
+package membership
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/peer"
+	"kserver/internal/clock"
+	"kserver/protocol"
+)
+
+// TestMemberTriesAgainSoon: a registration or a heartbeat that fails is not put off until the next heartbeat is due.
+func TestMemberTriesAgainSoon(t *testing.T) {
+	for _, failing := range []kmsg.Key{kmsg.BrokerRegistration, kmsg.BrokerHeartbeat} {
+		// With NOT_CONTROLLER the request runs into its timeout.
+		for _, code := range []protocol.ErrorCode{protocol.NotController, protocol.UnknownServerError} {
+			now := clock.NewManual(time.Unix(1_000_000, 0))
+			mended := now.Now().Add(requestTimeout + time.Second)
+			answer := func(req kmsg.Request, done func(kmsg.Response)) {
+				outcome := protocol.None
+				if req.Key() == int16(failing) && now.Now().Before(mended) {
+					outcome = code
+				}
+				if req.Key() == int16(kmsg.BrokerRegistration) {
+					done(&kmsg.BrokerRegistrationResponse{ErrorCode: int16(outcome)})
+					return
+				}
+				done(&kmsg.BrokerHeartbeatResponse{ErrorCode: int16(outcome)})
+			}
+			var m *Member
+			serves := false
+			m = New(Config{
+				HeartbeatInterval: 24 * time.Hour, Clock: now, Logger: slog.New(slog.DiscardHandler),
+				Controller: &ToController{
+					Clock: now, RetryPause: 20 * time.Millisecond, Local: answer,
+					Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true },
+				},
+				ClusterID: func() string { return "" }, Published: func() int64 { return 0 }, OfflineDirs: func() []metadata.UUID { return nil },
+				Alone: func() bool { return false }, WantFence: func() bool { return false },
+				Registered: func(int64) { m.Beat() }, Serving: func() { serves = true },
+			})
+			m.Start()
+			now.Advance(requestTimeout + 2*time.Second)
+			if !serves {
+				t.Errorf("%s failed with %s: the broker does not serve a second after the controller is back", failing.Name(), code)
+			}
+		}
+	}
+}
