@@ -310,7 +310,7 @@ func (b *Node) await(ctx context.Context, step <-chan struct{}) error {
 	}
 }
 
-// close ends the node's part. done is called when nothing here touches the metadata log any more.
+// close ends the node's part. done is called when nothing here touches a log any more.
 func (c *control) close(done func()) {
 	if m := c.member.Load(); m != nil {
 		m.Close()
@@ -321,8 +321,7 @@ func (c *control) close(done func()) {
 			if m := c.member.Load(); m != nil { // made meanwhile
 				m.Close()
 			}
-			c.follower.Close()
-			done()
+			c.follower.Close(done)
 		})
 	})
 }

@@ -216,15 +216,15 @@ func (f *Follower) found(image *metadata.MetadataImage) (due []waiter) {
 	return due
 }
 
-// Close answers those who wait. Nothing is published after it returned, but for a change under way.
-func (f *Follower) Close() {
+// Close answers those who wait and begins no other change. done is called on the executor when none is under way.
+func (f *Follower) Close(done func()) {
 	f.mu.Lock()
 	f.failed, f.open, f.openAt = true, false, math.MaxInt64
 	waiting := f.waiting
 	f.waiting = nil
 	for _, name := range slices.Sorted(maps.Keys(f.topics)) {
-		for _, done := range f.topics[name] {
-			waiting = append(waiting, waiter{done: done})
+		for _, answer := range f.topics[name] {
+			waiting = append(waiting, waiter{done: answer})
 		}
 	}
 	f.topics = map[string][]func(error){}
@@ -232,6 +232,7 @@ func (f *Follower) Close() {
 	for _, w := range waiting {
 		w.done(errClosed)
 	}
+	f.cfg.Executor.Post(done)
 }
 
 var errClosed = errors.New("publish: the broker stops")

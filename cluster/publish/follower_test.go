@@ -2,6 +2,7 @@ package publish
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 
 	"kserver/cluster/metadata"
@@ -54,5 +55,28 @@ func TestFirstPublished(t *testing.T) {
 	}
 	if before.TopicCount() != 1 {
 		t.Errorf("an image that was handed out has %d topics now, want 1", before.TopicCount())
+	}
+}
+
+// TestCloseWaitsForChange: who closes the follower closes next what a change works on.
+func TestCloseWaitsForChange(t *testing.T) {
+	var exec steps
+	var happened []string
+	f := New(Config{
+		Publish: func(*metadata.Delta, *metadata.MetadataImage) error {
+			happened = append(happened, "change")
+			return nil
+		},
+		Failed:   func(err error) { t.Error(err) },
+		Executor: &exec, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+	})
+	f.OpenAt(0)
+	for offset := range int64(2) { // the second change has not begun
+		f.Committed(metadata.Committed{BaseOffset: offset, LastOffset: offset, Records: []metadata.Record{metadata.NoOpRecord{}}})
+	}
+	f.Close(func() { happened = append(happened, "closed") })
+	exec.run()
+	if want := []string{"change", "closed"}; !slices.Equal(happened, want) {
+		t.Errorf("%q, want %q", happened, want)
 	}
 }

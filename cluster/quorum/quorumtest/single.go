@@ -68,7 +68,6 @@ func New(t testing.TB, log *Log, c Callbacks) *Single {
 // Stop ends the voter. Its log belongs to the caller again when Stop returns.
 func (s *Single) Stop() {
 	closed := make(chan struct{}, 1)
-	s.Quorum.Close(func() { closed <- struct{}{} })
+	s.Quorum.Close(func() { s.Follower.Close(func() { closed <- struct{}{} }) })
 	<-closed
-	s.Follower.Close()
 }
