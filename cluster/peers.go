@@ -97,7 +97,8 @@ func (b *Node) probeAll() {
 
 // probe looks whether a broker is still there. If it is gone, the controller need not wait for the end of its session.
 func (b *Node) probe(id int32) {
-	if node, ok := b.brokerNode(id); ok && id != b.cfg.Broker.NodeID {
-		probe(b.peers, b.env.Clock, node, func() { b.absences.end(id) }, func() { b.control.controller.Unreachable(id) })
+	broker, registered := b.image().Broker(id) // first, so that the address is not older than the epoch
+	if node, ok := b.brokerNode(id); ok && registered && id != b.cfg.Broker.NodeID {
+		probe(b.peers, b.env.Clock, node, func() { b.absences.end(id) }, func() { b.control.controller.Unreachable(id, broker.Epoch) })
 	}
 }

@@ -40,10 +40,13 @@ func newFleetWith(t *testing.T, change func(*Config)) *fleet {
 func (f *fleet) join(id int32, start byte) {
 	f.t.Helper()
 	if start > 1 {
-		f.Unreachable(id)
+		f.gone(id)
 	}
 	f.joinWith(id, start, [16]byte{byte(id)})
 }
+
+// gone tells the controller that the latest start of a broker cannot be reached.
+func (f *fleet) gone(id int32) { f.Unreachable(id, f.epochs[id]) }
 
 // joinWith is join with a log directory.
 func (f *fleet) joinWith(id int32, start byte, dir [16]byte) {
@@ -208,7 +211,7 @@ func TestBrokerGone(t *testing.T) {
 	f := newFleet(t)
 	f.topic("t", 2, 3, 4)
 	f.topic("alone", 2)
-	f.Unreachable(2)
+	f.gone(2)
 	f.expect("t", "3 1 [3 4]")
 	f.expect("alone", "-1 1 []")
 	if r := f.beat(2, 1<<40, false); r.IsFenced {
@@ -218,8 +221,18 @@ func TestBrokerGone(t *testing.T) {
 	f.expect("alone", "2 2 [2]")
 	f.join(3, 2) // it was killed and starts anew: what it led is led by another
 	f.expect("t", "4 2 [4]")
-	f.Unreachable(4)
+	f.gone(4)
 	f.expect("t", "-1 3 []")
+}
+
+// TestEarlierStartGone: that a broker was gone says nothing of its next start.
+func TestEarlierStartGone(t *testing.T) {
+	f := newFleet(t)
+	earlier := f.epochs[2]
+	f.join(2, 2)
+	f.topic("t", 2, 3, 4)
+	f.Unreachable(2, earlier)
+	f.expect("t", "2 0 [2 3 4]")
 }
 
 // TestBrokerLeaves takes the lead from a broker that stops before it does.
@@ -261,7 +274,7 @@ func TestAlterPartition(t *testing.T) {
 			t.Errorf("%+v: %v", test, protocol.ErrorCode(got.ErrorCode))
 		}
 	}
-	f.Unreachable(4)
+	f.gone(4)
 	f.expect("t", "2 0 [2 3]")
 	if got := f.alter(topic, 2, 0, 3, 2, 3, 4); got.ErrorCode != int16(protocol.IneligibleReplica) {
 		t.Errorf("a fenced replica: %v", protocol.ErrorCode(got.ErrorCode))
@@ -283,8 +296,8 @@ func TestAlterPartition(t *testing.T) {
 func TestLostDiskOfLastInSync(t *testing.T) {
 	f := newFleet(t)
 	topic := f.topic("t", 2, 3)
-	f.Unreachable(3)
-	f.Unreachable(2)
+	f.gone(3)
+	f.gone(2)
 	f.expect("t", "-1 1 []")
 	assign := func(id int32, dir [16]byte) {
 		t.Helper()
@@ -342,7 +355,7 @@ func TestReassignment(t *testing.T) {
 func TestReassignmentToFewerReplicas(t *testing.T) {
 	f := newFleet(t)
 	topic := f.topic("t", 2, 3, 4)
-	f.Unreachable(4)
+	f.gone(4)
 	f.move(3, 4)
 	f.expect("t", "2 0 [2 3] +[] -[2]")
 	f.join(4, 2)

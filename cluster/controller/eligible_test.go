@@ -26,11 +26,11 @@ func TestEligibleReplicas(t *testing.T) {
 		c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 2 }
 	})
 	topic := f.topic("t", 2, 3, 4)
-	f.Unreachable(4) // two are enough
+	f.gone(4) // two are enough
 	f.expectEligible("2 [2 3] [] []")
-	f.Unreachable(3)
+	f.gone(3)
 	f.expectEligible("2 [2] [3] []")
-	f.Unreachable(2)
+	f.gone(2)
 	f.expectEligible("-1 [] [2 3] [2]")
 	f.join(4, 2) // it misses records
 	f.expectEligible("-1 [] [2 3] [2]")
@@ -41,8 +41,8 @@ func TestEligibleReplicas(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	f.expectEligible("3 [3 4] [] []")
-	f.Unreachable(4)
-	f.Unreachable(3)
+	f.gone(4)
+	f.gone(3)
 	f.join(2, 2)
 	f.expectEligible("-1 [] [3 4] [3]")
 	if r, err := f.ElectLeaders(t.Context(), ElectUnclean, []TopicPartitions{{"t", []int32{0}}}); err != nil || r[0].Partitions[0].Err != nil {
@@ -61,8 +61,8 @@ func TestEligibleReplicaLosesItsDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	topic := f.topic("t", 2, 3)
-	f.Unreachable(3)
-	f.Unreachable(2)
+	f.gone(3)
+	f.gone(2)
 	f.expectEligible("-1 [] [2 3] [2]")
 	f.joinWith(2, 2, [16]byte{99})
 	req := kmsg.NewPtrAssignReplicasToDirsRequest()
@@ -89,7 +89,7 @@ func TestEligibleAfterMinISR(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.topic("t", 2, 3)
-	f.Unreachable(3)
+	f.gone(3)
 	f.expectEligible("2 [2] [3] []")
 	if r := f.AlterConfigs(t.Context(), []ConfigAlteration{{
 		Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "t"}, Changes: []ConfigChange{{Name: "min.insync.replicas", Value: "1"}},
@@ -107,8 +107,8 @@ func TestEligibleReplicaCrashes(t *testing.T) {
 			c.Synced = func(*metadata.Topic) bool { return false }
 		})
 		f.topic("t", 2, 3)
-		f.Unreachable(3)
-		f.Unreachable(2)
+		f.gone(3)
+		f.gone(2)
 		f.expectEligible("-1 [] [2 3] [2]")
 		return f
 	}

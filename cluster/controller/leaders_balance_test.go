@@ -14,7 +14,7 @@ func TestRebalance(t *testing.T) {
 		c.Clock, c.RebalanceInterval, c.SessionTimeout = now, 5*time.Minute, 24*time.Hour
 	})
 	topic := f.topic("t", 2, 3)
-	f.Unreachable(2)
+	f.gone(2)
 	f.expect("t", "3 1 [3]")
 	f.join(2, 2)
 	if r := f.alter(topic, 3, 1, 1, 3, 2); r.ErrorCode != 0 {

@@ -158,7 +158,8 @@ func TestLargeCluster(t *testing.T) {
 
 	const gone = 2
 	hosted := partitionsOf(image, gone)
-	step("a broker dies:", func() { v.Unreachable(gone) })
+	dying, _ := image.Broker(gone)
+	step("a broker dies:", func() { v.Unreachable(gone, dying.Epoch) })
 	if want := hosted + 1; v.records != want {
 		t.Errorf("%d records for a broker that has %d replicas", v.records, hosted)
 	}

@@ -98,13 +98,13 @@ func (c *Controller) fenceSilent() {
 }
 
 // Unreachable tells that a broker's connections were closed and that it takes no others: it is gone,
-// whatever is left of its session.
-func (c *Controller) Unreachable(id int32) {
+// whatever is left of its session. epoch is that of the registration that was looked for: the broker may have started anew since.
+func (c *Controller) Unreachable(id int32, epoch int64) {
 	c.cfg.Executor.Post(func() {
 		if c.epoch == 0 || id == c.cfg.NodeID {
 			return
 		}
-		if b, ok := c.draft.Broker(id); ok && !b.Fenced {
+		if b, ok := c.draft.Broker(id); ok && b.Epoch == epoch && !b.Fenced {
 			c.log.Warn("a broker is gone: others take over its partitions", "broker", id)
 			c.fence(id, b.Epoch, c.logFailure("fence a broker"))
 		}
