@@ -45,7 +45,7 @@ func startBroker(t *testing.T, backend, dir string, settings ...string) *Broker 
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := New(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	b, err := newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	if err != nil {
 		if backend == "io_uring" && strings.Contains(err.Error(), "io_uring") {
 			t.Skipf("io_uring is not available here: %v", err)
@@ -56,6 +56,14 @@ func startBroker(t *testing.T, backend, dir string, settings ...string) *Broker 
 		t.Fatal(err)
 	}
 	return b
+}
+
+// newBroker is New with an end: a broker that never serves fails its test, which shows its log.
+func newBroker(cfg Config) (*Broker, error) {
+	until, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	cfg.Until = until
+	return New(cfg)
 }
 
 func stopBroker(t *testing.T, b *Broker) {

@@ -88,7 +88,7 @@ func startOn(t *testing.T, fs vfs.FS, more ...configs.Setting) *Broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := New(Config{Broker: cfg, FS: fs, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	b, err := newBroker(Config{Broker: cfg, FS: fs, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	if err != nil {
 		t.Fatal(err)
 	}

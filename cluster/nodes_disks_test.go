@@ -34,7 +34,7 @@ func TestNodeWithoutItsMetadataDisk(t *testing.T) {
 	if err := disks[1].RemoveAll("/one"); err != nil {
 		t.Fatal(err)
 	}
-	_, err := New(cfg)
+	_, err := newBroker(cfg)
 	if err == nil || !strings.Contains(err.Error(), "/one is empty") || !strings.Contains(err.Error(), "are copied from other brokers") {
 		t.Fatalf("start without the disk of the metadata: %v", err)
 	}
@@ -43,7 +43,7 @@ func TestNodeWithoutItsMetadataDisk(t *testing.T) {
 	again := *cfg.Broker
 	again.Storage.LostDirs = []string{id}
 	cfg.Broker = &again
-	if nodes[1], err = New(cfg); err != nil {
+	if nodes[1], err = newBroker(cfg); err != nil {
 		t.Fatal(err)
 	}
 	if err := nodes[1].Start(); err != nil {
@@ -62,7 +62,7 @@ func TestNodeOfAnotherCluster(t *testing.T) {
 	other.ClusterID, other.Storage.Dirs = "cV5ftsbGSEyJ7F5UgT3XRQ", []string{t.TempDir()}
 	other.Session.RegistrationTimeout = 5 * time.Second
 	cfg.Broker = &other
-	b, err := New(cfg)
+	b, err := newBroker(cfg)
 	if err == nil {
 		stopBroker(t, b)
 	}

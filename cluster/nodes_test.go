@@ -71,7 +71,7 @@ func startNodesOn(t *testing.T, disks []vfs.FS, settings ...string) []*Broker {
 			t.Fatal(err)
 		}
 		starting.Go(func() {
-			b, err := New(Config{Broker: cfg, FS: disks[i], Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("on", i+1)})
+			b, err := newBroker(Config{Broker: cfg, FS: disks[i], Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("on", i+1)})
 			if err != nil {
 				t.Errorf("node %d: %v", i+1, err)
 				return

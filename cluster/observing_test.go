@@ -26,7 +26,7 @@ func startNode(t *testing.T, id int, settings ...string) (b *Broker, stop func()
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err = New(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("on", id)})
+	b, err = newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("on", id)})
 	if err == nil {
 		err = b.Start()
 	}

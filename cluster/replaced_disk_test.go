@@ -17,7 +17,7 @@ func startOnDisk(t *testing.T, b *Broker, disk vfs.FS, dirs []string, lost ...st
 	cfg, broker := b.cfg, *b.cfg.Broker
 	broker.Storage.LostDirs, broker.Storage.Dirs = lost, dirs
 	cfg.Broker, cfg.FS = &broker, disk
-	again, err := New(cfg)
+	again, err := newBroker(cfg)
 	if err != nil {
 		return nil, err
 	}

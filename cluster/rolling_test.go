@@ -20,7 +20,7 @@ import (
 func restartNode(t *testing.T, b *Broker) *Broker {
 	t.Helper()
 	stopBroker(t, b)
-	again, err := New(b.cfg)
+	again, err := newBroker(b.cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

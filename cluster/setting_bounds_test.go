@@ -139,7 +139,7 @@ func TestBrokerSettingBounds(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				b, err := New(Config{Broker: cfg})
+				b, err := newBroker(Config{Broker: cfg})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -30,7 +30,7 @@ func newOn(t *testing.T, fs vfs.FS, dirs string, settings ...string) (*Broker, e
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(Config{Broker: cfg, FS: fs, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	return newBroker(Config{Broker: cfg, FS: fs, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
 }
 
 func serveOn(t *testing.T, fs vfs.FS, dirs string, settings ...string) *Broker {

@@ -137,7 +137,7 @@ func startBrokerWith(t *testing.T, backend, dir string, logger *slog.Logger) *Br
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := New(Config{Broker: cfg, Logger: logger})
+	b, err := newBroker(Config{Broker: cfg, Logger: logger})
 	if err != nil {
 		if backend == "io_uring" && strings.Contains(err.Error(), "io_uring") {
 			t.Skipf("io_uring is not available here: %v", err)

@@ -56,7 +56,7 @@ func startWrong(t *testing.T, settings ...string) *logText {
 	}
 	ended := make(chan error, 1)
 	go func() {
-		_, err := New(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil)).With("on", "wrong")})
+		_, err := newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil)).With("on", "wrong")})
 		ended <- err
 	}()
 	t.Cleanup(func() {
@@ -134,7 +134,7 @@ func TestWrongAddresses(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			b, err := New(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil)).With("on", 4)})
+			b, err := newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil)).With("on", 4)})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -160,7 +160,7 @@ func TestOtherVoters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := New(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil)).With("on", 4)})
+		b, err := newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil)).With("on", 4)})
 		if err != nil {
 			t.Fatal(err)
 		}
