@@ -97,9 +97,11 @@ func TestCertifiedUsers(t *testing.T) {
 		}
 	}
 	stranger := client(t, b, certified(t, authority, authority.Issue(t, "bob", nil)), kgo.RetryTimeout(time.Second))
-	if err := stranger.Ping(testContext(t)); err == nil || b.front.Closed()["unknown_certificate"] == 0 {
-		t.Errorf("a client without a rule: %v, closed connections %v", err, b.front.Closed())
+	if stranger.Ping(testContext(t)) == nil {
+		t.Error("a client without a rule is served")
 	}
+	// The socket is closed before that is counted.
+	waitFor(t, "the count of unknown certificates", func() bool { return b.front.Closed()["unknown_certificate"] > 0 })
 }
 
 // TestNewCertificate: a new file is used for new connections, and those that stand stay.
