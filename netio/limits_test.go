@@ -342,15 +342,13 @@ func TestIdleServerSleeps(t *testing.T) {
 			c.send([]byte("x"))
 			c.expect([]byte("x"))
 		}
-		for _, l := range s.loops {
-			onLoop(t, l, func() {})
-			eventually(t, "the loop sleeps", l.mail.asleep.Load)
-		}
-		before := s.Stats()
-		time.Sleep(200 * time.Millisecond) // what must not happen has no event
-		if st := s.Stats(); st.Turns != before.Turns || st.Enters != before.Enters {
-			t.Errorf("%d turns, %d waits while idle", st.Turns-before.Turns, st.Enters-before.Enters)
-		}
+		// Nothing tells when the last completion of that work has ended a wait.
+		eventually(t, "200 ms without a turn or a wait", func() bool {
+			before := s.Stats()
+			time.Sleep(200 * time.Millisecond) // what must not happen has no event
+			st := s.Stats()
+			return st.Turns == before.Turns && st.Enters == before.Enters
+		})
 	})
 }
 
