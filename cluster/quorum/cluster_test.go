@@ -28,6 +28,7 @@ type world struct {
 	nodes   []*testNode
 	cut     map[[2]int32]bool // one way
 	loss    float64
+	delay   time.Duration // of every message, beside a random time
 	timeout time.Duration // LeaderTimeout of nodes that start, 0 for the default
 
 	leaders   map[int32]int32  // by epoch
@@ -245,7 +246,7 @@ func (n *testNode) send(to quorum.Member, m quorum.Message) {
 		return
 	}
 	life := other.life
-	n.w.after(time.Duration(200+n.w.rnd.IntN(2000))*time.Microsecond, func() {
+	n.w.after(n.w.delay+time.Duration(200+n.w.rnd.IntN(2000))*time.Microsecond, func() {
 		if other.up && other.life == life {
 			if n.id%2 == 0 {
 				other.q.Receive(m, nil)
@@ -481,8 +482,9 @@ func TestFailover(t *testing.T) {
 
 // TestNewLeaderStays: the voters of a leader do not stand against it, neither in a new cluster nor after a crash.
 func TestNewLeaderStays(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range uint64(600) {
 		w := newWorld(t, seed, 3)
+		w.delay = time.Duration(seed/300) * 5 * time.Millisecond // then the next voter's moment comes while its vote is under way
 		w.heal()
 		for _, when := range []string{"in a new cluster", "after a crash"} {
 			if !w.run(5*time.Second, func() bool { return w.leader() != nil }) {
