@@ -59,9 +59,16 @@ func (d *decoder) bytes(classic int) []byte {
 	return d.take(n)
 }
 
+// nullableString splits off a string; nil is null.
+func (d *decoder) nullableString() []byte {
+	p := d.bytes(2)
+	d.ok = d.ok && len(p) <= MaxStringBytes
+	return p
+}
+
 // string splits off a string that is not null.
 func (d *decoder) string() []byte {
-	p := d.bytes(2)
+	p := d.nullableString()
 	d.ok = d.ok && p != nil
 	return p
 }

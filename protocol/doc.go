@@ -5,7 +5,7 @@
 //	frame ──ParseRequestHeader──> header, body
 //	body  ──Check──> Checked: elements, memory
 //	body  ──Checked.Decode / DecodeAliased──> kmsg request
-//	response: AppendResponseHeader + kmsg AppendTo, or FetchEncoder
+//	response: AppendResponse, AppendProduceResponse or FetchEncoder
 //
 // Messages are those of kmsg. What this package adds to decoding is the check
 // before it: each key and version has a layout (schema_table.go), and a body is
@@ -29,5 +29,6 @@
 //
 //   - A request with more than 2^18 array elements or more than 1000 tagged fields
 //     nobody defined is malformed.
+//   - An error message of more than MaxStringBytes is shortened. Kafka fails to send the response.
 //   - InitProducerId is decoded up to version 5: 6 is unstable in Kafka 4.4.
 package protocol

@@ -58,10 +58,10 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.Code.String() + ": " + e.Text() }
 
-// Text returns Message, or the default of the code.
+// Text returns Message, shortened to MaxStringBytes, or the default of the code.
 func (e *Error) Text() string {
 	if e.Message != "" {
-		return e.Message
+		return shorten(e.Message)
 	}
 	return e.Code.Message()
 }

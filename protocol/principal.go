@@ -28,13 +28,18 @@ func (p Principal) Append(dst []byte) []byte {
 	return data.AppendTo(dst)
 }
 
+var principalSchema = NewRecordSchema("DefaultPrincipalData", 0, 0, `s s b`)
+
 // ParsePrincipal reads what Append wrote.
 //
 // Errors: ErrMalformed.
 func ParsePrincipal(b []byte) (Principal, error) {
+	if err := principalSchema.Check(b); err != nil {
+		return Principal{}, err
+	}
 	var data kmsg.DefaultPrincipalData
-	if err := data.ReadFrom(b); err != nil || data.Version != 0 {
-		return Principal{}, fmt.Errorf("%w: principal of version %d: %v", ErrMalformed, data.Version, err)
+	if err := data.ReadFrom(b); err != nil {
+		return Principal{}, fmt.Errorf("%w: principal: %w", ErrMalformed, err)
 	}
 	return Principal{Type: data.Type, Name: data.Name, TokenAuthenticated: data.TokenAuthenticated}, nil
 }

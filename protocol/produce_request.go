@@ -81,7 +81,7 @@ func (r *ProduceRequest) Decode(version int16, body []byte, limit int) error {
 type produceDecoder struct{ decoder }
 
 func (d *produceDecoder) request(r *ProduceRequest) {
-	r.TransactionID = d.bytes(2)
+	r.TransactionID = d.nullableString()
 	head := d.take(2 + 4)
 	if !d.ok {
 		return

@@ -56,10 +56,10 @@ func (e produceEncoder) partition(dst []byte, p *kmsg.ProduceResponseTopicPartit
 		dst = e.arrayLen(dst, len(p.ErrorRecords))
 		for i := range p.ErrorRecords {
 			dst = kbin.AppendInt32(dst, p.ErrorRecords[i].RelativeOffset)
-			dst = e.nullableString(dst, p.ErrorRecords[i].ErrorMessage)
+			dst = e.message(dst, p.ErrorRecords[i].ErrorMessage)
 			dst = e.noTags(dst)
 		}
-		dst = e.nullableString(dst, p.ErrorMessage)
+		dst = e.message(dst, p.ErrorMessage)
 	}
 	if l := &p.CurrentLeader; e.flexible && (l.LeaderID != -1 || l.LeaderEpoch != -1) {
 		const tagCurrentLeader = 0
@@ -109,11 +109,15 @@ func (e produceEncoder) string(dst []byte, s string) []byte {
 	return kbin.AppendString(dst, s)
 }
 
-func (e produceEncoder) nullableString(dst []byte, s *string) []byte {
-	if e.flexible {
-		return kbin.AppendCompactNullableString(dst, s)
+// message appends a nullable error message, shortened if it is too long.
+func (e produceEncoder) message(dst []byte, s *string) []byte {
+	switch {
+	case s != nil:
+		return e.string(dst, shorten(*s))
+	case e.flexible:
+		return kbin.AppendCompactNullableString(dst, nil)
 	}
-	return kbin.AppendNullableString(dst, s)
+	return kbin.AppendNullableString(dst, nil)
 }
 
 // noTags ends a structure that has no tagged fields.

@@ -24,8 +24,9 @@ func NewRecordSchema(name string, last, flexible int16, fields string) *RecordSc
 	return s
 }
 
-// Check reports whether value is whole and of a version there is. What follows its last field does not count. The
-// error wraps ErrMalformed.
+// Check reports whether value is whole and of a version there is. What follows its last field does not count.
+// Compact strings may be longer than MaxStringBytes, because what is stored must stay readable. The error wraps
+// ErrMalformed.
 func (s *RecordSchema) Check(value []byte) error {
 	if len(value) < 2 {
 		return fmt.Errorf("%w: %s of %d bytes", ErrMalformed, s.name, len(value))
@@ -35,7 +36,7 @@ func (s *RecordSchema) Check(value []byte) error {
 		return fmt.Errorf("%w: %s of version %d", ErrMalformed, s.name, version)
 	}
 	l := &s.versions[version]
-	c := checker{flexible: l.flexible}
+	c := checker{flexible: l.flexible, longStrings: true}
 	if _, ok := c.fields(l.fields, value[2:]); !ok {
 		return fmt.Errorf("%w: %s of version %d, %d bytes", ErrMalformed, s.name, version, len(value))
 	}

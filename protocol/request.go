@@ -163,9 +163,10 @@ func NewRequest(key, version int16) kmsg.Request {
 }
 
 // Checked is what is known of a body that fits the layout of its version: every
-// length and count fits the bytes that are there, and there are no more than
-// MaxElements array elements. Bytes after the last field are ignored, as Kafka does:
-// librdkafka sends some when it asks for the metadata of all topics.
+// length and count fits the bytes that are there, no string is longer than
+// MaxStringBytes, and there are no more than MaxElements array elements. Bytes after
+// the last field are ignored, as Kafka does: librdkafka sends some when it asks for
+// the metadata of all topics.
 type Checked struct {
 	// Elements is the number of array elements, nested ones included.
 	Elements int

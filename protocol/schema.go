@@ -3,6 +3,7 @@ package protocol
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -15,6 +16,9 @@ const (
 	// MaxElements is the number of array elements in a request, nested ones
 	// included.
 	MaxElements = 1 << 18
+	// MaxStringBytes is the length of the longest string. Kafka applies this limit of a 16-bit length
+	// to compact strings too, so a string that was read in one version can be written in any other.
+	MaxStringBytes = math.MaxInt16
 	// maxUnknownTags is the number of tagged fields nobody has defined.
 	maxUnknownTags = 1000
 )
@@ -249,7 +253,8 @@ func allocated(n int) int { return n + min(n/8, 8<<10) + 2*wordBytes }
 // checker walks a body along its layout. It allocates nothing.
 type checker struct {
 	flexible    bool
-	elements    int // array elements so far
+	longStrings bool // MaxStringBytes does not apply
+	elements    int  // array elements so far
 	unknownTags int
 	held        int // bytes that the decoded values point to so far
 }
@@ -277,7 +282,7 @@ func (c *checker) field(n *node, b []byte) (rest []byte, ok bool) {
 		return skip(b, n.size)
 	case kindString:
 		size, b, ok := c.length(b, 2)
-		if !ok {
+		if !ok || size > MaxStringBytes && !c.longStrings {
 			return nil, false
 		}
 		if size > 0 {

@@ -61,8 +61,13 @@ func handle58Envelope(b *Broker, r *Request) {
 			refuse(protocol.NotController)
 			return
 		}
+		data, err := protocol.AppendResponse(nil, h.CorrelationID, answer)
+		if err != nil {
+			refuse(protocol.UnknownServerError)
+			return
+		}
 		resp := kmsg.NewPtrEnvelopeResponse()
-		resp.ResponseData = answer.AppendTo(protocol.AppendResponseHeader(nil, h.Key, h.Version, h.CorrelationID))
+		resp.ResponseData = data
 		resp.UnknownTags.Set(changeTag, binary.BigEndian.AppendUint64(nil, uint64(b.Control.Offset())))
 		r.Reply(resp)
 	}

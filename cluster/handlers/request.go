@@ -293,8 +293,11 @@ func (r *Request) Reply(resp kmsg.Response) {
 		return
 	}
 	buf := takeBuffer()
-	*buf = protocol.AppendResponseHeader(*buf, r.Key, r.Version, r.CorrelationID)
-	*buf = resp.AppendTo(*buf)
+	var err error
+	if *buf, err = protocol.AppendResponse(*buf, r.CorrelationID, resp); err != nil {
+		r.Close(err)
+		return
+	}
 	r.sendBuffer(buf)
 }
 

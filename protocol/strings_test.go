@@ -1,0 +1,118 @@
+package protocol
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// eachString calls f with every string in v and the name of its field.
+func eachString(v reflect.Value, field string, f func(field string, s reflect.Value)) {
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.String:
+		f(field, v)
+	case reflect.Slice:
+		for i := range min(v.Len(), 1) {
+			eachString(v.Index(i), field, f)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if sf := v.Type().Field(i); sf.IsExported() {
+				eachString(v.Field(i), sf.Name, f)
+			}
+		}
+	}
+}
+
+// Every string of every flexible request, tagged ones too, may have MaxStringBytes and no more.
+func TestRequestStringLimit(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(7, 8))
+	long := strings.Repeat("x", MaxStringBytes+1)
+	eachRequest(func(name string, key, version int16) {
+		if !IsFlexible(key, version) {
+			return
+		}
+		decoders := []func([]byte) error{func(body []byte) error { return Decode(NewRequest(key, version), body) }}
+		switch key {
+		case keyProduce:
+			decoders = append(decoders, func(body []byte) error { return new(ProduceRequest).Decode(version, body, MaxElements) })
+		case keyFetch:
+			decoders = append(decoders, func(body []byte) error { return new(FetchRequest).Decode(version, body) })
+		}
+		req := NewRequest(key, version)
+		fill(reflect.ValueOf(req).Elem(), rnd)
+		eachString(reflect.ValueOf(req), "", func(field string, s reflect.Value) {
+			defer s.SetString(s.String())
+			for _, n := range []int{MaxStringBytes, MaxStringBytes + 1} {
+				s.SetString(long[:n])
+				body := req.AppendTo(nil)
+				if len(body) < n {
+					return // not a field of this version
+				}
+				for _, decode := range decoders {
+					if err := decode(body); errors.Is(err, ErrMalformed) != (n > MaxStringBytes) {
+						t.Errorf("%s: %s of %d bytes: %v", name, field, n, err)
+					}
+				}
+			}
+		})
+	})
+}
+
+func TestStoredStringsHaveNoLimit(t *testing.T) {
+	value := kmsg.OffsetCommitValue{Version: 4, Metadata: strings.Repeat("x", MaxStringBytes+1)}
+	if err := commitValue.Check(value.AppendTo(nil)); err != nil {
+		t.Error(err)
+	}
+}
+
+// A response with a string that is too long is refused, or it can be read and only a message has changed.
+func TestResponseStringLimit(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(9, 10))
+	long := strings.Repeat("€", MaxStringBytes/3+1)
+	eachRequest(func(name string, key, version int16) {
+		resp := NewRequest(key, version).ResponseKind()
+		fill(reflect.ValueOf(resp).Elem(), rnd)
+		resp.SetVersion(version)
+		header := AppendResponseHeader(nil, key, version, 1)
+		eachString(reflect.ValueOf(resp), "", func(field string, s reflect.Value) {
+			defer s.SetString(s.String())
+			s.SetString(long)
+			if !bytes.Contains(resp.AppendTo(nil), []byte(long)) {
+				return // not a field of this version
+			}
+			isMessage := strings.Contains(field, "Message") || field == "StatusDetail"
+			var fast []byte
+			if produce, ok := resp.(*kmsg.ProduceResponse); ok && isMessage {
+				fast = AppendProduceResponse(nil, 1, produce)
+			}
+			out, err := AppendResponse(nil, 1, resp)
+			if refused := !isMessage && !resp.IsFlexible(); errors.Is(err, ErrLongString) != refused {
+				t.Errorf("%s: %s: %v", name, field, err)
+			}
+			if err != nil {
+				return
+			}
+			got := NewRequest(key, version).ResponseKind()
+			if err := got.ReadFrom(out[len(header):]); err != nil {
+				t.Errorf("%s: %s: %v", name, field, err)
+			}
+			want := long
+			if isMessage {
+				want = shorten(long)
+			}
+			if !bytes.Contains(got.AppendTo(nil), []byte(want)) || fast != nil && !bytes.Contains(fast, []byte(want)) {
+				t.Errorf("%s: %s does not arrive", name, field)
+			}
+		})
+	})
+	if s := shorten(long); len(s) > MaxStringBytes || !utf8.ValidString(s) {
+		t.Errorf("shortened to %d bytes, valid UTF-8: %t", len(s), utf8.ValidString(s))
+	}
+}
