@@ -80,6 +80,7 @@ func (b *Node) openControl() (*control, error) {
 	}
 	cfg.Await = c.follower.Await
 	cfg.ClusterID = b.newClusterID
+	cfg.MaxPending, cfg.FirstLeaderEpoch = b.env.Limits.ControllerQueue, b.env.Limits.FirstLeaderEpoch
 	cfg.Settings, cfg.Unclean, cfg.MinISR = settingRules{b.live}, b.uncleanElection, b.minISR
 	cfg.Synced = b.synced
 	cfg.Clock, cfg.Executor, cfg.Random = b.env.Clock, b.env.Executor(), b.env.Random

@@ -61,6 +61,18 @@ type Environment struct {
 	// Disks runs what the log directories and the coordinators do in the background; nil lets them
 	// have goroutines.
 	Disks serial.Executor
+	// Limits is zero outside of simulations.
+	Limits Limits
+}
+
+// Limits lets a simulation reach limits that no setting changes. A zero field keeps the default.
+type Limits struct {
+	// CoordinatorQueue is coordinator.Config.MaxWaiting of all coordinators.
+	CoordinatorQueue int
+	// ControllerQueue is controller.Config.MaxPending.
+	ControllerQueue int
+	// FirstLeaderEpoch is controller.Config.FirstLeaderEpoch.
+	FirstLeaderEpoch int32
 }
 
 // Node is a broker, a controller or both, without sockets: requests come by Serve. NewNode, Join
@@ -254,7 +266,7 @@ func (b *Node) compose() error {
 	storage := &topicStorage{replicas: b.replicas, topic: group.TopicName}
 	groups := b.cfg.groupConfig(storage, imageTopics{b.image}, b.wheel)
 	groups.Clock, groups.Background, groups.Enlist = b.env.Clock, b.env.Disks, b.enlistOffsets
-	groups.Times = b.groupTimes
+	groups.Times, groups.MaxWaiting = b.groupTimes, b.env.Limits.CoordinatorQueue
 	groups.ShareMaxSize, groups.ShareStates = b.cfg.Broker.Shares.GroupSize, groupStates{b}
 	groups.Streams.Settings, groups.Streams.CreateTopic = b.streamsSettings, b.createStreamsTopic
 	var err error

@@ -24,7 +24,7 @@ func (b *Node) shareGroups() error {
 	var err error
 	b.shareStates, err = state.New(state.Config{
 		UpdatesPerSnapshot: s.UpdatesPerSnapshot, PruneInterval: s.PruneInterval, ColdSnapshotInterval: s.ColdInterval,
-		WriteTimeout: s.WriteTimeout, Loaders: s.Loaders, TopicPartitions: s.StatePartitions,
+		WriteTimeout: s.WriteTimeout, Loaders: s.Loaders, TopicPartitions: s.StatePartitions, MaxWaiting: b.env.Limits.CoordinatorQueue,
 		Storage: &topicStorage{replicas: b.replicas, topic: state.TopicName}, Prune: b.pruneShareState, Exists: b.hasPartition,
 		Timer: b.wheel, Clock: b.env.Clock, Background: b.env.Disks, Logger: b.logger,
 	})

@@ -23,7 +23,7 @@ func (b *Node) transactions() error {
 	var err error
 	b.txns, err = txn.New(txn.Config{
 		Partitions: t.Partitions, MaxTimeout: t.MaxTimeout, IDExpiration: t.IDExpiration, AbortInterval: t.AbortInterval,
-		ExpiryInterval: t.ExpiryInterval, AddWait: t.AddWait,
+		ExpiryInterval: t.ExpiryInterval, AddWait: t.AddWait, MaxWaiting: b.env.Limits.CoordinatorQueue,
 		Storage: &topicStorage{replicas: b.replicas, topic: txn.TopicName}, Cluster: b.txnLink,
 		Timer: b.wheel, Clock: b.env.Clock, Background: b.env.Disks, Logger: b.logger,
 	})

@@ -89,6 +89,9 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	}
 	if cfg.Stepped {
 		close(m.janitor.done)
+		if cfg.Background != nil && !cfg.Cleaner.Disabled {
+			m.janitor.every(cfg.Cleaner.Backoff, func() { _ = m.RunCompaction() }) // the cleaner logs its errors
+		}
 	} else {
 		go m.janitor.run()
 		m.cleaner.start()

@@ -64,6 +64,8 @@ type Config struct {
 	// MaxPending bounds the changes that wait for the log; default 1024, range
 	// 1..65536. Beyond it they are refused.
 	MaxPending int
+	// FirstLeaderEpoch is the leader epoch of a new topic's partitions: 0, except in simulations.
+	FirstLeaderEpoch int32
 	// Clock tells how long brokers are silent; Executor runs the controller. Both are required.
 	Clock    clock.Clock
 	Executor serial.Executor

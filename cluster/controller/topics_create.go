@@ -165,6 +165,9 @@ func (c *Controller) planTopic(image *metadata.MetadataImage, t *CreatableTopic)
 		c.log.Error("cannot create a topic: the system gives no random numbers for its id", "topic", t.Name, "err", randomErr)
 		return nil, &protocol.Error{Code: protocol.UnknownServerError}
 	}
+	for _, p := range partitions {
+		p.LeaderEpoch = c.cfg.FirstLeaderEpoch
+	}
 	return &metadata.Topic{Name: t.Name, ID: id, Internal: protocol.IsInternalTopic(t.Name), Partitions: partitions, Configs: configs}, nil
 }
 

@@ -80,6 +80,8 @@ type Config struct {
 	// Loaders bounds the partitions loaded at once: group.coordinator.threads,
 	// at least 1, default 4.
 	Loaders int
+	// MaxWaiting is coordinator.Config.MaxWaiting.
+	MaxWaiting int
 	// Background is coordinator.Config.Background.
 	Background serial.Executor
 

@@ -48,6 +48,7 @@ func New(cfg Config) (*Coordinator, error) {
 		Timer:        cfg.Timer,
 		Logger:       cfg.Logger,
 		WriteTimeout: cfg.OffsetsCommitTimeout,
+		MaxWaiting:   cfg.MaxWaiting,
 		Loaders:      cfg.Loaders,
 		Background:   cfg.Background,
 		NewState:     func(p int32) coordinator.State { return newShard(p, &c.cfg, &c.metrics) },

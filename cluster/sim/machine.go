@@ -131,7 +131,7 @@ func (m *machine) start() {
 		Do:        func(_ int64, f func()) { r.AfterFunc(w.upTo(time.Millisecond), f) },
 		Peers: func(disconnected func(peer.Node, string)) peer.Client {
 			return peers{w.net.Add(m.id, peertest.Machine{
-				Accept:       func(port int32) (peertest.Handler, func()) { return r.accept(port) },
+				Accept:       func(_, port int32) (peertest.Handler, func()) { return r.accept(port) },
 				Disconnected: func(to peer.Node, class string) { r.run(func() { disconnected(to, class) }) },
 			}), r.life}
 		},

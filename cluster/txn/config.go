@@ -39,6 +39,8 @@ type Config struct {
 	// AddWait is add.partitions.to.txn.retry.backoff.max.ms: how long a request that adds partitions waits for the
 	// markers of the transaction before. Negative is not at all.
 	AddWait time.Duration
+	// MaxWaiting is coordinator.Config.MaxWaiting.
+	MaxWaiting int
 	// MaxIDs bounds the transactional ids of this broker. Beyond it the ones idle for longest are forgotten
 	// early. Kafka has no bound.
 	MaxIDs int

@@ -196,7 +196,7 @@ func (c *conn) arrived(x *call) {
 		c.back.send(func() { c.close(errRefused) })
 	case c.server == nil:
 		c.server = there
-		c.handle, c.hungUp = there.Accept(c.to.Port)
+		c.handle, c.hungUp = there.Accept(c.from.id, c.to.Port)
 		c.requests = append(c.requests, x)
 	case c.server == there:
 		c.requests = append(c.requests, x)

@@ -30,12 +30,13 @@ type Network struct {
 	mu       sync.Mutex
 	rand     *rand.Rand
 	nodes    map[int32]*node
-	conns    []*conn                    // open ones, in the order they were made
-	cut      map[direction]bool         // where nothing passes
-	held     []*pipe                    // with messages that wait for the end of a cut
-	min, max time.Duration              // delay of a message
-	slow     map[slowness]time.Duration // added to it
-	loss     float64                    // probability that a request breaks its connection
+	conns    []*conn                     // open ones, in the order they were made
+	cut      map[direction]bool          // where nothing passes
+	held     []*pipe                     // with messages that wait for the end of a cut
+	min, max time.Duration               // delay of a message
+	slow     map[slowness]time.Duration  // added to it
+	distance map[direction]time.Duration // added to it, too
+	loss     float64                     // probability that a request breaks its connection
 }
 
 // direction is a way from one node to another.
@@ -49,9 +50,9 @@ type slowness struct {
 
 // Machine is what a node does with connections. The functions may be nil.
 type Machine struct {
-	// Accept begins to serve a connection to a port of this node. closed is called when the other
-	// end has closed it. Accept must not use the network.
-	Accept func(port int32) (serve Handler, closed func())
+	// Accept begins to serve a connection from a node to a port of this one. closed is called when
+	// the other end has closed it. Accept must not use the network.
+	Accept func(from, port int32) (serve Handler, closed func())
 	// Disconnected is told of connections to other nodes that close, as peer.Config.Disconnected is.
 	Disconnected func(to peer.Node, class string)
 }
@@ -64,12 +65,15 @@ type node struct {
 
 // NewNetwork returns a network without nodes, cuts, delay and loss.
 func NewNetwork(c clock.Clock, seed uint64) *Network {
-	return &Network{clock: c, rand: rand.New(rand.NewPCG(seed, 0)), nodes: map[int32]*node{}, cut: map[direction]bool{}, slow: map[slowness]time.Duration{}}
+	return &Network{
+		clock: c, rand: rand.New(rand.NewPCG(seed, 0)), nodes: map[int32]*node{},
+		cut: map[direction]bool{}, slow: map[slowness]time.Duration{}, distance: map[direction]time.Duration{},
+	}
 }
 
 // Join adds a node that serves the same on all ports, see Add.
 func (n *Network) Join(id int32, serve Handler) peer.Client {
-	return n.Add(id, Machine{Accept: func(int32) (Handler, func()) { return serve, nil }})
+	return n.Add(id, Machine{Accept: func(_, _ int32) (Handler, func()) { return serve, nil }})
 }
 
 // Add adds a node, or starts it again after Crash. It is reached by the ID of a peer.Node, whose
@@ -106,6 +110,13 @@ func (n *Network) SetDelay(min, max time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.min, n.max = min, max
+}
+
+// SetDistance adds a delay to each message between two nodes, both ways. Heal does not end it.
+func (n *Network) SetDistance(a, b int32, delay time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.distance[direction{a, b}], n.distance[direction{b, a}] = delay, delay
 }
 
 // Slow adds a delay to what a node gets over connections of one class, until Heal.
@@ -180,7 +191,7 @@ func (p *pipe) send(f func()) {
 		p.held = append(p.held, f)
 		return
 	}
-	delay := n.min + n.slow[slowness{p.class, p.to}]
+	delay := n.min + n.distance[p.direction] + n.slow[slowness{p.class, p.to}]
 	if n.max > n.min {
 		delay += time.Duration(n.rand.Int64N(int64(n.max - n.min)))
 	}

@@ -135,7 +135,7 @@ func TestClosing(t *testing.T) {
 	c := newCluster(1)
 	c.Crash(2)
 	c.calls[2] = c.Add(2, Machine{
-		Accept: func(port int32) (Handler, func()) {
+		Accept: func(_, port int32) (Handler, func()) {
 			c.note("port %d", port)
 			return func(kmsg.Request, func(kmsg.Response)) {}, func() { c.note("2 hears") }
 		},

@@ -34,6 +34,8 @@ type Config struct {
 	WriteTimeout time.Duration
 	// Loaders is share.coordinator.threads: partitions loaded at once.
 	Loaders int
+	// MaxWaiting is coordinator.Config.MaxWaiting.
+	MaxWaiting int
 	// TopicPartitions is share.coordinator.state.topic.num.partitions. It counts until SetPartitions says what the topic has.
 	TopicPartitions int32
 

@@ -32,7 +32,7 @@ func New(cfg Config) (*Coordinator, error) {
 	var err error
 	c.runtime, err = coordinator.NewRuntime(coordinator.Config{
 		Topic: TopicName, Storage: cfg.Storage, Clock: cfg.Clock, Timer: cfg.Timer, Logger: cfg.Logger,
-		WriteTimeout: cfg.WriteTimeout, Loaders: cfg.Loaders, Background: cfg.Background,
+		WriteTimeout: cfg.WriteTimeout, Loaders: cfg.Loaders, Background: cfg.Background, MaxWaiting: cfg.MaxWaiting,
 		NewState: func(p int32) coordinator.State { return newShard(p, &c.cfg) },
 	})
 	return c, err
