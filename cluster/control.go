@@ -36,7 +36,7 @@ type control struct {
 	source     *observer.Source   // of the metadata for nodes that are no controllers; nil on those
 	follower   *publish.Follower
 	controller *controller.Controller
-	member     atomic.Pointer[membership.Member] // nil until this node has found its cluster
+	member     atomic.Pointer[membership.Member] // nil until this broker has found its cluster; always nil on a dedicated controller
 	// current is closed when the image is as new as the cluster's was when this node came, and
 	// serving when the controller has lifted this broker's fence.
 	current, serving chan struct{}
@@ -180,9 +180,13 @@ func (b *Node) newClusterID() string {
 	return id.String()
 }
 
-// register has this broker join the cluster, now that the cluster's metadata is here.
+// register joins the cluster, now that its metadata is here. Only a broker registers.
 func (b *Node) register() {
 	b.checkVoters()
+	if !b.cfg.Broker.Roles.Broker {
+		b.startDedicated()
+		return
+	}
 	m, err := b.newMember()
 	if err != nil {
 		b.fail(err)

@@ -53,7 +53,6 @@ func (p *publisher) logDirs(image *metadata.MetadataImage) (disks.Plan, error) {
 	if image.Version < 0 {
 		p.logger.Info("a new cluster begins: the log directories are empty", "dirs", p.live.Current().Storage.Dirs)
 	}
-	p.strays = plan.Strays
 	if len(plan.Away) > 0 {
 		p.logger.Error("partitions are offline: their log directory is not there or cannot be used. If it is gone for good, start with its id in lost.log.dirs",
 			"partitions", disks.Names(plan.Away), "directory.id", plan.Gone)
@@ -63,4 +62,15 @@ func (p *publisher) logDirs(image *metadata.MetadataImage) (disks.Plan, error) {
 		p.logger.Warn("a partition begins anew: the log directory it was in is given up", "topic", tp.Topic, "partition", tp.Partition)
 	}
 	return plan, nil
+}
+
+// setStraysAside moves away the logs that are not replicas of this broker. The image must have the
+// registration of this start: an older one may lack a topic, or have one that was deleted and
+// created again under the same name.
+func (p *publisher) setStraysAside(image *metadata.MetadataImage) error {
+	plan, err := disks.Compare(image, p.nodeID, holding(p.logs), p.live.Current().Storage.LostDirs)
+	if err != nil {
+		return err
+	}
+	return p.replicas.SetAside(plan.Strays)
 }

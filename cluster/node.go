@@ -322,7 +322,13 @@ func (b *Node) advertised() (out []metadata.Endpoint) {
 // newPublisher brings the rooms of this broker to what the metadata says.
 func (b *Node) newPublisher() *publisher {
 	dirs := &membership.LogDirs{Controller: b.toController, NodeID: b.cfg.Broker.NodeID, BrokerEpoch: b.brokerEpoch, Clock: b.env.Clock}
-	return &publisher{assignDir: dirs.Assign, nodeID: b.cfg.Broker.NodeID, live: b.live, logs: b.logs, replicas: b.replicas, groups: b.groups, shareStates: b.shareStates, coordinators: map[string]shards{group.TopicName: b.groups, txn.TopicName: b.txns, state.TopicName: b.shareStates}, quotas: b.quotas, open: b.cfg.Broker.Authorizer == nil, telemetry: b.telemetry, connections: b.env.Connections, configure: b.configure, logger: b.logger}
+	return &publisher{
+		nodeID: b.cfg.Broker.NodeID, broker: b.cfg.Broker.Roles.Broker, live: b.live, logger: b.logger,
+		logs: b.logs, replicas: b.replicas, assignDir: dirs.Assign, groups: b.groups, shareStates: b.shareStates,
+		coordinators: map[string]shards{group.TopicName: b.groups, txn.TopicName: b.txns, state.TopicName: b.shareStates},
+		quotas:       b.quotas, telemetry: b.telemetry, connections: b.env.Connections, configure: b.configure,
+		open: b.cfg.Broker.Authorizer == nil,
+	}
 }
 
 // image is the metadata that requests see.

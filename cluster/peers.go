@@ -78,7 +78,7 @@ func (b *Node) peerDisconnected(to peer.Node, class string) {
 	if class == probeClass {
 		return // probe looks itself
 	}
-	if b.absences.begin(to.ID) {
+	if b.cfg.Broker.Roles.Broker && b.absences.begin(to.ID) {
 		b.probe(to.ID)
 	}
 	if q := b.control.quorum; q != nil && class == raftClass && to.ID != q.Status().Leader {
@@ -96,7 +96,11 @@ func (b *Node) probeAll() {
 }
 
 // probe looks whether a broker is still there. If it is gone, the controller need not wait for the end of its session.
+// A dedicated controller does wait: as in Kafka, it has no inter-broker listener and never connects to brokers.
 func (b *Node) probe(id int32) {
+	if !b.cfg.Broker.Roles.Broker {
+		return
+	}
 	broker, registered := b.image().Broker(id) // first, so that the address is not older than the epoch
 	if node, ok := b.brokerNode(id); ok && registered && id != b.cfg.Broker.NodeID {
 		probe(b.peers, b.env.Clock, node, func() { b.absences.end(id) }, func() { b.control.controller.Unreachable(id, broker.Epoch) })

@@ -21,6 +21,7 @@ import (
 // controller.Publisher.
 type publisher struct {
 	nodeID   int32
+	broker   bool // false on a dedicated controller, which hosts no replicas and leaves those on its disks alone
 	live     *configs.Live
 	logs     *engine.LogManager
 	replicas *replica.Manager
@@ -39,8 +40,7 @@ type publisher struct {
 	logger   *slog.Logger
 	// assignDir tells the controller in which log directory this broker keeps a replica.
 	assignDir func(topic [16]byte, partition int32, dir [16]byte)
-	strays    []engine.TopicPartition // set aside before the first topic is made
-	started   bool                    // the first Publish, with everything, has begun
+	started   bool // the first Publish, with everything, has begun
 }
 
 // shards are the state machines on the partitions of an internal topic.
@@ -57,19 +57,7 @@ func (p *publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) er
 			return err
 		}
 	}
-	first := !p.started
-	if first {
-		p.started = true
-		if err := p.replicas.SetAside(p.strays); err != nil {
-			return err
-		}
-	}
-	if err := p.settings(d, image); err != nil {
-		return err
-	}
-	if d.BrokersChanged() && p.brokerStops(image) {
-		p.noteStop(image.Version)
-	}
+	reconfigured := p.settings(d, image)
 	if d.QuotasChanged() {
 		clients, addresses := p.enforced(image)
 		p.quotas.Update(clients)
@@ -78,6 +66,29 @@ func (p *publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) er
 	if n := image.ACLs().Len(); n > 0 && p.open {
 		p.open = false
 		p.logger.Warn("the cluster has ACLs, and this broker does not enforce them: set authorizer.class.name", "acls", n)
+	}
+	if !p.broker {
+		return nil
+	}
+	return p.publishToBroker(d, image, reconfigured)
+}
+
+// publishToBroker applies what concerns only a broker. reconfigured says that broker settings have changed.
+func (p *publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataImage, reconfigured bool) error {
+	first := !p.started
+	if first {
+		p.started = true
+		if err := p.setStraysAside(image); err != nil {
+			return err
+		}
+	}
+	if reconfigured {
+		if err := p.reconfigureTopics(d, image); err != nil {
+			return err
+		}
+	}
+	if d.BrokersChanged() && p.brokerStops(image) {
+		p.noteStop(image.Version)
 	}
 	if clientMetricsChanged(d) {
 		p.telemetry.Update(p.subscriptions(image))

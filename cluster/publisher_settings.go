@@ -7,17 +7,21 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// settings puts what administrators set for this broker, or for all, in force, if the change is of that kind: for
-// every topic there is too.
-func (p *publisher) settings(d *metadata.Delta, image *metadata.MetadataImage) error {
+// settings applies the dynamic settings of this node and the cluster's defaults, and reports whether they have changed.
+func (p *publisher) settings(d *metadata.Delta, image *metadata.MetadataImage) bool {
 	shared, own := brokerResource(""), brokerResource(strconv.Itoa(int(p.nodeID)))
 	if changed := d.Configs(); !slices.Contains(changed, shared) && !slices.Contains(changed, own) {
-		return nil
+		return false
 	}
 	for _, err := range p.live.Update(image.Configs(shared), image.Configs(own)) {
 		p.logger.Warn("broker setting has no effect", "err", err)
 	}
 	p.configure(p.live.Current())
+	return true
+}
+
+// reconfigureTopics applies changed broker settings to the topics that the delta does not name.
+func (p *publisher) reconfigureTopics(d *metadata.Delta, image *metadata.MetadataImage) error {
 	touched := make(map[metadata.UUID]bool)
 	for _, c := range d.Topics() { // those come later
 		if c.After != nil {

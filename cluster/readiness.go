@@ -28,6 +28,8 @@ func (r *readiness) conditions() []metrics.Condition {
 		dirs, membership = b.unreadyDirs(), "no controller was found yet"
 		if m := b.control.member.Load(); m != nil {
 			membership = m.Unready(b.cfg.Broker.Session.Timeout)
+		} else if !b.cfg.Broker.Roles.Broker {
+			membership = b.unreadyController()
 		}
 	}
 	listeners := ""

@@ -149,6 +149,9 @@ const ownAddressTimeout = 10 * time.Second
 // checkAddresses looks whether this broker finds the addresses of the others, and calls itself by the one that they have
 // of it: that may be nobody's, or another broker's.
 func (b *Broker) checkAddresses() {
+	if !b.cfg.Broker.Roles.Broker {
+		return
+	}
 	for _, other := range b.image().Brokers() {
 		b.brokerNode(other.ID)
 	}

@@ -17,7 +17,7 @@ func (c *Controller) UnregisterBroker(timeout time.Duration, id int32, done func
 		case !ok:
 			refused = protocol.Errorf(protocol.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
 			return nil
-		case id == c.cfg.NodeID:
+		case id == c.localBroker():
 			refused = protocol.Errorf(protocol.InvalidRequest, "Broker ID %d is the broker that runs here: without it the cluster would have none.", id)
 			return nil
 		}

@@ -26,6 +26,8 @@ type Config struct {
 
 	// NodeID is this node (node.id).
 	NodeID int32
+	// Dedicated says that no broker runs in this process (process.roles=controller).
+	Dedicated bool
 	// ClusterID names a new cluster. Called once, when the log is empty.
 	ClusterID func() string
 

@@ -31,7 +31,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		return
 	}
 	b := brokerOf(req)
-	if missing := c.draft.Unsupported(b.Features); len(missing) > 0 && b.ID != c.cfg.NodeID {
+	if missing := c.draft.Unsupported(b.Features); len(missing) > 0 && b.ID != c.localBroker() {
 		c.log.Error("a broker that wants to register is older than the features of this cluster: update it", "broker", b.ID, "missing", strings.Join(missing, ", "))
 		refuse(protocol.UnsupportedVersion)
 		return
@@ -39,14 +39,14 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	old, known := c.draft.Broker(b.ID)
 	if known && !old.Fenced && !old.InControlledShutdown && old.Incarnation != b.Incarnation {
 		heard, ok := c.sessions.heard[b.ID]
-		if ok && b.ID != c.cfg.NodeID && c.cfg.Clock.Now().Sub(heard) < c.cfg.SessionTimeout/2 && !c.restarted(old, &b) {
+		if ok && b.ID != c.localBroker() && c.cfg.Clock.Now().Sub(heard) < c.cfg.SessionTimeout/2 && !c.restarted(old, &b) {
 			c.log.Warn("another node with the id of this broker wants to register: it may when this one is silent", "broker", b.ID)
 			refuse(protocol.DuplicateBrokerRegistration)
 			return
 		}
 		c.sessions.replaced[b.ID] = old.Incarnation
 	}
-	b.Fenced = b.ID != c.cfg.NodeID || !alone(c.draft, b.ID)
+	b.Fenced = b.ID != c.localBroker() || !alone(c.draft, b.ID)
 	var epoch int64
 	answer := func(err error) {
 		if err != nil {

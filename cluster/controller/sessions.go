@@ -47,7 +47,7 @@ func (c *Controller) stopSessions() {
 func (c *Controller) Heard(id int32, at time.Time) {
 	c.cfg.Executor.Post(func() {
 		last, ok := c.sessions.heard[id]
-		if !ok || c.epoch == 0 || id == c.cfg.NodeID || !at.Before(last) {
+		if !ok || c.epoch == 0 || id == c.localBroker() || !at.Before(last) {
 			return
 		}
 		if earliest := last.Add(-c.cfg.SessionTimeout / 2); at.Before(earliest) {
@@ -65,12 +65,12 @@ func (c *Controller) nextSessionCheck() {
 		c.sessions.stop()
 		c.sessions.stop = nil
 	}
-	if alone(c.draft, c.cfg.NodeID) {
+	if alone(c.draft, c.localBroker()) {
 		return
 	}
 	now, next := c.cfg.Clock.Now(), c.cfg.SessionTimeout
 	for _, b := range c.draft.Brokers() {
-		if !b.Fenced && b.ID != c.cfg.NodeID {
+		if !b.Fenced && b.ID != c.localBroker() {
 			next = min(next, c.sessions.heard[b.ID].Add(c.cfg.SessionTimeout).Sub(now))
 		}
 	}
@@ -90,7 +90,7 @@ func (c *Controller) nextSessionCheck() {
 func (c *Controller) fenceSilent() {
 	now := c.cfg.Clock.Now()
 	for _, b := range c.draft.Brokers() {
-		if heard, ok := c.sessions.heard[b.ID]; !b.Fenced && b.ID != c.cfg.NodeID && (!ok || now.Sub(heard) >= c.cfg.SessionTimeout) {
+		if heard, ok := c.sessions.heard[b.ID]; !b.Fenced && b.ID != c.localBroker() && (!ok || now.Sub(heard) >= c.cfg.SessionTimeout) {
 			c.log.Warn("a broker is silent: others take over its partitions", "broker", b.ID, "for", now.Sub(heard))
 			c.fence(b.ID, b.Epoch, c.logFailure("fence a broker"))
 		}
@@ -101,7 +101,7 @@ func (c *Controller) fenceSilent() {
 // whatever is left of its session. epoch is that of the registration that was looked for: the broker may have started anew since.
 func (c *Controller) Unreachable(id int32, epoch int64) {
 	c.cfg.Executor.Post(func() {
-		if c.epoch == 0 || id == c.cfg.NodeID {
+		if c.epoch == 0 || id == c.localBroker() {
 			return
 		}
 		if b, ok := c.draft.Broker(id); ok && b.Epoch == epoch && !b.Fenced {
