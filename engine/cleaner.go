@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,7 @@ type logCleaner struct {
 	wakers      map[int]chan struct{} // of the threads; those numbered from cfg.Threads up end
 	inProgress  map[*Log]bool
 	uncleanable map[*Log]error
+	held        map[*Log]bool // logs whose last cleaning kept expired tombstones or markers
 	stopped     bool
 	threads     sync.WaitGroup
 	stopping    chan struct{} // closed by stop
@@ -61,12 +63,14 @@ type CleanerStats struct {
 	// InProgress and Uncleanable are logs now. An uncleanable one holds a batch that does not check; nothing of
 	// it is dropped, and it is not compacted again before the next start.
 	InProgress, Uncleanable int
+	// Held are the logs whose last compaction kept expired tombstones or markers for a replica that is not in sync.
+	Held int
 }
 
 func newLogCleaner(m *LogManager) *logCleaner {
 	c := &logCleaner{
 		m: m, cfg: m.cfg.Cleaner, wakers: make(map[int]chan struct{}), inProgress: make(map[*Log]bool),
-		uncleanable: make(map[*Log]error), stopping: make(chan struct{}),
+		uncleanable: make(map[*Log]error), held: make(map[*Log]bool), stopping: make(chan struct{}),
 	}
 	c.throttle.clock = m.cfg.Clock
 	return c
@@ -199,6 +203,21 @@ func (c *logCleaner) done(t logToClean, err error) {
 	}
 }
 
+// noteHeld records how many expired tombstones and markers a cleaning has kept. They accumulate for as
+// long as a replica stays away, so each such cleaning warns.
+func (c *logCleaner) noteHeld(l *Log, records int) {
+	c.mu.Lock()
+	delete(c.held, l)
+	if records > 0 {
+		c.held[l] = true
+	}
+	c.mu.Unlock()
+	if records > 0 {
+		c.m.logger.Warn("compaction keeps expired tombstones and transaction markers for a replica that is not in sync: "+
+			"bring it back, or reassign the partition", "topic", l.tp.Topic, "partition", l.tp.Partition, "records", records)
+	}
+}
+
 // errCleaningAborted: the log changed, or the cleaner was stopped.
 var errCleaningAborted = errors.New("cleaning aborted")
 
@@ -250,11 +269,12 @@ func (m *LogManager) CleanerStats() CleanerStats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.InProgress = len(c.inProgress)
-	for l := range c.uncleanable {
-		if current, ok := c.m.Log(l.tp); !ok || current != l {
-			delete(c.uncleanable, l) // deleted since
-		}
+	deleted := func(l *Log) bool {
+		current, _ := c.m.Log(l.tp)
+		return current != l
 	}
-	s.Uncleanable = len(c.uncleanable)
+	maps.DeleteFunc(c.uncleanable, func(l *Log, _ error) bool { return deleted(l) })
+	maps.DeleteFunc(c.held, func(l *Log, _ bool) bool { return deleted(l) })
+	s.Uncleanable, s.Held = len(c.uncleanable), len(c.held)
 	return s
 }

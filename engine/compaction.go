@@ -25,8 +25,8 @@ func (w *cleaner) release() { *w = cleaner{} }
 // First the keys of the part that was not compacted yet go into the key map, as many as fit: from there on the
 // map's end is the end of what this cleaning covers. Then all segments that begin below that end are written
 // anew, several small ones into one, without the records that have a newer one of the same key, the records of
-// aborted transactions, and tombstones and markers whose time is over. Each new segment takes the place of the
-// old ones as soon as it is durable (see swapIn).
+// aborted transactions, and expired tombstones and markers that all replicas have. Each new segment takes the
+// place of the old ones as soon as it is durable (see swapIn).
 type cleaning struct {
 	*cleaner
 	logToClean
@@ -40,6 +40,8 @@ type cleaning struct {
 	// fencing survive.
 	lastOf map[int64]lastOfProducer
 	txns   cleanedTxns
+	// held counts the expired tombstones and markers that stay because a replica may not have them.
+	held int
 
 	bytesWritten, recordsRead, recordsKept, invalid uint64
 }
@@ -76,6 +78,7 @@ func (w *cleaner) clean(c *logCleaner, t logToClean) error {
 	if err := l.dir.setCleaned(&t, g.end); err != nil {
 		return err
 	}
+	c.noteHeld(l, g.held)
 	g.retainer.Shrink(4 * g.settings.bufferBytes())
 	c.m.logger.Info("compacted a log", "topic", l.tp.Topic, "partition", l.tp.Partition, "from", t.firstDirty, "to", g.end,
 		"bytesRead", g.reader.allBytes, "bytesWritten", g.bytesWritten, "recordsRead", g.recordsRead, "recordsKept", g.recordsKept,
@@ -316,7 +319,7 @@ func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted 
 	var discard bool
 	if b.IsControl() {
 		aborted, o.Marker = g.txns.markerRead(b)
-		discard = o.Marker && b.HasDeleteHorizon() && b.BaseTimestamp() <= g.now
+		discard = o.Marker && b.HasDeleteHorizon() && b.BaseTimestamp() <= g.now && (b.Count() == 0 || g.mayRemove())
 	} else {
 		discard = g.txns.batchRead(b)
 	}
@@ -368,7 +371,16 @@ func (g *cleaning) keep(b recordbatch.Batch, r *recordbatch.Record) bool {
 	case offset < g.offsets.get(r.Key):
 		return false
 	}
-	return r.Value != nil || !b.HasDeleteHorizon() || g.now < b.BaseTimestamp()
+	return r.Value != nil || !b.HasDeleteHorizon() || g.now < b.BaseTimestamp() || !g.mayRemove()
+}
+
+// mayRemove reports whether an expired tombstone or marker may go. Once one has stayed, all later ones do.
+func (g *cleaning) mayRemove() bool {
+	if g.held == 0 && g.log.fullyReplicated() {
+		return true
+	}
+	g.held++
+	return false
 }
 
 // cleanedWriteError decides about a failed write of a cleaning: a full disk costs this cleaning, anything else the

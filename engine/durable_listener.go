@@ -28,6 +28,23 @@ func (l *Log) logStartMoved(start int64) {
 	}
 }
 
+// ReplicatedListener is a DurableListener that knows the other replicas of the log.
+type ReplicatedListener interface {
+	DurableListener
+	// FullyReplicated reports whether every assigned replica has all records below the high watermark.
+	// Otherwise compaction keeps expired tombstones and transaction markers: a replica that misses
+	// them would serve deleted keys, and aborted records as committed. No lock of the log is held.
+	FullyReplicated() bool
+}
+
+// fullyReplicated asks the listener. A log without one has no other replicas. viewMu must not be held.
+func (l *Log) fullyReplicated() bool {
+	l.viewMu.Lock()
+	listener, ok := l.listener.(ReplicatedListener)
+	l.viewMu.Unlock()
+	return !ok || listener.FullyReplicated()
+}
+
 // DurableFuncs makes a DurableListener of two functions; either may be nil.
 type DurableFuncs struct {
 	OnDurable func()

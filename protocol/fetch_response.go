@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Versions of Fetch the encoder writes.
@@ -72,6 +73,15 @@ type FetchPartition struct {
 	Diverging *EpochEndOffset
 	// CurrentLeader, if not nil, is the hint of KIP-951; versions from 12 on.
 	CurrentLeader *LeaderIDAndEpoch
+	// UnderReplicated tells a follower that not all replicas are in sync; versions from 12 on. It is an
+	// empty tagged field of kserver's own, which Kafka's brokers skip.
+	UnderReplicated bool
+}
+
+// UnderReplicated reads FetchPartition.UnderReplicated from a decoded response.
+func UnderReplicated(p *kmsg.FetchResponseTopicPartition) bool {
+	_, found := Tag(&p.UnknownTags, TagUnderReplicated)
+	return found
 }
 
 // FetchEncoder writes a Fetch response around holes, so that records can go to
@@ -182,6 +192,9 @@ func (e *FetchEncoder) PartitionTail(dst []byte, p *FetchPartition) []byte {
 	if p.CurrentLeader != nil {
 		count++
 	}
+	if p.UnderReplicated {
+		count++
+	}
 	dst = append(dst, count)
 	if d := p.Diverging; d != nil {
 		dst = append(dst, tagDivergingEpoch, sizeDivergingEpoch)
@@ -194,6 +207,9 @@ func (e *FetchEncoder) PartitionTail(dst []byte, p *FetchPartition) []byte {
 		dst = kbin.AppendInt32(dst, l.LeaderID)
 		dst = kbin.AppendInt32(dst, l.LeaderEpoch)
 		dst = append(dst, 0)
+	}
+	if p.UnderReplicated {
+		dst = append(kbin.AppendUvarint(dst, TagUnderReplicated), 0)
 	}
 	return dst
 }

@@ -27,6 +27,7 @@ func encodeFetch(dst []byte, resp *kmsg.FetchResponse, correlationID int32) []by
 			for _, a := range k.AbortedTransactions {
 				p.Aborted = append(p.Aborted, AbortedTxn{a.ProducerID, a.FirstOffset})
 			}
+			p.UnderReplicated = UnderReplicated(&k)
 			if d := k.DivergingEpoch; d.Epoch != -1 {
 				p.Diverging = &EpochEndOffset{d.Epoch, d.EndOffset}
 			}
@@ -85,6 +86,9 @@ func randomFetch(version int16, rnd *rand.Rand) *kmsg.FetchResponse {
 			}
 			if flexible && rnd.IntN(2) == 0 {
 				p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = rnd.Int32(), rnd.Int64()
+			}
+			if rnd.IntN(3) == 0 {
+				p.UnknownTags.Set(TagUnderReplicated, nil)
 			}
 			if flexible && rnd.IntN(2) == 0 {
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = rnd.Int32(), rnd.Int32()

@@ -401,7 +401,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 	p := protocol.FetchPartition{
 		Index: req.Partition, HighWatermark: res.HighWatermark,
 		LastStable: res.LastStableOffset, LogStartOffset: res.LogStartOffset,
-		PreferredReadReplica: -1, Diverging: res.Diverging,
+		PreferredReadReplica: -1, Diverging: res.Diverging, UnderReplicated: res.UnderReplicated,
 	}
 	if res.Elsewhere {
 		p.PreferredReadReplica = res.Preferred

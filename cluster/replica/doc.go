@@ -20,6 +20,9 @@
 // A follower's fetch offset says what it has synced. An append wakes the followers that wait before
 // the leader syncs it, so the disks of all replicas work at the same time.
 //
+// Compaction removes expired tombstones and transaction markers only while all assigned replicas are in
+// sync (Partition.FullyReplicated). That holds on followers too, because any of them may lead later.
+//
 // # Who signals whom
 //
 // The log's committer tells the Partition that its durable end has moved; the

@@ -80,7 +80,7 @@ func (f *fetcher) append(part *fetched, data *kmsg.FetchResponseTopicPartition) 
 		part.moveTo(info.LastOffset+1, log.LatestEpoch())
 		f, part = f.goOn(part, len(data.RecordBatches), part.next < data.HighWatermark)
 	}
-	part.p.heard(part.epoch, data.HighWatermark)
+	part.p.heard(part.epoch, data.HighWatermark, protocol.UnderReplicated(data))
 	if err := log.FollowLogStart(data.LogStartOffset); err != nil {
 		f.failed(part, err)
 	} else if log.LogStartOffset() != part.start {

@@ -150,6 +150,13 @@ func (p *Partition) Failed(err error) { p.fail(KafkaError(err)) }
 // sessions tell their clients.
 func (p *Partition) LogStartMoved(int64) { p.signal() }
 
+// FullyReplicated implements engine.ReplicatedListener.
+func (p *Partition) FullyReplicated() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.fullyReplicated()
+}
+
 // fail ends all waits, now and later, with err. The first error stands.
 func (p *Partition) fail(err *protocol.Error) {
 	p.mu.Lock()
@@ -373,11 +380,11 @@ func (p *Partition) waitSynced(offset int64, w purgatory.Reached) (already bool,
 	return false, nil
 }
 
-// heard takes the high watermark that the leader of an epoch has told.
-func (p *Partition) heard(epoch int32, highWatermark int64) {
+// heard takes the high watermark that the leader of an epoch has told, and whether its ISR was complete.
+func (p *Partition) heard(epoch int32, highWatermark int64, underReplicated bool) {
 	p.mu.Lock()
 	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {
-		p.state.leaderMark = highWatermark
+		p.state.leaderMark, p.state.leaderHasAll = highWatermark, !underReplicated
 	}
 	acked, rose := p.advance()
 	p.mu.Unlock()

@@ -72,6 +72,8 @@ type FetchResult struct {
 	LastStableOffset int64
 	LogStartOffset   int64
 	Diverging        *protocol.EpochEndOffset
+	// UnderReplicated tells a follower that a replica may lack records below HighWatermark.
+	UnderReplicated bool
 	// AtEnd says that there is nothing to read at the offset, whatever the limits, until
 	// the partition signals its watchers again; Signals is how often it had when the
 	// read began.
@@ -131,6 +133,8 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 			return FailedFetch(err), true
 		}
 		res.HighWatermark = p.log.HighWatermark()
+		l := p.leadership.Load() // in this order: the ISR shrinks before the high watermark passes a replica
+		res.UnderReplicated = l.ISR < l.Replicas
 	}
 	bound := p.readBound(req.Isolation)
 	if res.AtEnd = req.Offset >= bound; res.AtEnd || maxBytes <= 0 && !atLeastOne {

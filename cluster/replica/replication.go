@@ -24,6 +24,8 @@ type replication struct {
 	leading bool
 	// replaced: this broker was the leader before the present one.
 	replaced bool
+	// leaderHasAll: the leader's last fetch response in this epoch said that all replicas are in sync.
+	leaderHasAll bool
 	// since is the leader epoch from which on this broker has led without a break. What it appended
 	// since then is in its log.
 	since int32
@@ -162,6 +164,12 @@ func (r *replication) begin() int64 {
 // min.insync.replicas, or all there are.
 func (r *replication) enoughInSync() bool {
 	return len(r.partition.ISR) >= min(int(r.minISR), len(r.partition.Replicas))
+}
+
+// fullyReplicated reports whether every assigned replica has all that is committed. A follower also
+// needs the leader's word, because its metadata may be older than the high watermark that it has heard.
+func (r *replication) fullyReplicated() bool {
+	return r.partition != nil && len(r.partition.ISR) == len(r.partition.Replicas) && (r.leading || r.leaderHasAll)
 }
 
 // advance raises the high watermark as far as it may be, and reports whether it has risen. It stands

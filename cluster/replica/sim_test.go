@@ -588,6 +588,9 @@ func (f *simFetch) reply(results []FetchResult) {
 		if r.Err != nil {
 			p.ErrorCode = int16(r.Err.Code)
 		}
+		if r.UnderReplicated {
+			p.UnknownTags.Set(protocol.TagUnderReplicated, nil)
+		}
 		if r.Diverging != nil {
 			p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = r.Diverging.Epoch, r.Diverging.EndOffset
 		}

@@ -1,0 +1,152 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/engine"
+	"kserver/protocol/recordbatch"
+)
+
+// compactedTopic is a simulation of one compacted partition whose tombstones expire at once.
+type compactedTopic struct{ *simulation }
+
+func newCompactedTopic(t *testing.T) compactedTopic {
+	s := compactedTopic{simulate(t, 1, 3, 1)}
+	log := &s.settings.Log
+	log.Compact, log.Delete, log.DeleteRetentionMs, log.MinCleanableRatio = true, false, 0, 0
+	for _, n := range s.nodes {
+		n.publish()
+	}
+	s.run(100 * time.Millisecond)
+	return s
+}
+
+func (s compactedTopic) replica(id int32) *Partition {
+	p, err := s.nodes[id-1].m.Partition("t", 0)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return p
+}
+
+func (s compactedTopic) append(batch []byte, err error) {
+	s.t.Helper()
+	if err == nil {
+		_, err = s.replica(s.state(0).Leader).Append(batch, AnyEpoch, true, engine.AppendOptions{Origin: engine.OriginCoordinator})
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.run(20 * time.Millisecond)
+}
+
+// put writes one record; a nil value is a tombstone.
+func (s compactedTopic) put(key string, value []byte, cfg recordbatch.BuilderConfig) {
+	s.t.Helper()
+	b := recordbatch.NewBuilder(cfg)
+	b.Append(s.clock.Now().UnixMilli(), []byte(key), value)
+	s.append(b.Build())
+}
+
+// compact rolls the log and cleans it on every running broker, often enough for tombstones and markers to go.
+func (s compactedTopic) compact() {
+	s.t.Helper()
+	for range 4 {
+		for range 2 {
+			s.put("filler", make([]byte, 3<<10), recordbatch.BuilderConfig{})
+		}
+		for _, n := range s.nodes {
+			if n.crashed {
+				continue
+			}
+			if err := n.logs.RunCompaction(); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+	}
+}
+
+// deletions lists the tombstones and markers in the log of a broker.
+func (s compactedTopic) deletions(id int32) (found []string) {
+	log := s.replica(id).log
+	for offset, end := int64(0), log.LogEndOffset(); offset < end; {
+		info, err := log.Read(offset, 1, end, true)
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		data := make([]byte, info.Range.Len())
+		_, err = info.Range.ReadAt(data, info.Range.Offset())
+		info.Range.Release()
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		b := recordbatch.Batch(data)
+		for r := range b.Records(0) {
+			if b.IsControl() {
+				found = append(found, "marker")
+			} else if r.Value == nil {
+				found = append(found, fmt.Sprintf("tombstone %s", r.Key))
+			}
+		}
+		offset = b.NextOffset()
+	}
+	return found
+}
+
+// TestTombstonesWaitForAllReplicas: a replica that was offline for longer than delete.retention.ms still
+// gets the tombstones and markers of the records that it has, from whichever replica leads by then.
+func TestTombstonesWaitForAllReplicas(t *testing.T) {
+	for name, test := range map[string]struct {
+		deaf  []int32 // brokers that hear no metadata meanwhile
+		event func(compactedTopic)
+	}{
+		"same leader": {event: func(compactedTopic) {}},
+		"follower leads later": {event: func(s compactedTopic) {
+			s.compact()
+			s.change(&metadata.PartitionChangeRecord{TopicID: testID, Leader: new(int32(2))})
+			s.run(time.Second)
+		}},
+		"follower restarts": {event: func(s compactedTopic) {
+			s.crash(2)
+			s.restart(2)
+			s.run(time.Second)
+		}},
+		"follower has stale metadata": {deaf: []int32{2}, event: func(compactedTopic) {}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newCompactedTopic(t)
+			s.put("deleted", []byte("old"), recordbatch.BuilderConfig{})
+			s.put("aborted", []byte("x"), recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: 7}, Transactional: true})
+			s.deaf = test.deaf
+			s.crash(3)
+			s.run(time.Second)
+			s.put("deleted", nil, recordbatch.BuilderConfig{})
+			s.append(recordbatch.NewTxnMarker(s.clock.Now().UnixMilli(), 7, 1, recordbatch.TxnMarker{}))
+			test.event(s)
+			s.compact()
+			for _, n := range s.nodes[:2] {
+				if held := n.logs.CleanerStats().Held; held != 1 {
+					t.Errorf("broker %d counts %d logs that keep expired tombstones", n.id, held)
+				}
+			}
+			s.deaf = nil
+			s.restart(3)
+			s.run(time.Second)
+			for _, n := range s.nodes {
+				if got := s.deletions(n.id); !slices.Equal(got, []string{"tombstone deleted", "marker"}) {
+					t.Errorf("broker %d has %q", n.id, got)
+				}
+			}
+			s.compact()
+			for _, n := range s.nodes {
+				if got, held := s.deletions(n.id), n.logs.CleanerStats().Held; len(got) > 0 || held > 0 {
+					t.Errorf("with all replicas in sync broker %d keeps %q, and counts %d logs", n.id, got, held)
+				}
+			}
+		})
+	}
+}

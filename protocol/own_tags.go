@@ -1,0 +1,20 @@
+package protocol
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// Tagged fields that kserver's nodes add to Kafka's messages (KIP-482). Their numbers are far above
+// Kafka's. A node that does not know one skips it, so the absence of each must be safe.
+const (
+	// TagUnderReplicated is in a partition of a Fetch response: see FetchPartition.UnderReplicated.
+	TagUnderReplicated = 10_000
+)
+
+// Tag returns the value of a tagged field that kmsg does not know.
+func Tag(tags *kmsg.Tags, key uint32) (value []byte, found bool) {
+	tags.Each(func(k uint32, v []byte) {
+		if k == key {
+			value, found = v, true
+		}
+	})
+	return value, found
+}
