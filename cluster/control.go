@@ -19,6 +19,7 @@ import (
 	"kserver/cluster/quorum"
 	"kserver/engine"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // control is how a node takes part in the cluster's metadata:
@@ -76,7 +77,7 @@ func (b *Node) openControl() (*control, error) {
 		if err := b.openObserver(c, log); err != nil {
 			return nil, err
 		}
-		cfg.Propose, cfg.Resign = refuse, func() {}
+		cfg.Propose, cfg.Resign = refuse, func(int32) {}
 	}
 	cfg.Await = c.follower.Await
 	cfg.ClusterID = b.newClusterID
@@ -91,7 +92,7 @@ func (b *Node) openControl() (*control, error) {
 }
 
 // refuse is for the controller of a node that is none: it never leads.
-func refuse(_ []metadata.Record, done func(int64, error)) { done(-1, quorum.ErrNotCommitted) }
+func refuse(_ recordbatch.Batch, done func(error)) { done(quorum.ErrNotCommitted) }
 
 // openQuorum composes a controller.
 func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {

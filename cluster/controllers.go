@@ -90,10 +90,10 @@ func (b *Node) alone() bool {
 // or err as for quorum.Quorum.Propose; it must not block.
 func (b *Node) changeControllers(c quorum.Change, done func(refused, err error)) {
 	var refused error
-	b.control.controller.ChangeQuorum(func(committed func(int64, error)) {
-		b.control.quorum.Change(c, func(last int64, why, err error) {
+	b.control.controller.ChangeQuorum(func(epoch int32, offset int64, committed func(error)) {
+		b.control.quorum.Change(c, epoch, offset, func(why, err error) {
 			refused = why
-			committed(last, err)
+			committed(err)
 		})
 	}, func(err error) { done(refused, err) })
 }

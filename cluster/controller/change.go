@@ -22,14 +22,14 @@ func (p Permit) ask(partitions int) *protocol.Error {
 
 // changeEach carries out a request whose parts succeed or fail one by one. plan
 // returns their results and the records of those in order, and fail the results
-// when all fail for one reason: too many records, a lost change, or the timeout,
+// when all fail for one reason: records beyond a batch, a lost change, or the timeout,
 // after which the change may still be made. With validateOnly nothing is changed.
 // done gets the results, once, and must not block.
 func changeEach[R any](c *Controller, timeout time.Duration, validateOnly bool, plan func(*metadata.MetadataImage) ([]R, []metadata.Record), fail func(error) []R, done func([]R)) {
 	var results []R
 	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
 		var records []metadata.Record
-		if results, records = plan(image); len(records) > metadata.MaxRecordsPerBatch {
+		if results, records = plan(image); tooLarge(records, true) { // also with validateOnly
 			results, records = fail(errTooLarge), nil
 		}
 		if validateOnly {
@@ -44,9 +44,6 @@ func changeEach[R any](c *Controller, timeout time.Duration, validateOnly bool, 
 		done(results)
 	})
 }
-
-// errTooLarge is Kafka's answer to a request of more records than a batch holds.
-var errTooLarge = protocol.Errorf(protocol.PolicyViolation, "Unable to perform excessively large batch operation.")
 
 // allFail answers n parts, of which nothing but the error is told, with the same
 // one.

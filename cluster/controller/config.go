@@ -12,17 +12,19 @@ import (
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // Config is what a Controller is made from.
 type Config struct {
-	// Propose has records committed as one batch: see quorum.Quorum.
-	Propose func(records []metadata.Record, done func(lastOffset int64, err error))
+	// Propose commits a batch at the offset and in the epoch that its header names, or not at all: see
+	// quorum.Quorum.
+	Propose func(batch recordbatch.Batch, done func(error))
 	// Await calls done when the image that requests see on this node has reached offset: with an error
 	// when this node could not carry out the change, as when a disk is full. done must not block.
 	Await func(offset int64, done func(error))
-	// Resign gives up the lead of the quorum.
-	Resign func()
+	// Resign gives up the lead of the quorum in an epoch.
+	Resign func(epoch int32)
 
 	// NodeID is this node (node.id).
 	NodeID int32

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // Controller plans the changes of the metadata while this node leads the quorum. Its methods may be
@@ -25,7 +25,9 @@ type Controller struct {
 	epoch int32 // of the lead; 0 while another node leads
 	// draft is the image with everything planned so far, committed or not. Its Version is the offset
 	// of the last record planned.
-	draft    *metadata.MetadataImage
+	draft *metadata.MetadataImage
+	// inFlight is the last proposal, until its outcome is known; nil when the draft is all committed.
+	inFlight *proposal
 	sessions sessions
 }
 
@@ -33,8 +35,11 @@ type Controller struct {
 type operation struct {
 	// plan looks at the draft and returns the records it needs: none where there is nothing to change.
 	plan func(*metadata.MetadataImage) []metadata.Record
-	// propose has the records committed; nil is Config.Propose.
-	propose func(records []metadata.Record, done func(lastOffset int64, err error))
+	// atomic records go into one batch, or are refused. Others take as many batches as they need, so
+	// each prefix of them has to leave a valid state.
+	atomic bool
+	// propose replaces Config.Propose when it is not nil.
+	propose func(batch recordbatch.Batch, done func(error))
 	// done hears, once, when the records are committed; an error is a *protocol.Error. It does not block.
 	done func(err error)
 	// visible has done wait until requests on this node see the change, too.
@@ -61,7 +66,7 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 				"feature", metadata.MetadataVersionFeature, "log", level, "release", metadata.MetadataVersion)
 			return
 		}
-		c.epoch, c.draft = epoch, image
+		c.epoch, c.draft, c.inFlight = epoch, image, nil
 		c.log.Info("this node is the active controller", "epoch", epoch, "offset", image.Version)
 		c.startSessions()
 		if records := c.firstRecords(image); len(records) > 0 {
@@ -103,7 +108,7 @@ func (c *Controller) resign() {
 		return
 	}
 	c.log.Info("this node is no longer the active controller", "epoch", c.epoch)
-	c.epoch, c.draft = 0, nil
+	c.epoch, c.draft, c.inFlight = 0, nil, nil
 	c.stopSessions()
 }
 
@@ -135,71 +140,7 @@ func (c *Controller) submit(op *operation) {
 	c.cfg.Executor.Post(func() { c.start(op) })
 }
 
-// start plans a change on top of all that were planned before it, and proposes its records.
-func (c *Controller) start(op *operation) {
-	if c.epoch == 0 {
-		op.done(errNotController)
-		return
-	}
-	if op.abandoned.Load() {
-		op.done(errTimedOut)
-		return
-	}
-	records := op.plan(c.draft)
-	if len(records) == 0 {
-		if op.visible { // an answer is true when what it rests on is committed
-			c.cfg.Await(c.draft.Version, func(error) { op.done(nil) })
-		} else {
-			op.done(nil)
-		}
-		return
-	}
-	c.noteEligible(c.draft, records)
-	d := metadata.NewDelta(c.draft)
-	if err := d.ApplyAll(records); err != nil {
-		// A mistake of ours, found before it is in the log: another controller may do better.
-		c.log.Error("planned metadata records do not apply; this controller gives up the lead", "err", err)
-		op.done(errUnknown)
-		c.resign()
-		c.cfg.Resign()
-		return
-	}
-	c.draft = d.Image()
-	c.metrics.Commits.Add(1)
-	epoch, want := c.epoch, c.draft.Version
-	propose := c.cfg.Propose
-	if op.propose != nil {
-		propose = op.propose
-	}
-	propose(records, func(last int64, err error) {
-		if err != nil {
-			c.lost(epoch, err)
-			op.done(c.answer(err))
-			return
-		}
-		if last != want {
-			panic(fmt.Sprintf("controller: records planned up to offset %d are at %d", want, last))
-		}
-		if !op.visible {
-			op.done(nil)
-			return
-		}
-		c.cfg.Await(last, func(err error) { op.done(c.answer(err)) })
-	})
-}
-
-// lost drops the draft of an epoch in which a proposal was lost: what was planned on it is not true.
-func (c *Controller) lost(epoch int32, err error) {
-	c.cfg.Executor.Post(func() {
-		if c.epoch == epoch {
-			c.log.Warn("a change of the metadata was lost: this node gives up being the active controller, and clients ask the next one", "err", err)
-			c.resign()
-			c.cfg.Resign()
-		}
-	})
-}
-
-// execute makes a change and calls done, once, when requests on this node see it, or after timeout. done must
+// execute makes an atomic change and calls done, once, when requests on this node see it, or after timeout. done must
 // not block. After an error plan may still run: done must not look at what it writes.
 func (c *Controller) execute(timeout time.Duration, plan func(*metadata.MetadataImage) []metadata.Record, done func(error)) {
 	if timeout <= 0 {
@@ -207,7 +148,7 @@ func (c *Controller) execute(timeout time.Duration, plan func(*metadata.Metadata
 		return
 	}
 	var ended sync.Once
-	op := &operation{plan: plan, visible: true}
+	op := &operation{plan: plan, atomic: true, visible: true}
 	stop := c.cfg.Clock.AfterFunc(timeout, func() {
 		op.abandoned.Store(true)
 		ended.Do(func() { done(errTimedOut) })

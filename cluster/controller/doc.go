@@ -14,7 +14,11 @@
 //
 // Lead begins with the state that the whole log leads to. The draft is that state and everything planned
 // since, committed or not. When a proposal is lost, so is what was planned on it: the controller drops the
-// draft and gives up the lead.
+// draft and gives up the lead. Each proposal names its epoch and offset, so the quorum rejects those that
+// follow a lost one.
+//
+// Records are encoded, decoded and applied before the draft changes. A request whose records exceed one
+// batch is refused. The controller's own changes, such as fencing a broker, take several batches instead.
 //
 // # Brokers
 //
@@ -45,5 +49,6 @@
 //   - The leader of an unclean election has nothing to recover, so no recovery state is written for it.
 //   - A setting of a broker that is set to what it is writes no record; Kafka writes it again, to have
 //     certificates read anew.
-//   - Records whose state is not held (ACLs, SCRAM credentials, delegation tokens) are skipped.
+//   - A request whose records exceed the bytes of a batch gets POLICY_VIOLATION, as one of too many records
+//     does. Kafka has no error of its own for it.
 package controller

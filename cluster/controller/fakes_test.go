@@ -14,6 +14,7 @@ import (
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -98,9 +99,9 @@ func lead(t *testing.T, log *quorumtest.Log, cfg Config) *node {
 	t.Helper()
 	n := &node{}
 	leading := make(chan struct{}, 1)
-	cfg.Propose = func(records []metadata.Record, done func(int64, error)) { n.Quorum.Propose(records, done) }
+	cfg.Propose = func(b recordbatch.Batch, done func(error)) { n.Quorum.Propose(b, done) }
 	cfg.Await = func(offset int64, done func(error)) { n.Await(offset, done) }
-	cfg.Resign = func() { n.Quorum.Resign() }
+	cfg.Resign = func(epoch int32) { n.Quorum.Resign(epoch) }
 	var err error
 	if n.Controller, err = New(cfg); err != nil {
 		t.Fatal(err)

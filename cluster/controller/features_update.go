@@ -41,10 +41,7 @@ func (c *Controller) UpdateFeatures(timeout time.Duration, updates []FeatureUpda
 				records = append(records, &metadata.FeatureLevelRecord{Name: u.Name, Level: u.Level})
 			}
 		}
-		if len(records) > metadata.MaxRecordsPerBatch {
-			refused = errTooLarge
-		}
-		if refused != nil || validateOnly {
+		if validateOnly {
 			return nil
 		}
 		return records

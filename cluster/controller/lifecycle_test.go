@@ -11,6 +11,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/quorum/quorumtest"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 func TestFirstStart(t *testing.T) {
@@ -125,8 +126,8 @@ func TestConfigErrors(t *testing.T) {
 	}
 	whole := func() Config {
 		cfg := testConfig()
-		cfg.Propose = func([]metadata.Record, func(int64, error)) {}
-		cfg.Await, cfg.Resign = func(int64, func(error)) {}, func() {}
+		cfg.Propose = func(recordbatch.Batch, func(error)) {}
+		cfg.Await, cfg.Resign = func(int64, func(error)) {}, func(int32) {}
 		return cfg
 	}
 	if _, err := New(whole()); err != nil {

@@ -45,19 +45,14 @@ func (v *vast) Post(f func()) {
 	v.running = false
 }
 
-func (v *vast) commit(records []metadata.Record, done func(int64, error)) {
-	b, err := metadata.EncodeBatch(records, 1)
-	if err != nil {
-		v.t.Fatal(err)
-	}
-	v.batches, v.records, v.bytes = v.batches+1, v.records+len(records), v.bytes+len(b)
+func (v *vast) commit(b recordbatch.Batch, done func(error)) {
+	v.batches, v.records, v.bytes = v.batches+1, v.records+int(b.Count()), v.bytes+len(b)
 	start := cpuTime()
 	for i, image := range v.brokers {
 		v.brokers[i] = applied(v.t, image, b)
 	}
 	v.cpu += (cpuTime() - start) / time.Duration(len(v.brokers))
-	last := v.brokers[0].Version
-	v.Post(func() { done(last, nil) })
+	v.Post(func() { done(nil) })
 }
 
 // applied is an image after a batch, which a broker reads from its log.
@@ -137,7 +132,7 @@ func TestLargeCluster(t *testing.T) {
 
 	v := &vast{t: t, brokers: slices.Repeat([]*metadata.MetadataImage{image}, *scaleBrokers)}
 	cfg := testConfig()
-	cfg.NodeID, cfg.Executor, cfg.Propose, cfg.Resign = 1, v, v.commit, func() {}
+	cfg.NodeID, cfg.Executor, cfg.Propose, cfg.Resign = 1, v, v.commit, func(int32) {}
 	cfg.Await = func(_ int64, done func(error)) { done(nil) }
 	var err error
 	if v.Controller, err = New(cfg); err != nil {

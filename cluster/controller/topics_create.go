@@ -111,9 +111,6 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 			records = appendTopic(records, created)
 		}
 	}
-	if len(records) > metadata.MaxRecordsPerBatch {
-		return failTopics(topics, errTooLarge), nil
-	}
 	return results, records
 }
 

@@ -27,6 +27,7 @@ func (c *Controller) ensureTopics(req *kmsg.CreateTopicsRequest, done func(*kmsg
 	}
 	var results []TopicResult
 	c.start(&operation{
+		atomic: true,
 		plan: func(image *metadata.MetadataImage) (records []metadata.Record) {
 			results, records = c.planTopics(image, topics, nil)
 			return records

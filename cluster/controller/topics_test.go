@@ -349,8 +349,8 @@ func TestPermits(t *testing.T) {
 
 func TestTopicOfTooManyRecords(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, testConfig())
-	results, records := c.planTopics(c.Image(), []CreatableTopic{{Name: "t", NumPartitions: 10_000, ReplicationFactor: 1}}, nil)
-	if len(records) > 0 || len(results) != 1 || results[0].Err != errTooLarge {
-		t.Errorf("%d records, %+v", len(records), results)
+	results := c.CreateTopics(t.Context(), []CreatableTopic{{Name: "t", NumPartitions: 10_000, ReplicationFactor: 1}}, false, nil)
+	if n := c.Image().TopicCount(); n > 0 || len(results) != 1 || results[0].Err != errTooLarge {
+		t.Errorf("%d topics, %+v", n, results)
 	}
 }

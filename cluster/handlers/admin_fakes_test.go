@@ -17,6 +17,7 @@ import (
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // liveSettings puts what is set for brokers in force, and publishes nothing else.
@@ -58,9 +59,9 @@ func newAdminBroker(t *testing.T, change func(*controller.Config), first ...meta
 	}
 	b := &Broker{NodeID: 1, ClusterID: func() string { return "some-cluster" }, Configs: cfg, Live: live, Control: &fakeControl{}, Workers: func(_ int64, f func()) { go f() }}
 	var q *quorumtest.Single
-	cc.Propose = func(records []metadata.Record, done func(int64, error)) { q.Quorum.Propose(records, done) }
+	cc.Propose = func(b recordbatch.Batch, done func(error)) { q.Quorum.Propose(b, done) }
 	cc.Await = func(offset int64, done func(error)) { q.Await(offset, done) }
-	cc.Resign = func() { q.Quorum.Resign() }
+	cc.Resign = func(epoch int32) { q.Quorum.Resign(epoch) }
 	if b.Controller, err = controller.New(cc); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"encoding/binary"
 	"fmt"
 
 	"kserver/protocol/recordbatch"
@@ -81,7 +82,7 @@ func EncodeBatch(records []Record, nowMs int64) (recordbatch.Batch, error) {
 func EncodeBatches(records []Record, base int64, epoch int32, nowMs int64) ([]byte, error) {
 	var out []byte
 	for len(records) > 0 {
-		n := fitting(records)
+		n := max(1, fitting(records))
 		b, err := EncodeBatch(records[:n], nowMs)
 		if err != nil {
 			return nil, err
@@ -94,19 +95,28 @@ func EncodeBatches(records []Record, base int64, epoch int32, nowMs int64) ([]by
 	return out, nil
 }
 
-// recordOverhead is at least what a record of a batch takes besides its value.
-const recordOverhead = 64
+// Fits reports whether the records fit into one batch. It encodes no more of them than a batch holds.
+func Fits(records []Record) bool { return fitting(records) == len(records) }
 
-// fitting is how many of the records go into one batch, at least one.
+// fitting is how many of the records go into one batch: 0 if the first is too large by itself.
 func fitting(records []Record) int {
-	size, n := 0, 0
+	size := recordbatch.HeaderSize
 	var value []byte
-	for n < min(len(records), MaxRecordsPerBatch) {
-		value = appendRecord(value[:0], records[n])
-		if size += len(value) + recordOverhead; size > MaxBatchBytes && n > 0 {
-			break
+	for n, r := range records {
+		value = appendRecord(value[:0], r)
+		// Attributes, timestamp delta, null key and header count take one byte each.
+		body := 4 + varintBytes(n) + varintBytes(len(value)) + len(value)
+		if size += varintBytes(body) + body; size > MaxBatchBytes || n == MaxRecordsPerBatch {
+			return n
 		}
-		n++
 	}
-	return n
+	return len(records)
 }
+
+func varintBytes(n int) int {
+	var buf [binary.MaxVarintLen64]byte
+	return binary.PutVarint(buf[:], int64(n))
+}
+
+// RecordBytes is the size of an encoded record.
+func RecordBytes(r Record) int { return len(appendRecord(nil, r)) }

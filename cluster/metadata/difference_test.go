@@ -163,3 +163,21 @@ func TestEncodeBatchesKeepsTheBounds(t *testing.T) {
 		t.Fatalf("version %d of %d records", x.Image().Version, len(records))
 	}
 }
+
+// TestFitsIsExact compares Fits with the size of the encoded batch, on both sides of the limit.
+func TestFitsIsExact(t *testing.T) {
+	records := func(n int) (out []Record) {
+		for range 200 {
+			out = append(out, NoOpRecord{})
+		}
+		return append(out, &ConfigRecord{Value: new(string(make([]byte, n)))})
+	}
+	b, err := EncodeBatch(records(MaxBatchBytes/2), 1000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	most := MaxBatchBytes/2 + MaxBatchBytes - len(b)
+	if !Fits(records(most)) || Fits(records(most+1)) {
+		t.Errorf("a full batch fits: %v; one more byte fits: %v", Fits(records(most)), Fits(records(most+1)))
+	}
+}

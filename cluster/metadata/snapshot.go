@@ -78,7 +78,7 @@ func (s Snapshot) Encode(id SnapshotID, nowMs int64, write func(recordbatch.Batc
 		return err
 	}
 	for records := s.records(); len(records) > 0; {
-		n := fitting(records)
+		n := max(1, fitting(records))
 		if err := put(EncodeBatch(records[:n], nowMs)); err != nil {
 			return err
 		}

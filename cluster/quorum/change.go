@@ -56,11 +56,12 @@ var (
 )
 
 // Change has one controller added, removed or changed. It takes the place of one record in the log,
-// refused or not, so that whoever plans the metadata knows the offsets of what follows. done is called
-// once, on the executor: refused is the reason why nothing was changed, err as for Propose.
-func (q *Quorum) Change(c Change, done func(lastOffset int64, refused, err error)) {
-	p := &proposal{change: &c}
-	p.done = func(last int64, err error) { done(last, p.refused, err) }
+// refused or not, so that whoever plans the metadata knows the offsets of what follows; epoch and offset
+// are checked as by Propose. done is called once, on the executor: refused is the reason why nothing was
+// changed, err as for Propose.
+func (q *Quorum) Change(c Change, epoch int32, offset int64, done func(refused, err error)) {
+	p := &proposal{epoch: epoch, base: offset, end: offset + 1, change: &c}
+	p.done = func(err error) { done(p.refused, err) }
 	q.enqueue(p)
 }
 

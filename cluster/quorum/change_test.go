@@ -27,7 +27,7 @@ func (w *world) changeOnce(c quorum.Change) error {
 	if w.leader() == nil && !w.run(10*time.Second, func() bool { return w.leader() != nil }) {
 		w.t.Fatal("no leader")
 	}
-	w.leader().q.Change(c, func(_ int64, refused, err error) { got, answered = errors.Join(refused, err), true })
+	w.leader().proposeChange(c, func(refused, err error) { got, answered = errors.Join(refused, err), true })
 	if !w.run(10*time.Second, func() bool { return answered }) {
 		w.t.Fatal("no answer")
 	}
@@ -49,7 +49,7 @@ func (n *testNode) caughtUp() bool {
 func (w *world) propose(text string) {
 	w.t.Helper()
 	done := false
-	w.leader().q.Propose(record(text), func(_ int64, err error) {
+	w.leader().propose(record(text), func(_ int64, err error) {
 		if err != nil {
 			w.t.Error(err)
 		}
@@ -192,7 +192,7 @@ func TestChangesAtRandom(t *testing.T) {
 					if kind == 9 {
 						c.Kind = quorum.RemoveVoter
 					}
-					l.q.Change(c, func(_ int64, refused, err error) {
+					l.proposeChange(c, func(refused, err error) {
 						if refused == nil && err == nil {
 							changes++
 						}
@@ -200,7 +200,7 @@ func TestChangesAtRandom(t *testing.T) {
 				}
 				if l := w.leader(); l != nil {
 					text := fmt.Sprint(step)
-					l.q.Propose(record(text), func(last int64, err error) {
+					l.propose(record(text), func(last int64, err error) {
 						if err == nil {
 							acknowledged[text] = last
 						}

@@ -100,6 +100,7 @@ type testNode struct {
 	life      int // counts starts: events of an earlier life are dropped
 	up        bool
 	leading   int32 // epoch, 0 when it does not lead
+	next      int64 // offset of its next proposal
 	applied   int   // batches
 	// image is what the committed batches lead to.
 	image     *metadata.MetadataImage
@@ -199,12 +200,12 @@ func (n *testNode) start() {
 		Image: func() *metadata.MetadataImage { return n.image }, Restored: n.restored, SnapshotBytes: n.snapshots, RetentionBytes: 2 * n.snapshots,
 		Partitions: n.partitions, TailCut: n.tailCut, AutoJoin: n.autoJoin, LeaderTimeout: n.w.timeout, Changed: func() {},
 		Send: n.send, Committed: n.committed, Logger: slog.New(slog.DiscardHandler),
-		Suggest: func(c quorum.Change) { n.q.Change(c, func(int64, error, error) {}) },
+		Suggest: func(c quorum.Change) { n.proposeChange(c, func(error, error) {}) },
 		Leading: func(epoch int32) {
 			if other, ok := n.w.leaders[epoch]; ok && other != n.id {
 				n.w.t.Fatalf("nodes %d and %d lead in epoch %d", other, n.id, epoch)
 			}
-			n.w.leaders[epoch], n.leading = n.id, epoch
+			n.w.leaders[epoch], n.leading, n.next = n.id, epoch, n.log.End()
 			n.last.id, n.last.heard = n.q.LastLeader()
 		},
 		Following: func(int32, int32) { n.leading = 0 },
@@ -215,6 +216,41 @@ func (n *testNode) start() {
 		n.w.t.Fatal(err)
 	}
 	n.q.Start()
+}
+
+// batch encodes records for an offset and an epoch.
+func (w *world) batch(records []metadata.Record, offset int64, epoch int32) recordbatch.Batch {
+	b, err := metadata.EncodeBatches(records, offset, epoch, w.now.UnixMilli())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return b
+}
+
+// propose proposes records after those proposed before, as a controller does.
+func (n *testNode) propose(records []metadata.Record, done func(last int64, err error)) {
+	b := n.w.batch(records, n.next, n.leading)
+	n.next = b.NextOffset()
+	n.q.Propose(b, func(err error) {
+		n.resignAfter(err, b.PartitionLeaderEpoch())
+		done(b.LastOffset(), err)
+	})
+}
+
+// proposeChange is propose for a change of the controllers.
+func (n *testNode) proposeChange(c quorum.Change, done func(refused, err error)) {
+	epoch := n.leading
+	n.next++
+	n.q.Change(c, epoch, n.next-1, func(refused, err error) {
+		n.resignAfter(err, epoch)
+		done(refused, err)
+	})
+}
+
+func (n *testNode) resignAfter(err error, epoch int32) {
+	if err != nil {
+		n.q.Resign(epoch)
+	}
 }
 
 func (n *testNode) kill() {
@@ -326,7 +362,7 @@ func TestOneVoterLeadsAtOnce(t *testing.T) {
 		}
 		answers := 0
 		for i := range 5 {
-			n.q.Propose(record(fmt.Sprint(i)), func(last int64, err error) {
+			n.propose(record(fmt.Sprint(i)), func(last int64, err error) {
 				if err != nil || last != n.log.End()-1-2*int64(4-i) {
 					t.Errorf("offset %d of %d, %v", last, n.log.End(), err)
 				}
@@ -392,7 +428,7 @@ func TestVotersAgree(t *testing.T) {
 				}
 				if l := w.leader(); l != nil {
 					text := fmt.Sprint(step)
-					l.q.Propose(record(text), func(last int64, err error) {
+					l.propose(record(text), func(last int64, err error) {
 						if err == nil {
 							acknowledged[text] = last
 						} else if !errors.Is(err, quorum.ErrNotCommitted) {

@@ -25,7 +25,7 @@ func TestOlderDisk(t *testing.T) {
 		}
 		propose := func() {
 			for range 10 {
-				w.leader().q.Propose(record("x"), func(int64, error) {})
+				w.leader().propose(record("x"), func(int64, error) {})
 				w.run(10*time.Millisecond, nil)
 			}
 			settle()
@@ -64,7 +64,7 @@ func TestPartitionsWithoutMetadata(t *testing.T) {
 // when it has met the leader.
 func TestVoteLost(t *testing.T) {
 	w := formed(t, 1, 3)
-	w.leader().q.Propose([]metadata.Record{&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 9}}}, func(int64, error) {})
+	w.leader().propose([]metadata.Record{&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 9}}}, func(int64, error) {})
 	w.run(time.Second, nil)
 	for _, id := range []int32{w.leader().id, (w.leader().id + 1) % 3} {
 		n := w.nodes[id]
@@ -85,7 +85,7 @@ func TestCutLogElectsNobody(t *testing.T) {
 		damaged := w.leader()
 		has, lacks := w.nodes[(damaged.id+1)%3], w.nodes[(damaged.id+2)%3]
 		lacks.kill()
-		damaged.q.Propose(record("x"), func(int64, error) {})
+		damaged.propose(record("x"), func(int64, error) {})
 		w.run(100*time.Millisecond, nil)
 		has.kill()
 		damaged.kill()

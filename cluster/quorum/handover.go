@@ -1,7 +1,13 @@
 package quorum
 
-// Resign asks another voter to lead, if this one does.
-func (q *Quorum) Resign() { q.cfg.Executor.Post(func() { q.resign(q.cfg.Self.ID) }) }
+// Resign asks another voter to lead, if this one leads in epoch.
+func (q *Quorum) Resign(epoch int32) {
+	q.cfg.Executor.Post(func() {
+		if q.role.epoch == epoch {
+			q.resign(q.cfg.Self.ID)
+		}
+	})
+}
 
 // HandOver asks another voter to lead, if this one does, before it goes. done is called once, on the
 // executor: when another one leads, or when none has taken over in Config.LeaderTimeout.

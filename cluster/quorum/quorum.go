@@ -15,11 +15,14 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/internal/planted"
+	"kserver/protocol/recordbatch"
 )
 
 // ErrNotCommitted says that records are not known to be committed: this voter does not lead, lost
 // the lead, or cannot write. They may still be committed later.
 var ErrNotCommitted = errors.New("quorum: metadata not committed")
+
+var errNotLeader = errors.New("this voter does not lead")
 
 // Message is what controllers send each other.
 type Message struct {
@@ -80,11 +83,13 @@ type Quorum struct {
 
 // proposal is a batch on its way to a majority.
 type proposal struct {
-	data    []byte
-	change  *Change // instead of data
-	refused error   // why change was not made
-	index   uint64
-	done    func(lastOffset int64, err error)
+	epoch     int32 // in which it was planned
+	base, end int64 // the offset of its first record, and that after its last
+	data      []byte
+	change    *Change // instead of data
+	refused   error   // why change was not made
+	index     uint64
+	done      func(error)
 }
 
 // role is what Leading and Following were told last.
@@ -121,7 +126,7 @@ func (q *Quorum) newNode(applied uint64) (err error) {
 	q.node, err = raft.NewRawNode(&raft.Config{
 		ID: raftID(q.cfg.Self.ID), Storage: q.store, Applied: applied,
 		ElectionTick: heartbeats, HeartbeatTick: 1, PreVote: true, StepDownOnRemoval: true,
-		MaxSizePerMsg: readBytes, MaxInflightMsgs: 64, DisableProposalForwarding: true,
+		MaxSizePerMsg: readBytes, MaxInflightMsgs: 64, MaxInflightBytes: metadata.MaxBatchBytes, DisableProposalForwarding: true,
 		Logger: raftLogger{q.cfg.Logger},
 	})
 	if err != nil {
@@ -215,15 +220,11 @@ func (q *Quorum) Start() {
 	})
 }
 
-// Propose has records committed as one batch and calls done, once, on the executor: with the offset
-// of the last record, or with ErrNotCommitted, wrapped. It does not wait.
-func (q *Quorum) Propose(records []metadata.Record, done func(lastOffset int64, err error)) {
-	b, err := metadata.EncodeBatch(records, q.cfg.Clock.Now().UnixMilli())
-	if err != nil {
-		q.cfg.Executor.Post(func() { done(-1, fmt.Errorf("%w: %w", ErrNotCommitted, err)) })
-		return
-	}
-	q.enqueue(&proposal{data: b, done: done})
+// Propose commits a batch and calls done, once, on the executor: with nil, or with ErrNotCommitted,
+// wrapped. It does not wait. The header of the batch says on which state it was planned: the batch is
+// rejected unless this voter leads in its epoch and the log ends at its base offset.
+func (q *Quorum) Propose(b recordbatch.Batch, done func(error)) {
+	q.enqueue(&proposal{epoch: b.PartitionLeaderEpoch(), base: b.BaseOffset(), end: b.NextOffset(), data: b, done: done})
 }
 
 func (q *Quorum) enqueue(p *proposal) {
@@ -241,23 +242,25 @@ func (q *Quorum) propose() {
 	proposals, closed := q.proposals, q.closed
 	q.proposals = nil
 	q.mu.Unlock()
-	next := q.store.last() + 1
+	next, end := q.store.last()+1, q.store.log.End()
 	for _, p := range proposals {
 		var err error
 		switch {
-		case closed || q.failed || q.role.leader != q.cfg.Self.ID:
-			err = ErrNotCommitted
+		case closed || q.failed || !q.role.leading:
+			err = errNotLeader
+		case p.epoch != q.role.epoch || p.base != end:
+			err = fmt.Errorf("planned for offset %d in epoch %d, but the log is at offset %d in epoch %d", p.base, p.epoch, end, q.role.epoch)
 		case p.change != nil:
 			err = q.proposeChange(p, next)
 		default:
 			err = q.node.Propose(p.data)
 		}
 		if err != nil {
-			p.done(-1, ErrNotCommitted)
+			p.done(fmt.Errorf("%w: %w", ErrNotCommitted, err))
 			continue
 		}
 		p.index = next
-		next++
+		next, end = next+1, p.end
 		q.waiting = append(q.waiting, p)
 	}
 	q.work()
@@ -452,7 +455,7 @@ func (q *Quorum) apply(e *pb.Entry) error {
 	if len(q.waiting) > 0 && q.waiting[0].index == index {
 		p := q.waiting[0]
 		q.waiting = q.waiting[1:]
-		p.done(q.store.end(index)-1, nil)
+		p.done(nil)
 	}
 	return nil
 }
@@ -497,7 +500,7 @@ func (q *Quorum) abandon(err error) {
 	waiting := q.waiting
 	q.waiting = nil
 	for _, p := range waiting {
-		p.done(-1, err)
+		p.done(err)
 	}
 }
 

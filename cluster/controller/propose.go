@@ -1,0 +1,135 @@
+package controller
+
+import (
+	"slices"
+
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+)
+
+// maxRecordBytes bounds one record. A snapshot merges a broker's registration and its later changes
+// into one record, which still has to fit into a batch.
+const maxRecordBytes = metadata.MaxBatchBytes / 4
+
+// errTooLarge is Kafka's answer to a request whose records do not fit into a batch.
+var errTooLarge = protocol.Errorf(protocol.PolicyViolation, "Unable to perform excessively large batch operation.")
+
+// proposal is a batch that the quorum has not committed yet.
+type proposal struct {
+	// waiting are the operations that were planned on it and have no records of their own.
+	waiting []func(error)
+}
+
+// start plans a change on top of all that were planned before it, and proposes its records. The draft
+// changes only after the records have passed every check.
+func (c *Controller) start(op *operation) {
+	if c.epoch == 0 {
+		op.done(errNotController)
+		return
+	}
+	if op.abandoned.Load() {
+		op.done(errTimedOut)
+		return
+	}
+	records := op.plan(c.draft)
+	c.noteEligible(c.draft, records)
+	if tooLarge(records, op.atomic) {
+		op.done(errTooLarge)
+		return
+	}
+	batches, next, err := c.encode(records)
+	if err != nil {
+		c.log.Error("a metadata change is refused: its records would not replay", "err", err)
+		op.done(errUnknown)
+		return
+	}
+	c.draft = next
+	finish := func(err error) {
+		if err != nil || !op.visible {
+			op.done(c.answer(err))
+			return
+		}
+		c.cfg.Await(next.Version, func(err error) {
+			if len(batches) == 0 {
+				err = nil // this node failed to carry out the change of another operation
+			}
+			op.done(c.answer(err))
+		})
+	}
+	switch {
+	case len(batches) > 0:
+		for _, b := range batches[:len(batches)-1] {
+			c.propose(op, b, func(error) {}) // the last one is lost with any of these
+		}
+		c.propose(op, batches[len(batches)-1], finish)
+	case c.inFlight != nil: // the answer is true only if the draft that it rests on is committed
+		c.inFlight.waiting = append(c.inFlight.waiting, finish)
+	default:
+		finish(nil)
+	}
+}
+
+// tooLarge reports whether records have to be refused for their size.
+func tooLarge(records []metadata.Record, atomic bool) bool {
+	return atomic && !metadata.Fits(records) ||
+		slices.ContainsFunc(records, func(r metadata.Record) bool { return metadata.RecordBytes(r) > maxRecordBytes })
+}
+
+// encode returns the batches of records, which follow the draft, and the image that they lead to. The
+// image is built from the encoded bytes, as every node will build it.
+func (c *Controller) encode(records []metadata.Record) (batches []recordbatch.Batch, next *metadata.MetadataImage, err error) {
+	if len(records) == 0 {
+		return nil, c.draft, nil
+	}
+	data, err := metadata.EncodeBatches(records, c.draft.Version+1, c.epoch, c.cfg.Clock.Now().UnixMilli())
+	if err != nil {
+		return nil, nil, err
+	}
+	d := metadata.NewDelta(c.draft)
+	for len(data) > 0 {
+		var b recordbatch.Batch
+		if b, data, err = recordbatch.Next(data); err != nil {
+			return nil, nil, err
+		}
+		decoded, err := metadata.DecodeBatch(b)
+		if err != nil {
+			return nil, nil, err
+		}
+		if err := d.ApplyAll(decoded.Records); err != nil {
+			return nil, nil, err
+		}
+		batches = append(batches, b)
+	}
+	return batches, d.Image(), nil
+}
+
+// propose passes one batch of op to the quorum. done gets the outcome, on the quorum's goroutine.
+func (c *Controller) propose(op *operation, b recordbatch.Batch, done func(error)) {
+	send := c.cfg.Propose
+	if op.propose != nil {
+		send = op.propose
+	}
+	p, epoch := &proposal{}, c.epoch
+	c.inFlight = p
+	c.metrics.Commits.Add(1)
+	send(b, func(err error) {
+		c.cfg.Executor.Post(func() { c.settle(p, epoch, err) })
+		done(err)
+	})
+}
+
+// settle handles the outcome of a proposal. If it was lost, so is the draft of its epoch.
+func (c *Controller) settle(p *proposal, epoch int32, err error) {
+	if c.inFlight == p {
+		c.inFlight = nil
+	}
+	if err != nil && c.epoch == epoch {
+		c.log.Warn("a change of the metadata was lost: this node gives up being the active controller, and clients ask the next one", "err", err)
+		c.resign()
+		c.cfg.Resign(epoch)
+	}
+	for _, done := range p.waiting {
+		done(err)
+	}
+}
