@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -133,34 +134,35 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 	return err
 }
 
-// topicSetting is a topic's own value of a setting, as its brokers read it; nil if it has none that can be read.
-func topicSetting(t *metadata.Topic, key string) any {
-	text, own := t.Configs[key]
-	d, known := configs.TopicDef(key)
-	if !own || !known {
-		return nil
+// topicSetting is the value of a setting for a topic: its own, else the dynamic default of this node
+// or of the cluster; nil if none can be read. The controller plans on an image that is ahead of b.live.
+func (b *Node) topicSetting(image *metadata.MetadataImage, t *metadata.Topic, key string) any {
+	d, _ := configs.TopicDef(key)
+	own := brokerResource(strconv.Itoa(int(b.cfg.Broker.NodeID)))
+	for _, settings := range []map[string]string{t.Configs, image.Configs(own), image.Configs(brokerResource(""))} {
+		if text, set := settings[key]; set {
+			if v, err := d.Parse(text); err == nil {
+				return v
+			}
+		}
 	}
-	v, err := d.Parse(text)
-	if err != nil {
-		return nil
-	}
-	return v
+	return nil
 }
 
 // uncleanElection reports whether a topic may get a leader that misses records.
-func (b *Node) uncleanElection(_ *metadata.MetadataImage, t *metadata.Topic) bool {
-	if own, ok := topicSetting(t, "unclean.leader.election.enable").(bool); ok {
-		return own
+func (b *Node) uncleanElection(image *metadata.MetadataImage, t *metadata.Topic) bool {
+	if set, ok := b.topicSetting(image, t, controller.UncleanElectionKey).(bool); ok {
+		return set
 	}
-	return b.live.Current().Replication.UncleanElection
+	return b.cfg.Broker.Replication.UncleanElection
 }
 
 // minISR is how many replicas of a topic have to be in sync for records to be committed.
-func (b *Node) minISR(_ *metadata.MetadataImage, t *metadata.Topic) int {
-	if own, ok := topicSetting(t, "min.insync.replicas").(int64); ok {
-		return int(own)
+func (b *Node) minISR(image *metadata.MetadataImage, t *metadata.Topic) int {
+	if set, ok := b.topicSetting(image, t, "min.insync.replicas").(int64); ok {
+		return int(set)
 	}
-	return b.live.Current().Topics.MinInsyncReplicas
+	return b.cfg.Broker.Topics.MinInsyncReplicas
 }
 
 // synced reports whether the replicas of a topic sync each record before they confirm it.

@@ -509,3 +509,25 @@ func TestIdleConnectionsStartNoElection(t *testing.T) {
 		t.Errorf("the controllers went from epoch %d to %d", before, after)
 	}
 }
+
+// TestControllerReadsSettingsFromItsImage: a default counts from its record on, before this node has applied it.
+func TestControllerReadsSettingsFromItsImage(t *testing.T) {
+	cfg, err := configs.ParseBroker()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := metadata.NewDelta(metadata.NewImage(""))
+	if err := d.ApplyAll([]metadata.Record{
+		&metadata.ConfigRecord{Resource: brokerResource(""), Name: "unclean.leader.election.enable", Value: new("true")},
+		&metadata.ConfigRecord{Resource: brokerResource(""), Name: "min.insync.replicas", Value: new("2")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	b, image := &Node{cfg: Config{Broker: cfg}, live: configs.NewLive(cfg)}, d.Image()
+	if topic := (&metadata.Topic{}); !b.uncleanElection(image, topic) || b.minISR(image, topic) != 2 {
+		t.Error("the defaults of the cluster are ignored")
+	}
+	if b.uncleanElection(image, &metadata.Topic{Configs: map[string]string{"unclean.leader.election.enable": "false"}}) {
+		t.Error("the topic's own setting is ignored")
+	}
+}

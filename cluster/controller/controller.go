@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
+	"kserver/internal/clock"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -29,6 +30,8 @@ type Controller struct {
 	// inFlight is the last proposal, until its outcome is known; nil when the draft is all committed.
 	inFlight *proposal
 	sessions sessions
+	// awake measures the sessions: a pause of this process is not the silence of brokers.
+	awake *clock.Awake
 }
 
 // operation is one change, or one question that wants an answer consistent with the changes before it.
@@ -54,7 +57,7 @@ func New(cfg Config) (*Controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Controller{cfg: cfg, log: cfg.Logger}, nil
+	return &Controller{cfg: cfg, log: cfg.Logger, awake: clock.NewAwake(cfg.Clock)}, nil
 }
 
 // Lead begins the controller's work: this node leads the quorum in epoch, and image is the state that

@@ -99,51 +99,68 @@ func sameMembers(a, b []int32) bool {
 	return true
 }
 
-// repairs lists the changes of all partitions that need one, up to limit; more says that there are others.
-func (c *Controller) repairs(image *metadata.MetadataImage, limit int) (records []metadata.Record, more bool) {
+// repairs lists the changes of all partitions that need one.
+func (c *Controller) repairs(image *metadata.MetadataImage) (records []metadata.Record) {
 	for t := range image.Topics() {
-		for i, p := range t.Partitions {
-			if sound(image, p) {
-				continue
+		for i := range t.Partitions {
+			if change := c.repairOf(image, t, i); change != nil {
+				records = append(records, change)
 			}
-			change := repair(image, t, i, c.cfg.Unclean(image, t))
-			if change == nil {
-				continue
-			}
-			if len(records) == limit {
-				return records, true
-			}
-			records = append(records, change)
 		}
 	}
-	return records, false
+	return records
+}
+
+// repairOf returns the change that a partition needs, nil for none.
+func (c *Controller) repairOf(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
+	if sound(image, t.Partitions[index]) {
+		return nil
+	}
+	return repair(image, t, index, c.cfg.Unclean(image, t))
+}
+
+// repairAll proposes the changes of all partitions that need one.
+func (c *Controller) repairAll() {
+	c.start(&operation{plan: c.repairs, done: c.logFailure("elect leaders")})
+}
+
+// UncleanElectionKey is the setting, of topics and of brokers, behind Config.Unclean.
+const UncleanElectionKey = "unclean.leader.election.enable"
+
+// needsRepair reports whether records, which have led to image, may allow or require an election. It is
+// asked after every change, so that no planner has to remember elections.
+func (c *Controller) needsRepair(image *metadata.MetadataImage, records []metadata.Record) bool {
+	return slices.ContainsFunc(records, func(r metadata.Record) bool {
+		switch r := r.(type) {
+		case *metadata.UnregisterBrokerRecord, *metadata.FeatureLevelRecord:
+			return true
+		case *metadata.ConfigRecord:
+			return r.Name == UncleanElectionKey
+		case *metadata.PartitionChangeRecord:
+			t, ok := image.TopicByID(r.TopicID)
+			return ok && c.repairOf(image, t, int(r.Index)) != nil
+		}
+		return false // changeBroker proposes a broker's record together with its repairs
+	})
 }
 
 // changeBroker proposes a record about a broker together with what it means for the partitions. done
-// hears when the record is in force; partitions beyond the bound of a batch follow by themselves.
+// hears when all of it is committed.
 func (c *Controller) changeBroker(change func(*metadata.MetadataImage) metadata.Record, done func(error)) {
-	more := false
 	c.start(&operation{
 		plan: func(image *metadata.MetadataImage) []metadata.Record {
-			var records []metadata.Record
-			if r := change(image); r != nil {
-				d := metadata.NewDelta(image)
-				if d.ApplyAll([]metadata.Record{r}) != nil {
-					return []metadata.Record{r} // start finds the same mistake
-				}
-				records, image = append(records, r), d.Image()
+			r := change(image)
+			if r == nil {
+				return nil
 			}
-			var changes []metadata.Record
-			changes, more = c.repairs(image, metadata.MaxRecordsPerBatch-1)
-			return append(records, changes...)
+			d := metadata.NewDelta(image)
+			if d.ApplyAll([]metadata.Record{r}) != nil {
+				return []metadata.Record{r} // start finds the same mistake
+			}
+			return append([]metadata.Record{r}, c.repairs(d.Image())...)
 		},
 		done: done,
 	})
-	if more {
-		c.cfg.Executor.Post(func() {
-			c.changeBroker(func(*metadata.MetadataImage) metadata.Record { return nil }, c.logFailure("elect leaders"))
-		})
-	}
 }
 
 // leads reports whether a broker leads any partition.

@@ -68,6 +68,9 @@ func (c *Controller) start(op *operation) {
 	default:
 		finish(nil)
 	}
+	if c.needsRepair(next, records) {
+		c.repairAll()
+	}
 }
 
 // tooLarge reports whether records have to be refused for their size.

@@ -39,7 +39,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	old, known := c.draft.Broker(b.ID)
 	if known && !old.Fenced && !old.InControlledShutdown && old.Incarnation != b.Incarnation {
 		heard, ok := c.sessions.heard[b.ID]
-		if ok && b.ID != c.localBroker() && c.cfg.Clock.Now().Sub(heard) < c.cfg.SessionTimeout/2 && !c.restarted(old, &b) {
+		if ok && b.ID != c.localBroker() && c.awake.Now().Sub(heard) < c.cfg.SessionTimeout/2 && !c.restarted(old, &b) {
 			c.log.Warn("another node with the id of this broker wants to register: it may when this one is silent", "broker", b.ID)
 			refuse(protocol.DuplicateBrokerRegistration)
 			return
@@ -71,7 +71,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	if c.epoch == 0 { // the lead was lost with the proposal
 		return
 	}
-	if c.sessions.heard[b.ID] = c.cfg.Clock.Now(); c.sessions.stop == nil {
+	if c.sessions.heard[b.ID] = c.awake.Now(); c.sessions.stop == nil {
 		c.nextSessionCheck()
 	}
 }

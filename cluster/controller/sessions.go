@@ -13,23 +13,30 @@ import (
 // sessions are the brokers that send heartbeats to this controller. A broker that is silent for
 // Config.SessionTimeout is fenced: others lead what it led.
 type sessions struct {
-	heard map[int32]time.Time // the last heartbeat, by broker
+	heard map[int32]time.Time // the last heartbeat, by broker, on Controller.awake
+	// unanswered counts the heartbeats of a broker whose answers wait for a commit.
+	unanswered map[int32]int
 	// published is the offset of the metadata that a broker's requests see, as it said last.
 	published map[int32]int64
 	// left is, for a broker that stops, the offset of the last change that took a partition from it.
 	left     map[int32]int64
 	stop     func()    // ends the next look at them
 	balanced time.Time // the last look at who leads
+	// repaired: repairInherited has run.
+	repaired bool
 	// replaced is the start of a broker that another start took the place of.
 	replaced map[int32]metadata.UUID
 }
 
 // startSessions gives every broker that serves a new session: it has until its end to find this controller.
 func (c *Controller) startSessions() {
-	c.sessions = sessions{balanced: c.cfg.Clock.Now(), heard: map[int32]time.Time{}, published: map[int32]int64{}, left: map[int32]int64{}, replaced: map[int32]metadata.UUID{}}
+	c.sessions = sessions{
+		balanced: c.cfg.Clock.Now(), heard: map[int32]time.Time{}, unanswered: map[int32]int{},
+		published: map[int32]int64{}, left: map[int32]int64{}, replaced: map[int32]metadata.UUID{},
+	}
 	for _, b := range c.draft.Brokers() {
 		if !b.Fenced {
-			c.sessions.heard[b.ID] = c.cfg.Clock.Now()
+			c.sessions.heard[b.ID] = c.awake.Now()
 		}
 	}
 	c.nextSessionCheck()
@@ -39,6 +46,7 @@ func (c *Controller) stopSessions() {
 	if c.sessions.stop != nil {
 		c.sessions.stop()
 	}
+	c.awake.Stop()
 	c.sessions = sessions{}
 }
 
@@ -46,6 +54,7 @@ func (c *Controller) stopSessions() {
 // it is left, in which a broker that had no controller for a while finds this one.
 func (c *Controller) Heard(id int32, at time.Time) {
 	c.cfg.Executor.Post(func() {
+		at := c.awake.Now().Add(at.Sub(c.cfg.Clock.Now()))
 		last, ok := c.sessions.heard[id]
 		if !ok || c.epoch == 0 || id == c.localBroker() || !at.Before(last) {
 			return
@@ -68,7 +77,8 @@ func (c *Controller) nextSessionCheck() {
 	if alone(c.draft, c.localBroker()) {
 		return
 	}
-	now, next := c.cfg.Clock.Now(), c.cfg.SessionTimeout
+	c.awake.Watch(c.cfg.SessionTimeout / 3)
+	now, next := c.awake.Now(), c.cfg.SessionTimeout
 	for _, b := range c.draft.Brokers() {
 		if !b.Fenced && b.ID != c.localBroker() {
 			next = min(next, c.sessions.heard[b.ID].Add(c.cfg.SessionTimeout).Sub(now))
@@ -79,6 +89,7 @@ func (c *Controller) nextSessionCheck() {
 		c.cfg.Executor.Post(func() {
 			if c.epoch == epoch {
 				c.fenceSilent()
+				c.repairInherited()
 				c.rebalance()
 				c.nextSessionCheck()
 			}
@@ -88,12 +99,43 @@ func (c *Controller) nextSessionCheck() {
 
 // fenceSilent fences the brokers whose session is over.
 func (c *Controller) fenceSilent() {
-	now := c.cfg.Clock.Now()
+	now := c.awake.Now()
 	for _, b := range c.draft.Brokers() {
+		if c.sessions.unanswered[b.ID] > 0 {
+			c.sessions.heard[b.ID] = now
+		}
 		if heard, ok := c.sessions.heard[b.ID]; !b.Fenced && b.ID != c.localBroker() && (!ok || now.Sub(heard) >= c.cfg.SessionTimeout) {
 			c.log.Warn("a broker is silent: others take over its partitions", "broker", b.ID, "for", now.Sub(heard))
 			c.fence(b.ID, b.Epoch, c.logFailure("fence a broker"))
 		}
+	}
+}
+
+// repairInherited makes, once, the elections that the controller before has not finished or that its
+// settings did not allow. It waits for the first session check, by which live brokers have been heard.
+func (c *Controller) repairInherited() {
+	if c.epoch != 0 && !c.sessions.repaired {
+		c.sessions.repaired = true
+		c.repairAll()
+	}
+}
+
+// holdSession keeps a broker's session alive until release is called, on any goroutine. A broker sends
+// its next heartbeat after the answer to the last one, so a slow commit is not its silence.
+func (c *Controller) holdSession(id int32) (release func()) {
+	c.sessions.unanswered[id]++
+	epoch := c.epoch
+	return func() {
+		now := c.awake.Now()
+		c.cfg.Executor.Post(func() {
+			if c.epoch != epoch {
+				return
+			}
+			c.sessions.unanswered[id]--
+			if heard, ok := c.sessions.heard[id]; ok && heard.Before(now) {
+				c.sessions.heard[id] = now
+			}
+		})
 	}
 }
 
@@ -142,11 +184,13 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		done(resp)
 		return
 	}
-	c.sessions.heard[b.ID], c.sessions.published[b.ID] = c.cfg.Clock.Now(), req.CurrentMetadataOffset
+	c.sessions.heard[b.ID], c.sessions.published[b.ID] = c.awake.Now(), req.CurrentMetadataOffset
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= b.Epoch
 	resp.IsFenced = b.Fenced
 	after := func(fenced bool) func(error) {
+		release := c.holdSession(b.ID)
 		return func(err error) {
+			release()
 			if resp.IsFenced = fenced; err != nil {
 				resp.ErrorCode = int16(protocol.CodeOf(err))
 			}
@@ -211,7 +255,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 func (c *Controller) replaced(id int32) bool {
 	_, known := c.sessions.left[id]
 	leads := leads(c.draft, id)
-	if leads || !known { // more changes than a batch holds, or another controller began this
+	if leads || !known { // another controller began this
 		c.sessions.left[id] = c.draft.Version
 	}
 	for _, b := range c.draft.Brokers() {

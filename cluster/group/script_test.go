@@ -39,7 +39,7 @@ import (
 //	streams-config x [delay=0 standbys=0 max-size= refuse]
 //	stream a [group= member= epoch= topology=map topology-epoch= process= owned=(0-0) standby=(0-1) endpoint= endpoints= rebalance= shutdown]
 //	describe-streams a [groups=(g)]
-//	advance 3s · hold · release · lose CODE · refuse [CODE] · maxbytes N
+//	advance 3s · pause 3s (the process is frozen) · hold · release · lose CODE · refuse [CODE] · maxbytes N
 //	restart (checks that replay rebuilds what was there) · unload · dump
 //	txn producer=1 group=g topics=(t-0:5) ; marker producer=1 commit|abort
 //	delete-topic t ; create-topic t [n]
@@ -146,10 +146,14 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.stream(a)
 	case "describe-streams":
 		s.describeStreams(a)
-	case "advance":
+	case "advance", "pause":
 		d, err := time.ParseDuration(a.name())
 		if err != nil {
 			t.Fatal(err)
+		}
+		if mine.Cmd == "pause" {
+			s.time.Pause(d)
+			d = 0
 		}
 		s.time.Advance(d)
 	case "hold":

@@ -13,21 +13,27 @@ type session struct {
 	deadline time.Time
 	timerDue time.Time
 	timer    coordinator.Handle // nil: none pending
+	// excused: since the last heartbeat, the deadline has been moved for a pause of the coordinator.
+	excused bool
 }
+
+// longestTimerDelay is how late a timer may fire. A later one shows that this process was frozen or
+// the shard blocked, and that heartbeats may wait unread.
+const longestTimerDelay = 500 * time.Millisecond
 
 // extend moves the deadline to timeout from now; expired runs when it passes.
 func (s *session) extend(ev *coordinator.Event, timeout time.Duration, expired func(*coordinator.Event)) {
-	s.deadline = ev.Now().Add(timeout)
+	s.deadline, s.excused = ev.Now().Add(timeout), false
 	if s.timer != nil {
 		if !s.deadline.Before(s.timerDue) {
 			return
 		}
 		s.timer.Stop()
 	}
-	s.arm(ev, expired)
+	s.arm(ev, timeout, expired)
 }
 
-func (s *session) arm(ev *coordinator.Event, expired func(*coordinator.Event)) {
+func (s *session) arm(ev *coordinator.Event, timeout time.Duration, expired func(*coordinator.Event)) {
 	s.timerDue = s.deadline
 	var h coordinator.Handle
 	h = ev.After(s.deadline.Sub(ev.Now()), func(ev *coordinator.Event) {
@@ -35,8 +41,11 @@ func (s *session) arm(ev *coordinator.Event, expired func(*coordinator.Event)) {
 			return // stopped too late, or replaced
 		}
 		s.timer = nil
+		if !s.excused && !ev.Now().Before(s.deadline) && ev.Now().Sub(s.timerDue) > longestTimerDelay {
+			s.deadline, s.excused = ev.Now().Add(timeout), true
+		}
 		if ev.Now().Before(s.deadline) {
-			s.arm(ev, expired)
+			s.arm(ev, timeout, expired)
 			return
 		}
 		expired(ev)

@@ -129,7 +129,7 @@ func (p *Partition) reviewISRBy(image *metadata.MetadataImage) {
 	if cfg.Alter == nil {
 		return
 	}
-	now := cfg.Clock.Now().UnixMilli()
+	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
 	if !p.state.leading || p.state.others == nil || !p.activated.Load() {
 		p.mu.Unlock()
@@ -190,7 +190,7 @@ func (p *Partition) askISR(of *metadata.Partition, isr []BrokerState) {
 			l := *p.leadership.Load()
 			l.ISR = len(r.ISR)
 			p.state.answered()
-			p.state.lead(&next, p.log.LogEndOffset(), p.m.cfg.Clock.Now().UnixMilli())
+			p.state.lead(&next, p.log.LogEndOffset(), p.m.awake.Now().UnixMilli())
 			p.leadership.Store(&l)
 		case definite(r.Err.Code):
 			p.state.answered()

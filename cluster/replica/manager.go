@@ -85,6 +85,8 @@ type Manager struct {
 	cfg      Config
 	fetchers fetchers // used by Apply, Remove, Configure and Close
 	closed   atomic.Bool
+	// awake measures the lag of followers, which cannot fetch while this process is frozen.
+	awake *clock.Awake
 	// leading and following bound the traffic of replicas that catch up.
 	leading, following throttle
 	// early are the clients of partitions, *earlyClients by *Partition, that came since the last change of its leaders. Few
@@ -111,10 +113,11 @@ func NewManager(cfg Config) *Manager {
 	if cfg.Executor == nil {
 		cfg.Executor = serial.New
 	}
-	m := &Manager{cfg: cfg, byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{}}
+	m := &Manager{cfg: cfg, awake: clock.NewAwake(cfg.Clock), byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{}}
 	m.fetchers = fetchers{m: m, all: map[fetcherKey]*fetcher{}}
 	m.Configure(&cfg.Replication)
 	if cfg.Alter != nil {
+		m.awake.Watch(m.cfg.Replication.LagTimeMax / 4)
 		m.cfg.Clock.AfterFunc(m.cfg.Replication.LagTimeMax/2, m.reviewNow)
 	}
 	return m
@@ -338,6 +341,7 @@ func (m *Manager) Remove(id [16]byte) error {
 // Close ends the work for and with other brokers.
 func (m *Manager) Close() {
 	m.closed.Store(true)
+	m.awake.Stop()
 	m.fetchers.close()
 }
 

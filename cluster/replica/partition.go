@@ -181,7 +181,7 @@ func (p *Partition) assigned() (*metadata.Partition, Leadership) {
 // lead makes this broker the partition's leader, or tells the leader what has changed.
 func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	p.log.Lead(to.LeaderEpoch)
-	now := p.m.cfg.Clock.Now().UnixMilli()
+	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
 	end := int64(-1)
 	if p.activated.Load() {

@@ -209,7 +209,7 @@ func (p *Partition) Available(req *FetchRequest) (bytes int64, older bool, err *
 
 // fetchedBy notes that a follower has all before the offset that it asks for.
 func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
-	now := p.m.cfg.Clock.Now().UnixMilli()
+	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
 	if !p.state.leading {
 		p.mu.Unlock()

@@ -608,3 +608,15 @@ func TestNewBrokerEpoch(t *testing.T) {
 		t.Errorf("%+v", *state)
 	}
 }
+
+// TestLeadersPauseIsNoLag: followers that could not fetch from a frozen leader stay in the ISR.
+func TestLeadersPauseIsNoLag(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(time.Second)
+	s.produce(0)
+	s.clock.Pause(time.Second)
+	s.run(time.Second)
+	if s.asked > 0 || s.total != 1 {
+		t.Errorf("%d changes of the ISR, %d records acknowledged", s.asked, s.total)
+	}
+}

@@ -63,6 +63,13 @@ func (m *Manual) Advance(d time.Duration) {
 	}
 }
 
+// Pause moves the time by d and runs nothing, as in a frozen process. The next Advance runs what fell due.
+func (m *Manual) Pause(d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.now = m.in(d)
+}
+
 // Step moves the time to the next function that falls due by end, and runs it. When there is none, it moves the time to end
 // and returns false.
 func (m *Manual) Step(end time.Time) bool { return m.step(end.Sub(m.start)) }

@@ -87,6 +87,13 @@ func (t *Time) Advance(d time.Duration) {
 	t.mu.Unlock()
 }
 
+// Pause moves the time by d and runs nothing, as in a frozen process. The next Advance runs what fell due.
+func (t *Time) Pause(d time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.now = t.now.Add(d)
+}
+
 // Pending is the number of timers that are set.
 func (t *Time) Pending() int {
 	t.mu.Lock()

@@ -1,0 +1,110 @@
+package controller
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+	"kserver/internal/clock"
+	"kserver/protocol"
+)
+
+// uncleanByTopic reads unclean.leader.election.enable from the topic alone.
+func uncleanByTopic(c *Config) {
+	c.Unclean = func(_ *metadata.MetadataImage, t *metadata.Topic) bool {
+		return t.Configs[UncleanElectionKey] == "true"
+	}
+}
+
+func (f *fleet) allowUnclean() {
+	f.t.Helper()
+	if r := f.AlterConfigs(f.t.Context(), []ConfigAlteration{{
+		Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "t"},
+		Changes:  []ConfigChange{{Name: UncleanElectionKey, Value: "true"}},
+	}}, false); r[0] != nil {
+		f.t.Fatal(r[0])
+	}
+}
+
+// assign says that a broker keeps the only partition of a topic in a log directory.
+func (f *fleet) assign(topic *metadata.Topic, id int32, dir [16]byte) {
+	f.t.Helper()
+	req := kmsg.NewPtrAssignReplicasToDirsRequest()
+	req.BrokerID, req.BrokerEpoch = id, f.epochs[id]
+	req.Directories = []kmsg.AssignReplicasToDirsRequestDirectory{{ID: dir, Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{
+		TopicID: topic.ID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{}},
+	}}}}
+	if r := serve[*kmsg.AssignReplicasToDirsResponse](f.node, req); r.ErrorCode != 0 {
+		f.t.Fatalf("%+v", r)
+	}
+}
+
+// TestElectionFollowsEvent: whatever allows a partition another leader is followed by its election.
+func TestElectionFollowsEvent(t *testing.T) {
+	for name, test := range map[string]struct {
+		event func(f *fleet)
+		want  int32
+	}{
+		"the leader is unregistered": {func(f *fleet) {
+			f.topic("t", 2, 3)
+			unregister := func(timeout time.Duration, done func(*protocol.Error)) { f.UnregisterBroker(timeout, 2, done) }
+			if err := wait(t.Context(), unregister); err != nil {
+				f.t.Fatal(err)
+			}
+		}, 3},
+		"unclean elections are enabled": {func(f *fleet) {
+			f.topic("t", 2, 3)
+			f.gone(3)
+			f.gone(2)
+			f.join(3, 2)
+			f.allowUnclean()
+		}, 3},
+		"a replica is added": {func(f *fleet) {
+			f.topic("t", 2)
+			f.allowUnclean()
+			f.gone(2)
+			if _, err := f.AlterReassignments(t.Context(), []Reassignment{{"t", []PartitionReassignment{{0, []int32{2, 3}}}}}); err != nil {
+				f.t.Fatal(err)
+			}
+		}, 3},
+		"the only replica is on a new disk": {func(f *fleet) {
+			topic := f.topic("t", 2)
+			f.gone(2)
+			f.joinWith(2, 2, [16]byte{99})
+			f.assign(topic, 2, [16]byte{99})
+		}, 2},
+		"the leader's replica is in an offline directory": {func(f *fleet) {
+			f.assign(f.topic("t", 2, 3), 2, [16]byte{99})
+		}, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleetWith(t, uncleanByTopic)
+			test.event(f)
+			if got := f.partition("t").Leader; got != test.want {
+				t.Errorf("the leader is %d, want %d", got, test.want)
+			}
+		})
+	}
+}
+
+// TestNewControllerElects: a controller makes the elections that its predecessor has not made, or that only
+// its own settings allow.
+func TestNewControllerElects(t *testing.T) {
+	now := clock.NewManual(time.Unix(1_000_000, 0))
+	cfg := testConfig()
+	cfg.Clock, cfg.SessionTimeout = now, testSession
+	cfg.Unclean = func(*metadata.MetadataImage, *metadata.Topic) bool { return true }
+	s := newStepped(t, cfg,
+		&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2, Fenced: true}},
+		&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 3}},
+		&metadata.TopicRecord{Name: "t", ID: metadata.UUID{9}},
+		&metadata.PartitionRecord{TopicID: metadata.UUID{9}, Partition: placed(metadata.NoLeader, []int32{2, 3}, []int32{2})})
+	now.Advance(testSession / 2)
+	s.Serve(&kmsg.BrokerHeartbeatRequest{BrokerID: 3}, func(kmsg.Response) {})
+	now.Advance(testSession / 2)
+	if topic, _ := s.draft.Topic("t"); topic.Partitions[0].Leader != 3 {
+		t.Errorf("the leader is %d", topic.Partitions[0].Leader)
+	}
+}

@@ -1,0 +1,84 @@
+package clock
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Awake tells the time that has passed while this process ran. It stands still while the process is
+// frozen (SIGSTOP, a paused virtual machine, swapping), so a timeout that is measured with it does not
+// blame other nodes for messages that this one could not read. Steps of the wall clock do not move it.
+//
+// It notices a pause by a periodic timer that is overdue, so up to one period of each pause counts as
+// time awake. Its times may be compared only with each other. All methods are safe for concurrent use.
+type Awake struct {
+	clock Clock
+	start time.Time
+	state atomic.Pointer[awakeState]
+
+	mu   sync.Mutex
+	stop func() // of the timer; nil while there is none
+}
+
+// awakeState is replaced, never changed. Its durations are on the underlying clock.
+type awakeState struct {
+	due    time.Duration // since start, when the timer should fire; 0 without a timer
+	paused time.Duration // the sum of all pauses before that
+}
+
+// NewAwake returns an Awake that follows c, pauses included, until Watch is called.
+func NewAwake(c Clock) *Awake {
+	a := &Awake{clock: c, start: c.Now()}
+	a.state.Store(&awakeState{})
+	return a
+}
+
+// Now is the time without the pauses so far.
+func (a *Awake) Now() time.Time {
+	s := a.state.Load()
+	elapsed := a.clock.Now().Sub(a.start)
+	return a.start.Add(elapsed - s.pausedBy(elapsed))
+}
+
+// pausedBy is the sum of all pauses, including one that the overdue timer has not told of yet.
+func (s *awakeState) pausedBy(elapsed time.Duration) time.Duration {
+	if s.due == 0 {
+		return s.paused
+	}
+	return s.paused + max(elapsed-s.due, 0)
+}
+
+// Watch starts the timer, unless it runs.
+func (a *Awake) Watch(period time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.stop == nil {
+		a.tick(max(period, time.Millisecond))
+	}
+}
+
+// tick accounts for the pause that has ended, if any, and sets the next timer. mu is held.
+func (a *Awake) tick(period time.Duration) {
+	elapsed, wait := a.clock.Now().Sub(a.start), InStep(a.clock, period)
+	next := &awakeState{due: elapsed + wait, paused: a.state.Load().pausedBy(elapsed)}
+	a.state.Store(next)
+	a.stop = a.clock.AfterFunc(wait, func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if a.state.Load() == next {
+			a.tick(period)
+		}
+	})
+}
+
+// Stop ends the timer. Watch may be called again.
+func (a *Awake) Stop() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.stop != nil {
+		a.stop()
+		a.stop = nil
+		a.state.Store(&awakeState{paused: a.state.Load().pausedBy(a.clock.Now().Sub(a.start))})
+	}
+}
