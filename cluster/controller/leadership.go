@@ -137,6 +137,9 @@ func (c *Controller) needsRepair(image *metadata.MetadataImage, records []metada
 		case *metadata.ConfigRecord:
 			return r.Name == UncleanElectionKey
 		case *metadata.PartitionChangeRecord:
+			if r.Leader != nil && r.Replicas == nil { // an election itself
+				return false
+			}
 			t, ok := image.TopicByID(r.TopicID)
 			return ok && c.repairOf(image, t, int(r.Index)) != nil
 		}
