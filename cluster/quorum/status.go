@@ -40,7 +40,7 @@ func (q *Quorum) publishStatus() {
 	}
 	known := q.node.Status().Progress
 	for _, m := range q.state.Members {
-		one := MemberStatus{Member: m, LogEnd: -1}
+		one := MemberStatus{Member: q.configured(m), LogEnd: -1}
 		if m.ID == q.cfg.Self.ID {
 			one.Member, one.LogEnd = q.self(), s.LogEnd
 			if s.Leader == m.ID {
