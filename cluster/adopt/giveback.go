@@ -45,11 +45,11 @@ func PlanReturn(o Options) (*Plan, error) {
 	if owner != adopted {
 		return p, nil
 	}
-	ours, err := p.read(metadataDir)
+	ours, err := p.read(metadataDir, readOwnLog)
 	if err != nil {
 		return nil, err
 	}
-	theirs, err := p.read(keptDir)
+	theirs, err := p.read(keptDir, readKRaftLog)
 	if err != nil || p.Refused() {
 		return p, err
 	}
@@ -72,9 +72,9 @@ func PlanReturn(o Options) (*Plan, error) {
 }
 
 // read reads a metadata log; damage is a finding.
-func (p *Plan) read(name string) (*kraftLog, error) {
+func (p *Plan) read(name string, readLog func(fsys vfs.FS, dir, clusterID string) (*kraftLog, error)) (*kraftLog, error) {
 	path := filepath.Join(p.metaDir, name)
-	log, err := readKRaftLog(p.o.FS, path, p.ClusterID)
+	log, err := readLog(p.o.FS, path, p.ClusterID)
 	if errors.Is(err, ErrDamaged) {
 		p.find(Refusal, path, "%v", err)
 		return nil, nil

@@ -43,12 +43,23 @@ type kraftLog struct {
 // readKRaftLog reads the log in dir: the newest snapshot, if there is one, and the batches behind it. Whatever is
 // wrong with it wraps ErrDamaged or is an error of the disk.
 func readKRaftLog(fsys vfs.FS, dir, clusterID string) (*kraftLog, error) {
+	return replayLog(fsys, dir, metadata.NewDraft(clusterID))
+}
+
+// readOwnLog is readKRaftLog for kserver's log, which it reads as a starting node does.
+func readOwnLog(fsys vfs.FS, dir, clusterID string) (*kraftLog, error) {
+	draft := metadata.NewDraft(clusterID)
+	draft.Lenient = true
+	return replayLog(fsys, dir, draft)
+}
+
+func replayLog(fsys vfs.FS, dir string, draft *metadata.Draft) (*kraftLog, error) {
 	entries, err := fsys.List(dir)
 	if err != nil {
 		return nil, err
 	}
 	var segments []int64
-	l := &kraftLog{draft: metadata.NewDraft(clusterID)}
+	l := &kraftLog{draft: draft}
 	newest := metadata.SnapshotID{EndOffset: -1}
 	for _, e := range entries {
 		if base, ok := parseOffset(e.Name, segmentSuffix); ok && !e.Dir {

@@ -37,8 +37,8 @@ func NewDelta(base *MetadataImage) *Delta {
 	return &Delta{base: base, Next: &next, owned: make(map[UUID]*Topic), seen: make(map[UUID]struct{})}
 }
 
-// Apply makes the change that the record at offset stands for. An error leaves
-// the delta unusable.
+// Apply makes the change that the record at offset stands for. A record that returns
+// an error has changed nothing, except for the end of a transaction.
 func (d *Delta) Apply(offset int64, r Record) error {
 	if d.Next.transaction {
 		switch r.(type) {
@@ -64,6 +64,27 @@ func (d *Delta) ApplyAll(records []Record) error {
 		}
 	}
 	return nil
+}
+
+// Replay applies a committed batch. It skips the records that contradict the state before them, and
+// returns their errors; every node skips the same ones. An earlier release could commit records that were
+// planned on a change that it then dropped, such as the deletion of a topic that was never created.
+// No client was told that they succeeded.
+//
+// A record of another cluster or a misplaced transaction marker has no such explanation. That is err,
+// after which the delta is unusable.
+func (d *Delta) Replay(c Committed) (skipped []error, err error) {
+	for i, r := range c.Records {
+		if err := d.Apply(c.BaseOffset+int64(i), r); err != nil {
+			switch r.(type) {
+			case *QuorumRecord, *BeginTransactionRecord, EndTransactionRecord, *AbortTransactionRecord:
+				return nil, err
+			}
+			skipped = append(skipped, err)
+		}
+	}
+	d.Next.Version = c.LastOffset
+	return skipped, nil
 }
 
 // Image ends the delta and returns the new image.

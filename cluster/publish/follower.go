@@ -30,7 +30,7 @@ type Config struct {
 	// and told to those who wait for the change; the image becomes visible all the same, and the
 	// next start publishes it again.
 	Publish func(delta *metadata.Delta, image *metadata.MetadataImage) error
-	// Failed tells that a committed record does not apply: this node's metadata is not that of the
+	// Failed tells that a committed batch cannot be replayed: this node's metadata is not that of the
 	// cluster, and it must stop.
 	Failed   func(error)
 	Executor serial.Executor
@@ -106,14 +106,16 @@ func (f *Follower) Committed(c metadata.Committed) {
 	}
 	f.sealed = false
 	d := f.changes[len(f.changes)-1]
-	for i, r := range c.Records {
-		if err := d.Apply(c.BaseOffset+int64(i), r); err != nil {
-			f.failed = true
-			f.cfg.Failed(err)
-			return
-		}
+	skipped, err := d.Replay(c)
+	if err != nil {
+		f.failed = true
+		f.cfg.Failed(err)
+		return
 	}
-	d.Next.Version = c.LastOffset
+	if len(skipped) > 0 {
+		f.cfg.Logger.Warn("skipping metadata records that contradict the log before them, as every node does: "+
+			"an earlier version wrote them after a change that it dropped", "offset", c.BaseOffset, "records", len(skipped), "first", skipped[0])
+	}
 	f.latest = d.Next
 	f.metrics.Records.Add(int64(len(c.Records)))
 	f.publish()

@@ -3,6 +3,7 @@ package publish
 import (
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"kserver/cluster/metadata"
@@ -78,5 +79,43 @@ func TestCloseWaitsForChange(t *testing.T) {
 	exec.run()
 	if want := []string{"change", "closed"}; !slices.Equal(happened, want) {
 		t.Errorf("%q, want %q", happened, want)
+	}
+}
+
+// TestContradictingRecords checks that only the records that do not apply are skipped, with a warning, and
+// that a record of another cluster still stops the node.
+func TestContradictingRecords(t *testing.T) {
+	var logged strings.Builder
+	var failed error
+	f := New(Config{Failed: func(err error) { failed = err }, Executor: &steps{}, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+	commit := func(records ...metadata.Record) {
+		base := f.Latest().Version + 1
+		f.Committed(metadata.Committed{BaseOffset: base, LastOffset: base + int64(len(records)) - 1, Records: records})
+	}
+	kept, dropped, one := metadata.UUID{1}, metadata.UUID{2}, metadata.Partition{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}
+	commit(&metadata.QuorumRecord{ClusterID: "c"}, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 1}},
+		&metadata.TopicRecord{Name: "kept", ID: kept}, &metadata.PartitionRecord{TopicID: kept, Partition: one})
+	commit(
+		&metadata.BrokerRegistrationChangeRecord{ID: 1, Fenced: new(true)},
+		&metadata.PartitionChangeRecord{TopicID: dropped, Leader: new(metadata.NoLeader)},
+		&metadata.PartitionChangeRecord{TopicID: kept, Leader: new(metadata.NoLeader)},
+		&metadata.PartitionChangeRecord{TopicID: kept, ISR: []int32{7}},
+		&metadata.PartitionRecord{TopicID: kept, Index: 9000, Partition: one},
+		&metadata.ConfigRecord{Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "dropped"}, Name: "k"},
+		&metadata.RemoveAccessControlEntryRecord{ID: dropped},
+		&metadata.RemoveUserScramCredentialRecord{User: "dropped"},
+		&metadata.RemoveTopicRecord{ID: dropped},
+	)
+	image := f.Latest()
+	topic, _ := image.Topic("kept")
+	if p := topic.Partitions[0]; failed != nil || image.Version != 12 || !image.Brokers()[0].Fenced || len(topic.Partitions) != 1 ||
+		p.Leader != metadata.NoLeader || p.PartitionEpoch != 1 {
+		t.Errorf("failed: %v; at offset %d the partition is %+v", failed, image.Version, p)
+	}
+	if !strings.Contains(logged.String(), "offset=4 records=7") {
+		t.Errorf("logged: %s", &logged)
+	}
+	if commit(&metadata.QuorumRecord{ClusterID: "another"}); failed == nil {
+		t.Error("a record of another cluster was skipped")
 	}
 }
