@@ -16,6 +16,8 @@
 // does not wait for that time. One that gives its vote waits for the outcome. Raft's own clock runs on
 // the leader only: time and chance of elections come from Config, so that a simulator repeats them.
 //
+// A leader whose controller has lost its draft resigns: only a new epoch makes a controller active again.
+//
 // # A voter that lost its disk, or has an older one
 //
 // It has forgotten what it voted for and which entries it had promised to keep. Until it has all

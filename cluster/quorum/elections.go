@@ -130,9 +130,11 @@ func (q *Quorum) campaign() {
 	q.work()
 }
 
-// campaignAnew begins another epoch of a voter that is alone.
-func (q *Quorum) campaignAnew() {
+// campaignAgain ends this leader's epoch and stands for the next. Raft has no call for stepping down, so
+// it restarts from what is on disk.
+func (q *Quorum) campaignAgain() {
 	q.role = role{leader: NoLeader, epoch: q.role.epoch}
+	q.cfg.Following(NoLeader, q.role.epoch)
 	q.abandon(ErrNotCommitted)
 	if err := q.newNode(q.applied); err != nil {
 		q.fail(err)

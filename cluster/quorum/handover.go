@@ -1,11 +1,22 @@
 package quorum
 
-// Resign asks another voter to lead, if this one leads in epoch.
+// Resign ends an epoch in which this voter leads. It asks another voter to take over. If none has done so
+// after Config.LeaderTimeout, it steps down and leaves the choice to an election.
 func (q *Quorum) Resign(epoch int32) {
+	leads := func() bool { return !q.stopped() && q.role.leader == q.cfg.Self.ID && q.role.epoch == epoch }
 	q.cfg.Executor.Post(func() {
-		if q.role.epoch == epoch {
-			q.resign(q.cfg.Self.ID)
+		if !leads() {
+			return
 		}
+		q.resign(q.cfg.Self.ID)
+		q.cfg.Clock.AfterFunc(q.cfg.LeaderTimeout, func() {
+			q.cfg.Executor.Post(func() {
+				if leads() {
+					q.cfg.Logger.Warn("no voter took over from this controller: it steps down and calls an election", "epoch", epoch)
+					q.campaignAgain()
+				}
+			})
+		})
 	})
 }
 
@@ -36,8 +47,8 @@ func (q *Quorum) resign(except int32) {
 	if q.stopped() || q.role.leader != q.cfg.Self.ID {
 		return
 	}
-	if q.alone() { // nobody else could: it leads anew
-		q.campaignAnew()
+	if q.alone() { // nobody else could: it leads again
+		q.campaignAgain()
 		return
 	}
 	q.transfer(except)

@@ -36,3 +36,59 @@ func TestStaleProposal(t *testing.T) {
 		t.Errorf("the epoch went from %d to %d", epoch, l.leading)
 	}
 }
+
+// TestResignWhileSuccessorHangs checks that an epoch whose controller has resigned ends, although the voter
+// that is asked to take over never does.
+func TestResignWhileSuccessorHangs(t *testing.T) {
+	for seed := range uint64(20) {
+		w := formed(t, seed, 3)
+		w.propose("all have it")
+		w.run(time.Second+time.Duration(w.rnd.Int64N(int64(time.Second))), nil)
+		l := w.leader()
+		epoch, hung := l.leading, w.nodes[0] // of equal voters, the first is asked
+		if hung == l {
+			hung = w.nodes[1]
+		}
+		for _, n := range w.nodes {
+			w.cut[[2]int32{n.id, hung.id}], w.cut[[2]int32{hung.id, n.id}] = true, true
+		}
+		l.q.Resign(epoch)
+		if !w.run(3*time.Second, func() bool { return w.leader() != nil && w.leader().leading > epoch }) {
+			t.Fatalf("seed %d: no leader in a new epoch", seed)
+		}
+		w.propose("after")
+	}
+}
+
+// TestLateResign checks that the resignation of an earlier epoch costs no election.
+func TestLateResign(t *testing.T) {
+	w := formed(t, 1, 3)
+	l := w.leader()
+	epoch := l.leading
+	l.q.Resign(epoch - 1)
+	if w.run(3*time.Second, nil); l.leading != epoch {
+		t.Errorf("leads in epoch %d, want %d", l.leading, epoch)
+	}
+}
+
+// TestLeaderIsActiveAfterFirstCommit checks that Status tells an elected leader from one that knows what is committed.
+func TestLeaderIsActiveAfterFirstCommit(t *testing.T) {
+	w := formed(t, 1, 3)
+	w.delay = 20 * time.Millisecond
+	w.leader().kill()
+	elected := false
+	w.run(5*time.Second, func() bool {
+		for _, n := range w.nodes {
+			if s := n.q.Status(); n.up && s.Leader == n.id {
+				elected = elected || !s.Active
+				if s.Active != (n.leading > 0) {
+					t.Fatalf("%+v while Leading was called for epoch %d", s, n.leading)
+				}
+			}
+		}
+		return w.leader() != nil
+	})
+	if !elected || w.leader() == nil {
+		t.Errorf("elected before it was active: %v; leader: %v", elected, w.leader())
+	}
+}

@@ -9,6 +9,9 @@ import (
 type Status struct {
 	Leader int32 // NoLeader when none is known
 	Epoch  int32
+	// Active says that this node leads and has committed an entry of its epoch. Before that, a new leader
+	// does not know how much of its log is committed.
+	Active bool
 	// Committed is the offset behind the last committed record, LogEnd that behind the last one here.
 	Committed, LogEnd int64
 	// Voters and Followers, which have no vote, are by id.
@@ -31,6 +34,7 @@ func (q *Quorum) Status() Status { return *q.status.Load() }
 
 func (q *Quorum) publishStatus() {
 	s := &Status{Leader: q.role.leader, Epoch: q.role.epoch, LogEnd: q.store.log.End(), Voting: q.state.Remembers && q.votes && !q.abstains()}
+	s.Active = q.role.leading
 	if q.applied > 0 {
 		s.Committed = q.store.end(q.applied)
 	}
