@@ -111,7 +111,7 @@ func (b *Node) checkClusterID(id string) error {
 // leadership is what this controller tells observers of the quorum.
 func (b *Node) leadership() observer.Leadership {
 	s := b.control.quorum.Status()
-	return observer.Leadership{Leader: s.Leader, Here: s.Leader == b.cfg.Broker.NodeID, Epoch: s.Epoch}
+	return observer.Leadership{Leader: s.Leader, Here: s.Active, Epoch: s.Epoch}
 }
 
 // quorumStatus is what this node knows of the controllers.

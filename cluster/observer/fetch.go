@@ -95,6 +95,9 @@ func (o *Observer) fetched(from peer.Node, r kmsg.Response) {
 		o.cfg.Logger.Warn("the active controller refused to hand out metadata", "node", from.ID, "err", code)
 		o.later()
 		return
+	case divergesTooEarly(data):
+		o.later()
+		return
 	case data.DivergingEpoch.Epoch >= 0:
 		err = o.truncate(data.DivergingEpoch.Epoch, data.DivergingEpoch.EndOffset)
 	case data.SnapshotID.Epoch >= 0 && data.SnapshotID.EndOffset >= 0:
@@ -107,6 +110,14 @@ func (o *Observer) fetched(from peer.Node, r kmsg.Response) {
 		return
 	}
 	o.ask()
+}
+
+// divergesTooEarly reports whether a divergence comes from a leader that has not committed in its epoch: else
+// its high watermark would be past the end of every earlier one. Such a leader of release 41a1711 takes
+// its high watermark for the end of its log.
+func divergesTooEarly(data *kmsg.FetchResponseTopicPartition) bool {
+	at := data.DivergingEpoch
+	return at.Epoch >= 0 && at.Epoch < data.CurrentLeader.LeaderEpoch && at.EndOffset == data.HighWatermark
 }
 
 // append copies records, and hands on what is committed.

@@ -378,10 +378,76 @@ func TestLostDisk(t *testing.T) {
 	w.clock.Advance(time.Second)
 	*w.logs[2] = memLog{}
 	w.logs[2].add(t, 1, 1)
-	w.sources[2].Committed(1)
+	w.logs[2].add(t, 2, 1) // a leader begins its epoch with a record
+	w.sources[2].Committed(2)
 	w.change()
 	w.clock.Advance(time.Second)
 	if !errors.Is(w.failed, ErrOtherLog) || w.log.End() != 6 {
 		t.Errorf("failed: %v; the log ends at %d", w.failed, w.log.End())
 	}
+}
+
+// behindLeader is an observer with six committed records, and a controller 2 that has them all but knows only
+// of the first two that they are committed.
+func behindLeader(t *testing.T) *world {
+	w := newWorld(t, 1)
+	for range 3 {
+		w.logs[1].add(t, 1, 2)
+		w.logs[2].add(t, 1, 2)
+	}
+	w.sources[1].Committed(6)
+	w.sources[2].Committed(2)
+	w.start()
+	w.clock.Advance(time.Second)
+	return w
+}
+
+// firstCommit lets controller 2 commit in its epoch, and checks that the observer has lost nothing and goes on.
+func (w *world) firstCommit() {
+	w.t.Helper()
+	w.logs[2].add(w.t, w.epoch, 1)
+	w.sources[2].Committed(7)
+	w.clock.Advance(time.Second)
+	if w.failed != nil || len(w.got) != 4 {
+		w.t.Errorf("failed: %v; got %q", w.failed, w.got)
+	}
+}
+
+// TestLeaderBeforeFirstCommit checks that a high watermark behind the observer's is no divergence.
+func TestLeaderBeforeFirstCommit(t *testing.T) {
+	w := behindLeader(t)
+	w.change()
+	w.sources[2].Fetch(fetchOf(w.observer, w.epoch), func(resp *kmsg.FetchResponse) {
+		if d := resp.Topics[0].Partitions[0].DivergingEpoch; d.Epoch >= 0 {
+			t.Errorf("equal logs diverge at %+v", d)
+		}
+	})
+	w.clock.Advance(time.Second)
+	w.firstCommit()
+}
+
+func fetchOf(o *Observer, epoch int32) *kmsg.FetchRequest {
+	req := o.fetchRequest().(*kmsg.FetchRequest)
+	req.Topics[0].Partitions[0].CurrentLeaderEpoch = epoch
+	return req
+}
+
+// TestEarlierReleaseBeforeFirstCommit is the same with a controller of release 41a1711, which says that the logs
+// diverge at its high watermark.
+func TestEarlierReleaseBeforeFirstCommit(t *testing.T) {
+	w := behindLeader(t)
+	w.network.Crash(2)
+	w.network.Join(2, func(req kmsg.Request, answer func(kmsg.Response)) {
+		fetch := req.(*kmsg.FetchRequest)
+		w.sources[2].Fetch(fetch, func(resp *kmsg.FetchResponse) {
+			asked, p := &fetch.Topics[0].Partitions[0], &resp.Topics[0].Partitions[0]
+			if p.ErrorCode == 0 && p.HighWatermark < asked.FetchOffset {
+				p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = asked.LastFetchedEpoch, p.HighWatermark
+			}
+			answer(resp)
+		})
+	})
+	w.change()
+	w.clock.Advance(2 * time.Second)
+	w.firstCommit()
 }

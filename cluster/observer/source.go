@@ -24,7 +24,8 @@ type SourceLog interface {
 
 // Leadership is what a controller knows of the quorum.
 type Leadership struct {
-	// Leader is the active controller, -1 when none is known; Here says that it is this one.
+	// Leader leads the quorum, -1 when none is known. Here says that it is this controller, and that it has
+	// committed in its epoch: before that its high watermark may be behind that of an observer.
 	Leader int32
 	Here   bool
 	Epoch  int32
@@ -177,7 +178,7 @@ func (s *Source) fill(out *kmsg.FetchResponseTopicPartition, p *kmsg.FetchReques
 				out.SnapshotID.EndOffset, out.SnapshotID.Epoch = newest.EndOffset, newest.Epoch
 				return true
 			}
-		} else if end = min(end, committed); epoch != p.LastFetchedEpoch || end < p.FetchOffset {
+		} else if epoch != p.LastFetchedEpoch || end < p.FetchOffset {
 			out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = max(epoch, 0), max(end, 0)
 			return true
 		}
