@@ -15,12 +15,13 @@ import (
 // leader was closed: enough for two voters not to ask at the same time.
 const leaderGoneDelay = 50 * time.Millisecond
 
-// electionPause is the longest pause of a voter between two elections; a random time up to the same comes on top.
+// electionPause is the longest pause of a voter before its second election; a random time up to the same comes on top.
 const electionPause = 500 * time.Millisecond
 
 // startTiming lets time pass for this voter.
 func (q *Quorum) startTiming() {
 	q.timing.heard, q.timing.leader = q.cfg.Clock.Now(), NoLeader
+	q.timing.term = q.state.Term
 	q.after(q.randomUpTo(q.cfg.LeaderTimeout))
 }
 
@@ -90,8 +91,16 @@ func (q *Quorum) turn() {
 	q.after(wait + q.randomUpTo(spread))
 }
 
-// electionTime is what an election is given at least before the next one.
-func (q *Quorum) electionTime() time.Duration { return min(q.cfg.LeaderTimeout/4, electionPause) }
+// electionTime is what an election is given at least before the next one. It doubles with each term
+// that passes without a leader, up to LeaderTimeout: votes may take longer to arrive than the first
+// election is given.
+func (q *Quorum) electionTime() time.Duration {
+	d := min(q.cfg.LeaderTimeout/4, electionPause)
+	for term := q.timing.term + 1; term < q.state.Term && d < q.cfg.LeaderTimeout; term++ {
+		d *= 2
+	}
+	return min(d, q.cfg.LeaderTimeout)
+}
 
 // awaitCandidate has a voter that has given its vote wait with an election of its own, which would depose the winner.
 func (q *Quorum) awaitCandidate() { q.after(q.electionTime() + q.randomUpTo(q.electionTime())) }
@@ -101,7 +110,7 @@ func (q *Quorum) LastLeader() (id int32, heard time.Time) { return q.timing.lead
 
 // beat begins the heartbeats of a leader.
 func (q *Quorum) beat() {
-	q.timing.waited = 0
+	q.timing.waited, q.timing.term = 0, q.state.Term
 	if !q.solitary() {
 		q.nextBeat()
 	}

@@ -325,6 +325,7 @@ func (q *Quorum) step(m *pb.Message) {
 	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
 		if m.GetTerm() >= q.state.Term {
 			q.timing.heard, q.timing.leader = q.cfg.Clock.Now(), nodeID(m.GetFrom())
+			q.timing.term = m.GetTerm()
 		}
 	}
 	if m.GetType() == pb.MsgHeartbeat && m.GetCommit() > q.store.last() {
@@ -556,6 +557,7 @@ func (q *Quorum) Close(done func()) {
 type timing struct {
 	heard  time.Time // a sign of the leader
 	leader int32     // who gave it
+	term   uint64    // the last one that had a leader, or that of the start
 	gone   time.Time // a connection with the leader of this epoch was closed
 	stop   func()    // the one timer
 	// waited is the time between beats since the last look at who answers, as it was planned: a leader that has stood
