@@ -109,9 +109,12 @@ func sortedUnion[V any](a, b map[string]V) []string {
 	return slices.Compact(keys)
 }
 
-// Changes is Difference with the registrations of brokers.
+// Changes is Difference with the id of the cluster and the registrations of brokers.
 func Changes(from, to *MetadataImage) []Record {
 	var out []Record
+	if to.ClusterID != "" && to.ClusterID != from.ClusterID { // Kafka's snapshots have none
+		out = append(out, &QuorumRecord{ClusterID: to.ClusterID})
+	}
 	for _, b := range from.Brokers() {
 		if _, ok := to.Broker(b.ID); !ok {
 			out = append(out, &UnregisterBrokerRecord{ID: b.ID, Epoch: b.Epoch})
