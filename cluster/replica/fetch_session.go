@@ -140,6 +140,9 @@ func (s *FetchSession) put(p *FetchPartition) {
 		k.state = k
 		s.parts[k.SessionKey] = k
 	}
+	if s.follower() && k.Offset != p.Offset {
+		k.highWatermark = -1 // a follower does not take it from an answer that makes it truncate, or that is about an older offset
+	}
 	k.FetchRequest = p.FetchRequest
 	s.note(k)
 }

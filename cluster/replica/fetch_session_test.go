@@ -80,6 +80,24 @@ func TestSessionTellsOnlyNews(t *testing.T) {
 	}
 }
 
+// TestFollowerToldAgainAtAnotherOffset: a follower that has truncated its log, or has dropped an
+// answer to an older offset, did not take the high watermark from that answer.
+func TestFollowerToldAgainAtAnotherOffset(t *testing.T) {
+	c := NewSessionCache(10, time.Now)
+	x, id, told := new(FetchContext), int32(0), false
+	for epoch, offset := range []int64{4, 3} {
+		h := FetchHead{SessionID: id, SessionEpoch: int32(epoch), Isolation: ReadLogEnd, Partitions: []FetchPartition{part("a", 0, offset)}}
+		if err := c.Begin(&h, x); err != nil {
+			t.Fatal(err)
+		}
+		told = finish(t, x, 3)[0]
+		id = x.SessionID()
+	}
+	if !told {
+		t.Error("the follower is not told the high watermark at its new offset")
+	}
+}
+
 func TestSessionToldAgainAfterAnError(t *testing.T) {
 	c := NewSessionCache(10, time.Now)
 	x := begin(t, c, 0, InitialEpoch, nil, part("a", 0, 0))
