@@ -100,13 +100,12 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 	c.source = &observer.Source{
 		Log: observedLog{metadataLog{log}}, Dir: metadataLogDir(log), FS: b.cfg.fs(), Leadership: b.leadership, Node: b.voter, ClusterID: b.logs.ClusterID, Clock: b.env.Clock,
 	}
-	m := &b.cfg.Broker.Quorum.Metadata
 	cfg := quorum.Config{
 		Self: b.controllerSelf(log),
 		Log:  metadataLog{log}, StatePath: quorumPath(log), FS: b.cfg.fs(), Partitions: b.withoutMetadata != nil,
 		TailCut:  log.TailCut(),
 		AutoJoin: b.cfg.Broker.Quorum.AutoJoin, Dir: metadataLogDir(log), Image: c.follower.Latest, Restored: c.restored,
-		SnapshotBytes: m.SnapshotBytes, SnapshotInterval: m.SnapshotInterval, RetentionBytes: m.RetentionBytes, Retention: m.Retention,
+		Snapshots:  b.snapshotPolicy(),
 		Background: b.env.Executor(),
 
 		Send: b.sendToController, Suggest: b.suggestChange, Changed: b.membersChanged,

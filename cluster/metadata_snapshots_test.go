@@ -52,3 +52,33 @@ func TestMetadataSnapshots(t *testing.T) {
 	}
 	defer stopBroker(t, first)
 }
+
+// TestBrokerTrimsMetadata checks that a broker-only node trims its metadata log, restarts from its own snapshot, and can
+// then become a controller.
+func TestBrokerTrimsMetadata(t *testing.T) {
+	first := startBroker(t, "auto", t.TempDir(), growable...)
+	defer stopBroker(t, first)
+	dir := t.TempDir()
+	start := func(roles string) *Broker {
+		settings := []string{
+			"node.id", "2", "process.roles", roles, "controller.quorum.bootstrap.servers", first.controllerAddress(),
+			"metadata.log.max.record.bytes.between.snapshots", "500", "metadata.max.retention.bytes", "1",
+		}
+		if roles != "broker" {
+			settings = append(settings, growable...)
+		}
+		return startBroker(t, "auto", dir, settings...)
+	}
+	cl, topics := client(t, first), 0
+	for _, roles := range []string{"broker", "broker", "broker,controller"} {
+		b := start(roles)
+		from := b.image().Version
+		waitFor(t, "a trimmed log", func() bool {
+			createTopic(t, cl, fmt.Sprint("t", topics), 1, nil)
+			topics++
+			return b.metadataStart() > from
+		})
+		waitFor(t, "all topics", func() bool { return b.image().TopicCount() == topics })
+		stopBroker(t, b)
+	}
+}

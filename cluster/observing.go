@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/observer"
 	"kserver/cluster/quorum"
+	"kserver/cluster/snapshots"
 	"kserver/engine"
 )
 
@@ -43,8 +45,8 @@ func (b *Node) openObserver(c *control, log *engine.Log) (err error) {
 			b.checkClock(batch)
 			c.follower.Committed(batch)
 		},
-		Restored: c.restored,
-		Current:  b.register, Failed: b.fail,
+		Restored: c.restored, Image: c.follower.Latest, Snapshots: b.snapshotPolicy(), Background: b.env.Executor(),
+		Current: b.register, Failed: b.fail,
 		Timeout: q.RequestTimeout, RetryPause: q.RetryBackoff,
 		Peers: b.peers, Clock: b.env.Clock, Executor: b.env.Executor(), Logger: b.logger,
 	}
@@ -62,6 +64,12 @@ func (b *Node) openObserver(c *control, log *engine.Log) (err error) {
 	return err
 }
 
+// snapshotPolicy is when this node takes snapshots of the metadata, and how much of the log it keeps.
+func (b *Node) snapshotPolicy() snapshots.Policy {
+	m := &b.cfg.Broker.Quorum.Metadata
+	return snapshots.Policy{Bytes: m.SnapshotBytes, Interval: m.SnapshotInterval, RetentionBytes: m.RetentionBytes, Retention: m.Retention}
+}
+
 // restored takes the metadata of a snapshot over.
 func (c *control) restored(image *metadata.MetadataImage) {
 	c.follower.Committed(metadata.Committed{
@@ -74,7 +82,8 @@ func (b *Node) foundCluster(c *control, id string) error {
 	if err := b.checkClusterID(id); err != nil {
 		return err
 	}
-	c.follower.Committed(metadata.Committed{BaseOffset: -1, LastOffset: -1, Records: []metadata.Record{&metadata.QuorumRecord{ClusterID: id}}})
+	at := c.follower.Latest().Version // the record takes no offset
+	c.follower.Committed(metadata.Committed{BaseOffset: at, LastOffset: at, Records: []metadata.Record{&metadata.QuorumRecord{ClusterID: id}}})
 	return b.logs.SetClusterID(id)
 }
 
@@ -146,6 +155,14 @@ type observedLog struct{ metadataLog }
 func (m observedLog) Append(batches []byte, epoch int32) error {
 	_, err := m.log.AppendAsFollower(batches, epoch)
 	return err
+}
+
+// DropBefore implements observer.Log. The start of the log must not pass its durable end.
+func (m observedLog) DropBefore(offset int64) error {
+	if err := m.log.WaitDurable(context.Background(), offset); err != nil {
+		return err
+	}
+	return m.metadataLog.DropBefore(offset)
 }
 
 // LatestEpoch implements observer.Log.

@@ -7,6 +7,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
+	"kserver/cluster/snapshots"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
@@ -24,6 +25,10 @@ type Log interface {
 	// Start is the offset of the first record, End that of the next one.
 	Start() int64
 	End() int64
+	// Size is what the log takes on the disk, in bytes.
+	Size() int64
+	// DropBefore removes, in time, the records before offset, which are committed.
+	DropBefore(offset int64) error
 	// LatestEpoch is the leader epoch of the last record, -1 when there is none.
 	LatestEpoch() int32
 	// EndOffsetForEpoch returns the largest epoch not above the asked one, and the offset behind it.
@@ -44,6 +49,8 @@ type Config struct {
 	// Dir is the directory of the log on FS, where snapshots are kept.
 	Dir string
 	FS  vfs.FS
+	// Snapshots says when snapshots are taken and how much of the log is kept.
+	Snapshots snapshots.Policy
 
 	// Found gets the id of the controllers' cluster before anything else. An error, when this node
 	// belongs to another cluster, ends the observer.
@@ -52,6 +59,8 @@ type Config struct {
 	Committed func(metadata.Committed)
 	// Restored gets the state of a snapshot instead of the batches that led to it.
 	Restored func(*metadata.MetadataImage)
+	// Image is the metadata that all calls of Committed and Restored lead to.
+	Image func() *metadata.MetadataImage
 	// Current tells, once, that this node has what was committed when it found the controllers.
 	Current func()
 	// Failed tells, once, that this node cannot follow the metadata any more.
@@ -66,7 +75,9 @@ type Config struct {
 	Peers    peer.Client
 	Clock    clock.Clock
 	Executor serial.Executor
-	Logger   *slog.Logger
+	// Background writes snapshots.
+	Background serial.Executor
+	Logger     *slog.Logger
 }
 
 func (c *Config) check() error {
@@ -81,9 +92,9 @@ func (c *Config) check() error {
 		return errors.New("observer: no controllers")
 	case c.Log == nil || c.FS == nil || c.Dir == "":
 		return errors.New("observer: no log")
-	case c.Found == nil || c.Committed == nil || c.Restored == nil || c.Current == nil || c.Failed == nil:
+	case c.Found == nil || c.Committed == nil || c.Restored == nil || c.Image == nil || c.Current == nil || c.Failed == nil:
 		return errors.New("observer: no callbacks")
-	case c.Peers == nil || c.Clock == nil || c.Executor == nil:
+	case c.Peers == nil || c.Clock == nil || c.Executor == nil || c.Background == nil:
 		return errors.New("observer: no network, clock or executor")
 	}
 	return nil

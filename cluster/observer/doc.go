@@ -14,5 +14,7 @@
 // watermark are not committed yet: another leader may have them cut off again. What was committed is
 // never cut off; a leader that asks for it belongs to another cluster, and the node stops.
 //
-// All state belongs to Config.Executor.
+// An observer takes snapshots of its own and trims its log, by the same policy as a controller.
+//
+// All state belongs to Config.Executor; only snapshots are written on Config.Background.
 package observer

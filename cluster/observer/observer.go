@@ -10,12 +10,14 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
+	"kserver/cluster/snapshots"
 	"kserver/protocol/recordbatch"
 )
 
 // Observer follows the metadata log.
 type Observer struct {
 	cfg    Config
+	dir    snapshots.Dir
 	status atomic.Pointer[Status]
 
 	// What follows belongs to the executor.
@@ -36,6 +38,7 @@ type Observer struct {
 	current bool
 	// snapshot is the last one on disk: the log begins at its end or before.
 	snapshot metadata.SnapshotID
+	since    sinceSnapshot
 	download *download // nil when no snapshot is being fetched
 }
 
@@ -55,6 +58,7 @@ func Open(cfg Config) (*Observer, error) {
 		return nil, err
 	}
 	o := &Observer{cfg: cfg, highWatermark: -1, target: -1, epoch: max(0, cfg.Log.LatestEpoch())}
+	o.dir, o.since.at = snapshots.Dir{FS: cfg.FS, Path: cfg.Dir}, cfg.Clock.Now()
 	if err := o.openSnapshots(); err != nil {
 		return nil, err
 	}
@@ -66,11 +70,9 @@ func Open(cfg Config) (*Observer, error) {
 // Start begins to follow the controllers.
 func (o *Observer) Start() {
 	o.cfg.Executor.Post(func() {
-		if o.snapshot.EndOffset > 0 {
-			if err := o.restore(); err != nil {
-				o.fail(err)
-				return
-			}
+		if err := o.restoreAtStart(); err != nil {
+			o.fail(err)
+			return
 		}
 		o.ask()
 	})
@@ -80,7 +82,7 @@ func (o *Observer) Start() {
 func (o *Observer) Close(done func()) {
 	o.cfg.Executor.Post(func() {
 		o.closed = true
-		done()
+		o.cfg.Background.Post(func() { o.cfg.Executor.Post(done) }) // after a snapshot that is being written
 	})
 }
 
@@ -224,8 +226,12 @@ func (o *Observer) commit() error {
 			if err != nil {
 				return err
 			}
+			if err := o.since.position.Advance(c); err != nil {
+				return err
+			}
 			o.cfg.Committed(c)
-			o.applied = batch.NextOffset()
+			o.applied, o.since.epoch = batch.NextOffset(), batch.PartitionLeaderEpoch()
+			o.since.bytes += int64(len(batch))
 		}
 	}
 	if !o.current && o.target >= 0 && o.applied >= o.target {
@@ -233,5 +239,6 @@ func (o *Observer) commit() error {
 		o.cfg.Current()
 	}
 	o.publishStatus()
+	o.considerSnapshot()
 	return nil
 }

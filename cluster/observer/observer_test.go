@@ -15,6 +15,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
+	"kserver/cluster/snapshots"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/protocol/recordbatch"
@@ -34,6 +35,19 @@ func (l *memLog) End() int64 {
 		return l.start
 	}
 	return l.batches[len(l.batches)-1].NextOffset()
+}
+
+func (l *memLog) Size() (n int64) {
+	for _, b := range l.batches {
+		n += int64(len(b))
+	}
+	return n
+}
+
+func (l *memLog) DropBefore(offset int64) error {
+	l.batches = slices.DeleteFunc(l.batches, func(b recordbatch.Batch) bool { return b.BaseOffset() < offset })
+	l.start = max(l.start, offset)
+	return nil
 }
 
 func (l *memLog) Append(b []byte, epoch int32) error {
@@ -114,6 +128,8 @@ type world struct {
 	log      *memLog // the observer's
 	fs       vfs.FS
 	observer *Observer
+	policy   snapshots.Policy
+	version  int64    // offset of the last committed record, of this life
 	got      []string // values of committed records, of this life
 	current  int
 	failed   error
@@ -180,7 +196,9 @@ func (w *world) start() {
 			}
 			return nil
 		},
+		Snapshots: w.policy, Image: w.image, Background: w,
 		Committed: func(c metadata.Committed) {
+			w.version = c.LastOffset
 			for _, r := range c.Records {
 				if r, ok := r.(*metadata.ConfigRecord); ok {
 					w.got = append(w.got, *r.Value)
@@ -188,6 +206,7 @@ func (w *world) start() {
 			}
 		},
 		Restored: func(image *metadata.MetadataImage) {
+			w.version = image.Version
 			w.got = strings.Split(image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})["k"], ",")
 		},
 		Current: func() { w.current++ }, Failed: func(err error) { w.failed = err },
@@ -197,6 +216,16 @@ func (w *world) start() {
 		w.t.Fatal(err)
 	}
 	w.observer.Start()
+}
+
+// image holds the values that the observer has got.
+func (w *world) image() *metadata.MetadataImage {
+	d := metadata.NewDelta(metadata.NewImage("c"))
+	key := metadata.ConfigResource{Type: metadata.ResourceBroker}
+	if err := d.Apply(w.version, &metadata.ConfigRecord{Resource: key, Name: "k", Value: new(strings.Join(w.got, ","))}); err != nil {
+		w.t.Fatal(err)
+	}
+	return d.Image()
 }
 
 // stop ends the observer's life.
@@ -229,6 +258,9 @@ func TestFollow(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 7))
 			w := newWorld(t, seed)
+			if seed%2 == 1 {
+				w.policy = snapshots.Policy{Bytes: 300, RetentionBytes: 1}
+			}
 			w.start()
 			up := true
 			for range 60 {
@@ -450,4 +482,59 @@ func TestEarlierReleaseBeforeFirstCommit(t *testing.T) {
 	w.change()
 	w.clock.Advance(2 * time.Second)
 	w.firstCommit()
+}
+
+// commit commits n batches on controller 1, and gives the observer time to fetch each.
+func (w *world) commit(n int) {
+	for range n {
+		w.logs[1].add(w.t, 1, 1)
+		w.sources[1].Committed(w.logs[1].End())
+		w.clock.Advance(time.Second)
+	}
+}
+
+// TestTrim checks each setting of the policy, and that the observer starts from what it has kept.
+func TestTrim(t *testing.T) {
+	for name, c := range map[string]struct {
+		policy          snapshots.Policy
+		snapshots, trim bool
+	}{
+		"defaults":      {},
+		"by bytes":      {snapshots.Policy{Bytes: 500, RetentionBytes: 1000}, true, true},
+		"by interval":   {snapshots.Policy{Interval: 5 * time.Second, RetentionBytes: 1000}, true, true},
+		"without bound": {snapshots.Policy{Bytes: 500, RetentionBytes: -1, Retention: -1}, true, false},
+	} {
+		w := newWorld(t, 1)
+		w.policy = c.policy
+		w.start()
+		w.commit(50)
+		ids, err := w.observer.dir.List()
+		if err != nil || len(ids) > 0 != c.snapshots || w.log.Start() > 0 != c.trim || c.trim && (w.log.Size() > 1000 || len(ids) > 2) {
+			t.Errorf("%s: snapshots %v, %v; the log starts at %d and has %d bytes", name, ids, err, w.log.Start(), w.log.Size())
+		}
+		w.restart()
+	}
+}
+
+// restart starts the observer again and checks that it gets all that controller 1 has.
+func (w *world) restart() {
+	w.t.Helper()
+	w.stop()
+	w.start()
+	w.commit(1)
+	if want := w.logs[1].values(w.t, w.logs[1].End()); !slices.Equal(w.got, want) || w.failed != nil {
+		w.t.Errorf("got %q, want %q; failed: %v", w.got, want, w.failed)
+	}
+}
+
+// TestDamagedSnapshot checks that an observer fetches again what its damaged snapshot held.
+func TestDamagedSnapshot(t *testing.T) {
+	w := newWorld(t, 1)
+	w.policy = snapshots.Policy{Bytes: 500, RetentionBytes: 1}
+	w.start()
+	w.commit(20)
+	if err := w.observer.dir.Write(w.observer.snapshot, []byte("damaged")); err != nil {
+		t.Fatal(err)
+	}
+	w.restart()
 }

@@ -11,18 +11,16 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
+	"kserver/cluster/quorum"
+	"kserver/cluster/snapshots"
 	"kserver/engine/vfs"
 	"kserver/protocol"
-	"kserver/protocol/recordbatch"
 )
 
 // partSuffix ends the name of a snapshot that is on its way.
 const partSuffix = ".part"
 
-// maxSnapshotBytes bounds a snapshot, which is read as a whole.
-const maxSnapshotBytes = 2 << 30
-
-// openSnapshots finds the newest snapshot, and removes what a crash has left of others.
+// openSnapshots finds the newest snapshot, and removes what a crash has left of unfinished ones.
 func (o *Observer) openSnapshots() error {
 	entries, err := o.cfg.FS.List(o.cfg.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a full disk has kept the log from being made
@@ -31,11 +29,7 @@ func (o *Observer) openSnapshots() error {
 	for _, e := range entries {
 		if id, ok := metadata.ParseSnapshotName(e.Name); ok && id.Compare(o.snapshot) > 0 {
 			o.snapshot = id
-		}
-	}
-	for _, e := range entries {
-		id, ok := metadata.ParseSnapshotName(e.Name)
-		if ok && id != o.snapshot || strings.HasSuffix(e.Name, partSuffix) {
+		} else if _, unfinished := metadata.ParseSnapshotName(strings.TrimSuffix(e.Name, filepath.Ext(e.Name))); unfinished {
 			if err := o.cfg.FS.Remove(filepath.Join(o.cfg.Dir, e.Name)); err != nil {
 				return err
 			}
@@ -47,28 +41,50 @@ func (o *Observer) openSnapshots() error {
 	return nil
 }
 
-// restore hands on the newest snapshot and has the log go on behind it.
-func (o *Observer) restore() error {
-	path := filepath.Join(o.cfg.Dir, o.snapshot.FileName())
-	b, err := vfs.ReadFile(o.cfg.FS, path, maxSnapshotBytes)
-	if err != nil {
-		return err
-	}
-	decoder := metadata.NewSnapshotDecoder(o.snapshot, "")
-	for len(b) > 0 {
-		batch, rest, err := recordbatch.Next(b)
-		if err != nil {
-			return fmt.Errorf("snapshot %s: %w", path, err)
+// removeOlderSnapshots removes all snapshots before the newest.
+func (o *Observer) removeOlderSnapshots() error {
+	ids, err := o.dir.List()
+	for _, id := range ids {
+		if id.Compare(o.snapshot) < 0 {
+			err = errors.Join(err, o.cfg.FS.Remove(o.dir.File(id)))
 		}
-		if err := decoder.Add(batch); err != nil {
+	}
+	return err
+}
+
+// restoreAtStart hands on the newest snapshot that is not damaged, if there is one.
+func (o *Observer) restoreAtStart() error {
+	for o.snapshot.EndOffset > 0 {
+		err := o.restore()
+		if !errors.Is(err, metadata.ErrSnapshot) {
 			return err
 		}
-		b = rest
+		o.cfg.Logger.Error("a snapshot of the metadata is damaged: it is removed, and the controllers supply what is missing", "err", err)
+		if err := o.cfg.FS.Remove(o.dir.File(o.snapshot)); err != nil {
+			return err
+		}
+		o.snapshot = metadata.SnapshotID{}
+		if err := o.openSnapshots(); err != nil {
+			return err
+		}
 	}
-	snapshot, err := decoder.End()
+	return nil
+}
+
+// restore hands on the newest snapshot and lets the log continue after it.
+func (o *Observer) restore() error {
+	b, err := o.dir.Read(o.snapshot)
 	if err != nil {
 		return err
 	}
+	snapshot, err := snapshots.Decode(o.snapshot, b)
+	if err != nil {
+		return err
+	}
+	if o.since.position, err = quorum.PositionOf(snapshot); err != nil {
+		return err
+	}
+	o.since.at, o.since.bytes = o.cfg.Clock.Now(), 0
 	if log := o.cfg.Log; log.Start() > o.snapshot.EndOffset || log.End() < o.snapshot.EndOffset {
 		if err := log.BeginAnew(o.snapshot.EndOffset); err != nil {
 			return err
@@ -93,7 +109,7 @@ func (o *Observer) beginDownload(id metadata.SnapshotID) error {
 		return fmt.Errorf("%w: its snapshot ends at offset %d, %d are committed", ErrOtherLog, id.EndOffset, o.applied)
 	}
 	o.cfg.Logger.Info("fetching a snapshot of the metadata from the active controller", "end", id.EndOffset, "epoch", id.Epoch)
-	f, err := o.cfg.FS.Create(filepath.Join(o.cfg.Dir, id.FileName()+partSuffix))
+	f, err := o.cfg.FS.Create(o.dir.File(id) + partSuffix)
 	if err != nil {
 		return err
 	}
@@ -163,14 +179,13 @@ func (o *Observer) saveSnapshot(piece []byte, size int64) error {
 	if err := d.file.Close(); err != nil {
 		return err
 	}
-	path := filepath.Join(o.cfg.Dir, d.FileName())
+	path := o.dir.File(d.SnapshotID)
 	if err := o.cfg.FS.Rename(path+partSuffix, path); err != nil {
 		return err
 	}
 	if err := o.cfg.FS.SyncDir(o.cfg.Dir); err != nil {
 		return err
 	}
-	old := o.snapshot
 	o.snapshot = d.SnapshotID
 	// What the log has behind that offset may be of a leader whose records were not committed.
 	if err := o.cfg.Log.BeginAnew(o.snapshot.EndOffset); err != nil {
@@ -179,8 +194,5 @@ func (o *Observer) saveSnapshot(piece []byte, size int64) error {
 	if err := o.restore(); err != nil {
 		return err
 	}
-	if old.EndOffset > 0 && old != o.snapshot {
-		return o.cfg.FS.Remove(filepath.Join(o.cfg.Dir, old.FileName()))
-	}
-	return nil
+	return o.removeOlderSnapshots()
 }

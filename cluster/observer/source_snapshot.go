@@ -5,26 +5,23 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/snapshots"
 	"kserver/protocol"
 )
 
 // snapshots finds the newest snapshot, and reports whether the asked one is there.
 func (s *Source) snapshots(asked metadata.SnapshotID) (newest metadata.SnapshotID, known bool, err error) {
-	entries, err := s.FS.List(s.Dir)
+	ids, err := snapshots.Dir{FS: s.FS, Path: s.Dir}.List()
 	if err != nil {
 		return newest, false, err
 	}
-	for _, e := range entries {
-		if id, ok := metadata.ParseSnapshotName(e.Name); ok {
-			known = known || id == asked
-			if id.Compare(newest) > 0 {
-				newest = id
-			}
-		}
+	if len(ids) > 0 {
+		newest, known = ids[len(ids)-1], slices.Contains(ids, asked)
 	}
 	if newest.EndOffset < s.Log.Start() {
 		return newest, known, errNoSnapshot

@@ -13,6 +13,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/quorum"
 	"kserver/cluster/quorum/quorumtest"
+	"kserver/cluster/snapshots"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -197,7 +198,8 @@ func (n *testNode) start() {
 	n.q, err = quorum.Open(quorum.Config{
 		Self: quorum.Member{ID: n.id, Directory: n.directory, Host: fmt.Sprint("c", n.id), Port: 9093}, Voters: n.voters, Addresses: n.addresses(),
 		Log: n.log, FS: n.fs, StatePath: "/d/quorum", Dir: "/d", Clock: n, Executor: n, Background: n, Random: n,
-		Image: func() *metadata.MetadataImage { return n.image }, Restored: n.restored, SnapshotBytes: n.snapshots, RetentionBytes: 2 * n.snapshots,
+		Image: func() *metadata.MetadataImage { return n.image }, Restored: n.restored,
+		Snapshots:  snapshots.Policy{Bytes: n.snapshots, RetentionBytes: 2 * n.snapshots},
 		Partitions: n.partitions, TailCut: n.tailCut, AutoJoin: n.autoJoin, LeaderTimeout: n.w.timeout, Changed: func() {},
 		Send: n.send, Committed: n.committed, Logger: slog.New(slog.DiscardHandler),
 		Suggest: func(c quorum.Change) { n.proposeChange(c, func(error, error) {}) },

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/snapshots"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -96,14 +97,8 @@ type Config struct {
 	// votes; at most a quarter longer. Default 600 ms.
 	LeaderTimeout time.Duration
 
-	// A snapshot is taken after SnapshotBytes of records, or when there is something new after
-	// SnapshotInterval. Defaults 20 MiB and 1 h.
-	SnapshotBytes    int64
-	SnapshotInterval time.Duration
-	// RetentionBytes bounds the log with its snapshots, and Retention the age of a snapshot; the newest
-	// snapshot and what follows it stay. Negative is no bound. Defaults 100 MiB and 7 days.
-	RetentionBytes int64
-	Retention      time.Duration
+	// Snapshots says when snapshots are taken and how much of the log is kept.
+	Snapshots snapshots.Policy
 
 	Clock    Clock
 	Executor Executor
@@ -129,18 +124,6 @@ func (c *Config) heartbeatInterval() time.Duration {
 func (c *Config) check() error {
 	if c.LeaderTimeout == 0 {
 		c.LeaderTimeout = 600 * time.Millisecond
-	}
-	if c.SnapshotBytes == 0 {
-		c.SnapshotBytes = 20 << 20
-	}
-	if c.SnapshotInterval == 0 {
-		c.SnapshotInterval = time.Hour
-	}
-	if c.RetentionBytes == 0 {
-		c.RetentionBytes = 100 << 20
-	}
-	if c.Retention == 0 {
-		c.Retention = 7 * 24 * time.Hour
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

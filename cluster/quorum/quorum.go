@@ -74,7 +74,7 @@ type Quorum struct {
 	changing  uint64
 	suggested time.Time
 	progress  map[int32]*progress // of the others
-	saved     snapshots
+	saved     saved
 	// answering is the controller whose messages are at hand, if it waits for an answer, else NoLeader. answer is what
 	// there is for it.
 	answering int32
@@ -186,7 +186,7 @@ func (q *Quorum) takeState(s state, found bool) error {
 	if s.Applied > last {
 		return fmt.Errorf("%w: the log has %d entries, %d were committed", ErrState, last, s.Applied)
 	}
-	if n := q.saved.newest; n != nil && found && n.Index > max(s.Applied, s.Since) {
+	if n := q.saved.newest; n != nil && found && len(n.Members) > 0 && n.Index > max(s.Applied, s.Since) {
 		s.Members, s.Since = n.Members, n.Index
 	}
 	s.Replaced = false

@@ -2,11 +2,8 @@ package quorum
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -14,8 +11,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"kserver/cluster/metadata"
-	"kserver/engine/vfs"
-	"kserver/protocol/recordbatch"
+	"kserver/cluster/snapshots"
 )
 
 // snapshot is one on disk. Its file has Kafka's format, and what a controller needs besides the metadata in
@@ -28,20 +24,17 @@ type snapshot struct {
 
 // snapshotState is what metadata.Snapshot.Quorum holds, as JSON.
 type snapshotState struct {
-	Index   uint64   `json:"index"` // of the last entry in the snapshot
-	Members []Member `json:"members"`
+	Index   uint64   `json:"index"`   // of the last entry in the snapshot
+	Members []Member `json:"members"` // empty in a broker's snapshot if the controllers never changed
 }
 
-// snapshots is what a controller knows of its snapshots.
-type snapshots struct {
+// saved is what a controller knows of its snapshots.
+type saved struct {
 	newest   *snapshot
 	at       time.Time // when it was taken, or this life began
 	appended int64     // storage.appended at that time
 	writing  bool      // another is being written
 }
-
-// maxSnapshotBytes bounds a snapshot, which is read as a whole and sent in one message.
-const maxSnapshotBytes = 1 << 30
 
 // errNoSnapshot says that the metadata log has lost its beginning.
 var errNoSnapshot = errors.New("quorum: the metadata log does not begin at its start, and no snapshot reaches to it")
@@ -50,7 +43,7 @@ var errNoSnapshot = errors.New("quorum: the metadata log does not begin at its s
 // replaces says that the newest was about to take the place of the log.
 func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
 	q.saved.at = q.cfg.Clock.Now()
-	ids, err := q.listSnapshots()
+	ids, err := q.dir().List()
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +56,7 @@ func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
 			continue
 		case err != nil:
 			return nil, err
-		case s.Index == 0: // of Kafka's, or of a node that had no vote: the log has all that follows
+		case s.Index == 0: // of Kafka's: the log has all that follows
 			continue
 		case replaces || log.End() < id.EndOffset || log.Start() > id.EndOffset:
 			err = log.BeginAnew(id.EndOffset)
@@ -76,27 +69,10 @@ func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
 	return nil, nil
 }
 
-// listSnapshots returns the snapshots on disk, oldest first.
-func (q *Quorum) listSnapshots() (ids []metadata.SnapshotID, err error) {
-	entries, err := q.cfg.FS.List(q.cfg.Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a full disk has kept the log from being made
-		return nil, err
-	}
-	for _, e := range entries {
-		if id, ok := metadata.ParseSnapshotName(e.Name); ok {
-			ids = append(ids, id)
-		}
-	}
-	slices.SortFunc(ids, metadata.SnapshotID.Compare)
-	return ids, nil
-}
-
-func (q *Quorum) snapshotPath(id metadata.SnapshotID) string {
-	return filepath.Join(q.cfg.Dir, id.FileName())
-}
+func (q *Quorum) dir() snapshots.Dir { return snapshots.Dir{FS: q.cfg.FS, Path: q.cfg.Dir} }
 
 func (q *Quorum) readSnapshot(id metadata.SnapshotID) (*snapshot, error) {
-	b, err := vfs.ReadFile(q.cfg.FS, q.snapshotPath(id), maxSnapshotBytes)
+	b, err := q.dir().Read(id)
 	if err != nil {
 		return nil, err
 	}
@@ -104,33 +80,20 @@ func (q *Quorum) readSnapshot(id metadata.SnapshotID) (*snapshot, error) {
 }
 
 func decodeSnapshot(id metadata.SnapshotID, b []byte) (*snapshot, error) {
-	d := metadata.NewSnapshotDecoder(id, "")
-	for len(b) > 0 {
-		batch, rest, err := recordbatch.Next(b)
-		if err != nil {
-			return nil, fmt.Errorf("%w: %s: %w", metadata.ErrSnapshot, id.FileName(), err)
-		}
-		if err := d.Add(batch); err != nil {
-			return nil, err
-		}
-		b = rest
-	}
-	whole, err := d.End()
+	whole, err := snapshots.Decode(id, b)
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshot{id: id, image: whole.Image}
-	if whole.Quorum != nil {
-		if err := json.Unmarshal(whole.Quorum, &s.snapshotState); err != nil {
-			return nil, fmt.Errorf("%w: %s: %w", metadata.ErrSnapshot, id.FileName(), err)
-		}
+	position, err := PositionOf(whole)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", id.FileName(), err)
 	}
-	return s, nil
+	return &snapshot{id: id, snapshotState: position.state, image: whole.Image}, nil
 }
 
 // considerSnapshot takes a snapshot when enough is new since the last one.
 func (q *Quorum) considerSnapshot() {
-	if q.store.appended-q.saved.appended >= q.cfg.SnapshotBytes || q.cfg.Clock.Now().Sub(q.saved.at) >= q.cfg.SnapshotInterval {
+	if q.cfg.Snapshots.Due(q.store.appended-q.saved.appended, q.cfg.Clock.Now().Sub(q.saved.at)) {
 		q.takeSnapshot()
 	}
 }
@@ -150,17 +113,14 @@ func (q *Quorum) takeSnapshot() {
 		snapshotState: snapshotState{Index: q.applied, Members: q.state.Members},
 	}
 	q.saved.writing, q.saved.at, q.saved.appended = true, q.cfg.Clock.Now(), q.store.appended
-	now := q.saved.at.UnixMilli()
+	now := q.saved.at
 	q.cfg.Background.Post(func() {
-		b, err := s.encode(image, now)
-		if err == nil {
-			err = vfs.ReplaceFileDurably(q.cfg.FS, q.cfg.Dir, q.snapshotPath(s.id), b)
-		}
+		size, err := q.dir().Save(s.id, Position{state: s.snapshotState}.Snapshot(image), now)
 		q.cfg.Executor.Post(func() {
 			q.saved.writing = false
 			if err == nil {
 				q.saved.newest = s
-				q.cfg.Logger.Info("snapshot of the metadata taken", "offset", s.id.EndOffset, "bytes", len(b))
+				q.cfg.Logger.Info("snapshot of the metadata taken", "offset", s.id.EndOffset, "bytes", size)
 				err = q.clean()
 			}
 			if err != nil { // the log has it all: the next one may succeed
@@ -170,65 +130,29 @@ func (q *Quorum) takeSnapshot() {
 	})
 }
 
-// encode makes the snapshot's file.
-func (s *snapshot) encode(image *metadata.MetadataImage, nowMs int64) (out []byte, err error) {
-	state, err := json.Marshal(s.snapshotState)
-	if err != nil {
-		return nil, err
-	}
-	err = metadata.Snapshot{Image: image, Quorum: state}.Encode(s.id, nowMs, func(b recordbatch.Batch) error {
-		out = append(out, b...)
-		return nil
-	})
-	return out, err
-}
-
-// clean removes the oldest snapshots, and the log before the ones that stay, while there is too much of them
-// or they are too old. The newest stays.
+// clean deletes the snapshots and entries that retention does not keep.
 func (q *Quorum) clean() error {
 	if q.stopped() {
 		return nil
 	}
-	ids, err := q.listSnapshots()
-	if err != nil {
-		return err
-	}
-	total := q.cfg.Log.Size()
-	infos := make([]vfs.FileInfo, len(ids))
-	for i, id := range ids {
-		if infos[i], err = q.cfg.FS.Stat(q.snapshotPath(id)); err != nil {
-			return err
-		}
-		total += infos[i].Size
-	}
-	for i := 0; i < len(ids)-1; i++ {
-		tooMuch := q.cfg.RetentionBytes >= 0 && total > q.cfg.RetentionBytes
-		tooOld := q.cfg.Retention >= 0 && q.cfg.Clock.Now().Sub(infos[i].ModTime) > q.cfg.Retention
-		if !tooMuch && !tooOld {
-			return nil
-		}
-		start := ids[i+1].EndOffset
+	return q.dir().Clean(q.cfg.Snapshots, q.cfg.Clock.Now(), q.cfg.Log.Size(), func(start int64) error {
 		if err := q.cfg.Log.DropBefore(start); err != nil {
 			return err
 		}
 		q.store.dropBefore(start)
-		if err := q.cfg.FS.Remove(q.snapshotPath(ids[i])); err != nil {
-			return err
-		}
-		total -= infos[i].Size
-	}
-	return nil
+		return nil
+	})
 }
 
 // snapshotForOther is what a controller gets that needs entries this one has dropped. One that came after
 // the newest snapshot was taken needs another, which has it among its members.
 func (q *Quorum) snapshotForOther() (*pb.Snapshot, error) {
 	s := q.saved.newest
-	if s == nil || s.Index < max(q.state.Applied, q.state.Since) {
+	if s == nil || len(s.Members) == 0 || s.Index < max(q.state.Applied, q.state.Since) {
 		q.takeSnapshot()
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	b, err := vfs.ReadFile(q.cfg.FS, q.snapshotPath(s.id), maxSnapshotBytes)
+	b, err := q.dir().Read(s.id)
 	if err != nil {
 		q.cfg.Logger.Error("snapshot of the metadata cannot be read", "err", err)
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
@@ -253,7 +177,7 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 	if s.Index != from.GetMetadata().GetIndex() {
 		return fmt.Errorf("%w: it ends at entry %d instead of %d", metadata.ErrSnapshot, s.Index, from.GetMetadata().GetIndex())
 	}
-	if err := vfs.ReplaceFileDurably(q.cfg.FS, q.cfg.Dir, q.snapshotPath(id), b); err != nil {
+	if err := q.dir().Write(id, b); err != nil {
 		return err
 	}
 	q.setMembers(s.Members)

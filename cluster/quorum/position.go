@@ -1,0 +1,60 @@
+package quorum
+
+import (
+	"encoding/json"
+	"fmt"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"kserver/cluster/metadata"
+)
+
+// Position tracks what a controller needs in a snapshot besides the metadata, on a node that only copies
+// the log. With it, that node can start as a controller after it has trimmed its log. The zero value is
+// the start of a log.
+type Position struct {
+	state   snapshotState
+	unknown bool // the log continues a snapshot of Kafka's, which does not count entries
+}
+
+// PositionOf is the position at the end of a snapshot.
+func PositionOf(s metadata.Snapshot) (p Position, err error) {
+	if s.Quorum != nil {
+		if err := json.Unmarshal(s.Quorum, &p.state); err != nil {
+			return p, fmt.Errorf("%w: %w", metadata.ErrSnapshot, err)
+		}
+	}
+	p.unknown = p.state.Index == 0
+	return p, nil
+}
+
+// Advance moves the position past the next committed batch.
+func (p *Position) Advance(c metadata.Committed) error {
+	p.state.Index++
+	for _, r := range c.Records {
+		if q, ok := r.(*metadata.QuorumRecord); ok && q.Membership != nil {
+			var change pb.ConfChangeV2
+			err := proto.Unmarshal(q.Membership, &change)
+			if err == nil {
+				p.state.Members, err = decodeMembers(change.Context)
+			}
+			if err != nil {
+				return fmt.Errorf("quorum: change of the controllers at offset %d: %w", c.BaseOffset, err)
+			}
+		}
+	}
+	return nil
+}
+
+// Snapshot is the snapshot of an image at this position.
+func (p Position) Snapshot(image *metadata.MetadataImage) metadata.Snapshot {
+	if p.unknown {
+		return metadata.Snapshot{Image: image}
+	}
+	state, err := json.Marshal(p.state)
+	if err != nil {
+		panic(err) // plain values
+	}
+	return metadata.Snapshot{Image: image, Quorum: state}
+}
