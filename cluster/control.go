@@ -42,6 +42,10 @@ type control struct {
 	// current is closed when the image is as new as the cluster's was when this node came, and
 	// serving when the controller has lifted this broker's fence.
 	current, serving chan struct{}
+	// stored has the ACLs and credentials of this node's own log, for use until it is current.
+	stored *metadata.MetadataImage
+	// loggedIn says that another controller has answered this one, and so has accepted its credentials.
+	loggedIn atomic.Bool
 }
 
 // quorumFile keeps this node's vote, beside the metadata log.
@@ -58,7 +62,7 @@ func (b *Node) openControl() (*control, error) {
 	if err := log.Load(); err != nil {
 		return nil, err
 	}
-	c := &control{serving: make(chan struct{}), current: make(chan struct{})}
+	c := &control{serving: make(chan struct{}), current: make(chan struct{}), stored: metadata.NewImage("")}
 	b.publisher = b.newPublisher()
 	b.publisher.noteStop = func(offset int64) {
 		c.follower.Await(offset, func(error) {
@@ -129,7 +133,9 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 		LeaderTimeout: b.cfg.Broker.Quorum.ElectionTimeout,
 	}
 	b.findControllers(&cfg)
-	c.quorum, err = quorum.Open(cfg)
+	if c.quorum, err = quorum.Open(cfg); err == nil && guardsControllerListeners(b.cfg.Broker) {
+		c.stored, err = storedAccess(c.quorum)
+	}
 	return err
 }
 

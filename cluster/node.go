@@ -127,7 +127,8 @@ func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 		return nil, err
 	}
 	b.logins, err = login.New(login.Config{
-		Security: cfg.Broker.Network.Security, Image: b.image, TokenSecret: cfg.Broker.Tokens.Secret, Logger: b.logger, Now: env.Clock.Now,
+		Security: cfg.Broker.Network.Security, Image: b.credentials, PreferOwn: b.ownPasswordIsNewer,
+		TokenSecret: cfg.Broker.Tokens.Secret, Logger: b.logger, Now: env.Clock.Now,
 	})
 	if err != nil {
 		return nil, err
@@ -348,7 +349,7 @@ func (b *Node) handlers() *handlers.Broker {
 		Advertised: map[handlers.Audience][]protocol.VersionRange{
 			handlers.Clients: handlers.Advertised(handlers.Clients), handlers.Controllers: handlers.Advertised(handlers.Controllers),
 		},
-		Workers: b.env.Do, FetchMaxBytes: n.FetchMaxBytes, Logins: b.logins, CheckSecurity: b.env.CheckSecurity,
+		Workers: b.env.Do, FetchMaxBytes: n.FetchMaxBytes, Logins: b.logins, ACLs: b.acls, CheckSecurity: b.env.CheckSecurity,
 	}
 	if b.cfg.Broker.Rack != "" {
 		h.Rack = &b.cfg.Broker.Rack

@@ -62,6 +62,7 @@ func (b *Node) sendToController(to quorum.Member, m quorum.Message) {
 		if err != nil {
 			return
 		}
+		b.control.loggedIn.Store(true)
 		answer := resp.(*protocol.RaftMessagesResponse)
 		b.refusedBy(to, protocol.ErrorCode(answer.ErrorCode))
 		if len(answer.Messages) > 0 {

@@ -68,7 +68,7 @@ func (r *Request) permitted(kind acl.Resource, name string) acl.Operations {
 		return kind.Supported()
 	}
 	who := r.asker()
-	return b.Authorizer.Permitted(b.Image().ACLs(), &who, kind, name)
+	return b.Authorizer.Permitted(b.ACLs(r.Key), &who, kind, name)
 }
 
 func (r *Request) asker() acl.Asker {

@@ -177,9 +177,10 @@ func checkAlterReplicaLogDirs(r *Request, req *kmsg.AlterReplicaLogDirsRequest) 
 	return resp
 }
 
-// checkDescribeCluster lets everybody ask a broker. Controllers are for administrators.
+// checkDescribeCluster lets everybody ask a broker. Controllers are for administrators, and for
+// brokers, which learn the cluster id this way.
 func checkDescribeCluster(r *Request, req kmsg.Request) kmsg.Response {
-	if r.Client.From == Clients || r.mayCluster(acl.Alter) {
+	if r.Client.From == Clients || r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName) || r.mayCluster(acl.Alter) {
 		return nil
 	}
 	return failed(req, protocol.ClusterAuthorizationFailed)

@@ -70,8 +70,10 @@ type Broker struct {
 	CheckSecurity func(map[string]configs.Security) error
 	// Logins are the ways to log in at the listeners.
 	Logins *login.Logins
-	// Authorizer decides, with the rules of Image, who may do what; nil where everybody may do everything.
+	// Authorizer decides, with ACLs, who may do what; nil where everybody may do everything.
 	Authorizer *acl.Authorizer
+	// ACLs returns those that apply to requests with an API key, nil while they are not loaded.
+	ACLs func(key int16) *acl.Set
 	// Audit is told who logs in, is refused something, or changes the metadata; nil where nobody wants to know.
 	Audit *audit.Log
 	// Quotas are what clients may use.

@@ -16,11 +16,12 @@ type credentials struct {
 	// own is the user that is good as long as the metadata does not have it; "" for none.
 	own           string
 	ownCredential sasl.ScramCredential
+	preferOwn     func() bool // see Config.PreferOwn
 }
 
 // newCredentials takes the user of the configuration along.
 func newCredentials(m sasl.ScramMechanism, own configs.Credential, l *Logins) credentials {
-	c := credentials{image: l.image, now: l.now, tokens: &l.tokens}
+	c := credentials{image: l.image, now: l.now, tokens: &l.tokens, preferOwn: l.preferOwn}
 	if own.User != "" && own.Password != "" {
 		c.own, c.ownCredential = own.User, newCredential(m, own.Password)
 	}
@@ -38,11 +39,11 @@ func newCredential(m sasl.ScramMechanism, password string) sasl.ScramCredential 
 // User implements sasl.Credentials.
 func (c credentials) User(m sasl.ScramMechanism, name string) (sasl.ScramCredential, bool) {
 	image := c.image()
+	if name == c.own && (!hasCredential(image, name) || c.preferOwn != nil && c.preferOwn()) {
+		return c.ownCredential, true
+	}
 	if found, ok := image.ScramCredential(name, int8(m)); ok {
 		return credential(found), true
-	}
-	if name == c.own && !hasCredential(image, name) {
-		return c.ownCredential, true
 	}
 	return decoy(image, m, name), false
 }

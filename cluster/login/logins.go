@@ -18,6 +18,9 @@ type Config struct {
 	Security map[string]configs.Security
 	// Image is the metadata, which has the credentials of SCRAM.
 	Image func() *metadata.MetadataImage
+	// PreferOwn reports whether the SCRAM password in the node's configuration overrides that of the
+	// same user in Image; nil is never.
+	PreferOwn func() bool
 	// TokenSecret signs delegation tokens; "" is no tokens.
 	TokenSecret string
 	// Logger; default discards.
@@ -30,6 +33,7 @@ type Config struct {
 type Logins struct {
 	now       func() time.Time
 	image     func() *metadata.MetadataImage
+	preferOwn func() bool
 	tokens    tokens
 	listeners map[string]*listener
 	keys      []*sasl.Keys
@@ -57,7 +61,7 @@ type mechanism struct {
 
 // New makes the logins. Close ends what they do in the background. The error is about a file with keys.
 func New(cfg Config) (*Logins, error) {
-	l := &Logins{now: cfg.Now, image: cfg.Image, listeners: make(map[string]*listener)}
+	l := &Logins{now: cfg.Now, image: cfg.Image, preferOwn: cfg.PreferOwn, listeners: make(map[string]*listener)}
 	l.tokens.secret = cfg.TokenSecret
 	if l.now == nil {
 		l.now = time.Now

@@ -342,7 +342,22 @@ func (q *Quorum) step(m *pb.Message) {
 		q.awaitCandidate()
 	}
 	q.caughtUp(m)
-	if c := m.GetCommit(); c > 0 && q.applied >= c && q.state.Remembers && m.GetTerm() == q.state.Term {
+	q.checkCurrent(m)
+}
+
+// checkCurrent calls Current once a message of the leader proves that this controller has all that is committed.
+func (q *Quorum) checkCurrent(m *pb.Message) {
+	if c := m.GetCommit(); q.current || q.failed || c == 0 || q.applied < c || !q.state.Remembers || m.GetTerm() != q.state.Term {
+		return
+	}
+	if m.GetType() == pb.MsgHeartbeat {
+		// Its commit index is capped at what this controller has confirmed. Asking makes the leader
+		// send an append, which has the real one.
+		q.join()
+		return
+	}
+	// A new leader knows what is committed only when an entry of its own term is.
+	if term, err := q.store.Term(q.applied); err == nil && term == q.state.Term {
 		q.nowCurrent()
 	}
 }

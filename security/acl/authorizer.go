@@ -54,10 +54,14 @@ func (a *Authorizer) IsSuperUser(who *Asker) bool {
 	return false
 }
 
-// Permitted returns what the asker may do with a resource.
+// Permitted returns what the asker may do with a resource. A nil set stands for ACLs that are not
+// loaded yet: only super users may do anything, whatever Open says.
 func (a *Authorizer) Permitted(s *Set, who *Asker, kind Resource, name string) Operations {
 	if a.IsSuperUser(who) {
 		return everything
+	}
+	if s == nil {
+		return 0
 	}
 	allowed, denied := s.decided(who, kind, name)
 	if a.Open && allowed|denied == 0 && !s.named(kind, name) {
@@ -97,6 +101,9 @@ func (a *Authorizer) PermittedSomewhere(s *Set, who *Asker, op Operation, kind R
 	const any = "hardcode" // Kafka's name for the question whether all may do everything
 	if a.Permitted(s, who, kind, any).Has(op) {
 		return true
+	}
+	if s == nil {
+		return false
 	}
 	for _, p := range [...]Principal{{who.Type, who.Name}, everybody} {
 		s.byPrincipal.under(string(appendKey(nil, kind, p.Type, p.Name, "")), func(name string, list *[]held) bool {

@@ -1,0 +1,244 @@
+package cluster
+
+import (
+	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/handlers"
+	"kserver/cluster/peer"
+	"kserver/cluster/peer/peertest"
+	"kserver/cluster/quota"
+	"kserver/internal/clock"
+	"kserver/internal/serial"
+	"kserver/protocol"
+	"kserver/security/certificates/certificatestest"
+)
+
+// restartable is a cluster whose nodes keep their addresses and directories over restarts.
+type restartable struct {
+	t        *testing.T
+	settings [][]string // by node.id - 1; later ones override earlier ones, and %d is the node.id
+	nodes    []*Broker  // nil while stopped
+}
+
+// newRestartable configures a node for each of roles, with one listener for clients of the given name.
+func newRestartable(t *testing.T, listener string, roles []string, shared ...string) *restartable {
+	c := &restartable{t: t, nodes: make([]*Broker, len(roles))}
+	addresses := freeAddresses(t, 2*len(roles))
+	var voters []string
+	for i, role := range roles {
+		var listeners []string
+		if strings.Contains(role, "broker") {
+			listeners = append(listeners, listener+"://"+addresses[2*i])
+		}
+		if strings.Contains(role, "controller") {
+			listeners = append(listeners, "CONTROLLER://"+addresses[2*i+1])
+			voters = append(voters, fmt.Sprintf("%d@%s", i+1, addresses[2*i+1]))
+		}
+		c.settings = append(c.settings, slices.Concat(longSessions, shared, []string{
+			"node.id", "%d", "process.roles", role, "listeners", strings.Join(listeners, ","), "log.dirs", t.TempDir(), "num.network.threads", "1",
+		}))
+	}
+	c.setAll("controller.quorum.voters", strings.Join(voters, ","))
+	t.Cleanup(func() {
+		for id := len(roles); id > 0; id-- {
+			c.stop(id)
+		}
+	})
+	return c
+}
+
+func (c *restartable) set(id int, settings ...string) {
+	c.settings[id-1] = append(c.settings[id-1], settings...)
+}
+
+func (c *restartable) setAll(settings ...string) {
+	for i := range c.settings {
+		c.set(i+1, settings...)
+	}
+}
+
+func (c *restartable) config(id int) Config {
+	c.t.Helper()
+	values := map[string]string{}
+	for pair := range slices.Chunk(c.settings[id-1], 2) {
+		values[pair[0]] = strings.ReplaceAll(pair[1], "%d", fmt.Sprint(id))
+	}
+	var list []configs.Setting
+	for key, value := range values {
+		list = append(list, configs.FlagSetting(key, value))
+	}
+	cfg, err := configs.ParseBroker(list...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("on", id)}
+}
+
+// start starts nodes at the same time, and waits until they serve.
+func (c *restartable) start(ids ...int) {
+	c.t.Helper()
+	var starting sync.WaitGroup
+	for _, id := range ids {
+		cfg := c.config(id)
+		starting.Go(func() { c.startWith(cfg) })
+	}
+	if starting.Wait(); c.t.Failed() {
+		c.t.FailNow()
+	}
+}
+
+func (c *restartable) startWith(cfg Config) {
+	b, err := newBroker(cfg)
+	if err == nil {
+		c.nodes[cfg.Broker.NodeID-1], err = b, b.Start()
+	}
+	if err != nil {
+		c.t.Errorf("node %d: %v", cfg.Broker.NodeID, err)
+	}
+}
+
+func (c *restartable) stop(ids ...int) {
+	for _, id := range ids {
+		if b := c.nodes[id-1]; b != nil {
+			c.nodes[id-1] = nil
+			stopBroker(c.t, b)
+		}
+	}
+}
+
+// openACLs has an authorizer allow what no ACL is about.
+var openACLs = []string{
+	"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true",
+}
+
+// allowOnCluster gives users permissions on the cluster, which closes it to all others.
+func allowOnCluster(t *testing.T, admin *kadm.Client, operations []kadm.ACLOperation, users ...string) {
+	t.Helper()
+	acls := kadm.NewACLs().Allow(users...).AllowHosts("*").Clusters().Operations(operations...).ResourcePatternType(kadm.ACLPatternLiteral)
+	created, err := admin.CreateACLs(testContext(t), acls)
+	if err != nil || slices.ContainsFunc(created, func(r kadm.CreateACLsResult) bool { return r.Err != nil }) {
+		t.Fatal(err, created)
+	}
+}
+
+// TestAuthorizationBeforeMetadataIsCurrent: a node that has not found its quorum yet serves only
+// super users, but takes messages of the quorum from users with ClusterAction in its own log.
+func TestAuthorizationBeforeMetadataIsCurrent(t *testing.T) {
+	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller"}, append(openACLs, "super.users", "User:ANONYMOUS")...)
+	c.start(1)
+	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpAll}, "User:node")
+	c.stop(1)
+
+	node, err := NewNode(c.config(1), Environment{
+		Do:          func(_ int64, f func()) { go f() },
+		Peers:       func(func(peer.Node, string)) peer.Client { return peertest.NewNetwork(clock.System, 1).Join(1, nil) },
+		Connections: quota.NewConnections(), Configure: func(*configs.Network) {}, Clock: clock.System, Executor: serial.New, Random: rand.Reader,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := node.Close(); err != nil {
+			t.Error(err)
+		}
+	}()
+	ask := func(user string, from handlers.Audience, req kmsg.Request) kmsg.Response {
+		answer := make(chan kmsg.Response, 1)
+		who := &handlers.Client{From: from, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Principal: protocol.Principal{Type: "User", Name: user}}
+		node.Requests().Serve(req, who, func(resp kmsg.Response) { answer <- resp })
+		return <-answer
+	}
+	const denied = int16(protocol.ClusterAuthorizationFailed)
+	describe := &kmsg.DescribeACLsRequest{Version: 3, ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}
+	for user, want := range map[string]struct{ raft, others int16 }{"ANONYMOUS": {0, 0}, "node": {0, denied}, "stranger": {denied, denied}} {
+		if got := ask(user, handlers.Controllers, &protocol.RaftMessagesRequest{From: 2}).(*protocol.RaftMessagesResponse); got.ErrorCode != want.raft {
+			t.Errorf("RaftMessages of %s: error %d, want %d", user, got.ErrorCode, want.raft)
+		}
+		for _, from := range []handlers.Audience{handlers.Controllers, handlers.Clients} {
+			if got := ask(user, from, describe).(*kmsg.DescribeACLsResponse); got.ErrorCode != want.others {
+				t.Errorf("DescribeAcls of %s, audience %d: error %d, want %d", user, from, got.ErrorCode, want.others)
+			}
+		}
+	}
+}
+
+// scramLogin is how a node logs in at others.
+func scramLogin(user, password string) []string {
+	return []string{"sasl.jaas.config", fmt.Sprintf("org.apache.kafka.common.security.scram.ScramLoginModule required username=%q password=%q;", user, password)}
+}
+
+// TestSecuredClusterRestarts: dedicated controllers and a broker that log in by SCRAM over TLS, and
+// have ClusterAction by ACL, find each other after changes of users and passwords and after a cold start.
+func TestSecuredClusterRestarts(t *testing.T) {
+	authority := certificatestest.New(t, "Ours")
+	c := newRestartable(t, "SASL_SSL", []string{"controller", "controller", "controller", "broker"}, slices.Concat(
+		withTLS(t, authority, 4), openACLs, scramLogin("node", "first"), []string{
+			"listener.security.protocol.map", "SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms", "SCRAM-SHA-256",
+			"super.users", "User:admin",
+		})...)
+	c.start(1, 2, 3, 4)
+	login := func(user, password string) *kgo.Client {
+		return client(t, c.nodes[3], certified(t, authority, authority.Issue(t, "client", nil)), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
+	}
+	setPassword := func(by *kadm.Client, user, password string) {
+		t.Helper()
+		set, err := by.AlterUserSCRAMs(testContext(t), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password}})
+		if err != nil || set[user].Err != nil {
+			t.Fatal(err, set)
+		}
+		awaitMetadata(t, c.nodes)
+	}
+	setPassword(kadm.NewClient(login("node", "first")), "admin", "a")
+	admin := kadm.NewClient(login("admin", "a"))
+	allowOnCluster(t, admin, []kadm.ACLOperation{kadm.OpClusterAction}, "User:node", "User:next")
+	setPassword(admin, "node", "first")
+	setPassword(admin, "next", "n")
+
+	// The others still log in as the user that this node no longer has in its configuration.
+	c.stop(1)
+	c.set(1, scramLogin("next", "n")...)
+	c.start(1)
+
+	c.stop(4, 3, 2, 1)
+	c.setAll(scramLogin("next", "n")...)
+	c.start(1, 2, 3, 4)
+
+	// The password changes while node 3 is down, so its log has the old one.
+	c.stop(3)
+	setPassword(kadm.NewClient(login("admin", "a")), "next", "changed")
+	c.stop(4, 2, 1)
+	c.setAll(scramLogin("next", "changed")...)
+	c.start(1, 3, 4)
+	createTopic(t, login("admin", "a"), "t", 1, nil)
+}
+
+// TestTopicRecreatedWhileNodeIsDown: the node sets the old topic's log aside and replicates the new topic.
+func TestTopicRecreatedWhileNodeIsDown(t *testing.T) {
+	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3))
+	c.start(1, 2, 3)
+	cl := client(t, c.nodes[0])
+	createOnNodes(t, c.nodes, cl, "t", 1, 3, nil)
+	c.stop(3)
+	if r, err := kadm.NewClient(cl).DeleteTopic(testContext(t), "t"); err != nil || r.Err != nil {
+		t.Fatal(err, r.Err)
+	}
+	createOnNodes(t, c.nodes, cl, "t", 1, 3, nil)
+	if err := client(t, c.nodes[0]).ProduceSync(testContext(t), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	c.start(3)
+	waitFor(t, "node 3 in the ISR", func() bool { return slices.Contains(c.nodes[0].topic(t, "t").Partitions[0].ISR, 3) })
+}
