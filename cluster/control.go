@@ -88,7 +88,6 @@ func (b *Node) openControl() (*control, error) {
 	cfg.ClusterID = b.newClusterID
 	cfg.MaxPending, cfg.FirstLeaderEpoch = b.env.Limits.ControllerQueue, b.env.Limits.FirstLeaderEpoch
 	cfg.Settings, cfg.Unclean, cfg.MinISR = settingRules{b.live}, b.uncleanElection, b.minISR
-	cfg.Synced = b.synced
 	cfg.Clock, cfg.Executor, cfg.Random = b.env.Clock, b.env.Executor(), b.env.Random
 	if c.controller, err = controller.New(cfg); err != nil {
 		return nil, err
@@ -170,12 +169,6 @@ func (b *Node) minISR(image *metadata.MetadataImage, t *metadata.Topic) int {
 	return b.cfg.Broker.Topics.MinInsyncReplicas
 }
 
-// synced reports whether the replicas of a topic sync each record before they confirm it.
-func (b *Node) synced(t *metadata.Topic) bool {
-	topic, _ := configs.ResolveStored(b.live.Current(), t.Configs) // its brokers report what they ignore
-	return topic.Log.FlushMessages == 1
-}
-
 // newClusterID names a new cluster: as its first leader is configured, or by chance.
 func (b *Node) newClusterID() string {
 	if id := b.logs.ClusterID(); id != "" {
@@ -224,13 +217,13 @@ func (b *Node) newMember() (*membership.Member, error) {
 	b.wrong.setIncarnation(incarnation)
 	cfg := membership.Config{
 		NodeID: b.cfg.Broker.NodeID, Incarnation: incarnation, Endpoints: b.advertised(), ClusterID: b.logs.ClusterID,
+		Losses: b.publisher.foundLosses, TrackedEpoch: b.logs.TrackedBrokerEpoch(), LossesReported: b.logs.SetBrokerEpoch,
 		OfflineDirs: b.offlineDirs, WantFence: b.withoutRoom,
 		Controller: b.toController,
 		Published:  func() int64 { return c.follower.Image().Version },
 		AwaitTopic: c.follower.AwaitTopic,
 		// With its own registration the image is as new as the cluster's was when this node came.
 		Registered: func(epoch int64) {
-			b.logs.SetBrokerEpoch(epoch)
 			c.follower.OpenAt(epoch)
 			c.follower.Await(epoch, func(error) { c.member.Load().Beat() })
 		},

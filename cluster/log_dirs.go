@@ -58,7 +58,9 @@ func (p *publisher) logDirs(image *metadata.MetadataImage) (disks.Plan, error) {
 			"partitions", disks.Names(plan.Away), "directory.id", plan.Gone)
 		p.logs.AssumeAway()
 	}
+	p.onLostDisk = make(map[engine.TopicPartition]bool)
 	for _, tp := range plan.Anew {
+		p.onLostDisk[tp] = true
 		p.logger.Warn("a partition begins anew: the log directory it was in is given up", "topic", tp.Topic, "partition", tp.Partition)
 	}
 	return plan, nil

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/group"
@@ -41,6 +42,9 @@ type publisher struct {
 	// assignDir tells the controller in which log directory this broker keeps a replica.
 	assignDir func(topic [16]byte, partition int32, dir [16]byte)
 	started   bool // the first Publish, with everything, has begun
+	// onLostDisk are the replicas that were in a log directory of lost.log.dirs.
+	onLostDisk map[engine.TopicPartition]bool
+	losses     atomic.Pointer[[]metadata.Loss] // see findLosses
 }
 
 // shards are the state machines on the partitions of an internal topic.
@@ -78,6 +82,7 @@ func (p *publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 	first := !p.started
 	if first {
 		p.started = true
+		p.losses.Store(new(p.findLosses(image)))
 		if err := p.setStraysAside(image); err != nil {
 			return err
 		}

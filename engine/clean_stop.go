@@ -40,14 +40,21 @@ func writeCleanStop(fsys vfs.FS, dir string, epoch int64) error {
 	return vfs.ReplaceFileDurably(fsys, dir, filepath.Join(dir, cleanShutdownFile), b)
 }
 
-// SetBrokerEpoch notes the epoch of this broker's registration for the next start.
-func (m *LogManager) SetBrokerEpoch(epoch int64) { m.brokerEpoch.Store(epoch) }
+// SetBrokerEpoch notes the epoch of this broker's registration for the next start. Call it when the
+// controller knows which logs have lost records: that evidence is dropped. It does not wait for the disk.
+func (m *LogManager) SetBrokerEpoch(epoch int64) {
+	m.brokerEpoch.Store(epoch)
+	for _, d := range m.dirs {
+		m.janitor.after(0, d.lossesReported)
+	}
+}
 
-// PreviousBrokerEpoch is that of the last registration before this start, -1 if a directory was not stopped cleanly.
+// PreviousBrokerEpoch is that of the last registration before this start, -1 if a directory was not stopped
+// cleanly or a log was given up since.
 func (m *LogManager) PreviousBrokerEpoch() int64 {
 	epoch := m.dirs[0].previousEpoch
 	for _, d := range m.dirs {
-		if d.previousEpoch != epoch {
+		if d.previousEpoch != epoch || d.unclean || len(d.givenUpLogs()) > 0 {
 			return -1
 		}
 	}

@@ -25,6 +25,7 @@ type logDir struct {
 	previousEpoch int64
 	fresh         bool // nothing was there
 	retired       retiredNames
+	losses        lossEvidence
 
 	failure atomic.Pointer[error]
 	// failedAt is when a write or sync failed, in ms since 1970; 0 never.
@@ -50,6 +51,7 @@ type logDir struct {
 // newLogDir makes a log directory that nobody has opened yet.
 func newLogDir(m *LogManager, path string) *logDir {
 	d := &logDir{m: m, path: path, previousEpoch: -1}
+	d.losses.previous.BrokerEpoch, d.losses.current.BrokerEpoch = -1, -1
 	d.recoverer = &recoverer{d: d}
 	d.committer = newCommitter(d, newRoundSyncer(&m.cfg))
 	d.journal, d.keeper = newCommitJournal(d), newJournalKeeper(d)

@@ -31,10 +31,12 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 			}
 			l.m.logger.Warn("dropping segments behind a hole", "topic", l.tp.Topic, "partition", l.tp.Partition,
 				"logEndOffset", end, "baseOffset", s.base)
+			if err := l.noteTailCut(); err != nil {
+				return 0, err
+			}
 			if err := l.dropFrom(i); err != nil {
 				return 0, err
 			}
-			l.tailCut = true
 			break
 		}
 		torn := false
@@ -280,11 +282,13 @@ func (l *Log) cutTorn(s *LogSegment, f vfs.File, pos, end int64) error {
 			return err
 		}
 	}
+	if err := l.noteTailCut(); err != nil {
+		return err
+	}
 	if err := f.Truncate(pos); err != nil {
 		return err
 	}
 	s.size.Store(pos)
-	l.tailCut = true
 	return f.Sync()
 }
 

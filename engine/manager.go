@@ -183,6 +183,7 @@ func (d *logDir) open() error {
 	d.meta, d.fresh = meta, !found
 	epoch, clean := readCleanStop(fsys, d.path)
 	d.previousEpoch, d.unclean = epoch, !clean
+	d.readUnsynced()
 	if err := d.readCheckpoints(); err != nil {
 		return err
 	}
@@ -292,8 +293,12 @@ func (d *logDir) openLogs() error {
 		if e.Dir {
 			d.retired.note(e.Name)
 		}
-		if e.Dir && strings.HasSuffix(e.Name, deleteDirSuffix) {
-			d.m.remover.after(d, 0, path)
+		if name, deleted := strings.CutSuffix(e.Name, deleteDirSuffix); e.Dir && deleted {
+			if tp, ok := parsePartitionDir(name); ok { // the operator's name: ours have an id
+				d.losses.givenUp = append(d.losses.givenUp, tp)
+			} else {
+				d.m.remover.after(d, 0, path)
+			}
 			continue
 		}
 		tp, ok := parsePartitionDir(e.Name)
@@ -581,6 +586,7 @@ func (m *LogManager) Close() error {
 
 // close writes out one directory.
 func (d *logDir) close() error {
+	d.lossesReported() // if the janitor has not come to it
 	for _, l := range d.logs() {
 		l.appendMu.Lock()
 		l.closed = true

@@ -124,6 +124,7 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 		return nil, m.dirs[0].offline()
 	}
 	l := d.newLog(tp, filepath.Join(d.path, tp.String()), cfg)
+	d.noteFlushPolicy(tp.Topic, &cfg)
 	l.topicID.Store(&topicID)
 	l.topicIDRead.Store(true)
 	if err := d.offline(); err != nil {

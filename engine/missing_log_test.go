@@ -73,6 +73,7 @@ func TestMissingDirectoryIsGivenUp(t *testing.T) {
 	}
 	for range 2 { // the first start removes the directory that tells
 		m := openManager(t, Config{FS: mem, Stepped: true})
+		m.SetBrokerEpoch(1)
 		m.Step()
 		if _, ok := m.Log(testTP); ok {
 			t.Error("the partition is missing")

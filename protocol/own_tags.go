@@ -7,6 +7,11 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 const (
 	// TagUnderReplicated is in a partition of a Fetch response: see FetchPartition.UnderReplicated.
 	TagUnderReplicated = 10_000
+	// TagTrackedEpoch is in a BrokerRegistration request: the broker epoch (int64) for which the broker
+	// knows which records it has not synced.
+	TagTrackedEpoch = 10_001
+	// TagLosses is in a BrokerHeartbeat request: the replicas that may have lost records (metadata.Loss).
+	TagLosses = 10_002
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

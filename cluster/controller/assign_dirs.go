@@ -85,8 +85,8 @@ func assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, inde
 		if slices.Equal(slices.Concat(p.ISR, p.ELR), []int32{broker}) {
 			return nil, &protocol.Error{Code: protocol.KafkaStorageError} // until an unclean election
 		}
-		if slices.Contains(p.ELR, broker) {
-			change.ELR = selected(p.ELR, func(id int32) bool { return id != broker })
+		if loss := afterLoss(image, t, index, broker, true); loss != nil {
+			change, loss.Directories = loss, dirs
 		}
 	}
 	dirs[at] = dir

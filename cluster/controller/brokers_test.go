@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"testing"
@@ -21,6 +22,9 @@ type fleet struct {
 	epochs map[int32]int64
 	// stoppedClean has brokers that join say that they did not crash.
 	stoppedClean bool
+	// untracked brokers cannot tell what they have lost, like Kafka's. The others report losses when they join.
+	untracked bool
+	losses    []metadata.Loss
 }
 
 func newFleet(t *testing.T) *fleet { return newFleetWith(t, func(*Config) {}) }
@@ -56,6 +60,9 @@ func (f *fleet) joinWith(id int32, start byte, dir [16]byte) {
 	if f.stoppedClean {
 		req.PreviousBrokerEpoch = f.epochs[id]
 	}
+	if !f.untracked {
+		req.UnknownTags.Set(protocol.TagTrackedEpoch, binary.BigEndian.AppendUint64(nil, uint64(f.epochs[id])))
+	}
 	resp := serve[*kmsg.BrokerRegistrationResponse](f.node, req)
 	if resp.ErrorCode != 0 {
 		f.t.Fatalf("broker %d: registration %d", id, resp.ErrorCode)
@@ -72,6 +79,10 @@ func (f *fleet) joinWith(id int32, start byte, dir [16]byte) {
 func (f *fleet) beat(id int32, offset int64, leave bool) *kmsg.BrokerHeartbeatResponse {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantShutdown = id, f.epochs[id], offset, leave
+	if f.losses != nil && offset >= f.epochs[id] {
+		req.UnknownTags.Set(protocol.TagLosses, metadata.EncodeLosses(f.losses))
+		f.losses = nil
+	}
 	return serve[*kmsg.BrokerHeartbeatResponse](f.node, req)
 }
 

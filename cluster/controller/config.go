@@ -51,9 +51,6 @@ type Config struct {
 	// MinISR is how many replicas of a topic have to be in sync for records to be committed
 	// (min.insync.replicas); nil is 1.
 	MinISR func(image *metadata.MetadataImage, t *metadata.Topic) int
-	// Synced says whether the replicas of a topic sync records before they confirm them
-	// (flush.messages=1); nil is always.
-	Synced func(t *metadata.Topic) bool
 	// SessionTimeout is how long a broker may be silent before others lead its partitions
 	// (broker.session.timeout.ms). Default 1.5 s.
 	SessionTimeout time.Duration
@@ -99,9 +96,6 @@ func (c *Config) EnsureDefaults() {
 	}
 	if c.MinISR == nil {
 		c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 1 }
-	}
-	if c.Synced == nil {
-		c.Synced = func(*metadata.Topic) bool { return true }
 	}
 	if c.Random == nil {
 		c.Random = rand.Reader

@@ -44,9 +44,9 @@
 //   - Of the features only metadata.version, at the level of Kafka 4.3, and eligible.leader.replicas.version
 //     are finalized in a new cluster. A metadata log of another level is refused: records of another level
 //     are not written.
-//   - A broker that crashed stays an eligible leader replica of topics that are synced: what it
-//     acknowledged is on its disk. With another disk it is none. Of other topics it stays one only as the last
-//     candidate; Kafka elects the last known leader then.
+//   - A broker that crashed stays an eligible leader replica unless it reports a loss (losses.go): what it
+//     has synced is on its disk. A replica that may be short stays only as the last candidate; Kafka elects
+//     the last known leader then. An empty one is elected only uncleanly.
 //   - The leader of an unclean election has nothing to recover, so no recovery state is written for it.
 //   - A setting of a broker that is set to what it is writes no record; Kafka writes it again, to have
 //     certificates read anew.

@@ -52,13 +52,11 @@ func setEligible(p *metadata.Partition, change *metadata.PartitionChangeRecord, 
 	if !sameMembers(eligible, p.ELR) {
 		change.ELR = eligible
 	}
-	if change.Leader == nil {
-		return
-	}
-	switch leads := *change.Leader != metadata.NoLeader; {
-	case !leads && len(p.LastKnownELR) == 0 && p.Leader != metadata.NoLeader:
-		change.LastKnownELR = []int32{p.Leader}
-	case leads && len(p.LastKnownELR) > 0:
+	// The last known ELR has the last leader of a partition without one, and see afterLoss.
+	switch loses := change.Leader != nil && *change.Leader == metadata.NoLeader; {
+	case loses && p.Leader != metadata.NoLeader && !slices.Contains(p.LastKnownELR, p.Leader):
+		change.LastKnownELR = append([]int32{p.Leader}, p.LastKnownELR...)
+	case !loses && len(p.LastKnownELR) > 0 && (change.Leader != nil || len(isr) >= min(minISR, len(replicas))):
 		change.LastKnownELR = []int32{}
 	}
 }
@@ -91,49 +89,8 @@ func forgetEligible(image *metadata.MetadataImage, settings []metadata.Record) (
 			continue
 		}
 		for i, p := range t.Partitions {
-			if len(p.ELR) > 0 && len(p.ISR) > 0 {
-				changes = append(changes, &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(i), ELR: []int32{}})
-			}
-		}
-	}
-	return changes
-}
-
-// forgetCrashed takes a broker that has crashed out of the eligible replicas of topics that are not
-// synced: it may have lost committed records. The last candidate of a partition stays, because no
-// other replica is known to have more. done hears when all changes are in force.
-func (c *Controller) forgetCrashed(id int32, done func(error)) {
-	var changes []metadata.Record
-	c.start(&operation{
-		plan: func(image *metadata.MetadataImage) []metadata.Record {
-			changes = c.withoutCrashed(image, id)
-			return changes
-		},
-		done: func(err error) {
-			if err != nil || len(changes) < metadata.MaxRecordsPerBatch {
-				done(err)
-				return
-			}
-			c.cfg.Executor.Post(func() { c.forgetCrashed(id, done) })
-		},
-	})
-}
-
-// withoutCrashed lists the changes of forgetCrashed, as many as fit into a batch.
-func (c *Controller) withoutCrashed(image *metadata.MetadataImage, id int32) (changes []metadata.Record) {
-	leaves := func(p *metadata.Partition) bool { return slices.Contains(p.ELR, id) && len(p.ISR)+len(p.ELR) > 1 }
-	for t := range image.Topics() {
-		if !slices.ContainsFunc(t.Partitions, leaves) || c.cfg.Synced(t) {
-			continue
-		}
-		for i, p := range t.Partitions {
-			if !leaves(p) {
-				continue
-			}
-			others := selected(p.ELR, func(other int32) bool { return other != id })
-			changes = append(changes, &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(i), ELR: others})
-			if len(changes) == metadata.MaxRecordsPerBatch {
-				return changes
+			if len(p.ELR)+len(p.LastKnownELR) > 0 && len(p.ISR) > 0 {
+				changes = append(changes, &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(i), ELR: []int32{}, LastKnownELR: []int32{}})
 			}
 		}
 	}

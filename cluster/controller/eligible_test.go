@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"kserver/cluster/metadata"
 )
 
@@ -65,17 +63,10 @@ func TestEligibleReplicaLosesItsDisk(t *testing.T) {
 	f.gone(2)
 	f.expectEligible("-1 [] [2 3] [2]")
 	f.joinWith(2, 2, [16]byte{99})
-	req := kmsg.NewPtrAssignReplicasToDirsRequest()
-	req.BrokerID, req.BrokerEpoch = 2, f.epochs[2]
-	req.Directories = []kmsg.AssignReplicasToDirsRequestDirectory{{ID: [16]byte{99}, Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{
-		TopicID: topic.ID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{}},
-	}}}}
-	if r := serve[*kmsg.AssignReplicasToDirsResponse](f.node, req); r.ErrorCode != 0 {
-		t.Fatalf("%+v", r)
-	}
-	f.expectEligible("-1 [] [3] [2]")
+	f.assign(topic, 2, [16]byte{99})
+	f.expectEligible("-1 [] [3] []")
 	f.join(4, 2) // all partitions are looked at
-	f.expectEligible("-1 [] [3] [2]")
+	f.expectEligible("-1 [] [3] []")
 	f.join(3, 2)
 	f.expectEligible("3 [3] [] []")
 }
@@ -99,13 +90,13 @@ func TestEligibleAfterMinISR(t *testing.T) {
 	f.expectEligible("2 [2] [] []")
 }
 
-// Where records are not synced, a broker that has crashed leads only if no other candidate is left.
+// A broker that has crashed and cannot tell what it has lost leads only if no other candidate is left.
 func TestEligibleReplicaCrashes(t *testing.T) {
 	leaderless := func() *fleet {
 		f := newFleetWith(t, func(c *Config) {
 			c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 2 }
-			c.Synced = func(*metadata.Topic) bool { return false }
 		})
+		f.untracked = true
 		f.topic("t", 2, 3)
 		f.gone(3)
 		f.gone(2)
@@ -114,7 +105,7 @@ func TestEligibleReplicaCrashes(t *testing.T) {
 	}
 	f := leaderless()
 	f.join(3, 2)
-	f.expectEligible("-1 [] [2] [2]")
+	f.expectEligible("-1 [] [2] [2 3]")
 	f.join(2, 2)
 	f.expectEligible("2 [2] [] []")
 

@@ -143,11 +143,7 @@ func chooseLeader(image *metadata.MetadataImage, kind ElectionType, p *metadata.
 		}
 	}
 	if kind == ElectUnclean {
-		for at, id := range p.Replicas {
-			if eligible(image, p, at) {
-				return id, false
-			}
-		}
+		return uncleanLeader(image, p), false
 	}
 	return metadata.NoLeader, false
 }

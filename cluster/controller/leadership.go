@@ -65,11 +65,8 @@ func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean
 		if id := fromEligible(image, p); id != metadata.NoLeader {
 			leader, isr = id, []int32{id}
 		} else if unclean {
-			for at, id := range p.Replicas {
-				if eligible(image, p, at) {
-					leader, isr = id, []int32{id}
-					break
-				}
+			if leader = uncleanLeader(image, p); leader != metadata.NoLeader {
+				isr = []int32{leader}
 			}
 		}
 	}
@@ -84,6 +81,17 @@ func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean
 		return nil
 	}
 	return change
+}
+
+// uncleanLeader finds any replica that can lead; one that is known to be empty only if there is no other.
+func uncleanLeader(image *metadata.MetadataImage, p *metadata.Partition) int32 {
+	leader := metadata.NoLeader
+	for at, id := range p.Replicas {
+		if eligible(image, p, at) && (leader == metadata.NoLeader || emptied(p, leader)) {
+			leader = id
+		}
+	}
+	return leader
 }
 
 // sameMembers reports whether two sets of replicas, each without doubles, are equal.

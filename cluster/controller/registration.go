@@ -61,12 +61,12 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		b.Epoch = epoch
 		return &metadata.RegisterBrokerRecord{Broker: b}
 	}, func(err error) {
-		if crashed := known && req.PreviousBrokerEpoch != old.Epoch; err != nil || !crashed {
+		if err != nil || !mayHideLosses(old, req) {
 			answer(err)
 			return
 		}
 		// Before the answer: without its epoch the broker stays fenced, and cannot be elected.
-		c.cfg.Executor.Post(func() { c.forgetCrashed(b.ID, answer) })
+		c.cfg.Executor.Post(func() { c.suspectAll(b.ID, answer) })
 	})
 	if c.epoch == 0 { // the lead was lost with the proposal
 		return
@@ -115,7 +115,7 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 		case *kmsg.BrokerRegistrationRequest:
 			c.register(req, func(r *kmsg.BrokerRegistrationResponse) { done(r) })
 		case *kmsg.BrokerHeartbeatRequest:
-			c.heartbeat(req, func(r *kmsg.BrokerHeartbeatResponse) { done(r) })
+			c.takeLosses(req, func(r *kmsg.BrokerHeartbeatResponse) { done(r) })
 		case *kmsg.AlterPartitionRequest:
 			c.alterPartition(req, func(r *kmsg.AlterPartitionResponse) { done(r) })
 		case *kmsg.AllocateProducerIDsRequest:

@@ -12,4 +12,6 @@
 //	     +------------------ epoch is stale: registered anew --------------------------+
 //	                                                                                    |
 //	                          stopped <-- leads nothing any more -- leaving <--Leave----+
+//
+// The heartbeat that ends the catching up names the replicas that may have lost records (Config.Losses).
 package membership

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -30,6 +31,13 @@ type Config struct {
 	// PreviousEpoch is that of the registration before this start, -1 if records may have been lost since
 	// (KIP-966).
 	PreviousEpoch int64
+	// Losses are the replicas that may have lost records, known once the first image is published. They are
+	// complete if TrackedEpoch is that of the registration before this start. nil is none.
+	Losses       func() []metadata.Loss
+	TrackedEpoch int64
+	// LossesReported tells, once for each registration, that the controller has taken the losses. It must not
+	// block or call the Member.
+	LossesReported func(epoch int64)
 	// OfflineDirs are the log directories that failed since the start.
 	OfflineDirs func() []metadata.UUID
 
@@ -64,6 +72,8 @@ type Member struct {
 	mu       sync.Mutex
 	epoch    int64  // -1 before the registration
 	previous int64  // the epoch before
+	tracked  int64  // Config.TrackedEpoch, or the epoch before
+	reported int64  // the last epoch in which the losses were reported, -1 for none
 	refusal  string // why the controller has not registered it, as it was logged last
 	fenced   bool
 	heard    time.Time // when the controller answered a heartbeat last
@@ -81,7 +91,10 @@ type Member struct {
 
 // New makes a member that Start registers.
 func New(cfg Config) *Member {
-	return &Member{cfg: cfg, epoch: -1, previous: cfg.PreviousEpoch, fenced: true, ensured: map[string][]func(error){}}
+	return &Member{
+		cfg: cfg, epoch: -1, previous: cfg.PreviousEpoch, tracked: cfg.TrackedEpoch, reported: -1, fenced: true,
+		ensured: map[string][]func(error){},
+	}
 }
 
 // Epoch is the broker's epoch, -1 before its first registration.
@@ -126,6 +139,7 @@ func (m *Member) Start() {
 	req.BrokerID, req.ClusterID, req.IncarnationID, req.Rack = m.cfg.NodeID, m.cfg.ClusterID(), m.cfg.Incarnation, m.cfg.Rack
 	m.mu.Lock()
 	req.PreviousBrokerEpoch = m.previous
+	req.UnknownTags.Set(protocol.TagTrackedEpoch, binary.BigEndian.AppendUint64(nil, uint64(m.tracked)))
 	m.mu.Unlock()
 	for _, e := range m.cfg.Endpoints {
 		l := kmsg.NewBrokerRegistrationRequestListener()
@@ -177,7 +191,7 @@ func (m *Member) registered(resp kmsg.Response, err error) {
 // controller waits for.
 func (m *Member) Beat() {
 	if req := m.heartbeat(); req != nil {
-		m.cfg.Controller.Send("control", req, requestTimeout, m.beaten)
+		m.cfg.Controller.Send("control", req, requestTimeout, func(resp kmsg.Response, err error) { m.beaten(req, resp, err) })
 	}
 }
 
@@ -196,6 +210,12 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version = 1
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = m.cfg.NodeID, m.epoch, m.cfg.Published()
+	// After Published: the controller unfences only a broker that has caught up, and then the losses are known.
+	if m.reported < 0 && m.cfg.Losses != nil {
+		if losses := m.cfg.Losses(); len(losses) > 0 {
+			req.UnknownTags.Set(protocol.TagLosses, metadata.EncodeLosses(losses))
+		}
+	}
 	req.WantShutdown = m.leaving != nil
 	m.yields = m.serving && m.cfg.WantFence()
 	req.WantFence = m.yields || m.cfg.BeginAnew && !m.begun
@@ -207,7 +227,7 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	return req
 }
 
-func (m *Member) beaten(resp kmsg.Response, err error) {
+func (m *Member) beaten(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, err error) {
 	var serving, left func()
 	m.mu.Lock()
 	again := clock.InStep(m.cfg.Clock, m.cfg.HeartbeatInterval)
@@ -223,6 +243,10 @@ func (m *Member) beaten(resp kmsg.Response, err error) {
 		switch protocol.ErrorCode(r.ErrorCode) {
 		case protocol.None:
 			m.begun, m.fenced, m.heard = true, r.IsFenced, m.cfg.Clock.Now()
+			if req.CurrentMetadataOffset >= req.BrokerEpoch && m.reported != req.BrokerEpoch && m.cfg.LossesReported != nil {
+				m.reported = req.BrokerEpoch
+				m.cfg.LossesReported(m.reported)
+			}
 			if !r.IsFenced && !m.serving {
 				m.serving, serving = true, m.cfg.Serving
 			}
@@ -234,7 +258,7 @@ func (m *Member) beaten(resp kmsg.Response, err error) {
 			}
 		case protocol.StaleBrokerEpoch, protocol.BrokerIDNotRegistered:
 			m.cfg.Logger.Warn("the controller took this broker for gone: it registers anew", "epoch", m.epoch)
-			m.previous, m.epoch = m.epoch, -1
+			m.previous, m.tracked, m.epoch = m.epoch, m.epoch, -1
 			m.mu.Unlock()
 			m.Start()
 			return

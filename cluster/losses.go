@@ -1,0 +1,38 @@
+package cluster
+
+import (
+	"slices"
+
+	"kserver/cluster/metadata"
+	"kserver/engine"
+)
+
+// findLosses lists the replicas of this broker that could be elected although they may lack committed
+// records. The image has the registration of this start, so the broker is fenced, and its other replicas
+// have to catch up with a leader first. It comes before any log is created.
+func (p *publisher) findLosses(image *metadata.MetadataImage) (losses []metadata.Loss) {
+	for t := range image.Topics() {
+		for i, state := range t.Partitions {
+			candidates := slices.Concat(state.ISR, state.ELR, state.LastKnownELR)
+			if len(state.Replicas) == 1 || !slices.Contains(candidates, p.nodeID) {
+				continue
+			}
+			tp := engine.TopicPartition{Topic: t.Name, Partition: int32(i)}
+			empty := p.onLostDisk[tp] || p.logs.GivenUp(tp)
+			// The only candidate stays one unless it is empty, so its recovery can wait.
+			others := slices.ContainsFunc(candidates, func(id int32) bool { return id != p.nodeID })
+			if empty || others && p.logs.MayBeShort(tp) {
+				losses = append(losses, metadata.Loss{TopicID: t.ID, Index: int32(i), Empty: empty})
+			}
+		}
+	}
+	return losses
+}
+
+// foundLosses is the result of findLosses once the first image is published. Any goroutine may call it.
+func (p *publisher) foundLosses() []metadata.Loss {
+	if losses := p.losses.Load(); losses != nil {
+		return *losses
+	}
+	return nil
+}

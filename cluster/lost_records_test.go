@@ -1,0 +1,149 @@
+package cluster
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/engine"
+	"kserver/engine/vfs"
+)
+
+// brokerOn starts a broker-only node on a disk in memory.
+func brokerOn(t *testing.T, id int, voters string, disk vfs.FS, settings ...string) (stop func()) {
+	t.Helper()
+	settings = append([]string{
+		"node.id", fmt.Sprint(id), "process.roles", "broker", "controller.quorum.voters", voters, "log.dirs", "/data",
+		"listeners", "PLAINTEXT://127.0.0.1:0", "num.network.threads", "1", "log.journal.max.bytes", "0",
+	}, settings...)
+	var list []configs.Setting
+	for i := 0; i < len(settings); i += 2 {
+		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
+	}
+	cfg, err := configs.ParseBroker(list...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := newBroker(Config{Broker: cfg, FS: disk, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("on", id)})
+	if err == nil {
+		err = b.Start()
+	}
+	if err != nil {
+		t.Fatalf("broker %d: %v", id, err)
+	}
+	stop = sync.OnceFunc(func() { stopBroker(t, b) })
+	t.Cleanup(stop)
+	return stop
+}
+
+// TestReplicaThatLostRecordsDoesNotLead: both replicas of a partition go, and one returns alone. It leads
+// only if it certainly has all records. The controller itself has the default flush setting.
+func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
+	const records = 10
+	relaxed := []string{"log.flush.interval.messages", "9223372036854775807"}
+	must := func(t *testing.T, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	giveUp := func(t *testing.T, disk *vfs.Mem) { must(t, disk.Rename("/data/t-0", "/data/t-0-delete")) }
+	damage := func(t *testing.T, disk *vfs.Mem) {
+		f, err := disk.OpenReadWrite("/data/t-0/00000000000000000000.log", false)
+		must(t, err)
+		size, err := f.Size()
+		must(t, err)
+		_, err = f.WriteAt([]byte{0xff}, size-2)
+		must(t, err)
+		must(t, f.Close())
+	}
+	// interrupted follows harm with a start that recovers the logs and is killed before it registers.
+	interrupted := func(harm func(*testing.T, *vfs.Mem)) func(*testing.T, *vfs.Mem) {
+		return func(t *testing.T, disk *vfs.Mem) {
+			harm(t, disk)
+			logs, err := engine.OpenLogManager(engine.Config{Dirs: []string{"/data"}, FS: disk, NodeID: 3, Stepped: true})
+			must(t, err)
+			logs.Step()
+			must(t, logs.Close())
+		}
+	}
+	for name, test := range map[string]struct {
+		settings []string // of the first run; the second has the defaults
+		dynamic  bool     // the topic is written with flush.messages=1000, which is taken back before the end
+		crash    bool
+		harm     func(*testing.T, *vfs.Mem)
+		leads    bool
+	}{
+		"synced and crash":            {crash: true, leads: true},
+		"unsynced and clean stop":     {settings: relaxed, leads: true},
+		"unsynced and crash":          {settings: relaxed, crash: true},
+		"unsynced topic and crash":    {dynamic: true, crash: true},
+		"given up":                    {harm: giveUp},
+		"given up and two starts":     {harm: interrupted(giveUp)},
+		"deleted after a crash":       {crash: true, harm: func(t *testing.T, disk *vfs.Mem) { must(t, disk.RemoveAll("/data/t-0")) }},
+		"damaged tail":                {crash: true, harm: damage},
+		"damaged tail and two starts": {crash: true, harm: interrupted(damage)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ctx, address := testContext(t), freeAddresses(t, 1)[0]
+			voters := "1@" + address
+			first, _ := startNode(t, 1, "controller.quorum.voters", voters, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+address,
+				"broker.session.timeout.ms", "60000")
+			awaitBroker := func(id int32, active bool) {
+				waitFor(t, "the broker's fence", func() bool { b, ok := first.image().Broker(id); return ok && b.Active() == active })
+			}
+			good, disk := vfs.NewMem(), vfs.NewMem()
+			stopGood, stop := brokerOn(t, 2, voters, good), brokerOn(t, 3, voters, disk, test.settings...)
+			awaitBroker(2, true)
+			awaitBroker(3, true)
+
+			cl := client(t, first, kgo.DefaultProduceTopic("t"))
+			create := kmsg.NewPtrCreateTopicsRequest()
+			create.Topics = []kmsg.CreateTopicsRequestTopic{{
+				Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
+				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{2, 3}}},
+				Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
+			}}
+			if test.dynamic {
+				create.Topics[0].Configs = append(create.Topics[0].Configs, kmsg.CreateTopicsRequestTopicConfig{Name: "flush.messages", Value: new("1000")})
+			}
+			_, err := create.RequestWith(ctx, cl)
+			must(t, err)
+			for range records {
+				must(t, cl.ProduceSync(ctx, &kgo.Record{Value: []byte("x")}).FirstErr())
+			}
+			if test.crash {
+				waitFor(t, "the list of unsynced topics", func() bool { _, err := disk.Stat("/data/kserver-unsynced"); return err == nil })
+				disk = disk.Kill()
+			}
+			stop()
+			stopGood()
+			awaitBroker(2, false)
+			awaitBroker(3, false)
+			if test.dynamic {
+				_, err := kadm.NewClient(client(t, first)).AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "flush.messages"}}, "t")
+				must(t, err)
+			}
+			if test.harm != nil {
+				test.harm(t, disk)
+			}
+
+			brokerOn(t, 3, voters, disk)
+			awaitBroker(3, true)
+			if p := first.topic(t, "t").Partitions[0]; (p.Leader != metadata.NoLeader) != test.leads {
+				t.Fatalf("the leader is %d, the ELR %v", p.Leader, p.ELR)
+			}
+			brokerOn(t, 2, voters, good)
+			inSync(t, first, "t")
+			consume(t, first, "t", records)
+		})
+	}
+}

@@ -1,0 +1,43 @@
+package metadata
+
+import (
+	"encoding/binary"
+	"fmt"
+)
+
+// Loss is a broker's report that its replica of a partition may lack committed records. It is no record
+// of the log: it goes to the controller in a heartbeat (protocol.TagLosses).
+type Loss struct {
+	TopicID UUID
+	Index   int32
+	// Empty says that all records are gone. Otherwise the replica may still have all of them.
+	Empty bool
+}
+
+// lossBytes is the size of an encoded Loss: topic id, index, and one byte for Empty.
+const lossBytes = 16 + 4 + 1
+
+// EncodeLosses puts losses one after the other.
+func EncodeLosses(losses []Loss) []byte {
+	out := make([]byte, 0, len(losses)*lossBytes)
+	for _, l := range losses {
+		empty := byte(0)
+		if l.Empty {
+			empty = 1
+		}
+		out = append(binary.BigEndian.AppendUint32(append(out, l.TopicID[:]...), uint32(l.Index)), empty)
+	}
+	return out
+}
+
+// DecodeLosses is the reverse of EncodeLosses.
+func DecodeLosses(b []byte) ([]Loss, error) {
+	if len(b)%lossBytes != 0 {
+		return nil, fmt.Errorf("metadata: a list of losses has %d bytes", len(b))
+	}
+	losses := make([]Loss, 0, len(b)/lossBytes)
+	for ; len(b) > 0; b = b[lossBytes:] {
+		losses = append(losses, Loss{TopicID: UUID(b), Index: int32(binary.BigEndian.Uint32(b[16:])), Empty: b[20] != 0})
+	}
+	return losses, nil
+}

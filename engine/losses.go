@@ -1,0 +1,199 @@
+package engine
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"kserver/engine/vfs"
+)
+
+// A replica that has lost acknowledged records must not be elected, so a broker reports its losses to
+// the controller before it is unfenced. This file keeps the evidence, and keeps it across crashes until
+// the report is committed (SetBrokerEpoch):
+//
+//   - A log that the operator gave up has a directory <topic>-<partition>-delete.
+//   - unsyncedFile lists the topics that a run has written without syncing. Its absence means "any log
+//     may be short", so removing it is always safe. Recovery does that before it cuts a log.
+
+// unsyncedFile is in each log directory and holds an unsyncedList.
+const unsyncedFile = "kserver-unsynced"
+
+const (
+	// maxUnsyncedTopics bounds the list, and so how often a run rewrites it. With more, the file is removed.
+	maxUnsyncedTopics = 64
+	// maxUnsyncedBytes bounds the file read.
+	maxUnsyncedBytes = 32 << 10
+)
+
+// unsyncedList says that under the registration of BrokerEpoch all records were synced before they
+// were acknowledged, except in Topics.
+type unsyncedList struct {
+	Version     int      `json:"version"`
+	BrokerEpoch int64    `json:"brokerEpoch"`
+	Topics      []string `json:"topics"`
+}
+
+// lossEvidence is what a log directory knows about lost records.
+type lossEvidence struct {
+	previous unsyncedList // as found at the start; BrokerEpoch is -1 without one
+
+	mu      sync.Mutex       // a leaf, held while the files are written
+	current unsyncedList     // of this run; BrokerEpoch is -1 until the losses are reported
+	onDisk  bool             // unsyncedFile may exist
+	givenUp []TopicPartition // whose -delete directories are still there
+}
+
+// readUnsynced reads what the previous run has left. A file that cannot be used counts as absent.
+func (d *logDir) readUnsynced() {
+	b, err := vfs.ReadFile(d.m.cfg.FS, filepath.Join(d.path, unsyncedFile), maxUnsyncedBytes)
+	d.losses.onDisk = !isNotExist(err)
+	list := unsyncedList{BrokerEpoch: -1}
+	if err == nil && json.Unmarshal(b, &list) == nil && list.Version == 0 {
+		d.losses.previous = list
+	}
+}
+
+// noteFlushPolicy is called before a log of the directory gets cfg. A topic that is not synced stays on
+// the list for the rest of the run.
+func (d *logDir) noteFlushPolicy(topic string, cfg *LogConfig) {
+	if cfg.FlushMessages == 1 || d.offline() != nil {
+		return
+	}
+	e := &d.losses
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if len(e.current.Topics) > maxUnsyncedTopics || slices.Contains(e.current.Topics, topic) {
+		return
+	}
+	if e.current.Topics = append(e.current.Topics, topic); e.current.BrokerEpoch >= 0 {
+		d.writeUnsyncedLocked()
+	}
+}
+
+// writeUnsyncedLocked writes the list of this run or, failing that, removes the file. If that fails
+// too, the directory goes offline.
+func (d *logDir) writeUnsyncedLocked() {
+	e := &d.losses
+	if len(e.current.Topics) <= maxUnsyncedTopics {
+		e.onDisk = true
+		b, _ := json.Marshal(e.current) // numbers and strings
+		err := vfs.ReplaceFileDurably(d.m.cfg.FS, d.path, filepath.Join(d.path, unsyncedFile), b)
+		if err == nil {
+			return
+		}
+		if errIsFinal(err) {
+			_ = d.fail(fmt.Errorf("write of %s: %w", unsyncedFile, err)) // appends get the error
+			return
+		}
+	}
+	if err := d.removeUnsyncedLocked(); err != nil {
+		_ = d.fail(fmt.Errorf("removal of %s: %w", unsyncedFile, err)) // appends get the error
+	}
+}
+
+func (d *logDir) removeUnsyncedLocked() error {
+	if !d.losses.onDisk {
+		return nil
+	}
+	if err := d.m.cfg.FS.Remove(filepath.Join(d.path, unsyncedFile)); err != nil && !isNotExist(err) {
+		return err
+	}
+	if err := d.m.cfg.FS.SyncDir(d.path); err != nil {
+		return err
+	}
+	d.losses.onDisk = false
+	return nil
+}
+
+// noteTailCut is called before recovery cuts the log. After the report a cut needs no evidence: MayBeShort has
+// recovered the logs for which it matters.
+func (l *Log) noteTailCut() error {
+	l.tailCut = true
+	e := &l.dir.losses
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.current.BrokerEpoch >= 0 {
+		return nil
+	}
+	return l.dir.removeUnsyncedLocked()
+}
+
+// lossesReported drops the evidence of earlier runs and begins that of this one. Until then the file has
+// an earlier broker epoch, so a controller does not trust it.
+func (d *logDir) lossesReported() {
+	e := &d.losses
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	epoch := d.m.brokerEpoch.Load()
+	if epoch == e.current.BrokerEpoch || d.offline() != nil {
+		return
+	}
+	d.m.logCheckpointError(d.retireGivenUpLocked()) // without room the next start reports them again
+	e.givenUp, e.current.BrokerEpoch = nil, epoch
+	d.writeUnsyncedLocked()
+}
+
+// retireGivenUpLocked gives the operator's -delete directories the names of deleted logs, durably.
+func (d *logDir) retireGivenUpLocked() error {
+	for _, tp := range d.losses.givenUp {
+		path := filepath.Join(d.path, retiredDirName(tp, d.m.cfg.newUUID(), deleteDirSuffix))
+		err := d.m.cfg.FS.Rename(filepath.Join(d.path, tp.String()+deleteDirSuffix), path)
+		if err == nil {
+			err = d.m.cfg.FS.SyncDir(d.path)
+			d.m.remover.after(d, 0, path)
+		}
+		if err != nil && !isNotExist(err) {
+			return d.checkpointFailed(fmt.Errorf("rename %s%s: %w", tp, deleteDirSuffix, err))
+		}
+	}
+	return nil
+}
+
+// givenUpLogs lists the logs that the operator has given up and that are not reported yet.
+func (d *logDir) givenUpLogs() []TopicPartition {
+	d.losses.mu.Lock()
+	defer d.losses.mu.Unlock()
+	return d.losses.givenUp
+}
+
+// TrackedBrokerEpoch is the epoch of the last registration for which all directories know what was
+// written without syncing, -1 if there is none. MayBeShort is complete only if that was the broker's last one.
+func (m *LogManager) TrackedBrokerEpoch() int64 {
+	epoch := m.dirs[0].losses.previous.BrokerEpoch
+	for _, d := range m.dirs {
+		if d.losses.previous.BrokerEpoch != epoch {
+			return -1
+		}
+	}
+	return epoch
+}
+
+// GivenUp reports whether the operator has given up a log with a directory <topic>-<partition>-delete.
+func (m *LogManager) GivenUp(tp TopicPartition) bool {
+	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return slices.Contains(d.givenUpLogs(), tp) })
+}
+
+// MayBeShort reports whether a log may lack records that it had before this start: it is not there or
+// cannot be opened, it was not synced when the broker crashed, or recovery has cut it. It recovers the log
+// if need be, and so waits for the disk. Call it before the log is created or reopened.
+func (m *LogManager) MayBeShort(tp TopicPartition) bool {
+	l, found := m.Log(tp)
+	if !found || l.Err() != nil {
+		return true
+	}
+	if _, ok := l.TopicID(); !ok { // its files may have been deleted
+		return true
+	}
+	if list := &l.dir.losses.previous; list.BrokerEpoch != l.dir.previousEpoch && slices.Contains(list.Topics, tp.Topic) {
+		return true
+	}
+	if l.unrecovered.Load() && l.load() != nil {
+		return true
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	return l.tailCut
+}
