@@ -106,7 +106,9 @@ func (b *Node) endOffset(p assign.Partition, done func(int64)) {
 		if err == nil {
 			for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
 				for _, p := range t.Partitions {
-					end = p.Offset
+					if p.ErrorCode == 0 {
+						end = p.Offset
+					}
 				}
 			}
 		}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"kserver/cluster/group"
+	"kserver/cluster/metadata"
 	"kserver/cluster/txn"
 	"kserver/cluster/txnlink"
 	"kserver/engine"
@@ -17,7 +18,7 @@ func (b *Node) transactions() error {
 	}
 	b.txnLink = &txnlink.Link{
 		NodeID: b.cfg.Broker.NodeID, Image: b.image, Peers: b.peers, Nodes: b.brokerNode, Timeout: b.cfg.Broker.Network.AnswerTimeout,
-		ProducerID: b.newProducerID, Markers: markers,
+		ProducerID: b.newProducerID, Markers: markers, Latest: b.latestImage,
 	}
 	t := &b.cfg.Broker.Txns
 	var err error
@@ -32,6 +33,9 @@ func (b *Node) transactions() error {
 	hanging.Start()
 	return err
 }
+
+// latestImage is the metadata as of all committed records, including those that are not published yet.
+func (b *Node) latestImage() *metadata.MetadataImage { return b.control.follower.Latest() }
 
 func (b *Node) newProducerID(done func(int64, error)) { b.control.member.Load().NewProducerID(done) }
 

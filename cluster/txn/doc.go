@@ -38,7 +38,7 @@
 //   - records.go: the records of __transaction_state
 //   - shard.go: the transactional ids of one partition
 //   - markers.go: markers and their retries; expiry.go: timeouts and idle ids
-//   - coordinator.go, requests.go, queries.go: the requests
+//   - coordinator.go, requests.go, queries.go: the requests; inquiry.go: what brokers ask to find hanging transactions
 //
 // # Departures from Kafka
 //

@@ -19,23 +19,24 @@ var kafkaStates = []string{"Dead", "PrepareEpochFence"}
 // filter is what ListTransactions asks for.
 type filter struct {
 	states    []string
-	producers []int64
-	olderMs   int64 // -1: any
+	producers []int64 // sorted
+	olderMs   int64   // -1: any
 	id        *regexp.Regexp
 }
 
 func (f *filter) wants(e *entry, nowMs int64) bool {
+	_, named := slices.BinarySearch(f.producers, e.producerID)
 	return (len(f.states) == 0 || slices.Contains(f.states, e.state.String())) &&
-		(len(f.producers) == 0 || slices.Contains(f.producers, e.producerID)) &&
+		(len(f.producers) == 0 || named) &&
 		(f.olderMs < 0 || nowMs-e.startMs > f.olderMs) &&
 		(f.id == nil || f.id.MatchString(e.id))
 }
 
 // ListTransactions handles ListTransactions v0-2: the transactional ids of all partitions here. If one of them is
-// still loading the answer is its error and no id.
+// still loading the answer is its error and no id. The answer to an inquiry also has a Report.
 func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply func(*kmsg.ListTransactionsResponse)) {
 	resp := kmsg.NewPtrListTransactionsResponse()
-	f := filter{states: req.StateFilters, producers: req.ProducerIDFilters, olderMs: req.DurationFilterMillis}
+	f := filter{states: req.StateFilters, producers: slices.Sorted(slices.Values(req.ProducerIDFilters)), olderMs: req.DurationFilterMillis}
 	for _, state := range req.StateFilters {
 		if !slices.Contains(stateNames[:], state) && !slices.Contains(kafkaStates, state) {
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, state)
@@ -49,21 +50,24 @@ func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply 
 			return
 		}
 	}
-	var mu sync.Mutex // guards resp
+	var mu sync.Mutex // guards resp and report
+	var report Report
+	inquiry := IsInquiry(req)
 	partitions := c.runtime.Partitions()
 	all := newGather(len(partitions), func() {
 		if resp.ErrorCode != 0 {
 			resp.TransactionStates = nil
+		} else if inquiry {
+			report.attach(resp)
 		}
 		slices.SortFunc(resp.TransactionStates, func(a, b kmsg.ListTransactionsResponseTransactionState) int {
 			return strings.Compare(a.TransactionalID, b.TransactionalID)
 		})
 		reply(resp)
 	})
-	take := func(list []kmsg.ListTransactionsResponseTransactionState, code protocol.ErrorCode) {
+	failed := func(code protocol.ErrorCode) {
 		mu.Lock()
-		resp.TransactionStates = append(resp.TransactionStates, list...)
-		if code != protocol.None && code != protocol.NotCoordinator { // the partition has moved away
+		if code != protocol.NotCoordinator { // the partition has moved away
 			resp.ErrorCode = int16(code)
 		}
 		mu.Unlock()
@@ -71,21 +75,39 @@ func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply 
 	}
 	for _, p := range partitions {
 		c.do(p, func(ev *coordinator.Event, s *shard) {
-			list := s.list(&f, ev.NowMs())
-			ev.Answer(func(code protocol.ErrorCode) { take(list, code) })
-		}, func(code protocol.ErrorCode) { take(nil, code) })
+			list, open := s.list(&f, ev.NowMs(), inquiry)
+			searched := ShardEpoch{p, ev.LeaderEpoch()}
+			ev.Answer(func(code protocol.ErrorCode) {
+				if code != protocol.None {
+					failed(code)
+					return
+				}
+				mu.Lock()
+				resp.TransactionStates = append(resp.TransactionStates, list...)
+				report.Shards, report.Open = append(report.Shards, searched), append(report.Open, open...)
+				mu.Unlock()
+				all.done()
+			})
+		}, failed)
 	}
 }
 
-func (s *shard) list(f *filter, nowMs int64) (out []kmsg.ListTransactionsResponseTransactionState) {
+// list finds the transactional ids that f wants, and with withOpen the partitions of their transactions.
+func (s *shard) list(f *filter, nowMs int64, withOpen bool) (out []kmsg.ListTransactionsResponseTransactionState, open []OpenPartition) {
 	for _, e := range s.ids {
-		if f.wants(e, nowMs) {
-			out = append(out, kmsg.ListTransactionsResponseTransactionState{
-				TransactionalID: e.id, ProducerID: e.producerID, TransactionState: e.state.String(),
-			})
+		if !f.wants(e, nowMs) {
+			continue
+		}
+		out = append(out, kmsg.ListTransactionsResponseTransactionState{
+			TransactionalID: e.id, ProducerID: e.producerID, TransactionState: e.state.String(),
+		})
+		if withOpen {
+			for _, tp := range e.open() {
+				open = append(open, OpenPartition{e.producerID, tp})
+			}
 		}
 	}
-	return out
+	return out, open
 }
 
 // DescribeTransactions handles DescribeTransactions v0.

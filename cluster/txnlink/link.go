@@ -23,8 +23,10 @@ const (
 // txn.Cluster. Its fields are set once, before use.
 type Link struct {
 	NodeID int32
-	Image  func() *metadata.MetadataImage
-	Peers  peer.Client
+	// Image is the metadata that requests see. Latest may be ahead of it: a coordinator starts to work while the image that
+	// elects it is still being published. Only Latest can tell that something does not exist.
+	Image, Latest func() *metadata.MetadataImage
+	Peers         peer.Client
 	// Nodes finds where a broker is reached.
 	Nodes func(id int32) (peer.Node, bool)
 	// Timeout bounds a request to another broker.
@@ -46,11 +48,19 @@ func (l *Link) NewProducerID(done func(int64, error)) { l.ProducerID(done) }
 
 // Leader implements txn.Cluster.
 func (l *Link) Leader(tp engine.TopicPartition) (broker int32, exists bool) {
-	t, ok := l.Image().Topic(tp.Topic)
-	if !ok || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
-		return metadata.NoLeader, false
+	if p := partitionIn(l.Image(), tp); p != nil {
+		return p.Leader, true
 	}
-	return t.Partitions[tp.Partition].Leader, true
+	return metadata.NoLeader, partitionIn(l.Latest(), tp) != nil
+}
+
+// partitionIn finds a partition, nil if the image has none.
+func partitionIn(image *metadata.MetadataImage, tp engine.TopicPartition) *metadata.Partition {
+	t, ok := image.Topic(tp.Topic)
+	if !ok || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
+		return nil
+	}
+	return t.Partitions[tp.Partition]
 }
 
 // WriteMarkers implements txn.Cluster.
@@ -161,7 +171,7 @@ func (l *Link) enlistAt(coordinator int32, a txn.Addition, verifyOnly bool, done
 	})
 }
 
-// enlisted finds the code of each partition in an answer; one that the answer has not is not in the transaction.
+// enlisted finds the code of each partition in an answer; one that the answer leaves out gets a retriable error.
 func enlisted(partitions []engine.TopicPartition, resp *kmsg.AddPartitionsToTxnResponse) []protocol.ErrorCode {
 	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None {
 		return each(partitions, code)
@@ -174,7 +184,7 @@ func enlisted(partitions []engine.TopicPartition, resp *kmsg.AddPartitionsToTxnR
 			}
 		}
 	}
-	codes := each(partitions, protocol.InvalidTxnState)
+	codes := each(partitions, protocol.CoordinatorNotAvailable)
 	for i, tp := range partitions {
 		if code, ok := found[tp]; ok {
 			codes[i] = code

@@ -1,0 +1,113 @@
+package txnlink
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/txn"
+	"kserver/protocol"
+)
+
+// inquiry asks all coordinators of the cluster about the transactions of some producers. It collects
+// only what they state. A response that is missing, refused or filtered by ACLs proves nothing.
+type inquiry struct {
+	// partitions are those of __transaction_state; there are none if the topic does not exist.
+	partitions []*metadata.Partition
+
+	mu       sync.Mutex                 // guards what follows until the last response is in
+	left     int                        // responses that are awaited
+	searched map[int32]bool             // partitions of __transaction_state that a report covers
+	open     map[txn.OpenPartition]bool // what the reports list
+	// idle has the producers that coordinators without reports have listed: true if the producer has
+	// no transaction.
+	idle map[int64]bool
+}
+
+// inquire asks the leaders of __transaction_state about producers. done is called once.
+func (l *Link) inquire(producerIDs []int64, done func(*inquiry)) {
+	q := &inquiry{searched: make(map[int32]bool), open: make(map[txn.OpenPartition]bool), idle: make(map[int64]bool)}
+	if t, ok := l.Latest().Topic(txn.TopicName); ok {
+		q.partitions = t.Partitions
+	}
+	leaders := make(map[int32]bool)
+	for _, p := range q.partitions {
+		leaders[p.Leader] = true
+	}
+	delete(leaders, metadata.NoLeader)
+	if q.left = len(leaders); q.left == 0 {
+		done(q)
+		return
+	}
+	for _, broker := range slices.Sorted(maps.Keys(leaders)) {
+		l.listTransactions(broker, txn.NewInquiry(producerIDs), func(resp *kmsg.ListTransactionsResponse) {
+			q.mu.Lock()
+			if resp != nil && resp.ErrorCode == 0 {
+				q.take(broker, resp)
+			}
+			q.left--
+			last := q.left == 0
+			q.mu.Unlock()
+			if last {
+				done(q)
+			}
+		})
+	}
+}
+
+// listTransactions asks one broker. done gets nil if there is no response.
+func (l *Link) listTransactions(broker int32, req *kmsg.ListTransactionsRequest, done func(*kmsg.ListTransactionsResponse)) {
+	if broker == l.NodeID {
+		l.Coordinator.ListTransactions(req, done)
+		return
+	}
+	l.send(broker, enlistClass, req, func(resp kmsg.Response, err error) {
+		if err != nil {
+			done(nil)
+			return
+		}
+		done(resp.(*kmsg.ListTransactionsResponse))
+	})
+}
+
+// take notes what a broker says about the partitions that it leads.
+func (q *inquiry) take(broker int32, resp *kmsg.ListTransactionsResponse) {
+	if report, ok := txn.ReportOf(resp); ok {
+		for _, s := range report.Shards {
+			// A coordinator of an earlier epoch does not know what began under its successors.
+			if s.Partition >= 0 && int(s.Partition) < len(q.partitions) && s.LeaderEpoch >= q.partitions[s.Partition].LeaderEpoch {
+				q.searched[s.Partition] = true
+			}
+		}
+		for _, on := range report.Open {
+			q.open[on] = true
+		}
+		return
+	}
+	for _, t := range resp.TransactionStates {
+		idle, listed := q.idle[t.ProducerID]
+		switch t.TransactionState {
+		case txn.Empty.String(), txn.CompleteCommit.String(), txn.CompleteAbort.String():
+			if q.partitions[protocol.CoordinatorPartition(t.TransactionalID, int32(len(q.partitions)))].Leader == broker {
+				q.idle[t.ProducerID] = idle || !listed
+			}
+		default:
+			q.idle[t.ProducerID] = false
+		}
+	}
+}
+
+// hangs reports whether the responses prove that no coordinator will end a producer's transaction on
+// a partition.
+func (q *inquiry) hangs(on txn.OpenPartition) bool {
+	if q.open[on] {
+		return false
+	}
+	if idle, listed := q.idle[on.ProducerID]; listed {
+		return idle
+	}
+	return len(q.searched) == len(q.partitions)
+}
