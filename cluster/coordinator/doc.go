@@ -24,6 +24,9 @@
 // still waits for the writes before it. Nobody is told what a crash could take
 // back, and reads see their own writes.
 //
+// A record is decoded by State.Check before it is appended, because one that the
+// state cannot read would fail every later load of the partition.
+//
 // # When durability fails
 //
 // After Storage accepted a batch the state has moved on, so a failure reported

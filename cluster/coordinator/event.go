@@ -26,9 +26,40 @@ func (ev *Event) NowMs() int64 { return ev.now.UnixMilli() }
 // Write appends the records, at least one, as one batch to the shard's log and applies them to the
 // state, by State.Replay: what is written and what is loaded later take the same way. After an
 // error, whose code AppendError maps, nothing was written and the state is as it was. Records too
-// large for one batch give MESSAGE_TOO_LARGE.
+// large for one batch give MESSAGE_TOO_LARGE. Nothing is appended that State.Check cannot decode.
 func (ev *Event) Write(records ...Record) error {
 	return ev.writeAndReplay(nil, records)
+}
+
+// Upper bounds of what a batch, and each record in it, takes besides keys and values.
+const (
+	batchOverhead  = recordbatch.HeaderSize
+	recordOverhead = 32
+)
+
+// Fits reports whether a batch of the record alone could still be written if the record grew by
+// spare bytes.
+func (ev *Event) Fits(r Record, spare int) bool {
+	return batchOverhead+r.size()+spare <= ev.sh.storage.MaxBatchBytes(ev.sh.partition)
+}
+
+// size bounds the bytes that the record takes in a batch.
+func (r Record) size() int { return recordOverhead + len(r.Key) + len(r.Value) }
+
+// WriteInParts is Write for any number of records that need not take effect together. It writes
+// them in order, in as many batches as they need. After an error the first ones may be written.
+func (ev *Event) WriteInParts(records []Record) error {
+	for len(records) > 0 {
+		n, room := 1, ev.sh.storage.MaxBatchBytes(ev.sh.partition)-batchOverhead-records[0].size()
+		for ; n < len(records) && records[n].size() <= room; n++ {
+			room -= records[n].size()
+		}
+		if err := ev.Write(records[:n]...); err != nil {
+			return err
+		}
+		records = records[n:]
+	}
+	return nil
 }
 
 // WriteTransactional is Write within the open transaction of a producer.
@@ -37,7 +68,7 @@ func (ev *Event) WriteTransactional(producerID int64, producerEpoch int16, recor
 }
 
 func (ev *Event) writeAndReplay(producer *recordbatch.Producer, records []Record) error {
-	batch, err := buildBatch(producer, records, ev.NowMs())
+	batch, err := ev.buildBatch(producer, records)
 	if err != nil {
 		return err
 	}
@@ -61,7 +92,7 @@ func (ev *Event) writeAndReplay(producer *recordbatch.Producer, records []Record
 // Save appends the records as Write does, and leaves the state alone. It is for states that hold
 // more than their records say, and say in them what they are already.
 func (ev *Event) Save(records ...Record) error {
-	batch, err := buildBatch(nil, records, ev.NowMs())
+	batch, err := ev.buildBatch(nil, records)
 	if err != nil {
 		return err
 	}
@@ -135,12 +166,18 @@ func (ev *Event) After(d time.Duration, f func(ev *Event)) Handle {
 	return sh.timer.After(d, func() { sh.step(f) })
 }
 
-// buildBatch encodes records into one uncompressed batch stamped nowMs, part of the producer's
+// buildBatch checks records and encodes them into one uncompressed batch, part of the producer's
 // transaction if there is one.
-func buildBatch(producer *recordbatch.Producer, records []Record, nowMs int64) (recordbatch.Batch, error) {
+func (ev *Event) buildBatch(producer *recordbatch.Producer, records []Record) (recordbatch.Batch, error) {
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: producer, Transactional: producer != nil})
-	for i := range records {
-		b.Append(nowMs, records[i].Key, records[i].Value)
+	for _, r := range records {
+		if r.Err != nil {
+			return nil, r.Err
+		}
+		if err := ev.sh.state.Check(r); err != nil {
+			return nil, fmt.Errorf("coordinator: a record for %s-%d does not decode: %v", ev.sh.topic, ev.sh.partition, err)
+		}
+		b.Append(ev.NowMs(), r.Key, r.Value)
 	}
 	batch, err := b.Build()
 	if err != nil { // too large for a batch's length field

@@ -12,6 +12,8 @@ import (
 // tally is a State that counts what is replayed.
 type tally struct{ records, markers, size int }
 
+func (*tally) Check(Record) error { return nil }
+
 func (s *tally) Replay(r ReplayedRecord) error {
 	s.records++
 	s.size += len(r.Key) + len(r.Value)

@@ -12,6 +12,9 @@ import (
 // with the shard locked, or before anyone else can see it; they must not
 // block and must not call the Runtime back.
 type State interface {
+	// Check decodes a record that is about to be appended, and changes nothing.
+	// Replay must accept every record that Check accepts.
+	Check(r Record) error
 	// Replay applies one record that was read from the log. A record of a
 	// type that is not known is no error: a newer broker may have written it.
 	Replay(r ReplayedRecord) error

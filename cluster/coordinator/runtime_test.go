@@ -23,6 +23,13 @@ type list struct {
 	loads    int
 }
 
+func (l *list) Check(r coordinator.Record) error {
+	if string(r.Key) == "undecodable" {
+		return errors.New("undecodable record")
+	}
+	return nil
+}
+
 func (l *list) Replay(r coordinator.ReplayedRecord) error {
 	if string(r.Key) == "bad" {
 		return errors.New("bad record")
@@ -472,4 +479,24 @@ func TestAppendErrorMapping(t *testing.T) {
 	if got := coordinator.AppendError(errors.New("boom")); got != protocol.UnknownServerError {
 		t.Errorf("other error: %v", got)
 	}
+}
+
+// Nothing of a batch is appended if one of its records could not be encoded, or does not decode.
+func TestBadRecordIsNotAppended(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, nil)
+		f.load(1)
+		good := coordinator.Record{Key: []byte("k"), Value: []byte("a")}
+		f.runtime.Do(7, func(ev *coordinator.Event, _ coordinator.State) {
+			for _, bad := range []coordinator.Record{{Key: []byte("undecodable")}, {Err: coordinator.CheckStrings(strings.Repeat("x", 1<<15))}} {
+				f.note("%v %v", coordinator.AppendError(ev.Write(good, bad)), coordinator.AppendError(ev.Save(good, bad)))
+			}
+		}, func(code protocol.ErrorCode) { t.Error(code) })
+		f.read()
+		f.want("UNKNOWN_SERVER_ERROR UNKNOWN_SERVER_ERROR", "INVALID_REQUEST INVALID_REQUEST", `read "" NONE`)
+		if n := f.storage.Appended(); n != 0 {
+			t.Errorf("%d batches are appended", n)
+		}
+		f.runtime.Close()
+	})
 }

@@ -1,6 +1,9 @@
 package coordinator
 
 import (
+	"math"
+
+	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
 
@@ -9,6 +12,19 @@ import (
 type Record struct {
 	Key   []byte
 	Value []byte
+	// Err says why the record could not be encoded. A write that includes it fails with Err.
+	Err error
+}
+
+// CheckStrings gives INVALID_REQUEST if a string is too long for a field with a 16-bit length. An
+// encoder calls it for all such fields, and returns the error in Record.Err.
+func CheckStrings(fields ...string) error {
+	for _, s := range fields {
+		if len(s) > math.MaxInt16 {
+			return protocol.Errorf(protocol.InvalidRequest, "A string of %d bytes cannot be stored: the limit is %d.", len(s), math.MaxInt16)
+		}
+	}
+	return nil
 }
 
 // ReplayedRecord is one data record read back from the log. Key and Value are

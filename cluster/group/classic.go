@@ -66,7 +66,7 @@ func (g *classicGroup) checkFetch(*string, int32) protocol.ErrorCode { return pr
 
 // tombstones implements group.
 func (g *classicGroup) tombstones() []coordinator.Record {
-	return []coordinator.Record{groupTombstone(g.id)}
+	return []coordinator.Record{tombstone(keyGroupMetadata, g.id)}
 }
 
 // loaded implements group: every member has a whole session timeout to be heard of.

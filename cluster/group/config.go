@@ -33,7 +33,7 @@ const (
 	DefaultCoordinatorLoaders     = coordinator.DefaultLoaders
 	newMemberJoinTimeout          = 5 * time.Minute // fixed in Kafka, too
 	maxConfigMs                   = math.MaxInt32   // Kafka's int type
-	maxExpiryRecordsPerWrite      = 1000            // bounds one batch of tombstones
+	maxExpiryRecordsPerWrite      = 1000            // bounds the tombstones that are encoded at once
 	maxGroupsPerExpiryStep        = 500             // bounds how long one step holds the shard
 	delayBetweenExpirySteps       = 10 * time.Millisecond
 	maxMemberIDPrefixBytes        = math.MaxInt16 - 64 // so that a member id fits a Kafka string

@@ -54,10 +54,7 @@ func (s *shard) joinClassicMember(ev *coordinator.Event, g *consumerGroup, r joi
 		return nil, err
 	}
 	m := g.members[req.MemberID]
-	if s.mayDowngrade(g, nil) { // it took the place of the last instance that spoke the consumer protocol
-		if err := s.downgrade(ev, g, nil); err != nil {
-			return nil, err
-		}
+	if s.mayDowngrade(g, nil) && s.downgrade(ev, g, nil) { // it took the place of the last instance that spoke the consumer protocol
 		r.MemberID = m.id
 		s.joinKnown(ev, s.classic(g.id), r)
 		return nil, nil

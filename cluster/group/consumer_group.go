@@ -199,7 +199,7 @@ func hashNames(topics Topics, names []string) int64 {
 func (g *consumerGroup) dropPatterns(subscribers []*subscription) (records []coordinator.Record) {
 	for _, text := range slices.Sorted(maps.Keys(g.patterns)) {
 		if !slices.ContainsFunc(subscribers, func(sub *subscription) bool { return sub.pattern == text }) {
-			records = append(records, coordinator.Record{Key: recordKey(typeConsumerPattern, g.id, text)})
+			records = append(records, tombstone(typeConsumerPattern, g.id, text))
 		}
 	}
 	return records
@@ -277,10 +277,10 @@ func (g *consumerGroup) tombstones() []coordinator.Record {
 		records = append(records, consumerTypes.memberTombstones(g.id, id)...)
 	}
 	for _, pattern := range slices.Sorted(maps.Keys(g.patterns)) {
-		records = append(records, coordinator.Record{Key: recordKey(typeConsumerPattern, g.id, pattern)})
+		records = append(records, tombstone(typeConsumerPattern, g.id, pattern))
 	}
 	if g.oldTopics {
-		records = append(records, coordinator.Record{Key: recordKey(typeConsumerTopics, g.id)})
+		records = append(records, tombstone(typeConsumerTopics, g.id))
 	}
 	return append(records, consumerTypes.groupTombstones(g.id)...)
 }

@@ -168,7 +168,7 @@ func (s *shard) updateConsumer(ev *coordinator.Event, g *consumerGroup, old *con
 	if resubscribed || hash != g.topicsHash {
 		records = append(records, g.dropPatterns(subscribers)...)
 		if g.oldTopics {
-			records = append(records, coordinator.Record{Key: recordKey(typeConsumerTopics, g.id)})
+			records = append(records, tombstone(typeConsumerTopics, g.id))
 		}
 		records = append(records, g.epochRecord(g.epoch+1, hash))
 	}
@@ -213,7 +213,7 @@ func (s *shard) assignConsumers(ev *coordinator.Event, g *consumerGroup) error {
 		}
 	}
 	records = append(records, consumerTypes.targetRecord(g.id, g.epoch, ev.NowMs()))
-	if err := writeInParts(ev, records); err != nil {
+	if err := ev.WriteInParts(records); err != nil {
 		return err
 	}
 	s.log.Info("computed a target assignment", "group", g.id, "epoch", g.epoch, "assignor", name, "members", len(spec.Members),

@@ -59,8 +59,8 @@ func (s *shard) parkConsumer(ev *coordinator.Event, g *consumerGroup, m *consume
 
 // removeConsumer ends a member's membership. The others hear of it when the target assignment is next computed.
 func (s *shard) removeConsumer(ev *coordinator.Event, g *consumerGroup, m *consumerMember) error {
-	if s.mayDowngrade(g, m) {
-		return s.downgrade(ev, g, m)
+	if s.mayDowngrade(g, m) && s.downgrade(ev, g, m) {
+		return nil
 	}
 	subscribers := g.subscriptions.after(m.subscription, nil)
 	records := append(consumerTypes.memberTombstones(g.id, m.id), g.dropPatterns(subscribers)...)

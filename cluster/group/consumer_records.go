@@ -19,7 +19,7 @@ func (g *consumerGroup) epochRecord(epoch int32, topicsHash int64) coordinator.R
 	if topicsHash != 0 {
 		tags.Add(0, flexible.AppendInt64(nil, topicsHash))
 	}
-	return coordinator.Record{Key: recordKey(consumerTypes.group, g.id), Value: tags.AppendTo(value)}
+	return newRecord(tags.AppendTo(value), consumerTypes.group, g.id)
 }
 
 // memberRecord stores what a member says of itself.
@@ -42,15 +42,12 @@ func (g *consumerGroup) memberRecord(m *modernMember, said *consumerMetadata) co
 		}
 		tags.Add(0, flexible.NoTags(t))
 	}
-	return coordinator.Record{Key: recordKey(consumerTypes.member, g.id, m.id), Value: tags.AppendTo(v)}
+	return newRecord(tags.AppendTo(v), consumerTypes.member, g.id, m.id)
 }
 
 // targetMemberRecord stores the target of a member.
 func (g *consumerGroup) targetMemberRecord(member string, target assign.Partitions) coordinator.Record {
-	return coordinator.Record{
-		Key:   recordKey(consumerTypes.targetMember, g.id, member),
-		Value: flexible.NoTags(appendPartitions(newValue(), target)),
-	}
+	return newRecord(flexible.NoTags(appendPartitions(newValue(), target)), consumerTypes.targetMember, g.id, member)
 }
 
 // currentRecord stores how far a member is and what it has.
@@ -60,7 +57,7 @@ func (g *consumerGroup) currentRecord(member string, h holding) coordinator.Reco
 	v = append(v, byte(h.state))
 	v = appendHeld(v, h.assigned)
 	v = appendHeld(v, h.revoking)
-	return coordinator.Record{Key: recordKey(consumerTypes.current, g.id, member), Value: flexible.NoTags(v)}
+	return newRecord(flexible.NoTags(v), consumerTypes.current, g.id, member)
 }
 
 // patternRecord stores the topics that a pattern matches.
@@ -68,7 +65,7 @@ func (g *consumerGroup) patternRecord(pattern string, p *resolvedPattern) coordi
 	v := flexible.AppendStrings(newValue(), p.topics)
 	v = flexible.AppendInt64(v, p.version)
 	v = flexible.AppendInt64(v, p.atMs)
-	return coordinator.Record{Key: recordKey(typeConsumerPattern, g.id, pattern), Value: flexible.NoTags(v)}
+	return newRecord(flexible.NoTags(v), typeConsumerPattern, g.id, pattern)
 }
 
 // appendHeld appends partitions topic by topic, with the epochs since when the member has them.

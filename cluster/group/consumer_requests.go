@@ -87,6 +87,8 @@ func (c *Coordinator) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) er
 		return invalid("MemberEpoch is invalid.")
 	case max(len(req.Group), len(req.MemberID)) > math.MaxInt16:
 		return invalid("GroupId and MemberId can't be longer than 32767 bytes.")
+	case len(deref(req.InstanceID)) > math.MaxInt16:
+		return invalid("InstanceId can't be longer than 32767 bytes.")
 	}
 	if a := req.ServerAssignor; a != nil && !slices.Contains(c.cfg.Consumer.Assignors, *a) {
 		return protocol.Errorf(protocol.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",

@@ -56,6 +56,8 @@
 // restart it is what the last record says, its members have a session timeout
 // to be heard of, and whoever was joining joins again.
 //
+// A record that does not decode is logged and skipped when the partition is loaded (skipDamaged); Kafka fails the load.
+//
 // # Where classic groups differ from Kafka's
 //
 //   - A group's first record is written when its first generation is complete,

@@ -90,7 +90,7 @@ func (s *shard) deleteOffsets(ev *coordinator.Event, group string, keys []offset
 		for i, k := range chunk {
 			records[i] = offsetRecord(group, k.topic, k.partition, nil)
 		}
-		if err := ev.Write(records...); err != nil {
+		if err := ev.WriteInParts(records); err != nil {
 			return err
 		}
 	}

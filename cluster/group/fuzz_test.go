@@ -36,8 +36,8 @@ func goldenRecords(t testing.TB, f func(key, value []byte)) {
 	}
 }
 
-// FuzzReplay: whatever two records of the group topic say, the partition is either loaded, with groups whose parts
-// agree with each other and which requests may use, or refused; and loading it again gives the same.
+// FuzzReplay: whatever two records of the group topic say, the partition is loaded, with groups whose parts
+// agree with each other and which requests may use; and loading it again gives the same.
 func FuzzReplay(f *testing.F) {
 	var keys, values [][]byte
 	goldenRecords(f, func(key, value []byte) { keys, values = append(keys, key), append(values, value) })

@@ -12,5 +12,5 @@ type Metrics struct {
 	RebalancesCompleted atomic.Int64
 	SessionsExpired     atomic.Int64 // members removed for silence
 	GroupsDeleted       atomic.Int64
-	SkippedRecords      atomic.Int64 // replayed records of unknown types
+	SkippedRecords      atomic.Int64 // replayed records of unknown types, or that do not decode
 }

@@ -129,8 +129,9 @@ func (s *shard) mayDowngrade(g *consumerGroup, without *consumerMember) bool {
 	return true
 }
 
-// downgrade makes g a classic group without one of its members. The others keep their partitions and join again.
-func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *consumerMember) error {
+// downgrade makes g a classic group without one of its members. The others keep their partitions and join again. It reports
+// false if the classic group cannot be stored, as when it is too large for one record: g then goes on serving its members.
+func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *consumerMember) bool {
 	next := newClassicGroup(g.id, ev.NowMs())
 	next.state, next.generation = stateStable, g.epoch
 	assigned, epochs := make(map[string][]byte), make(map[string]int32)
@@ -153,7 +154,8 @@ func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *cons
 	next.protocol = next.selectProtocol()
 	records := append(g.tombstones(), groupRecord(next, func(m *member) []byte { return assigned[m.id] }))
 	if err := ev.Write(records...); err != nil {
-		return err
+		s.log.Warn("consumer group not downgraded to a classic group", "group", g.id, "err", err)
+		return false
 	}
 	g.unloaded(ev, s, protocol.None)
 	stored := s.classic(g.id)
@@ -165,5 +167,5 @@ func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *cons
 	if stored.state.canRebalance() {
 		s.prepareRebalance(ev, stored, "the last member of the consumer protocol has left")
 	}
-	return nil
+	return true
 }

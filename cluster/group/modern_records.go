@@ -25,14 +25,20 @@ var (
 	streamsTypes  = recordTypes{group: 17, member: 19, target: 20, targetMember: 21, current: 22}
 )
 
-// recordKey makes the key of a record: its type, the group, and for the types that have one a member (or a pattern).
-func recordKey(kind int16, names ...string) []byte {
+// newRecord makes a record. Its key has the type, the group, and for the types that have one a member (or a pattern).
+func newRecord(value []byte, kind int16, names ...string) coordinator.Record {
+	if err := coordinator.CheckStrings(names...); err != nil {
+		return coordinator.Record{Err: err}
+	}
 	key := flexible.AppendInt16(nil, kind)
 	for _, name := range names {
 		key = flexible.AppendClassicString(key, name)
 	}
-	return key
+	return coordinator.Record{Key: key, Value: value}
 }
+
+// tombstone makes the record that deletes a key; see newRecord.
+func tombstone(kind int16, names ...string) coordinator.Record { return newRecord(nil, kind, names...) }
 
 // readRecordKey takes the names of a key apart, of which there are n.
 func readRecordKey(key []byte, n int) ([]string, error) {
@@ -56,34 +62,15 @@ func (t *recordTypes) readKey(kind int16, key []byte) ([]string, error) {
 // memberTombstones delete a member from the log.
 func (t *recordTypes) memberTombstones(group, member string) []coordinator.Record {
 	return []coordinator.Record{
-		{Key: recordKey(t.current, group, member)},
-		{Key: recordKey(t.targetMember, group, member)},
-		{Key: recordKey(t.member, group, member)},
+		tombstone(t.current, group, member),
+		tombstone(t.targetMember, group, member),
+		tombstone(t.member, group, member),
 	}
 }
 
 // groupTombstones delete a group without members.
 func (t *recordTypes) groupTombstones(group string) []coordinator.Record {
-	return []coordinator.Record{{Key: recordKey(t.target, group)}, {Key: recordKey(t.group, group)}}
-}
-
-// maxPartBytes bounds the records of one batch of writeInParts; topics take batches of 1 MiB unless told otherwise.
-const maxPartBytes = 500_000
-
-// writeInParts writes records that need not take effect together in as many batches as they need.
-func writeInParts(ev *coordinator.Event, records []coordinator.Record) error {
-	for len(records) > 0 {
-		n, size := 0, 0
-		for n < len(records) && (n == 0 || size < maxPartBytes) {
-			size += len(records[n].Key) + len(records[n].Value)
-			n++
-		}
-		if err := ev.Write(records[:n]...); err != nil {
-			return err
-		}
-		records = records[n:]
-	}
-	return nil
+	return []coordinator.Record{tombstone(t.target, group), tombstone(t.group, group)}
 }
 
 // valueVersion is the version of all records of modern groups.
@@ -108,7 +95,7 @@ func (t *recordTypes) targetRecord(group string, epoch int32, atMs int64) coordi
 	if atMs != 0 {
 		tags.Add(0, flexible.AppendInt64(nil, atMs))
 	}
-	return coordinator.Record{Key: recordKey(t.target, group), Value: tags.AppendTo(value)}
+	return newRecord(tags.AppendTo(value), t.target, group)
 }
 
 // replayTarget applies the record; a tombstone has no value.

@@ -101,20 +101,31 @@ func (s *shard) removeOffset(group, topic string, partition int32) {
 	s.pending.remove(group, topic, partition)
 }
 
+// readOffset decodes an offset commit record; the value is empty for a tombstone.
+func readOffset(k, v []byte) (key kmsg.OffsetCommitKey, value kmsg.OffsetCommitValue, err error) {
+	if err := key.ReadFrom(k); err != nil {
+		return key, value, fmt.Errorf("offset commit key: %w", err)
+	}
+	if v == nil {
+		return key, value, nil
+	}
+	if err := offsetCommitSchema.Check(v); err != nil {
+		return key, value, fmt.Errorf("offset of %s-%d: %w", key.Topic, key.Partition, err)
+	}
+	err = value.ReadFrom(v)
+	return key, value, err
+}
+
 // replayOffset applies an offset commit record. Those of a producer wait for
 // the end of its transaction. A group that is not known is a simple one.
 func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
-	var key kmsg.OffsetCommitKey
-	if err := key.ReadFrom(r.Key); err != nil {
-		return fmt.Errorf("offset commit key: %w", err)
+	key, value, err := readOffset(r.Key, r.Value)
+	if err != nil {
+		return err
 	}
 	if r.Value == nil {
 		s.removeOffset(key.Group, key.Topic, key.Partition)
 		return nil
-	}
-	var value kmsg.OffsetCommitValue
-	if err := readValue(offsetCommitSchema, &value, r.Value); err != nil {
-		return fmt.Errorf("offset of %q %s-%d: value: %w", key.Group, key.Topic, key.Partition, err)
 	}
 	if s.groups[key.Group] == nil {
 		s.groups[key.Group] = newClassicGroup(key.Group, s.cfg.Clock.Now().UnixMilli())

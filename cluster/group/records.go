@@ -39,10 +39,16 @@ func readValue(schema *protocol.RecordSchema, value interface{ ReadFrom([]byte) 
 
 // offsetRecord makes the record that commits o; o nil makes the tombstone.
 func offsetRecord(group, topic string, partition int32, o *committedOffset) coordinator.Record {
+	if err := coordinator.CheckStrings(group, topic); err != nil {
+		return coordinator.Record{Err: err}
+	}
 	key := kmsg.OffsetCommitKey{Version: keyOffsetCommit, Group: group, Topic: topic, Partition: partition}
 	rec := coordinator.Record{Key: key.AppendTo(nil)}
 	if o == nil {
 		return rec
+	}
+	if err := coordinator.CheckStrings(o.metadata); err != nil {
+		return coordinator.Record{Err: err}
 	}
 	value := kmsg.OffsetCommitValue{
 		Version:         offsetValueCurrent,
@@ -63,6 +69,9 @@ func offsetRecord(group, topic string, partition int32, o *committedOffset) coor
 // groupRecord makes the record that stores g as it is, with the members'
 // assignments taken from assign. A group with members must have a protocol.
 func groupRecord(g *classicGroup, assign func(*member) []byte) coordinator.Record {
+	if err := coordinator.CheckStrings(g.protocolType, g.protocol, g.leader); err != nil {
+		return coordinator.Record{Err: err}
+	}
 	value := kmsg.GroupMetadataValue{
 		Version:               groupMetadataCurrent,
 		ProtocolType:          g.protocolType,
@@ -73,6 +82,9 @@ func groupRecord(g *classicGroup, assign func(*member) []byte) coordinator.Recor
 		Members:               make([]kmsg.GroupMetadataValueMember, 0, len(g.members)),
 	}
 	for _, m := range g.order {
+		if err := coordinator.CheckStrings(m.id, deref(m.instanceID), m.clientID, m.clientHost); err != nil {
+			return coordinator.Record{Err: err}
+		}
 		value.Members = append(value.Members, kmsg.GroupMetadataValueMember{
 			MemberID:               m.id,
 			InstanceID:             m.instanceID,
@@ -84,17 +96,7 @@ func groupRecord(g *classicGroup, assign func(*member) []byte) coordinator.Recor
 			Assignment:             assign(m),
 		})
 	}
-	return coordinator.Record{Key: groupKey(g.id), Value: value.AppendTo(nil)}
-}
-
-// groupTombstone makes the record that deletes a group.
-func groupTombstone(group string) coordinator.Record {
-	return coordinator.Record{Key: groupKey(group)}
-}
-
-func groupKey(group string) []byte {
-	key := kmsg.GroupMetadataKey{Version: keyGroupMetadata, Group: group}
-	return key.AppendTo(nil)
+	return newRecord(value.AppendTo(nil), keyGroupMetadata, g.id)
 }
 
 // keyType reads the type of a record's key.

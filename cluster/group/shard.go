@@ -12,6 +12,7 @@ import (
 
 	"kserver/cluster/coordinator"
 	"kserver/protocol"
+	"kserver/protocol/flexible"
 )
 
 // shard holds the groups and offsets of one partition of __consumer_offsets.
@@ -45,8 +46,46 @@ func newShard(partition int32, cfg *Config, metrics *Metrics) *shard {
 	}
 }
 
-// Replay implements coordinator.State. Types that are not known here are skipped.
+// Check implements coordinator.State. Records of groups are decoded as they are applied, so it applies them to an empty
+// shard.
+func (s *shard) Check(r coordinator.Record) error {
+	if kind, _ := keyType(r.Key); kind == keyOffsetCommit {
+		_, _, err := readOffset(r.Key, r.Value)
+		return err
+	}
+	scratch := shard{cfg: s.cfg, metrics: s.metrics, groups: make(map[string]group)}
+	return scratch.apply(coordinator.ReplayedRecord{Key: r.Key, Value: r.Value})
+}
+
+// Replay implements coordinator.State. While the partition loads, a record that does not decode is skipped, so that it
+// does not take the other groups down.
 func (s *shard) Replay(r coordinator.ReplayedRecord) error {
+	err := s.apply(r)
+	if err != nil && !s.loaded {
+		s.skipDamaged(r, err)
+		return nil
+	}
+	return err
+}
+
+// skipDamaged reports a record that does not decode. What the record would have changed stays as it was, and members that
+// are ahead of that are fenced and join again. The record of a classic group replaces the whole group, so the group
+// becomes Empty. It keeps its offsets, and the next expiry check stores it over the damaged record.
+func (s *shard) skipDamaged(r coordinator.ReplayedRecord, err error) {
+	key := flexible.NewReader(r.Key)
+	kind, id := key.Int16(), key.ClassicString()
+	s.metrics.SkippedRecords.Add(1)
+	s.log.Error("skipping a record of "+TopicName+" that does not decode", "offset", r.Offset, "type", kind, "group", id, "err", err)
+	if key.Err() == nil && kind == keyGroupMetadata {
+		g := newClassicGroup(id, s.cfg.Clock.Now().UnixMilli())
+		g.protocolType = consumerProtocol // so that the retention of its offsets counts from now
+		g.stored, g.unstored = true, true
+		s.groups[id] = g
+	}
+}
+
+// apply decodes a record and changes the state. Types that are not known here are skipped.
+func (s *shard) apply(r coordinator.ReplayedRecord) error {
 	kind, err := keyType(r.Key)
 	if err != nil {
 		return err
@@ -86,7 +125,7 @@ func (s *shard) replayGroup(r coordinator.ReplayedRecord) error {
 	}
 	var value kmsg.GroupMetadataValue
 	if err := readValue(groupMetadataSchema, &value, r.Value); err != nil {
-		return fmt.Errorf("group %q: value: %w", key.Group, err)
+		return err
 	}
 	g := newClassicGroup(key.Group, value.CurrentStateTimestamp)
 	g.stored = true

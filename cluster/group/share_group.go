@@ -140,7 +140,7 @@ func (g *shareGroup) tombstones() []coordinator.Record {
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		records = append(records, shareTypes.memberTombstones(g.id, id)...)
 	}
-	records = append(records, coordinator.Record{Key: recordKey(typeShareStates, g.id)})
+	records = append(records, tombstone(typeShareStates, g.id))
 	return append(records, shareTypes.groupTombstones(g.id)...)
 }
 

@@ -134,7 +134,7 @@ func (s *shard) assignShares(ev *coordinator.Event, g *shareGroup) error {
 		}
 	}
 	s.log.Info("computed a target assignment", "group", g.id, "epoch", g.epoch, "members", len(spec.Members), "changed", len(records))
-	return writeInParts(ev, append(records, shareTypes.targetRecord(g.id, g.epoch, ev.NowMs())))
+	return ev.WriteInParts(append(records, shareTypes.targetRecord(g.id, g.epoch, ev.NowMs())))
 }
 
 // removeShare ends a member's membership.

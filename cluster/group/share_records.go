@@ -14,7 +14,7 @@ const typeShareStates = 15
 // epochRecord stores the group epoch and the hash of the topics it was made for.
 func (g *shareGroup) epochRecord(epoch int32, topicsHash int64) coordinator.Record {
 	value := flexible.AppendInt64(flexible.AppendInt32(newValue(), epoch), topicsHash)
-	return coordinator.Record{Key: recordKey(shareTypes.group, g.id), Value: flexible.NoTags(value)}
+	return newRecord(flexible.NoTags(value), shareTypes.group, g.id)
 }
 
 // memberRecord stores what a member says of itself.
@@ -23,15 +23,12 @@ func (g *shareGroup) memberRecord(m *modernMember, sub *subscription) coordinato
 	v = flexible.AppendString(v, m.clientID)
 	v = flexible.AppendString(v, m.clientHost)
 	v = flexible.AppendStrings(v, sub.topics)
-	return coordinator.Record{Key: recordKey(shareTypes.member, g.id, m.id), Value: flexible.NoTags(v)}
+	return newRecord(flexible.NoTags(v), shareTypes.member, g.id, m.id)
 }
 
 // targetMemberRecord stores the target of a member.
 func (g *shareGroup) targetMemberRecord(member string, target assign.Partitions) coordinator.Record {
-	return coordinator.Record{
-		Key:   recordKey(shareTypes.targetMember, g.id, member),
-		Value: flexible.NoTags(appendPartitions(newValue(), target)),
-	}
+	return newRecord(flexible.NoTags(appendPartitions(newValue(), target)), shareTypes.targetMember, g.id, member)
 }
 
 // currentRecord stores the epoch of a member and what it reads.
@@ -39,7 +36,7 @@ func (g *shareGroup) currentRecord(member string, p progress, assigned assign.Pa
 	v := flexible.AppendInt32(newValue(), p.epoch)
 	v = flexible.AppendInt32(v, p.previousEpoch)
 	v = appendPartitions(append(v, byte(p.state)), assigned)
-	return coordinator.Record{Key: recordKey(shareTypes.current, g.id, member), Value: flexible.NoTags(v)}
+	return newRecord(flexible.NoTags(v), shareTypes.current, g.id, member)
 }
 
 // statesRecord stores which partitions have a state.
@@ -67,7 +64,7 @@ func (g *shareGroup) statesRecord(topics Topics, states shareStates) coordinator
 	for _, id := range states.deleting {
 		v = flexible.NoTags(flexible.AppendString(append(v, id[:]...), name(id)))
 	}
-	return coordinator.Record{Key: recordKey(typeShareStates, g.id), Value: flexible.NoTags(v)}
+	return newRecord(flexible.NoTags(v), typeShareStates, g.id)
 }
 
 // readStates reads what statesRecord wrote.

@@ -172,7 +172,7 @@ func (g *streamsGroup) tombstones() []coordinator.Record {
 		records = append(records, streamsTypes.memberTombstones(g.id, id)...)
 	}
 	records = append(records, streamsTypes.groupTombstones(g.id)...)
-	return append(records, coordinator.Record{Key: recordKey(typeStreamsTopology, g.id)})
+	return append(records, tombstone(typeStreamsTopology, g.id))
 }
 
 // loaded implements group: every member has a whole session to be heard of, and those that are to give up tasks their

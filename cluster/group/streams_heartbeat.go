@@ -291,7 +291,7 @@ func (s *shard) assignStreams(ev *coordinator.Event, g *streamsGroup) (*streams.
 		}
 	}
 	records = append(records, streamsTypes.targetRecord(g.id, g.epoch, ev.NowMs()))
-	if err := writeInParts(ev, records); err != nil {
+	if err := ev.WriteInParts(records); err != nil {
 		return nil, err
 	}
 	s.log.Info("computed a target assignment", "group", g.id, "epoch", g.epoch, "assignor", "sticky", "members", len(candidates),

@@ -28,7 +28,7 @@ func (g *streamsGroup) epochRecord(e streamsEpoch) coordinator.Record {
 		tags.Add(0, flexible.AppendInt32(nil, e.validated))
 	}
 	tags.Add(1, streams.AppendConfigs(nil, e.settings))
-	return coordinator.Record{Key: recordKey(streamsTypes.group, g.id), Value: tags.AppendTo(value)}
+	return newRecord(tags.AppendTo(value), streamsTypes.group, g.id)
 }
 
 // memberRecord stores what a member says of itself.
@@ -47,22 +47,22 @@ func (g *streamsGroup) memberRecord(m *modernMember, said *streamsMetadata) coor
 		v = append(v, 0xff) // null
 	}
 	v = streams.AppendConfigs(v, said.tags)
-	return coordinator.Record{Key: recordKey(streamsTypes.member, g.id, m.id), Value: flexible.NoTags(v)}
+	return newRecord(flexible.NoTags(v), streamsTypes.member, g.id, m.id)
 }
 
 // targetMemberRecord stores the target of a member.
 func (g *streamsGroup) targetMemberRecord(member string, target streams.Assignment) coordinator.Record {
-	return coordinator.Record{Key: recordKey(streamsTypes.targetMember, g.id, member), Value: target.Append(newValue())}
+	return newRecord(target.Append(newValue()), streamsTypes.targetMember, g.id, member)
 }
 
 // currentRecord stores how far a member is and what it has.
 func (g *streamsGroup) currentRecord(member string, c streams.Current) coordinator.Record {
-	return coordinator.Record{Key: recordKey(streamsTypes.current, g.id, member), Value: c.Append(newValue())}
+	return newRecord(c.Append(newValue()), streamsTypes.current, g.id, member)
 }
 
 // topologyRecord stores the topology.
 func (g *streamsGroup) topologyRecord(t *streams.Topology) coordinator.Record {
-	return coordinator.Record{Key: recordKey(typeStreamsTopology, g.id), Value: t.Append(newValue())}
+	return newRecord(t.Append(newValue()), typeStreamsTopology, g.id)
 }
 
 // replayStreams applies a record of a streams group. One that deletes something which is not there says nothing.

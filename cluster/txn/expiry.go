@@ -9,9 +9,6 @@ import (
 	"kserver/protocol"
 )
 
-// maxTombstones bounds one batch of them.
-const maxTombstones = 1000
-
 // scheduleAborts has the shard look for transactions whose time is up, while there are open ones.
 func (s *shard) scheduleAborts(ev *coordinator.Event) {
 	if s.aborting {
@@ -77,17 +74,15 @@ func (s *shard) idle(wanted func(*entry) bool) (out []*entry) {
 
 // forget removes transactional ids from the log and the state.
 func (s *shard) forget(ev *coordinator.Event, idle []*entry) {
-	for chunk := range slices.Chunk(idle, maxTombstones) {
-		records := make([]coordinator.Record, len(chunk))
-		for i, e := range chunk {
-			records[i].Key = recordKey(e.id)
-		}
-		if err := ev.Write(records...); err != nil {
-			s.log.Warn("idle transactional ids not removed", "err", err)
-			return
-		}
-		s.c.metrics.Expired.Add(int64(len(chunk)))
+	records := make([]coordinator.Record, len(idle))
+	for i, e := range idle {
+		records[i] = tombstone(e.id)
 	}
+	before := len(s.ids)
+	if err := ev.WriteInParts(records); err != nil {
+		s.log.Warn("idle transactional ids not removed", "err", err)
+	}
+	s.c.metrics.Expired.Add(int64(before - len(s.ids)))
 }
 
 // makeRoom sees that there is room for one more transactional id. If there are too many, it forgets a sixteenth of

@@ -24,13 +24,20 @@ const (
 // as an int16. Kafka skips it.
 const lastEpochTag = 7000
 
+// endingBytes bounds how much larger the record that ends a transaction is than its last Ongoing
+// record: it may have more tagged fields.
+const endingBytes = 64
+
 var valueSchema = protocol.NewRecordSchema("TransactionLogValue", valueTagged, valueTagged,
 	`l h i b [{s [i]}] l l #0l@1+ #1l@1+ #2h@1+ #3h@1+`)
 
-// recordKey is the key of a transactional id's records.
-func recordKey(id string) []byte {
+// tombstone deletes a transactional id.
+func tombstone(id string) coordinator.Record {
+	if err := coordinator.CheckStrings(id); err != nil {
+		return coordinator.Record{Err: err}
+	}
 	key := kmsg.TxnMetadataKey{TransactionalID: id}
-	return key.AppendTo(nil)
+	return coordinator.Record{Key: key.AppendTo(nil)}
 }
 
 // record stores t, in the format that the finalized version of transactions allows.
@@ -41,6 +48,9 @@ func record(id string, t *transaction, featureLevel int16) coordinator.Record {
 	value.LastUpdateTimestamp, value.StartTimestamp = t.updateMs, t.startMs
 	for _, tp := range t.partitions {
 		if n := len(value.Topics); n == 0 || value.Topics[n-1].Topic != tp.Topic {
+			if err := coordinator.CheckStrings(tp.Topic); err != nil {
+				return coordinator.Record{Err: err}
+			}
 			value.Topics = append(value.Topics, kmsg.TxnMetadataValueTopic{Topic: tp.Topic})
 		}
 		last := &value.Topics[len(value.Topics)-1]
@@ -53,7 +63,9 @@ func record(id string, t *transaction, featureLevel int16) coordinator.Record {
 			value.UnknownTags.Set(lastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(t.lastEpoch)))
 		}
 	}
-	return coordinator.Record{Key: recordKey(id), Value: value.AppendTo(nil)}
+	r := tombstone(id)
+	r.Value = value.AppendTo(nil)
+	return r
 }
 
 // readRecord decodes the record of a transactional id. t is nil when the record deletes it. ok is false for

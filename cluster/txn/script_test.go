@@ -32,7 +32,7 @@ import (
 //	stored id=x pid= epoch= [last= state=] (the log has it; load follows)
 //	markers [hold|CODE] (what leaders answer from now on) ; answer [CODE] (those that are held)
 //	leader t-0 N|none|gone
-//	feature N · advance 3s · hold · release · lose CODE · refuse [CODE]
+//	feature N · advance 3s · hold · release · lose CODE · refuse [CODE] · maxbytes N
 //	restart (checks that replay rebuilds what was there) · unload · load · dump
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
@@ -198,6 +198,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.coordinator.Close()
 		s.cfg.MaxIDs = int(a.number(a.name()))
 		s.start()
+	case "maxbytes":
+		s.storage.MaxBytes = int(a.number(a.name()))
 	case "advance":
 		d, err := time.ParseDuration(a.name())
 		if err != nil {

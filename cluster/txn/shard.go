@@ -39,7 +39,14 @@ func newShard(partition int32, c *Coordinator) *shard {
 	return &shard{partition: partition, c: c, log: c.cfg.Logger.With("partition", partition), ids: make(map[string]*entry)}
 }
 
-// Replay implements coordinator.State.
+// Check implements coordinator.State.
+func (s *shard) Check(r coordinator.Record) error {
+	_, _, _, err := readRecord(coordinator.ReplayedRecord{Key: r.Key, Value: r.Value})
+	return err
+}
+
+// Replay implements coordinator.State. A record that does not decode fails the load: it may be the decision to commit, and
+// without it the transaction would be aborted on the partitions that have no marker yet.
 func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	id, t, known, err := readRecord(r)
 	if err != nil || !known {
@@ -120,7 +127,11 @@ func (s *shard) apply(ev *coordinator.Event, id string, next *transaction) proto
 	if s.ids[id] == nil && !s.makeRoom(ev) {
 		return protocol.PolicyViolation
 	}
-	if err := ev.Write(record(id, next, s.c.cfg.Cluster.FeatureLevel())); err != nil {
+	r := record(id, next, s.c.cfg.Cluster.FeatureLevel())
+	if next.state == Ongoing && !ev.Fits(r, endingBytes) { // the transaction could never end
+		return coordinator.AppendError(&protocol.Error{Code: protocol.MessageTooLarge})
+	}
+	if err := ev.Write(r); err != nil {
 		return coordinator.AppendError(err)
 	}
 	e := s.ids[id]
@@ -148,7 +159,7 @@ func final(code protocol.ErrorCode) bool {
 // may take itself for the coordinator although another broker has become it, and would refuse what that one has begun. The
 // record says what is known of the id, or that nothing is.
 func (s *shard) confirm(ev *coordinator.Event, id string) protocol.ErrorCode {
-	r := coordinator.Record{Key: recordKey(id)}
+	r := tombstone(id)
 	if t := s.transaction(id); t != nil {
 		r = record(id, t, s.c.cfg.Cluster.FeatureLevel())
 	}

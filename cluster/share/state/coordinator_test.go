@@ -224,3 +224,13 @@ func FuzzReplay(f *testing.F) {
 		}
 	})
 }
+
+func TestLongGroupIDIsRefused(t *testing.T) {
+	b := newBench(t)
+	req := &kmsg.InitializeShareGroupStateRequest{GroupID: string(make([]byte, 1<<15)), Topics: []kmsg.InitializeShareGroupStateRequestTopic{{
+		TopicID: topic, Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{{}},
+	}}}
+	code := make(chan int16, 1)
+	b.c.Initialize(req, func(resp *kmsg.InitializeShareGroupStateResponse) { code <- resp.Topics[0].Partitions[0].ErrorCode })
+	b.expect("initialize", protocol.ErrorCode(<-code), protocol.InvalidRequest)
+}

@@ -149,12 +149,5 @@ func (s *shard) topicsDeleted(ev *coordinator.Event, gone func(topic [16]byte) b
 			tombstones = append(tombstones, record(typeSnapshot, &k, nil))
 		}
 	}
-	for len(tombstones) > 0 {
-		n := min(len(tombstones), maxRenewed)
-		if err := ev.Write(tombstones[:n]...); err != nil {
-			return err
-		}
-		tombstones = tombstones[n:]
-	}
-	return nil
+	return ev.WriteInParts(tombstones)
 }

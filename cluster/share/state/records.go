@@ -47,6 +47,9 @@ func readKey(b []byte) (kind int16, k Key, err error) {
 
 // record makes a record of a partition; nil is the tombstone.
 func record(kind int16, k *Key, s *snapshot) coordinator.Record {
+	if err := coordinator.CheckStrings(k.Group); err != nil {
+		return coordinator.Record{Err: err}
+	}
 	r := coordinator.Record{Key: appendKey(kind, k)}
 	if s == nil {
 		return r

@@ -57,7 +57,17 @@ func newShard(partition int32, cfg *Config) *shard {
 	return &shard{partition: partition, cfg: cfg, log: cfg.Logger.With("partition", partition), states: make(map[Key]*stored)}
 }
 
-// Replay implements coordinator.State.
+// Check implements coordinator.State.
+func (s *shard) Check(r coordinator.Record) error {
+	kind, _, err := readKey(r.Key)
+	if err == nil && r.Value != nil {
+		_, err = readRecord(kind, r.Value)
+	}
+	return err
+}
+
+// Replay implements coordinator.State. A record that does not decode fails the load: without it a state could begin again
+// at the end of its partition, and records would never be delivered.
 func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	kind, key, err := readKey(r.Key)
 	if err != nil {
@@ -138,10 +148,8 @@ func (s *shard) renew(ev *coordinator.Event) {
 			old = append(old, record(typeSnapshot, &key, one.renewed(now)))
 		}
 	}
-	if len(old) > 0 {
-		if err := ev.Write(old...); err != nil {
-			s.log.Warn("old snapshots of share groups not renewed", "err", err)
-		}
+	if err := ev.WriteInParts(old); err != nil {
+		s.log.Warn("old snapshots of share groups not renewed", "err", err)
 	}
 	if len(old) < maxRenewed {
 		s.written = 0

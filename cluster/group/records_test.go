@@ -1,0 +1,131 @@
+package group_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/group"
+	"kserver/protocol"
+	"kserver/protocol/flexible"
+	"kserver/protocol/recordbatch"
+)
+
+// scripted runs a test whose steps need Go as well as directives.
+func scripted(t *testing.T, test func(s *script)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScript(t)
+		defer func() { s.coordinator.Close() }()
+		test(s)
+	})
+}
+
+// expect runs a directive, whose output must contain want.
+func (s *script) expect(directive, want string) {
+	s.t.Helper()
+	cmd, cmdArgs, err := datadriven.ParseLine(directive)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if got := s.run(s.t, &datadriven.TestData{Cmd: cmd, CmdArgs: cmdArgs}); !strings.Contains(got, want) {
+		s.t.Errorf("%.100s:\n%.500s\nwant %q in it", directive, got, want)
+	}
+}
+
+// store appends a record as if another broker had written it, and loads the partition again.
+func (s *script) store(key, value []byte) {
+	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{})
+	b.Append(1, key, value)
+	batch, err := b.Build()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.coordinator.Unload(0, -1)
+	s.storage.AppendRaw(0, batch)
+	s.load()
+}
+
+// joinAsClassic sends JoinGroup for a member of the consumer group g.
+func (s *script) joinAsClassic(member string) (code protocol.ErrorCode) {
+	req := kmsg.NewPtrJoinGroupRequest()
+	req.Version, req.Group, req.MemberID, req.ProtocolType = 9, "g", member, "consumer"
+	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 30_000, 30_000
+	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}).AppendTo(nil)}}
+	code = protocol.RequestTimedOut
+	s.coordinator.JoinGroup(group.Client{ID: "c"}, req, func(r *kmsg.JoinGroupResponse) { code = protocol.ErrorCode(r.ErrorCode) })
+	synctest.Wait()
+	return code
+}
+
+var tooLong = strings.Repeat("x", 40_000)
+
+func TestLongStringsAreRefused(t *testing.T) {
+	scripted(t, func(s *script) {
+		s.expect("consume a instance="+tooLong, "INVALID_REQUEST")
+		var code protocol.ErrorCode
+		s.coordinator.AlterShareGroupOffsets(&kmsg.AlterShareGroupOffsetsRequest{GroupID: tooLong}, func(r *kmsg.AlterShareGroupOffsetsResponse) {
+			code = protocol.ErrorCode(r.ErrorCode)
+		})
+		if code != protocol.InvalidRequest || s.storage.Appended() != 0 {
+			t.Errorf("a long share group id gets %v, and %d batches are stored", code, s.storage.Appended())
+		}
+	})
+}
+
+// The record of a consumer group member can hold an instance id that the record of a classic group cannot.
+func TestStoredLongInstanceIDPreventsDowngrade(t *testing.T) {
+	scripted(t, func(s *script) {
+		s.expect("consume a", "NONE")
+		key := flexible.AppendClassicString(flexible.AppendClassicString([]byte{0, 5}, "g"), "a")
+		value := flexible.AppendNullableString(flexible.AppendString([]byte{0, 0}, tooLong), nil) // instance id, rack
+		value = flexible.AppendStrings(flexible.AppendString(flexible.AppendString(value, "c"), "/host"), []string{"t"})
+		value = flexible.AppendInt32(flexible.AppendString(value, ""), 60_000) // pattern, rebalance timeout
+		s.store(key, flexible.NoTags(flexible.AppendNullableString(value, nil)))
+		if code := s.joinAsClassic("a"); code != protocol.None {
+			t.Errorf("JoinGroup: %v", code)
+		}
+		s.expect("consume b", "NONE")
+		s.expect("consume b epoch=-1", "NONE")
+		s.expect("restart", "")
+		s.expect("describe-consumers d groups=(g)", "NONE")
+		if n := s.coordinator.Metrics().SkippedRecords.Load(); n != 0 {
+			t.Errorf("%d records do not decode", n)
+		}
+	})
+}
+
+// Earlier versions could write a classic group whose instance id overflows its length.
+func TestDamagedGroupRecordIsSkipped(t *testing.T) {
+	scripted(t, func(s *script) {
+		s.expect("commit a group=g topics=(t-0:5)", "NONE")
+		s.expect("commit a group=other topics=(t-0:7)", "NONE")
+		s.store((&kmsg.GroupMetadataKey{Version: 2, Group: "g"}).AppendTo(nil), (&kmsg.GroupMetadataValue{
+			Version: 3, ProtocolType: "consumer", Members: []kmsg.GroupMetadataValueMember{{MemberID: "a", InstanceID: &tooLong}},
+		}).AppendTo(nil))
+		s.store((&kmsg.OffsetCommitKey{Version: 1, Group: "other", Topic: "t"}).AppendTo(nil), []byte{0, 4, 1})
+		s.store([]byte{0}, nil)
+		s.expect("dump", "group g Empty")
+		s.expect("dump", "offset t-0 = 5")
+		s.expect("dump", "offset t-0 = 7")
+		before := s.storage.Appended()
+		s.expect("advance 11m", "")
+		if s.storage.Appended() != before+1 {
+			t.Error("the damaged group is not stored again")
+		}
+		s.expect("consume a", "NONE")
+	})
+}
+
+// Tombstones repeat the group id, so those of one group may need several batches.
+func TestTombstonesOfLongGroupID(t *testing.T) {
+	scripted(t, func(s *script) {
+		id := tooLong[:30_000]
+		s.storage.MaxBytes = 50_000
+		s.expect("commit a group="+id+" topics=(t-0:5)", "NONE")
+		s.expect("commit a group="+id+" topics=(t-1:5)", "NONE")
+		s.expect("delete-groups a groups=("+id+")", "NONE")
+	})
+}
