@@ -417,7 +417,10 @@ func (m *LogManager) OpenFiles() int { return m.pool.openFiles() }
 func (m *LogManager) Delete(tp TopicPartition) error {
 	l, dir, err := m.retire(tp, deleteDirSuffix)
 	if err == nil && dir != "" {
-		m.remover.after(l.dir, l.cfg.Load().FileDeleteDelayMs, dir)
+		m.janitor.after(msDuration(l.cfg.Load().FileDeleteDelayMs), func() {
+			m.logCheckpointError(l.dir.checkpointDeletion(tp)) // go on: on a full disk, the removal is what makes room
+			m.remover.begin(l.dir, dir)
+		})
 	}
 	return err
 }

@@ -42,6 +42,18 @@ func (d *logDir) findMissing() error {
 	return d.forget(deleted...)
 }
 
+// checkpointDeletion takes a deleted partition out of the checkpoints, before the directory that
+// tells of its deletion is removed. One checkpoint does that for all partitions of a topic.
+func (d *logDir) checkpointDeletion(tp TopicPartition) error {
+	d.checkpointMu.Lock()
+	listed := d.recovery[tp] > 0
+	d.checkpointMu.Unlock()
+	if _, again := d.m.Log(tp); again || !listed || d.offline() != nil {
+		return nil
+	}
+	return d.checkpoint(false)
+}
+
 // takeBack gives a stray log its name again if it is of the topic: it was set aside while the
 // metadata of the topic was missing.
 func (m *LogManager) takeBack(tp TopicPartition, topicID [16]byte) error {

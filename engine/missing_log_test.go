@@ -118,6 +118,23 @@ func TestDeletedPartitionIsNotMissing(t *testing.T) {
 	}
 }
 
+// Nor is it missing when its renamed directory, which tells of the deletion, is removed before the next checkpoint.
+func TestRemovedPartitionIsNotMissing(t *testing.T) {
+	mem := vfs.NewMem()
+	oneRecord(t, mem, testTP)
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	cfg := testLogConfig()
+	cfg.FileDeleteDelayMs = 0
+	create(t, m, testTP, cfg)
+	if err := m.Delete(testTP); err != nil {
+		t.Fatal(err)
+	}
+	m.Step()
+	if l, ok := openManager(t, Config{FS: mem.Kill(), Stepped: true}).Log(testTP); ok {
+		t.Errorf("%s is there after its deletion: %v", testTP, l.Err())
+	}
+}
+
 // A missing partition can be deleted, and its name be used again in another directory.
 func TestMissingPartitionIsDeleted(t *testing.T) {
 	mem := vfs.NewMem()
