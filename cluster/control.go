@@ -108,7 +108,7 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 		Log:  metadataLog{log}, StatePath: quorumPath(log), FS: b.cfg.fs(), Partitions: b.withoutMetadata != nil,
 		TailCut:  log.TailCut(),
 		AutoJoin: b.cfg.Broker.Quorum.AutoJoin, Dir: metadataLogDir(log), Image: c.follower.Latest, Restored: c.restored,
-		Snapshots:  b.snapshotPolicy(),
+		Snapshots: b.snapshotPolicy(), MaxMessageBytes: b.cfg.Broker.Network.MaxRequestBytes,
 		Background: b.env.Executor(),
 
 		Send: b.sendToController, Suggest: b.suggestChange, Changed: b.membersChanged,

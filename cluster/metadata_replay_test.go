@@ -95,3 +95,23 @@ func TestMakeContradictingLog(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 }
+
+// TestBatchLargerThanARequest checks that a small request, whose records exceed socket.request.max.bytes, reaches all
+// controllers and a broker-only node.
+func TestBatchLargerThanARequest(t *testing.T) {
+	small := []string{"socket.request.max.bytes", "65536", "replica.fetch.response.max.bytes", "65536"}
+	nodes := startNodes(t, 3, small...)
+	broker, _ := startNode(t, 4, append(small, "process.roles", "broker", "controller.quorum.bootstrap.servers", nodes[0].controllerAddress())...)
+	var entries []kadm.AlterClientQuotaEntry
+	for _, letter := range []string{"a", "b"} { // each of the records repeats the name
+		entry := kadm.AlterClientQuotaEntry{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new(strings.Repeat(letter, 30_000))}}}
+		for _, key := range []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"} {
+			entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: key, Value: 1000})
+		}
+		entries = append(entries, entry)
+	}
+	if r, err := kadm.NewClient(client(t, nodes[0])).AlterClientQuotas(testContext(t), entries); err != nil || r[0].Err != nil {
+		t.Fatal(r, err)
+	}
+	awaitMetadata(t, append(nodes, broker))
+}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/quorum"
 	"kserver/protocol"
@@ -21,7 +22,8 @@ func newPeers(cfg *Config, s *security, disconnected func(to peer.Node, class st
 		ClientID: fmt.Sprintf("node-%d", cfg.Broker.NodeID), Logger: cfg.Logger, Disconnected: disconnected,
 		Protect: s.protect, Login: func(to peer.Node) sasl.Client { return n.Security[to.Listener].Login },
 		ConnectTimeout: n.ConnectTimeout, ConnectTimeoutMax: n.ConnectTimeoutMax,
-		MaxResponseBytes: cfg.Broker.Replication.FetchResponseMaxBytes + n.MaxRequestBytes, // one batch may exceed the first
+		// One batch, of a topic or of the metadata log, may exceed the bound of a fetch.
+		MaxResponseBytes: cfg.Broker.Replication.FetchResponseMaxBytes + max(n.MaxRequestBytes, 2*metadata.MaxBatchBytes),
 	})
 }
 

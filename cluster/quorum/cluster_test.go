@@ -21,16 +21,18 @@ import (
 // world is a cluster of voters in one goroutine: virtual time, a network that loses and delays, disks
 // that survive their node. The same seed makes the same history.
 type world struct {
-	t       *testing.T
-	rnd     *rand.Rand
-	now     time.Time
-	events  events
-	order   int
-	nodes   []*testNode
-	cut     map[[2]int32]bool // one way
-	loss    float64
-	delay   time.Duration // of every message, beside a random time
-	timeout time.Duration // LeaderTimeout of nodes that start, 0 for the default
+	t      *testing.T
+	rnd    *rand.Rand
+	now    time.Time
+	events events
+	order  int
+	nodes  []*testNode
+	cut    map[[2]int32]bool // one way
+	loss   float64
+	delay  time.Duration // of every message, beside a random time
+	// maxMessage, unless 0, is the size above which a message is dropped. Messages then arrive in order.
+	maxMessage int
+	timeout    time.Duration // LeaderTimeout of nodes that start, 0 for the default
 
 	leaders   map[int32]int32  // by epoch
 	committed map[int64][]byte // what any voter called committed, by offset
@@ -201,7 +203,8 @@ func (n *testNode) start() {
 		Image: func() *metadata.MetadataImage { return n.image }, Restored: n.restored,
 		Snapshots:  snapshots.Policy{Bytes: n.snapshots, RetentionBytes: 2 * n.snapshots},
 		Partitions: n.partitions, TailCut: n.tailCut, AutoJoin: n.autoJoin, LeaderTimeout: n.w.timeout, Changed: func() {},
-		Send: n.send, Committed: n.committed, Logger: slog.New(slog.DiscardHandler),
+		MaxMessageBytes: n.w.maxMessage,
+		Send:            n.send, Committed: n.committed, Logger: slog.New(slog.DiscardHandler),
 		Suggest: func(c quorum.Change) { n.proposeChange(c, func(error, error) {}) },
 		Leading: func(epoch int32) {
 			if other, ok := n.w.leaders[epoch]; ok && other != n.id {
@@ -284,7 +287,13 @@ func (n *testNode) send(to quorum.Member, m quorum.Message) {
 		return
 	}
 	life := other.life
-	n.w.after(n.w.delay+time.Duration(200+n.w.rnd.IntN(2000))*time.Microsecond, func() {
+	delay := n.w.delay + time.Duration(200+n.w.rnd.IntN(2000))*time.Microsecond
+	if n.w.maxMessage > 0 {
+		if delay = time.Millisecond; len(bytes.Join(m.Raft, nil)) > n.w.maxMessage {
+			return
+		}
+	}
+	n.w.after(delay, func() {
 		if other.up && other.life == life {
 			if n.id%2 == 0 {
 				other.q.Receive(m, nil)

@@ -71,6 +71,9 @@ type Config struct {
 
 	// Send takes messages to another controller, in order, or loses them.
 	Send func(to Member, m Message)
+	// MaxMessageBytes is the size of the largest request that the other controllers read
+	// (socket.request.max.bytes). Default 100 MiB.
+	MaxMessageBytes int
 	// Suggest asks for a call of Change among the changes of the metadata. It runs on the executor.
 	Suggest func(Change)
 	// Changed tells that controllers have come or gone. It runs on the executor.
@@ -124,6 +127,9 @@ func (c *Config) heartbeatInterval() time.Duration {
 func (c *Config) check() error {
 	if c.LeaderTimeout == 0 {
 		c.LeaderTimeout = 600 * time.Millisecond
+	}
+	if c.MaxMessageBytes == 0 {
+		c.MaxMessageBytes = 100 << 20
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

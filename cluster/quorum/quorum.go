@@ -39,7 +39,7 @@ type Message struct {
 	// which is 0 when the sender does not lead.
 	Members []Member
 	Index   uint64
-	// Raft are encoded messages of the raft library.
+	// Raft are encoded messages of the raft library, or fragments of one.
 	Raft [][]byte
 }
 
@@ -75,6 +75,7 @@ type Quorum struct {
 	suggested time.Time
 	progress  map[int32]*progress // of the others
 	saved     saved
+	arriving  assembly
 	// answering is the controller whose messages are at hand, if it waits for an answer, else NoLeader. answer is what
 	// there is for it.
 	answering int32
@@ -303,6 +304,10 @@ func (q *Quorum) receive(m Message) {
 		}
 	}
 	for _, b := range m.Raft {
+		b, whole := q.arriving.add(b)
+		if !whole {
+			continue
+		}
 		var r pb.Message
 		if err := proto.Unmarshal(b, &r); err != nil || r.GetFrom() != raftID(m.From) {
 			q.cfg.Logger.Warn("message between controllers cannot be read", "from", m.From, "err", err)
@@ -447,10 +452,10 @@ func (q *Quorum) send(messages []*pb.Message) {
 			}
 			m.Raft = append(m.Raft, b)
 		}
-		if nodeID(to) == q.answering && !m.Empty {
+		if nodeID(to) == q.answering && !m.Empty && wireBytes(q.answer)+wireBytes(m.Raft) <= q.room() {
 			q.answer = append(q.answer, m.Raft...)
 		} else {
-			q.cfg.Send(q.member(nodeID(to)), m)
+			q.transmit(q.member(nodeID(to)), m)
 		}
 		messages = rest
 	}

@@ -71,3 +71,27 @@ func TestSnapshots(t *testing.T) {
 		t.Errorf("%d snapshots are kept", kept)
 	}
 }
+
+// TestLargerThanARequest checks that batches and snapshots reach voters that read only smaller requests, also
+// when fragments are lost.
+func TestLargerThanARequest(t *testing.T) {
+	w := newWorld(t, 3, 3)
+	w.maxMessage = 4000
+	for _, n := range w.nodes {
+		n.snapshots = 30_000
+		n.start()
+	}
+	if !w.run(5*time.Second, w.settled) {
+		t.Fatal("no cluster")
+	}
+	behind := w.nodes[(w.leader().id+1)%3]
+	behind.kill()
+	w.loss = 0.02
+	for i := range 20 {
+		w.propose(strings.Repeat(string(rune('a'+i)), 20_000))
+	}
+	w.heal()
+	if !w.run(10*time.Second, w.settled) || w.restored == 0 || len(w.leaders) != 1 {
+		t.Errorf("%+v after %d snapshots and %d elections", behind.q.Status(), w.restored, len(w.leaders))
+	}
+}
