@@ -28,13 +28,21 @@ type Delta struct {
 	featuresChanged bool
 	configsChanged  []ConfigResource
 	quotasChanged   bool
-	ownsQuotas      bool // next.quotas is this delta's alone
+	seenConfigs     map[ConfigResource]bool // configsChanged, as a set
+	// owns says what this delta has copied and may change in place. Copying for each record instead would
+	// make a large batch take quadratic time, during which the quorum sends no heartbeats.
+	owns ownership
+}
+
+type ownership struct {
+	quotas, scram, tokens bool
+	configs               map[ConfigResource]bool // nil until Next.configs is owned; then the resources whose settings are
 }
 
 // NewDelta starts a change of base.
 func NewDelta(base *MetadataImage) *Delta {
 	next := *base
-	return &Delta{base: base, Next: &next, owned: make(map[UUID]*Topic), seen: make(map[UUID]struct{})}
+	return &Delta{base: base, Next: &next, owned: make(map[UUID]*Topic), seen: make(map[UUID]struct{}), seenConfigs: map[ConfigResource]bool{}}
 }
 
 // Apply makes the change that the record at offset stands for. A record that returns
@@ -96,7 +104,7 @@ func (d *Delta) Image() *MetadataImage {
 // Continue has a delta take more records after Image. The image that was handed out stays as it is.
 func (d *Delta) Continue() {
 	next := *d.Next
-	d.Next, d.owned, d.ownsQuotas = &next, make(map[UUID]*Topic), false
+	d.Next, d.owned, d.owns = &next, make(map[UUID]*Topic), ownership{}
 }
 
 // TopicChange is one topic before and after. Before is nil for a new topic, After
@@ -211,19 +219,23 @@ func (d *Delta) setConfig(r ConfigResource, name string, value *string) error {
 		}
 		return err
 	}
-	configs := maps.Clone(d.Next.configs)
-	if configs == nil {
-		configs = make(map[ConfigResource]map[string]string)
+	if d.owns.configs == nil {
+		d.owns.configs = make(map[ConfigResource]bool)
+		configs := make(map[ConfigResource]map[string]string, len(d.Next.configs)+1)
+		maps.Copy(configs, d.Next.configs)
+		d.Next.configs = configs
 	}
-	settings := withSetting(maps.Clone(configs[r]), name, value)
-	if len(settings) == 0 {
-		delete(configs, r)
+	settings := d.Next.configs[r]
+	if !d.owns.configs[r] {
+		d.owns.configs[r], settings = true, maps.Clone(settings)
+	}
+	if settings = withSetting(settings, name, value); len(settings) == 0 {
+		delete(d.Next.configs, r)
 	} else {
-		configs[r] = settings
+		d.Next.configs[r] = settings
 	}
-	d.Next.configs = configs
-	if !slices.Contains(d.configsChanged, r) {
-		d.configsChanged = append(d.configsChanged, r)
+	if !d.seenConfigs[r] {
+		d.seenConfigs[r], d.configsChanged = true, append(d.configsChanged, r)
 	}
 	return nil
 }

@@ -56,10 +56,9 @@ func find[T any](list []*T, like *T, compare func(a, b *T) int) (*T, bool) {
 	return nil, false
 }
 
-// withItem returns a copy of a sorted list with an item, which takes the place of the one that is equal.
+// withItem puts an item into a sorted list, in the place of the one that is equal. It changes the list.
 func withItem[T any](list []*T, item *T, compare func(a, b *T) int) []*T {
 	at, found := slices.BinarySearchFunc(list, item, compare)
-	list = slices.Clone(list)
 	if found {
 		list[at] = item
 		return list
@@ -67,7 +66,26 @@ func withItem[T any](list []*T, item *T, compare func(a, b *T) int) []*T {
 	return slices.Insert(list, at, item)
 }
 
-// withoutItem returns a copy of a list without the item that is equal to like.
+// withoutItem removes the item that is equal to like from a sorted list. It changes the list.
 func withoutItem[T any](list []*T, like *T, compare func(a, b *T) int) []*T {
-	return slices.DeleteFunc(slices.Clone(list), func(item *T) bool { return compare(item, like) == 0 })
+	if at, found := slices.BinarySearchFunc(list, like, compare); found {
+		return slices.Delete(list, at, at+1)
+	}
+	return list
+}
+
+// credentials returns the SCRAM credentials as a list that the delta may change.
+func (d *Delta) credentials() []*ScramCredential {
+	if !d.owns.scram {
+		d.owns.scram, d.Next.scram = true, slices.Clone(d.Next.scram)
+	}
+	return d.Next.scram
+}
+
+// tokens returns the delegation tokens as a list that the delta may change.
+func (d *Delta) tokens() []*DelegationToken {
+	if !d.owns.tokens {
+		d.owns.tokens, d.Next.tokens = true, slices.Clone(d.Next.tokens)
+	}
+	return d.Next.tokens
 }

@@ -29,7 +29,7 @@ func readScramCredential(r *flexible.Reader, _ int16) Record {
 }
 
 func (r *UserScramCredentialRecord) apply(d *Delta, _ int64) error {
-	d.Next.scram = withItem(d.Next.scram, &r.ScramCredential, compareCredentials)
+	d.Next.scram = withItem(d.credentials(), &r.ScramCredential, compareCredentials)
 	return nil
 }
 
@@ -57,7 +57,7 @@ func (r *RemoveUserScramCredentialRecord) apply(d *Delta, _ int64) error {
 	if _, ok := d.Next.ScramCredential(r.User, r.Mechanism); !ok {
 		return fmt.Errorf("%w: user %q has no credential for the SCRAM mechanism %d", ErrInconsistent, r.User, r.Mechanism)
 	}
-	d.Next.scram = withoutItem(d.Next.scram, &ScramCredential{User: r.User, Mechanism: r.Mechanism}, compareCredentials)
+	d.Next.scram = withoutItem(d.credentials(), &ScramCredential{User: r.User, Mechanism: r.Mechanism}, compareCredentials)
 	return nil
 }
 
@@ -81,7 +81,7 @@ func readDelegationToken(r *flexible.Reader, _ int16) Record {
 }
 
 func (r *DelegationTokenRecord) apply(d *Delta, _ int64) error {
-	d.Next.tokens = withItem(d.Next.tokens, &r.DelegationToken, compareTokens)
+	d.Next.tokens = withItem(d.tokens(), &r.DelegationToken, compareTokens)
 	return nil
 }
 
@@ -101,7 +101,7 @@ func readRemoveDelegationToken(r *flexible.Reader, _ int16) Record {
 }
 
 func (r *RemoveDelegationTokenRecord) apply(d *Delta, _ int64) error {
-	d.Next.tokens = withoutItem(d.Next.tokens, &DelegationToken{ID: r.ID}, compareTokens)
+	d.Next.tokens = withoutItem(d.tokens(), &DelegationToken{ID: r.ID}, compareTokens)
 	return nil
 }
 

@@ -56,8 +56,8 @@ func (r *ClientQuotaRecord) apply(d *Delta, _ int64) error {
 }
 
 func (d *Delta) setQuota(r *ClientQuotaRecord) {
-	if d.quotasChanged = true; !d.ownsQuotas {
-		d.ownsQuotas = true
+	if d.quotasChanged = true; !d.owns.quotas {
+		d.owns.quotas = true
 		d.Next.quotas = maps.Clone(d.Next.quotas)
 		if d.Next.quotas == nil {
 			d.Next.quotas = make(map[QuotaEntity]map[string]float64)
