@@ -24,9 +24,16 @@ func (c *Controller) CreateACLs(timeout time.Duration, rules []acl.Rule, done fu
 func (c *Controller) planACLs(image *metadata.MetadataImage, rules []acl.Rule) ([]*protocol.Error, []metadata.Record) {
 	results := make([]*protocol.Error, len(rules))
 	planned := make(map[acl.Rule]bool)
+	count, bytes := image.ACLs().Len(), image.ACLs().Bytes()
+	errFull := protocol.Errorf(protocol.PolicyViolation,
+		"A cluster holds at most %d ACLs of %d bytes together. Delete some, or use prefixed ACLs.", c.cfg.MaxACLs, c.cfg.MaxACLBytes)
 	var records []metadata.Record
 	for i, r := range rules {
 		if results[i] = checkACL(&r); results[i] != nil || planned[r] || image.ACLs().Has(r) {
+			continue
+		}
+		if count >= c.cfg.MaxACLs || bytes+r.Bytes() > c.cfg.MaxACLBytes {
+			results[i] = errFull
 			continue
 		}
 		id, err := metadata.NewUUID(c.cfg.Random)
@@ -34,7 +41,7 @@ func (c *Controller) planACLs(image *metadata.MetadataImage, rules []acl.Rule) (
 			results[i] = asError(err)
 			continue
 		}
-		planned[r] = true
+		planned[r], count, bytes = true, count+1, bytes+r.Bytes()
 		records = append(records, &metadata.AccessControlEntryRecord{ID: id, Rule: r})
 	}
 	return results, records
@@ -67,6 +74,12 @@ type DeletedACLs struct {
 	Err   *protocol.Error
 }
 
+const (
+	// maxDeletedACLBytes bounds the answer to DeleteACLs, in which each ACL counts listedACLBytes besides its strings.
+	maxDeletedACLBytes = 16 << 20
+	listedACLBytes     = 64
+)
+
 // DeleteACLs takes back the rules that filters select, all or none of a request, and returns one result for each filter.
 func (c *Controller) DeleteACLs(timeout time.Duration, filters []acl.Filter, done func([]DeletedACLs)) {
 	fail := func(err error) []DeletedACLs { return slices.Repeat([]DeletedACLs{{Err: asError(err)}}, len(filters)) }
@@ -79,20 +92,24 @@ func (c *Controller) DeleteACLs(timeout time.Duration, filters []acl.Filter, don
 				}
 			}
 			var records []metadata.Record
+			answer := 0 // bytes; an ACL is listed once for each filter that selects it
 			for id, r := range image.ACLs().All() {
 				selected := false
 				for i := range filters {
 					if filters[i].Matches(r) {
 						results[i].Rules = append(results[i].Rules, *r)
-						selected = true
+						selected, answer = true, answer+listedACLBytes+r.Bytes()
 					}
 				}
 				if selected {
 					records = append(records, &metadata.RemoveAccessControlEntryRecord{ID: id})
 				}
-			}
-			if len(records) > metadata.MaxRecordsPerBatch {
-				return fail(errManyACLs), nil
+				if len(records) > metadata.MaxRecordsPerBatch {
+					return fail(errManyACLs), nil
+				}
+				if answer > maxDeletedACLBytes {
+					return fail(errTooLarge), nil
+				}
 			}
 			for i := range results {
 				slices.SortFunc(results[i].Rules, acl.Rule.Compare)

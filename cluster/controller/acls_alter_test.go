@@ -94,3 +94,36 @@ func TestManyACLs(t *testing.T) {
 		t.Errorf("%v, %d rules left", got[0].Err, c.Image().ACLs().Len())
 	}
 }
+
+// TestACLBounds checks the bounds on the number and the bytes of all ACLs, and that deleting makes room.
+func TestACLBounds(t *testing.T) {
+	cfg := testConfig()
+	cfg.MaxACLs, cfg.MaxACLBytes = 3, 1000
+	c := open(t, &quorumtest.Log{}, cfg)
+	long := strings.Repeat("x", 600)
+	refused := func(names ...string) (out []bool) {
+		var rules []acl.Rule
+		for _, name := range names {
+			rules = append(rules, readACL(name))
+		}
+		for _, err := range c.CreateACLs(t.Context(), rules) {
+			out = append(out, err != nil && err.Code == protocol.PolicyViolation)
+		}
+		return out
+	}
+	for range 2 {
+		if got := refused(long, long+"y", "a"); !slices.Equal(got, []bool{false, true, false}) {
+			t.Errorf("refused for bytes: %v", got)
+		}
+		if got := refused("b", "c", "a"); !slices.Equal(got, []bool{false, true, false}) {
+			t.Errorf("refused for number: %v", got)
+		}
+		all := acl.Filter{Resource: acl.AnyResource, Pattern: acl.AnyPattern, Operation: acl.AnyOperation, Permission: acl.AnyPermission}
+		if got := c.DeleteACLs(t.Context(), slices.Repeat([]acl.Filter{all}, 30_000)); got[0].Err != errTooLarge {
+			t.Fatalf("each ACL listed 30,000 times: %v", got[0].Err)
+		}
+		if got := c.DeleteACLs(t.Context(), []acl.Filter{all}); len(got[0].Rules) != 3 {
+			t.Fatalf("deleted %+v", got)
+		}
+	}
+}

@@ -62,6 +62,10 @@ type Config struct {
 	// Tokens says how delegation tokens are made.
 	Tokens TokenConfig
 
+	// MaxACLs bounds the number of ACLs in the cluster, and MaxACLBytes their names, principals and hosts
+	// together: every node keeps all of them in memory. Defaults 250,000 and 64 MiB.
+	MaxACLs, MaxACLBytes int
+
 	// MaxPending bounds the changes that wait for the log; default 1024, range
 	// 1..65536. Beyond it they are refused.
 	MaxPending int
@@ -87,6 +91,12 @@ func (c *Config) EnsureDefaults() {
 	}
 	if c.MaxPending == 0 {
 		c.MaxPending = 1024
+	}
+	if c.MaxACLs == 0 {
+		c.MaxACLs = 250_000
+	}
+	if c.MaxACLBytes == 0 {
+		c.MaxACLBytes = 64 << 20
 	}
 	if c.SessionTimeout == 0 {
 		c.SessionTimeout = 1500 * time.Millisecond

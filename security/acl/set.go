@@ -14,6 +14,7 @@ type ID = [16]byte
 // Set is an immutable set of rules; the zero value is empty. It may be copied, and used by several goroutines.
 type Set struct {
 	count int
+	bytes int
 	byID  tree[*Rule]
 	// byPrincipal finds the rules of a principal for a resource: the keys are those of appendKey. A rule for all names has
 	// the key of an empty prefix.
@@ -60,6 +61,12 @@ func (r *Rule) keys() (byPrincipal, byName string) {
 // Len is the number of rules.
 func (s Set) Len() int { return s.count }
 
+// Bytes is the sum of Rule.Bytes over all rules.
+func (s Set) Bytes() int { return s.bytes }
+
+// Bytes is the length of the rule's name, principal and host together.
+func (r *Rule) Bytes() int { return len(r.Name) + len(r.Principal) + len(r.Host) }
+
 // With returns the set with one more rule.
 func (s Set) With(id ID, r Rule) Set {
 	if _, ok := s.byID.get(id[:]); ok {
@@ -72,6 +79,7 @@ func (s Set) With(id ID, r Rule) Set {
 	}
 	byPrincipal, byName := r.keys()
 	s.count++
+	s.bytes += r.Bytes()
 	s.byID = s.byID.with(string(id[:]), func(*Rule) (*Rule, bool) { return &r, true })
 	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list []held) ([]held, bool) { return append(slices.Clip(list), h), true })
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, 1) })
@@ -87,6 +95,7 @@ func (s Set) Without(id ID) (Set, bool) {
 	_, exact := r.scope()
 	byPrincipal, byName := r.keys()
 	s.count--
+	s.bytes -= r.Bytes()
 	s.byID = s.byID.with(string(id[:]), func(*Rule) (*Rule, bool) { return nil, false })
 	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list []held) ([]held, bool) {
 		rest := slices.DeleteFunc(slices.Clone(list), func(h held) bool { return h.rule == r })
