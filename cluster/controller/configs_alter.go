@@ -73,7 +73,7 @@ func (c *Controller) planConfigs(image *metadata.MetadataImage, alterations []Co
 			records = append(records, changes...)
 		}
 	}
-	return results, append(records, forgetEligible(image, records)...)
+	return results, records
 }
 
 // planSettings checks the change of one resource and returns its records: none for settings that stay as they are.

@@ -38,7 +38,8 @@ func (c *Controller) start(op *operation) {
 		op.done(errTooLarge)
 		return
 	}
-	batches, next, err := c.encode(records)
+	// What follows from a request does not count against its size. It goes first, in batches of its own.
+	batches, next, err := c.encode(forgetEligible(c.draft, records), records)
 	if err != nil {
 		c.log.Error("a metadata change is refused: its records would not replay", "err", err)
 		op.done(errUnknown)
@@ -79,30 +80,32 @@ func tooLarge(records []metadata.Record, atomic bool) bool {
 		slices.ContainsFunc(records, func(r metadata.Record) bool { return metadata.RecordBytes(r) > maxRecordBytes })
 }
 
-// encode returns the batches of records, which follow the draft, and the image that they lead to. The
-// image is built from the encoded bytes, as every node will build it.
-func (c *Controller) encode(records []metadata.Record) (batches []recordbatch.Batch, next *metadata.MetadataImage, err error) {
-	if len(records) == 0 {
-		return nil, c.draft, nil
-	}
-	data, err := metadata.EncodeBatches(records, c.draft.Version+1, c.epoch, c.cfg.Clock.Now().UnixMilli())
-	if err != nil {
-		return nil, nil, err
-	}
+// encode returns the batches of groups of records, which follow the draft, and the image that they lead to.
+// Each group starts a batch. The image is built from the encoded bytes, as every node will build it.
+func (c *Controller) encode(groups ...[]metadata.Record) (batches []recordbatch.Batch, next *metadata.MetadataImage, err error) {
 	d := metadata.NewDelta(c.draft)
-	for len(data) > 0 {
-		var b recordbatch.Batch
-		if b, data, err = recordbatch.Next(data); err != nil {
-			return nil, nil, err
-		}
-		decoded, err := metadata.DecodeBatch(b)
+	for _, records := range groups {
+		data, err := metadata.EncodeBatches(records, d.Next.Version+1, c.epoch, c.cfg.Clock.Now().UnixMilli())
 		if err != nil {
 			return nil, nil, err
 		}
-		if err := d.ApplyAll(decoded.Records); err != nil {
-			return nil, nil, err
+		for len(data) > 0 {
+			var b recordbatch.Batch
+			if b, data, err = recordbatch.Next(data); err != nil {
+				return nil, nil, err
+			}
+			decoded, err := metadata.DecodeBatch(b)
+			if err == nil {
+				err = d.ApplyAll(decoded.Records)
+			}
+			if err != nil {
+				return nil, nil, err
+			}
+			batches = append(batches, b)
 		}
-		batches = append(batches, b)
+	}
+	if len(batches) == 0 {
+		return nil, c.draft, nil
 	}
 	return batches, d.Image(), nil
 }

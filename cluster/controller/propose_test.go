@@ -216,3 +216,25 @@ func TestAnswerRestsOnLostChange(t *testing.T) {
 		t.Errorf("answers %v, resigned %d times", answers, s.resigned)
 	}
 }
+
+// TestMinISRWithManyEligible changes min.insync.replicas while more partitions have eligible leader replicas than a
+// batch has records.
+func TestMinISRWithManyEligible(t *testing.T) {
+	_, records := wideCluster(2, metadata.MaxRecordsPerBatch+1, 2)
+	for _, r := range records {
+		if p, ok := r.(*metadata.PartitionRecord); ok {
+			p.ISR, p.ELR = []int32{0}, []int32{1}
+		}
+	}
+	s := newStepped(t, testConfig(), records...)
+	got := []*protocol.Error{errTimedOut}
+	s.AlterConfigs(time.Minute, []ConfigAlteration{{
+		Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "wide"},
+		Changes:  []ConfigChange{{Name: "min.insync.replicas", Value: "1"}},
+	}}, false, func(errs []*protocol.Error) { got = errs })
+	s.decide(nil)
+	topic, _ := s.draft.Topic("wide")
+	if got[0] != nil || len(topic.Configs) != 1 || slices.ContainsFunc(topic.Partitions, func(p *metadata.Partition) bool { return len(p.ELR) > 0 }) {
+		t.Errorf("answer %v, settings %v", got[0], topic.Configs)
+	}
+}
