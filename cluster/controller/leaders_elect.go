@@ -124,6 +124,7 @@ func planElection(image *metadata.MetadataImage, kind ElectionType, topic string
 	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index, Leader: &leader}
 	if !inSync { // nothing any other replica has counts from now on
 		change.ISR = []int32{leader}
+		finishByElection(image, p, change)
 	}
 	return change, nil
 }

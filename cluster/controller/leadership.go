@@ -80,7 +80,18 @@ func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean
 	if change.ISR == nil && change.Leader == nil {
 		return nil
 	}
+	finishByElection(image, p, change)
 	return change
+}
+
+// finishByElection lets a change that elects a replica from outside the ISR end a reassignment too: if
+// the other replicas never return, no later change of the ISR would.
+func finishByElection(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord) {
+	if p.Reassigning() && change.Leader != nil && change.ISR != nil {
+		after := *p
+		after.Leader, after.ISR = *change.Leader, change.ISR
+		finishReassignment(image, &after, change)
+	}
 }
 
 // uncleanLeader finds any replica that can lead; one that is known to be empty only if there is no other.

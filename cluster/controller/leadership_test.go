@@ -108,3 +108,21 @@ func TestNewControllerElects(t *testing.T) {
 		t.Errorf("the leader is %d", topic.Partitions[0].Leader)
 	}
 }
+
+// TestElectionEndsReassignment: a partition is moved off a dead broker, and the new replica is elected uncleanly.
+func TestElectionEndsReassignment(t *testing.T) {
+	for _, byRequest := range []bool{false, true} {
+		f := newFleetWith(t, uncleanByTopic)
+		f.topic("t", 2)
+		f.gone(2)
+		if _, err := f.AlterReassignments(t.Context(), []Reassignment{{"t", []PartitionReassignment{{0, []int32{3}}}}}); err != nil {
+			t.Fatal(err)
+		}
+		if !byRequest {
+			f.allowUnclean()
+		} else if _, err := f.ElectLeaders(t.Context(), ElectUnclean, nil); err != nil {
+			t.Fatal(err)
+		}
+		f.expect("t", "3 2 [3]")
+	}
+}
