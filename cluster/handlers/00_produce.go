@@ -356,14 +356,7 @@ func (d *delayedProduce) topic(rt *protocol.ProduceTopic) (*replica.Topic, *prot
 	if d.refused {
 		return nil, errNoTransactionalID
 	}
-	byID := d.r.Version >= 13
-	if !byID && !d.r.mayTopic(acl.Write, rt.Name) {
-		return nil, errRefusedTopic
-	}
-	t, err := d.b.topic(byID, rt.Name, rt.ID)
-	if err == nil && byID && !d.r.mayTopic(acl.Write, t.Name) {
-		return nil, errRefusedTopic
-	}
+	t, err := d.r.topic(d.b, acl.Write, d.r.Version >= 13, rt.Name, rt.ID)
 	if err == nil && t.Internal && d.r.ClientIDString() != adminClientID {
 		return nil, errInternalTopic
 	}

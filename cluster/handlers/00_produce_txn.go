@@ -5,7 +5,6 @@ import (
 	"kserver/engine"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
-	"kserver/security/acl"
 )
 
 // Records that begin a transaction on a partition wait until the transaction's coordinator knows of the partition:
@@ -41,22 +40,6 @@ func (d *delayedProduce) txnOptions(where at, o *engine.AppendOptions) {
 	if e != nil {
 		o.TxnGuard = e.guard
 	}
-}
-
-// mayTransact reports whether the client may write the transactional records of the request, if there are any.
-func (d *delayedProduce) mayTransact() bool {
-	id := d.req.TransactionID
-	if id == nil || d.r.access.broker == nil || d.r.may(acl.Write, acl.TransactionalID, string(id)) {
-		return true
-	}
-	for i := range d.req.Topics {
-		for j := range d.req.Topics[i].Partitions {
-			if transactional(d.req.Topics[i].Partitions[j].Records) {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 // release ends what enlist began for one partition.

@@ -8,7 +8,6 @@ import (
 	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/protocol"
-	"kserver/security/acl"
 )
 
 // Fetch (key 1), versions 4-18.
@@ -218,30 +217,6 @@ func (f *delayedFetch) resolve() {
 	}
 }
 
-// topic finds a topic, unless the client may not read it.
-func (f *delayedFetch) topic(key *replica.SessionKey) (*replica.Topic, *protocol.Error) {
-	byID := f.r.Version >= 13
-	if !byID && !f.mayRead(key.Topic) {
-		return nil, errRefusedTopic
-	}
-	t, err := f.b.topic(byID, key.Topic, key.ID)
-	if t != nil && byID && !f.mayRead(t.Name) {
-		return nil, errRefusedTopic
-	}
-	return t, err
-}
-
-// mayRead lets clients read the topics that are theirs, and other brokers all.
-func (f *delayedFetch) mayRead(topic string) bool {
-	if f.r.access.broker == nil {
-		return true
-	}
-	if f.req.ReplicaID >= 0 {
-		return f.r.mayCluster(acl.ClusterAction)
-	}
-	return f.r.mayTopic(acl.Read, topic)
-}
-
 // resized is a slice of n zero values, in the memory of s if they fit.
 func resized[T any](s []T, n int) []T {
 	if n > cap(s) {
@@ -413,7 +388,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 		p.Code = fetchCode(res.Err.Code, r.Version)
 		r.Metrics.Error(r.Key, p.Code)
 		if r.Version >= 16 && (p.Code == protocol.NotLeaderOrFollower || p.Code == protocol.FencedLeaderEpoch) { // KIP-951
-			t, _ := f.b.topic(true, req.Topic, req.ID)
+			t, _ := f.b.Replicas.TopicByID(req.ID)
 			var leaders []int32
 			p.CurrentLeader, leaders = leaderHint(t, req.Partition, w.leaders)
 			if req.Isolation != replica.ReadLogEnd { // brokers know where the others are

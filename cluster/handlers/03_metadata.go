@@ -155,10 +155,8 @@ func metadataAnswer(b *Broker, r *Request, image *metadata.MetadataImage, req *k
 	switch {
 	case all:
 		m.out = make([]kmsg.MetadataResponseTopic, 0, image.TopicCount())
-		for t := range image.Topics() {
-			if r.maySee(acl.Describe, acl.Topic, t.Name) {
-				m.add(t)
-			}
+		for t := range r.visibleTopics(image.Topics()) {
+			m.add(t)
 		}
 	case namesByID(req):
 		m.byID(req)
@@ -206,12 +204,13 @@ func (m *metadataTopics) byID(req *kmsg.MetadataRequest) {
 			continue
 		}
 		seen[id] = struct{}{}
+		found, refused := m.r.visibleTopicByID(m.image, id)
+		if found != nil {
+			m.add(found)
+			continue
+		}
 		code := protocol.UnknownTopicID
-		if t, ok := m.image.TopicByID(id); ok {
-			if m.r.mayTopic(acl.Describe, t.Name) {
-				m.add(t)
-				continue
-			}
+		if refused {
 			code = refusedTopic
 		}
 		t := metadataTopic(nil, code)
@@ -228,18 +227,19 @@ func (m *metadataTopics) byName(req *kmsg.MetadataRequest) {
 			continue
 		}
 		seen[name] = struct{}{}
-		if !m.r.mayTopic(acl.Describe, name) {
+		found, refused := m.r.visibleTopic(m.image, name)
+		if refused {
 			m.out = append(m.out, metadataTopic(&name, refusedTopic))
 			continue
 		}
-		if t, ok := m.image.Topic(name); ok {
-			m.add(t)
+		if found != nil {
+			m.add(found)
 			continue
 		}
 		code := protocol.UnknownTopicOrPartition
 		if err := protocol.ValidateTopicName(name); err != nil {
 			code = protocol.CodeOf(err)
-		} else if m.create && !m.r.maySee(acl.Create, acl.Cluster, acl.ClusterName) && !m.r.mayTopic(acl.Create, name) {
+		} else if m.create && !m.r.mayCreateTopic(name) {
 			code = refusedTopic
 		} else {
 			m.missing = append(m.missing, name)

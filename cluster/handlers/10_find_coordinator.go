@@ -20,10 +20,7 @@ func handle10FindCoordinator(b *Broker, r *Request) {
 		return
 	}
 	kind := coordinator.KeyType(req.CoordinatorType)
-	keys := req.CoordinatorKeys
-	if r.Version < 4 {
-		keys = []string{req.CoordinatorKey}
-	}
+	keys := coordinatorKeys(req)
 	if kind == coordinator.KeyShare && r.Version < 6 {
 		r.Reply(foundCoordinators(r.Version, coordinator.NotFound(keys, protocol.InvalidRequest)))
 		return
@@ -32,6 +29,13 @@ func handle10FindCoordinator(b *Broker, r *Request) {
 	b.Coordinators.Find(kind, keys, r.Client.Listener, func(found []coordinator.Found) {
 		r.Reply(foundCoordinators(r.Version, found))
 	})
+}
+
+func coordinatorKeys(req *kmsg.FindCoordinatorRequest) []string {
+	if req.Version < 4 {
+		return []string{req.CoordinatorKey}
+	}
+	return req.CoordinatorKeys
 }
 
 // foundCoordinators lays out the answer; before v4 it has one coordinator. The

@@ -1,11 +1,6 @@
 package handlers
 
-import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kserver/cluster/group"
-	"kserver/security/acl"
-)
+import "github.com/twmb/franz-go/pkg/kmsg"
 
 // JoinGroup (key 11), versions 0-9.
 //
@@ -23,16 +18,4 @@ func handle11JoinGroup(b *Broker, r *Request) {
 	}
 	r.Async()
 	b.Groups.JoinGroup(groupClient(r), req, func(resp *kmsg.JoinGroupResponse) { r.Reply(resp) })
-}
-
-// groupClient is what the group coordinator keeps of a member's connection.
-func groupClient(r *Request) group.Client {
-	c := group.Client{ID: r.ClientIDString(), Host: r.ClientHost()}
-	if r.access.broker != nil {
-		c.MaySee = func(topic string) bool { return r.maySee(acl.Describe, acl.Topic, topic) }
-		c.MayCreate = func(topic string) bool {
-			return r.maySee(acl.Create, acl.Cluster, acl.ClusterName) || r.mayTopic(acl.Create, topic)
-		}
-	}
-	return c
 }

@@ -1,8 +1,6 @@
 package handlers
 
 import (
-	"strings"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/controller"
@@ -24,15 +22,8 @@ func handle20DeleteTopics(b *Broker, r *Request) {
 		return
 	}
 	var refs []controller.TopicRef
-	if r.Version < 6 {
-		for _, name := range req.TopicNames {
-			name = strings.Clone(name)
-			refs = append(refs, controller.TopicRef{Name: &name})
-		}
-	} else {
-		for i := range req.Topics {
-			refs = append(refs, controller.TopicRef{Name: cloneOf(req.Topics[i].Topic), ID: req.Topics[i].TopicID})
-		}
+	for _, t := range deletedTopics(&req) {
+		refs = append(refs, controller.TopicRef{Name: cloneOf(t.Topic), ID: t.TopicID})
 	}
 	permit := r.mutations(5)
 	b.Controller.DeleteTopics(timeout(req.TimeoutMillis), refs, permit.ask, onceChanged(b, r, func(results []controller.DeleteResult) {
@@ -49,4 +40,13 @@ func handle20DeleteTopics(b *Broker, r *Request) {
 		}
 		r.Reply(resp)
 	}))
+}
+
+// deletedTopics returns the entries of a request in the form of version 6.
+func deletedTopics(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
+	topics := req.Topics
+	for i := range req.TopicNames {
+		topics = append(topics, kmsg.DeleteTopicsRequestTopic{Topic: &req.TopicNames[i]})
+	}
+	return topics
 }

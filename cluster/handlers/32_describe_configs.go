@@ -9,7 +9,6 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
-	"kserver/security/acl"
 )
 
 // DescribeConfigs (key 32), versions 1-4.
@@ -29,11 +28,7 @@ func handle32DescribeConfigs(b *Broker, r *Request) {
 		rr := &req.Resources[i]
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = rr.ResourceType, rr.ResourceName
-		err := r.checkSettings(acl.DescribeConfigs, metadata.ResourceType(rr.ResourceType), rr.ResourceName)
-		var entries []configs.Entry
-		if err == nil {
-			entries, err = describeResource(b, rr)
-		}
+		entries, err := describeResource(b, rr)
 		out.ErrorMessage = new(string) // Kafka's answer to a success is empty, not null
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = int16(err.Code), &err.Message

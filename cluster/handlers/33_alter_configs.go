@@ -18,20 +18,28 @@ func handle33AlterConfigs(b *Broker, r *Request) {
 	}
 	resources := make([]alteredResource, len(req.Resources))
 	for i := range req.Resources {
-		rr := &req.Resources[i]
-		resources[i] = alteredResource{kind: int8(rr.ResourceType), name: rr.ResourceName, replace: true}
-		for _, c := range rr.Configs {
-			resources[i].entries = append(resources[i].entries, alteredEntry{name: c.Name, value: c.Value})
-		}
+		resources[i] = replacedResource(&req.Resources[i])
 	}
 	alterConfigs(b, r, resources, req.ValidateOnly, func() {
 		resp := kmsg.NewPtrAlterConfigsResponse()
 		for i := range resources {
-			out := kmsg.NewAlterConfigsResponseResource()
-			out.ResourceType, out.ResourceName = req.Resources[i].ResourceType, resources[i].name
-			out.ErrorCode, out.ErrorMessage = codeAndMessage(resources[i].err)
-			resp.Resources = append(resp.Resources, out)
+			resp.Resources = append(resp.Resources, replacedResult(&resources[i]))
 		}
 		r.Reply(resp)
 	})
+}
+
+func replacedResource(rr *kmsg.AlterConfigsRequestResource) alteredResource {
+	out := alteredResource{kind: int8(rr.ResourceType), name: rr.ResourceName, replace: true}
+	for _, c := range rr.Configs {
+		out.entries = append(out.entries, alteredEntry{name: c.Name, value: c.Value})
+	}
+	return out
+}
+
+func replacedResult(r *alteredResource) kmsg.AlterConfigsResponseResource {
+	out := kmsg.NewAlterConfigsResponseResource()
+	out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(r.kind), r.name
+	out.ErrorCode, out.ErrorMessage = codeAndMessage(r.err)
+	return out
 }

@@ -6,7 +6,6 @@ import (
 	"kserver/cluster/controller"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
-	"kserver/security/acl"
 	"kserver/security/sasl"
 )
 
@@ -20,20 +19,10 @@ func handle38CreateDelegationToken(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
-	requester, owner := r.Client.Principal, r.Client.Principal
-	if req.OwnerPrincipalName != nil && *req.OwnerPrincipalName != "" {
-		owner = protocol.Principal{Type: protocol.UserType, Name: *req.OwnerPrincipalName}
-		if req.OwnerPrincipalType != nil {
-			owner.Type = *req.OwnerPrincipalType
-		}
-	}
+	requester, owner := r.Client.Principal, tokenOwner(r, &req)
 	answer := func(t metadata.DelegationToken, err *protocol.Error) {
-		resp := kmsg.NewPtrCreateDelegationTokenResponse()
-		resp.PrincipalType, resp.PrincipalName = owner.Type, owner.Name
-		resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = requester.Type, requester.Name
-		if resp.ErrorCode, _ = codeAndMessage(err); err != nil {
-			resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = -1, -1, -1
-		} else {
+		resp := noToken(r, owner, codeOf(err))
+		if err == nil {
 			resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = t.Issued, t.Expires, t.Max
 			resp.TokenID, resp.HMAC = t.ID, sasl.TokenHMAC(b.Configs.Tokens.Secret, t.ID)
 		}
@@ -41,10 +30,6 @@ func handle38CreateDelegationToken(b *Broker, r *Request) {
 	}
 	if !r.Client.mayHaveTokens() {
 		answer(metadata.DelegationToken{}, &protocol.Error{Code: protocol.DelegationTokenRequestNotAllowed})
-		return
-	}
-	if owner.String() != requester.String() && !r.may(acl.CreateTokens, acl.User, owner.String()) {
-		answer(metadata.DelegationToken{}, &protocol.Error{Code: protocol.DelegationTokenAuthorizationFailed})
 		return
 	}
 	wanted := controller.NewToken{Owner: owner.String(), Requester: requester.String(), MaxLifetime: tokenMillis(req.MaxLifetimeMillis)}
@@ -56,6 +41,27 @@ func handle38CreateDelegationToken(b *Broker, r *Request) {
 		wanted.Renewers = append(wanted.Renewers, protocol.Principal{Type: renewer.PrincipalType, Name: renewer.PrincipalName}.String())
 	}
 	b.Controller.CreateToken(alterTimeout, wanted, onceTokenChanged(b, r, answer))
+}
+
+// tokenOwner is the owner that the request names, or else the client.
+func tokenOwner(r *Request, req *kmsg.CreateDelegationTokenRequest) protocol.Principal {
+	if req.OwnerPrincipalName == nil || *req.OwnerPrincipalName == "" {
+		return r.Client.Principal
+	}
+	owner := protocol.Principal{Type: protocol.UserType, Name: *req.OwnerPrincipalName}
+	if req.OwnerPrincipalType != nil {
+		owner.Type = *req.OwnerPrincipalType
+	}
+	return owner
+}
+
+// noToken is a response that has the principals and no token.
+func noToken(r *Request, owner protocol.Principal, code protocol.ErrorCode) *kmsg.CreateDelegationTokenResponse {
+	resp := kmsg.NewPtrCreateDelegationTokenResponse()
+	resp.ErrorCode, resp.PrincipalType, resp.PrincipalName = int16(code), owner.Type, owner.Name
+	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = r.Client.Principal.Type, r.Client.Principal.Name
+	resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = -1, -1, -1
+	return resp
 }
 
 // onceTokenChanged is onceChanged for a change of a token.

@@ -8,14 +8,13 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/protocol"
-	"kserver/security/acl"
 	"kserver/security/sasl"
 )
 
 // DescribeDelegationToken (key 41), versions 1-3.
 //
 // Shows the tokens that have not expired: all of them, or those that one of the named principals owns or
-// may renew. A client sees its own, those it may renew, and those it has a permission for. The
+// may renew. A client sees those it owns, requested or may renew, and those it has a permission for. The
 // answer has what clients log in with.
 // v2 flexible · v3 requester (KIP-373).
 func handle41DescribeDelegationToken(b *Broker, r *Request) {
@@ -32,8 +31,11 @@ func handle41DescribeDelegationToken(b *Broker, r *Request) {
 		resp.ErrorCode = int16(protocol.DelegationTokenAuthDisabled)
 	default:
 		now := time.Now().UnixMilli()
-		for _, t := range b.Image().DelegationTokens() {
-			if t.Expires >= now && (req.Owners == nil || ownedByAny(t, req.Owners)) && r.maySeeToken(t) {
+		owners := count(req.Owners, func(o *kmsg.DescribeDelegationTokenRequestOwner) string {
+			return protocol.Principal{Type: o.PrincipalType, Name: o.PrincipalName}.String()
+		})
+		for t := range r.visibleTokens(b.Image()) {
+			if t.Expires >= now && (req.Owners == nil || slices.ContainsFunc(holders(t), func(who string) bool { return owners[who] > 0 })) {
 				resp.TokenDetails = append(resp.TokenDetails, describeToken(t, secret))
 			}
 		}
@@ -41,20 +43,9 @@ func handle41DescribeDelegationToken(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// maySeeToken reports whether the client owns the token, may renew it, or has a permission to see it.
-func (r *Request) maySeeToken(t *metadata.DelegationToken) bool {
-	return ownsOrRenews(t, r.Client.Principal.String()) ||
-		r.maySee(acl.Describe, acl.DelegationToken, t.ID) || r.maySee(acl.DescribeTokens, acl.User, t.Owner)
-}
-
-func ownsOrRenews(t *metadata.DelegationToken, who string) bool {
-	return t.Owner == who || slices.Contains(t.Renewers, who)
-}
-
-func ownedByAny(t *metadata.DelegationToken, owners []kmsg.DescribeDelegationTokenRequestOwner) bool {
-	return slices.ContainsFunc(owners, func(o kmsg.DescribeDelegationTokenRequestOwner) bool {
-		return ownsOrRenews(t, protocol.Principal{Type: o.PrincipalType, Name: o.PrincipalName}.String())
-	})
+// holders are the principals that see a token without an ACL: its owner, requester and renewers.
+func holders(t *metadata.DelegationToken) []string {
+	return append([]string{t.Owner, t.Requester}, t.Renewers...)
 }
 
 func describeToken(t *metadata.DelegationToken, secret string) kmsg.DescribeDelegationTokenResponseTokenDetail {

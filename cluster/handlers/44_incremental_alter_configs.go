@@ -3,9 +3,7 @@ package handlers
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/metadata"
 	"kserver/protocol"
-	"kserver/security/acl"
 )
 
 // IncrementalAlterConfigs (key 44), versions 0-1 (KIP-339).
@@ -33,39 +31,43 @@ func handle44IncrementalAlterConfigs(b *Broker, r *Request) {
 func incrementallyAltered(req *kmsg.IncrementalAlterConfigsRequest) []alteredResource {
 	resources := make([]alteredResource, len(req.Resources))
 	for i := range req.Resources {
-		rr := &req.Resources[i]
-		resources[i] = alteredResource{kind: int8(rr.ResourceType), name: rr.ResourceName}
-		for _, c := range rr.Configs {
-			resources[i].entries = append(resources[i].entries, alteredEntry{name: c.Name, op: int8(c.Op), value: c.Value})
-		}
+		resources[i] = changedResource(&req.Resources[i])
 	}
 	return resources
 }
 
+func changedResource(rr *kmsg.IncrementalAlterConfigsRequestResource) alteredResource {
+	out := alteredResource{kind: int8(rr.ResourceType), name: rr.ResourceName}
+	for _, c := range rr.Configs {
+		out.entries = append(out.entries, alteredEntry{name: c.Name, op: int8(c.Op), value: c.Value})
+	}
+	return out
+}
+
 func incrementalAnswer(resources []alteredResource) kmsg.Response {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
-	for _, r := range resources {
-		out := kmsg.NewIncrementalAlterConfigsResponseResource()
-		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(r.kind), r.name
-		out.ErrorCode, out.ErrorMessage = codeAndMessage(r.err)
-		resp.Resources = append(resp.Resources, out)
+	for i := range resources {
+		resp.Resources = append(resp.Resources, changedResult(&resources[i]))
 	}
 	return resp
+}
+
+func changedResult(r *alteredResource) kmsg.IncrementalAlterConfigsResponseResource {
+	out := kmsg.NewIncrementalAlterConfigsResponseResource()
+	out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(r.kind), r.name
+	out.ErrorCode, out.ErrorMessage = codeAndMessage(r.err)
+	return out
 }
 
 // refuseCertificates answers a request for the controller if it names certificates that this broker cannot use; then nothing of
 // it is changed. Who may not change them hears that from the controller.
 func refuseCertificates(b *Broker, r *Request, req *kmsg.IncrementalAlterConfigsRequest) bool {
 	resources := incrementallyAltered(req)
-	refused := false
-	for i := range resources {
-		one := &resources[i]
-		if r.checkSettings(acl.AlterConfigs, metadata.ResourceType(one.kind), one.name) == nil {
-			one.err = one.checkCertificates(b)
-		}
-		refused = refused || one.err != nil
+	own := r.ownCertificates(b, resources)
+	if own == nil {
+		return false
 	}
-	if !refused {
+	if own.err = own.checkCertificates(b); own.err == nil {
 		return false
 	}
 	for i := range resources {

@@ -8,7 +8,6 @@ import (
 
 	"kserver/engine"
 	"kserver/protocol"
-	"kserver/security/acl"
 )
 
 // DescribeProducers (key 61), version 0 (KIP-664).
@@ -27,7 +26,7 @@ func handle61DescribeProducers(b *Broker, r *Request) {
 		for _, index := range req.Topics[i].Partitions {
 			result := kmsg.NewDescribeProducersResponseTopicPartition()
 			result.Partition = index
-			producers, err := partitionProducers(b, r, out.Topic, index)
+			producers, err := partitionProducers(b, out.Topic, index)
 			result.ErrorCode, result.ErrorMessage = codeAndMessage(err)
 			for _, p := range producers {
 				result.ActiveProducers = append(result.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
@@ -44,12 +43,9 @@ func handle61DescribeProducers(b *Broker, r *Request) {
 
 // partitionProducers are the producers of one partition, or Kafka's error: with a
 // message for what is wrong with the topic, with none for the partition.
-func partitionProducers(b *Broker, r *Request, topic string, index int32) ([]engine.ProducerInfo, *protocol.Error) {
+func partitionProducers(b *Broker, topic string, index int32) ([]engine.ProducerInfo, *protocol.Error) {
 	if err := protocol.ValidateTopicName(topic); err != nil {
 		return nil, &protocol.Error{Code: protocol.CodeOf(err), Message: *protocol.MessageOf(err)}
-	}
-	if !r.mayTopic(acl.Read, topic) {
-		return nil, &protocol.Error{Code: refusedTopic, Message: refusedTopic.Message()}
 	}
 	t, err := b.Replicas.Topic(topic)
 	if err != nil {

@@ -1,12 +1,6 @@
 package handlers
 
-import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kserver/cluster/txn"
-	"kserver/protocol"
-	"kserver/security/acl"
-)
+import "github.com/twmb/franz-go/pkg/kmsg"
 
 // ListTransactions (key 66), versions 0-2 (KIP-664).
 //
@@ -17,10 +11,6 @@ import (
 func handle66ListTransactions(b *Broker, r *Request) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	if !r.Decode(req) {
-		return
-	}
-	if txn.IsInquiry(req) && !r.mayCluster(acl.ClusterAction) {
-		r.Reply(Refusal(req, protocol.ClusterAuthorizationFailed))
 		return
 	}
 	r.Async()

@@ -79,8 +79,8 @@ func (p *describePage) all() {
 }
 
 func (p *describePage) addAll(topics iter.Seq[*metadata.Topic]) {
-	for t := range topics {
-		if p.r.maySee(acl.Describe, acl.Topic, t.Name) && !p.add(t.Name, t) {
+	for t := range p.r.visibleTopics(topics) {
+		if !p.add(t.Name, t) {
 			return
 		}
 	}
@@ -96,17 +96,12 @@ func (p *describePage) named(topics []kmsg.DescribeTopicPartitionsRequestTopic) 
 	slices.Sort(names)
 	names = slices.Compact(names)
 	var refused []kmsg.DescribeTopicPartitionsResponseTopic // on every page, as Kafka has them
-	names = slices.DeleteFunc(names, func(name string) bool {
-		if p.r.mayTopic(acl.Describe, name) {
-			return false
-		}
-		refused = append(refused, describedTopic(&name, refusedTopic))
-		return true
-	})
+	room := true
 	for _, name := range names {
-		t, _ := p.image.Topic(name)
-		if !p.add(name, t) {
-			break
+		if t, hidden := p.r.visibleTopic(p.image, name); hidden {
+			refused = append(refused, describedTopic(&name, refusedTopic))
+		} else if room {
+			room = p.add(name, t)
 		}
 	}
 	p.resp.Topics = append(p.resp.Topics, refused...)

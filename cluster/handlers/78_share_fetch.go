@@ -50,7 +50,7 @@ func handle78ShareFetch(b *Broker, r *Request) {
 	if !r.Decode(req) {
 		return
 	}
-	if err := b.checkShare(r, req.GroupID, req.MemberID); err != nil {
+	if err := b.checkShare(req.GroupID, req.MemberID); err != nil {
 		f.refuse(err)
 		return
 	}
@@ -83,15 +83,13 @@ func handle78ShareFetch(b *Broker, r *Request) {
 }
 
 // checkShare refuses requests of share groups that Kafka refuses.
-func (b *Broker) checkShare(r *Request, group, member *string) *protocol.Error {
+func (b *Broker) checkShare(group, member *string) *protocol.Error {
 	const mostMemberIDBytes = 36 // a UUID as text
 	switch {
 	case b.Image().Features()[metadata.ShareFeature] < 1:
 		return &protocol.Error{Code: protocol.UnsupportedVersion}
 	case group == nil:
 		return protocol.Errorf(protocol.InvalidRequest, "Invalid group id in the request.")
-	case !r.may(acl.Read, acl.Group, *group):
-		return protocol.Errorf(refusedGroup, "%s", refusedGroup.Message())
 	case member == nil, *member == "", len(*member) > mostMemberIDBytes:
 		return protocol.Errorf(protocol.InvalidRequest, "Invalid member id in the request.")
 	}
@@ -155,8 +153,8 @@ func (b *Broker) acknowledge(r *Request, group, member string, a *shareAcks, ren
 		done(protocol.Errorf(protocol.InvalidRequest, "%s", protocol.InvalidRequest.Message()))
 		return
 	}
-	if !r.mayTopicOrID(acl.Read, "", a.id.Topic) {
-		done(errRefusedTopic)
+	if err := r.checkTopicID(acl.Read, a.id.Topic); err != nil {
+		done(err)
 		return
 	}
 	b.Shares.Acknowledge(state.Key{Group: group, Topic: a.id.Topic, Partition: a.id.Partition}, member, a.batches, done)
@@ -188,8 +186,7 @@ func (f *shareFetch) resolve() {
 	}
 	f.parts, f.results = make([]*share.Partition, len(f.ids)), make([]share.Fetched, len(f.ids))
 	for i, id := range f.ids {
-		if !f.r.mayTopicOrID(acl.Read, "", id.Topic) {
-			f.results[i].Err = errRefusedTopic
+		if f.results[i].Err = f.r.checkTopicID(acl.Read, id.Topic); f.results[i].Err != nil {
 			continue
 		}
 		f.parts[i], f.results[i].Err = f.b.Shares.Partition(state.Key{Group: f.group, Topic: id.Topic, Partition: id.Partition})

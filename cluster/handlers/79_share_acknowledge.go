@@ -24,7 +24,7 @@ func handle79ShareAcknowledge(b *Broker, r *Request) {
 	}
 	r.Async()
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
-	err := b.checkShare(r, req.GroupID, req.MemberID)
+	err := b.checkShare(req.GroupID, req.MemberID)
 	if err == nil {
 		err = b.Shares.Acknowledging(*req.GroupID, *req.MemberID, req.ShareSessionEpoch)
 	}

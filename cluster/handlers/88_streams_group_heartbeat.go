@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/protocol"
-	"kserver/security/acl"
 )
 
 // StreamsGroupHeartbeat (key 88), version 0.
@@ -22,32 +21,25 @@ func handle88StreamsGroupHeartbeat(b *Broker, r *Request) {
 	if !r.Decode(req) {
 		return
 	}
-	refuse := func(code protocol.ErrorCode, message *string) {
-		resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
-		resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
-		resp.ErrorCode, resp.ErrorMessage = int16(code), message
-		r.Reply(resp)
-	}
 	if !b.enabled(r.Key) {
-		refuse(protocol.UnsupportedVersion, nil)
-		return
-	}
-	if !r.may(acl.Read, acl.Group, req.Group) {
-		refuse(refusedGroup, nil)
+		r.Reply(streamsRefusal(protocol.UnsupportedVersion, nil))
 		return
 	}
 	if req.Topology != nil {
 		if why := badTopologyNames(req.Topology); why != "" {
-			refuse(protocol.StreamsInvalidTopology, &why)
-			return
-		}
-		if !r.mayAllTopics(slices.Collect(topologyNames(req.Topology))) {
-			refuse(refusedTopic, nil)
+			r.Reply(streamsRefusal(protocol.StreamsInvalidTopology, &why))
 			return
 		}
 	}
 	r.Async()
 	b.Groups.StreamsGroupHeartbeat(groupClient(r), req, func(resp *kmsg.StreamsGroupHeartbeatResponse) { r.Reply(resp) })
+}
+
+func streamsRefusal(code protocol.ErrorCode, message *string) kmsg.Response {
+	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
+	resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
+	resp.ErrorCode, resp.ErrorMessage = int16(code), message
+	return resp
 }
 
 // badTopologyNames says what is wrong with the names of a topology's topics, "" if nothing is.

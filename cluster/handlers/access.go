@@ -33,7 +33,10 @@ func (a *API) Run(b *Broker, r *Request) {
 			r.access.changes = b.Audit
 		}
 	case r.Client.From == Clients:
-		handle = forward // the active controller judges it
+		handle = forward
+		if b.Authorizer != nil && !r.Client.Own {
+			r.access.broker, r.access.forwarded = b, true
+		}
 	default:
 		handle = notController
 	}
@@ -48,11 +51,22 @@ func notController(_ *Broker, r *Request) {
 	}
 }
 
-// access is what a Request needs to judge its client. Decode asks check about what it has decoded, so that a handler gets
-// only what its client may ask for, and Reply completes the answer. Handlers themselves ask where that is not enough.
+// access authorizes a request. Only the files access*.go ask the authorizer, and a handler gets at a
+// resource in one of two ways:
+//
+//   - Decode runs the API's check, which removes every entry that is not authorized. The handler
+//     never sees such an entry, and Reply adds its error to the response.
+//   - Where entries are not decoded that way (Produce, Fetch) or are not all in the request (all
+//     topics, a session), the handler uses a lookup of access_lookup.go, which returns only
+//     authorized resources.
+//
+// Whether an entry passes depends on the ACLs alone. That it is also a duplicate or malformed, which
+// Kafka often reports first, only selects the error of an entry that is refused anyway.
 type access struct {
 	// broker has the authorizer and the rules; nil lets the client do everything.
 	broker *Broker
+	// forwarded is set when the active controller authorizes the request: Decode leaves it whole.
+	forwarded bool
 	// complete adds to the answer what the client was refused, and takes out of it what the client may not see.
 	complete []func(kmsg.Response)
 	// changes is told what the request changes; nil for those that change nothing.
@@ -112,20 +126,34 @@ func (r *Request) admit(req kmsg.Request) bool {
 	if log := r.access.changes; log != nil {
 		r.auditChange(log, req)
 	}
-	if r.access.broker == nil {
-		return true
+	if refusal := r.authorize(req); refusal != nil {
+		r.Reply(refusal)
+		return false
 	}
-	var refusal kmsg.Response
+	return true
+}
+
+// authorize runs the check of the request's API. An API without one needs the operation of its row on
+// the cluster, so a missing check refuses too much and never too little.
+func (r *Request) authorize(req kmsg.Request) kmsg.Response {
+	if r.access.broker == nil || r.access.forwarded {
+		return nil
+	}
 	if check, ok := checks[r.Key]; ok {
-		refusal = check(r, req)
-	} else if a := Lookup(r.Key); a.Resource == acl.Cluster && !r.mayCluster(a.Operation) {
-		refusal = refused(req, protocol.ClusterAuthorizationFailed)
+		return check(r, req)
 	}
-	if refusal == nil {
-		return true
+	if op := Lookup(r.Key).Operation; op != 0 && !r.mayCluster(op) {
+		return refused(req, protocol.ClusterAuthorizationFailed)
 	}
-	r.Reply(refusal)
-	return false
+	return nil
+}
+
+// unlessDisabled is the error of a refused request: code, or UNSUPPORTED_VERSION while its feature is off.
+func (r *Request) unlessDisabled(code protocol.ErrorCode) protocol.ErrorCode {
+	if !r.access.broker.enabled(r.Key) {
+		return protocol.UnsupportedVersion
+	}
+	return code
 }
 
 // completed has a function look at the answer before it is sent.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/security/acl"
 )
@@ -19,12 +18,12 @@ func of[Q kmsg.Request](f func(*Request, Q) kmsg.Response) check {
 }
 
 // checks say what requests need beyond the operation of their row on the whole cluster, as Kafka's KafkaApis and
-// ControllerApis do. inHandler are those that are judged where they are carried out.
+// ControllerApis do. The handlers marked byLookup find their resources through access_lookup.go.
 var checks = map[int16]check{
-	0:  inHandler,
+	0:  byLookup,
 	1:  checkMetadataFetch,
 	2:  of(checkListOffsets),
-	3:  inHandler,
+	3:  byLookup,
 	8:  of(checkOffsetCommit),
 	9:  of(checkOffsetFetch),
 	10: of(checkFindCoordinator),
@@ -44,33 +43,35 @@ var checks = map[int16]check{
 	26: of(func(r *Request, q *kmsg.EndTxnRequest) kmsg.Response { return r.checkTransaction(q, q.TransactionalID) }),
 	27: checkWriteTxnMarkers,
 	28: of(checkTxnOffsetCommit),
-	32: inHandler,
-	33: inHandler,
+	32: of(checkDescribeConfigs),
+	33: of(checkAlterConfigs),
 	34: of(checkAlterReplicaLogDirs),
 	37: of(checkCreatePartitions),
+	38: of(checkCreateDelegationToken),
+	41: byLookup,
 	42: of(checkDeleteGroups),
-	44: inHandler,
+	44: of(checkIncrementalAlterConfigs),
 	47: of(checkOffsetDelete),
 	55: checkDescribeQuorum,
 	60: checkDescribeCluster,
-	61: inHandler,
+	61: of(checkDescribeProducers),
 	65: of(checkDescribeTransactions),
 	66: of(checkListTransactions),
 	68: of(checkConsumerGroupHeartbeat),
 	69: of(checkConsumerGroupDescribe),
-	75: inHandler,
+	75: byLookup,
 	76: of(checkShareGroupHeartbeat),
 	77: of(checkShareGroupDescribe),
-	78: inHandler,
-	79: inHandler,
-	88: inHandler,
+	78: of(checkShareFetch),
+	79: of(checkShareAcknowledge),
+	88: of(checkStreamsGroupHeartbeat),
 	89: of(checkStreamsGroupDescribe),
 	90: of(checkDescribeShareGroupOffsets),
 	91: of(checkAlterShareGroupOffsets),
 	92: of(checkDeleteShareGroupOffsets),
 }
 
-func inHandler(*Request, kmsg.Request) kmsg.Response { return nil }
+func byLookup(*Request, kmsg.Request) kmsg.Response { return nil }
 
 // failed is an answer that says nothing but an error for the whole request.
 func failed(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
@@ -125,6 +126,45 @@ func withhold[T any](r *Request, req kmsg.Request, list *[]T, code protocol.Erro
 		}
 	})
 	return len(kept) > 0
+}
+
+// screen is withhold for entries whose errors differ. refusal returns the result of an entry that is
+// refused, and nil for one that passes. results finds the list of results in a response. If the handler
+// gives one result for each entry, the response is in the order of the request.
+func screen[T, A any, R kmsg.Response](r *Request, list *[]T, results func(R) *[]A, refusal func(*T) *A) (left bool) {
+	var kept []T
+	var refusals []A
+	var places []int // of refusals, in the request
+	for i := range *list {
+		if a := refusal(&(*list)[i]); a != nil {
+			refusals, places = append(refusals, *a), append(places, i)
+		} else {
+			kept = append(kept, (*list)[i])
+		}
+	}
+	if len(refusals) == 0 {
+		return true
+	}
+	*list = kept
+	r.completed(func(resp kmsg.Response) {
+		to := results(resp.(R))
+		rest, merged := *to, make([]A, 0, len(*to)+len(refusals))
+		for i, place := range places {
+			n := min(max(place-len(merged), 0), len(rest))
+			merged, rest = append(append(merged, rest[:n]...), refusals[i]), rest[n:]
+		}
+		*to = append(merged, rest...)
+	})
+	return len(kept) > 0
+}
+
+// count returns how often each key occurs in a list.
+func count[T any, K comparable](list []T, key func(*T) K) map[K]int {
+	times := make(map[K]int, len(list))
+	for i := range list {
+		times[key(&list[i])]++
+	}
+	return times
 }
 
 // addLists appends the lists of one answer to those of another of the same type.
@@ -186,20 +226,14 @@ func checkDescribeCluster(r *Request, req kmsg.Request) kmsg.Response {
 	return failed(req, protocol.ClusterAuthorizationFailed)
 }
 
-// checkSettings refuses to show or change the settings of a resource to who may not. Those of brokers and of clients' metrics
-// belong to the cluster.
-func (r *Request) checkSettings(op acl.Operation, kind metadata.ResourceType, name string) *protocol.Error {
-	of, code := acl.Cluster, protocol.ClusterAuthorizationFailed
-	switch kind {
-	case metadata.ResourceTopic:
-		of, code = acl.Topic, refusedTopic
-	case metadata.ResourceGroup:
-		of, code = acl.Group, refusedGroup
-	default:
-		name = acl.ClusterName
-	}
-	if r.may(op, of, name) {
+// checkCreateDelegationToken requires a permission for a token of another owner.
+func checkCreateDelegationToken(r *Request, req *kmsg.CreateDelegationTokenRequest) kmsg.Response {
+	owner := tokenOwner(r, req)
+	if owner.String() == r.Client.Principal.String() || r.may(acl.CreateTokens, acl.User, owner.String()) {
 		return nil
 	}
-	return &protocol.Error{Code: code, Message: code.Message()}
+	if !r.Client.mayHaveTokens() {
+		return noToken(r, owner, protocol.DelegationTokenRequestNotAllowed)
+	}
+	return noToken(r, owner, protocol.DelegationTokenAuthorizationFailed)
 }

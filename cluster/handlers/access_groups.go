@@ -21,12 +21,15 @@ func (r *Request) checkGroup(req kmsg.Request, op acl.Operation, group string) k
 	return failed(req, refusedGroup)
 }
 
-// checkSyncGroup leaves a request that lacks its protocol to the coordinator, which refuses it before it looks at the group.
+// checkSyncGroup reports a missing protocol before a missing permission, as Kafka does.
 func checkSyncGroup(r *Request, req *kmsg.SyncGroupRequest) kmsg.Response {
-	if r.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
+	switch {
+	case r.may(acl.Read, acl.Group, req.Group):
 		return nil
+	case r.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil):
+		return failed(req, protocol.InconsistentGroupProtocol)
 	}
-	return r.checkGroup(req, acl.Read, req.Group)
+	return failed(req, refusedGroup)
 }
 
 // withholdGroups takes out of a request the groups that the client may not ask for. refused makes their part of the answer.
@@ -205,105 +208,6 @@ func checkDeleteGroups(r *Request, req *kmsg.DeleteGroupsRequest) kmsg.Response 
 	return answered(req, left)
 }
 
-// The offsets of groups.
-
-func checkOffsetCommit(r *Request, req *kmsg.OffsetCommitRequest) kmsg.Response {
-	if !r.may(acl.Read, acl.Group, req.Group) {
-		return refused(req, refusedGroup)
-	}
-	return answered(req, withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetCommitRequestTopic) bool {
-		return r.mayTopicOrID(acl.Read, t.Topic, t.TopicID)
-	}))
-}
-
-func checkOffsetDelete(r *Request, req *kmsg.OffsetDeleteRequest) kmsg.Response {
-	if refusal := r.checkGroup(req, acl.Delete, req.Group); refusal != nil {
-		return refusal
-	}
-	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetDeleteRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) })
-	return nil
-}
-
-// checkOffsetFetch hides the offsets of topics that the client may not see, where it asks for those of all.
-func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
-	if r.Version < 8 {
-		return checkOffsetFetchOne(r, req)
-	}
-	var refused []kmsg.OffsetFetchResponseGroup
-	withheld := make(map[string][]kmsg.OffsetFetchResponseGroupTopic) // by group
-	hide := make(map[string]bool)
-	groups := req.Groups[:0]
-	for _, g := range req.Groups {
-		if !r.may(acl.Describe, acl.Group, g.Group) {
-			out := kmsg.NewOffsetFetchResponseGroup()
-			out.Group, out.ErrorCode = g.Group, int16(refusedGroup)
-			refused = append(refused, out)
-			continue
-		}
-		hide[g.Group] = g.Topics == nil
-		if g.Topics != nil {
-			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
-				if r.mayTopicOrID(acl.Describe, t.Topic, t.TopicID) {
-					return false
-				}
-				out := kmsg.NewOffsetFetchResponseGroupTopic()
-				out.Topic, out.TopicID = t.Topic, t.TopicID
-				for _, index := range t.Partitions {
-					p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-					p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = index, -1, -1, new(string), int16(refusedTopic)
-					out.Partitions = append(out.Partitions, p)
-				}
-				withheld[g.Group] = append(withheld[g.Group], out)
-				return true
-			})
-		}
-		groups = append(groups, g)
-	}
-	req.Groups = groups
-	r.completed(func(resp kmsg.Response) {
-		o := resp.(*kmsg.OffsetFetchResponse)
-		for i := range o.Groups {
-			g := &o.Groups[i]
-			if g.ErrorCode != 0 {
-				continue
-			}
-			if hide[g.Group] {
-				g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
-					known, ok := r.access.broker.Image().TopicByID(t.TopicID)
-					if ok {
-						t.Topic = known.Name
-					}
-					return !r.maySee(acl.Describe, acl.Topic, t.Topic)
-				})
-			}
-			g.Topics = append(g.Topics, withheld[g.Group]...)
-		}
-		o.Groups = append(o.Groups, refused...)
-	})
-	return answered(req, len(groups) > 0 || len(refused) == 0)
-}
-
-// checkOffsetFetchOne is checkOffsetFetch of the versions that ask for one group.
-func checkOffsetFetchOne(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
-	switch {
-	case !r.may(acl.Describe, acl.Group, req.Group) && r.Version < 2:
-		return refused(req, refusedGroup)
-	case !r.may(acl.Describe, acl.Group, req.Group):
-		return failed(req, refusedGroup)
-	case req.Topics != nil:
-		withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetFetchRequestTopic) bool { return r.mayTopic(acl.Describe, t.Topic) })
-		if req.Topics == nil {
-			req.Topics = []kmsg.OffsetFetchRequestTopic{} // null asks for all
-		}
-	default:
-		r.completed(func(resp kmsg.Response) {
-			o := resp.(*kmsg.OffsetFetchResponse)
-			o.Topics = slices.DeleteFunc(o.Topics, func(t kmsg.OffsetFetchResponseTopic) bool { return !r.maySee(acl.Describe, acl.Topic, t.Topic) })
-		})
-	}
-	return nil
-}
-
 // The heartbeats of groups whose coordinator assigns partitions. Members name only topics that they may see.
 
 func checkConsumerGroupHeartbeat(r *Request, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
@@ -316,85 +220,44 @@ func checkShareGroupHeartbeat(r *Request, req *kmsg.ShareGroupHeartbeatRequest) 
 
 func (r *Request) checkHeartbeat(req kmsg.Request, group string, topics []string) kmsg.Response {
 	switch {
-	case !r.access.broker.enabled(r.Key): // the handler says so
-		return nil
 	case !r.may(acl.Read, acl.Group, group):
-		return failed(req, refusedGroup)
+		return failed(req, r.unlessDisabled(refusedGroup))
 	case !r.mayAllTopics(topics):
-		return failed(req, refusedTopic)
+		return failed(req, r.unlessDisabled(refusedTopic))
 	}
 	return nil
 }
 
-// The offsets of share groups.
-
-func checkDescribeShareGroupOffsets(r *Request, req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
-	if !r.access.broker.enabled(r.Key) {
+func checkStreamsGroupHeartbeat(r *Request, req *kmsg.StreamsGroupHeartbeatRequest) kmsg.Response {
+	switch {
+	case !r.may(acl.Read, acl.Group, req.Group):
+		return streamsRefusal(r.unlessDisabled(refusedGroup), nil)
+	case req.Topology == nil || r.mayAllTopics(slices.Collect(topologyNames(req.Topology))):
 		return nil
 	}
-	var refused []kmsg.DescribeShareGroupOffsetsResponseGroup
-	withheld := make(map[string][]kmsg.DescribeShareGroupOffsetsResponseGroupTopic) // by group
-	req.Groups = slices.DeleteFunc(req.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
-		if r.may(acl.Describe, acl.Group, g.GroupID) {
-			return false
-		}
-		out := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
-		out.GroupID, out.ErrorCode = g.GroupID, int16(refusedGroup)
-		refused = append(refused, out)
-		return true
-	})
-	for i := range req.Groups {
-		g := &req.Groups[i]
-		g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.DescribeShareGroupOffsetsRequestGroupTopic) bool {
-			if r.mayTopic(acl.Describe, t.Topic) {
-				return false
-			}
-			out := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
-			out.Topic = t.Topic
-			for _, index := range t.Partitions {
-				p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
-				p.Partition, p.StartOffset, p.Lag = index, -1, -1
-				p.ErrorCode, p.ErrorMessage = int16(refusedTopic), new(refusedTopic.Message())
-				out.Partitions = append(out.Partitions, p)
-			}
-			withheld[g.GroupID] = append(withheld[g.GroupID], out)
-			return true
-		})
+	if why := badTopologyNames(req.Topology); why != "" {
+		return streamsRefusal(r.unlessDisabled(protocol.StreamsInvalidTopology), &why)
 	}
-	r.completed(func(resp kmsg.Response) {
-		d := resp.(*kmsg.DescribeShareGroupOffsetsResponse)
-		for i := range d.Groups {
-			if g := &d.Groups[i]; g.ErrorCode == 0 {
-				g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
-					return !r.maySee(acl.Describe, acl.Topic, t.Topic)
-				})
-				g.Topics = append(g.Topics, withheld[g.GroupID]...)
-			}
-		}
-		d.Groups = append(d.Groups, refused...)
-	})
-	return answered(req, len(req.Groups) > 0 || len(refused) == 0)
+	return streamsRefusal(r.unlessDisabled(refusedTopic), nil)
 }
 
-func checkAlterShareGroupOffsets(r *Request, req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
-	if !r.access.broker.enabled(r.Key) {
-		return nil
-	}
-	if refusal := r.checkGroup(req, acl.Read, req.GroupID); refusal != nil {
-		return refusal
-	}
-	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) })
-	return nil
+// The topics of a share session are authorized each time they are used, by checkTopicID.
+
+func checkShareFetch(r *Request, req *kmsg.ShareFetchRequest) kmsg.Response {
+	return r.checkShareSession(req, req.GroupID)
 }
 
-func checkDeleteShareGroupOffsets(r *Request, req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.Response {
-	if !r.access.broker.enabled(r.Key) {
-		return nil
+func checkShareAcknowledge(r *Request, req *kmsg.ShareAcknowledgeRequest) kmsg.Response {
+	return r.checkShareSession(req, req.GroupID)
+}
+
+func (r *Request) checkShareSession(req kmsg.Request, group *string) kmsg.Response {
+	switch {
+	case group == nil:
+		return failed(req, r.unlessDisabled(protocol.InvalidRequest))
+	case !r.may(acl.Read, acl.Group, *group):
+		return failed(req, r.unlessDisabled(refusedGroup))
 	}
-	if refusal := r.checkGroup(req, acl.Delete, req.GroupID); refusal != nil {
-		return refusal
-	}
-	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) })
 	return nil
 }
 
@@ -407,10 +270,14 @@ func checkFindCoordinator(r *Request, req *kmsg.FindCoordinatorRequest) kmsg.Res
 	case coordinator.KeyTransaction:
 		kind, refused = acl.TransactionalID, protocol.TransactionalIDAuthorizationFailed
 	default:
-		if r.Version < 6 || r.mayCluster(acl.ClusterAction) {
+		if r.mayCluster(acl.ClusterAction) {
 			return nil
 		}
-		return foundCoordinators(r.Version, coordinator.NotFound(req.CoordinatorKeys, protocol.ClusterAuthorizationFailed))
+		code := protocol.ClusterAuthorizationFailed
+		if r.Version < 6 { // which has no other key type
+			code = protocol.InvalidRequest
+		}
+		return foundCoordinators(r.Version, coordinator.NotFound(coordinatorKeys(req), code))
 	}
 	if r.Version < 4 {
 		if r.may(acl.Describe, kind, req.CoordinatorKey) {
@@ -435,5 +302,5 @@ func checkFindCoordinator(r *Request, req *kmsg.FindCoordinatorRequest) kmsg.Res
 			}
 		})
 	}
-	return answered(req, len(req.CoordinatorKeys) > 0 || len(withheld) == 0)
+	return answered(req, len(req.CoordinatorKeys) > 0) // even without keys the handler would create the internal topic
 }

@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/protocol"
@@ -15,21 +17,6 @@ var errRefusedTopic = protocol.Errorf(refusedTopic, "%s", refusedTopic.Message()
 
 func (r *Request) mayTopic(op acl.Operation, name string) bool { return r.may(op, acl.Topic, name) }
 
-// mayTopicOrID is mayTopic, of a topic that newer requests name by its id. An id that no topic has is left to the handler.
-func (r *Request) mayTopicOrID(op acl.Operation, name string, id [16]byte) bool {
-	if r.access.broker == nil {
-		return true
-	}
-	if id != [16]byte{} {
-		t, ok := r.access.broker.Image().TopicByID(id)
-		if !ok {
-			return true
-		}
-		name = t.Name
-	}
-	return r.mayTopic(op, name)
-}
-
 // mayAllTopics reports whether the client may see all topics that it names. It looks at each.
 func (r *Request) mayAllTopics(names []string) bool {
 	all := true
@@ -39,7 +26,11 @@ func (r *Request) mayAllTopics(names []string) bool {
 	return all
 }
 
+// checkListOffsets lets followers ask about all topics: one that is behind its leader's log start needs that.
 func checkListOffsets(r *Request, req *kmsg.ListOffsetsRequest) kmsg.Response {
+	if req.ReplicaID >= 0 && r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+		return nil
+	}
 	return answered(req, withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.ListOffsetsRequestTopic) bool {
 		return r.mayTopic(acl.Describe, t.Topic)
 	}))
@@ -61,100 +52,157 @@ func checkOffsetForLeaderEpoch(r *Request, req *kmsg.OffsetForLeaderEpochRequest
 	}))
 }
 
-// checkCreateTopics also hides the settings of new topics from who may not see them. A topic that is named twice, or that
-// nobody may create, is the controller's to refuse.
-func checkCreateTopics(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
-	times := make(map[string]int, len(req.Topics))
-	for i := range req.Topics {
-		times[req.Topics[i].Topic]++
-	}
-	all := r.maySee(acl.Create, acl.Cluster, acl.ClusterName)
-	left := withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.CreateTopicsRequestTopic) bool {
-		return all || times[t.Topic] > 1 || t.Topic == protocol.ClusterMetadataTopic || r.mayTopic(acl.Create, t.Topic)
-	})
-	r.completed(func(resp kmsg.Response) {
-		topics := resp.(*kmsg.CreateTopicsResponse).Topics
-		for i := range topics {
-			t := &topics[i]
-			switch {
-			case t.ErrorCode == int16(refusedTopic):
-				t.ErrorMessage = new("Authorization failed.")
-			case t.ErrorCode == 0 && r.Version >= 5 && !r.maySee(acl.DescribeConfigs, acl.Topic, t.Topic):
-				t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor, t.Configs = int16(refusedTopic), -1, -1, []kmsg.CreateTopicsResponseTopicConfig{}
-			}
-		}
-	})
-	return answered(req, left)
-}
-
-func checkCreatePartitions(r *Request, req *kmsg.CreatePartitionsRequest) kmsg.Response {
-	times := make(map[string]int, len(req.Topics))
-	for i := range req.Topics {
-		times[req.Topics[i].Topic]++
-	}
-	return answered(req, withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.CreatePartitionsRequestTopic) bool {
-		return times[t.Topic] > 1 || r.mayTopic(acl.Alter, t.Topic)
+func checkDescribeProducers(r *Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
+	return answered(req, withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.DescribeProducersRequestTopic) bool {
+		return r.mayTopic(acl.Read, t.Topic)
 	}))
 }
 
-// checkDeleteTopics tells the name of a topic that was asked for by id only to who may describe it.
+// Kafka reports these mistakes in an entry whether it is authorized or not.
+var (
+	errDuplicateName = protocol.Errorf(protocol.InvalidRequest, "Duplicate topic name.")
+	errDuplicateID   = protocol.Errorf(protocol.InvalidRequest, "Duplicate topic id.")
+	errNoNameNorID   = protocol.Errorf(protocol.InvalidRequest, "Neither topic name nor id were specified.")
+	errNameAndID     = protocol.Errorf(protocol.InvalidRequest, "You may not specify both topic name and topic id.")
+	errMetadataTopic = protocol.Errorf(protocol.InvalidRequest, "Creation of internal topic %s is prohibited.", protocol.ClusterMetadataTopic)
+)
+
+// withoutRefusedRepeats removes all but the first of the entries with one key, unless they are authorized:
+// Kafka answers a repeated topic once. It returns how often each key occurred.
+func withoutRefusedRepeats[T any, K comparable](list *[]T, key func(*T) K, authorized func(*T) bool) map[K]int {
+	times := make(map[K]int, len(*list))
+	*list = slices.DeleteFunc(*list, func(e T) bool {
+		k := key(&e)
+		times[k]++
+		return times[k] > 1 && !authorized(&e)
+	})
+	return times
+}
+
+// checkCreateTopics also hides the settings of new topics from a client that may not describe them.
+func checkCreateTopics(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
+	type entry = kmsg.CreateTopicsRequestTopic
+	type result = kmsg.CreateTopicsResponseTopic
+	r.completed(func(resp kmsg.Response) {
+		topics := resp.(*kmsg.CreateTopicsResponse).Topics
+		for i := range topics {
+			if t := &topics[i]; t.ErrorCode == 0 && r.Version >= 5 && !r.maySee(acl.DescribeConfigs, acl.Topic, t.Topic) {
+				t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor = int16(refusedTopic), -1, -1
+				t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+			}
+		}
+	})
+	authorized := func(t *entry) bool { return r.mayCreateTopic(t.Topic) }
+	times := withoutRefusedRepeats(&req.Topics, func(t *entry) string { return t.Topic }, authorized)
+	results := func(resp *kmsg.CreateTopicsResponse) *[]result { return &resp.Topics }
+	return answered(req, screen(r, &req.Topics, results, func(t *entry) *result {
+		if authorized(t) {
+			return nil
+		}
+		err := protocol.Errorf(refusedTopic, "Authorization failed.")
+		if times[t.Topic] > 1 {
+			err = errDuplicateName
+		} else if t.Topic == protocol.ClusterMetadataTopic {
+			err = errMetadataTopic
+		}
+		out := kmsg.NewCreateTopicsResponseTopic()
+		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, int16(err.Code), &err.Message
+		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+		return &out
+	}))
+}
+
+func checkCreatePartitions(r *Request, req *kmsg.CreatePartitionsRequest) kmsg.Response {
+	type entry = kmsg.CreatePartitionsRequestTopic
+	type result = kmsg.CreatePartitionsResponseTopic
+	authorized := func(t *entry) bool { return r.mayTopic(acl.Alter, t.Topic) }
+	times := withoutRefusedRepeats(&req.Topics, func(t *entry) string { return t.Topic }, authorized)
+	results := func(resp *kmsg.CreatePartitionsResponse) *[]result { return &resp.Topics }
+	return answered(req, screen(r, &req.Topics, results, func(t *entry) *result {
+		if authorized(t) {
+			return nil
+		}
+		err := errRefusedTopic
+		if times[t.Topic] > 1 {
+			err = errDuplicateName
+		}
+		return &result{Topic: t.Topic, ErrorCode: int16(err.Code), ErrorMessage: &err.Message}
+	}))
+}
+
+// deletion is an entry of DeleteTopics as a map key.
+type deletion struct {
+	name  string
+	named bool
+	id    [16]byte
+}
+
+func deletionOf(t *kmsg.DeleteTopicsRequestTopic) deletion {
+	if t.Topic == nil {
+		return deletion{id: t.TopicID}
+	}
+	return deletion{name: *t.Topic, named: true, id: t.TopicID}
+}
+
+func (d deletion) hasID() bool { return d.id != [16]byte{} }
+
+// checkDeleteTopics passes an entry that names exactly one topic, if the client may delete that topic.
 func checkDeleteTopics(r *Request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
-	if !r.access.broker.Configs.Topics.Delete || r.maySee(acl.Delete, acl.Cluster, acl.ClusterName) {
+	type entry = kmsg.DeleteTopicsRequestTopic
+	type result = kmsg.DeleteTopicsResponseTopic
+	switch disabled := !r.access.broker.Configs.Topics.Delete; {
+	case disabled && r.Version < 3:
+		return Refusal(req, protocol.InvalidRequest)
+	case disabled:
+		return Refusal(req, protocol.TopicDeletionDisabled)
+	case r.maySee(acl.Delete, acl.Cluster, acl.ClusterName):
 		return nil
 	}
-	image := r.access.broker.Image()
-	var refused []kmsg.DeleteTopicsResponseTopic
-	refuse := func(name *string, id [16]byte) {
-		t := kmsg.NewDeleteTopicsResponseTopic()
-		t.Topic, t.TopicID, t.ErrorCode, t.ErrorMessage = name, id, int16(refusedTopic), new(refusedTopic.Message())
-		refused = append(refused, t)
-	}
-	times := make(map[string]int)
-	for _, name := range req.TopicNames {
-		times[name]++
-	}
-	for i := range req.Topics {
-		if name := req.Topics[i].Topic; name != nil {
-			times[*name]++
+	authorized := func(t *entry) bool {
+		d := deletionOf(t)
+		if d.named {
+			return !d.hasID() && r.mayTopic(acl.Delete, d.name)
 		}
+		return r.checkTopicID(acl.Delete, d.id) == nil
 	}
-	// mayName judges a topic by name. One that is not there is told to who may describe it.
-	mayName := func(name string) bool {
-		_, there := image.Topic(name)
-		if times[name] > 1 || r.mayTopic(acl.Delete, name) || !there && r.maySee(acl.Describe, acl.Topic, name) {
-			return true
+	topics := deletedTopics(req)
+	times := withoutRefusedRepeats(&topics, deletionOf, authorized)
+	results := func(resp *kmsg.DeleteTopicsResponse) *[]result { return &resp.Topics }
+	left := screen(r, &topics, results, func(t *entry) *result {
+		if authorized(t) {
+			return nil
 		}
-		refuse(&name, [16]byte{})
-		return false
-	}
-	var names []string
-	for _, name := range req.TopicNames {
-		if mayName(name) {
-			names = append(names, name)
-		}
-	}
-	var topics []kmsg.DeleteTopicsRequestTopic
-	for _, t := range req.Topics {
-		known, there := image.TopicByID(t.TopicID)
-		switch {
-		case t.Topic != nil && t.TopicID == [16]byte{}:
-			if !mayName(*t.Topic) {
-				continue
-			}
-		case t.Topic == nil && there && !r.mayTopic(acl.Delete, known.Name):
-			var name *string
-			if r.maySee(acl.Describe, acl.Topic, known.Name) {
-				name = &known.Name
-			}
-			refuse(name, t.TopicID)
-			continue
-		}
-		topics = append(topics, t)
-	}
-	req.TopicNames, req.Topics = names, topics
-	r.completed(func(resp kmsg.Response) {
-		d := resp.(*kmsg.DeleteTopicsResponse)
-		d.Topics = append(d.Topics, refused...)
+		name, err := r.whyNotDeleted(deletionOf(t), times[deletionOf(t)] > 1)
+		return &result{Topic: name, TopicID: t.TopicID, ErrorCode: int16(err.Code), ErrorMessage: &err.Message}
 	})
-	return answered(req, len(names)+len(topics) > 0 || len(refused) == 0)
+	req.TopicNames, req.Topics = nil, topics
+	return answered(req, left)
+}
+
+// whyNotDeleted is the error of a refused entry, and the topic name to report with it. Only a client that
+// may describe a topic learns its name, or that there is no such topic.
+func (r *Request) whyNotDeleted(d deletion, repeated bool) (*string, *protocol.Error) {
+	image := r.access.broker.Image()
+	if d.named {
+		switch _, exists := image.Topic(d.name); {
+		case d.hasID():
+			return &d.name, errNameAndID
+		case repeated:
+			return &d.name, errDuplicateName
+		case !exists && r.maySee(acl.Describe, acl.Topic, d.name):
+			return &d.name, protocol.Errorf(protocol.UnknownTopicOrPartition, "%s", protocol.UnknownTopicOrPartition.Message())
+		}
+		return &d.name, errRefusedTopic
+	}
+	switch t, exists := image.TopicByID(d.id); {
+	case !d.hasID():
+		return nil, errNoNameNorID
+	case repeated:
+		return nil, errDuplicateID
+	case !exists:
+		return nil, errUnknownTopicID
+	case r.maySee(acl.Describe, acl.Topic, t.Name):
+		return &t.Name, errRefusedTopic
+	}
+	return nil, errRefusedTopic
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/txn"
 	"kserver/protocol"
 	"kserver/security/acl"
 )
@@ -50,7 +51,7 @@ func checkAddPartitionsToTxn(r *Request, req *kmsg.AddPartitionsToTxnRequest) km
 	}
 	refused := make(map[string]bool)
 	for i := range req.Topics {
-		if name := req.Topics[i].Topic; !protocol.IsInternalTopic(name) && !r.mayTopic(acl.Write, name) {
+		if name := req.Topics[i].Topic; protocol.IsInternalTopic(name) || !r.mayTopic(acl.Write, name) {
 			refused[name] = true
 		}
 	}
@@ -63,7 +64,7 @@ func checkAddPartitionsToTxn(r *Request, req *kmsg.AddPartitionsToTxnRequest) km
 		topic, there := r.access.broker.Image().Topic(t.Topic)
 		for j := range t.Partitions {
 			switch p := &t.Partitions[j]; {
-			case refused[t.Topic] || protocol.IsInternalTopic(t.Topic):
+			case refused[t.Topic]:
 				p.ErrorCode = int16(refusedTopic)
 			case !there || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions):
 				p.ErrorCode = int16(protocol.UnknownTopicOrPartition)
@@ -123,7 +124,12 @@ func checkDescribeTransactions(r *Request, req *kmsg.DescribeTransactionsRequest
 	return answered(req, len(req.TransactionalIDs) > 0 || len(refused) == 0)
 }
 
-func checkListTransactions(r *Request, _ *kmsg.ListTransactionsRequest) kmsg.Response {
+// checkListTransactions hides the transactional ids that the client may not describe. The unfiltered
+// report is for brokers.
+func checkListTransactions(r *Request, req *kmsg.ListTransactionsRequest) kmsg.Response {
+	if txn.IsInquiry(req) && !r.mayCluster(acl.ClusterAction) {
+		return Refusal(req, protocol.ClusterAuthorizationFailed)
+	}
 	r.completed(func(resp kmsg.Response) {
 		l := resp.(*kmsg.ListTransactionsResponse)
 		l.TransactionStates = slices.DeleteFunc(l.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {

@@ -11,7 +11,6 @@ import (
 	"kserver/cluster/controller"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
-	"kserver/security/acl"
 )
 
 // alterTimeout bounds the wait for a change of settings, whose requests name no
@@ -54,23 +53,12 @@ func nameable(b *Broker, r *Request) int32 {
 // alterConfigs checks the resources of a request and changes what is in order. It
 // calls answer, once, when each one's err is filled in.
 func alterConfigs(b *Broker, r *Request, resources []alteredResource, validateOnly bool, answer func()) {
-	nodeID, asked := nameable(b, r), r
-	times := make(map[metadata.ConfigResource]int, len(resources))
-	for i := range resources {
-		times[resources[i].resource()]++
-	}
+	nodeID, times := nameable(b, r), count(resources, (*alteredResource).resource)
 	var alterations []controller.ConfigAlteration
 	var owners []*alteredResource
 	for i := range resources {
 		r := &resources[i]
-		if times[r.resource()] > 1 {
-			r.err = protocol.Errorf(protocol.InvalidRequest, "Each resource must appear at most once.")
-			continue
-		}
-		if r.err = r.check(nodeID); r.err == nil {
-			r.err = asked.checkSettings(acl.AlterConfigs, metadata.ResourceType(r.kind), r.name)
-		}
-		if r.err == nil {
+		if r.err = r.check(nodeID, times); r.err == nil {
 			r.err = r.checkCertificates(b)
 		}
 		if r.err != nil || metadata.ResourceType(r.kind) == metadata.ResourceBrokerLogger {
@@ -90,11 +78,16 @@ func alterConfigs(b *Broker, r *Request, resources []alteredResource, validateOn
 	}))
 }
 
+// changesCertificates reports whether the resource is this broker and changes its certificates.
+func (r *alteredResource) changesCertificates(b *Broker) bool {
+	return metadata.ResourceType(r.kind) == metadata.ResourceBroker && r.name == strconv.Itoa(int(b.NodeID)) &&
+		slices.ContainsFunc(r.entries, func(e alteredEntry) bool { return configs.CertificateChange(e.name) })
+}
+
 // checkCertificates tries certificates that are to be changed, if they are this broker's own: the controller does not have
 // their files.
 func (r *alteredResource) checkCertificates(b *Broker) *protocol.Error {
-	changes := slices.ContainsFunc(r.entries, func(e alteredEntry) bool { return configs.CertificateChange(e.name) })
-	if !changes || metadata.ResourceType(r.kind) != metadata.ResourceBroker || r.name != strconv.Itoa(int(b.NodeID)) || b.CheckSecurity == nil {
+	if !r.changesCertificates(b) || b.CheckSecurity == nil {
 		return nil
 	}
 	after := make(map[string]string)
@@ -120,8 +113,12 @@ func (r *alteredResource) resource() metadata.ConfigResource {
 	return metadata.ConfigResource{Type: metadata.ResourceType(r.kind), Name: r.name}
 }
 
-// check refuses what is no proper request, before the settings are looked at.
-func (r *alteredResource) check(nodeID int32) *protocol.Error {
+// check refuses what is no proper request, before the settings are looked at. times counts the
+// resources of the request.
+func (r *alteredResource) check(nodeID int32, times map[metadata.ConfigResource]int) *protocol.Error {
+	if times[r.resource()] > 1 {
+		return protocol.Errorf(protocol.InvalidRequest, "Each resource must appear at most once.")
+	}
 	if err := r.checkEntries(); err != nil {
 		return err
 	}

@@ -101,14 +101,6 @@ type Endpoint struct {
 	Port int32
 }
 
-// topic finds a topic by id or by name, as the request's version has it.
-func (b *Broker) topic(byID bool, name string, id [16]byte) (*replica.Topic, *protocol.Error) {
-	if byID {
-		return b.Replicas.TopicByID(id)
-	}
-	return b.Replicas.Topic(name)
-}
-
 // leaderHint is the current leader of a partition this broker does not lead
 // (KIP-951), and leaders with that node added. Both are unchanged when there is
 // nothing to hint.

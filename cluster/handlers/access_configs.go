@@ -1,0 +1,81 @@
+package handlers
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/security/acl"
+)
+
+// checkSettings authorizes an operation on the settings of a resource. Those of brokers and of client
+// metrics belong to the cluster.
+func (r *Request) checkSettings(op acl.Operation, kind metadata.ResourceType, name string) *protocol.Error {
+	of, code := acl.Cluster, protocol.ClusterAuthorizationFailed
+	switch kind {
+	case metadata.ResourceTopic:
+		of, code = acl.Topic, refusedTopic
+	case metadata.ResourceGroup:
+		of, code = acl.Group, refusedGroup
+	default:
+		name = acl.ClusterName
+	}
+	if r.may(op, of, name) {
+		return nil
+	}
+	return &protocol.Error{Code: code, Message: code.Message()}
+}
+
+func checkDescribeConfigs(r *Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
+	type result = kmsg.DescribeConfigsResponseResource
+	results := func(resp *kmsg.DescribeConfigsResponse) *[]result { return &resp.Resources }
+	return answered(req, screen(r, &req.Resources, results, func(e *kmsg.DescribeConfigsRequestResource) *result {
+		err := r.checkSettings(acl.DescribeConfigs, metadata.ResourceType(e.ResourceType), e.ResourceName)
+		if err == nil {
+			return nil
+		}
+		return &result{ResourceType: e.ResourceType, ResourceName: e.ResourceName, ErrorCode: int16(err.Code), ErrorMessage: &err.Message}
+	}))
+}
+
+func checkAlterConfigs(r *Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
+	type result = kmsg.AlterConfigsResponseResource
+	results := func(resp *kmsg.AlterConfigsResponse) *[]result { return &resp.Resources }
+	return answered(req, screenAltered(r, &req.Resources, replacedResource, results, replacedResult))
+}
+
+func checkIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+	type result = kmsg.IncrementalAlterConfigsResponseResource
+	results := func(resp *kmsg.IncrementalAlterConfigsResponse) *[]result { return &resp.Resources }
+	return answered(req, screenAltered(r, &req.Resources, changedResource, results, changedResult))
+}
+
+// screenAltered removes the resources whose settings the client may not change. As in Kafka, one that is
+// also repeated or malformed gets the error for that.
+func screenAltered[T, A any, R kmsg.Response](
+	r *Request, list *[]T, read func(*T) alteredResource, results func(R) *[]A, result func(*alteredResource) A,
+) (left bool) {
+	times := count(*list, func(e *T) metadata.ConfigResource { return new(read(e)).resource() })
+	return screen(r, list, results, func(e *T) *A {
+		one := read(e)
+		err := r.checkSettings(acl.AlterConfigs, metadata.ResourceType(one.kind), one.name)
+		if err == nil {
+			return nil
+		}
+		one.err = cmp.Or(one.check(nameable(r.access.broker, r), times), err)
+		return new(result(&one))
+	})
+}
+
+// ownCertificates returns the resource of a forwarded request that changes certificates of this broker.
+// It is nil if there is none, or if the client may not change them.
+func (r *Request) ownCertificates(b *Broker, resources []alteredResource) *alteredResource {
+	i := slices.IndexFunc(resources, func(e alteredResource) bool { return e.changesCertificates(b) })
+	if i < 0 || !r.maySee(acl.AlterConfigs, acl.Cluster, acl.ClusterName) {
+		return nil
+	}
+	return &resources[i]
+}

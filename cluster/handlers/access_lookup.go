@@ -1,0 +1,135 @@
+package handlers
+
+import (
+	"iter"
+	"slices"
+
+	"kserver/cluster/group"
+	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
+	"kserver/protocol"
+	"kserver/security/acl"
+)
+
+// Lookups that authorize. Each resolves a name or an id once and returns the resource that it
+// authorized, so the handler cannot end up with another one.
+
+var errUnknownTopicID = protocol.Errorf(protocol.UnknownTopicID, "%s", protocol.UnknownTopicID.Message())
+
+// topic finds a topic for an operation, by id or by name.
+func (r *Request) topic(b *Broker, op acl.Operation, byID bool, name string, id [16]byte) (*replica.Topic, *protocol.Error) {
+	if !byID {
+		if !r.mayTopic(op, name) {
+			return nil, errRefusedTopic
+		}
+		return b.Replicas.Topic(name)
+	}
+	t, err := b.Replicas.TopicByID(id)
+	if err == nil && !r.mayTopic(op, t.Name) {
+		return nil, errRefusedTopic
+	}
+	return t, err
+}
+
+// topic finds a topic of a Fetch. A consumer needs Read on it, and a follower ClusterAction.
+func (f *delayedFetch) topic(key *replica.SessionKey) (*replica.Topic, *protocol.Error) {
+	byID := f.r.Version >= 13
+	switch {
+	case f.req.ReplicaID < 0:
+		return f.r.topic(f.b, acl.Read, byID, key.Topic, key.ID)
+	case !f.r.mayCluster(acl.ClusterAction):
+		return nil, errRefusedTopic
+	case byID:
+		return f.b.Replicas.TopicByID(key.ID)
+	}
+	return f.b.Replicas.Topic(key.Topic)
+}
+
+// mayTransact reports whether the client may write the transactional records of the request, if there are any.
+func (d *delayedProduce) mayTransact() bool {
+	id := d.req.TransactionID
+	if id == nil || d.r.access.broker == nil || d.r.may(acl.Write, acl.TransactionalID, string(id)) {
+		return true
+	}
+	for i := range d.req.Topics {
+		for j := range d.req.Topics[i].Partitions {
+			if transactional(d.req.Topics[i].Partitions[j].Records) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// checkTopicID authorizes an operation on the topic with an id. An id never gets another name, so the
+// decision holds for whoever resolves the id later. An unknown id is refused: a topic may get it meanwhile.
+func (r *Request) checkTopicID(op acl.Operation, id [16]byte) *protocol.Error {
+	if r.access.broker == nil {
+		return nil
+	}
+	switch t, ok := r.access.broker.Image().TopicByID(id); {
+	case !ok:
+		return errUnknownTopicID
+	case !r.mayTopic(op, t.Name):
+		return errRefusedTopic
+	}
+	return nil
+}
+
+// visibleTopics leaves out the topics that the client may not describe.
+func (r *Request) visibleTopics(topics iter.Seq[*metadata.Topic]) iter.Seq[*metadata.Topic] {
+	return func(yield func(*metadata.Topic) bool) {
+		for t := range topics {
+			if r.maySee(acl.Describe, acl.Topic, t.Name) && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// visibleTopic finds a topic to describe. It is nil if there is none; refused does not tell whether
+// there is.
+func (r *Request) visibleTopic(image *metadata.MetadataImage, name string) (t *metadata.Topic, refused bool) {
+	if !r.mayTopic(acl.Describe, name) {
+		return nil, true
+	}
+	t, _ = image.Topic(name)
+	return t, false
+}
+
+// visibleTopicByID is visibleTopic for an id.
+func (r *Request) visibleTopicByID(image *metadata.MetadataImage, id metadata.UUID) (t *metadata.Topic, refused bool) {
+	t, ok := image.TopicByID(id)
+	if ok && !r.mayTopic(acl.Describe, t.Name) {
+		return nil, true
+	}
+	return t, false
+}
+
+// mayCreateTopic reports whether the client may create a topic, explicitly or by using it.
+func (r *Request) mayCreateTopic(name string) bool {
+	return r.maySee(acl.Create, acl.Cluster, acl.ClusterName) || r.mayTopic(acl.Create, name)
+}
+
+// visibleTokens are the delegation tokens that the client holds or may describe.
+func (r *Request) visibleTokens(image *metadata.MetadataImage) iter.Seq[*metadata.DelegationToken] {
+	return func(yield func(*metadata.DelegationToken) bool) {
+		for _, t := range image.DelegationTokens() {
+			visible := slices.Contains(holders(t), r.Client.Principal.String()) ||
+				r.maySee(acl.Describe, acl.DelegationToken, t.ID) || r.maySee(acl.DescribeTokens, acl.User, t.Owner)
+			if visible && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// groupClient is what the group coordinator keeps of a member's connection.
+func groupClient(r *Request) group.Client {
+	c := group.Client{ID: r.ClientIDString(), Host: r.ClientHost()}
+	if r.access.broker != nil {
+		c.MaySee = func(topic string) bool { return r.maySee(acl.Describe, acl.Topic, topic) }
+		c.MayCreate = r.mayCreateTopic
+	}
+	return c
+}
