@@ -16,7 +16,7 @@ func TestCurrentHasAllThatWasCommitted(t *testing.T) {
 		w.run(time.Second, func() bool { return false })
 		n.kill()
 		for i := range seed % 3 {
-			leader.q.Propose(record(fmt.Sprint(i)), func(int64, error) {})
+			leader.propose(record(fmt.Sprint(i)), func(int64, error) {})
 			w.run(time.Second, func() bool { return false })
 		}
 		committed := leader.image.Version

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/quorum"
 	"kserver/cluster/quorum/quorumtest"
 	"kserver/engine/vfs"
 )
@@ -44,6 +45,48 @@ func TestOlderDisk(t *testing.T) {
 		n.start()
 		settle()
 		propose()
+	}
+}
+
+// TestNewDiskOfKnownVoter: a voter whose directory the others know comes back at once with a new disk. That it
+// answers the leader's heartbeats does not make it a second node with its id.
+func TestNewDiskOfKnownVoter(t *testing.T) {
+	for seed := range uint64(20) {
+		w := formed(t, seed, 3)
+		n := w.nodes[(w.leader().id+1)%3]
+		for _, kind := range []quorum.ChangeKind{quorum.RemoveVoter, quorum.AddVoter} { // a change records the directories
+			w.run(2*time.Second, nil)
+			if err := w.change(quorum.Change{Kind: kind, Member: n.voter()}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.run(2*time.Second, nil)
+		n.kill()
+		n.newDisk()
+		n.start()
+		w.loss = 1 // of its first question
+		w.run(time.Millisecond, nil)
+		w.loss = 0
+		if !w.run(10*time.Second, n.caughtUp) {
+			t.Errorf("seed %d: the voter does not catch up", seed)
+		}
+	}
+}
+
+// TestNewDiskWithoutVoters: a voter of a cluster whose voters have never changed comes back with a new disk, and with
+// only the addresses of the others in its configuration.
+func TestNewDiskWithoutVoters(t *testing.T) {
+	for seed := range uint64(10) {
+		w := formed(t, seed, 3)
+		n := w.nodes[seed%3]
+		w.propose("x")
+		n.kill()
+		n.newDisk()
+		n.voters = nil
+		n.start()
+		if !w.run(10*time.Second, func() bool { return n.caughtUp() && n.q.Status().Voting }) {
+			t.Errorf("seed %d: the voter does not come back", seed)
+		}
 	}
 }
 

@@ -98,9 +98,11 @@ func (q *Quorum) asked(m Message) {
 		// It waits to hear what is committed. Raft tells a controller that has everything only after this.
 		q.node.ReportUnreachable(raftID(m.From))
 	}
+	// A voter that does not know that it is one takes only a list of the controllers that is in the log.
+	unaware := m.Sender.Votes && !wantsVote
 	switch {
 	case !leads:
-	case at < 0 || q.changed() && q.state.Members[at] != m.Sender:
+	case at < 0 || (q.changed() || unaware) && q.state.Members[at] != m.Sender:
 		q.suggest(Change{Follow, m.Sender})
 	case wantsVote && !m.Sender.Votes && q.caughtUpNow(m.From):
 		q.suggest(Change{AddVoter, m.Sender})

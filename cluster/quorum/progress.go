@@ -59,16 +59,18 @@ func (q *Quorum) answers(id int32) bool {
 }
 
 // isAnother reports whether a controller that asks is not the one that is known by its id, which is there: it has
-// another log directory, or has nothing while that one has metadata.
+// another log directory, or nothing at all, while that one has metadata. Answers without metadata prove nothing:
+// after the loss of a disk, the controller that answers is the one that asks.
 func (q *Quorum) isAnother(m Message) bool {
 	p := q.progress[m.From]
 	if p == nil || !q.answers(m.From) {
 		return false
 	}
+	holds := q.cfg.Clock.Now().Sub(p.holds) < 2*q.cfg.LeaderTimeout
 	if at := position(q.state.Members, m.From); at >= 0 && !q.state.Members[at].Directory.IsZero() {
-		return q.state.Members[at].Directory != m.Sender.Directory
+		return holds && q.state.Members[at].Directory != m.Sender.Directory
 	}
-	return m.Empty && q.cfg.Clock.Now().Sub(p.holds) < 2*q.cfg.LeaderTimeout
+	return holds && m.Empty
 }
 
 // caughtUpNow reports whether another controller keeps up with this leader.
