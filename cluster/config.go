@@ -95,7 +95,12 @@ func (c *Config) controllerConfig() controller.Config {
 // internalTopic says how an internal topic is made. A cluster of one broker gives it one replica: with Kafka's
 // default of 3 it would never get one.
 func (b *Node) internalTopic(name string) membership.Topic {
-	brokers := len(b.image().Brokers())
+	brokers := 0
+	for _, other := range b.image().Brokers() {
+		if len(other.Endpoints) > 0 { // not a dedicated controller that an earlier release registered
+			brokers++
+		}
+	}
 	if name == txn.TopicName {
 		t := &b.cfg.Broker.Txns
 		replicas := b.cfg.Broker.ReplicationFactor(t.ReplicationFactor, brokers)

@@ -42,8 +42,8 @@ type control struct {
 	// current is closed when the image is as new as the cluster's was when this node came, and
 	// serving when the controller has lifted this broker's fence.
 	current, serving chan struct{}
-	// stored has the ACLs and credentials of this node's own log, for use until it is current.
-	stored *metadata.MetadataImage
+	// stored has the ACLs and credentials of this node's own log. It is nil once the node is current.
+	stored atomic.Pointer[metadata.MetadataImage]
 	// loggedIn says that another controller has answered this one, and so has accepted its credentials.
 	loggedIn atomic.Bool
 }
@@ -62,7 +62,8 @@ func (b *Node) openControl() (*control, error) {
 	if err := log.Load(); err != nil {
 		return nil, err
 	}
-	c := &control{serving: make(chan struct{}), current: make(chan struct{}), stored: metadata.NewImage("")}
+	c := &control{serving: make(chan struct{}), current: make(chan struct{})}
+	c.stored.Store(metadata.NewImage(""))
 	b.publisher = b.newPublisher()
 	b.publisher.noteStop = func(offset int64) {
 		c.follower.Await(offset, func(error) {
@@ -77,7 +78,7 @@ func (b *Node) openControl() (*control, error) {
 		if err := b.openQuorum(c, log); err != nil {
 			return nil, err
 		}
-		cfg.Propose, cfg.Resign = c.quorum.Propose, c.quorum.Resign
+		cfg.Propose, cfg.Resign, cfg.InQuorum = c.quorum.Propose, c.quorum.Resign, b.inQuorum
 	} else {
 		if err := b.openObserver(c, log); err != nil {
 			return nil, err
@@ -132,9 +133,11 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 		LeaderTimeout: b.cfg.Broker.Quorum.ElectionTimeout,
 	}
 	b.findControllers(&cfg)
-	if c.quorum, err = quorum.Open(cfg); err == nil && guardsControllerListeners(b.cfg.Broker) {
-		c.stored, err = storedAccess(c.quorum)
+	if c.quorum, err = quorum.Open(cfg); err != nil || !guardsControllerListeners(b.cfg.Broker) {
+		return err
 	}
+	stored, err := storedImage(c.quorum)
+	c.stored.Store(stored)
 	return err
 }
 
@@ -183,6 +186,7 @@ func (b *Node) newClusterID() string {
 
 // register joins the cluster, now that its metadata is here. Only a broker registers.
 func (b *Node) register() {
+	b.control.stored.Store(nil)
 	b.checkVoters()
 	if !b.cfg.Broker.Roles.Broker {
 		b.startDedicated()

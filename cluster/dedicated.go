@@ -1,6 +1,13 @@
 package cluster
 
-import "kserver/cluster/quorum"
+import (
+	"slices"
+
+	"kserver/cluster/disks"
+	"kserver/cluster/metadata"
+	"kserver/cluster/quorum"
+	"kserver/engine"
+)
 
 // A dedicated controller (process.roles=controller) takes part in the quorum and applies the
 // settings, ACLs and quotas of the metadata. It does not register as a broker, so it gets no
@@ -43,6 +50,54 @@ func (b *Node) unreadyController() string {
 		return "this controller catches up with the cluster's metadata"
 	}
 	return ""
+}
+
+// inQuorum reports whether a node is a controller, with or without a vote.
+func (b *Node) inQuorum(id int32) bool {
+	s := b.control.quorum.Status()
+	return slices.ContainsFunc(slices.Concat(s.Voters, s.Followers), func(m quorum.MemberStatus) bool { return m.ID == id })
+}
+
+// releaseReplicas deals with a broker registration that a dedicated controller has left from an
+// earlier start. If the registration has no listeners, an earlier release made it by mistake: the
+// node reports the replicas that never held a record as lost, which allows the active controller to
+// move them even where no other replica is in sync. Replicas with records stay on disk untouched.
+func (p *publisher) releaseReplicas(image *metadata.MetadataImage) {
+	own, registered := image.Broker(p.nodeID)
+	if !registered {
+		return
+	}
+	mistaken := len(own.Endpoints) == 0
+	var kept []engine.TopicPartition
+	for t := range image.Topics() {
+		for i, state := range t.Partitions {
+			tp := engine.TopicPartition{Topic: t.Name, Partition: int32(i)}
+			log, found := p.logs.Log(tp)
+			switch {
+			case !found || !slices.Contains(state.Replicas, p.nodeID):
+			case mistaken && neverWritten(log, t.ID):
+				p.assignDir(t.ID, tp.Partition, metadata.DirectoryLost)
+			default:
+				kept = append(kept, tp)
+			}
+		}
+	}
+	switch {
+	case len(kept) > 0:
+		p.logger.Warn("this dedicated controller has replicas from its time as a broker, and does not serve them: if a partition has no "+
+			"leader, start this node with process.roles=broker,controller and run kserver cluster drain", "partitions", disks.Names(kept))
+	case !mistaken:
+		p.logger.Warn("this dedicated controller is still registered as a broker: run kserver cluster remove --keep-voter", "node", p.nodeID)
+	}
+}
+
+// neverWritten reports whether a log is known to be that of the topic and never to have had a record.
+func neverWritten(log *engine.Log, topic metadata.UUID) bool {
+	if log.Load() != nil {
+		return false
+	}
+	id, _ := log.TopicID()
+	return id == topic && log.LogEndOffset() == 0
 }
 
 // closed reports whether a step of the start is done.

@@ -3,9 +3,13 @@ package cluster
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
 )
 
 // longSessions keeps a busy machine from fencing brokers.
@@ -53,4 +57,77 @@ func TestDedicatedController(t *testing.T) {
 	if logs := controller.logs.Logs(); len(logs) != 1 {
 		t.Errorf("the controller has %d logs, and needs only that of the metadata", len(logs))
 	}
+}
+
+// assignTopic creates a topic with one partition on these brokers.
+func assignTopic(t *testing.T, cl *kgo.Client, name string, replicas ...int32) {
+	t.Helper()
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic: name, NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
+	}}
+	if resp, err := req.RequestWith(testContext(t), cl); err != nil || resp.Topics[0].ErrorCode != 0 {
+		t.Fatal(err, resp)
+	}
+}
+
+// TestControllerThatWasRegisteredAsBroker: replicas that a dedicated controller got under an earlier
+// release move to brokers. One that has the only copy of records stays until the operator drains it.
+func TestControllerThatWasRegisteredAsBroker(t *testing.T) {
+	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller", "broker", "broker"}, "broker.session.timeout.ms", "3000")
+	combined := slices.Clone(c.settings[0])
+	c.start(1, 2, 3)
+	cl := client(t, c.nodes[1], kgo.MetadataMinAge(50*time.Millisecond))
+	admin := kadm.NewClient(cl)
+	produce := func(topic string) {
+		t.Helper()
+		if err := cl.ProduceSync(testContext(t), &kgo.Record{Topic: topic}).FirstErr(); err != nil {
+			t.Fatal(topic, err)
+		}
+	}
+	partition := func(topic string) *metadata.Partition { return c.nodes[1].topic(t, topic).Partitions[0] }
+	assignTopic(t, cl, "records", 1)
+	produce("records")
+	controllerListener := "CONTROLLER://" + c.nodes[0].controllerAddress()
+	restartDedicated := func(registers bool) {
+		c.stop(1)
+		c.set(1, "process.roles", "controller", "listeners", controllerListener)
+		cfg := c.config(1)
+		cfg.Broker.Roles.Broker = registers // as the earlier release did
+		if c.startWith(cfg); t.Failed() {
+			t.FailNow()
+		}
+	}
+
+	restartDedicated(true)
+	moved := map[string][]int32{"only": {1}, "leader": {1, 2}, "follower": {2, 1}, "everywhere": {1, 2, 3}}
+	for topic, replicas := range moved {
+		assignTopic(t, cl, topic, replicas...)
+	}
+	restartDedicated(false)
+	for topic, before := range moved {
+		waitFor(t, topic+" in sync on brokers", func() bool {
+			p := partition(topic)
+			return !slices.Contains(p.Replicas, 1) && len(p.ISR) == min(len(before), 2)
+		})
+		produce(topic)
+	}
+	if p := partition("records"); !slices.Equal(p.Replicas, []int32{1}) {
+		t.Fatalf("the only copy of records was given up: %+v", p)
+	}
+
+	c.stop(1)
+	c.settings[0] = combined
+	c.start(1)
+	var drain kadm.AlterPartitionAssignmentsReq
+	drain.Assign("records", 0, []int32{2})
+	if r, err := admin.AlterPartitionAssignments(testContext(t), drain); err != nil || r.Error() != nil {
+		t.Fatal(err, r.Error())
+	}
+	waitFor(t, "the end of the move", func() bool { return slices.Equal(partition("records").Replicas, []int32{2}) })
+	consume(t, c.nodes[1], "records", 1)
+
+	restartDedicated(true)
+	restartDedicated(false)
+	waitFor(t, "the end of the registration", func() bool { _, ok := c.nodes[1].image().Broker(1); return !ok })
 }

@@ -46,6 +46,9 @@ func (b *Node) brokerEpoch() int64 {
 	if m := b.control.member.Load(); m != nil {
 		return m.Epoch()
 	}
+	if own, ok := b.image().Broker(b.cfg.Broker.NodeID); ok && !b.cfg.Broker.Roles.Broker { // see releaseReplicas
+		return own.Epoch
+	}
 	return -1
 }
 

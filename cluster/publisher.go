@@ -71,10 +71,14 @@ func (p *publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) er
 		p.open = false
 		p.logger.Warn("the cluster has ACLs, and this broker does not enforce them: set authorizer.class.name", "acls", n)
 	}
-	if !p.broker {
-		return nil
+	if p.broker {
+		return p.publishToBroker(d, image, reconfigured)
 	}
-	return p.publishToBroker(d, image, reconfigured)
+	if !p.started {
+		p.started = true
+		p.releaseReplicas(image)
+	}
+	return nil
 }
 
 // publishToBroker applies what concerns only a broker. reconfigured says that broker settings have changed.
@@ -158,7 +162,7 @@ func (p *publisher) assignDirs(t *metadata.Topic) {
 	}
 	for i, state := range t.Partitions {
 		at := slices.Index(state.Replicas, p.nodeID)
-		if at < 0 || len(dirs) == 1 && (state.Directories == nil || state.Directories[at].Reserved()) {
+		if at < 0 || len(dirs) == 1 && (state.Directories == nil || state.Directories[at].Reserved() && state.Directories[at] != metadata.DirectoryLost) {
 			continue
 		}
 		if on, err := p.replicas.Partition(t.Name, int32(i)); err == nil {

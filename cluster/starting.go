@@ -23,29 +23,16 @@ import (
 // with RaftMessages. A node that is not current authorizes that request by the ACLs in its own log,
 // or else controllers that are not super users could never form a quorum.
 
-// storedAccess returns an image with the ACLs, SCRAM credentials and delegation tokens of a
-// controller's own log. Its other contents must not be used.
-func storedAccess(q *quorum.Quorum) (*metadata.MetadataImage, error) {
+// storedImage returns the metadata that a controller's own log leads to, committed or not.
+func storedImage(q *quorum.Quorum) (*metadata.MetadataImage, error) {
 	d := metadata.NewDelta(metadata.NewImage(""))
 	var failed error
 	err := q.Stored(func(snapshot *metadata.MetadataImage) { d = metadata.NewDelta(snapshot) }, func(batch metadata.Committed) {
-		for i, r := range batch.Records {
-			if failed == nil && concernsAccess(r) {
-				failed = d.Apply(batch.BaseOffset+int64(i), r)
-			}
+		if failed == nil {
+			_, failed = d.Replay(batch) // the follower reports the records that are skipped
 		}
 	})
 	return d.Image(), cmp.Or(err, failed)
-}
-
-func concernsAccess(r metadata.Record) bool {
-	switch r.(type) {
-	case *metadata.AccessControlEntryRecord, *metadata.RemoveAccessControlEntryRecord,
-		*metadata.UserScramCredentialRecord, *metadata.RemoveUserScramCredentialRecord,
-		*metadata.DelegationTokenRecord, *metadata.RemoveDelegationTokenRecord:
-		return true
-	}
-	return false
 }
 
 // guardsControllerListeners reports whether a listener for controllers needs ACLs or credentials.
@@ -60,10 +47,10 @@ func (b *Node) accessImage() (image *metadata.MetadataImage, current bool) {
 	if image = b.image(); image.Version >= 0 {
 		return image, true
 	}
-	if closed(b.control.current) {
-		return b.control.follower.Latest(), true
+	if stored := b.control.stored.Load(); stored != nil {
+		return stored, false
 	}
-	return b.control.stored, false
+	return b.control.follower.Latest(), true
 }
 
 // acls returns the ACLs for requests with an API key, nil while only super users may send them.
@@ -83,5 +70,5 @@ func (b *Node) credentials() *metadata.MetadataImage {
 // ownPasswordIsNewer reports whether the configured password of this node overrides the one in its
 // own log, which may have changed while the node was down. Another controller must have accepted it.
 func (b *Node) ownPasswordIsNewer() bool {
-	return b.control.loggedIn.Load() && !closed(b.control.current)
+	return b.control.loggedIn.Load() && b.control.stored.Load() != nil
 }

@@ -30,6 +30,8 @@ type Config struct {
 	NodeID int32
 	// Dedicated says that no broker runs in this process (process.roles=controller).
 	Dedicated bool
+	// InQuorum reports whether a node is a controller, voter or not; nil knows of none.
+	InQuorum func(id int32) bool
 	// ClusterID names a new cluster. Called once, when the log is empty.
 	ClusterID func() string
 

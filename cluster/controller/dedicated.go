@@ -1,5 +1,11 @@
 package controller
 
+import (
+	"slices"
+
+	"kserver/cluster/metadata"
+)
+
 // noBroker is an id that no broker has.
 const noBroker = -1
 
@@ -10,4 +16,164 @@ func (c *Controller) localBroker() int32 {
 		return noBroker
 	}
 	return c.cfg.NodeID
+}
+
+// misregistered reports whether a broker is a dedicated controller that an earlier release
+// registered. It has no listeners, so it could neither serve nor fetch the replicas that it got.
+func (c *Controller) misregistered(b *metadata.Broker) bool {
+	return len(b.Endpoints) == 0 && c.cfg.InQuorum != nil && c.cfg.InQuorum(b.ID)
+}
+
+// takesReplicas reports whether new replicas may be placed on a broker.
+func (c *Controller) takesReplicas(b *metadata.Broker) bool {
+	return b.TakesReplicas() && !c.misregistered(b)
+}
+
+// retireMisregistered gives the replicas of misregistered controllers to brokers, and unregisters
+// the controllers that have none left. It waits until they are fenced, which they stay once upgraded.
+func (c *Controller) retireMisregistered() {
+	if c.epoch == 0 {
+		return
+	}
+	var r retirement
+	for _, b := range c.draft.Brokers() {
+		if b.Fenced && c.misregistered(b) {
+			r.retired = append(r.retired, b.ID)
+		} else if c.takesReplicas(b) {
+			r.brokers = append(r.brokers, b)
+		}
+	}
+	if len(r.retired) == 0 {
+		return
+	}
+	c.start(&operation{
+		plan: func(image *metadata.MetadataImage) []metadata.Record {
+			moves, unregistered := r.plan(image)
+			if len(moves)+len(unregistered) > 0 {
+				c.log.Info("removing dedicated controllers from the brokers", "nodes", r.retired, "partitions", len(moves), "unregistered", len(unregistered))
+			}
+			return append(moves, unregistered...)
+		},
+		done: c.logFailure("remove dedicated controllers from the brokers"),
+	})
+}
+
+// maxRetiredPartitions bounds the partitions that one session check moves off dedicated controllers.
+const maxRetiredPartitions = 1000
+
+// retirement plans one step of retireMisregistered.
+type retirement struct {
+	retired []int32            // the fenced, misregistered controllers
+	brokers []*metadata.Broker // that may take their replicas
+	turn    int                // spreads the new replicas over brokers
+}
+
+// plan returns the changes of partitions, and unregisters the controllers that have no replicas in image.
+func (r *retirement) plan(image *metadata.MetadataImage) (moves, unregistered []metadata.Record) {
+	unused := r.retired
+	for t := range image.Topics() {
+		for i, p := range t.Partitions {
+			if !slices.ContainsFunc(p.Replicas, r.isRetired) {
+				continue
+			}
+			unused = selected(unused, func(id int32) bool { return !slices.Contains(p.Replicas, id) })
+			if len(moves) == maxRetiredPartitions {
+				continue
+			}
+			if change := r.move(image, t, int32(i)); change != nil {
+				moves = append(moves, change)
+			}
+		}
+	}
+	for _, id := range unused {
+		b, _ := image.Broker(id)
+		unregistered = append(unregistered, &metadata.UnregisterBrokerRecord{ID: id, Epoch: b.Epoch})
+	}
+	return moves, unregistered
+}
+
+func (r *retirement) isRetired(id int32) bool { return slices.Contains(r.retired, id) }
+
+// move replaces the retired replicas of a partition, or drops them where every broker has a replica
+// already. It returns nil if that could lose records, or if no broker can lead now.
+func (r *retirement) move(image *metadata.MetadataImage, t *metadata.Topic, index int32) metadata.Record {
+	p := t.Partitions[index]
+	leaderless := p.Leader == metadata.NoLeader
+	if r.isRetired(p.Leader) || leaderless && !r.nothingCommitted(p) {
+		return nil
+	}
+	stays := func(id int32) bool { return !r.isRetired(id) }
+	after := *p
+	after.Replicas, after.ISR = selected(p.Replicas, stays), selected(p.ISR, stays)
+	after.Adding, after.Removing = selected(p.Adding, stays), selected(p.Removing, stays)
+	for _, id := range p.Replicas {
+		if stays(id) || slices.Contains(p.Removing, id) {
+			continue
+		}
+		if spare, ok := r.spare(image, after.Replicas); ok {
+			after.Replicas = append(after.Replicas, spare)
+			if p.Reassigning() {
+				after.Adding = append(after.Adding, spare)
+			}
+		}
+	}
+	after.Directories = directoriesOf(image, p, after.Replicas)
+	if leaderless {
+		for at, id := range after.Replicas {
+			if b, _ := image.Broker(id); eligible(image, &after, at) && len(b.Endpoints) > 0 {
+				after.Leader, after.ISR = id, []int32{id}
+				break
+			}
+		}
+	}
+	if after.Leader == metadata.NoLeader || len(after.Removing) == len(after.Replicas) {
+		return nil
+	}
+	leader := after.Leader // also if it is the same: see fence
+	change := &metadata.PartitionChangeRecord{
+		TopicID: t.ID, Index: index, Leader: &leader, ISR: after.ISR,
+		Replicas: after.Replicas, Adding: after.Adding, Removing: after.Removing, Directories: after.Directories,
+	}
+	finishReassignment(image, &after, change)
+	return change
+}
+
+// nothingCommitted reports whether a partition without a leader is known to have no committed
+// records: all replicas that would have them are retired and have reported that they are empty.
+func (r *retirement) nothingCommitted(p *metadata.Partition) bool {
+	complete := slices.Concat(p.ISR, p.ELR)
+	if len(complete) == 0 {
+		complete = p.LastKnownELR
+	}
+	for _, id := range complete {
+		at := slices.Index(p.Replicas, id)
+		if !r.isRetired(id) || at < 0 || p.Directories == nil || p.Directories[at] != metadata.DirectoryLost {
+			return false
+		}
+	}
+	return len(complete) > 0
+}
+
+// spare picks a broker that is not among replicas. It prefers active ones, and then racks that have no replica.
+func (r *retirement) spare(image *metadata.MetadataImage, replicas []int32) (id int32, ok bool) {
+	best := -1
+	r.turn++
+	for i := range r.brokers {
+		b := r.brokers[(r.turn+i)%len(r.brokers)]
+		sameRack := func(id int32) bool {
+			other, ok := image.Broker(id)
+			return ok && b.Rack != nil && other.Rack != nil && *b.Rack == *other.Rack
+		}
+		score := 0
+		if b.Active() {
+			score += 2
+		}
+		if !slices.ContainsFunc(replicas, sameRack) {
+			score++
+		}
+		if score > best && !slices.Contains(replicas, b.ID) {
+			id, best = b.ID, score
+		}
+	}
+	return id, best >= 0
 }

@@ -49,7 +49,7 @@ func firstDirectory(image *metadata.MetadataImage, broker int32) metadata.UUID {
 // every round, so that no two brokers share all their partitions. The error's
 // message is Kafka's, without its beginning.
 func (c *Controller) place(image *metadata.MetadataImage, first, count, factor int) ([]*metadata.Partition, *protocol.Error) {
-	brokers := slices.DeleteFunc(slices.Clone(image.Brokers()), func(b *metadata.Broker) bool { return !b.TakesReplicas() })
+	brokers := slices.DeleteFunc(slices.Clone(image.Brokers()), func(b *metadata.Broker) bool { return !c.takesReplicas(b) })
 	active, fenced := striped(brokers)
 	refuse := func(format string, args ...any) ([]*metadata.Partition, *protocol.Error) {
 		return nil, protocol.Errorf(protocol.InvalidReplicationFactor, format, args...)

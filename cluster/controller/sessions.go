@@ -90,6 +90,7 @@ func (c *Controller) nextSessionCheck() {
 			if c.epoch == epoch {
 				c.fenceSilent()
 				c.repairInherited()
+				c.retireMisregistered()
 				c.rebalance()
 				c.nextSessionCheck()
 			}

@@ -58,3 +58,6 @@ func NewUUID(random io.Reader) (UUID, error) {
 // DirectoryUnassigned stands for the directory of a replica that has not been
 // given one (KIP-858).
 var DirectoryUnassigned = UUID{15: 1}
+
+// DirectoryLost stands for the directory of a replica whose broker does not have it (KIP-858).
+var DirectoryLost = UUID{15: 2}

@@ -28,14 +28,23 @@ func facts(b *configs.Broker, n node, web *console.Console, fresh []string) []fa
 			dirs[i] += " (new, empty)"
 		}
 	}
-	list := []fact{{"listening", strings.Join(n.Listening(), ", ")}, {"advertised", strings.Join(n.Advertised(), ", ")}}
+	list := []fact{{"listening", strings.Join(n.Listening(), ", ")}}
+	if b.Roles.Broker {
+		list = append(list, fact{"advertised", strings.Join(n.Advertised(), ", ")})
+	} else {
+		list = append(list, fact{"role", "dedicated controller: clients connect to the brokers"})
+	}
 	if urls := n.Metrics(); len(urls) > 0 {
 		list = append(list, fact{"metrics", strings.Join(urls, ", ")})
 	}
 	if urls := web.URLs(); len(urls) > 0 {
 		list = append(list, fact{"console", strings.Join(urls, ", ")})
 	}
-	return append(list, fact{"data", strings.Join(dirs, ", ")}, fact{"I/O", backend + ", " + count(b.Network.EventLoops, "event loop")}, fact{"durability", durability(b)})
+	list = append(list, fact{"data", strings.Join(dirs, ", ")}, fact{"I/O", backend + ", " + count(b.Network.EventLoops, "event loop")})
+	if b.Roles.Broker {
+		list = append(list, fact{"durability", durability(b)})
+	}
+	return list
 }
 
 // printFacts returns what prints facts, a line each.

@@ -32,6 +32,9 @@ func openConsole(b *configs.Broker) (*console.Console, error) {
 // consoleListener chooses the listener for clients by which the console reaches the cluster: the first one where people log in with a
 // password, else the first one without a login. login is the mechanism, "" without.
 func consoleListener(b *configs.Broker) (listener, login string, err error) {
+	if !b.Roles.Broker {
+		return "", "", errors.New("console.listeners: a dedicated controller has no console: set it on a broker")
+	}
 	for _, l := range b.Network.Listeners {
 		security := b.Network.Security[l.Name]
 		if security.TLS != nil && security.TLS.Certificates.ClientAuth == "required" {

@@ -24,7 +24,7 @@ func explainStart(b *configs.Broker, err error) error {
 	switch {
 	case errors.Is(err, engine.ErrLocked):
 		return fmt.Errorf("%w; stop that process, or choose another directory with --log.dirs", err)
-	case errors.Is(err, syscall.EADDRINUSE) && listeners == "--listeners" && len(b.Network.Listeners)+len(b.Network.Controller) > 1:
+	case errors.Is(err, syscall.EADDRINUSE) && listeners == "--listeners" && (len(b.Network.Listeners) > 1 || len(b.Network.Controller) > 0):
 		return fmt.Errorf("%w; another program listens there: stop it, or change the port in listeners, and that of a controller in controller.quorum.voters, too", err)
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("%w; another program listens there: stop it, or choose another address with %s %s://127.0.0.1:%d", err, listeners, scheme, freshPort(b))
@@ -51,7 +51,7 @@ func freshPort(b *configs.Broker) int {
 
 // privileged reports whether a listener asks for a port below 1024.
 func privileged(b *configs.Broker) bool {
-	return slices.ContainsFunc(slices.Concat(b.Network.Listeners, b.Metrics.Listeners, b.Console.Listeners), func(l configs.Listener) bool {
+	return slices.ContainsFunc(slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners, b.Console.Listeners), func(l configs.Listener) bool {
 		return l.Port > 0 && l.Port < 1024
 	})
 }

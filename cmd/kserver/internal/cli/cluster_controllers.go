@@ -172,6 +172,7 @@ func newRemoveCommand(c *connection) *cobra.Command {
 		Args:    exactly("number of a node"),
 	}
 	var id int32
+	keepVoter := cmd.Flags().Bool("keep-voter", false, "remove only the registration as a broker, of a node that is a dedicated controller now")
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nodeArgument(&id), func(ctx context.Context, s *session, _ []string) error {
 		m, err := s.adm.Metadata(ctx)
@@ -185,11 +186,13 @@ func newRemoveCommand(c *connection) *cobra.Command {
 			return failf(ExitFailed, "node %d has replicas of %s: move them away with kserver cluster drain %d", id, count(n, "partition"), id)
 		}
 		if *dryRun {
-			return s.planRemove(ctx, id)
+			return s.planRemove(ctx, id, *keepVoter)
 		}
-		removed, err := s.removeVoter(ctx, id)
-		if err != nil {
-			return err
+		removed := false
+		if !*keepVoter {
+			if removed, err = s.removeVoter(ctx, id); err != nil {
+				return err
+			}
 		}
 		req := kmsg.NewPtrUnregisterBrokerRequest()
 		req.BrokerID = id
@@ -198,6 +201,9 @@ func newRemoveCommand(c *connection) *cobra.Command {
 			return err
 		}
 		err = brokerError(fmt.Sprint("node ", id), resp.ErrorCode, resp.ErrorMessage)
+		if *keepVoter && (err == nil || errors.Is(err, kerr.BrokerIDNotRegistered)) {
+			return s.showNode(id, "is not registered as a broker")
+		}
 		if errors.Is(err, kerr.BrokerIDNotRegistered) {
 			if !removed {
 				return failf(ExitNotFound, "the cluster has no node %d", id)
@@ -247,7 +253,7 @@ func (s *session) controller(ctx context.Context, id int32) (controllerLine, err
 			return c, nil
 		}
 	}
-	return controllerLine{}, failf(ExitNotFound, "node %d is not a controller of this cluster: start it with process.roles=broker,controller and "+
+	return controllerLine{}, failf(ExitNotFound, "node %d is not a controller of this cluster: start it with controller in process.roles and "+
 		"controller.quorum.bootstrap.servers naming the controllers there are", id)
 }
 

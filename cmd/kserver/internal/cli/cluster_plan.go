@@ -59,7 +59,7 @@ func (p *PlanPart) noteVotes(before, after int) {
 }
 
 // planRemove shows what a node loses. Kafka has no dry run for this.
-func (s *session) planRemove(ctx context.Context, id int32) error {
+func (s *session) planRemove(ctx context.Context, id int32, keepVoter bool) error {
 	if err := s.mayAlterCluster(ctx); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (s *session) planRemove(ctx context.Context, id int32) error {
 		return err
 	}
 	part := nodePart(id, "could be removed")
-	if before := voters(list); slices.Contains(before, id) {
+	if before := voters(list); slices.Contains(before, id) && !keepVoter {
 		after := slices.DeleteFunc(slices.Clone(before), func(v int32) bool { return v == id })
 		part.change("controllers that vote", ids(before), cmp.Or(ids(after), "none"))
 		part.noteVotes(len(before), len(after))
@@ -80,7 +80,7 @@ func (s *session) planRemove(ctx context.Context, id int32) error {
 	if registered {
 		part.lose("registration as a broker", "yes")
 	}
-	if len(part.Changes) == 0 {
+	if len(part.Changes) == 0 && !keepVoter {
 		return failf(ExitNotFound, "the cluster has no node %d", id)
 	}
 	return s.showPlan(Plan{part}, Plan{part})

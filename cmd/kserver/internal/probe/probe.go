@@ -57,10 +57,15 @@ func Get(ctx context.Context, b *configs.Broker, path string, most int64) ([]byt
 	return get(ctx, "http://"+address+path, most)
 }
 
-// clientListener is a listener for clients, without TLS if there is one.
+// clientListener is a listener for clients, without TLS if there is one. A dedicated controller has
+// only listeners for other nodes; those answer from its start on, before it is ready.
 func clientListener(b *configs.Broker) (found configs.Listener, err error) {
 	err = errors.New("no address to ask at: set metrics.listeners, or a port in listeners")
-	for _, l := range b.Network.Listeners {
+	listeners := b.Network.Listeners
+	if !b.Roles.Broker {
+		listeners = b.Network.Controller
+	}
+	for _, l := range listeners {
 		if l.Port > 0 && (err != nil || b.Network.Security[l.Name].TLS == nil) {
 			found, err = l, nil
 		}
