@@ -26,7 +26,7 @@ func dedicatedSettings(t *testing.T) (controller, broker []string) {
 // TestDedicatedController: a node with process.roles=controller is ready without being a broker.
 func TestDedicatedController(t *testing.T) {
 	asController, asBroker := dedicatedSettings(t)
-	controller, stop := startNode(t, 1, asController...)
+	controller, stop := startNode(t, 1, append(asController, "metrics.listeners", "http://127.0.0.1:0")...)
 	for _, c := range controller.readiness.conditions() {
 		if c.Problem != "" {
 			t.Errorf("not ready: %+v", c)
@@ -50,6 +50,7 @@ func TestDedicatedController(t *testing.T) {
 	if replicas := broker.topic(t, "__consumer_offsets").Partitions[0].Replicas; !slices.Equal(replicas, []int32{2}) {
 		t.Errorf("__consumer_offsets has the replicas %v", replicas)
 	}
+	has(t, scrape(t, controller, "text/plain"), "kserver_controller_active 1", "kserver_controller_brokers 1", "kserver_controller_topics 2")
 
 	stop()
 	controller, _ = startNode(t, 1, asController...)

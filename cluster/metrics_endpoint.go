@@ -33,7 +33,7 @@ func (b *Broker) serveMetrics() {
 		InputBudget: b.cfg.Broker.Network.RequestMemoryBytes,
 		Saturated:   b.front.Saturated,
 		Partitions:  b.cfg.Broker.Metrics.Partitions, GroupLag: b.GroupLag, Space: b.cfg.space,
-		MinISR:           func(t *metadata.Topic) int { return b.minISR(nil, t) },
+		MinISR:           func(t *metadata.Topic) int { return b.minISR(b.image(), t) },
 		ActiveController: func() bool { _, here, _ := b.activeController(); return here },
 		Network:          b.front.Stats, Busy: b.front.Busy, LongestTurns: b.front.LongestTurns,
 		HandshakeFailures: b.front.HandshakeFailures, Closed: b.front.Closed, Logins: b.logins.Counts, Requests: &h.Metrics, Replicas: b.replicas, Sessions: h.Sessions, Logs: b.logs, Warmer: b.warm,

@@ -37,6 +37,7 @@ func TestHealth(t *testing.T) {
 	}{
 		{"--listeners PLAINTEXT://" + broker, exitOK, "ready\n"},
 		{"--live --listeners PLAINTEXT://" + broker, exitOK, "live\n"},
+		{"--process.roles controller --listeners CONTROLLER://" + broker, exitOK, "ready\n"},
 		{"--metrics.listeners http://" + free, exitOK, "ready\n"},
 		{"--listeners SSL://" + tlsAddress.Host + " --ssl.keystore.type PEM --ssl.keystore.location x", exitOK, "ready\n"},
 		{"--metrics.listeners " + unready.URL, exitFailed, "not ready: " + unready.URL + "/readyz: 503 Service Unavailable\n[-]cluster failed: no controller was found yet\n"},
