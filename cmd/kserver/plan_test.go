@@ -91,4 +91,5 @@ func TestPlansOfNodes(t *testing.T) {
 	u.fails(cli.ExitFailed, "no other broker is running", "cluster", "drain", "1", "--dry-run")
 	u.fails(cli.ExitFailed, "still runs", "cluster", "remove", "1", "--dry-run")
 	u.fails(cli.ExitNotFound, "the cluster has no node 7", "cluster", "remove", "7", "--dry-run")
+	u.prints("node 7 is not registered as a broker\n", "cluster", "remove", "7", "--keep-voter")
 }
