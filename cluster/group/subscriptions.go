@@ -2,7 +2,8 @@ package group
 
 import (
 	"slices"
-	"strings"
+
+	"kserver/protocol/flexible"
 )
 
 // subscription says which topics a member of a consumer or share group reads. It is never changed. Members that say the
@@ -39,8 +40,10 @@ func (sub *subscription) equal(o *subscription) bool {
 	return sub == o || sub.pattern == o.pattern && slices.Equal(sub.topics, o.topics)
 }
 
-// key joins what the names of topics cannot hold.
-func (sub *subscription) key() string { return strings.Join(sub.topics, ",") + "/" + sub.pattern }
+// key is the same for equal subscriptions only. Members may send any bytes as names, so each has its length before it.
+func (sub *subscription) key() string {
+	return string(flexible.AppendString(flexible.AppendStrings(nil, sub.topics), sub.pattern))
+}
 
 // subscriptions are those of a group's members.
 type subscriptions map[string]*subscription
