@@ -142,10 +142,13 @@ func (b *Node) pruneShareState(partition int32, before int64) {
 	})
 }
 
-// hasPartition reports whether the cluster has a partition.
+// hasPartition reports whether the cluster has a partition, including one that this broker has not published yet.
 func (b *Node) hasPartition(topic [16]byte, partition int32) bool {
-	t, ok := b.image().TopicByID(topic)
-	return ok && partition >= 0 && int(partition) < len(t.Partitions)
+	in := func(image *metadata.MetadataImage) bool {
+		t, ok := image.TopicByID(topic)
+		return ok && partition >= 0 && int(partition) < len(t.Partitions)
+	}
+	return in(b.image()) || in(b.latestImage())
 }
 
 // shareCoordinator finds the broker that leads a partition of __share_group_state.

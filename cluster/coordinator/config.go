@@ -37,7 +37,8 @@ type Config struct {
 	// does not wait for it.
 	Background serial.Executor
 	// MaxWaiting bounds the events of one shard whose answers wait for the
-	// log; further ones get COORDINATOR_NOT_AVAILABLE. Default 65536.
+	// log; further requests get COORDINATOR_NOT_AVAILABLE. Timers and
+	// Runtime.Continue are exempt. Default 65536.
 	MaxWaiting int
 }
 

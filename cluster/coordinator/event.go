@@ -37,10 +37,20 @@ const (
 	recordOverhead = 32
 )
 
+// CheckSize gives MESSAGE_TOO_LARGE if records of at least this many bytes cannot be one batch. It
+// lets a caller refuse them before it encodes them.
+func (ev *Event) CheckSize(bytes int) error {
+	sh := ev.sh
+	if limit := sh.storage.MaxBatchBytes(sh.partition); bytes > limit {
+		return protocol.Errorf(protocol.MessageTooLarge, "batch of %d bytes, the limit of %s-%d is %d", bytes, sh.topic, sh.partition, limit)
+	}
+	return nil
+}
+
 // Fits reports whether a batch of the record alone could still be written if the record grew by
 // spare bytes.
 func (ev *Event) Fits(r Record, spare int) bool {
-	return batchOverhead+r.size()+spare <= ev.sh.storage.MaxBatchBytes(ev.sh.partition)
+	return ev.CheckSize(batchOverhead+r.size()+spare) == nil
 }
 
 // size bounds the bytes that the record takes in a batch.
@@ -128,10 +138,8 @@ func (ev *Event) disagree(err error) error {
 // append appends one batch and holds the event's answers until it is durable.
 func (ev *Event) append(batch recordbatch.Batch) (firstOffset int64, err error) {
 	sh := ev.sh
-	if limit := sh.storage.MaxBatchBytes(sh.partition); len(batch) > limit {
-		return 0, protocol.Errorf(protocol.MessageTooLarge,
-			"batch of %d records is %d bytes, the limit of %s-%d is %d",
-			batch.Count(), len(batch), sh.topic, sh.partition, limit)
+	if err := ev.CheckSize(len(batch)); err != nil {
+		return 0, err
 	}
 	if ev.entry == nil {
 		ev.entry = sh.answers.push(ev.now, true)

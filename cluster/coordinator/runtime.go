@@ -57,6 +57,17 @@ func NewRuntime(cfg Config) (*Runtime, error) {
 // (the runtime is closed, or too many answers wait). It does not wait for the
 // disk; answers given to Event.Answer may run before or after Do returns.
 func (r *Runtime) Do(partition int32, fn func(ev *Event, s State), refused func(code protocol.ErrorCode)) {
+	r.run(partition, true, fn, refused)
+}
+
+// Continue is Do for the next step of work that the coordinator has begun, such as the response
+// of another broker. Config.MaxWaiting does not apply, because nobody would repeat the step. It is
+// refused only if the state that began the work is gone, or about to be replaced.
+func (r *Runtime) Continue(partition int32, fn func(ev *Event, s State), refused func(code protocol.ErrorCode)) {
+	r.run(partition, false, fn, refused)
+}
+
+func (r *Runtime) run(partition int32, limited bool, fn func(ev *Event, s State), refused func(code protocol.ErrorCode)) {
 	r.mu.RLock()
 	sh, closed := r.shards[partition], r.closed
 	r.mu.RUnlock()
@@ -65,7 +76,7 @@ func (r *Runtime) Do(partition int32, fn func(ev *Event, s State), refused func(
 	case closed:
 		code = protocol.CoordinatorNotAvailable
 	case sh != nil:
-		code = sh.do(fn)
+		code = sh.do(limited, fn)
 	}
 	if code != protocol.None {
 		r.metrics.Refused.Add(1)

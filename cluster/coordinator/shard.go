@@ -55,20 +55,21 @@ func (sh *shard) refuse() protocol.ErrorCode {
 	}
 }
 
-// do runs fn as an event on the state, or reports why it cannot.
-func (sh *shard) do(fn func(ev *Event, s State)) protocol.ErrorCode {
-	code := sh.locked(fn)
+// do runs fn as an event on the state, or reports why it cannot. A limited
+// event is refused while too many answers wait.
+func (sh *shard) do(limited bool, fn func(ev *Event, s State)) protocol.ErrorCode {
+	code := sh.locked(limited, fn)
 	sh.answers.drain()
 	return code
 }
 
-func (sh *shard) locked(fn func(ev *Event, s State)) protocol.ErrorCode {
+func (sh *shard) locked(limited bool, fn func(ev *Event, s State)) protocol.ErrorCode {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if code := sh.refuse(); code != protocol.None {
 		return code
 	}
-	if sh.answers.full() {
+	if limited && sh.answers.full() {
 		return protocol.CoordinatorNotAvailable
 	}
 	sh.run(func(ev *Event) { fn(ev, sh.state) })

@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"math"
-
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -20,8 +18,8 @@ type Record struct {
 // encoder calls it for all such fields, and returns the error in Record.Err.
 func CheckStrings(fields ...string) error {
 	for _, s := range fields {
-		if len(s) > math.MaxInt16 {
-			return protocol.Errorf(protocol.InvalidRequest, "A string of %d bytes cannot be stored: the limit is %d.", len(s), math.MaxInt16)
+		if len(s) > protocol.MaxStringBytes {
+			return protocol.Errorf(protocol.InvalidRequest, "A string of %d bytes cannot be stored: the limit is %d.", len(s), protocol.MaxStringBytes)
 		}
 	}
 	return nil

@@ -89,7 +89,7 @@ func (c *Coordinator) RuntimeMetrics() *coordinator.Metrics { return c.runtime.M
 // TopicsDeleted removes the offsets of deleted topics from every group here.
 func (c *Coordinator) TopicsDeleted(deleted []TopicInfo) {
 	for _, p := range c.runtime.Partitions() {
-		c.do(p, func(ev *coordinator.Event, s *shard) {
+		c.resume(p, func(ev *coordinator.Event, s *shard) {
 			s.topicsDeleted(ev, deleted)
 		}, func(code protocol.ErrorCode) {
 			c.cfg.Logger.Warn("offsets of deleted topics not removed", "partition", p, "err", code.String())
@@ -100,6 +100,11 @@ func (c *Coordinator) TopicsDeleted(deleted []TopicInfo) {
 // do runs fn on a partition's shard.
 func (c *Coordinator) do(partition int32, fn func(*coordinator.Event, *shard), refused func(protocol.ErrorCode)) {
 	c.runtime.Do(partition, func(ev *coordinator.Event, s coordinator.State) { fn(ev, s.(*shard)) }, refused)
+}
+
+// resume is do for a step that no client would repeat; see coordinator.Runtime.Continue.
+func (c *Coordinator) resume(partition int32, fn func(*coordinator.Event, *shard), refused func(protocol.ErrorCode)) {
+	c.runtime.Continue(partition, func(ev *coordinator.Event, s coordinator.State) { fn(ev, s.(*shard)) }, refused)
 }
 
 // JoinGroup handles JoinGroup v0-9.

@@ -10,6 +10,9 @@ import (
 // fence removes a member that did not keep a deadline; why goes to the log.
 type fence[M modernMemberOf] func(ev *coordinator.Event, m M, why string)
 
+// fenceBackoff is the pause before another attempt to remove a member that keeps its partitions.
+const fenceBackoff = time.Second
+
 // awaitHeartbeat gives m a whole session timeout from now to be heard of again.
 func (g *modernGroup[M]) awaitHeartbeat(ev *coordinator.Event, m M, timeout time.Duration, f fence[M]) {
 	c := m.common()
@@ -32,6 +35,9 @@ func (g *modernGroup[M]) awaitRevocation(ev *coordinator.Event, m M, timeout tim
 	c.revocation = ev.After(timeout, func(ev *coordinator.Event) {
 		if g.members[c.id] == m && c.state == memberUnrevoked && c.epoch == epoch {
 			f(ev, m, "the member did not give up its partitions within its rebalance timeout")
+			if g.members[c.id] == m { // the write failed, and heartbeats keep the session alive
+				g.awaitRevocation(ev, m, fenceBackoff, f)
+			}
 		}
 	})
 }

@@ -92,6 +92,7 @@ func (s *shard) commitOffsets(ev *coordinator.Event, req *kmsg.OffsetCommitReque
 	if req.Version <= commitRetentionLast && req.RetentionTimeMillis != noTimestamp {
 		expireMs = nowMs + req.RetentionTimeMillis
 	}
+	refuseTooMany(ev, req.Group, items)
 	records := make([]coordinator.Record, 0, len(items))
 	for _, it := range items {
 		if *it.code != 0 {
@@ -114,6 +115,20 @@ func (s *shard) commitOffsets(ev *coordinator.Event, req *kmsg.OffsetCommitReque
 		return
 	}
 	s.metrics.OffsetCommits.Add(int64(len(records)))
+}
+
+// refuseTooMany fails a commit that cannot be one batch. Each record repeats the names of group and topic, so the records can
+// be far larger than the request.
+func refuseTooMany(ev *coordinator.Event, group string, items []commitItem) {
+	bytes := 0
+	for _, it := range items {
+		if *it.code == 0 {
+			bytes += len(group) + len(it.topic)
+		}
+	}
+	if err := ev.CheckSize(bytes); err != nil {
+		setCodes(items, coordinator.AppendError(err))
+	}
 }
 
 // checkItems sets the codes of the items that c may not commit.

@@ -99,7 +99,7 @@ func (c *Coordinator) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, reply fu
 		TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch,
 		Partition: partition, VerifyOnly: req.Version < txnCommitEnlists,
 	}, func(code protocol.ErrorCode) {
-		c.do(partition, func(ev *coordinator.Event, s *shard) {
+		c.resume(partition, func(ev *coordinator.Event, s *shard) {
 			s.enlisted(req.ProducerID, asked)
 			if code == protocol.None && asked.ended && req.Version < txnCommitEnlists {
 				code = protocol.TransactionAbortable
@@ -160,6 +160,7 @@ func (c *Coordinator) txnCommitResponse(req *kmsg.TxnOffsetCommitRequest) (*kmsg
 // commitTxnOffsets writes the items' offsets within the producer's transaction and sets their codes.
 func (s *shard) commitTxnOffsets(ev *coordinator.Event, req *kmsg.TxnOffsetCommitRequest, items []commitItem) {
 	s.checkTxnItems(ev, req, items)
+	refuseTooMany(ev, req.Group, items)
 	records := make([]coordinator.Record, 0, len(items))
 	for _, it := range items {
 		if *it.code != 0 {

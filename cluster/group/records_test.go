@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/group"
+	"kserver/internal/fuzzing"
 	"kserver/protocol"
 	"kserver/protocol/flexible"
 	"kserver/protocol/recordbatch"
@@ -127,5 +128,21 @@ func TestTombstonesOfLongGroupID(t *testing.T) {
 		s.expect("commit a group="+id+" topics=(t-0:5)", "NONE")
 		s.expect("commit a group="+id+" topics=(t-1:5)", "NONE")
 		s.expect("delete-groups a groups=("+id+")", "NONE")
+	})
+}
+
+// Each record of a commit repeats the group id. A commit that cannot fit one batch is refused before they are encoded.
+func TestLargeCommitIsRefusedEarly(t *testing.T) {
+	scripted(t, func(s *script) {
+		req := kmsg.NewPtrOffsetCommitRequest()
+		req.Version, req.Group, req.Generation = 8, tooLong[:30_000], -1
+		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 2000)}}
+		var code protocol.ErrorCode
+		fuzzing.Bounded(t, 16<<20, func() {
+			s.coordinator.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) { code = protocol.ErrorCode(r.Topics[0].Partitions[0].ErrorCode) })
+		})
+		if code != protocol.UnknownServerError {
+			t.Errorf("the commit gets %v", code)
+		}
 	})
 }

@@ -143,6 +143,12 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 	}
 	altered := assign.SetOf(list)
 	epoch := int32(0)
+	// Until the group has stored that the states have begun, the next member would begin them again, at other offsets.
+	fail := func(err error) {
+		resp.Topics = nil
+		resp.ErrorCode, resp.ErrorMessage = answerError(err)
+		reply(resp)
+	}
 	c.onShare(req.GroupID, func(ev *coordinator.Event, s *shard) error {
 		g, err := s.emptyShareGroup(req.GroupID, true)
 		if err != nil {
@@ -154,16 +160,14 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 		return ev.Write(g.epochRecord(epoch, g.topicsHash), g.statesRecord(s.cfg.Topics, next))
 	}, func(err error) {
 		if err != nil {
-			resp.Topics = nil
-			resp.ErrorCode, resp.ErrorMessage = answerError(err)
-			reply(resp)
+			fail(err)
 			return
 		}
 		c.alterOffsets(req, resp, epoch, func(begun assign.Partitions) {
-			c.onShare(req.GroupID, func(ev *coordinator.Event, s *shard) error {
-				s.statesBegun(ev, req.GroupID, begun)
-				return nil
-			}, func(error) { reply(resp) })
+			c.resume(c.PartitionFor(req.GroupID), func(ev *coordinator.Event, s *shard) {
+				err := s.statesBegun(ev, req.GroupID, begun)
+				answerModern(ev, err, fail, func() { reply(resp) })
+			}, func(code protocol.ErrorCode) { fail(&protocol.Error{Code: code}) })
 		})
 	})
 }
@@ -279,15 +283,18 @@ func (c *Coordinator) deleteStates(id string, ending map[assign.TopicID]assign.P
 	var mu sync.Mutex
 	failed := make(map[assign.TopicID]*protocol.Error)
 	all := newGather(1, func() {
-		c.onShare(id, func(ev *coordinator.Event, s *shard) error {
-			g, ok := s.groups[id].(*shareGroup)
-			if !ok || len(ending) == 0 {
-				return nil
+		// A topic that stays noted is deleted again with the group, which does no harm.
+		end := func(protocol.ErrorCode) { done(failed) }
+		c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
+			if g, ok := s.groups[id].(*shareGroup); ok && len(ending) > 0 {
+				next := g.states
+				next.deleting = slices.DeleteFunc(slices.Clone(next.deleting), func(t assign.TopicID) bool { return ending[t] != nil && failed[t] == nil })
+				if err := ev.Write(g.statesRecord(s.cfg.Topics, next)); err != nil {
+					s.log.Warn("deleted states of a share group not noted", "group", id, "err", err)
+				}
 			}
-			next := g.states
-			next.deleting = slices.DeleteFunc(slices.Clone(next.deleting), func(t assign.TopicID) bool { return ending[t] != nil && failed[t] == nil })
-			return ev.Write(g.statesRecord(s.cfg.Topics, next))
-		}, func(error) { done(failed) })
+			ev.Answer(end)
+		}, end)
 	})
 	for _, topic := range topicIDs(ending) {
 		for _, p := range ending[topic] {

@@ -33,7 +33,12 @@ func (c *Coordinator) ShareGroupHeartbeat(client Client, req *kmsg.ShareGroupHea
 			epoch = g.epoch
 		}
 		id := cloneString(req.GroupID)
-		answerModern(ev, err, fail, func() {
+		answerModern(ev, err, func(err error) {
+			if len(missing) > 0 { // a write that timed out leaves the group as it is
+				c.endInitializing(id, nil)
+			}
+			fail(err)
+		}, func() {
 			reply(resp)
 			c.beginStates(id, epoch, missing)
 		})

@@ -27,8 +27,8 @@ type ShareProgress struct {
 	End         int64 // of the partition, -1 unknown
 }
 
-// statesToBegin are the partitions that members subscribe to and that have no state yet. The caller begins them, and tells
-// statesBegun.
+// statesToBegin are the partitions that members subscribe to and that have no state yet. If there are any,
+// the caller must see that endInitializing is called.
 func (s *shard) statesToBegin(ev *coordinator.Event, g *shareGroup) (assign.Partitions, error) {
 	if g.initializing {
 		return nil, nil
@@ -53,9 +53,7 @@ func (c *Coordinator) beginStates(id string, epoch int32, missing assign.Partiti
 	}
 	var mu sync.Mutex
 	var begun []assign.Partition
-	all := newGather(len(missing), func() {
-		c.do(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) { s.statesBegun(ev, id, assign.SetOf(begun)) }, func(protocol.ErrorCode) {})
-	})
+	all := newGather(len(missing), func() { c.endInitializing(id, assign.SetOf(begun)) })
 	for _, p := range missing {
 		c.cfg.ShareStates.Initialize(id, p, epoch, -1, func(err *protocol.Error) {
 			if err != nil {
@@ -70,19 +68,25 @@ func (c *Coordinator) beginStates(id string, epoch int32, missing assign.Partiti
 	}
 }
 
+// endInitializing ends the attempt that statesToBegin started. The next heartbeat tries again for states that have not begun.
+func (c *Coordinator) endInitializing(id string, begun assign.Partitions) {
+	c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
+		if g, ok := s.groups[id].(*shareGroup); ok {
+			g.initializing = false
+		}
+		if err := s.statesBegun(ev, id, begun); err != nil {
+			s.log.Warn("partitions of a share group not noted, the next heartbeat tries again", "group", id, "err", err)
+		}
+	}, func(protocol.ErrorCode) {}) // the next coordinator makes its own attempt
+}
+
 // statesBegun lets the group's members have partitions.
-func (s *shard) statesBegun(ev *coordinator.Event, id string, begun assign.Partitions) {
+func (s *shard) statesBegun(ev *coordinator.Event, id string, begun assign.Partitions) error {
 	g, ok := s.groups[id].(*shareGroup)
-	if !ok {
-		return
-	}
-	g.initializing = false
-	if len(begun) == 0 {
-		return
+	if !ok || len(begun) == 0 {
+		return nil
 	}
 	next := g.states
 	next.beginning, next.begun = without(next.beginning, begun), union(next.begun, begun)
-	if err := ev.Write(g.statesRecord(s.cfg.Topics, next), g.epochRecord(g.epoch+1, g.topicsHash)); err != nil {
-		s.log.Warn("partitions of a share group not noted, the next heartbeat tries again", "group", id, "err", err)
-	}
+	return ev.Write(g.statesRecord(s.cfg.Topics, next), g.epochRecord(g.epoch+1, g.topicsHash))
 }

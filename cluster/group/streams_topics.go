@@ -33,7 +33,7 @@ func (g *streamsGroup) missingTopics(nowMs int64) []streams.InternalTopic {
 func (c *Coordinator) createTopics(id string, topics []streams.InternalTopic, client Client) {
 	refused := make([]string, len(topics))
 	all := newGather(len(topics), func() {
-		c.do(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
+		c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 			s.topicsCreated(ev, id, topics, refused)
 		}, func(protocol.ErrorCode) {}) // the next coordinator looks for itself
 	})

@@ -61,7 +61,7 @@ func (c *Coordinator) RuntimeMetrics() *coordinator.Metrics { return c.runtime.M
 // TopicsDeleted ends the states of topics that are gone.
 func (c *Coordinator) TopicsDeleted(gone func(topic [16]byte) bool) {
 	for _, p := range c.runtime.Partitions() {
-		c.runtime.Do(p, func(ev *coordinator.Event, s coordinator.State) {
+		c.runtime.Continue(p, func(ev *coordinator.Event, s coordinator.State) {
 			if err := s.(*shard).topicsDeleted(ev, gone); err != nil {
 				c.cfg.Logger.Warn("share state of deleted topics not removed", "partition", p, "err", err)
 			}

@@ -234,3 +234,13 @@ func TestLongGroupIDIsRefused(t *testing.T) {
 	b.c.Initialize(req, func(resp *kmsg.InitializeShareGroupStateResponse) { code <- resp.Topics[0].Partitions[0].ErrorCode })
 	b.expect("initialize", protocol.ErrorCode(<-code), protocol.InvalidRequest)
 }
+
+// A coordinator misses the deletion of a topic while it loads, or cannot write. The states go later.
+func TestStatesOfDeletedTopicsAreSwept(t *testing.T) {
+	b := newBench(t)
+	b.expect("initialize", b.initialize(0, 1, 0), protocol.None)
+	b.c.cfg.Exists = func([16]byte, int32) bool { return false }
+	b.time.Advance(DefaultColdSnapshotInterval)
+	b.restart()
+	b.expect("read", protocol.ErrorCode(b.read(0, 1).ErrorCode), protocol.InvalidRequest)
+}

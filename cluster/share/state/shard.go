@@ -140,6 +140,9 @@ func (s *shard) prune(ev *coordinator.Event) {
 
 // renew writes anew the snapshots that are so old that they keep prune from deleting what others wrote since.
 func (s *shard) renew(ev *coordinator.Event) {
+	if err := s.sweep(ev); err != nil {
+		s.log.Warn("share state of deleted topics not removed", "err", err)
+	}
 	now := ev.NowMs()
 	var old []coordinator.Record
 	for _, key := range s.keys() {
@@ -155,6 +158,11 @@ func (s *shard) renew(ev *coordinator.Event) {
 		s.written = 0
 	}
 	ev.After(s.cfg.ColdSnapshotInterval, s.renew)
+}
+
+// sweep ends the states of topics whose deletion the shard has missed, because it was loading or could not write.
+func (s *shard) sweep(ev *coordinator.Event) error {
+	return s.topicsDeleted(ev, func(topic [16]byte) bool { return !s.cfg.Exists(topic, 0) })
 }
 
 // maxRenewed bounds the snapshots that are renewed at once.
