@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/engine/vfs"
+	"kserver/protocol"
 )
 
 // transact runs a transaction of a producer and returns the values it has sent.
@@ -138,5 +141,29 @@ func TestHangingTransactionEnds(t *testing.T) {
 	}
 	if got := committedValues(t, b, "u", 1); !slices.Equal(got, []string{"known"}) {
 		t.Errorf("committed: %q", got)
+	}
+}
+
+// A partition refuses a marker with an old epoch. If the producer has no transaction open there, the coordinator is told that
+// it is done with the partition.
+func TestLateMarkerIsDoneUnlessTransactionIsOpen(t *testing.T) {
+	b := startOn(t, vfs.NewMem())
+	defer stopBroker(t, b)
+	createTopic(t, client(t, b), "t", 1, nil)
+	mark := func(epoch int16) protocol.ErrorCode {
+		req := kmsg.NewPtrWriteTxnMarkersRequest()
+		req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
+			ProducerID: 7, ProducerEpoch: epoch, Committed: true, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
+		}}
+		code := make(chan int16, 1)
+		b.txnLink.WriteMarkers(b.cfg.Broker.NodeID, req, func(resp *kmsg.WriteTxnMarkersResponse, _ error) {
+			code <- resp.Markers[0].Topics[0].Partitions[0].ErrorCode
+		})
+		return protocol.ErrorCode(<-code)
+	}
+	appendTxn(t, b, "t", 7, 0, false, "open")
+	got := []protocol.ErrorCode{mark(math.MinInt16), mark(2), mark(1)}
+	if want := []protocol.ErrorCode{protocol.InvalidProducerEpoch, protocol.None, protocol.None}; !slices.Equal(got, want) {
+		t.Errorf("markers get %v, want %v", got, want)
 	}
 }

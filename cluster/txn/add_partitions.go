@@ -29,6 +29,9 @@ func addPartitions(t *transaction, p producer, partitions []engine.TopicPartitio
 	if t.state.preparing() && !planted.Is(planted.MarkersNotAwaited) {
 		return refused(protocol.ConcurrentTransactions)
 	}
+	if t.state != Ongoing && t.epoch == fencingEpoch {
+		return refused(protocol.ProducerFenced)
+	}
 	all := with(t.partitions, partitions)
 	if t.state == Ongoing && (len(all) == len(t.partitions) || planted.Is(planted.PartitionForgotten)) {
 		return decision{}

@@ -49,6 +49,9 @@
 //   - InitProducerId of a producer with an old epoch does not abort the transaction of the current one.
 //   - A refusal that a client does not get over is written down, and answered when the replicas have that record: a broker that
 //     is the coordinator no longer, and does not know it yet, cannot answer so.
+//   - When the coordinator aborts the transaction of the last epoch, the new producer id comes with the producer's next EndTxn
+//     or InitProducerId, not with the abort.
+//   - A commit marker that a partition refuses for its epoch is sent again; Kafka stops until the next failover.
 //   - The epoch before the current one is stored, in a tagged field that Kafka skips: a producer that
 //     lost the answer to InitProducerId may ask again after a failover.
 package txn

@@ -41,7 +41,7 @@ func endTxnBumping(t *transaction, p producer, commit bool, version int16, fresh
 		return refused(protocol.InvalidProducerIDMapping)
 	}
 	retry := p.id == t.producerID && p.epoch == t.epoch-1 ||
-		p.id == t.previousProducerID && p.id != t.producerID && p.epoch == lastClientEpoch && t.epoch == 0
+		p.id == t.previousProducerID && p.id != t.producerID && p.epoch == max(lastClientEpoch, t.lastEpoch) && t.epoch == 0
 	switch {
 	case t.state.preparing():
 		// A retry, or the end of the next transaction, which has sent nothing yet: both may come again.
@@ -52,13 +52,28 @@ func endTxnBumping(t *transaction, p producer, commit bool, version int16, fresh
 		if t.state != completed(commit) {
 			return refused(protocol.InvalidTxnState)
 		}
-		return decision{producer: producer{t.producerID, t.epoch}}
+		return t.resume(freshID, nowMs)
 	case p.epoch != t.epoch:
 		return refused(protocol.ProducerFenced)
 	case t.state != Ongoing && commit:
 		return refused(protocol.InvalidTxnState)
 	}
 	return t.prepare(commit, version, freshID, nowMs)
+}
+
+// resume tells a producer with which id and epoch it goes on after its transaction has ended. If the
+// coordinator aborted the transaction of the last epoch, the producer gets its new id now. The abort
+// itself does not wait for one, which only the controller can give.
+func (t *transaction) resume(freshID int64, nowMs int64) decision {
+	switch {
+	case t.epoch != fencingEpoch:
+		return decision{producer: producer{t.producerID, t.epoch}}
+	case freshID == noProducerID:
+		return anotherID
+	}
+	next := t.to(t.state, nowMs)
+	next.producerID, next.epoch, next.lastEpoch = freshID, 0, min(t.lastEpoch, lastClientEpoch)
+	return initialized(next)
 }
 
 // prepare decides the end of a transaction of version 2, which may have no partition.
@@ -69,7 +84,7 @@ func (t *transaction) prepare(commit bool, version int16, freshID int64, nowMs i
 	}
 	next.version, next.lastEpoch = version, t.epoch
 	if !planted.Is(planted.EpochKept) {
-		next.epoch++
+		next.raiseEpoch()
 	}
 	if !t.exhausted() {
 		return decision{next: next, producer: producer{next.producerID, next.epoch}}

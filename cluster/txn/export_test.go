@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kserver/cluster/coordinator"
+	"kserver/engine"
 	"kserver/protocol"
 )
 
@@ -35,10 +36,10 @@ func (c *Coordinator) Dump(partition int32, inMemory bool) string {
 	return b.String()
 }
 
-// StoredID makes the record of a transactional id without transaction, as version 2 of transactions stores it.
-func StoredID(id string, state State, producerID int64, epoch, lastEpoch int16, nowMs int64) coordinator.Record {
+// StoredID makes the record of a transactional id, as version 2 of transactions stores it.
+func StoredID(id string, state State, producerID, nextID int64, epoch, lastEpoch int16, on []engine.TopicPartition, nowMs int64) coordinator.Record {
 	return record(id, &transaction{
-		producerID: producerID, previousProducerID: producerID, nextProducerID: noProducerID, epoch: epoch, lastEpoch: lastEpoch,
-		version: versionBumps, state: state, timeoutMs: 60_000, startMs: nowMs, updateMs: nowMs,
+		producerID: producerID, previousProducerID: producerID, nextProducerID: nextID, epoch: epoch, lastEpoch: lastEpoch,
+		version: versionBumps, state: state, timeoutMs: 60_000, partitions: on, startMs: nowMs, updateMs: nowMs,
 	}, versionBumps)
 }

@@ -131,10 +131,13 @@ func (c *Coordinator) outcome(m *ending, asked []engine.TopicPartition, resp *km
 				case protocol.None, protocol.UnsupportedForMessageFormat:
 					done = append(done, tp)
 				case protocol.InvalidProducerEpoch:
-					// The partition knows a later epoch: that transaction has ended there.
-					c.cfg.Logger.Warn("a partition knows a later epoch of the producer than its transaction has",
+					// Records of the transaction may still be open there. The search for hanging transactions
+					// aborts them once this one is complete, so a commit has to stay incomplete.
+					c.cfg.Logger.Warn("a partition knows a later epoch of the producer than its transaction has", "commit", m.commit,
 						"transactionalId", m.entry.id, "producerId", m.producer.id, "epoch", m.producer.epoch, "topic", tp.Topic, "partition", tp.Partition)
-					done = append(done, tp)
+					if !m.commit {
+						done = append(done, tp)
+					}
 				}
 			}
 		}
@@ -147,7 +150,8 @@ func (c *Coordinator) outcome(m *ending, asked []engine.TopicPartition, resp *km
 
 // marked notes which partitions have the marker, or need none, and has the others tried again.
 func (c *Coordinator) marked(partition int32, m *ending, done, again []engine.TopicPartition) {
-	c.do(partition, func(ev *coordinator.Event, s *shard) {
+	c.runtime.Continue(partition, func(ev *coordinator.Event, state coordinator.State) {
+		s := state.(*shard)
 		if !m.awaited(s) {
 			return
 		}

@@ -3,6 +3,7 @@ package txn
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -106,6 +107,10 @@ func readValue(b []byte) (*transaction, error) {
 	}
 	if t.state < Empty || t.state > CompleteAbort {
 		return nil, fmt.Errorf("%w: state %d", protocol.ErrMalformed, t.state)
+	}
+	if t.state.preparing() && t.epoch == math.MinInt16 { // an earlier version raised fencingEpoch
+		t.epoch = fencingEpoch
+		t.raiseEpoch()
 	}
 	var partitions []engine.TopicPartition
 	for _, topic := range value.Topics {

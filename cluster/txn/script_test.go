@@ -29,10 +29,10 @@ import (
 //	offsets a id=x pid= epoch= [v=]
 //	end a id=x pid= epoch= commit|abort [v=]
 //	list a [states=() pids=() older= pattern= v=] ; describe a ids=(x)
-//	stored id=x pid= epoch= [last= state=] (the log has it; load follows)
+//	stored id=x pid= epoch= [last= state= next= on=(t-0)] (the log has it; load follows)
 //	markers [hold|CODE] (what leaders answer from now on) ; answer [CODE] (those that are held)
 //	leader t-0 N|none|gone
-//	feature N · advance 3s · hold · release · lose CODE · refuse [CODE] · maxbytes N
+//	feature N · advance 3s · hold · release · lose CODE · refuse [CODE] · maxbytes N · max-waiting N
 //	restart (checks that replay rebuilds what was there) · unload · load · dump
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
@@ -200,6 +200,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.start()
 	case "maxbytes":
 		s.storage.MaxBytes = int(a.number(a.name()))
+	case "max-waiting":
+		s.coordinator.Close()
+		s.cfg.MaxWaiting = int(a.number(a.name()))
+		s.start()
 	case "advance":
 		d, err := time.ParseDuration(a.name())
 		if err != nil {
@@ -376,7 +380,12 @@ func (s *script) describe(a args) {
 // stored puts a transactional id into the log, as if another broker had written it.
 func (s *script) stored(a args) {
 	now := s.time.Now().UnixMilli()
-	r := txn.StoredID(a.str("id", ""), txn.State(a.int("state", int64(txn.CompleteCommit))), a.int("pid", 1), int16(a.int("epoch", 0)), int16(a.int("last", -1)), now)
+	var on []engine.TopicPartition
+	for _, name := range a.list("on") {
+		on = append(on, partition(a.t, name))
+	}
+	r := txn.StoredID(a.str("id", ""), txn.State(a.int("state", int64(txn.CompleteCommit))), a.int("pid", 1), a.int("next", -1),
+		int16(a.int("epoch", 0)), int16(a.int("last", -1)), on, now)
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{})
 	b.Append(now, r.Key, r.Value)
 	batch, err := b.Build()

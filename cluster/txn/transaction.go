@@ -46,8 +46,12 @@ const (
 	noEpoch      = -1
 )
 
-// lastClientEpoch is the last epoch that a producer gets. One more is left to fence it.
-const lastClientEpoch = math.MaxInt16 - 1
+// lastClientEpoch is the last epoch that a producer gets, and fencingEpoch is left to fence it. No
+// transaction begins in fencingEpoch, but the log may hold one that an earlier version let begin.
+const (
+	lastClientEpoch = fencingEpoch - 1
+	fencingEpoch    = math.MaxInt16
+)
 
 // Versions of transactions, as transaction.version finalizes them.
 const (
@@ -102,10 +106,18 @@ func (t *transaction) fence(version int16, nowMs int64) *transaction {
 	if version >= versionBumps { // it may ask for the new epoch, as after an EndTxn of its own
 		next.lastEpoch = t.epoch
 	}
-	if t.epoch < math.MaxInt16 {
-		next.epoch++
-	}
+	next.raiseEpoch()
 	return next
+}
+
+// raiseEpoch gives the markers of a transaction the next epoch. After fencingEpoch there is none:
+// the markers then keep it, which partitions accept from version 0 of transactions.
+func (t *transaction) raiseEpoch() {
+	if t.epoch == fencingEpoch {
+		t.version = 0
+		return
+	}
+	t.epoch++
 }
 
 // complete is the transition after the last marker.

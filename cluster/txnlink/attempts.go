@@ -63,7 +63,7 @@ func (a *attempts) lose(to int32) {
 	a.lost[to]++
 }
 
-// attemptOf is what a request says of itself. ok is false for one of Kafka, and for one of this broker to itself.
+// attemptOf is what a request says of itself. ok is false for one of Kafka or of an administrator.
 func attemptOf(req *kmsg.WriteTxnMarkersRequest) (a attempt, ok bool) {
 	req.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == attemptTag && len(b) == attemptBytes {

@@ -65,11 +65,11 @@ func partitionIn(image *metadata.MetadataImage, tp engine.TopicPartition) *metad
 
 // WriteMarkers implements txn.Cluster.
 func (l *Link) WriteMarkers(broker int32, req *kmsg.WriteTxnMarkersRequest, done func(*kmsg.WriteTxnMarkersResponse, error)) {
+	l.attempts.stamp(req, l.NodeID, broker, l.Markers.Clock.Now())
 	if broker == l.NodeID {
 		l.Markers.Serve(req, func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
 		return
 	}
-	l.attempts.stamp(req, l.NodeID, broker, l.Markers.Clock.Now())
 	for i := range req.Markers {
 		for j := range req.Markers[i].Topics {
 			l.stampEpochs(&req.Markers[i].Topics[j])

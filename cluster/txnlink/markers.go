@@ -1,6 +1,7 @@
 package txnlink
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -51,6 +52,7 @@ func (m *Markers) Serve(req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.Write
 func (m *Markers) serve(req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
 	w := newWriting(req, reply)
 	if a, ok := attemptOf(req); ok {
+		w.fromCoordinator = true
 		if !m.latest.begin(a) {
 			w.timeOut()
 			return
@@ -85,7 +87,13 @@ func (m *Markers) write(tp engine.TopicPartition, epoch int32, marker Marker, w 
 			w.settle(token, protocol.NotLeaderOrFollower)
 			return
 		}
-		m.Offsets(tp.Partition, marker, func(code protocol.ErrorCode) { w.settle(token, offsetsCode(code)) })
+		m.Offsets(tp.Partition, marker, func(code protocol.ErrorCode) {
+			if code != protocol.InvalidProducerEpoch {
+				w.settle(token, offsetsCode(code))
+				return
+			}
+			m.Do(markerBytes, func() { w.refused(token, code, p, marker) })
+		})
 		return
 	}
 	batch, err := recordbatch.NewTxnMarker(m.Clock.Now().UnixMilli(), marker.ProducerID, marker.ProducerEpoch,
@@ -95,7 +103,7 @@ func (m *Markers) write(tp engine.TopicPartition, epoch int32, marker Marker, w 
 	}
 	info, err := p.Append(batch, epoch, true, engine.AppendOptions{Origin: engine.OriginCoordinator, MarkerVersion: marker.Version})
 	if err != nil {
-		w.settle(token, replica.KafkaError(err).Code)
+		w.refused(token, replica.KafkaError(err).Code, p, marker)
 		return
 	}
 	if already, err := p.WaitAppended(info, true, w, token); already || err != nil {
@@ -121,6 +129,8 @@ type writing struct {
 	left    int                           // guarded by mu; unsettled partitions, and one more until sent
 	timer   coordinator.Handle            // guarded by mu
 	reply   func(*kmsg.WriteTxnMarkersResponse)
+	// fromCoordinator says that a coordinator of kserver sent the request.
+	fromCoordinator bool
 }
 
 // newWriting lays out the response in the order of the request.
@@ -151,6 +161,16 @@ func (w *writing) Reached(token int32, err error) {
 	code := protocol.None
 	if err != nil {
 		code = replica.KafkaError(err).Code
+	}
+	w.settle(token, code)
+}
+
+// refused settles a partition that did not take its marker. A coordinator repeats a commit marker until it succeeds, so one
+// that is refused for its epoch succeeds if there is nothing left for it to end. It may wait for the disk.
+func (w *writing) refused(token int32, code protocol.ErrorCode, p *replica.Partition, marker Marker) {
+	ofProducer := func(o engine.ProducerInfo) bool { return o.ProducerID == marker.ProducerID }
+	if code == protocol.InvalidProducerEpoch && w.fromCoordinator && !slices.ContainsFunc(p.Log().OpenTxns(), ofProducer) && p.Loaded() {
+		code = protocol.None
 	}
 	w.settle(token, code)
 }
