@@ -153,7 +153,8 @@ func TestLateMarkerIsDoneUnlessTransactionIsOpen(t *testing.T) {
 	mark := func(epoch int16) protocol.ErrorCode {
 		req := kmsg.NewPtrWriteTxnMarkersRequest()
 		req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
-			ProducerID: 7, ProducerEpoch: epoch, Committed: true, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
+			ProducerID: 7, ProducerEpoch: epoch, Committed: true,
+			Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
 		}}
 		code := make(chan int16, 1)
 		b.txnLink.WriteMarkers(b.cfg.Broker.NodeID, req, func(resp *kmsg.WriteTxnMarkersResponse, _ error) {

@@ -488,7 +488,8 @@ func TestBadRecordIsNotAppended(t *testing.T) {
 		f.load(1)
 		good := coordinator.Record{Key: []byte("k"), Value: []byte("a")}
 		f.runtime.Do(7, func(ev *coordinator.Event, _ coordinator.State) {
-			for _, bad := range []coordinator.Record{{Key: []byte("undecodable")}, {Err: coordinator.CheckStrings(strings.Repeat("x", 1<<15))}} {
+			tooLong := coordinator.CheckStrings(strings.Repeat("x", 1<<15))
+			for _, bad := range []coordinator.Record{{Key: []byte("undecodable")}, {Err: tooLong}} {
 				f.note("%v %v", coordinator.AppendError(ev.Write(good, bad)), coordinator.AppendError(ev.Save(good, bad)))
 			}
 		}, func(code protocol.ErrorCode) { t.Error(code) })

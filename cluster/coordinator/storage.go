@@ -19,7 +19,8 @@ type Record struct {
 func CheckStrings(fields ...string) error {
 	for _, s := range fields {
 		if len(s) > protocol.MaxStringBytes {
-			return protocol.Errorf(protocol.InvalidRequest, "A string of %d bytes cannot be stored: the limit is %d.", len(s), protocol.MaxStringBytes)
+			return protocol.Errorf(protocol.InvalidRequest,
+				"A string of %d bytes cannot be stored: the limit is %d.", len(s), protocol.MaxStringBytes)
 		}
 	}
 	return nil

@@ -54,7 +54,8 @@ func (s *script) joinAsClassic(member string) (code protocol.ErrorCode) {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version, req.Group, req.MemberID, req.ProtocolType = 9, "g", member, "consumer"
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 30_000, 30_000
-	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}).AppendTo(nil)}}
+	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
+	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}}
 	code = protocol.RequestTimedOut
 	s.coordinator.JoinGroup(group.Client{ID: "c"}, req, func(r *kmsg.JoinGroupResponse) { code = protocol.ErrorCode(r.ErrorCode) })
 	synctest.Wait()
@@ -67,7 +68,8 @@ func TestLongStringsAreRefused(t *testing.T) {
 	scripted(t, func(s *script) {
 		s.expect("consume a instance="+tooLong, "INVALID_REQUEST")
 		var code protocol.ErrorCode
-		s.coordinator.AlterShareGroupOffsets(&kmsg.AlterShareGroupOffsetsRequest{GroupID: tooLong}, func(r *kmsg.AlterShareGroupOffsetsResponse) {
+		req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: tooLong}
+		s.coordinator.AlterShareGroupOffsets(req, func(r *kmsg.AlterShareGroupOffsetsResponse) {
 			code = protocol.ErrorCode(r.ErrorCode)
 		})
 		if code != protocol.InvalidRequest || s.storage.Appended() != 0 {
@@ -139,7 +141,9 @@ func TestLargeCommitIsRefusedEarly(t *testing.T) {
 		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 2000)}}
 		var code protocol.ErrorCode
 		fuzzing.Bounded(t, 16<<20, func() {
-			s.coordinator.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) { code = protocol.ErrorCode(r.Topics[0].Partitions[0].ErrorCode) })
+			s.coordinator.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) {
+				code = protocol.ErrorCode(r.Topics[0].Partitions[0].ErrorCode)
+			})
 		})
 		if code != protocol.UnknownServerError {
 			t.Errorf("the commit gets %v", code)

@@ -288,7 +288,9 @@ func (c *Coordinator) deleteStates(id string, ending map[assign.TopicID]assign.P
 		c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 			if g, ok := s.groups[id].(*shareGroup); ok && len(ending) > 0 {
 				next := g.states
-				next.deleting = slices.DeleteFunc(slices.Clone(next.deleting), func(t assign.TopicID) bool { return ending[t] != nil && failed[t] == nil })
+				next.deleting = slices.DeleteFunc(slices.Clone(next.deleting), func(t assign.TopicID) bool {
+					return ending[t] != nil && failed[t] == nil
+				})
 				if err := ev.Write(g.statesRecord(s.cfg.Topics, next)); err != nil {
 					s.log.Warn("deleted states of a share group not noted", "group", id, "err", err)
 				}

@@ -37,7 +37,9 @@ func (c *Coordinator) Dump(partition int32, inMemory bool) string {
 }
 
 // StoredID makes the record of a transactional id, as version 2 of transactions stores it.
-func StoredID(id string, state State, producerID, nextID int64, epoch, lastEpoch int16, on []engine.TopicPartition, nowMs int64) coordinator.Record {
+func StoredID(id string, state State, producerID, nextID int64, epoch, lastEpoch int16,
+	on []engine.TopicPartition, nowMs int64,
+) coordinator.Record {
 	return record(id, &transaction{
 		producerID: producerID, previousProducerID: producerID, nextProducerID: nextID, epoch: epoch, lastEpoch: lastEpoch,
 		version: versionBumps, state: state, timeoutMs: 60_000, partitions: on, startMs: nowMs, updateMs: nowMs,

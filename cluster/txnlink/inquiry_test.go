@@ -21,7 +21,8 @@ func imageWith(t *testing.T, topics ...string) func() *metadata.MetadataImage {
 	for i, name := range topics {
 		id := metadata.UUID{1, byte(i)}
 		p := metadata.Partition{Leader: 2, LeaderEpoch: 5, Replicas: []int32{2}, ISR: []int32{2}}
-		if err := d.ApplyAll([]metadata.Record{&metadata.TopicRecord{Name: name, ID: id}, &metadata.PartitionRecord{TopicID: id, Partition: p}}); err != nil {
+		records := []metadata.Record{&metadata.TopicRecord{Name: name, ID: id}, &metadata.PartitionRecord{TopicID: id, Partition: p}}
+		if err := d.ApplyAll(records); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -227,7 +227,8 @@ func FuzzReplay(f *testing.F) {
 
 func TestLongGroupIDIsRefused(t *testing.T) {
 	b := newBench(t)
-	req := &kmsg.InitializeShareGroupStateRequest{GroupID: string(make([]byte, 1<<15)), Topics: []kmsg.InitializeShareGroupStateRequestTopic{{
+	long := string(make([]byte, 1<<15))
+	req := &kmsg.InitializeShareGroupStateRequest{GroupID: long, Topics: []kmsg.InitializeShareGroupStateRequestTopic{{
 		TopicID: topic, Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{{}},
 	}}}
 	code := make(chan int16, 1)
