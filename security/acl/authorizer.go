@@ -75,9 +75,8 @@ func (s *Set) decided(who *Asker, kind Resource, name string) (allowed, denied O
 	var buf [keyBytes]byte
 	for _, p := range [...]Principal{{who.Type, who.Name}, everybody} {
 		key := appendKey(buf[:0], kind, p.Type, p.Name, name)
-		s.byPrincipal.along(key, func(length int, list *[]held) bool {
-			for i := range *list {
-				h := &(*list)[i]
+		s.byPrincipal.along(key, func(length int, list *tree[held]) bool {
+			for h := range list.values {
 				switch {
 				case h.exact && length < len(key), !h.from(who.Host):
 				case h.rule.Permission == Deny:
@@ -106,9 +105,8 @@ func (a *Authorizer) PermittedSomewhere(s *Set, who *Asker, op Operation, kind R
 		return false
 	}
 	for _, p := range [...]Principal{{who.Type, who.Name}, everybody} {
-		s.byPrincipal.under(string(appendKey(nil, kind, p.Type, p.Name, "")), func(name string, list *[]held) bool {
-			for i := range *list {
-				h := &(*list)[i]
+		s.byPrincipal.under(string(appendKey(nil, kind, p.Type, p.Name, "")), func(name string, list *tree[held]) bool {
+			for h := range list.values {
 				if h.rule.Permission == Allow && h.from(who.Host) && (h.rule.Operation == op || h.rule.Operation == All) && !s.overruled(who, op, kind, name, h.exact) {
 					found = true
 				}
@@ -123,9 +121,8 @@ func (a *Authorizer) PermittedSomewhere(s *Set, who *Asker, op Operation, kind R
 func (s *Set) overruled(who *Asker, op Operation, kind Resource, name string, exact bool) (denied bool) {
 	for _, p := range [...]Principal{{who.Type, who.Name}, everybody} {
 		key := appendKey(nil, kind, p.Type, p.Name, name)
-		s.byPrincipal.along(key, func(length int, list *[]held) bool {
-			for i := range *list {
-				h := &(*list)[i]
+		s.byPrincipal.along(key, func(length int, list *tree[held]) bool {
+			for h := range list.values {
 				denied = denied || h.rule.Permission == Deny && h.ops.Has(op) && h.from(who.Host) && (!h.exact || exact && length == len(key))
 			}
 			return !denied

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"iter"
 	"net/netip"
-	"slices"
 	"strings"
 )
 
@@ -17,8 +16,8 @@ type Set struct {
 	bytes int
 	byID  tree[*Rule]
 	// byPrincipal finds the rules of a principal for a resource: the keys are those of appendKey. A rule for all names has
-	// the key of an empty prefix.
-	byPrincipal tree[[]held]
+	// the key of an empty prefix. The inner keys are Rule.entry and the id: there may be thousands, one for each host.
+	byPrincipal tree[tree[held]]
 	// byName counts the rules for a resource, whoever they are for.
 	byName tree[counts]
 }
@@ -58,6 +57,12 @@ func (r *Rule) keys() (byPrincipal, byName string) {
 	return string(appendKey(nil, r.Resource, kind, who, name)), string([]byte{byte(r.Resource)}) + name
 }
 
+// entry tells a rule from the others of its principal and resource.
+func (r *Rule) entry() string {
+	key := binary.AppendUvarint([]byte{byte(r.Pattern), byte(r.Operation), byte(r.Permission)}, uint64(len(r.Host)))
+	return string(key) + r.Host
+}
+
 // Len is the number of rules.
 func (s Set) Len() int { return s.count }
 
@@ -81,7 +86,9 @@ func (s Set) With(id ID, r Rule) Set {
 	s.count++
 	s.bytes += r.Bytes()
 	s.byID = s.byID.with(string(id[:]), func(*Rule) (*Rule, bool) { return &r, true })
-	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list []held) ([]held, bool) { return append(slices.Clip(list), h), true })
+	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[held]) (tree[held], bool) {
+		return list.with(r.entry()+string(id[:]), func(held) (held, bool) { return h, true }), true
+	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, 1) })
 	return s
 }
@@ -97,9 +104,9 @@ func (s Set) Without(id ID) (Set, bool) {
 	s.count--
 	s.bytes -= r.Bytes()
 	s.byID = s.byID.with(string(id[:]), func(*Rule) (*Rule, bool) { return nil, false })
-	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list []held) ([]held, bool) {
-		rest := slices.DeleteFunc(slices.Clone(list), func(h held) bool { return h.rule == r })
-		return rest, len(rest) > 0
+	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[held]) (tree[held], bool) {
+		rest := list.with(r.entry()+string(id[:]), func(held) (held, bool) { return held{}, false })
+		return rest, !rest.empty()
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, -1) })
 	return s, true
@@ -123,10 +130,14 @@ func (s Set) Get(id ID) (Rule, bool) {
 }
 
 // Has reports whether the set has a rule like this one.
-func (s Set) Has(r Rule) bool {
+func (s Set) Has(r Rule) (found bool) {
 	key, _ := r.keys()
 	list, _ := s.byPrincipal.get([]byte(key))
-	return slices.ContainsFunc(list, func(h held) bool { return *h.rule == r })
+	list.under(r.entry(), func(_ string, h *held) bool {
+		found = *h.rule == r
+		return !found
+	})
+	return found
 }
 
 // All iterates over the rules by id.

@@ -104,6 +104,28 @@ func (n *node[T]) each(key string, visit func(string, *T) bool) bool {
 	return true
 }
 
+// values iterates over all values, without building their keys.
+func (t tree[T]) values(yield func(*T) bool) {
+	if t.root != nil {
+		t.root.values(yield)
+	}
+}
+
+func (n *node[T]) values(yield func(*T) bool) bool {
+	if n.full && !yield(&n.value) {
+		return false
+	}
+	for _, e := range n.edges {
+		if !e.values(yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// empty reports whether the tree has no key.
+func (t tree[T]) empty() bool { return t.root == nil || !t.root.full && len(t.root.edges) == 0 }
+
 // with returns the tree with another value for the key. change gets the one before, the zero value if there was none;
 // keep false takes the key out.
 func (t tree[T]) with(key string, change func(T) (value T, keep bool)) tree[T] {
