@@ -53,6 +53,7 @@ var errPayload = errors.New("telemetry: payload is no OTLP metrics data")
 // decoder collects the points of one push.
 type decoder struct {
 	points  []point
+	bytes   int // that the points would take as series
 	dropped int // points beyond a bound, or of a kind that is not kept
 }
 
@@ -360,6 +361,10 @@ func (f field) fixed64s(each func(uint64)) error {
 // add keeps a point, if it is within the bounds.
 func (d *decoder) add(p point) {
 	if len(d.points) >= maxPoints || p.name == "" || len(p.name) > maxNameBytes || len(p.labels) > maxLabels {
+		d.dropped++
+		return
+	}
+	if d.bytes += seriesBytes(p.name, p.labels, len(p.counts)); d.bytes > maxInstanceBytes {
 		d.dropped++
 		return
 	}

@@ -10,9 +10,10 @@
 // endpoint is what takes them, so the APIs are always there.
 //
 // Counters come as deltas, as the answer of Get asks for, and are added up here; gauges and histograms keep their last
-// value. What is kept is bounded: instances, and series of one and of all of them; beyond the bounds the least recently
-// heard of instance is forgotten, and series are dropped and counted. A payload is at most telemetry.max.bytes long,
-// compressed and not, and what is decoded from it is bounded on top of that (decode.go).
+// value. What is kept is bounded: instances, and the number and bytes of the series of one and of all of them.
+// Beyond the bounds the least recently heard of instance is forgotten, and series are dropped and counted, as are all
+// series of a client without a subscription. A payload is at most telemetry.max.bytes long, compressed and not, and
+// what is decoded from it is bounded on top of that (decode.go).
 //
 // The package knows no connection and no clock: the caller brings both. A Manager may be used from any goroutine;
 // Push decompresses and decodes on its caller, which is not to be an event loop.

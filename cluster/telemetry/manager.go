@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"cmp"
 	"container/list"
 	"crypto/rand"
 	"errors"
@@ -58,7 +59,7 @@ type Metrics struct {
 // instance is one run of a client. It is guarded by the manager's lock.
 type instance struct {
 	id     ID
-	client Client
+	client *Client // nil if its names are too long to keep
 	wanted wanted
 	// version is that of the subscriptions wanted was made from.
 	version int
@@ -133,12 +134,12 @@ func (m *Manager) Push(c *Client, connection any, p *Push) protocol.ErrorCode {
 	if p.InstanceID.reserved() {
 		return protocol.InvalidRequest
 	}
-	interval, code := m.admit(c, connection, p)
+	w, code := m.admit(c, connection, p)
 	if code != protocol.None {
 		return code
 	}
 	if len(p.Payload) > 0 {
-		if err := m.take(c, p, interval); err != nil {
+		if err := m.take(c, p, w); err != nil {
 			m.metrics.InvalidPushes.Add(1)
 			m.note(p.InstanceID, protocol.InvalidRecord)
 			return protocol.InvalidRecord
@@ -151,8 +152,8 @@ func (m *Manager) Push(c *Client, connection any, p *Push) protocol.ErrorCode {
 	return protocol.None
 }
 
-// admit decides whether a push may be taken and returns the interval of the instance.
-func (m *Manager) admit(c *Client, connection any, p *Push) (time.Duration, protocol.ErrorCode) {
+// admit decides whether a push may be taken and returns what is wanted of the instance.
+func (m *Manager) admit(c *Client, connection any, p *Push) (wanted, protocol.ErrorCode) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now()
@@ -162,7 +163,7 @@ func (m *Manager) admit(c *Client, connection any, p *Push) (time.Duration, prot
 	if code != protocol.None {
 		in.lastError = code
 	}
-	return in.wanted.interval, code
+	return in.wanted, code
 }
 
 // check is Kafka's, in Kafka's order. Called with mu.
@@ -184,8 +185,8 @@ func (m *Manager) check(in *instance, p *Push, now time.Time) protocol.ErrorCode
 	return protocol.None
 }
 
-// take decompresses, decodes and keeps a payload.
-func (m *Manager) take(c *Client, p *Push, interval time.Duration) error {
+// take decompresses, decodes and keeps a payload. Nothing is kept of a client that no subscription asks for metrics.
+func (m *Manager) take(c *Client, p *Push, w wanted) error {
 	data, err := recordbatch.Decompress(recordbatch.Codec(p.Compression), p.Payload, int64(m.maxBytes))
 	if err != nil {
 		return errors.Join(errPayload, err)
@@ -197,8 +198,12 @@ func (m *Manager) take(c *Client, p *Push, interval time.Duration) error {
 	m.metrics.Pushes.Add(1)
 	m.metrics.PushedBytes.Add(int64(len(p.Payload)))
 	m.metrics.DroppedSeries.Add(int64(dropped))
+	if len(w.metrics) == 0 {
+		m.metrics.DroppedSeries.Add(int64(len(points)))
+		return nil
+	}
 	now := m.now()
-	m.store.put(p.InstanceID, c, points, now, now.Add(expiry(interval)))
+	m.store.put(p.InstanceID, c, points, now, now.Add(expiry(w.interval)))
 	return nil
 }
 
@@ -221,7 +226,7 @@ func (m *Manager) instance(c *Client, connection any, id ID, now time.Time) *ins
 			m.remove(e)
 			ok = false
 		} else if in.version < m.version {
-			c = &in.client
+			c = cmp.Or(in.client, c)
 			m.remove(e)
 			ok = false
 		}
@@ -231,7 +236,13 @@ func (m *Manager) instance(c *Client, connection any, id ID, now time.Time) *ins
 			m.metrics.Evicted.Add(1)
 			m.remove(m.recent.Back())
 		}
-		in := &instance{id: id, client: *c, wanted: match(m.subscriptions, c, id), version: m.version, connection: connection}
+		in := &instance{id: id, wanted: match(m.subscriptions, c, id), version: m.version, connection: connection}
+		if short := c.clipped(); short == *c {
+			in.client = &short
+		}
+		if earlier, ok := m.instances[m.connections[connection]]; ok {
+			earlier.Value.(*instance).connection = nil // it may outlive the connection, and must not pin it
+		}
 		e = m.recent.PushFront(in)
 		m.instances[id], m.connections[connection] = e, id
 	}

@@ -13,6 +13,9 @@ const (
 	MaxSeries = 50_000
 	// MaxInstanceSeries bounds those of one instance.
 	MaxInstanceSeries = 2_000
+	// maxStoreBytes and maxInstanceBytes bound the same in bytes, as seriesBytes counts them.
+	maxStoreBytes    = 32 << 20
+	maxInstanceBytes = 2 << 20
 )
 
 // Kind is the kind of a series.
@@ -39,6 +42,18 @@ type Series struct {
 // weight is what a series counts for the bounds.
 func (s *Series) weight() int { return 1 + len(s.Counts) }
 
+func (s *Series) bytes() int { return seriesBytes(s.Name, s.Labels, len(s.Counts)) }
+
+// seriesBytes estimates the memory of a series. Its text is there twice: in the series and in its key.
+func seriesBytes(name string, labels []Label, buckets int) int {
+	const perSeries, perLabel, perBucket = 200, 32, 16
+	n := perSeries + 2*len(name) + perLabel*cap(labels) + perBucket*buckets
+	for _, l := range labels {
+		n += 2 * (len(l.Name) + len(l.Value))
+	}
+	return n
+}
+
 // store keeps the latest values of each instance.
 type store struct {
 	metrics *Metrics
@@ -47,6 +62,7 @@ type store struct {
 	instances map[ID]*pushed
 	names     map[string]*family
 	weight    int // of all series
+	bytes     int // of all series
 	swept     time.Time
 }
 
@@ -56,6 +72,7 @@ type pushed struct {
 	expires time.Time
 	series  map[string]*Series // by name and labels
 	weight  int
+	bytes   int
 }
 
 // family is the series of one name. They are of one kind: what comes as another is dropped.
@@ -84,7 +101,7 @@ func (s *store) put(id ID, c *Client, points []point, now, expires time.Time) {
 		in = &pushed{series: make(map[string]*Series)}
 		s.instances[id] = in
 	}
-	in.client, in.expires = *c, expires
+	in.client, in.expires = c.clipped(), expires
 	for i := range points {
 		if !s.add(in, &points[i]) {
 			s.metrics.DroppedSeries.Add(1)
@@ -102,10 +119,15 @@ func (s *store) add(in *pushed, p *point) bool {
 	if f := s.names[name]; f != nil && f.kind != kind {
 		return false
 	}
-	grown := next.weight()
 	if old != nil {
-		grown -= old.weight()
 		next.Name, next.Labels = old.Name, old.Labels
+	}
+	grown, bytes := next.weight(), next.bytes()
+	if old != nil {
+		grown, bytes = grown-old.weight(), bytes-old.bytes()
+	}
+	if in.bytes+bytes > maxInstanceBytes || s.bytes+bytes > maxStoreBytes {
+		return false
 	}
 	if grown > 0 && (in.weight+grown > MaxInstanceSeries || s.weight+grown > MaxSeries) {
 		return false
@@ -127,8 +149,8 @@ func (s *store) add(in *pushed, p *point) bool {
 		}
 	}
 	in.series[key] = next // not changed in place: a collection may be reading the old one
-	in.weight += grown
-	s.weight += grown
+	in.weight, in.bytes = in.weight+grown, in.bytes+bytes
+	s.weight, s.bytes = s.weight+grown, s.bytes+bytes
 	return true
 }
 
@@ -156,7 +178,7 @@ func (s *store) drop(id ID) {
 		return
 	}
 	delete(s.instances, id)
-	s.weight -= in.weight
+	s.weight, s.bytes = s.weight-in.weight, s.bytes-in.bytes
 	for _, series := range in.series {
 		f := s.names[series.Name]
 		if f.series--; f.series == 0 {

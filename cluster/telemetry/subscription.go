@@ -50,6 +50,17 @@ type Client struct {
 	Address, Port                 string
 }
 
+// clipped is the client with names of at most maxNameBytes.
+func (c *Client) clipped() Client {
+	out := *c
+	for _, name := range []*string{&out.ClientID, &out.SoftwareName, &out.SoftwareVersion} {
+		if len(*name) > maxNameBytes {
+			*name = strings.Clone(strings.ToValidUTF8((*name)[:maxNameBytes], ""))
+		}
+	}
+	return out
+}
+
 // property returns what a Subscription can match by; ok is false when it is not known.
 func (c *Client) property(name string, id ID) (value string, ok bool) {
 	switch name {
