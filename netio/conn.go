@@ -56,7 +56,8 @@ type Conn struct {
 	share     int           // ... of so many
 	shareEnd  time.Duration // of the loop's time
 
-	maxFrame int // bytes; 0 is Config.MaxFrameBytes
+	maxFrame int                   // bytes; 0 is Config.MaxFrameBytes
+	admit    func(length int) bool // see AdmitFrames
 
 	input  input
 	slots  slotQueue
@@ -82,6 +83,10 @@ func (c *Conn) Listener() string { return c.ln.name }
 // LimitFrames sets the largest length that the connection's next frames may declare, in bytes, if that is
 // less than Config.MaxFrameBytes. 0 ends the limit.
 func (c *Conn) LimitFrames(most int) { c.maxFrame = most }
+
+// AdmitFrames sets a function that is asked about the declared length of each next frame, maybe several times,
+// before the rest of the frame is awaited. A frame that it refuses is too long. nil admits all.
+func (c *Conn) AdmitFrames(admit func(length int) bool) { c.admit = admit }
 
 // Closed reports whether Close was called or the connection has ended.
 func (c *Conn) Closed() bool { return c.state != connOpen }

@@ -128,7 +128,7 @@ func (c *Conn) frameLen(b []byte) (n int, ok bool) {
 	if c.maxFrame > 0 {
 		most = min(most, c.maxFrame)
 	}
-	if v < 0 || int(v) > most {
+	if v < 0 || int(v) > most || c.admit != nil && !c.admit(int(v)) {
 		if !c.ending {
 			c.loop.stats.frameLengths.Add(1)
 		}

@@ -35,6 +35,7 @@ var closeReasons = []struct {
 	{"no_login", login.ErrNotLoggedIn},
 	{"no_login", errLoginTimeout},
 	{"no_login", errLoginCrowd},
+	{"no_login", errLoginRequests},
 	{"expired_session", login.ErrExpired},
 	{"unknown_certificate", errNoUser},
 	{"frame_length", netio.ErrFrameTooLarge},

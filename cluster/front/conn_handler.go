@@ -29,10 +29,11 @@ type connHandler struct {
 	// throttled counts requests that wait for the end of a pause.
 	throttled atomic.Int64
 
-	mu     sync.Mutex
-	conns  map[*netio.Conn]*conn // open ones
-	shards map[*netio.Loop]*shard
-	logins list.List // the connections whose clients have not logged in, from the oldest
+	mu         sync.Mutex
+	conns      map[*netio.Conn]*conn // open ones
+	shards     map[*netio.Loop]*shard
+	logins     list.List // the connections whose clients have not logged in, from the oldest
+	loginBytes int       // reserved for their long frames
 }
 
 func newConnHandler(w *workers, watch *watch, logger *slog.Logger) *connHandler {
@@ -163,6 +164,11 @@ const loopFrameBytes = 16 << 10
 
 // row finds the row of the table that a frame is for. An error says why the client may not have it.
 func (k *conn) row(frame []byte) (*handlers.API, error) {
+	if k.login != nil {
+		if k.login.requests++; k.login.requests > maxLoginRequests {
+			return nil, errLoginRequests
+		}
+	}
 	session := k.client.Login
 	if session != nil && session.Bare() {
 		return handlers.BareToken, nil
