@@ -340,7 +340,7 @@ func (b *Node) handlers() *handlers.Broker {
 	n := &b.cfg.Broker.Network
 	h := &handlers.Broker{
 		NodeID: b.cfg.Broker.NodeID, ClusterID: b.logs.ClusterID, Endpoints: b.env.Endpoints,
-		Configs: b.cfg.Broker, Authorizer: b.cfg.Broker.Authorizer, Audit: b.audit, Live: b.live, Replicas: b.replicas, Sessions: replica.NewSessionCache(n.FetchSessions, b.env.Clock.Now),
+		Configs: b.cfg.Broker, Authorizer: b.cfg.Broker.Authorizer, Audit: b.audit, Live: b.live, Replicas: b.replicas, Sessions: b.replicas.NewSessionCache(n.FetchSessions),
 		Groups: b.groups, Shares: b.shares, ShareStates: b.shareStates, Controller: b.control.controller, Image: b.image, EnsureTopic: b.ensureTopic, NewProducerID: b.newProducerID, Transactions: b.txns, Enlist: b.txnLink.Enlist, WriteMarkers: b.txnLink.Markers.Serve, Quorum: b.quorumStatus, Control: controlPlane{b}, Logger: b.logger, Quotas: b.quotas, Telemetry: b.telemetry,
 		Coordinators: &coordinator.Finder{
 			Directory: directory{b},

@@ -42,6 +42,10 @@ func (c *SessionCache) Begin(h *FetchHead, x *FetchContext) *protocol.Error {
 	if s == nil {
 		return protocol.Errorf(protocol.FetchSessionIDNotFound, "fetch session %d was not found", h.SessionID)
 	}
+	if !c.fits(h.Partitions, s.reads) {
+		c.Close(s.ID)
+		return tooLarge(s)
+	}
 	if err := s.begin(h, x); err != nil {
 		return err
 	}
@@ -50,9 +54,14 @@ func (c *SessionCache) Begin(h *FetchHead, x *FetchContext) *protocol.Error {
 		c.Close(s.ID)
 		x.session, x.full = nil, true
 	case !c.resize(s, x.subscribed):
-		return protocol.Errorf(protocol.FetchSessionIDNotFound, "fetch session %d has become too large", h.SessionID)
+		return tooLarge(s)
 	}
 	return nil
+}
+
+// tooLarge makes the client start again with a full fetch.
+func tooLarge(s *FetchSession) *protocol.Error {
+	return protocol.Errorf(protocol.FetchSessionIDNotFound, "fetch session %d has become too large", s.ID)
 }
 
 // beginFull is Begin for a request that names all its partitions.
@@ -61,7 +70,7 @@ func (c *SessionCache) beginFull(h *FetchHead, x *FetchContext) {
 		c.Close(h.SessionID)
 	}
 	x.full = true
-	if h.SessionEpoch == InitialEpoch && len(h.Partitions) > 0 {
+	if h.SessionEpoch == InitialEpoch && len(h.Partitions) > 0 && c.fits(h.Partitions, h.Isolation) {
 		if s := c.add(h.Partitions, h.UsesTopicID, h.Isolation); s != nil {
 			s.mu.Lock()
 			defer s.mu.Unlock()
@@ -105,6 +114,7 @@ func (s *FetchSession) begin(h *FetchHead, x *FetchContext) *protocol.Error {
 	}
 	if len(h.Forgotten) > 0 {
 		s.settle()
+		s.shrink()
 	}
 	x.session, x.epoch, x.subscribed = s, s.epoch, len(s.parts)
 	x.Partitions = s.list(x.Partitions)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -48,6 +49,13 @@ const (
 	// session. Kafka bounds the number of sessions only.
 	maxSessionPartitions = 10_000
 	maxCachedPartitions  = 200_000
+
+	// The sessions of followers have spareFollowerPartitions together, and followerPartitionsPerReplica
+	// more for each replica on this broker: every follower of a partition has it in one or two sessions.
+	// Without an authorizer any client can claim to be a follower.
+	spareFollowerPartitions      = 50_000
+	followerPartitionsPerReplica = 8
+	maxFollowerSessions          = 10_000
 )
 
 // SessionKey names a partition within a session: by topic name up to Fetch
@@ -82,6 +90,7 @@ type FetchSession struct {
 	isolation Isolation
 	parts     map[SessionKey]*sessionPartition
 	news      []*sessionPartition // not quiet
+	peak      int                 // the most entries that parts has had
 	lastTurn  int64
 	waiting   Waiter // the fetch that waits, nil when none does
 	closed    bool
@@ -139,6 +148,7 @@ func (s *FetchSession) put(p *FetchPartition) {
 		k = &sessionPartition{FetchPartition: *p, session: s, highWatermark: -1, logStartOffset: -1, turn: s.lastTurn}
 		k.state = k
 		s.parts[k.SessionKey] = k
+		s.peak = max(s.peak, len(s.parts))
 	}
 	if s.follower() && k.Offset != p.Offset {
 		k.highWatermark = -1 // a follower does not take it from an answer that makes it truncate, or that is about an older offset
@@ -165,6 +175,13 @@ func (s *FetchSession) noteAll() {
 // settle drops from the news who is quiet. Called with mu.
 func (s *FetchSession) settle() {
 	s.news = slices.DeleteFunc(s.news, func(p *sessionPartition) bool { return !p.news })
+}
+
+// shrink frees the room of partitions that have left, which a map would keep. Called with mu.
+func (s *FetchSession) shrink() {
+	if len(s.parts) < s.peak/2 {
+		s.parts, s.news, s.peak = maps.Collect(maps.All(s.parts)), slices.Clone(s.news), len(s.parts)
+	}
 }
 
 // leave takes a partition out of the session and returns its watch, to be forgotten when

@@ -3,27 +3,75 @@ package replica
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
+
+	"kserver/protocol"
 )
 
 // SessionCache holds the broker's fetch sessions: those of consumers, at most slots of them
 // (max.incremental.fetch.session.cache.slots), of maxCachedPartitions together, and those of
-// followers, which have no such bounds and are kept as long as they are used.
+// followers, which have bounds of their own. No session keeps a name longer than a topic's, so bounding
+// the partitions bounds the bytes: a partition takes less than 1 KiB.
 type SessionCache struct {
-	slots int
-	now   func() time.Time
+	slots    int
+	replicas func() int // on this broker
+	now      func() time.Time
 
-	mu        sync.Mutex
-	sessions  map[int32]*FetchSession
-	consumers int // sessions
-	parts     int // of all consumers' sessions
-	evicted   int64
+	mu            sync.Mutex
+	sessions      map[int32]*FetchSession
+	consumers     int // sessions
+	parts         int // of all consumers' sessions
+	followerParts int // of all followers' sessions
+	evicted       int64
 }
 
 // NewSessionCache makes a cache of that many slots; 0 serves no sessions.
 func NewSessionCache(slots int, now func() time.Time) *SessionCache {
-	return &SessionCache{slots: slots, now: now, sessions: map[int32]*FetchSession{}}
+	return &SessionCache{slots: slots, replicas: func() int { return 0 }, now: now, sessions: map[int32]*FetchSession{}}
+}
+
+// NewSessionCache makes a cache that has room for the followers of the manager's partitions.
+func (m *Manager) NewSessionCache(slots int) *SessionCache {
+	c := NewSessionCache(slots, m.cfg.Clock.Now)
+	c.replicas = m.countReplicas
+	return c
+}
+
+func (m *Manager) countReplicas() (n int) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, t := range m.byID {
+		for _, p := range t.Partitions {
+			if p != nil {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// followerRoom returns the bound on the partitions of all followers' sessions. It counts the replicas only
+// if the answer matters for a total of n.
+func (c *SessionCache) followerRoom(n int) int {
+	if n <= spareFollowerPartitions {
+		return spareFollowerPartitions
+	}
+	return spareFollowerPartitions + followerPartitionsPerReplica*c.replicas()
+}
+
+// fits reports whether one session could hold the partitions of a request.
+func (c *SessionCache) fits(parts []FetchPartition, reads Isolation) bool {
+	for i := range parts {
+		if len(parts[i].Topic) > protocol.MaxTopicNameLength {
+			return false
+		}
+	}
+	if reads == ReadLogEnd {
+		return len(parts) <= c.followerRoom(len(parts))
+	}
+	return len(parts) <= maxSessionPartitions
 }
 
 // Len is the number of sessions.
@@ -60,7 +108,9 @@ func (c *SessionCache) drop(s *FetchSession) {
 		return
 	}
 	delete(c.sessions, s.ID)
-	if !s.follower() {
+	if s.follower() {
+		c.followerParts -= s.size
+	} else {
 		c.consumers--
 		c.parts -= s.size
 	}
@@ -70,13 +120,19 @@ func (c *SessionCache) drop(s *FetchSession) {
 // become too large and reports false.
 func (c *SessionCache) resize(s *FetchSession, size int) bool {
 	c.mu.Lock()
-	if c.sessions[s.ID] != s || s.follower() {
+	if c.sessions[s.ID] != s {
 		c.mu.Unlock()
-		return true // evicted meanwhile, or nobody counts it
+		return true // evicted meanwhile
 	}
-	c.parts += size - s.size
+	grown, large := size-s.size, false
 	s.size = size
-	large := size > maxSessionPartitions || c.parts > maxCachedPartitions
+	if s.follower() {
+		c.followerParts += grown
+		large = grown > 0 && c.followerParts > c.followerRoom(c.followerParts)
+	} else {
+		c.parts += grown
+		large = size > maxSessionPartitions || c.parts > maxCachedPartitions
+	}
 	if large {
 		c.drop(s)
 	}
@@ -100,20 +156,29 @@ func (c *SessionCache) add(parts []FetchPartition, usesTopicID bool, reads Isola
 	return s
 }
 
-// addFollower makes a session of a follower, and drops those that followers have left behind: who
-// lives fetches all the time.
+// addFollower makes a session of a follower. It drops those that followers have abandoned, and then the
+// least recently used until there is room: a live follower fetches all the time.
 func (c *SessionCache) addFollower(parts []FetchPartition, usesTopicID bool) *FetchSession {
 	c.mu.Lock()
-	var left []*FetchSession
-	now := c.now()
+	var followers, left []*FetchSession
 	for _, s := range c.sessions {
-		if s.follower() && now.Sub(s.lastUsed) > sessionEvictionAge {
-			c.drop(s)
-			left = append(left, s)
+		if s.follower() {
+			followers = append(followers, s)
 		}
 	}
+	slices.SortFunc(followers, func(a, b *FetchSession) int { return a.lastUsed.Compare(b.lastUsed) })
+	now, room := c.now(), c.followerRoom(c.followerParts+len(parts))
+	for i, s := range followers {
+		full := len(followers)-i >= maxFollowerSessions || c.followerParts+len(parts) > room
+		if !full && now.Sub(s.lastUsed) <= sessionEvictionAge {
+			break
+		}
+		c.drop(s)
+		left = append(left, s)
+	}
 	s := newSession(c.newID(), usesTopicID, ReadLogEnd, parts)
-	s.lastUsed = now
+	s.lastUsed, s.size = now, len(parts)
+	c.followerParts += s.size
 	c.sessions[s.ID] = s
 	c.mu.Unlock()
 	for _, s := range left {
@@ -126,7 +191,7 @@ func (c *SessionCache) addAndEvict(parts []FetchPartition, usesTopicID bool) (s,
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
-	if len(parts) > maxSessionPartitions || c.slots == 0 {
+	if c.slots == 0 {
 		return nil, nil
 	}
 	if c.consumers >= c.slots || c.parts+len(parts) > maxCachedPartitions {

@@ -19,6 +19,7 @@ type Manager struct {
 	partitions map[state.Key]*Partition
 	sessions   map[sessionKey]*session
 	members    map[string]int // sessions by group
+	cached     int            // room for partitions in all sessions
 }
 
 // NewManager makes a manager without sessions.

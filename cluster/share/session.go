@@ -34,8 +34,12 @@ type session struct {
 	connection any // the session ends with it
 }
 
-// maxSessionPartitions bounds the partitions of one session.
-const maxSessionPartitions = 20_000
+// maxSessionPartitions bounds the partitions of one session, and maxCachedPartitions the room for those of
+// all sessions, at 20 bytes each.
+const (
+	maxSessionPartitions = 20_000
+	maxCachedPartitions  = 1_000_000
+)
 
 // Errors of sessions.
 var (
@@ -75,6 +79,8 @@ func (m *Manager) Session(r *SessionRequest) ([]PartitionID, *protocol.Error) {
 		}
 		if s == nil {
 			m.members[key.group]++
+		} else {
+			m.cached -= cap(s.partitions)
 		}
 		s = &session{sessionKey: key, connection: r.Connection}
 		m.sessions[key] = s
@@ -88,7 +94,15 @@ func (m *Manager) Session(r *SessionRequest) ([]PartitionID, *protocol.Error) {
 	if len(s.partitions)+len(r.Add) > maxSessionPartitions {
 		return nil, errSessionTooLarge
 	}
+	before := s.partitions
 	s.change(r.Add, r.Forget)
+	grown := cap(s.partitions) - cap(before)
+	if grown > 0 && m.cached+grown > maxCachedPartitions {
+		s.partitions = before // unchanged: the larger list is a copy
+		m.metrics.SessionsRefused.Add(1)
+		return nil, errTooManySessions
+	}
+	m.cached += grown
 	s.next()
 	return s.rotated(), nil
 }
@@ -193,6 +207,7 @@ func (m *Manager) close(s *session) {
 		return
 	}
 	delete(m.sessions, s.sessionKey)
+	m.cached -= cap(s.partitions)
 	m.members[s.group]--
 	last := m.members[s.group] == 0
 	var used, idle []*Partition

@@ -1,0 +1,67 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func partitionsOf(topic string, n int) []FetchPartition {
+	parts := make([]FetchPartition, n)
+	for i := range parts {
+		parts[i] = part(topic, int32(i), 0)
+	}
+	return parts
+}
+
+// Whoever claims to be a follower gets a bounded amount of memory, and the newest session is kept.
+func TestFollowerSessionsAreBounded(t *testing.T) {
+	now := time.Unix(0, 0)
+	c := NewSessionCache(10, func() time.Time { now = now.Add(time.Millisecond); return now })
+	open := func(n int) int32 {
+		x := new(FetchContext)
+		if err := c.Begin(&FetchHead{Isolation: ReadLogEnd, Partitions: partitionsOf("a", n)}, x); err != nil {
+			t.Fatal(err)
+		}
+		return x.SessionID()
+	}
+	for range 8 {
+		if open(20_000) == InvalidSessionID {
+			t.Fatal("no session")
+		}
+	}
+	if c.Len() > 2 {
+		t.Errorf("%d sessions of 20,000 partitions", c.Len())
+	}
+	grow := &FetchHead{SessionID: open(30_000), SessionEpoch: 1, Isolation: ReadLogEnd, Partitions: partitionsOf("b", 30_000)}
+	if c.Begin(grow, new(FetchContext)) == nil {
+		t.Error("a session has grown beyond the bound")
+	}
+	if open(60_000) != InvalidSessionID {
+		t.Error("a session beyond the bound")
+	}
+}
+
+func TestSessionsKeepNoLongNames(t *testing.T) {
+	c, long := NewSessionCache(10, time.Now), part(strings.Repeat("t", 30_000), 0, 0)
+	if begin(t, c, 0, InitialEpoch, nil, long).SessionID() != InvalidSessionID {
+		t.Error("a new session has the name")
+	}
+	id := begin(t, c, 0, InitialEpoch, nil, part("a", 0, 0)).SessionID()
+	if c.Begin(&FetchHead{SessionID: id, SessionEpoch: 1, Partitions: []FetchPartition{long}}, new(FetchContext)) == nil || c.Len() != 0 {
+		t.Error("the name was added to a session")
+	}
+}
+
+// The cache counts the partitions that a session has, so the memory of the others must be free.
+func TestSessionFreesForgottenPartitions(t *testing.T) {
+	c, parts := NewSessionCache(10, time.Now), partitionsOf("a", 1000)
+	id := begin(t, c, 0, InitialEpoch, nil, parts...).SessionID()
+	var forgotten []SessionKey
+	for _, p := range parts[1:] {
+		forgotten = append(forgotten, p.SessionKey)
+	}
+	if x := begin(t, c, id, 1, forgotten); len(x.Partitions) != 1 || cap(x.session.news) > 10 {
+		t.Errorf("%d partitions, and room for %d", len(x.Partitions), cap(x.session.news))
+	}
+}
