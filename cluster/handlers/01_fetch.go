@@ -33,8 +33,8 @@ import (
 //
 // A follower (replica_id >= 0) reads up to the log end. Its offset says what it has
 // synced, and so moves the high watermark; an append wakes it before the leader's own
-// sync, so that the syncs of all replicas overlap. It has a session that is never
-// evicted, and no quota. v15 follower's broker epoch (KIP-903).
+// sync, so that the syncs of all replicas overlap. Consumers cannot evict its
+// session, and it has no quota. v15 follower's broker epoch (KIP-903).
 
 // delayedFetch is one fetch from its first read to its answer. It serves one request
 // after another: see Request.fetch. All fields but delayed and the waiting ones belong
@@ -111,7 +111,7 @@ func handle01Fetch(b *Broker, r *Request) {
 	}
 	r.ChargeMemory(int64(f.req.Elements) * fetchPartitionMemory)
 	f.readHead()
-	err := b.Sessions.Begin(&f.head, &f.ctx)
+	err := f.beginSession()
 	if err != nil {
 		r.chargeTime()
 		f.replyNoData(err.Code, 0)
@@ -166,7 +166,9 @@ func (f *delayedFetch) readHead() {
 	isolation := replica.Isolation(req.Isolation)
 	if req.ReplicaID >= 0 {
 		isolation = replica.ReadLogEnd
-		f.r.exempt()
+		if f.isFollower() {
+			f.r.exempt()
+		}
 	} else if len(req.Rack) > 0 && f.b.Replicas.RackAware() {
 		f.rack = string(req.Rack)
 	}
@@ -205,10 +207,14 @@ func (f *delayedFetch) resolve() {
 	n := len(f.ctx.Partitions)
 	f.parts, f.errs, f.results = resized(f.parts, n), resized(f.errs, n), resized(f.results, n)
 	f.found = f.ctx.Quiet()
+	var t *replica.Topic
+	var err *protocol.Error
 	for i := range f.ctx.Partitions {
 		p := &f.ctx.Partitions[i]
-		var t *replica.Topic
-		if t, f.errs[i] = f.topic(&p.SessionKey); t != nil {
+		if i == 0 || !p.SameTopic(&f.ctx.Partitions[i-1].SessionKey) {
+			t, err = f.topic(&p.SessionKey)
+		}
+		if f.errs[i] = err; t != nil {
 			f.parts[i], f.errs[i] = t.Partition(p.Partition)
 		}
 		if f.parts[i] != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/protocol"
 )
@@ -20,13 +21,25 @@ func handle61DescribeProducers(b *Broker, r *Request) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeProducersResponse()
+	seen := repeats[engine.TopicPartition]{}
 	for i := range req.Topics {
 		out := kmsg.NewDescribeProducersResponseTopic()
 		out.Topic = req.Topics[i].Topic
+		topic, topicErr := producersTopic(b, out.Topic)
 		for _, index := range req.Topics[i].Partitions {
 			result := kmsg.NewDescribeProducersResponseTopicPartition()
 			result.Partition = index
-			producers, err := partitionProducers(b, out.Topic, index)
+			var producers []engine.ProducerInfo
+			err := topicErr
+			switch {
+			case err != nil && len(out.Topic) > protocol.MaxTopicNameLength:
+				topicErr = &protocol.Error{Code: err.Code} // the message quotes the name: once is enough
+			case err != nil:
+			case seen.excess(engine.TopicPartition{Topic: out.Topic, Partition: index}):
+				err = errRepeated
+			default:
+				producers, err = partitionProducers(topic, index)
+			}
 			result.ErrorCode, result.ErrorMessage = codeAndMessage(err)
 			for _, p := range producers {
 				result.ActiveProducers = append(result.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
@@ -41,9 +54,8 @@ func handle61DescribeProducers(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// partitionProducers are the producers of one partition, or Kafka's error: with a
-// message for what is wrong with the topic, with none for the partition.
-func partitionProducers(b *Broker, topic string, index int32) ([]engine.ProducerInfo, *protocol.Error) {
+// producersTopic finds a topic. Its errors have a message, as in Kafka.
+func producersTopic(b *Broker, topic string) (*replica.Topic, *protocol.Error) {
 	if err := protocol.ValidateTopicName(topic); err != nil {
 		return nil, &protocol.Error{Code: protocol.CodeOf(err), Message: *protocol.MessageOf(err)}
 	}
@@ -51,6 +63,11 @@ func partitionProducers(b *Broker, topic string, index int32) ([]engine.Producer
 	if err != nil {
 		return nil, &protocol.Error{Code: err.Code, Message: err.Code.Message()}
 	}
+	return t, nil
+}
+
+// partitionProducers are the producers of one partition. Its errors have no message, as in Kafka.
+func partitionProducers(t *replica.Topic, index int32) ([]engine.ProducerInfo, *protocol.Error) {
 	p, err := t.Partition(index)
 	if err != nil {
 		return nil, &protocol.Error{Code: err.Code}

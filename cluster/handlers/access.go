@@ -126,7 +126,11 @@ func (r *Request) admit(req kmsg.Request) bool {
 	if log := r.access.changes; log != nil {
 		r.auditChange(log, req)
 	}
-	if refusal := r.authorize(req); refusal != nil {
+	refusal := r.authorize(req)
+	if refusal == nil {
+		refusal = r.limitRepeats(req)
+	}
+	if refusal != nil {
 		r.Reply(refusal)
 		return false
 	}
@@ -156,5 +160,6 @@ func (r *Request) unlessDisabled(code protocol.ErrorCode) protocol.ErrorCode {
 	return code
 }
 
-// completed has a function look at the answer before it is sent.
+// completed registers a function that edits the response before it is sent. Like deferred calls they run
+// in reverse order, so each finds the response to the request as it was when it was registered.
 func (r *Request) completed(f func(kmsg.Response)) { r.access.complete = append(r.access.complete, f) }

@@ -45,6 +45,40 @@ func (f *delayedFetch) topic(key *replica.SessionKey) (*replica.Topic, *protocol
 	return f.b.Replicas.Topic(key.Topic)
 }
 
+// isFollower reports whether a Fetch has a replica id and the permission to use one.
+func (f *delayedFetch) isFollower() bool {
+	return f.req.ReplicaID >= 0 && f.r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+}
+
+// beginSession finds or opens the session of a Fetch. A client that may read nothing of what it asks for
+// gets none, and only a follower can use or close a session with a replica id.
+func (f *delayedFetch) beginSession() *protocol.Error {
+	switch h := &f.head; {
+	case f.r.access.broker == nil:
+	case f.req.ReplicaID >= 0 && !f.isFollower():
+		if h.SessionID = replica.InvalidSessionID; h.SessionEpoch == replica.InitialEpoch {
+			h.SessionEpoch = replica.FinalEpoch
+		}
+	case f.req.ReplicaID < 0 && h.SessionEpoch == replica.InitialEpoch && !f.mayReadAny():
+		h.SessionEpoch = replica.FinalEpoch
+	}
+	return f.b.Sessions.Begin(&f.head, &f.ctx)
+}
+
+// mayReadAny reports whether a consumer may read one of the topics in its request.
+func (f *delayedFetch) mayReadAny() bool {
+	return slices.ContainsFunc(f.req.Topics, func(t protocol.FetchTopic) bool {
+		if len(t.Partitions) == 0 {
+			return false
+		}
+		if f.r.Version < 13 {
+			return f.r.maySee(acl.Read, acl.Topic, string(t.Name))
+		}
+		known, ok := f.b.Image().TopicByID(t.ID)
+		return ok && f.r.maySee(acl.Read, acl.Topic, known.Name)
+	})
+}
+
 // mayTransact reports whether the client may write the transactional records of the request, if there are any.
 func (d *delayedProduce) mayTransact() bool {
 	id := d.req.TransactionID

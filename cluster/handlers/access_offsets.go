@@ -57,23 +57,8 @@ func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	}
 	type result = kmsg.OffsetFetchResponseGroup
 	var refusedTopics [][]kmsg.OffsetFetchResponseGroupTopic // by index of the entries that pass: groups may repeat
-	r.completed(func(resp kmsg.Response) {
-		groups := resp.(*kmsg.OffsetFetchResponse).Groups
-		for i := range groups {
-			g := &groups[i]
-			if g.ErrorCode != 0 {
-				continue
-			}
-			if req.Groups[i].Topics == nil {
-				g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
-					return !r.maySee(acl.Describe, acl.Topic, t.Topic)
-				})
-			}
-			g.Topics = append(g.Topics, refusedTopics[i]...)
-		}
-	})
 	results := func(resp *kmsg.OffsetFetchResponse) *[]result { return &resp.Groups }
-	return answered(req, screen(r, &req.Groups, results, func(g *kmsg.OffsetFetchRequestGroup) *result {
+	left := screen(r, &req.Groups, results, func(g *kmsg.OffsetFetchRequestGroup) *result {
 		if !r.may(acl.Describe, acl.Group, g.Group) {
 			return &result{Group: g.Group, ErrorCode: int16(refusedGroup)}
 		}
@@ -92,7 +77,24 @@ func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 		})
 		refusedTopics = append(refusedTopics, refused)
 		return nil
-	}))
+	})
+	passed := req.Groups
+	r.completed(func(resp kmsg.Response) {
+		groups := resp.(*kmsg.OffsetFetchResponse).Groups
+		for i := range groups {
+			g := &groups[i]
+			if g.ErrorCode != 0 {
+				continue
+			}
+			if passed[i].Topics == nil {
+				g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+					return !r.maySee(acl.Describe, acl.Topic, t.Topic)
+				})
+			}
+			g.Topics = append(g.Topics, refusedTopics[i]...)
+		}
+	})
+	return answered(req, left)
 }
 
 // noOffset is the result of a partition whose offset is not told.

@@ -6,6 +6,9 @@
 // no other room's lock and knows no socket: the connection front hands it a
 // Request whose Responder takes bytes and file ranges.
 //
+// A handler does not authorize: Request.Decode removes the entries that the
+// ACLs refuse (access.go) and those that repeat too often (repeats.go).
+//
 // # Concurrency
 //
 // An OnLoop handler runs to completion on the event loop of its connection

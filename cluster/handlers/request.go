@@ -3,6 +3,7 @@ package handlers
 import (
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -277,7 +278,7 @@ func (r *Request) Due() { r.w.Due() }
 // goroutine may call it. Exactly once.
 func (r *Request) Reply(resp kmsg.Response) {
 	resp.SetVersion(r.Version)
-	for _, complete := range r.access.complete {
+	for _, complete := range slices.Backward(r.access.complete) {
 		complete(resp)
 	}
 	if r.access.changed != nil {

@@ -1,0 +1,107 @@
+package handlers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/replica"
+	"kserver/protocol"
+	"kserver/security/acl"
+)
+
+// A handler looks up a repeated entry a few times at most, and every entry still gets a result.
+func TestRepeatedEntriesAreLimited(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	b.Authorizer = nil
+	const n = 100
+	groups := slices.Repeat([]string{"repeated"}, n)
+	resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "repeated"}
+	for _, req := range []kmsg.Request{
+		&kmsg.OffsetFetchRequest{Version: 8, Groups: slices.Repeat([]kmsg.OffsetFetchRequestGroup{{Group: "repeated"}}, n)},
+		&kmsg.DescribeGroupsRequest{Version: 5, Groups: groups},
+		&kmsg.DescribeConfigsRequest{Version: 4, Resources: slices.Repeat([]kmsg.DescribeConfigsRequestResource{resource}, n)},
+		&kmsg.DescribeTransactionsRequest{TransactionalIDs: groups},
+		&kmsg.ConsumerGroupDescribeRequest{Groups: groups},
+		&kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: groups},
+		&kmsg.StreamsGroupDescribeRequest{Groups: groups},
+		&kmsg.DescribeShareGroupOffsetsRequest{Groups: slices.Repeat([]kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "repeated"}}, n)},
+	} {
+		received := 0
+		resp := authorized[kmsg.Response](t, b, req, req.GetVersion(), spy(func(got kmsg.Request) {
+			received = strings.Count(string(got.AppendTo(nil)), "repeated")
+		}))
+		if refused := strings.Count(string(resp.AppendTo(nil)), "repeated"); received < 2 || received > 4 || received+refused != n {
+			t.Errorf("%T: the handler received %d entries, and %d were refused", req, received, refused)
+		}
+	}
+}
+
+func TestOffsetMetadataIsNotMultiplied(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	partitions := slices.Repeat([]kmsg.OffsetFetchResponseGroupTopicPartition{{Metadata: new(strings.Repeat("m", 4096))}}, 100)
+	req := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g"}}}
+	resp := authorized[*kmsg.OffsetFetchResponse](t, b, req, 8, func(_ *Broker, r *Request) {
+		if r.Decode(new(kmsg.OffsetFetchRequest)) {
+			topics := []kmsg.OffsetFetchResponseGroupTopic{{Topic: "open", Partitions: partitions}}
+			r.Reply(&kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{{Group: "g", Topics: topics}}})
+		}
+	})
+	if size := len(resp.AppendTo(nil)); size > 5*4096 {
+		t.Errorf("the response has %d bytes", size)
+	}
+}
+
+func TestDescribeProducersTellsALongNameOnce(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	b.Authorizer = nil
+	topic := kmsg.DescribeProducersRequestTopic{Topic: strings.Repeat("t", 30_000), Partitions: make([]int32, 100)}
+	for i := range topic.Partitions {
+		topic.Partitions[i] = int32(i)
+	}
+	resp := authorized[kmsg.Response](t, b, &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{topic}}, 0, nil)
+	if size := len(resp.AppendTo(nil)); size > 100_000 {
+		t.Errorf("the response has %d bytes", size)
+	}
+}
+
+func TestLongFiltersAreRefused(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	var states []string
+	for i := range 1000 {
+		states = append(states, fmt.Sprint(i))
+	}
+	for _, req := range []kmsg.Request{
+		&kmsg.ListGroupsRequest{Version: 5, StatesFilter: states}, &kmsg.ListGroupsRequest{Version: 5, TypesFilter: states},
+		&kmsg.ListTransactionsRequest{StateFilters: states},
+	} {
+		authorized[kmsg.Response](t, b, req, req.GetVersion(), spy(func(kmsg.Request) { t.Errorf("the handler received the %T", req) }))
+	}
+}
+
+func TestNoFetchSessionWithoutPermission(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	b.Replicas, b.Sessions = replica.NewManager(replica.Config{Image: b.Image}), replica.NewSessionCache(10, time.Now)
+	fetch := func(replicaID int32, topic string) *kmsg.FetchResponse {
+		req := kmsg.NewPtrFetchRequest()
+		req.ReplicaID, req.SessionEpoch = replicaID, 0
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{{}}}}
+		return authorized[*kmsg.FetchResponse](t, b, req, 12, nil)
+	}
+	for _, resp := range []*kmsg.FetchResponse{fetch(7, "open"), fetch(-1, "secret")} {
+		if code := protocol.ErrorCode(resp.Topics[0].Partitions[0].ErrorCode); code != refusedTopic || b.Sessions.Len() != 0 {
+			t.Errorf("%v, and %d sessions", code, b.Sessions.Len())
+		}
+	}
+	if fetch(-1, "open").SessionID == 0 {
+		t.Error("no session for a consumer with Read")
+	}
+	b.Authorizer.SuperUsers = []acl.Principal{{Type: protocol.Anonymous.Type, Name: protocol.Anonymous.Name}}
+	if fetch(7, "secret").SessionID == 0 {
+		t.Error("no session for a follower with ClusterAction")
+	}
+}
