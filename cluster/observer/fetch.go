@@ -40,7 +40,7 @@ func (o *Observer) described(from peer.Node, r kmsg.Response) {
 const maxFetchBytes = 1 << 20
 
 // fetchRequest asks for what follows the end of the log.
-func (o *Observer) fetchRequest() kmsg.Request {
+func (o *Observer) fetchRequest() *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 18
 	req.ReplicaState.ID = o.cfg.NodeID

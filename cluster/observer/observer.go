@@ -28,6 +28,9 @@ type Observer struct {
 	hasLeader bool
 	epoch     int32
 	asked     int // controllers asked for the leader, ever: the next one follows from it
+	// request numbers the request under way, and stopWatch cancels the timer for when it is overdue.
+	request   int
+	stopWatch func()
 	// highWatermark is the offset behind the last committed record, as the leader told; -1 before.
 	highWatermark int64
 	// applied is the offset behind the last record that went to Committed or Restored.
@@ -126,9 +129,15 @@ func (o *Observer) ask() {
 		req, answered = o.snapshotRequest(), o.downloaded
 	default:
 		req, wait = o.fetchRequest(), o.cfg.Wait
+		o.watch(o.request, to, wait+overduePause)
 	}
+	request := o.request
 	o.cfg.Peers.Send(to, class, req, wait+o.cfg.Timeout, func(resp kmsg.Response, err error) {
 		o.cfg.Executor.Post(func() {
+			if request != o.request {
+				return
+			}
+			o.endRequest()
 			switch {
 			case o.closed:
 			case err != nil:

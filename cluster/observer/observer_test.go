@@ -459,7 +459,7 @@ func TestLeaderBeforeFirstCommit(t *testing.T) {
 }
 
 func fetchOf(o *Observer, epoch int32) *kmsg.FetchRequest {
-	req := o.fetchRequest().(*kmsg.FetchRequest)
+	req := o.fetchRequest()
 	req.Topics[0].Partitions[0].CurrentLeaderEpoch = epoch
 	return req
 }
