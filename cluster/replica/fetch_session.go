@@ -150,8 +150,8 @@ func (s *FetchSession) put(p *FetchPartition) {
 		s.parts[k.SessionKey] = k
 		s.peak = max(s.peak, len(s.parts))
 	}
-	if s.follower() && k.Offset != p.Offset {
-		k.highWatermark = -1 // a follower does not take it from an answer that makes it truncate, or that is about an older offset
+	if s.follower() {
+		k.highWatermark = -1 // a follower takes none from an answer that makes it truncate, or that is older than this request
 	}
 	k.FetchRequest = p.FetchRequest
 	s.note(k)

@@ -80,12 +80,12 @@ func TestSessionTellsOnlyNews(t *testing.T) {
 	}
 }
 
-// TestFollowerToldAgainAtAnotherOffset: a follower that has truncated its log, or has dropped an
-// answer to an older offset, did not take the high watermark from that answer.
-func TestFollowerToldAgainAtAnotherOffset(t *testing.T) {
+// TestFollowerToldAgain: a follower that names a partition again has truncated its log, or has dropped
+// an older answer. It did not take the high watermark from that answer.
+func TestFollowerToldAgain(t *testing.T) {
 	c := NewSessionCache(10, time.Now)
 	x, id, told := new(FetchContext), int32(0), false
-	for epoch, offset := range []int64{4, 3} {
+	for epoch, offset := range []int64{4, 3, 3} {
 		h := FetchHead{SessionID: id, SessionEpoch: int32(epoch), Isolation: ReadLogEnd, Partitions: []FetchPartition{part("a", 0, offset)}}
 		if err := c.Begin(&h, x); err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func TestFollowerToldAgainAtAnotherOffset(t *testing.T) {
 		id = x.SessionID()
 	}
 	if !told {
-		t.Error("the follower is not told the high watermark at its new offset")
+		t.Error("the follower is not told the high watermark again")
 	}
 }
 
