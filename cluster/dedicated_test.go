@@ -132,3 +132,15 @@ func TestControllerThatWasRegisteredAsBroker(t *testing.T) {
 	restartDedicated(false)
 	waitFor(t, "the end of the registration", func() bool { _, ok := c.nodes[1].image().Broker(1); return !ok })
 }
+
+// TestDedicatedControllerJoins: a new dedicated controller finds the quorum by its bootstrap servers and becomes a voter.
+func TestDedicatedControllerJoins(t *testing.T) {
+	dedicated := []string{"process.roles", "controller", "listeners", "CONTROLLER://127.0.0.1:0"}
+	first, _ := startNode(t, 1, dedicated...)
+	second, _ := startNode(t, 2, append(dedicated,
+		"controller.quorum.bootstrap.servers", first.controllerAddress(), "controller.quorum.auto.join.enable", "true")...)
+	waitFor(t, "a second voter", func() bool { return len(second.controllers()) == 2 })
+	if brokers := second.image().Brokers(); len(brokers) > 0 {
+		t.Errorf("%d brokers are registered", len(brokers))
+	}
+}

@@ -229,16 +229,20 @@ func TestSecuredClusterRestarts(t *testing.T) {
 func TestTopicRecreatedWhileNodeIsDown(t *testing.T) {
 	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3))
 	c.start(1, 2, 3)
-	cl := client(t, c.nodes[0])
+	// A follower stops: the leader goes on to send it heartbeats with the commit index that it had.
+	leader := 0
+	waitFor(t, "a leader", func() bool { leader = int(c.nodes[0].quorumStatus().Leader); return leader > 0 })
+	follower, up := leader%3+1, c.nodes[leader-1]
+	cl := client(t, up)
 	createOnNodes(t, c.nodes, cl, "t", 1, 3, nil)
-	c.stop(3)
+	c.stop(follower)
 	if r, err := kadm.NewClient(cl).DeleteTopic(testContext(t), "t"); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	createOnNodes(t, c.nodes, cl, "t", 1, 3, nil)
-	if err := client(t, c.nodes[0]).ProduceSync(testContext(t), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+	if err := client(t, up).ProduceSync(testContext(t), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	c.start(3)
-	waitFor(t, "node 3 in the ISR", func() bool { return slices.Contains(c.nodes[0].topic(t, "t").Partitions[0].ISR, 3) })
+	c.start(follower)
+	waitFor(t, "the node in the ISR", func() bool { return slices.Contains(up.topic(t, "t").Partitions[0].ISR, int32(follower)) })
 }
