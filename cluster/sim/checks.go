@@ -1,15 +1,14 @@
 package sim
 
 import (
-	"bytes"
-	"errors"
+	"fmt"
+	"iter"
 	"slices"
+	"time"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/quorum"
 	"kserver/cluster/replica"
-	"kserver/engine"
-	"kserver/protocol/recordbatch"
 )
 
 // checks is what must be true after each event. It looks at the nodes themselves, and remembers what they have shown.
@@ -20,26 +19,20 @@ type checks struct {
 	newest *metadata.MetadataImage
 	// active are the leaders of the quorum, by epoch.
 	active map[int32]int32
-	logs   map[partition]*committedLog
+	logs   map[logID]*committedLog
+	// onlyFault is the node with the only fault in the cluster, while that is so.
+	onlyFault *machine
 	// ran are the nodes that have done something in the present event: only they can have broken a promise. grown says that
 	// more is committed since, which others must have, too.
 	ran   map[int32]bool
 	grown bool
-	off   bool // for clusters that are too large to look at after each event
+	off   bool // for clusters with too many partitions to look at after each event
 }
 
-// committedLog is what any replica of a partition has shown as committed.
-type committedLog struct {
-	batches []recordbatch.Batch
-	leaders map[int32]*running // by epoch: who starts anew may have lost records of it, and leads in another one
-	latest  int32              // epoch
-}
-
-func (l *committedLog) end() int64 {
-	if len(l.batches) == 0 {
-		return 0
-	}
-	return l.batches[len(l.batches)-1].NextOffset()
+// logID names a partition apart from those of deleted topics with the same name.
+type logID struct {
+	topic metadata.UUID
+	index int
 }
 
 // checked says how far the checks have looked at one life of a node.
@@ -50,23 +43,16 @@ type checked struct {
 	replicas []*checkedReplica // that the image gives the node
 }
 
-// checkedReplica is a partition on one node.
-type checkedReplica struct {
-	*replica.Partition
-	name    partition
-	state   *metadata.Partition
-	known   *committedLog
-	batches int // of its committed ones that are compared
-}
-
 func newChecks(w *world) checks {
-	return checks{w: w, images: map[int64]*metadata.MetadataImage{}, active: map[int32]int32{}, logs: map[partition]*committedLog{},
-		ran: map[int32]bool{}}
+	return checks{
+		w: w, images: map[int64]*metadata.MetadataImage{}, newest: metadata.NewImage(""), active: map[int32]int32{},
+		logs: map[logID]*committedLog{}, ran: map[int32]bool{},
+	}
 }
 
 // afterEvent checks the nodes that have done something.
 func (c *checks) afterEvent() {
-	if len(c.ran) == 0 || c.off {
+	if len(c.ran) == 0 {
 		return
 	}
 	for _, m := range c.w.machines {
@@ -121,30 +107,81 @@ func (c *checks) metadata(m *machine) {
 	if before := m.checked.image; before != nil && image.Version < before.Version {
 		c.w.failf("node %d: the metadata goes back from version %d to %d", m.id, before.Version, image.Version)
 	}
+	if c.off {
+		if m.checked.image = image; image.Version > c.newest.Version {
+			c.newest = image
+		}
+		return
+	}
 	m.shows(image, c.logOf)
 	m.shown = max(m.shown, image.Version)
 	if known, ok := c.images[image.Version]; ok {
-		if changes := metadata.Changes(known, image); len(changes) > 0 {
-			c.w.failf("node %d: version %d of the metadata is another one than elsewhere: %+v", m.id, image.Version, changes)
+		if changes := differences(known, image); len(changes) > 0 {
+			c.w.failf("node %d: version %d of the metadata is another one than elsewhere: %T %+[3]v", m.id, image.Version, changes[0])
 		}
 		return
 	}
 	c.images[image.Version] = image
-	if c.newest == nil || image.Version > c.newest.Version {
+	newest := image.Version > c.newest.Version
+	if newest {
 		c.newest = image
 	}
+	c.brokers(image)
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {
 			c.assignment(image, partition{t.Name, int32(i)}, p)
+			if newest {
+				c.follow(t, i)
+				c.election(t, i)
+			}
+		}
+	}
+}
+
+// differences are the records that lead from one image to the other. A snapshot does not tell an
+// empty list from none, so that is no difference.
+func differences(a, b *metadata.MetadataImage) []metadata.Record {
+	return slices.DeleteFunc(metadata.Changes(a, b), func(r metadata.Record) bool {
+		p, ok := r.(*metadata.PartitionRecord)
+		if !ok {
+			return false
+		}
+		t, ok := a.TopicByID(p.TopicID)
+		return ok && int(p.Index) < len(t.Partitions) && fmt.Sprint(*t.Partitions[p.Index]) == fmt.Sprint(p.Partition)
+	})
+}
+
+// brokers checks the registrations of an image.
+func (c *checks) brokers(image *metadata.MetadataImage) {
+	for _, b := range image.Brokers() {
+		m := c.w.machine(b.ID)
+		if !m.role.broker() {
+			c.w.failf("node %d is a dedicated controller and is registered as a broker", b.ID)
+		}
+		if c.onlyFault != nil && m != c.onlyFault && !m.retired && b.Fenced && image == c.newest {
+			c.w.failf("broker %d is fenced, and the only fault is on node %d", b.ID, c.onlyFault.id)
+		}
+	}
+}
+
+// partitionsOf lists the partitions of an image in order.
+func partitionsOf(image *metadata.MetadataImage) iter.Seq2[partition, *metadata.Partition] {
+	return func(yield func(partition, *metadata.Partition) bool) {
+		for t := range image.Topics() {
+			for i, p := range t.Partitions {
+				if !yield(partition{t.Name, int32(i)}, p) {
+					return
+				}
+			}
 		}
 	}
 }
 
 // shows notes what a new image gives the node: the partitions are there before the image is shown.
-func (r *running) shows(image *metadata.MetadataImage, logOf func(partition) *committedLog) {
-	compared := make(map[*replica.Partition]int, len(r.checked.replicas))
+func (r *running) shows(image *metadata.MetadataImage, logOf func(*metadata.Topic, int) *committedLog) {
+	compared := make(map[*replica.Partition]int64, len(r.checked.replicas))
 	for _, before := range r.checked.replicas {
-		compared[before.Partition] = before.batches
+		compared[before.Partition] = before.next
 	}
 	broker, ok := image.Broker(r.machine.id)
 	r.checked = checked{image: image, active: ok && broker.Active()}
@@ -158,18 +195,30 @@ func (r *running) shows(image *metadata.MetadataImage, logOf func(partition) *co
 				continue
 			}
 			name := partition{t.Name, int32(i)}
-			now := &checkedReplica{Partition: p, name: name, state: t.Partitions[i], known: logOf(name), batches: compared[p]}
+			now := &checkedReplica{Partition: p, name: name, state: t.Partitions[i], known: logOf(t, i), next: compared[p]}
 			r.checked.replicas = append(r.checked.replicas, now)
 		}
 	}
 }
 
 // logOf is what is known of a partition.
-func (c *checks) logOf(name partition) *committedLog {
-	if c.logs[name] == nil {
-		c.logs[name] = &committedLog{leaders: map[int32]*running{}, latest: -1}
+func (c *checks) logOf(t *metadata.Topic, index int) *committedLog {
+	id := logID{t.ID, index}
+	if c.logs[id] == nil {
+		c.logs[id] = &committedLog{
+			leaders: map[int32]*running{}, latest: -1, compacted: t.Configs["cleanup.policy"] == "compact",
+			state: t.Partitions[index], suspects: map[int32]suspicion{},
+		}
 	}
-	return c.logs[name]
+	return c.logs[id]
+}
+
+// logNamed is logOf a partition of the newest image, or nil.
+func (c *checks) logNamed(name partition) *committedLog {
+	if t, ok := c.newest.Topic(name.topic); ok && int(name.index) < len(t.Partitions) {
+		return c.logOf(t, int(name.index))
+	}
+	return nil
 }
 
 // assignment checks what the metadata says of a partition.
@@ -179,24 +228,57 @@ func (c *checks) assignment(image *metadata.MetadataImage, name partition, p *me
 			c.w.failf("%s: node %d is in sync and has no replica: %+v", name, id, p)
 		}
 	}
-	if len(p.ISR) == 0 && len(p.ELR) == 0 {
-		c.w.failf("%s: nobody may lead it: %+v", name, p)
-	}
 	if p.Leader == metadata.NoLeader {
 		return
 	}
 	if !slices.Contains(p.ISR, p.Leader) {
 		c.w.failf("%s: its leader is not in sync: %+v", name, p)
 	}
-	if b, ok := image.Broker(p.Leader); !ok || b.Fenced {
+	if b, ok := image.Broker(p.Leader); ok && b.Fenced {
 		c.w.failf("%s: its leader is fenced: %+v", name, p)
 	}
+}
+
+// election checks that a partition that needs another leader gets one. The controller may elect it
+// in a change of its own, but must not go on with other changes for long.
+func (c *checks) election(t *metadata.Topic, index int) {
+	const pause, mostChanges = 500 * time.Millisecond, 2
+	known := c.logOf(t, index)
+	switch reason := needsElection(c.newest, t, known.state); {
+	case reason == "":
+		known.passedOver = 0
+	case known.passedOver == 0 || c.w.elapsed()-known.passedOverAt >= pause:
+		if known.passedOver++; known.passedOver > mostChanges {
+			c.w.failf("%s-%d: no leader is elected, and %s: %+v", t.Name, index, reason, known.state)
+		}
+		known.passedOverAt = c.w.elapsed()
+	}
+}
+
+// needsElection says why a partition must get another leader, or is "".
+func needsElection(image *metadata.MetadataImage, t *metadata.Topic, p *metadata.Partition) (reason string) {
+	if p.Leader != metadata.NoLeader {
+		if _, ok := image.Broker(p.Leader); !ok {
+			return "its leader is not registered"
+		}
+		return ""
+	}
+	for at, id := range p.Replicas {
+		switch b, ok := image.Broker(id); {
+		case !ok || !b.Active() || p.Directories != nil && !slices.Contains(b.LogDirs, p.Directories[at]):
+		case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id):
+			return "a candidate is there"
+		case t.Configs["unclean.leader.election.enable"] == "true":
+			return "unclean elections are enabled"
+		}
+	}
+	return ""
 }
 
 // quorum checks that each epoch of the quorum has one leader, which has all that was committed.
 func (c *checks) quorum(m *machine) {
 	s := m.Requests().Quorum()
-	if s.LogEnd <= m.shown {
+	if m.role.controller() && s.LogEnd <= m.shown { // a broker does not sync its copy
 		c.w.failf("node %d has shown version %d of the metadata, and its log ends at %d", m.id, m.shown, s.LogEnd)
 	}
 	if s.Voting && s.LogEnd <= m.owes {
@@ -211,83 +293,4 @@ func (c *checks) quorum(m *machine) {
 		c.w.counts.Elections++
 		c.active[s.Epoch] = s.Leader
 	}
-}
-
-// replica compares what a replica shows as committed with what others have shown, and looks whether a leader has all
-// of that.
-func (c *checks) replica(m *machine, r *checkedReplica) {
-	known := r.known
-	if l := r.Leadership(); l.IsLeader {
-		if other := known.leaders[l.LeaderEpoch]; other != nil && other != m.running {
-			c.w.failf("%s: node %d leads it in epoch %d, and node %d did before", r.name, m.id, l.LeaderEpoch, other.machine.id)
-		}
-		known.leaders[l.LeaderEpoch], known.latest = m.running, max(known.latest, l.LeaderEpoch)
-		if end := r.Log().LogEndOffset(); l.LeaderEpoch == known.latest && end < known.end() {
-			c.w.failf("%s: node %d leads it in epoch %d with %d records, and %d are committed", r.name, m.id, l.LeaderEpoch, end, known.end())
-		}
-	}
-	c.inSync(m, r)
-	next := int64(0)
-	if r.batches > 0 {
-		next = known.batches[r.batches-1].NextOffset()
-	}
-	if high := r.HighWatermark(); high > next {
-		r.batches = c.committed(m, r.name, known, r.batches, r.Log(), next, high)
-	}
-}
-
-// inSync checks that a replica has all that is committed, safely, if it may lead.
-func (c *checks) inSync(m *machine, r *checkedReplica) {
-	if m.checked.image != c.newest || !m.checked.active || !slices.Contains(r.state.ISR, m.id) {
-		return
-	}
-	if end := r.Log().DurableEndOffset(); end < r.known.end() {
-		c.w.failf("%s: node %d is in sync with %d records on its disk, and %d are committed: %+v", r.name, m.id, end, r.known.end(), r.state)
-	}
-}
-
-// committed compares the records of a log from an offset up to its high watermark. It returns how many batches are
-// compared now.
-func (c *checks) committed(m *machine, name partition, known *committedLog, at int, log *engine.Log, from, high int64) int {
-	info, err := log.Read(from, 1<<20, high, true)
-	if err != nil {
-		if !m.fault.Crashed() {
-			c.w.failf("%s: node %d cannot read offset %d: %w", name, m.id, from, err)
-		}
-		return at
-	}
-	if info.Range == nil {
-		return at
-	}
-	defer info.Range.Release()
-	records := make([]byte, info.Range.Len())
-	if _, err := info.Range.ReadAt(records, info.Range.Offset()); err != nil {
-		if !m.fault.Crashed() {
-			c.w.failf("%s: node %d cannot read offset %d: %w", name, m.id, from, err)
-		}
-		return at
-	}
-	for len(records) > 0 {
-		batch, rest, err := recordbatch.Next(records)
-		if errors.Is(err, recordbatch.ErrTruncated) {
-			break
-		}
-		if err != nil {
-			c.w.failf("%s: node %d, behind offset %d: %w", name, m.id, from, err)
-		}
-		if m.damaged && batch.CheckCRC() != nil { // below the recovery point, where a start reads headers only
-			m.badChecksum = true
-			return at
-		}
-		if at == len(known.batches) {
-			known.batches = append(known.batches, batch)
-			c.grown = true
-		} else if !bytes.Equal(known.batches[at], batch) {
-			c.w.failf("%s: node %d has another batch at offset %d than was committed: %d to %d of epoch %d, not %d to %d of epoch %d", name, m.id,
-				from, batch.BaseOffset(), batch.NextOffset(), batch.PartitionLeaderEpoch(),
-				known.batches[at].BaseOffset(), known.batches[at].NextOffset(), known.batches[at].PartitionLeaderEpoch())
-		}
-		at, records = at+1, rest
-	}
-	return at
 }

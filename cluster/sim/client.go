@@ -16,6 +16,9 @@ import (
 type client struct {
 	w     *world
 	id    int32
+	kind  string // for messages
+	user  string // its principal, where there is an authorizer
+	admin bool   // it goes on when the other clients are hushed
 	peers peer.Client
 	// leaders of partitions as this client believes.
 	leaders map[partition]leader
@@ -33,13 +36,16 @@ type leader struct{ node, epoch int32 }
 const firstClient = 1000
 
 // retryPause is how long a client waits after an error.
-const retryPause = 50 * time.Millisecond
+const retryPause = 100 * time.Millisecond
 
 // requestTimeout is how long a client waits for an answer.
 const requestTimeout = 3 * time.Second
 
-func (w *world) newClient() *client {
-	c := &client{w: w, id: firstClient + int32(len(w.clients)), leaders: map[partition]leader{}, epochs: map[partition]int32{}, coordinators: map[coordinated]int32{}}
+func (w *world) newClient(kind string) *client {
+	c := &client{
+		w: w, id: firstClient + int32(len(w.clients)), kind: kind, user: clientUser,
+		leaders: map[partition]leader{}, epochs: map[partition]int32{}, coordinators: map[coordinated]int32{},
+	}
 	w.clients = append(w.clients, c)
 	c.peers = w.net.Join(c.id, nil)
 	return c
@@ -55,7 +61,15 @@ func (p partition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.inde
 
 // send asks a node. done hears the answer, or nil when there is none.
 func (c *client) send(node int32, req kmsg.Request, done func(kmsg.Response)) {
-	c.peers.Send(peer.Node{ID: node, Port: clientPort}, "client", req, requestTimeout, func(r kmsg.Response, err error) {
+	c.sendTo(node, clientPort, req, done)
+}
+
+// sendTo is send to any port.
+func (c *client) sendTo(node, port int32, req kmsg.Request, done func(kmsg.Response)) {
+	c.peers.Send(peer.Node{ID: node, Port: port}, "client", req, requestTimeout, func(r kmsg.Response, err error) {
+		if c.w.hushed && !c.admin {
+			return
+		}
 		if err != nil {
 			c.w.note("client %d: %s to node %d: %v", c.id, protocol.APIName(req.Key()), node, err)
 			r = nil
@@ -64,8 +78,8 @@ func (c *client) send(node int32, req kmsg.Request, done func(kmsg.Response)) {
 	})
 }
 
-// anyNode is one of the cluster.
-func (c *client) anyNode() int32 { return 1 + int32(c.w.rand.IntN(len(c.w.machines))) }
+// anyNode is one of the brokers.
+func (c *client) anyNode() int32 { return pick(c.w, c.w.withRole(brokerRole)...).id }
 
 // again calls f a little later.
 func (c *client) again(f func()) { c.w.AfterFunc(retryPause/2+c.w.upTo(retryPause), f) }

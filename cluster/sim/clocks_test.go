@@ -10,8 +10,9 @@ import (
 func TestClocksApart(t *testing.T) {
 	var log strings.Builder
 	w := newWorld(Config{Log: &log})
-	w.skews = []time.Duration{30 * time.Minute, -30 * time.Minute}
-	w.begin(3)
+	s := plainShape(3)
+	s.Skews = []time.Duration{30 * time.Minute, -30 * time.Minute}
+	w.begin(s)
 	if !strings.Contains(log.String(), "the clocks of this node and of the active controller are far apart") {
 		t.Error("no node says that its clock is wrong")
 	}

@@ -19,7 +19,7 @@ type committedReader struct {
 }
 
 func (w *world) readCommitted(from partition) {
-	c := &committedReader{consumer: consumer{client: w.newClient(), from: from, epoch: -1}}
+	c := &committedReader{consumer: consumer{client: w.newClient("read_committed consumer"), from: from, epoch: -1}}
 	w.readers = append(w.readers, c)
 	c.fetch()
 }

@@ -24,7 +24,7 @@ type stored struct {
 }
 
 func (w *world) commit() *committer {
-	c := &committer{client: w.newClient()}
+	c := &committer{client: w.newClient("offset committer")}
 	c.again(c.begin)
 	return c
 }

@@ -20,7 +20,7 @@ type consumer struct {
 }
 
 func (w *world) consume(from partition) *consumer {
-	c := &consumer{client: w.newClient(), from: from, epoch: -1}
+	c := &consumer{client: w.newClient("consumer"), from: from, epoch: -1}
 	c.fetch()
 	return c
 }

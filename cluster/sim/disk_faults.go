@@ -21,27 +21,35 @@ const (
 // harmDisk has a disk lose what it had synced, and waits until the node has it again. That happens to
 // one disk at a time, and nothing else goes wrong meanwhile: the others must have what was on it.
 func (w *world) harmDisk(m *machine, harm func()) bool {
-	w.heal()
-	w.settled = true
-	defer func() { w.settled = false }()
-	if !w.run(10*time.Second, w.whole) {
+	if !w.replaceable(m) || !w.calm() || !w.replaceable(m) {
 		return false
 	}
 	harm()
-	if !w.run(repairTime, w.whole) {
-		w.failf("node %d is not in sync %v after its disk has lost data: %s", m.id, repairTime, w.behind())
-	}
+	w.expect("the cluster does not recover from a disk that lost data", w.degraded)
 	return true
+}
+
+// replaceable reports whether other nodes have what clients and the quorum need of a node's disk.
+func (w *world) replaceable(m *machine) bool {
+	for name, p := range partitionsOf(w.checks.newest) {
+		if !isScratch(name.topic) && slices.Equal(p.Replicas, []int32{m.id}) {
+			return false
+		}
+	}
+	return !m.role.controller() || len(w.voters()) >= 3
 }
 
 // replaceDisk starts the node with an empty disk.
 func (m *machine) replaceDisk() {
-	b, _ := m.w.checks.newest.Broker(m.id)
-	if m.up() {
-		m.crash(false)
+	if b, ok := m.w.checks.newest.Broker(m.id); ok {
+		m.lost = b.LogDirs[0]
 	}
-	m.disk, m.lost = vfs.NewMem(), b.LogDirs[0]
+	if m.up() {
+		m.die(false)
+	}
+	m.disk = vfs.NewMem()
 	m.shown, m.owes = -1, m.w.checks.newest.Version
+	m.w.checks.suspectAll(m.id)
 	m.start()
 }
 
@@ -49,7 +57,8 @@ func (m *machine) replaceDisk() {
 // node either takes that for a torn write and copies the records again, or reports the damage and
 // gets a new disk.
 func (m *machine) damageLog() {
-	m.crash(true)
+	m.die(true)
+	m.w.checks.suspectAll(m.id)
 	dir, err := m.overwriteEndOfALog()
 	if err != nil {
 		m.w.failf("node %d: damaging a log: %w", m.id, err)
@@ -59,10 +68,10 @@ func (m *machine) damageLog() {
 	m.shown, m.owes = -1, m.shown
 	m.start()
 	reported := func() bool { return !m.up() || m.badChecksum || slices.ContainsFunc(m.checked.replicas, corrupt) }
-	m.w.run(repairTime, func() bool { return reported() || m.w.whole() })
+	m.w.await(repairTime, func() bool { return reported() || m.w.whole() })
 	if !reported() { // the checks read up to the high watermark, which a follower learns late
 		committed := m.commitsWhatItHas()
-		m.w.run(repairTime, func() bool { return reported() || committed() })
+		m.w.await(repairTime, func() bool { return reported() || committed() })
 	}
 	if reported() {
 		m.replaceDisk()

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/handlers"
+	"kserver/cluster/peer/peertest"
 	"kserver/engine"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -22,9 +23,9 @@ type conn struct {
 }
 
 // accept serves a connection to one of the node's ports.
-func (r *running) accept(port int32) (serve func(kmsg.Request, func(kmsg.Response)), closed func()) {
+func (r *running) accept(from, port int32) (serve peertest.Handler, closed func()) {
 	c := &conn{r: r, loop: r.executor(50 * time.Microsecond)}
-	c.client.Listener, c.client.From, c.client.Principal = clientListener, handlers.Clients, protocol.Anonymous
+	c.client.Listener, c.client.From, c.client.Principal = clientListener, handlers.Clients, r.w.principal(from, port)
 	c.client.Addr, c.client.Host = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, 1}), 40000), "/10.0.0.1"
 	if port == controllerPort {
 		c.client.Listener, c.client.From = controllerListener, handlers.Controllers
@@ -69,11 +70,6 @@ func (c *conn) handle(req kmsg.Request, answer func(kmsg.Response)) {
 	x.head = len(protocol.AppendResponseHeader(nil, req.Key(), req.GetVersion(), 0))
 	h := protocol.RequestHeader{Key: req.Key(), Version: req.GetVersion()}
 	broker := c.r.Requests()
-	if create, ok := req.(*kmsg.CreateTopicsRequest); ok {
-		// Its handler waits for the controller on a worker, and here nobody can wait.
-		broker.Control.Serve(create, answer)
-		return
-	}
 	x.req = handlers.NewRequest(h, req.AppendTo(nil), &c.client, x, broker.Logger)
 	x.req.Metrics = &broker.Metrics
 	c.loop.Post(func() {

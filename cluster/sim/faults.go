@@ -1,82 +1,163 @@
 package sim
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
-// fault is something that goes wrong.
+// fault is something that goes wrong, or that an operator does.
 type fault struct {
 	name string
+	// local says that it is no reason to fence any other broker.
+	local bool
 	// begin does it to a machine, and reports whether it could.
 	begin func(w *world, m *machine) bool
 }
 
+// maxStall is the longest time that a process, a thread or a disk stands still.
+const maxStall = 12 * time.Second
+
 // faults are all that a history may have.
 var faults = []fault{
-	{"power loss", func(w *world, m *machine) bool { return w.stop(m, func() { m.crash(true) }) }},
-	{"power loss everywhere", func(w *world, _ *machine) bool {
+	{"power loss", true, func(w *world, m *machine) bool { return m.ifUp(func() { m.crash(true) }) }},
+	{"power loss everywhere", false, func(w *world, _ *machine) bool {
 		for _, m := range w.machines {
-			w.stop(m, func() { m.crash(true) })
+			m.ifUp(func() { m.crash(true) })
 		}
 		return true
 	}},
-	{"power loss in a write", func(w *world, m *machine) bool {
-		return w.stop(m, func() {
+	{"power loss in a write", false, func(w *world, m *machine) bool {
+		return m.ifUp(func() {
 			m.doomed = true
 			m.fault.CrashAfter(1 + w.rand.IntN(30))
 		})
 	}},
-	{"kill", func(w *world, m *machine) bool { return w.stop(m, func() { m.crash(false) }) }},
-	{"controlled stop", func(w *world, m *machine) bool { return w.stop(m, m.leave) }},
-	{"standstill", func(w *world, m *machine) bool {
-		if m.up() {
-			m.asleep = w.Now().Add(w.upTo(5 * time.Second))
-		}
-		return m.up()
+	{"kill", true, func(w *world, m *machine) bool { return m.ifUp(func() { m.crash(false) }) }},
+	{"long outage", false, func(w *world, m *machine) bool {
+		return m.ifUp(func() {
+			m.die(false)
+			m.startIn(w.upTo(maxOutage))
+		})
 	}},
-	{"new disk", func(w *world, m *machine) bool { return w.harmDisk(m, m.replaceDisk) }},
-	{"damaged log", func(w *world, m *machine) bool { return w.harmDisk(m, m.damageLog) }},
-	{"cut off", func(w *world, m *machine) bool {
+	{"controlled stop", true, func(w *world, m *machine) bool { return m.ifUp(m.leave) }},
+	{"process freezes", true, func(w *world, m *machine) bool { return m.ifUp(func() { m.freeze(w.stallTime()) }) }},
+	{"thread stalls", false, func(w *world, m *machine) bool { return m.ifUp(func() { m.stallThread(w.stallTime()) }) }},
+	{"disk hangs", true, func(w *world, m *machine) bool { return m.ifUp(func() { m.hangDisk(w.stallTime()) }) }},
+	{"new disk", false, func(w *world, m *machine) bool { return w.harmDisk(m, m.replaceDisk) }},
+	{"damaged log", false, func(w *world, m *machine) bool { return w.harmDisk(m, m.damageLog) }},
+
+	{"cut off", false, func(w *world, m *machine) bool {
 		w.net.Isolate(m.id)
 		return true
 	}},
-	{"cut one way", func(w *world, m *machine) bool {
-		w.net.Cut(m.id, w.other(m).id)
-		return true
+	{"cut one way", false, func(w *world, m *machine) bool {
+		other := pick(w, w.machines...)
+		if other != m {
+			w.net.Cut(m.id, other.id)
+		}
+		return other != m
 	}},
-	{"cut from the controller", func(w *world, m *machine) bool {
-		if !m.up() {
+	{"cut from the controller", false, func(w *world, m *machine) bool {
+		c := w.controller()
+		if c == nil || c == m {
 			return false
 		}
-		leader := m.Requests().Quorum().Leader
-		w.net.Cut(m.id, leader)
-		w.net.Cut(leader, m.id)
-		return leader > 0 && leader != m.id
-	}},
-	{"network heals", func(w *world, m *machine) bool {
-		w.heal()
+		w.net.Cut(m.id, c.id)
+		w.net.Cut(c.id, m.id)
 		return true
 	}},
-	{"connections break", func(w *world, m *machine) bool {
+	{"connections break", false, func(w *world, _ *machine) bool {
 		w.net.SetLoss(w.rand.Float64() / 20)
 		return true
 	}},
-	{"slow network", func(w *world, m *machine) bool {
+	{"slow network", false, func(w *world, _ *machine) bool {
 		w.net.SetDelay(0, time.Millisecond+w.upTo(200*time.Millisecond))
 		return true
 	}},
+
+	{"rolling restart", false, (*world).restartAll},
+	{"discard a replica", false, (*world).discardReplica},
+	{"add a node", false, (*world).addNode},
+	{"remove a node", false, (*world).removeNode},
+	{"remove and add a voter", false, (*world).replaceVoter},
+	{"unregister", true, (*world).unregister},
+	{"re-create a topic", false, (*world).recreateTopic},
+	{adminBurst, true, (*world).burst},
+	{"new group", false, (*world).newGroup},
 }
 
-// stop ends a node that is up, now or soon. It comes back by itself.
-func (w *world) stop(m *machine, stop func()) bool {
-	if !m.up() || m.leaving {
+// drawFaults draws the faults of one history. Leaving some out makes the others meet more often
+// (swarm testing).
+func (w *world) drawFaults() (possible []fault) {
+	for share := pick(w, 0.25, 0.5, 1); len(possible) < 3; {
+		possible = slices.DeleteFunc(slices.Clone(faults), func(fault) bool { return !w.chance(share) })
+	}
+	return possible
+}
+
+// stallTime draws how long something stands still.
+func (w *world) stallTime() time.Duration { return w.upTo(pick(w, maxStall/4, maxStall)) }
+
+// fail makes something go wrong on any node, more often on the active controller.
+func (w *world) fail(f fault) {
+	if w.chance(0.15) {
+		w.heal()
+	}
+	alone := f.local && w.chance(0.08) && w.calm()
+	m := pick(w, w.withRole(combined)...)
+	if c := w.controller(); c != nil && !c.retired && w.chance(0.15) {
+		m = c
+	}
+	w.note("node %d: %s", m.id, f.name)
+	if f.begin(w, m) {
+		w.counts.Faults[f.name]++
+	}
+	if alone {
+		w.watchAlone(f, m)
+	}
+	w.settled = false
+}
+
+// watchAlone waits for the end of a fault that is the only one. No other broker may be fenced, and
+// admin requests must not cause an election.
+func (w *world) watchAlone(f fault, m *machine) {
+	elections := w.counts.Elections
+	w.checks.onlyFault = m
+	w.run(time.Second, nil)
+	w.await(maxStall, func() bool { return !m.troubled() })
+	w.run(time.Second, nil)
+	w.checks.onlyFault = nil
+	if f.name == adminBurst && w.counts.Elections > elections {
+		w.failf("admin requests cause an election of the controller")
+	}
+}
+
+// calmTime is how long a history waits for a whole cluster before it goes on without one.
+const calmTime = 10 * time.Second
+
+// calm ends all faults, holds admin requests back until the caller clears w.settled, and reports
+// whether the cluster has become whole.
+func (w *world) calm() bool {
+	if w.procedure != "" {
 		return false
 	}
-	stop()
-	return true
+	w.settled = true
+	w.relieve()
+	w.run(time.Second, nil) // for requests that a cut has held back
+	return w.await(calmTime, w.whole)
 }
 
-// other is another machine of the cluster.
-func (w *world) other(m *machine) *machine {
-	return w.machines[(int(m.id)+w.rand.IntN(len(w.machines)-1))%len(w.machines)]
+// relieve heals the network and starts the nodes that are down. What stands still goes on by itself.
+func (w *world) relieve() {
+	w.heal()
+	for _, m := range w.withRole(combined) {
+		if m.up() && m.doomed {
+			m.die(true)
+		}
+		if !m.up() {
+			m.start()
+		}
+	}
 }
 
 // heal ends what is wrong with the network.
@@ -84,14 +165,4 @@ func (w *world) heal() {
 	w.net.Heal()
 	w.net.SetLoss(0)
 	w.net.SetDelay(50*time.Microsecond, 2*time.Millisecond)
-}
-
-// fail has something go wrong.
-func (w *world) fail() {
-	f := faults[w.rand.IntN(len(faults))]
-	m := w.machines[w.rand.IntN(len(w.machines))]
-	w.note("node %d: %s", m.id, f.name)
-	if f.begin(w, m) {
-		w.counts.Faults[f.name]++
-	}
 }

@@ -12,11 +12,11 @@ func TestLateMarkers(t *testing.T) {
 	const enough = 100                                 // transactions
 	for seed := range uint64(8) {
 		w := newWorld(Config{Seed: seed})
-		w.begin(3)
+		w.begin(plainShape(3))
 		w.consume(partition{topicName, 0}) // so that the topic is there, whose offsets transactions move
 		for i := range int32(partitions) {
-			w.transact(true)
-			w.transact(true)
+			w.transact(txnTopic, true)
+			w.transact(txnTopic, true)
 			w.readCommitted(partition{txnTopic, i})
 		}
 		w.run(2*time.Second, nil)
@@ -28,7 +28,7 @@ func TestLateMarkers(t *testing.T) {
 		w.run(late+time.Second, nil)
 		w.run(time.Second, func() bool { return w.counts.Transactions >= enough }) // most seeds have them by now
 		w.healing = true
-		if !w.run(time.Minute, w.ended) {
+		if !w.await(time.Minute, func() bool { return w.waitingClients() == "" }) {
 			t.Fatalf("seed %d: clients have not come to an end", seed)
 		}
 		if n := w.counts.Transactions; n < enough {

@@ -34,7 +34,7 @@ type member struct {
 }
 
 func (w *world) join() {
-	m := &member{client: w.newClient()}
+	m := &member{client: w.newClient("member of a consumer group")}
 	w.members = append(w.members, m)
 	m.begin()
 }

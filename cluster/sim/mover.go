@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,12 +11,12 @@ import (
 type mover struct{ *client }
 
 // movePace is the longest time between two moves.
-const movePace = 2 * time.Second
+const movePace = 3 * time.Second
 
-func (w *world) move() *mover {
-	m := &mover{client: w.newClient()}
+func (w *world) move() {
+	m := &mover{client: w.newClient("mover")}
+	m.admin = true
 	m.next()
-	return m
 }
 
 // next moves a partition a while later.
@@ -27,28 +28,56 @@ func (m *mover) next() {
 	m.w.AfterFunc(m.w.upTo(movePace), m.reassign)
 }
 
-// reassign asks any node for other replicas of a partition: two or three, of which any may be the preferred leader.
+// reassign asks any node to move a partition of any topic to other brokers, or to cancel its move.
 func (m *mover) reassign() {
-	if m.w.settled {
+	w := m.w
+	var names []partition
+	for name := range partitionsOf(w.checks.newest) {
+		names = append(names, name)
+	}
+	if w.settled || w.healing || len(names) == 0 {
 		m.next()
 		return
 	}
-	to := partition{topicName, int32(m.w.rand.IntN(partitions))}
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis = 1000
-	t, p := kmsg.NewAlterPartitionAssignmentsRequestTopic(), kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-	for _, i := range m.w.rand.Perm(len(m.w.machines))[:2+m.w.rand.IntN(2)] {
-		p.Replicas = append(p.Replicas, int32(i+1))
+	name := pick(w, pick(w, names...), partition{topicName, int32(w.rand.IntN(partitions))})
+	target := w.placements()
+	target = target[:min(len(target), max(w.shape.MinISR, w.shape.Replicas-w.rand.IntN(2)))]
+	if known := w.checks.logNamed(name); known != nil && known.state.Reassigning() && w.chance(0.3) {
+		target = nil
 	}
-	p.Partition = to.index
-	t.Topic, t.Partitions = to.topic, append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
-	m.w.moving = true
+	req := newReassignment()
+	reassign(req, name, target)
+	w.moving = true
 	m.send(m.anyNode(), req, func(r kmsg.Response) {
-		m.w.moving = false
+		w.moving = false
 		if r != nil && r.(*kmsg.AlterPartitionAssignmentsResponse).ErrorCode == 0 {
-			m.w.counts.Moves++
+			w.counts.Moves++
 		}
 		m.next()
 	})
+}
+
+// placements lists the brokers that may get replicas, in a random order.
+func (w *world) placements() (ids []int32) {
+	for _, m := range w.withRole(brokerRole) {
+		if !m.draining {
+			ids = slices.Insert(ids, w.rand.IntN(len(ids)+1), m.id)
+		}
+	}
+	return ids
+}
+
+func newReassignment() *kmsg.AlterPartitionAssignmentsRequest {
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.TimeoutMillis = adminTimeoutMs
+	return req
+}
+
+// reassign adds the move of a partition to a request; a nil target cancels its move.
+func reassign(req *kmsg.AlterPartitionAssignmentsRequest, name partition, target []int32) {
+	if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != name.topic {
+		req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: name.topic})
+	}
+	t := &req.Topics[len(req.Topics)-1]
+	t.Partitions = append(t.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: name.index, Replicas: target})
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,11 +18,15 @@ type producer struct {
 	all      bool
 	producer int64 // its id, -1 until it has one
 	number   int
+	first    int32 // sequence number
 }
 
 func (w *world) produce(to partition, all bool) *producer {
-	p := &producer{client: w.newClient(), to: to, all: all, producer: -1}
+	p := &producer{client: w.newClient("producer"), to: to, all: all, producer: -1}
 	p.writes = true
+	if w.shape.NearLimits {
+		p.first = math.MaxInt32 - w.rand.Int32N(20)
+	}
 	if all {
 		p.begin()
 	} else {
@@ -57,17 +62,11 @@ func (p *producer) next() {
 
 func (p *producer) sendValue() {
 	value := fmt.Sprintf("%d/%d", p.id, p.number)
-	cfg := recordbatch.BuilderConfig{PartitionLeaderEpoch: -1}
+	cfg := recordbatch.BuilderConfig{}
 	if p.all {
-		cfg.Producer = &recordbatch.Producer{ID: p.producer, BaseSequence: int32(p.number - 1)}
+		cfg.Producer = &recordbatch.Producer{ID: p.producer, BaseSequence: recordbatch.AddSequence(p.first, int32(p.number-1))}
 	}
-	b := recordbatch.NewBuilder(cfg)
-	b.Append(p.w.Now().UnixMilli(), nil, []byte(value))
-	batch, err := b.Build()
-	if err != nil {
-		p.w.failf("%w", err)
-	}
-	req := produceRequest(p.to, batch, nil)
+	req := produceRequest(p.to, p.w.batch(cfg, nil, []byte(value)), nil)
 	if !p.all {
 		req.Acks = 1
 	}
@@ -109,6 +108,18 @@ func (p *producer) answered(value string, r kmsg.Response) {
 		return
 	}
 	p.again(p.sendValue)
+}
+
+// batch builds a batch of one record.
+func (w *world) batch(cfg recordbatch.BuilderConfig, key, value []byte) recordbatch.Batch {
+	cfg.PartitionLeaderEpoch = -1
+	b := recordbatch.NewBuilder(cfg)
+	b.Append(w.Now().UnixMilli(), key, value)
+	batch, err := b.Build()
+	if err != nil {
+		w.failf("%w", err)
+	}
+	return batch
 }
 
 // produceRequest writes a batch with acks=all, within a transaction if there is an id.

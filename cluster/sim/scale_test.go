@@ -21,7 +21,7 @@ var (
 func TestIdleNodesWakeTogether(t *testing.T) {
 	const seconds, most = 10, 9 // five beats, and two voters that look twice whether their leader is silent
 	w := newWorld(Config{})
-	w.begin(3)
+	w.begin(plainShape(3))
 	w.create(t, 30)
 	w.run(5*time.Second, nil)
 	moments, last := 0, w.Now()
@@ -43,7 +43,7 @@ func TestIdleNodesWakeTogether(t *testing.T) {
 //	go test ./cluster/sim -run TestLargeCluster -v -timeout 1h -sim.partitions 100000 -sim.brokers 100
 func TestLargeCluster(t *testing.T) {
 	w := newWorld(Config{})
-	w.begin(int32(*largeBrokers))
+	w.begin(plainShape(*largeBrokers))
 	w.checks.off = *largePartitions > 1000
 	w.create(t, *largePartitions)
 	kill := func(what string, m *machine, most time.Duration) {
@@ -60,14 +60,11 @@ func TestLargeCluster(t *testing.T) {
 	kill("the active controller", w.controller(), time.Second)
 }
 
-// controller is the machine of the active one.
-func (w *world) controller() *machine { return w.machines[w.machines[0].Requests().Quorum().Leader-1] }
-
 // create makes topics with so many partitions in all, and waits until every node shows them.
 func (w *world) create(t *testing.T, partitions int) {
 	t.Helper()
 	const each = 1000
-	admin := w.newClient()
+	admin := w.newClient("admin")
 	for made := 0; made < partitions; made += each {
 		req, topic := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = fmt.Sprint("topic-", made/each), int32(min(each, partitions-made)), 3

@@ -36,7 +36,7 @@ type shared struct {
 }
 
 func (w *world) share() {
-	s := &sharer{client: w.newClient()}
+	s := &sharer{client: w.newClient("member of a share group")}
 	s.name = fmt.Sprintf("%036d", s.id)
 	s.heartbeat()
 	s.take()
@@ -84,7 +84,7 @@ func (s *sharer) heartbeat() {
 
 // take asks for records of one partition, in a session of its own.
 func (s *sharer) take() {
-	if s.idle = s.w.healing && s.w.allShared(); len(s.takes) == 0 || s.idle {
+	if s.idle = s.w.healing && len(s.takes) > 0 && s.w.allShared(); len(s.takes) == 0 || s.idle {
 		s.again(s.take)
 		return
 	}

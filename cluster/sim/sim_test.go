@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,12 @@ var (
 	wrong = flag.Int("sim.faults", 20, "how many things go wrong in each")
 	first = flag.Uint64("sim.seed", 0, "the first of them")
 )
+
+// TestMain trades memory for time: a history allocates much and keeps little.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	os.Exit(m.Run())
+}
 
 // TestSeeds simulates many histories. The log of one that fails: -sim.seeds 1 -sim.seed N -v
 func TestSeeds(t *testing.T) {
@@ -73,6 +80,7 @@ func (c *Counts) add(o *Counts) {
 	c.Moves += o.Moves
 	c.Transactions += o.Transactions
 	c.Taken += o.Taken
+	c.Losses += o.Losses
 }
 
 // TestSameSeed: a seed makes one history. What is done for all entries of a map has to be done in an order.

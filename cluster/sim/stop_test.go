@@ -15,13 +15,14 @@ func TestControlledStop(t *testing.T) {
 	for seed := range uint64(8) {
 		w := newWorld(Config{Seed: seed})
 		w.pace = 2 * time.Millisecond
-		w.begin(3)
+		w.begin(plainShape(3))
 		w.net.SetDelay(50*time.Microsecond, 200*time.Microsecond)
 		for i := range int32(partitions) {
 			w.produce(partition{topicName, i}, true)
 			w.produce(partition{topicName, i}, true)
 		}
-		if !w.run(30*time.Second, w.whole) {
+		written := func() bool { return w.checks.logNamed(partition{topicName, 0}) != nil }
+		if !w.await(30*time.Second, func() bool { return written() && w.whole() }) {
 			t.Fatalf("seed %d: not all replicas are in sync", seed)
 		}
 		w.run(100*time.Millisecond+w.upTo(time.Second), nil)

@@ -1,11 +1,11 @@
 package sim
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
-	"kserver/cluster/metadata"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"kserver/engine/vfs"
 )
 
@@ -18,144 +18,123 @@ const (
 // live is the history of a cluster: it starts, things go wrong, and when they stop going wrong it
 // must recover.
 func (w *world) live() {
-	nodes := int32(3 + 2*w.rand.IntN(2))
-	if w.chance(0.2) {
-		w.skews = []time.Duration{30*time.Minute + w.upTo(time.Second), -30*time.Minute - w.upTo(time.Second)}
+	w.begin(w.drawShape())
+	w.pace = pick[time.Duration](w, 150, 400, 800) * time.Millisecond
+	w.slowTxns = pick(w, 0, 0.01, 0.05)
+	w.startClients()
+	possible, pause := w.drawFaults(), pick[time.Duration](w, 500, 1000, 2000)*time.Millisecond
+	w.run(w.upTo(2*time.Second), nil)
+	for range w.cfg.Faults {
+		w.fail(pick(w, possible...))
+		w.run(w.upTo(pause), nil)
 	}
-	if w.chance(0.5) {
-		w.journalBytes = 1 << 20 // so small that its files are used again many times
+	w.end()
+}
+
+// begin starts a cluster.
+func (w *world) begin(s shape) {
+	w.note("the cluster is %+v", s)
+	w.shape, w.dynamicQuorum, w.operator = s, s.Grows, w.newAdmin()
+	w.heal()
+	founders := s.founders()
+	w.startNodes(s.Roles[:founders])
+	if s.Authorizer {
+		w.grantBrokers()
+		w.visit()
 	}
-	w.begin(nodes)
+	w.startNodes(s.Roles[founders:])
+	for _, m := range w.withRole(controllerRole)[founders:] {
+		w.operate("add a voter", func() bool { return w.addVoter(m) })
+		w.expect("the quorum does not grow", w.unfinished)
+	}
+}
+
+// startNodes adds nodes to a new cluster and waits until they serve.
+func (w *world) startNodes(roles []role) {
+	first := len(w.machines)
+	for _, r := range roles {
+		w.newMachine(r)
+	}
+	for _, m := range w.machines[first:] {
+		m.start()
+	}
+	w.expect("the cluster does not start", w.unrecovered)
+}
+
+// newMachine adds a machine with an empty disk. It does not start the node.
+func (w *world) newMachine(r role) *machine {
+	m := &machine{w: w, id: int32(len(w.machines) + 1), role: r, tuning: w.drawTuning(r), disk: vfs.NewMem(), shown: -1, owes: -1}
+	if len(w.machines) < len(w.shape.Skews) {
+		m.skew = w.shape.Skews[len(w.machines)]
+	}
+	if r.controller() && w.shape.Latency > 0 {
+		for _, other := range w.withRole(controllerRole) {
+			w.net.SetDistance(m.id, other.id, pick(w, w.shape.Latency, w.upTo(w.shape.Latency)))
+		}
+	}
+	w.machines = append(w.machines, m)
+	return m
+}
+
+// startClients starts the clients that run through the whole history.
+func (w *world) startClients() {
+	if w.shape.NearLimits {
+		w.ageTransactionalIDs()
+	}
+	if w.shape.Compacts {
+		w.createTopic(newTopic(compactedTopic, 1, -1, "cleanup.policy", "compact", "segment.ms", "500"))
+		w.transact(compactedTopic, w.chance(0.5))
+	}
 	for i := range int32(partitions) {
 		to := partition{topicName, i}
 		w.produce(to, true)
-		w.produce(to, true)
-		w.produce(to, false)
+		w.produce(to, i == 0)
 		w.consume(to)
-		w.consume(to)
-	}
-	w.commit()
-	w.move()
-	for i := range int32(partitions) {
-		w.transact(i == 1 && w.chance(0.5))
+		w.transact(txnTopic, i == 1 && w.chance(0.5))
 		w.readCommitted(partition{txnTopic, i})
 		w.join()
 		w.share()
 		w.stream()
 	}
-	w.run(time.Second, nil)
-	for range w.cfg.Faults {
-		w.fail()
-		w.run(w.upTo(time.Second), nil)
-	}
-	w.note("all goes well from now on")
-	w.heal()
-	w.healing = true
-	for _, m := range w.machines {
-		if !m.up() {
-			m.start()
-		}
-	}
-	if !w.run(time.Minute, w.recovered) {
-		w.failf("the cluster has not recovered a minute after the last fault")
-	}
-	if !w.run(time.Minute, w.ended) {
-		w.failf("clients have not come to an end a minute after the cluster has recovered; not in sync: %s", w.behind())
-	}
-	w.history.complete()
-	if found := w.judged(); len(found) > 0 {
-		w.failf("transactions: %v", found)
-	}
+	w.commit()
+	w.move()
+	w.administer()
 }
 
-// ended reports whether all clients have come to their end.
-func (w *world) ended() bool {
-	return !slices.ContainsFunc(w.clients, func(c *client) bool { return !c.idle })
+// createTopic creates a topic, and waits until it exists.
+func (w *world) createTopic(t kmsg.CreateTopicsRequestTopic) {
+	w.expect("the controller does not create a topic", func() string {
+		w.call(w.operator.anyNode(), clientPort, createTopics(t))
+		if _, ok := w.checks.newest.Topic(t.Topic); !ok {
+			return t.Topic
+		}
+		return ""
+	})
+}
+
+// end stops the faults, and checks that the cluster recovers with all that it has acknowledged.
+func (w *world) end() {
+	w.note("all goes well from now on")
+	w.healing = true
+	w.relieve()
+	w.expect("the operator cannot finish", w.unfinished)
+	w.expect("the cluster does not recover", w.unrecovered)
+	w.createTopic(newTopic("last", 1, 1))
+	w.expect("clients do not come to an end", w.waitingClients)
+	if !w.hushed {
+		w.history.complete()
+		if found := w.judged(); len(found) > 0 {
+			w.failf("transactions: %v", found)
+		}
+	}
+	w.hushed = true
+	w.expect("transactions do not end", w.openTransactions)
+	w.expect("replicas do not catch up", w.unequalReplicas)
+	w.checks.compareAtEnd()
+	w.expect("the metadata log is not trimmed", w.untrimmed)
 }
 
 // writing reports whether anybody may still write records: until then no reader has come to its end.
 func (w *world) writing() bool {
 	return slices.ContainsFunc(w.clients, func(c *client) bool { return c.writes && !c.idle })
-}
-
-// begin starts a cluster.
-func (w *world) begin(nodes int32) {
-	w.heal()
-	for id := range nodes {
-		w.machines = append(w.machines, &machine{w: w, id: id + 1, disk: vfs.NewMem(), shown: -1, owes: -1})
-	}
-	for i, skew := range w.skews {
-		w.machines[i].skew = skew
-	}
-	for _, m := range w.machines {
-		m.start()
-	}
-	if !w.run(30*time.Second, w.serving) {
-		w.failf("the cluster does not start in 30 s")
-	}
-}
-
-// serving reports whether all brokers serve.
-func (w *world) serving() bool {
-	return !slices.ContainsFunc(w.machines, func(m *machine) bool { return !m.up() || !m.serves() })
-}
-
-// recovered reports whether all brokers serve and show the same image, in which all partitions have leaders.
-func (w *world) recovered() bool {
-	if !w.serving() {
-		return false
-	}
-	image := w.machines[0].Requests().Image()
-	for _, m := range w.machines {
-		if m.Requests().Image().Version != image.Version {
-			return false
-		}
-	}
-	for _, b := range image.Brokers() {
-		if !b.Active() {
-			return false
-		}
-	}
-	for t := range image.Topics() {
-		for _, p := range t.Partitions {
-			if p.Leader == metadata.NoLeader {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// behind names the partitions that do not have all replicas in sync.
-func (w *world) behind() (names string) {
-	for t := range w.machines[0].Requests().Image().Topics() {
-		for i, p := range t.Partitions {
-			if len(p.ISR) < len(p.Replicas) {
-				names += fmt.Sprintf("%s-%d %+v ", t.Name, i, *p)
-				for _, m := range w.machines {
-					if on, err := m.Requests().Replicas.Partition(t.Name, int32(i)); err == nil {
-						names += fmt.Sprintf("(node %d: %d of %d) ", m.id, on.HighWatermark(), on.Log().LogEndOffset())
-					}
-				}
-			}
-		}
-	}
-	return names
-}
-
-// whole reports whether the cluster can lose one disk: it has recovered, no node stands still or is about to go, all replicas
-// are in sync and stay where they are, and all controllers may vote.
-func (w *world) whole() bool {
-	absent := func(m *machine) bool { return m.leaving || m.doomed || m.asleep.After(w.Now()) }
-	if !w.recovered() || w.moving || slices.ContainsFunc(w.machines, absent) {
-		return false
-	}
-	for t := range w.machines[0].Requests().Image().Topics() {
-		for _, p := range t.Partitions {
-			if len(p.ISR) < len(p.Replicas) || p.Reassigning() {
-				return false
-			}
-		}
-	}
-	return !slices.ContainsFunc(w.machines, func(m *machine) bool { return !m.Requests().Quorum().Voting })
 }

@@ -37,7 +37,7 @@ type streamer struct {
 }
 
 func (w *world) stream() {
-	s := &streamer{client: w.newClient()}
+	s := &streamer{client: w.newClient("member of a streams group")}
 	w.streamers = append(w.streamers, s)
 	s.begin()
 }

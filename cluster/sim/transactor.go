@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,7 +29,8 @@ const (
 // request may still be on the way.
 type transactor struct {
 	*client
-	id string // transactional
+	id    string // transactional
+	topic string // txnTopic or compactedTopic
 	// old says that the client speaks version 1 of transactions: it tells the coordinator of each partition, and all its
 	// transactions have one epoch. So it begins anew when an answer is lost: the request may come after the transaction.
 	old      bool
@@ -46,10 +48,11 @@ type transactor struct {
 	maybe  map[int64]bool
 }
 
-func (w *world) transact(old bool) {
-	c := w.newClient()
+func (w *world) transact(topic string, old bool) {
+	c := w.newClient("transactional producer")
 	c.writes = true
-	t := &transactor{client: c, id: fmt.Sprint("txn-", c.id), old: old, maybe: map[int64]bool{}}
+	t := &transactor{client: c, id: transactionalID(w.transactors), topic: topic, old: old, maybe: map[int64]bool{}}
+	w.transactors++
 	t.begin()
 }
 
@@ -125,6 +128,39 @@ func (t *transactor) next() {
 	t.w.AfterFunc(t.w.upTo(t.w.pace), t.step)
 }
 
+// goOn takes the next step, now and then after a pause that may exceed the transaction's timeout.
+// That is likely in the last epoch of a producer id.
+func (t *transactor) goOn() {
+	const timeout = txnTimeoutMs * time.Millisecond
+	switch {
+	case t.w.healing:
+		t.step()
+	case t.epoch == math.MaxInt16-1 && t.w.chance(0.4):
+		t.w.AfterFunc(timeout+t.w.upTo(timeout/2), t.step)
+	case t.w.chance(t.w.slowTxns):
+		t.w.AfterFunc(t.w.upTo(timeout*3/2), t.step)
+	default:
+		t.step()
+	}
+}
+
+// giveUp ends a transaction that cannot go on. A client of version 2 may abort it and keep its producer id.
+func (t *transactor) giveUp() {
+	if t.old || t.w.chance(0.3) {
+		t.die()
+		return
+	}
+	t.end(false)
+}
+
+// draw draws the next record. The keys of the compacted topic move on, so a deleted key stays deleted.
+func (t *transactor) draw(text string) (to partition, key, value []byte) {
+	if t.topic == txnTopic {
+		return partition{t.topic, int32(t.w.rand.IntN(partitions))}, nil, []byte(text)
+	}
+	return partition{t.topic, 0}, fmt.Append(nil, t.number/3+t.w.rand.IntN(4)), pick(t.w, []byte(text), nil)
+}
+
 // step writes the next value, or ends the transaction.
 func (t *transactor) step() {
 	n := len(t.txn.Writes)
@@ -136,16 +172,10 @@ func (t *transactor) step() {
 		}
 		return
 	}
-	to := partition{txnTopic, int32(t.w.rand.IntN(partitions))}
-	value := fmt.Sprintf("%s/%d/%d", t.id, t.number, n)
-	t.txn.Writes = append(t.txn.Writes, promises.Record{Partition: promises.Partition{Topic: to.topic, Index: to.index}, Offset: -1, Value: value})
-	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{PartitionLeaderEpoch: -1, Transactional: true,
-		Producer: &recordbatch.Producer{ID: t.producer, Epoch: t.epoch, BaseSequence: t.sequence[to]}})
-	b.Append(t.w.Now().UnixMilli(), nil, []byte(value))
-	batch, err := b.Build()
-	if err != nil {
-		t.w.failf("%w", err)
-	}
+	to, key, value := t.draw(fmt.Sprintf("%s/%d/%d", t.id, t.number, n))
+	t.txn.Writes = append(t.txn.Writes, promises.Record{Partition: promises.Partition{Topic: to.topic, Index: to.index}, Offset: -1, Value: string(value)})
+	producer := &recordbatch.Producer{ID: t.producer, Epoch: t.epoch, BaseSequence: t.sequence[to]}
+	batch := t.w.batch(recordbatch.BuilderConfig{Transactional: true, Producer: producer}, key, value)
 	t.sequence[to]++
 	if t.old && !t.added[to] {
 		t.add(to, func() { t.write(to, batch) })
@@ -229,9 +259,9 @@ func (t *transactor) write(to partition, batch recordbatch.Batch) {
 		}
 		switch served, over := t.judge("write", code); {
 		case served:
-			t.step()
+			t.goOn()
 		case over:
-			t.die()
+			t.giveUp()
 		default:
 			delete(t.leaders, to)
 			t.txn.Writes[len(t.txn.Writes)-1].Offset = -1
@@ -275,7 +305,7 @@ func (t *transactor) moveOffset() {
 		case served:
 			t.end(t.w.chance(0.8))
 		case over:
-			t.die()
+			t.giveUp()
 		default:
 			t.lose(coordinator.KeyGroup, t.id)
 			t.retry(t.moveOffset)
@@ -346,12 +376,14 @@ func (t *transactor) end(commit bool) {
 // mayBeLate reports whether a coordinator may have aborted the transaction because it took too long. One whose clock is ahead
 // of that of the coordinator before it does so early.
 func (t *transactor) mayBeLate() bool {
-	return len(t.w.skews) > 0 || t.w.elapsed()-t.began > txnTimeoutMs*time.Millisecond
+	return len(t.w.shape.Skews) > 0 || t.w.elapsed()-t.began > txnTimeoutMs*time.Millisecond
 }
 
 // over notes what the client knows of the transaction.
 func (t *transactor) over() {
-	t.w.promises.Txns = append(t.w.promises.Txns, t.txn)
+	if t.topic == txnTopic {
+		t.w.promises.Txns = append(t.w.promises.Txns, t.txn)
+	}
 	if t.moves {
 		switch t.txn.Outcome {
 		case promises.Committed:

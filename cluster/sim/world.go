@@ -5,10 +5,13 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
 	"kserver/cluster/peer/peertest"
+	"kserver/cluster/quorum"
 	"kserver/internal/clock"
 	promises "kserver/internal/history"
 )
@@ -49,6 +52,8 @@ type Counts struct {
 	Transactions int
 	// Taken records were accepted by members of a share group.
 	Taken int
+	// Losses is 1 if the faults went beyond what the cluster promises to survive, and it lost records of clients.
+	Losses int
 }
 
 // world is the cluster with all that is around it. It belongs to one goroutine.
@@ -58,7 +63,8 @@ type world struct {
 	clock    *clock.Manual
 	began    time.Time
 	net      *peertest.Network
-	machines []*machine
+	shape    shape
+	machines []*machine // by id, from 1
 	trace    uint64
 	checks   checks
 	history  history
@@ -69,16 +75,21 @@ type world struct {
 	members  []*member
 	joined   int // members there have been
 	// The members of a streams group, and the offsets of its tasks.
-	streamers    []*streamer
-	streamed     map[partition]stored
-	shared       map[int32]*shared
-	counts       Counts
-	skews        []time.Duration // of the clocks of the first machines
-	pace         time.Duration   // the longest time between two requests of a client
-	journalBytes int             // of the commit journal of each node; 0 is none
-	moving       bool            // a node has been asked to move a partition, and has not answered
-	healing      bool            // nothing goes wrong any more, and clients come to an end
-	settled      bool            // no replicas are moved for a while
+	streamers   []*streamer
+	streamed    map[partition]stored
+	shared      map[int32]*shared
+	counts      Counts
+	transactors int
+	operator    *admin
+	procedure   string // that the operator is in; "" is none
+	// dynamicQuorum says that nodes start with controller.quorum.bootstrap.servers in place of the voters.
+	dynamicQuorum bool
+	pace          time.Duration // the longest time between two requests of a client
+	slowTxns      float64       // the probability that a transaction pauses after a write
+	moving        bool          // a node has been asked to move a partition, and has not answered
+	healing       bool          // nothing goes wrong any more, and clients come to an end
+	settled       bool          // admins send no requests for a while
+	hushed        bool          // clients other than admins have stopped for good
 }
 
 // finding is a broken promise on its way up to Run.
@@ -133,6 +144,39 @@ func (w *world) upTo(d time.Duration) time.Duration { return time.Duration(w.ran
 // chance is true with probability p.
 func (w *world) chance(p float64) bool { return w.rand.Float64() < p }
 
+// pick draws one of the choices.
+func pick[T any](w *world, choices ...T) T { return choices[w.rand.IntN(len(choices))] }
+
+// machine finds a node by its id.
+func (w *world) machine(id int32) *machine { return w.machines[id-1] }
+
+// withRole lists the nodes that have any of the roles, except for one that was removed.
+func (w *world) withRole(r role) []*machine {
+	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.retired || m.role&r == 0 })
+}
+
+// controller is the node that leads the quorum in the latest epoch, or nil.
+func (w *world) controller() (leader *machine) {
+	latest := int32(-1)
+	for _, m := range w.machines {
+		if !m.up() {
+			continue
+		}
+		if s := m.Requests().Quorum(); s.Leader == m.id && s.Epoch > latest {
+			leader, latest = m, s.Epoch
+		}
+	}
+	return leader
+}
+
+// voters are those that the leader of the quorum knows, or nil without a leader.
+func (w *world) voters() []quorum.MemberStatus {
+	if c := w.controller(); c != nil {
+		return c.Requests().Quorum().Voters
+	}
+	return nil
+}
+
 // note says what happens in the world.
 func (w *world) note(format string, args ...any) {
 	if w.cfg.Log != nil {
@@ -175,8 +219,7 @@ func Run(cfg Config) (r Report) {
 		if p := recover(); p != nil {
 			f, ok := p.(finding)
 			if !ok {
-				w.note("PANIC %v", p)
-				panic(fmt.Sprintf("seed %d after %v: %v", cfg.Seed, w.elapsed(), p))
+				f.error = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 			}
 			r.Err = fmt.Errorf("seed %d after %v: %w", cfg.Seed, w.elapsed(), f.error)
 			w.note("FOUND %v", f.error)

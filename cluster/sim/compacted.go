@@ -1,0 +1,83 @@
+package sim
+
+import (
+	"maps"
+	"slices"
+
+	"kserver/engine"
+	"kserver/protocol/recordbatch"
+)
+
+// compactedTopic is the topic in which transactions set and delete keys.
+const compactedTopic = "c"
+
+// table is what a read_committed consumer of a compacted partition has in the end: for each key
+// that is not deleted, its latest committed record.
+type table map[string]entry
+
+type entry struct {
+	offset int64
+	value  string
+}
+
+// tableOf reads batches as a consumer does that is told of these aborted transactions.
+func (c *checks) tableOf(batches []recordbatch.Batch, aborted []engine.AbortedTxn) table {
+	t := table{}
+	for _, b := range batches {
+		covers := func(a engine.AbortedTxn) bool {
+			return a.ProducerID == b.ProducerID() && a.FirstOffset <= b.BaseOffset() && b.BaseOffset() <= a.LastOffset
+		}
+		if b.IsControl() || b.IsTransactional() && slices.ContainsFunc(aborted, covers) {
+			continue
+		}
+		for r, err := range b.Records(0) {
+			switch {
+			case err != nil:
+				c.w.failf("batch at offset %d: %w", b.BaseOffset(), err)
+			case r.Value == nil:
+				delete(t, string(r.Key))
+			default:
+				t[string(r.Key)] = entry{b.BaseOffset() + int64(r.OffsetDelta), string(r.Value)}
+			}
+		}
+	}
+	return t
+}
+
+// abortedIn lists the aborted transactions of a log that was never compacted, by its markers.
+func abortedIn(batches []recordbatch.Batch) (aborted []engine.AbortedTxn) {
+	open := map[int64]int64{} // first offsets, by producer
+	for _, b := range batches {
+		first, isOpen := open[b.ProducerID()]
+		if marker, ok := b.TxnMarker(); ok {
+			if isOpen && !marker.Commit {
+				aborted = append(aborted, engine.AbortedTxn{ProducerID: b.ProducerID(), FirstOffset: first, LastOffset: b.BaseOffset()})
+			}
+			delete(open, b.ProducerID())
+		} else if b.IsTransactional() && !isOpen {
+			open[b.ProducerID()] = b.BaseOffset()
+		}
+	}
+	return aborted
+}
+
+// compareTable checks that a replica, however it was compacted, gives the table of all records
+// that were ever committed: no key is lost, and no deleted key or aborted record has returned.
+func (c *checks) compareTable(m *machine, r *checkedReplica) {
+	log := r.Log()
+	aborted, err := log.AbortedTxns(log.LogStartOffset(), r.HighWatermark())
+	if err != nil {
+		c.w.failf("%s: node %d cannot list the aborted transactions: %w", r.name, m.id, err)
+	}
+	got, want := c.tableOf(c.read(m, r, 0), aborted), c.tableOf(r.known.batches, abortedIn(r.known.batches))
+	for _, key := range slices.Sorted(maps.Keys(got)) {
+		if got[key] != want[key] {
+			c.w.failf("%s: node %d has key %q at offset %d, a record that was deleted, replaced or aborted", r.name, m.id, key, got[key].offset)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(want)) {
+		if _, ok := got[key]; !ok {
+			c.w.failf("%s: node %d has lost key %q of offset %d", r.name, m.id, key, want[key].offset)
+		}
+	}
+}

@@ -1,0 +1,189 @@
+package sim
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
+	"kserver/protocol/recordbatch"
+)
+
+// committedLog is what any replica of a partition has shown as committed.
+type committedLog struct {
+	batches []recordbatch.Batch // as they were first seen, before any compaction
+	leaders map[int32]*running  // by epoch: a node that restarts may have lost records of it, and leads in another one
+	latest  int32               // epoch
+	// compacted says that replicas drop records.
+	compacted bool
+
+	// state and minISR are those of the newest image.
+	state    *metadata.Partition
+	minISR   int
+	suspects map[int32]suspicion
+	// mayLose says that a loss is allowed (see losses.go) until a leader has shown all batches. lost
+	// says that there was one.
+	mayLose, lost bool
+	// passedOver counts changes of the metadata that did not give it the leader that it needs.
+	passedOver   int
+	passedOverAt time.Duration
+}
+
+func (l *committedLog) end() int64 {
+	if len(l.batches) == 0 {
+		return 0
+	}
+	return l.batches[len(l.batches)-1].NextOffset()
+}
+
+// has reports whether a batch below the end is the committed one, or what compaction has left of it.
+func (l *committedLog) has(b recordbatch.Batch) bool {
+	at, ok := slices.BinarySearchFunc(l.batches, b.BaseOffset(), func(b recordbatch.Batch, offset int64) int {
+		return cmp.Compare(b.BaseOffset(), offset)
+	})
+	if !ok {
+		return false
+	}
+	known := l.batches[at]
+	if !l.compacted {
+		return bytes.Equal(known, b)
+	}
+	return known.NextOffset() == b.NextOffset() && known.PartitionLeaderEpoch() == b.PartitionLeaderEpoch() &&
+		known.ProducerID() == b.ProducerID()
+}
+
+// checkedReplica is a partition on one node.
+type checkedReplica struct {
+	*replica.Partition
+	name  partition
+	state *metadata.Partition // in the node's image
+	known *committedLog
+	next  int64 // the offset up to which its committed batches are compared
+}
+
+// replica compares what a replica shows as committed with what others have shown, and checks that
+// a leader has all of that.
+func (c *checks) replica(m *machine, r *checkedReplica) {
+	known, l := r.known, r.Leadership()
+	if l.IsLeader {
+		if other := known.leaders[l.LeaderEpoch]; other != nil && other != m.running && !keepsEpoch(other, m, r) {
+			c.w.failf("%s: node %d leads it in epoch %d, and node %d did before", r.name, m.id, l.LeaderEpoch, other.machine.id)
+		}
+		known.leaders[l.LeaderEpoch], known.latest = m.running, max(known.latest, l.LeaderEpoch)
+		if end := r.Log().LogEndOffset(); l.LeaderEpoch == known.latest && end < known.end() && !known.lost {
+			c.lostf(r, "%s: node %d leads it in epoch %d with %d records, and %d are committed", r.name, m.id, l.LeaderEpoch, end, known.end())
+		}
+	}
+	c.inSync(m, r)
+	if r.HighWatermark() > r.next && !known.lost {
+		c.compare(m, r)
+	}
+	if known.mayLose && l.IsLeader && l.LeaderEpoch == known.state.LeaderEpoch && r.next >= known.end() {
+		known.mayLose = false
+	}
+}
+
+// keepsEpoch reports whether a node may lead in the same epoch after a restart. The only replica
+// may, if it syncs all that it acknowledges: nobody else has seen records that it could have lost.
+func keepsEpoch(before *running, m *machine, r *checkedReplica) bool {
+	return before.machine == m && len(r.state.Replicas) == 1 && (!before.unsynced || before.closed)
+}
+
+// inSync checks that a replica in the ISR has all that is committed, and has synced it if it is to.
+func (c *checks) inSync(m *machine, r *checkedReplica) {
+	if m.checked.image != c.newest || !m.checked.active || !slices.Contains(r.state.ISR, m.id) || r.known.lost {
+		return
+	}
+	end := r.Log().DurableEndOffset()
+	if m.tuning.Unsynced {
+		end = r.Log().LogEndOffset()
+	}
+	if end < r.known.end() {
+		c.lostf(r, "%s: node %d is in sync with %d records on its disk, and %d are committed: %+v", r.name, m.id, end, r.known.end(), r.state)
+	}
+}
+
+// compare compares the batches that a replica has committed since the last time.
+func (c *checks) compare(m *machine, r *checkedReplica) {
+	known := r.known
+	for _, b := range c.read(m, r, r.next) {
+		if b.BaseOffset() >= known.end() {
+			known.batches, c.grown = append(known.batches, b), true
+		} else if !known.has(b) {
+			c.lostf(r, "%s: node %d has a batch that was not committed: offsets %d to %d of epoch %d",
+				r.name, m.id, b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch())
+			return
+		}
+		if b.BaseOffset() > max(r.next, r.Log().LogStartOffset()) && !known.compacted {
+			c.w.failf("%s: node %d lacks offsets %d to %d", r.name, m.id, r.next, b.BaseOffset()-1)
+		}
+		r.next = b.NextOffset()
+	}
+}
+
+// read returns the batches of a replica from an offset to its high watermark. It stops early at a
+// crash, or at damage that the history has done.
+func (c *checks) read(m *machine, r *checkedReplica, from int64) (batches []recordbatch.Batch) {
+	for from = max(from, r.Log().LogStartOffset()); from < r.HighWatermark(); {
+		records, before := c.readBytes(m, r, from), from
+		for len(records) > 0 {
+			b, rest, err := recordbatch.Next(records)
+			if errors.Is(err, recordbatch.ErrTruncated) {
+				break
+			} else if err != nil {
+				c.w.failf("%s: node %d, after offset %d: %w", r.name, m.id, from, err)
+			}
+			if m.damaged && b.CheckCRC() != nil { // below the recovery point, where a start reads headers only
+				m.badChecksum = true
+				return batches
+			}
+			batches, records, from = append(batches, b), rest, b.NextOffset()
+		}
+		if from == before {
+			break
+		}
+	}
+	return batches
+}
+
+// readBytes is one read of a replica's committed records.
+func (c *checks) readBytes(m *machine, r *checkedReplica, from int64) (records []byte) {
+	info, err := r.Log().Read(from, 1<<20, r.HighWatermark(), true)
+	if err == nil && info.Range != nil {
+		defer info.Range.Release()
+		records = make([]byte, info.Range.Len())
+		_, err = info.Range.ReadAt(records, info.Range.Offset())
+	}
+	if err == nil {
+		return records
+	}
+	if !m.fault.Crashed() {
+		c.w.failf("%s: node %d cannot read offset %d: %w", r.name, m.id, from, err)
+	}
+	return nil
+}
+
+// compareAtEnd checks the replicas when all have caught up. After a loss that was allowed, they
+// must at least be equal. Replicas that compacted different histories need not be.
+func (c *checks) compareAtEnd() {
+	first := map[partition][]recordbatch.Batch{}
+	for _, m := range c.w.withRole(brokerRole) {
+		for _, r := range m.checked.replicas {
+			c.replica(m, r)
+			switch known := r.known; {
+			case known.compacted && !known.lost:
+				c.compareTable(m, r)
+			case known.lost && !known.compacted:
+				batches := c.read(m, r, 0)
+				equal := func(a, b recordbatch.Batch) bool { return bytes.Equal(a, b) }
+				if other, ok := first[r.name]; ok && !slices.EqualFunc(other, batches, equal) {
+					c.w.failf("%s: node %d has other records than another replica in the ISR", r.name, m.id)
+				}
+				first[r.name] = batches
+			}
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package sim
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"kserver/cluster/configs"
+)
+
+const (
+	clientListener, controllerListener = "PLAINTEXT", "CONTROLLER"
+	clientPort, controllerPort         = 9092, 9093
+	dataDir                            = "/data"
+	hostPrefix                         = "node"
+)
+
+// tuning holds the settings that differ between the nodes of a cluster.
+type tuning struct {
+	timeouts
+	// Unsynced is Kafka's flush setting: the broker acknowledges records before it syncs them.
+	Unsynced bool
+}
+
+// drawTuning draws the settings of a node. Its heartbeats suit the session timeout of any controller.
+func (w *world) drawTuning(r role) tuning {
+	t := tuning{timeouts: pick(w, w.shape.Timeouts...), Unsynced: r.broker() && w.chance(w.shape.Unsynced)}
+	for _, other := range w.shape.Timeouts {
+		t.Heartbeat = min(t.Heartbeat, other.Heartbeat)
+	}
+	return t
+}
+
+// settings are the lines of a node's configuration file.
+type settings []configs.Setting
+
+func (s *settings) set(value any, keys ...string) {
+	for _, key := range keys {
+		*s = append(*s, configs.FlagSetting(key, fmt.Sprint(value)))
+	}
+}
+
+func (m *machine) host() string { return fmt.Sprint(hostPrefix, m.id) }
+
+// config is the configuration for the next start of the node.
+func (m *machine) config() *configs.Broker {
+	var s settings
+	m.setIdentity(&s)
+	m.w.shape.setCommon(&s)
+	s.set(m.tuning.Session, "broker.session.timeout.ms")
+	s.set(m.tuning.Heartbeat, "broker.heartbeat.interval.ms")
+	s.set(m.tuning.Election, "controller.quorum.election.timeout.ms")
+	s.set(m.tuning.ReplicaLag, "replica.lag.time.max.ms")
+	if m.tuning.Unsynced {
+		s.set(int64(math.MaxInt64), "log.flush.interval.messages")
+	}
+	cfg, err := configs.ParseBroker(s...)
+	if err != nil {
+		m.w.failf("node %d refuses its settings: %w", m.id, err)
+	}
+	return cfg
+}
+
+// setIdentity says who the node is and how it finds the controllers.
+func (m *machine) setIdentity(s *settings) {
+	s.set(m.id, "node.id")
+	s.set(m.role, "process.roles")
+	s.set(dataDir, "log.dirs")
+	if !m.lost.IsZero() {
+		s.set(m.lost, "lost.log.dirs")
+	}
+	var listeners []string
+	if m.role.broker() {
+		listeners = append(listeners, fmt.Sprintf("%s://%s:%d", clientListener, m.host(), clientPort))
+		if racks := int32(m.w.shape.Racks); racks > 0 {
+			s.set(fmt.Sprint("rack", m.id%racks), "broker.rack")
+		}
+	}
+	if m.role.controller() {
+		listeners = append(listeners, fmt.Sprintf("%s://%s:%d", controllerListener, m.host(), controllerPort))
+	}
+	s.set(strings.Join(listeners, ","), "listeners")
+
+	var voters, addresses []string
+	for _, c := range m.w.withRole(controllerRole) {
+		address := fmt.Sprintf("%s:%d", c.host(), controllerPort)
+		voters, addresses = append(voters, fmt.Sprint(c.id, "@", address)), append(addresses, address)
+	}
+	if m.w.dynamicQuorum {
+		s.set(strings.Join(addresses, ","), "controller.quorum.bootstrap.servers")
+	} else {
+		s.set(strings.Join(voters, ","), "controller.quorum.voters")
+	}
+}
+
+// setCommon adds the settings that are equal on all nodes.
+func (sh *shape) setCommon(s *settings) {
+	s.set(partitions, "num.partitions", "offsets.topic.num.partitions", "transaction.state.log.num.partitions",
+		"share.coordinator.state.topic.num.partitions")
+	s.set(sh.Replicas, "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
+		"share.coordinator.state.topic.replication.factor")
+	s.set(sh.MinISR, "min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr")
+	s.set(sessionTimeout.Milliseconds(), "group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms",
+		"group.share.session.timeout.ms", "group.share.min.session.timeout.ms",
+		"group.streams.session.timeout.ms", "group.streams.min.session.timeout.ms")
+	s.set(500, "group.initial.rebalance.delay.ms", "group.streams.initial.rebalance.delay.ms")
+	s.set(5000, "group.share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms")
+	s.set(10, "group.share.delivery.count.limit")
+	s.set(sh.JournalBytes, "log.journal.max.bytes")
+	s.set(sh.TxnCheckMs, "transaction.abort.timed.out.transaction.cleanup.interval.ms")
+	if sh.Authorizer {
+		s.set("org.apache.kafka.metadata.authorizer.StandardAuthorizer", "authorizer.class.name")
+		s.set(fmt.Sprintf("User:%s;User:%s", clientUser, controllerUser), "super.users")
+		s.set(sh.AllowEveryone, "allow.everyone.if.no.acl.found")
+	}
+	if sh.Compacts {
+		s.set(3000, "log.roll.ms")
+		s.set(1000, "log.cleaner.backoff.ms", "log.cleaner.delete.retention.ms", "log.segment.delete.delay.ms")
+		s.set(0.01, "log.cleaner.min.cleanable.ratio")
+		s.set(2<<20, "log.cleaner.dedupe.buffer.size")
+		s.set(64<<10, "log.cleaner.io.buffer.size")
+	}
+	if sh.Snapshots {
+		s.set(2000, "metadata.log.segment.ms", "log.retention.check.interval.ms")
+		s.set(2000, "metadata.log.max.record.bytes.between.snapshots")
+		s.set(0, "metadata.max.retention.bytes")
+	}
+}
