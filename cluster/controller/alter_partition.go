@@ -63,8 +63,12 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 		return refuse(protocol.UnknownTopicOrPartition)
 	}
 	p := t.Partitions[req.Partition]
-	isr := make([]int32, 0, len(req.NewEpochISR))
-	for _, m := range req.NewEpochISR {
+	members := req.NewEpochISR
+	for _, id := range req.NewISR { // version 2 has no broker epochs
+		members = append(members, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: id, BrokerEpoch: -1})
+	}
+	isr := make([]int32, 0, len(members))
+	for _, m := range members {
 		isr = append(isr, m.BrokerID)
 	}
 	switch {
@@ -80,8 +84,10 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 		return refuse(protocol.InvalidUpdateVersion)
 	case !slices.Contains(isr, p.Leader) || len(isr) == 0:
 		return refuse(protocol.InvalidRequest)
+	case req.LeaderRecoveryState != 0 && (req.LeaderRecoveryState != p.RecoveryState || len(isr) > 1):
+		return refuse(protocol.InvalidRequest) // a leader can only end its recovery, and is alone until then (KIP-704)
 	}
-	for i, m := range req.NewEpochISR {
+	for i, m := range members {
 		at := slices.Index(p.Replicas, m.BrokerID)
 		if at < 0 || slices.Contains(isr[:i], m.BrokerID) {
 			return refuse(protocol.InvalidRequest)
@@ -96,9 +102,12 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 	if !sameMembers(isr, p.ISR) {
 		change.ISR = isr
 	}
+	if out.LeaderRecoveryState = req.LeaderRecoveryState; req.LeaderRecoveryState != p.RecoveryState {
+		change.RecoveryState = new(req.LeaderRecoveryState)
+	}
 	after := *p
 	after.ISR = isr
-	if done := finishReassignment(image, &after, change); !done && change.ISR == nil {
+	if done := finishReassignment(image, &after, change); !done && change.ISR == nil && change.RecoveryState == nil {
 		change = nil
 	}
 	out.LeaderID, out.LeaderEpoch, out.ISR, out.PartitionEpoch = after.Leader, p.LeaderEpoch, after.ISR, p.PartitionEpoch

@@ -30,6 +30,11 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		refuse(protocol.InconsistentClusterID)
 		return
 	}
+	if req.IsMigratingZkBroker {
+		c.log.Error("a broker in ZooKeeper mode wants to register, which is not supported", "broker", req.BrokerID)
+		refuse(protocol.BrokerIDNotRegistered)
+		return
+	}
 	b := brokerOf(req)
 	if missing := c.draft.Unsupported(b.Features); len(missing) > 0 && b.ID != c.localBroker() {
 		c.log.Error("a broker that wants to register is older than the features of this cluster: update it", "broker", b.ID, "missing", strings.Join(missing, ", "))
