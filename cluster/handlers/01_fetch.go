@@ -163,7 +163,7 @@ func (f *delayedFetch) answerOrWait() {
 // readHead takes the session and the partitions out of the request.
 func (f *delayedFetch) readHead() {
 	req, h := &f.req, &f.head
-	isolation := replica.Isolation(req.Isolation)
+	isolation := replica.ConsumerIsolation(req.Isolation)
 	if req.ReplicaID >= 0 {
 		isolation = replica.ReadLogEnd
 		if f.isFollower() {

@@ -15,7 +15,8 @@ import (
 // pending upload (v11). Nothing found, or found at or above the reader's limit,
 // is offset -1 without an error. It runs on a worker: a lookup by time reads
 // the log. A new leader whose high watermark has not caught up yet has no latest
-// offset. v4 leader epochs (KIP-320) · v5 OFFSET_NOT_AVAILABLE (KIP-207) · v6 flexible · v10 timeout_ms, which
+// offset for consumers. For any other replica id the limit is the log end, and -2 may ask a follower.
+// v4 leader epochs (KIP-320) · v5 OFFSET_NOT_AVAILABLE (KIP-207) · v6 flexible · v10 timeout_ms, which
 // only a remote lookup would need.
 func handle02ListOffsets(b *Broker, r *Request) {
 	var req kmsg.ListOffsetsRequest
@@ -29,7 +30,6 @@ func handle02ListOffsets(b *Broker, r *Request) {
 			seen[replica.SessionKey{Topic: req.Topics[i].Topic, Partition: p.Partition}]++
 		}
 	}
-	iso := replica.Isolation(req.IsolationLevel)
 	for i := range req.Topics {
 		rt := &req.Topics[i]
 		out := kmsg.NewListOffsetsResponseTopic()
@@ -43,7 +43,7 @@ func handle02ListOffsets(b *Broker, r *Request) {
 			if seen[replica.SessionKey{Topic: rt.Topic, Partition: rp.Partition}] > 1 {
 				err = errDuplicatePartition
 			} else {
-				found, err = listOffset(b, r.Version, rt.Topic, rp, iso)
+				found, err = listOffset(b, &req, rt.Topic, rp)
 			}
 			if err != nil {
 				part.ErrorCode = int16(listOffsetsCode(err.Code, r.Version))
@@ -73,9 +73,15 @@ var minVersionOf = map[int64]int16{
 	replica.EarliestLocalTimestamp: 8, replica.LatestTieredTimestamp: 9, replica.EarliestPendingUploadTimestamp: 11,
 }
 
-func listOffset(b *Broker, version int16, topic string, rp *kmsg.ListOffsetsRequestTopicPartition, iso replica.Isolation) (replica.OffsetAndTimestamp, *protocol.Error) {
+// The replica ids of those that are no brokers.
+const (
+	consumerReplicaID  = -1
+	debuggingReplicaID = -2
+)
+
+func listOffset(b *Broker, req *kmsg.ListOffsetsRequest, topic string, rp *kmsg.ListOffsetsRequestTopicPartition) (replica.OffsetAndTimestamp, *protocol.Error) {
 	if rp.Timestamp < 0 {
-		if first, ok := minVersionOf[rp.Timestamp]; !ok || version < first {
+		if first, ok := minVersionOf[rp.Timestamp]; !ok || req.Version < first {
 			return replica.OffsetAndTimestamp{}, replica.ErrUnsupportedTimestamp
 		}
 	}
@@ -83,5 +89,11 @@ func listOffset(b *Broker, version int16, topic string, rp *kmsg.ListOffsetsRequ
 	if err != nil {
 		return replica.OffsetAndTimestamp{}, err
 	}
-	return p.ListOffset(rp.Timestamp, rp.CurrentLeaderEpoch, iso)
+	switch req.ReplicaID {
+	case consumerReplicaID:
+		return p.ListOffset(rp.Timestamp, rp.CurrentLeaderEpoch, replica.ConsumerIsolation(req.IsolationLevel))
+	case debuggingReplicaID:
+		return p.ListOwnOffset(rp.Timestamp, rp.CurrentLeaderEpoch)
+	}
+	return p.ListOffset(rp.Timestamp, rp.CurrentLeaderEpoch, replica.ReadLogEnd)
 }

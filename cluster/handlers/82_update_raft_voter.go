@@ -18,6 +18,9 @@ func handle82UpdateRaftVoter(b *Broker, r *Request) {
 	member := quorum.Member{ID: req.VoterID, Directory: req.VoterDirectoryID}
 	err := b.checkVoter("Update", req.ClusterID, member)
 	if err == nil {
+		err = checkVoterUpdate(&req, b.Quorum().Epoch)
+	}
+	if err == nil {
 		listeners := make([]raftListener, len(req.Listeners))
 		for i, l := range req.Listeners {
 			listeners[i] = raftListener{l.Name, l.Host, l.Port}
@@ -29,4 +32,17 @@ func handle82UpdateRaftVoter(b *Broker, r *Request) {
 		resp.ErrorCode, _ = codeAndMessage(err)
 		return resp
 	})
+}
+
+// checkVoterUpdate refuses a request that is meant for another leader, or whose range of kraft.version is empty.
+func checkVoterUpdate(req *kmsg.UpdateRaftVoterRequest, epoch int32) *protocol.Error {
+	switch supported := req.KRaftVersionFeature; {
+	case req.CurrentLeaderEpoch < epoch:
+		return &protocol.Error{Code: protocol.FencedLeaderEpoch}
+	case req.CurrentLeaderEpoch > epoch:
+		return &protocol.Error{Code: protocol.UnknownLeaderEpoch}
+	case supported.MinSupportedVersion < 0 || supported.MaxSupportedVersion < supported.MinSupportedVersion:
+		return &protocol.Error{Code: protocol.InvalidRequest}
+	}
+	return nil
 }

@@ -35,6 +35,10 @@ var errNoSnapshot = errors.New("observer: no snapshot of the metadata reaches to
 // FetchSnapshot answers an observer that needs a snapshot: a piece of it. It reads from the disk.
 func (s *Source) FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapshotResponse {
 	resp := kmsg.NewPtrFetchSnapshotResponse()
+	if known := s.ClusterID(); req.ClusterID != nil && known != "" && *req.ClusterID != known {
+		resp.ErrorCode = int16(protocol.InconsistentClusterID)
+		return resp
+	}
 	if len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 || req.Topics[0].Topic != protocol.ClusterMetadataTopic {
 		resp.ErrorCode = int16(protocol.InvalidRequest)
 		return resp

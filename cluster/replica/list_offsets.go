@@ -29,10 +29,22 @@ func (p *Partition) ListOffset(timestamp int64, currentLeaderEpoch int32, iso Is
 	if _, err := p.checkLeader(currentLeaderEpoch); err != nil {
 		return nothingFound, err
 	}
+	return p.findOffset(timestamp, iso)
+}
+
+// ListOwnOffset is ListOffset in the whole log of this replica, whether it leads or follows.
+func (p *Partition) ListOwnOffset(timestamp int64, currentLeaderEpoch int32) (OffsetAndTimestamp, *protocol.Error) {
+	if _, err := p.check(currentLeaderEpoch, true); err != nil {
+		return nothingFound, err
+	}
+	return p.findOffset(timestamp, ReadLogEnd)
+}
+
+func (p *Partition) findOffset(timestamp int64, iso Isolation) (OffsetAndTimestamp, *protocol.Error) {
 	bound := p.readBound(iso)
 	switch timestamp {
 	case LatestTimestamp:
-		if p.fresh() {
+		if iso != ReadLogEnd && p.fresh() {
 			return nothingFound, errOffsetNotAvailable
 		}
 		return OffsetAndTimestamp{Offset: bound, Timestamp: -1, LeaderEpoch: p.leadership.Load().LeaderEpoch}, nil
@@ -61,7 +73,7 @@ func (p *Partition) ListOffset(timestamp int64, currentLeaderEpoch int32, iso Is
 	case err != nil:
 		return nothingFound, KafkaError(err)
 	case !ok || found.Offset >= bound:
-		if p.fresh() {
+		if iso != ReadLogEnd && p.fresh() {
 			return nothingFound, errOffsetNotAvailable
 		}
 		return nothingFound, nil

@@ -22,6 +22,14 @@ const (
 	ReadLogEnd
 )
 
+// ConsumerIsolation is what the isolation level in a consumer's request means. No level reads past the high watermark.
+func ConsumerIsolation(level int8) Isolation {
+	if Isolation(level) == ReadCommitted {
+		return ReadCommitted
+	}
+	return ReadUncommitted
+}
+
 // readBound is the exclusive end of what a reader of the isolation sees.
 func (p *Partition) readBound(iso Isolation) int64 {
 	switch iso {
