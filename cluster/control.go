@@ -346,7 +346,8 @@ func (b *Node) ensureTopic(name string, done func(error)) {
 		done(nil)
 		return
 	}
-	t := membership.Topic{Name: name, Partitions: -1, ReplicationFactor: -1}
+	defaults := &b.cfg.Broker.Topics
+	t := membership.Topic{Name: name, Partitions: defaults.AutoPartitions, ReplicationFactor: defaults.AutoReplicationFactor}
 	if protocol.IsInternalTopic(name) {
 		t = b.internalTopic(name)
 	}

@@ -138,6 +138,11 @@ type Topics struct {
 	AutoCreate        bool  // auto.create.topics.enable
 	Delete            bool  // delete.topic.enable
 	MinInsyncReplicas int   // min.insync.replicas
+
+	// AutoPartitions and AutoReplicationFactor are what this broker asks for when it creates a topic on first use: the
+	// two values above where its own configuration sets them, else -1 for those of the active controller.
+	AutoPartitions        int32
+	AutoReplicationFactor int16
 }
 
 // Groups holds what groups need of the broker. The times of groups that the coordinator assigns to are in GroupTimes.

@@ -147,6 +147,14 @@ func (p *parser) buildTopics(b *Broker) {
 		AutoCreate:        p.boolean("auto.create.topics.enable"),
 		Delete:            p.boolean("delete.topic.enable"),
 		MinInsyncReplicas: p.integer("min.insync.replicas"),
+
+		AutoPartitions: -1, AutoReplicationFactor: -1,
+	}
+	if p.isSet("num.partitions") {
+		b.Topics.AutoPartitions = b.Topics.NumPartitions
+	}
+	if p.isSet("default.replication.factor") {
+		b.Topics.AutoReplicationFactor = b.Topics.ReplicationFactor
 	}
 	p.checkNewTopics(b)
 	b.Groups = Groups{

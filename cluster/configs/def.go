@@ -94,6 +94,8 @@ type Def struct {
 	Synonyms []Synonym
 	// Internal keys are tuning knobs Kafka does not show in DescribeConfigs.
 	Internal bool
+	// ControllerOnly keys are obeyed by controllers; a node that is only a broker ignores them, as in Kafka.
+	ControllerOnly bool
 	// Ours is true for the keys Kafka does not have.
 	Ours bool
 }
@@ -118,6 +120,12 @@ func BrokerDefs() []*Def { return brokerTable.sorted }
 // GroupDefs returns the keys a group can override (resource type 32), by name. The slice is shared: do not
 // change it.
 func GroupDefs() []*Def { return groupTable.sorted }
+
+// AuthorizerDefs returns the keys of the authorizer, by name. The slice is shared: do not change it.
+func AuthorizerDefs() []*Def { return authorizerTable.sorted }
+
+// ClientMetricsDefs returns the keys of a client metrics subscription, by name. The slice is shared: do not change it.
+func ClientMetricsDefs() []*Def { return clientMetricsTable.sorted }
 
 // TopicDef returns the topic key of that name.
 func TopicDef(name string) (*Def, bool) { d, ok := topicTable.byName[name]; return d, ok }
@@ -188,6 +196,12 @@ func refused(t Type, name, def string, valid Validator, update UpdateMode, note,
 // internal marks a key Kafka hides from DescribeConfigs.
 func internal(d *Def) *Def {
 	d.Internal = true
+	return d
+}
+
+// controllerOnly marks a key that only controllers obey.
+func controllerOnly(d *Def) *Def {
+	d.ControllerOnly = true
 	return d
 }
 

@@ -11,7 +11,7 @@ var groupsKeys = []*Def{
 	obeyed(Int, "group.max.size", "2147483647", atLeast(1), ReadOnly,
 		"Members of a classic group at most."),
 	obeyed(List, "group.coordinator.rebalance.protocols", "classic,consumer,streams", fullList("consumer", "classic", "share", "streams"), ReadOnly,
-		"Group protocols offered to clients."),
+		"Group protocols offered to clients. consumer and streams can be left out; classic and share groups are always served."),
 	obeyed(Int, "group.coordinator.threads", "4", atLeast(1), ReadOnly,
 		"Partitions of __consumer_offsets loaded at the same time."),
 	inert(Int, "group.coordinator.background.threads", "2", atLeast(1), ReadOnly, noteLoops,

@@ -1,25 +1,27 @@
 package configs
 
+const defaultsOfController = "The active controller's value applies, but a broker that sets the key uses its own for topics created on first use."
+
 // topicsKeys are the broker keys of topic creation, replication and leadership.
 var topicsKeys = []*Def{
 	obeyed(Int, "num.partitions", "1", atLeast(1), ReadOnly,
-		"Partitions of a topic whose creator does not say how many."),
+		"Partitions of a topic whose creator does not say how many. "+defaultsOfController),
 	obeyed(Int, "default.replication.factor", "1", nil, ReadOnly,
-		"Replicas of a topic whose creator does not say how many, and of topics created on first use."),
+		"Replicas of a topic whose creator does not say how many. "+defaultsOfController),
 	obeyed(Boolean, "auto.create.topics.enable", "true", nil, ReadOnly,
 		"Whether asking for the metadata of an unknown topic creates it, when the client allows that."),
-	obeyed(Boolean, "delete.topic.enable", "true", nil, ReadOnly,
-		"Whether topics can be deleted."),
+	controllerOnly(obeyed(Boolean, "delete.topic.enable", "true", nil, ReadOnly,
+		"Whether topics can be deleted.")),
 	obeyed(Int, "min.insync.replicas", "1", atLeast(1), ClusterWide,
 		"In-sync replicas a partition needs to accept records with acks=all."),
-	obeyed(Boolean, "unclean.leader.election.enable", "false", nil, ClusterWide,
-		"Whether a replica that is not in sync may become leader, losing records."),
+	controllerOnly(obeyed(Boolean, "unclean.leader.election.enable", "false", nil, ClusterWide,
+		"Whether a replica that is not in sync may become leader, losing records.")),
 	internal(inert(Long, "unclean.leader.election.interval.ms", "300000", atLeast(1), ReadOnly, noteUnclean,
 		"Time between two looks for partitions that need an unclean election, in milliseconds.")),
-	obeyed(Boolean, "auto.leader.rebalance.enable", "true", nil, ReadOnly,
-		"Whether leadership returns to the preferred replica by itself."),
-	obeyed(Long, "leader.imbalance.check.interval.seconds", "300", atLeast(1), ReadOnly,
-		"Time between two looks at the balance of leaders, in seconds."),
+	controllerOnly(obeyed(Boolean, "auto.leader.rebalance.enable", "true", nil, ReadOnly,
+		"Whether leadership returns to the preferred replica by itself.")),
+	controllerOnly(obeyed(Long, "leader.imbalance.check.interval.seconds", "300", atLeast(1), ReadOnly,
+		"Time between two looks at the balance of leaders, in seconds.")),
 	obeyed(Long, "replica.lag.time.max.ms", "30000", nil, ReadOnly,
 		"Time after which a follower that has not caught up leaves the in-sync set, in milliseconds."),
 	obeyed(Int, "replica.fetch.wait.max.ms", "500", nil, ReadOnly,

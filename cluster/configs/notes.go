@@ -36,7 +36,7 @@ const (
 	noteKerberos       = "kserver gets and renews tickets by itself, with the keys of the keytab"
 	noteTokenLogin     = "nodes get tokens with a client id and a secret, or from a file, and renew them after four fifths of their life"
 	noteJava           = "it configures Java code, and kserver is not a Java program"
-	notePrincipal      = "every client of a PLAINTEXT listener is User:ANONYMOUS"
+	notePrincipal      = "kserver cannot load a Java class: a user is named by its SASL login or by ssl.principal.mapping.rules, else it is User:ANONYMOUS"
 	notePlugin         = "it names a Java class, and kserver cannot load one; delete the key"
 	noteProvider       = "a provider has a class and parameters: config.providers.NAME.class and config.providers.NAME.param.PARAMETER"
 	noteRemote         = "this version has no tiered storage"

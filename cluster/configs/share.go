@@ -52,7 +52,7 @@ type ShareGroup struct {
 }
 
 // ShareGroup returns the settings of a group that overrides some of this broker's. Values that cannot be read count as not
-// set: they were checked when they were set.
+// set: they were checked when they were set. Numbers stay within the broker's bounds, which may have changed since.
 func (b *Broker) ShareGroup(overrides map[string]string) ShareGroup {
 	value := func(key string) any {
 		d := groupTable.byName[key]
@@ -63,13 +63,13 @@ func (b *Broker) ShareGroup(overrides map[string]string) ShareGroup {
 		}
 		return b.topicDefault(d).parsed
 	}
-	number := func(key string) int { return int(value(key).(int64)) }
+	number := func(key string) int { return int(b.groupNumber(key, overrides)) }
 	reset := value("share.auto.offset.reset").(string)
 	since, _ := strings.CutPrefix(reset, "by_duration:")
 	return ShareGroup{
 		DeliveryCountLimit: number("share.delivery.count.limit"),
 		MaxRecordLocks:     number("share.partition.max.record.locks"),
-		RecordLockDuration: millis(value("share.record.lock.duration.ms").(int64)),
+		RecordLockDuration: millis(b.groupNumber("share.record.lock.duration.ms", overrides)),
 		RenewAcknowledge:   value("share.renew.acknowledge.enable").(bool),
 		ReadCommitted:      value("share.isolation.level") == "read_committed",
 		Earliest:           reset == "earliest",

@@ -24,3 +24,13 @@ func TestShareGroup(t *testing.T) {
 		t.Error("earliest is not")
 	}
 }
+
+// TestShareGroupWithinBounds: bounds of the broker that were narrowed later go before a group's stored settings.
+func TestShareGroupWithinBounds(t *testing.T) {
+	b := mustParse(t, FlagSetting("group.share.max.delivery.count.limit", "6"), FlagSetting("group.share.min.partition.max.record.locks", "500"),
+		FlagSetting("group.share.max.record.lock.duration.ms", "40000"))
+	got := b.ShareGroup(pairs("share.delivery.count.limit", "10", "share.partition.max.record.locks", "100", "share.record.lock.duration.ms", "60000"))
+	if got.DeliveryCountLimit != 6 || got.MaxRecordLocks != 500 || got.RecordLockDuration != 40*time.Second {
+		t.Errorf("the group has %+v", got)
+	}
+}

@@ -111,6 +111,9 @@ func printDef(w io.Writer, d *configs.Def) error {
 	case configs.Refused:
 		line += "\n    Only the default is served: " + d.Note + "."
 	}
+	if d.ControllerOnly {
+		line += "\n    Only controllers obey it: set it on every node that has the role controller."
+	}
 	if d.Doc != "" {
 		line += "\n    " + d.Doc
 	}
