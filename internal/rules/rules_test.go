@@ -116,6 +116,7 @@ var allowed = []rule{
 	{"internal/hostile", []string{"cmd/kbench/..."}},
 	{"internal/fuzzing", nil},
 	{"internal/heaptest", nil},
+	{"internal/obeyed", nil},
 	{"internal/rules", nil},
 }
 

@@ -1,0 +1,43 @@
+package obeyed
+
+import (
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const exceptionsFile = "testdata/exceptions.txt"
+
+// findings are the failed checks of a test. The key is "CHECK NAME", as in exceptionsFile; the value says what to do.
+type findings map[string]string
+
+// report fails the test for each finding that is not in a section of exceptionsFile, and for each exception there
+// without a finding.
+func (f findings) report(t *testing.T, section string) {
+	t.Helper()
+	text, err := os.ReadFile(exceptionsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const path = "internal/obeyed/" + exceptionsFile
+	current := ""
+	for i, line := range strings.Split(string(text), "\n") {
+		name, reason, _ := strings.Cut(line, ": ")
+		switch {
+		case strings.HasPrefix(line, "["):
+			current = strings.Trim(line, "[]")
+		case current != section || line == "" || line[0] == '#':
+		case strings.TrimSpace(reason) == "":
+			t.Errorf("%s:%d: give the reason, as in \"CHECK NAME: REASON\"", path, i+1)
+		case f[name] == "":
+			t.Errorf("%s:%d: %q is no longer true. Delete the line.", path, i+1, name)
+		default:
+			delete(f, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(f)) {
+		t.Errorf("%s\n\tIf it is right as it is, add the line \"%s: REASON\" under [%s] in %s.", f[name], name, section, path)
+	}
+}

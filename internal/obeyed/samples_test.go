@@ -1,0 +1,102 @@
+package obeyed
+
+import (
+	"strings"
+	"testing"
+
+	"kserver/cluster/configs"
+)
+
+// samples are the values to try for keys that have a syntax of their own, or a default that otherValues cannot vary. They
+// are only parsed: no address is contacted and no file is opened.
+var samples = map[string][]string{
+	"advertised.listeners":                    {"PLAINTEXT://127.0.0.2:9092"},
+	"authorizer.class.name":                   {""},
+	"cluster.id":                              {"AAAAAAAAAAAAAAAAAAAAAg"},
+	"console.listeners":                       {"http://127.0.0.1:9080"},
+	"controller.quorum.bootstrap.servers":     {"127.0.0.1:9093"},
+	"controller.quorum.voters":                {"1@127.0.0.1:9093"},
+	"follower.replication.throttled.replicas": {"*"},
+	"group.consumer.assignors":                {"range"},
+	"inter.broker.listener.name":              {"SSL"},
+	"leader.replication.throttled.replicas":   {"*"},
+	"listener.security.protocol.map":          {"SASL_SSL:SASL_PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"},
+	"listeners":                               {"PLAINTEXT://127.0.0.2:9094"},
+	"match":                                   {"client_id=a"},
+	"max.connections.per.ip.overrides":        {"127.0.0.1:5"},
+	"metrics.listeners":                       {"http://127.0.0.1:9404"},
+	"process.roles":                           {"controller"},
+	"queued.max.request.bytes":                {"1000000000"},
+	"replica.selector.class":                  {"org.apache.kafka.common.replica.RackAwareReplicaSelector"},
+	"sasl.enabled.mechanisms":                 {"SCRAM-SHA-512"},
+	"sasl.jaas.config":                        {scramLogin},
+	"sasl.kerberos.principal.to.local.rules":  {"RULE:[1:$1]"},
+	"sasl.mechanism.controller.protocol":      {"SCRAM-SHA-256"},
+	"sasl.mechanism.inter.broker.protocol":    {"SCRAM-SHA-256"},
+	"sasl.oauthbearer.jwks.endpoint.url":      {"file:///other"},
+	"sasl.oauthbearer.token.endpoint.url":     {"https://127.0.0.1/other"},
+	"share.auto.offset.reset":                 {"earliest", "by_duration:PT1H"},
+	"ssl.cipher.suites":                       {"TLS_AES_128_GCM_SHA256"},
+	"ssl.enabled.protocols":                   {"TLSv1.3"},
+	"ssl.endpoint.identification.algorithm":   {""},
+	"ssl.keystore.type":                       {"PKCS12"},
+	"ssl.principal.mapping.rules":             {"RULE:^CN=(.*)$/$1/"},
+	"ssl.protocol":                            {"TLSv1.2"},
+	"ssl.truststore.type":                     {"PKCS12"},
+	"super.users":                             {"User:admin"},
+}
+
+const scramLogin = `org.apache.kafka.common.security.scram.ScramLoginModule required username="u" password="p";`
+
+// surroundings are the other settings that a key is tried among: some keys have an effect only together with others.
+var surroundings = []settings{
+	{},
+	{ofBroker: {"controller.quorum.voters": "1@127.0.0.1:9093"}, ofGroup: everyGroupNumber("2147483647")},
+	{ofGroup: everyGroupNumber("")},
+	{ofTopic: {"compression.type": "gzip"}},
+	{ofTopic: {"compression.type": "lz4"}},
+	{ofTopic: {"compression.type": "zstd"}},
+	{ofBroker: {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}, ofAuthorizer: {"super.users": "User:a"}},
+	{ofBroker: {
+		"listeners": "SSL://127.0.0.1:9092", "listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL", "ssl.keystore.type": "PEM",
+		"ssl.keystore.key": "key", "ssl.keystore.certificate.chain": "chain", "ssl.truststore.type": "PEM",
+	}},
+	{ofBroker: {
+		"listeners":                      "SASL_SSL://127.0.0.1:9092,SSL://127.0.0.1:9094,CONTROLLER://127.0.0.1:9093",
+		"listener.security.protocol.map": "SASL_SSL:SASL_SSL,SSL:SSL,CONTROLLER:SASL_PLAINTEXT",
+		"ssl.keystore.location":          "keys", "ssl.keystore.password": "p", "ssl.truststore.location": "trust",
+		"sasl.enabled.mechanisms":            "OAUTHBEARER,SCRAM-SHA-256,GSSAPI",
+		"sasl.oauthbearer.jwks.endpoint.url": "file:///keys", "sasl.oauthbearer.expected.audience": "kafka",
+		"sasl.oauthbearer.token.endpoint.url":           "https://127.0.0.1/token",
+		"sasl.oauthbearer.client.credentials.client.id": "id", "sasl.oauthbearer.client.credentials.client.secret": "secret",
+		"sasl.jaas.config": `com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true keyTab="k" principal="kafka/h@R";`,
+
+		"listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config":   scramLogin,
+		"listener.name.controller.scram-sha-256.sasl.jaas.config": scramLogin,
+	}},
+	{ofBroker: {
+		"listeners": "SASL_PLAINTEXT://127.0.0.1:9092", "listener.security.protocol.map": "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"sasl.enabled.mechanisms": "SCRAM-SHA-256",
+	}},
+}
+
+// everyGroupNumber gives each number of a group the value, or with "" its smallest one, so that the broker's bounds apply.
+func everyGroupNumber(value string) map[string]string {
+	out := make(map[string]string)
+	for _, d := range configs.GroupDefs() {
+		if out[d.Name] = value; d.Type != configs.Int {
+			delete(out, d.Name)
+		} else if value == "" {
+			out[d.Name], _, _ = strings.Cut(strings.TrimPrefix(d.Valid.String(), "["), ",")
+		}
+	}
+	return out
+}
+
+func TestSurroundingsAreValid(t *testing.T) {
+	for _, s := range surroundings {
+		if s.typed() == nil {
+			t.Errorf("cluster/configs refuses %v: correct these surroundings", s)
+		}
+	}
+}
