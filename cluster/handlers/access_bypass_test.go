@@ -16,8 +16,10 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/quota"
+	"kserver/internal/clock"
 	"kserver/protocol"
 	"kserver/security/acl"
+	"kserver/security/audit"
 )
 
 // leading is the control plane of the active controller.
@@ -116,7 +118,8 @@ func TestDeleteTopicsAuthorizesEveryEntry(t *testing.T) {
 	for _, topic := range authorized[*kmsg.DeleteTopicsResponse](t, b, twice, 5, nil).Topics {
 		codes[*topic.Topic] = append(codes[*topic.Topic], protocol.ErrorCode(topic.ErrorCode))
 	}
-	if want := (map[string][]protocol.ErrorCode{"secret": {protocol.InvalidRequest}, "open": {protocol.None}}); !reflect.DeepEqual(codes, want) {
+	want := map[string][]protocol.ErrorCode{"secret": {protocol.InvalidRequest}, "open": {protocol.None}}
+	if !reflect.DeepEqual(codes, want) {
 		t.Errorf("got %v, want %v", codes, want)
 	}
 }
@@ -137,7 +140,7 @@ func TestHandlersReceiveOnlyAuthorizedEntries(t *testing.T) {
 		&kmsg.AddPartitionsToTxnRequest{
 			Version: 3, TransactionalID: "x", Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "__consumer_offsets"}},
 		},
-		&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: topic, ResourceName: "secret"}}},
+		&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: topic}}},
 		&kmsg.AlterConfigsRequest{Version: 2, Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: topic, ResourceName: "secret"}}},
 		&kmsg.CreatePartitionsRequest{Version: 3, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "secret"}, {Topic: "secret"}}},
 		&kmsg.CreateDelegationTokenRequest{Version: 3, OwnerPrincipalName: new("secret")},
@@ -153,7 +156,7 @@ func TestHandlersReceiveOnlyAuthorizedEntries(t *testing.T) {
 		&kmsg.AlterShareGroupOffsetsRequest{GroupID: "secret"},
 		&kmsg.DeleteShareGroupOffsetsRequest{GroupID: "secret"},
 	} {
-		authorized[kmsg.Response](t, b, req, req.GetVersion(), spy(func(got kmsg.Request) { t.Errorf("the handler received %T%+v", got, got) }))
+		authorized[kmsg.Response](t, b, req, req.GetVersion(), spy(func(got kmsg.Request) { t.Errorf("the handler got %#v", got) }))
 	}
 }
 
@@ -217,7 +220,9 @@ func TestForwardingTriesCertificatesOnlyWithPermission(t *testing.T) {
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "listener.name.plaintext.ssl.keystore.location", Value: new("x")}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "listener.name.plaintext.ssl.keystore.location", Value: new("x")},
+		},
 	}}}
 	resp := authorized[*kmsg.IncrementalAlterConfigsResponse](t, b, req, 1, nil)
 	if code := protocol.ErrorCode(resp.Resources[0].ErrorCode); code != protocol.RequestTimedOut {
@@ -239,5 +244,38 @@ func TestOnlyAccessFilesAuthorize(t *testing.T) {
 		if call := decides.Find(text); call != nil && !strings.HasPrefix(name, "access") && name != "audit.go" {
 			t.Errorf("%s has %s: authorization belongs in access*.go", name, call)
 		}
+	}
+}
+
+func TestFollowerListsOffsetsWithClusterAction(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	passes := func(replicaID int32) (passed bool) {
+		req := &kmsg.ListOffsetsRequest{ReplicaID: replicaID, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "secret"}}}
+		authorized[kmsg.Response](t, b, req, 7, spy(func(kmsg.Request) { passed = true }))
+		return passed
+	}
+	if passes(2) {
+		t.Error("a replica id is enough")
+	}
+	rule := acl.Rule{
+		Resource: acl.Cluster, Name: acl.ClusterName, Pattern: acl.Literal, Principal: "User:*", Host: "*",
+		Operation: acl.ClusterAction, Permission: acl.Allow,
+	}
+	done := make(chan []*protocol.Error, 1)
+	b.Controller.CreateACLs(time.Minute, []acl.Rule{rule}, func(errs []*protocol.Error) { done <- errs })
+	<-done
+	if follower, consumer := passes(2), passes(-1); !follower || consumer {
+		t.Errorf("with ClusterAction a follower passes: %v, a consumer: %v", follower, consumer)
+	}
+}
+
+// The audit log keeps recent events in memory, so a refused name must not be kept whole.
+func TestAuditClipsRefusedNames(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	size := 0
+	b.Audit = audit.New(clock.System, func(line []byte) { size += len(line) })
+	authorized[kmsg.Response](t, b, &kmsg.HeartbeatRequest{Group: strings.Repeat("g", 30_000)}, 4, nil)
+	if b.Audit.Close(); size == 0 || size > 2000 {
+		t.Errorf("the audit log has %d bytes", size)
 	}
 }

@@ -119,7 +119,9 @@ func checkOffsetFetchOne(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response
 	default:
 		r.completed(func(resp kmsg.Response) {
 			o := resp.(*kmsg.OffsetFetchResponse)
-			o.Topics = slices.DeleteFunc(o.Topics, func(t kmsg.OffsetFetchResponseTopic) bool { return !r.maySee(acl.Describe, acl.Topic, t.Topic) })
+			o.Topics = slices.DeleteFunc(o.Topics, func(t kmsg.OffsetFetchResponseTopic) bool {
+				return !r.maySee(acl.Describe, acl.Topic, t.Topic)
+			})
 		})
 	}
 	return nil
@@ -182,7 +184,9 @@ func checkAlterShareGroupOffsets(r *Request, req *kmsg.AlterShareGroupOffsetsReq
 	if refusal := r.checkGroup(req, acl.Read, req.GroupID); refusal != nil {
 		return refusal
 	}
-	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) })
+	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) bool {
+		return r.mayTopic(acl.Read, t.Topic)
+	})
 	return nil
 }
 
@@ -193,6 +197,8 @@ func checkDeleteShareGroupOffsets(r *Request, req *kmsg.DeleteShareGroupOffsetsR
 	if refusal := r.checkGroup(req, acl.Delete, req.GroupID); refusal != nil {
 		return refusal
 	}
-	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) })
+	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) bool {
+		return r.mayTopic(acl.Read, t.Topic)
+	})
 	return nil
 }

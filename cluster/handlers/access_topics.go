@@ -64,7 +64,8 @@ var (
 	errDuplicateID   = protocol.Errorf(protocol.InvalidRequest, "Duplicate topic id.")
 	errNoNameNorID   = protocol.Errorf(protocol.InvalidRequest, "Neither topic name nor id were specified.")
 	errNameAndID     = protocol.Errorf(protocol.InvalidRequest, "You may not specify both topic name and topic id.")
-	errMetadataTopic = protocol.Errorf(protocol.InvalidRequest, "Creation of internal topic %s is prohibited.", protocol.ClusterMetadataTopic)
+	errMetadataTopic = protocol.Errorf(protocol.InvalidRequest,
+		"Creation of internal topic %s is prohibited.", protocol.ClusterMetadataTopic)
 )
 
 // withoutRefusedRepeats removes all but the first of the entries with one key, unless they are authorized:

@@ -27,7 +27,8 @@ func checkInitProducerID(r *Request, req *kmsg.InitProducerIDRequest) kmsg.Respo
 		}
 	} else {
 		b, who := r.access.broker, r.asker()
-		if r.maySee(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) || b.Authorizer.PermittedSomewhere(b.ACLs(r.Key), &who, acl.Write, acl.Topic) {
+		if r.maySee(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) ||
+			b.Authorizer.PermittedSomewhere(b.ACLs(r.Key), &who, acl.Write, acl.Topic) {
 			return nil
 		}
 		code = protocol.ClusterAuthorizationFailed

@@ -26,7 +26,7 @@ func (r *Request) event(kind string) audit.Event {
 func (r *Request) auditRefusal(op acl.Operation, kind acl.Resource, name string) {
 	if log := r.access.broker.Audit; log != nil {
 		e := r.event(audit.Refusal)
-		e.Operation, e.Resource, e.Result = op.String(), kind.String()+" "+name, refusals[kind].String()
+		e.Operation, e.Resource, e.Result = op.String(), kind.String()+" "+clipped(name), refusals[kind].String()
 		log.Record(e)
 	}
 }
@@ -65,8 +65,8 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 	}
 }
 
-// mostChanged bounds the text about what a request changes.
-const mostChanged = 1000
+// maxResourceBytes bounds the resource of an event: the log keeps recent events in memory.
+const maxResourceBytes = 1000
 
 // changed names what a request changes: values may be secrets, and are left out.
 func changed(req kmsg.Request) string {
@@ -75,7 +75,7 @@ func changed(req kmsg.Request) string {
 	add := func(word string) bool {
 		size += len(word) + 2
 		words = append(words, word)
-		return size < mostChanged
+		return size < maxResourceBytes
 	}
 	if c, ok := req.(*kmsg.CreateACLsRequest); ok {
 		for i := range c.Creations {
@@ -88,9 +88,13 @@ func changed(req kmsg.Request) string {
 	} else {
 		names(reflect.ValueOf(req).Elem(), "", add)
 	}
-	text := strings.Join(words, ", ")
-	if len(text) > mostChanged {
-		text = strings.ToValidUTF8(text[:mostChanged], "") + "..."
+	return clipped(strings.Join(words, ", "))
+}
+
+// clipped cuts a client's text to maxResourceBytes.
+func clipped(text string) string {
+	if len(text) > maxResourceBytes {
+		return strings.ToValidUTF8(text[:maxResourceBytes], "") + "..."
 	}
 	return text
 }

@@ -115,7 +115,9 @@ func limitDescribeConfigs(r *Request, req *kmsg.DescribeConfigsRequest) {
 		if !tooMany && !seen.excess(key) {
 			return nil
 		}
-		return &result{ResourceType: e.ResourceType, ResourceName: e.ResourceName, ErrorCode: invalidRequest, ErrorMessage: &errRepeated.Message}
+		return &result{
+			ResourceType: e.ResourceType, ResourceName: e.ResourceName, ErrorCode: invalidRequest, ErrorMessage: &errRepeated.Message,
+		}
 	})
 }
 

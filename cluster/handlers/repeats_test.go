@@ -29,7 +29,9 @@ func TestRepeatedEntriesAreLimited(t *testing.T) {
 		&kmsg.ConsumerGroupDescribeRequest{Groups: groups},
 		&kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: groups},
 		&kmsg.StreamsGroupDescribeRequest{Groups: groups},
-		&kmsg.DescribeShareGroupOffsetsRequest{Groups: slices.Repeat([]kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "repeated"}}, n)},
+		&kmsg.DescribeShareGroupOffsetsRequest{
+			Groups: slices.Repeat([]kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "repeated"}}, n),
+		},
 	} {
 		received := 0
 		resp := authorized[kmsg.Response](t, b, req, req.GetVersion(), spy(func(got kmsg.Request) {
