@@ -60,7 +60,8 @@ func TestReadLimits(t *testing.T) {
 		}}
 		p := exchange[*kmsg.FetchResponse](leader.conn, 11, req).Topics[0].Partitions[0]
 		if end := leader.latestOffset(-1, level); end != 2 || p.ErrorCode != 0 || len(p.RecordBatches) > 0 {
-			t.Errorf("isolation level %d: latest offset %v, error %d, %d bytes past the high watermark", level, end, p.ErrorCode, len(p.RecordBatches))
+			t.Errorf("isolation level %d: latest offset %v, error %d, %d bytes past the high watermark",
+				level, end, p.ErrorCode, len(p.RecordBatches))
 		}
 	}
 }
@@ -96,16 +97,18 @@ func TestRequestFieldsChangeAnswers(t *testing.T) {
 	expect("ApiVersions for another cluster", versions("other", 1), protocol.RebootstrapRequired)
 
 	acls := kadm.NewACLs().Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead)
-	if _, err := kadm.NewClient(client(t, s.Broker)).CreateACLs(testContext(t), acls.Allow("User:a", "User:b").AllowHosts("127.0.0.2", "127.0.0.3")); err != nil {
+	acls.Allow("User:a", "User:b").AllowHosts("127.0.0.2", "127.0.0.3")
+	if _, err := kadm.NewClient(client(t, s.Broker)).CreateACLs(testContext(t), acls); err != nil {
 		t.Fatal(err)
 	}
 	const anything = 1
 	expect("ACLs of one principal", len(exchange[*kmsg.DescribeACLsResponse](s.conn, 3, &kmsg.DescribeACLsRequest{
 		ResourceType: anything, ResourcePatternType: anything, Operation: anything, PermissionType: anything, Principal: new("User:a"),
 	}).Resources[0].ACLs), 2)
-	expect("deleted ACLs of one host", len(exchange[*kmsg.DeleteACLsResponse](s.conn, 3, &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
+	deleted := exchange[*kmsg.DeleteACLsResponse](s.conn, 3, &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
 		ResourceType: anything, ResourcePatternType: anything, Operation: anything, PermissionType: anything, Host: new("127.0.0.2"),
-	}}}).Results[0].MatchingACLs), 2)
+	}}})
+	expect("deleted ACLs of one host", len(deleted.Results[0].MatchingACLs), 2)
 
 	alter(t, client(t, s.Broker), kmsg.ConfigResourceTypeClientMetrics, "all", "metrics", new("*"))
 	push := func(compression int8, terminating ...bool) (code int16) {
@@ -131,14 +134,15 @@ func TestRequestFieldsChangeAnswers(t *testing.T) {
 
 	expect("metadata of another cluster", exchange[*kmsg.FetchResponse](controller, 12, &kmsg.FetchRequest{ClusterID: new("other")}).ErrorCode,
 		protocol.InconsistentClusterID)
-	expect("a snapshot of another cluster", exchange[*kmsg.FetchSnapshotResponse](controller, 0, &kmsg.FetchSnapshotRequest{ClusterID: new("other")}).ErrorCode,
-		protocol.InconsistentClusterID)
-	snapshot := func(p kmsg.FetchSnapshotRequestTopicPartition) int16 {
-		req := &kmsg.FetchSnapshotRequest{Topics: []kmsg.FetchSnapshotRequestTopic{{Topic: metadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{p}}}}
+	expect("a snapshot of another cluster",
+		exchange[*kmsg.FetchSnapshotResponse](controller, 0, &kmsg.FetchSnapshotRequest{ClusterID: new("other")}).ErrorCode, protocol.InconsistentClusterID)
+	type piece = kmsg.FetchSnapshotRequestTopicPartition
+	snapshot := func(p piece) int16 {
+		req := &kmsg.FetchSnapshotRequest{Topics: []kmsg.FetchSnapshotRequestTopic{{Topic: metadataTopic, Partitions: []piece{p}}}}
 		return exchange[*kmsg.FetchSnapshotResponse](controller, 0, req).Topics[0].Partitions[0].ErrorCode
 	}
-	expect("a snapshot of another partition", snapshot(kmsg.FetchSnapshotRequestTopicPartition{Partition: 1}), protocol.UnknownTopicOrPartition)
-	expect("a snapshot from a later leader", snapshot(kmsg.FetchSnapshotRequestTopicPartition{CurrentLeaderEpoch: epoch + 1}), protocol.UnknownLeaderEpoch)
+	expect("a snapshot of another partition", snapshot(piece{Partition: 1}), protocol.UnknownTopicOrPartition)
+	expect("a snapshot from a later leader", snapshot(piece{CurrentLeaderEpoch: epoch + 1}), protocol.UnknownLeaderEpoch)
 
 	updateVoter := func(epoch int32, least, most int16, listener string) int16 {
 		req := &kmsg.UpdateRaftVoterRequest{VoterID: 9, VoterDirectoryID: [16]byte{1}, CurrentLeaderEpoch: epoch}
@@ -157,7 +161,9 @@ func TestRequestFieldsChangeAnswers(t *testing.T) {
 			Listeners: []kmsg.BrokerRegistrationRequestListener{{Name: "OTHER", Host: "127.0.0.1", SecurityProtocol: 1}},
 		}
 		for _, f := range metadata.SupportedFeatures() {
-			req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
+			req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{
+				Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max,
+			})
 		}
 		return exchange[*kmsg.BrokerRegistrationResponse](controller, 1, req)
 	}

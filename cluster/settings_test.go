@@ -132,7 +132,8 @@ func (s *subject) shareFetcher(member string) func(change func(*kmsg.ShareFetchR
 	beginShareGroup(s.t, s.Broker, id)
 	return func(change func(*kmsg.ShareFetchRequest)) *kmsg.ShareFetchResponse {
 		req := &kmsg.ShareFetchRequest{
-			GroupID: new("g"), MemberID: &member, ShareSessionEpoch: epoch, MaxWaitMillis: 15_000, MaxBytes: 1 << 20, MaxRecords: 500, BatchSize: 500,
+			GroupID: new("g"), MemberID: &member, ShareSessionEpoch: epoch, MaxWaitMillis: 15_000,
+			MaxBytes: 1 << 20, MaxRecords: 500, BatchSize: 500,
 			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
 		}
 		if epoch++; change != nil {
@@ -145,7 +146,8 @@ func (s *subject) shareFetcher(member string) func(change func(*kmsg.ShareFetchR
 // acknowledging adds an acknowledgement of the first record to a share fetch.
 func acknowledging(kind int8) func(*kmsg.ShareFetchRequest) {
 	return func(req *kmsg.ShareFetchRequest) {
-		req.Topics[0].Partitions[0].AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{kind}}}
+		p := &req.Topics[0].Partitions[0]
+		p.AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{kind}}}
 	}
 }
 
@@ -239,7 +241,8 @@ func TestSettingsChangeBehaviour(t *testing.T) {
 			return exchange[*kmsg.GetTelemetrySubscriptionsResponse](s.conn, 0, &kmsg.GetTelemetrySubscriptionsRequest{}).TelemetryMaxBytes
 		}},
 		{"max.incremental.fetch.session.cache.slots=0", true, false, func(s *subject) any {
-			req := &kmsg.FetchRequest{ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{}}}}}
+			req := &kmsg.FetchRequest{ReplicaID: -1}
+			req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{}}}}
 			return exchange[*kmsg.FetchResponse](s.conn, 11, req).SessionID != 0
 		}},
 		{"log.flush.offset.checkpoint.interval.ms=10", false, true, func(s *subject) any {

@@ -261,6 +261,9 @@ func TestVersionAndKeys(t *testing.T) {
 			t.Errorf("%s: exit code %d: %q", arg, code, stdout)
 		}
 	}
+	if _, stdout, _ := execute(t, nil, "keys", "controller.quorum.auto.join.enable"); !strings.Contains(stdout, "Only controllers obey it") {
+		t.Errorf("a key of controllers is explained as:\n%s", stdout)
+	}
 	if code, stdout, _ := execute(t, nil, "keys"); code != exitOK || !strings.Contains(stdout, "log.flush.interval.messages (LONG, default \"1\", values [1,...])\n") {
 		t.Errorf("exit code %d: %q", code, stdout)
 	}

@@ -61,8 +61,8 @@ var ownDecoders = func() map[string]field {
 	add("Produce", protocol.ProduceRequest{}, "TransactionID", "Acks", "TimeoutMillis=TimeoutMs")
 	add("Produce.Topics", protocol.ProduceTopic{}, "Topic=Name", "TopicID=ID")
 	add("Produce.Topics.Partitions", protocol.ProducePartition{}, "Partition=Index", "Records")
-	add("Fetch", protocol.FetchRequest{}, "ReplicaID", "ReplicaState.ID=ReplicaID", "ReplicaState.Epoch=ReplicaEpoch", "MaxWaitMillis=MaxWaitMs",
-		"MinBytes", "MaxBytes", "IsolationLevel=Isolation", "SessionID", "SessionEpoch", "Rack")
+	add("Fetch", protocol.FetchRequest{}, "ReplicaID", "ReplicaState.ID=ReplicaID", "ReplicaState.Epoch=ReplicaEpoch",
+		"MaxWaitMillis=MaxWaitMs", "MinBytes", "MaxBytes", "IsolationLevel=Isolation", "SessionID", "SessionEpoch", "Rack")
 	add("Fetch.Topics", protocol.FetchTopic{}, "Topic=Name", "TopicID=ID")
 	add("Fetch.Topics.Partitions", protocol.FetchRequestPartition{}, "Partition=Index", "CurrentLeaderEpoch", "FetchOffset=Offset",
 		"LastFetchedEpoch", "LogStartOffset", "PartitionMaxBytes=MaxBytes")

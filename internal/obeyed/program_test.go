@@ -68,7 +68,8 @@ func testsBehaviour(importPath, file string) bool {
 
 func load() (*program, error) {
 	// The clients that tests use are dependencies of the program too. Other imports of tests stay unresolved.
-	cmd := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles,TestGoFiles,XTestGoFiles", "./cmd/kserver", "testing")
+	cmd := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles,TestGoFiles,XTestGoFiles",
+		"./cmd/kserver", "testing")
 	cmd.Dir, cmd.Stderr = root, os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -85,7 +86,9 @@ func load() (*program, error) {
 			module = append(module, l)
 		}
 	}
-	p := &program{flows: newFlows(), fset: token.NewFileSet(), packages: make(map[string]*types.Package), setByTests: make(map[*types.Var]bool)}
+	p := &program{
+		flows: newFlows(), fset: token.NewFileSet(), packages: make(map[string]*types.Package), setByTests: make(map[*types.Var]bool),
+	}
 	p.others = importer.ForCompiler(p.fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
 	declared := make(map[token.Pos]*types.Var)
 	sources := make(map[string][]*ast.File)
