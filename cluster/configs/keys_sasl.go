@@ -73,7 +73,7 @@ var saslKeys = []*Def{
 	obeyed(Int, "sasl.oauthbearer.clock.skew.seconds", "30", nil, ReadOnly,
 		"Difference between clocks allowed when tokens are verified, in seconds."),
 	obeyed(List, "sasl.oauthbearer.expected.audience", "", anyList(), ReadOnly,
-		"Audiences a token must name one of."),
+		"Audiences a token must name one of. Without any, a token that names an audience is refused."),
 	obeyed(String, "sasl.oauthbearer.expected.issuer", null, nil, ReadOnly,
 		"Issuer a token must name."),
 	obeyed(String, "sasl.oauthbearer.scope", null, nil, ReadOnly,

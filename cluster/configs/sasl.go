@@ -199,6 +199,10 @@ func (p *parser) buildOAuth(s scope, jaas sasl.JAAS) *OAuth {
 			ClockSkew:  time.Duration(s.long("sasl.oauthbearer.clock.skew.seconds")) * time.Second,
 			ScopeClaim: s.text("sasl.oauthbearer.scope.claim.name"), SubClaim: s.text("sasl.oauthbearer.sub.claim.name"),
 		}
+		if len(o.Audiences) == 0 {
+			p.notices = append(p.notices, s.value(urlKey).setting.Where+
+				": sasl.oauthbearer.expected.audience is not set: tokens that name an audience (aud) are refused")
+		}
 		return o
 	}
 	const option = "unsecuredValidator"

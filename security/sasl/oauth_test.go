@@ -186,3 +186,29 @@ func TestAddressesOfKeys(t *testing.T) {
 		}
 	}
 }
+
+// A token that names an audience is for that audience only (RFC 7519, section 4.1.3), so a broker
+// without an expected audience refuses it.
+func TestTokenForAnotherService(t *testing.T) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var keys Keys
+	keys.set.Store(&jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public()}}})
+	cfg := OAuthConfig{Now: func() time.Time { return now }}
+	token := claims{"sub": "alice", "exp": now.Unix() + 60}
+	if _, err := NewVerifier(cfg, &keys).Verify(token.signed(t, jose.ES256, key)); err != nil {
+		t.Errorf("a token without an audience: %v", err)
+	}
+	for _, audience := range []any{"billing", []string{"billing", "mail"}, "", []string{}} {
+		_, err := NewVerifier(cfg, &keys).Verify(token.with("aud", audience).signed(t, jose.ES256, key))
+		if err == nil || !strings.Contains(err.Error(), "sasl.oauthbearer.expected.audience") {
+			t.Errorf("audience %q: %v, want a refusal that names the setting", audience, err)
+		}
+	}
+	// Unsecured tokens have no setting for the audience, and Kafka does not check it.
+	if _, err := NewUnsecuredVerifier(cfg).Verify(token.with("aud", "billing").unsecured()); err != nil {
+		t.Errorf("an unsecured token: %v", err)
+	}
+}

@@ -15,7 +15,8 @@ import (
 
 // OAuthConfig is what tokens must have.
 type OAuthConfig struct {
-	// Audiences are those of which a token must name one; none asks for no audience.
+	// Audiences are the names of this cluster, of which a signed token must have one. Without any,
+	// only tokens that name no audience are accepted.
 	Audiences []string
 	// Issuer must have made the token; "" asks for no issuer.
 	Issuer string
@@ -34,15 +35,21 @@ type verifier struct {
 	OAuthConfig
 	// payload checks the token's signature and returns its claims.
 	payload func(token string) ([]byte, error)
+	// anyAudience accepts tokens for other services when no audience is expected.
+	anyAudience bool
 }
 
 // NewVerifier accepts tokens that one of the keys has signed.
 func NewVerifier(c OAuthConfig, keys *Keys) TokenVerifier { return newVerifier(c, keys.open) }
 
 // NewUnsecuredVerifier accepts tokens without a signature, as Kafka does for tests and development: anybody can be anybody.
-func NewUnsecuredVerifier(c OAuthConfig) TokenVerifier { return newVerifier(c, openUnsecured) }
+func NewUnsecuredVerifier(c OAuthConfig) TokenVerifier {
+	v := newVerifier(c, openUnsecured)
+	v.anyAudience = true
+	return v
+}
 
-func newVerifier(c OAuthConfig, payload func(string) ([]byte, error)) TokenVerifier {
+func newVerifier(c OAuthConfig, payload func(string) ([]byte, error)) *verifier {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -52,7 +59,7 @@ func newVerifier(c OAuthConfig, payload func(string) ([]byte, error)) TokenVerif
 	if c.SubClaim == "" {
 		c.SubClaim = "sub"
 	}
-	return &verifier{c, payload}
+	return &verifier{OAuthConfig: c, payload: payload}
 }
 
 // Verify implements TokenVerifier.
@@ -79,8 +86,8 @@ func (v *verifier) Verify(token string) (Identity, error) {
 			return Identity{}, fmt.Errorf("the issuer is %q, not %q", issuer, v.Issuer)
 		}
 	}
-	if audiences, err := texts(claims["aud"]); err != nil || len(v.Audiences) > 0 && !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(v.Audiences, a) }) {
-		return Identity{}, fmt.Errorf("the audience %q is none of %q", audiences, v.Audiences)
+	if err := v.checkAudience(claims["aud"]); err != nil {
+		return Identity{}, err
 	}
 	scope, err := texts(claims[v.ScopeClaim])
 	if err != nil {
@@ -93,6 +100,22 @@ func (v *verifier) Verify(token string) (Identity, error) {
 		}
 	}
 	return Identity{User: strings.TrimSpace(user), Expires: expires}, nil
+}
+
+// checkAudience refuses a token that was issued for another service (RFC 7519, section 4.1.3).
+func (v *verifier) checkAudience(claim json.RawMessage) error {
+	audiences, err := texts(claim)
+	switch {
+	case err != nil:
+		return errors.New("the claim aud is neither a string nor a list of strings")
+	case len(v.Audiences) == 0 && (claim == nil || v.anyAudience):
+		return nil
+	case len(v.Audiences) == 0:
+		return fmt.Errorf("the token is for the audience %q, and sasl.oauthbearer.expected.audience is not set", audiences)
+	case !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(v.Audiences, a) }):
+		return fmt.Errorf("the audience %q is none of %q", audiences, v.Audiences)
+	}
+	return nil
 }
 
 // checkTimes compares the token's times with the clock, and returns when it ends.
