@@ -59,6 +59,8 @@ type connection struct {
 	bulk    *kgo.Client
 	bulkLag *lag.Tracker
 
+	authenticated gathered[struct{}] // the last check of the password
+
 	metadata   gathered[*metadata]
 	storage    gathered[*storage]
 	groups     gathered[[]groupLine]
@@ -151,6 +153,16 @@ func (c *clients) acquire(l login) (_ *connection, release func(), err error) {
 	}
 	found.users++
 	return found, func() { c.release(found) }, nil
+}
+
+// authenticate logs in on a new connection, and closes it.
+func (c *clients) authenticate(ctx context.Context, l login) error {
+	client, err := kgo.NewClient(c.options(l)...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return client.Ping(ctx)
 }
 
 func (c *clients) release(used *connection) {

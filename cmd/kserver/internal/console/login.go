@@ -21,6 +21,8 @@ const (
 	// sessionIdle ends a session that is not used, sessionLife any.
 	sessionIdle = 30 * time.Minute
 	sessionLife = 12 * time.Hour
+	// loginAge is how long a session is served before its password is tried again.
+	loginAge = 2 * time.Second
 	// maxSessions bounds the sessions; with more, the one that was unused for longest ends.
 	maxSessions = 1000
 )
@@ -142,10 +144,17 @@ func (h *handler) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: h.sessions.begin(l), Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode})
-	if !strings.HasPrefix(next, "/") || strings.HasPrefix(next, "//") || strings.Contains(next, "\\") {
-		next = "/" // only pages of the console
+	http.Redirect(w, r, ownPage(next), http.StatusSeeOther)
+}
+
+// ownPage returns next if it is a path on this server, and the start page otherwise. The path is
+// encoded again, so that a browser cannot read a host name into it.
+func ownPage(next string) string {
+	u, err := url.Parse(next)
+	if err != nil || !strings.HasPrefix(next, "/") || strings.HasPrefix(next, "//") {
+		return "/"
 	}
-	http.Redirect(w, r, next, http.StatusSeeOther)
+	return u.RequestURI()
 }
 
 func (h *handler) tryLogin(ctx context.Context, l login) error {
@@ -154,12 +163,19 @@ func (h *handler) tryLogin(ctx context.Context, l login) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
-	c, release, err := h.clients.acquire(l)
-	if err != nil {
-		return err
+	return h.clients.authenticate(ctx, l)
+}
+
+// checkLogin fails if the cluster has stopped accepting the password of a session. The broker keeps
+// serving connections that have already authenticated, so pages alone would not notice.
+func (h *handler) checkLogin(ctx context.Context, l login, c *connection) error {
+	if h.clients.to.Login == "" {
+		return nil
 	}
-	defer release()
-	return c.Client.Ping(ctx)
+	_, err := c.authenticated.get(ctx, loginAge, gatherTimeout, func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, h.clients.authenticate(ctx, l)
+	})
+	return err
 }
 
 func (h *handler) logout(w http.ResponseWriter, r *http.Request) {

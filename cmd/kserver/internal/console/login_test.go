@@ -5,6 +5,11 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
 // TestLogin: people log in with a password that the cluster knows, and have the rights of that user.
@@ -27,8 +32,55 @@ func TestLogin(t *testing.T) {
 	shows(t, b.post(http.StatusOK, "/logout", nil), "<h1>Log in</h1>")
 	shows(t, b.get(http.StatusOK, "/topics"), "<h1>Log in</h1>")
 
+	shows(t, login(http.StatusOK, "admin", "a", "/\t/127.0.0.1/"), "<h1>Overview</h1>")
 	shows(t, login(http.StatusOK, "admin", "a", "//evil.example.com/"), "<h1>Overview</h1>")
 	shows(t, b.get(http.StatusOK, "/users"), "<h1>Users</h1>")
+}
+
+// A user who was removed cannot log in, and open sessions end, although the console still has an
+// authenticated connection of that user.
+func TestRemovedUserIsLoggedOut(t *testing.T) {
+	b := open(t, "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "SCRAM-SHA-256,PLAIN",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config",
+		`org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="a";`)
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.SASL(plain.Auth{User: "admin", Pass: "a"}.AsMechanism()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	alter := func(remove []kadm.DeleteSCRAM, add []kadm.UpsertSCRAM) {
+		t.Helper()
+		if done, err := kadm.NewClient(client).AlterUserSCRAMs(t.Context(), remove, add); err != nil || done.Error() != nil {
+			t.Fatal(err, done.Error())
+		}
+	}
+	alter(nil, []kadm.UpsertSCRAM{{User: "ann", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "b"}})
+	ann := url.Values{"user": {"ann"}, "password": {"b"}}
+	shows(t, b.post(http.StatusOK, "/login", ann), "<span>ann</span>")
+	shows(t, b.get(http.StatusOK, "/topics"), "<h1>Topics</h1>")
+
+	alter([]kadm.DeleteSCRAM{{User: "ann", Mechanism: kadm.ScramSha256}}, nil)
+	shows(t, b.post(http.StatusForbidden, "/login", ann), "does not know this user")
+	for end := time.Now().Add(20 * loginAge); !strings.Contains(b.get(http.StatusOK, "/topics"), "<h1>Log in</h1>"); {
+		if time.Now().After(end) {
+			t.Fatal("the session of the removed user goes on")
+		}
+		time.Sleep(loginAge / 10)
+	}
+}
+
+// After a login the browser goes only to pages of the console. Browsers drop tabs and line breaks
+// from an address, and read a backslash as a slash.
+func TestLoginRedirectsToOwnPages(t *testing.T) {
+	for next, want := range map[string]string{
+		"/topics?q=a%5Cb": "/topics?q=a%5Cb", "/topic?name=a&x=//b": "/topic?name=a&x=//b",
+		"": "/", "topics": "/", "//host/": "/", "///host/": "/", "https://host/": "/", "https:/host": "/", "javascript:alert(1)": "/",
+		"/\t/host/": "/", "/\n/host/": "/", "/\r/host/": "/", " //host/": "/", "/\\host/": "/%5Chost/", "/./\\host": "/./%5Chost",
+	} {
+		if got := ownPage(next); got != want {
+			t.Errorf("next=%q leads to %q, want %q", next, got, want)
+		}
+	}
 }
 
 // TestSessionsEnd: a session that nobody uses ends, and so does the oldest when there are too many.

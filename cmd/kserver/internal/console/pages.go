@@ -172,7 +172,10 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, section string, 
 	}
 	defer release()
 	v.cluster = cluster
-	if err := do(v); err != nil {
+	if err = h.checkLogin(ctx, who, cluster); err == nil {
+		err = do(v)
+	}
+	if err != nil {
 		h.fail(v, err)
 	}
 }
