@@ -20,7 +20,7 @@ import (
 // formats are the directories of earlier releases, by the commit that introduced the format. Each was
 // killed after its last acknowledgement, and has lost every byte of its segments that was not synced:
 // only the journal has those records. TestMakeFormat makes them.
-var formats = []string{"d64f118", "9a4c061"}
+var formats = []string{"d64f118", "9a4c061", "41a1711"}
 
 // TestEarlierFormats: what a broker of an earlier release has acknowledged is served, all of it: by that broker, and by
 // each of three nodes when it has become the first of them.
@@ -31,21 +31,33 @@ func TestEarlierFormats(t *testing.T) {
 			if err := adopttest.Unpack(formatArchive(commit), root); err != nil {
 				t.Fatal(err)
 			}
-			text, err := os.ReadFile(filepath.Join(root, "served.txt"))
-			if err != nil {
-				t.Fatal(err)
+			want := readLines(t, filepath.Join(root, "served.txt"))
+			var state []string // only in the archives of releases that have such state
+			if _, err := os.Stat(filepath.Join(root, "state.txt")); err == nil {
+				state = readLines(t, filepath.Join(root, "state.txt"))
 			}
-			want := strings.Split(strings.TrimSpace(string(text)), "\n")
+			compare := func(when string, b *Broker) {
+				compareServed(t, when, servedLines(t, b.address()), want)
+				if state != nil {
+					compareServed(t, when, stateLines(t, b.address()), state)
+				}
+			}
 			dirs := filepath.Join(root, "a") + "," + filepath.Join(root, "b")
 			for _, start := range []string{"after the crash", "after a clean stop"} {
-				b := startBroker(t, "epoll", dirs)
-				compareServed(t, start, servedLines(t, b.address()), want)
+				b := startBroker(t, "epoll", dirs, slices.Concat(formatAuthorizer, formatListeners)...)
+				compare(start, b)
+				if state != nil {
+					checkFormatAccess(t, b)
+				}
 				stopBroker(t, b)
 			}
-			nodes := joinNodes(t, startBroker(t, "auto", dirs, growable...), 3)
+			nodes := joinNodes(t, startBroker(t, "auto", dirs, slices.Concat(growable, formatAuthorizer)...), 3, formatAuthorizer...)
 			for i, b := range nodes {
 				replicateAll(t, nodes, i)
-				compareServed(t, fmt.Sprintf("by node %d, as one of three", i+1), servedLines(t, b.address()), want)
+				compare(fmt.Sprintf("by node %d, as one of three", i+1), b)
+			}
+			if state != nil {
+				continueFormatClients(t, nodes[0])
 			}
 			for _, b := range nodes {
 				stopBroker(t, b)
@@ -54,12 +66,21 @@ func TestEarlierFormats(t *testing.T) {
 	}
 }
 
+func readLines(t *testing.T, file string) []string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Split(strings.TrimSpace(string(text)), "\n")
+}
+
 func formatArchive(commit string) string {
 	return filepath.Join("testdata", "format-"+commit+".tar.gz")
 }
 
 // servedLines describes all that the broker at an address serves: topics with their settings, offsets,
-// quotas, committed offsets and records.
+// quotas, committed offsets and records. The topics of stateLines are left out.
 func servedLines(t *testing.T, address string) (lines []string) {
 	t.Helper()
 	ctx := testContext(t)
@@ -68,6 +89,8 @@ func servedLines(t *testing.T, address string) (lines []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	delete(topics, ledgerTopic)
+	delete(topics, jobsTopic)
 	for _, name := range topics.Names() {
 		lines = append(lines, fmt.Sprintf("topic %s %s: %d partitions", name, topics[name].ID, len(topics[name].Partitions)))
 		lines = append(lines, settingLines(t, ctx, admin, name)...)
@@ -98,7 +121,9 @@ func servedLines(t *testing.T, address string) (lines []string) {
 	return append(lines, recordLines(t, address, topics.Names(), kgo.ReadUncommitted(), records)...)
 }
 
-// TestMakeFormat makes the archive of a release: MAKE_FORMAT=COMMIT=BINARY names it.
+// TestMakeFormat makes the archive of a release: MAKE_FORMAT=COMMIT=BINARY names it. Use an idle
+// machine: a broker that syncs the last records in their segments, not in the journal, gives an
+// archive that lacks them, and TestEarlierFormats fails.
 func TestMakeFormat(t *testing.T) {
 	commit, binary, ok := strings.Cut(os.Getenv("MAKE_FORMAT"), "=")
 	if !ok {
@@ -108,9 +133,10 @@ func TestMakeFormat(t *testing.T) {
 	stop := startFormat(t, binary, root, func(address string) { fillFormat(t, address, 0) })
 	stop(os.Interrupt)
 	var synced map[string]int64
-	var served []string
+	var served, state []string
 	stop = startFormat(t, binary, root, func(address string) {
 		fillFormat(t, address, 1)
+		fillFormatState(t, address)
 		waitFor(t, "the journals", func() bool { // a broker begins them when they pay
 			produceFormat(t, address)
 			journals, err := filepath.Glob(filepath.Join(root, "?", "commit-journal", "*"))
@@ -123,7 +149,7 @@ func TestMakeFormat(t *testing.T) {
 		for range 3 {
 			produceFormat(t, address)
 		}
-		served = servedLines(t, address)
+		served, state = servedLines(t, address), stateLines(t, address)
 	})
 	stop(os.Kill)
 	for file, size := range synced {
@@ -131,10 +157,13 @@ func TestMakeFormat(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.WriteFile(filepath.Join(root, "served.txt"), []byte(strings.Join(served, "\n")+"\n"), 0o600); err != nil {
-		t.Fatal(err)
+	for file, lines := range map[string][]string{"served.txt": served, "state.txt": state} {
+		if err := os.WriteFile(filepath.Join(root, file), []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if out, err := exec.Command("tar", "-C", root, "--exclude=.lock", "-czf", formatArchive(commit), "a", "b", "served.txt").CombinedOutput(); err != nil {
+	tar := exec.Command("tar", "-C", root, "--exclude=.lock", "-czf", formatArchive(commit), "a", "b", "served.txt", "state.txt")
+	if out, err := tar.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 }
@@ -145,6 +174,12 @@ func startFormat(t *testing.T, binary, root string, use func(address string)) (s
 	address := freeAddresses(t, 1)[0]
 	cmd := exec.Command(binary, "--listeners", "PLAINTEXT://"+address, "--log.dirs", filepath.Join(root, "a")+","+filepath.Join(root, "b"),
 		"--override", "log.journal.max.bytes=1048576", "--override", "group.initial.rebalance.delay.ms=0")
+	for pair := range slices.Chunk(formatAuthorizer, 2) {
+		cmd.Args = append(cmd.Args, "--override", pair[0]+"="+pair[1])
+	}
+	for _, topic := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic"} {
+		cmd.Args = append(cmd.Args, "--override", topic+".num.partitions=3")
+	}
 	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

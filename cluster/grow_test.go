@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,11 +22,12 @@ func (b *Broker) controllerAddress() string {
 }
 
 // joinNodes starts nodes with the next ids, which join the cluster of first, and gives them a vote.
-func joinNodes(t *testing.T, first *Broker, n int) []*Broker {
+func joinNodes(t *testing.T, first *Broker, n int, settings ...string) []*Broker {
 	t.Helper()
 	nodes := []*Broker{first}
 	for id := 2; id <= n; id++ {
-		b := startBroker(t, "auto", t.TempDir(), append(growable, "node.id", fmt.Sprint(id), "controller.quorum.bootstrap.servers", first.controllerAddress())...)
+		own := []string{"node.id", fmt.Sprint(id), "controller.quorum.bootstrap.servers", first.controllerAddress()}
+		b := startBroker(t, "auto", t.TempDir(), slices.Concat(growable, own, settings)...)
 		nodes = append(nodes, b)
 		addVoter(t, first, b)
 	}
