@@ -67,7 +67,7 @@ func runSuite(m *testing.M) int {
 	case os.Getenv("KSERVER_BINARY") != "":
 		suite.spec = broker.Spec{Kind: broker.Kserver, Binary: os.Getenv("KSERVER_BINARY"), Backend: os.Getenv("KSERVER_IO_BACKEND")}
 	default:
-		binary, err := buildKserver(work)
+		binary, err := buildKserver("..", work)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "interop:", err)
 			return 2
@@ -177,11 +177,11 @@ func locateJava() error {
 	return nil
 }
 
-// buildKserver builds the kserver this suite lies in.
-func buildKserver(dir string) (binary string, err error) {
+// buildKserver builds the kserver of a source tree into dir.
+func buildKserver(source, dir string) (binary string, err error) {
 	binary = filepath.Join(dir, "kserver")
 	build := exec.Command("go", "build", "-o", binary, "./cmd/kserver")
-	build.Dir = ".."
+	build.Dir = source
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build kserver: %w\n%s", err, out)
 	}

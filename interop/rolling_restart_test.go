@@ -49,7 +49,11 @@ func startClusterWith(t *testing.T, size int, change func(*broker.Spec)) []*brok
 // that left without giving away what it leads would hold up the test.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t, 3, map[string]string{"broker.session.timeout.ms": "3600000"})
+	restartUnderLoad(t, startCluster(t, 3, map[string]string{"broker.session.timeout.ms": "3600000"}), func(*broker.Broker) {})
+}
+
+// restartUnderLoad restarts each node under the load of TestRollingRestart, and calls stopped while the node is down.
+func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stopped func(*broker.Broker)) {
 	ctx := testContext(t)
 	everywhere := addresses(nodes)
 	admin := kadm.NewClient(newKgoAt(t, everywhere))
@@ -71,6 +75,7 @@ func TestRollingRestart(t *testing.T) {
 		if err := b.Terminate(); err != nil {
 			t.Fatal(err)
 		}
+		stopped(b)
 		if err := b.Run(ctx); err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The tests of groups, transactions and logins by real clients.
 clients='^Test(CommitAndResume|Connect|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
 # The tests of what does not depend on how bytes come from a socket: administration, files, and clusters with brokers of Kafka.
-once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|StreamsThroughCrashes|Tool)'
+once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|StreamsThroughCrashes|Tool|Upgrade)'
 backends=io_uring,epoll
 nodes=
 server=kserver

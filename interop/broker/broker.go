@@ -155,6 +155,9 @@ func (b *Broker) DataDir() string { return filepath.Join(b.spec.Dir, "data") }
 // LogFile is where the broker's own output goes.
 func (b *Broker) LogFile() string { return filepath.Join(b.spec.Dir, "server.log") }
 
+// SetBinary chooses the kserver program that the next Run starts.
+func (b *Broker) SetBinary(path string) { b.spec.Binary = path }
+
 // Run starts the process of a broker that is not running and waits until it answers.
 func (b *Broker) Run(ctx context.Context) error {
 	argv, err := b.command()
