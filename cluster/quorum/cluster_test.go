@@ -287,6 +287,7 @@ func (n *testNode) send(to quorum.Member, m quorum.Message) {
 		return
 	}
 	life := other.life
+	m.Holds = n.log.End() > 0
 	delay := n.w.delay + time.Duration(200+n.w.rnd.IntN(2000))*time.Microsecond
 	if n.w.maxMessage > 0 {
 		if delay = time.Millisecond; len(bytes.Join(m.Raft, nil)) > n.w.maxMessage {

@@ -52,15 +52,7 @@ func TestOlderDisk(t *testing.T) {
 // answers the leader's heartbeats does not make it a second node with its id.
 func TestNewDiskOfKnownVoter(t *testing.T) {
 	for seed := range uint64(20) {
-		w := formed(t, seed, 3)
-		n := w.nodes[(w.leader().id+1)%3]
-		for _, kind := range []quorum.ChangeKind{quorum.RemoveVoter, quorum.AddVoter} { // a change records the directories
-			w.run(2*time.Second, nil)
-			if err := w.change(quorum.Change{Kind: kind, Member: n.voter()}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		w.run(2*time.Second, nil)
+		w, n := withRecordedDirectories(t, seed)
 		n.kill()
 		n.newDisk()
 		n.start()
@@ -71,6 +63,36 @@ func TestNewDiskOfKnownVoter(t *testing.T) {
 			t.Errorf("seed %d: the voter does not catch up", seed)
 		}
 	}
+}
+
+// TestNewDirectoryIsRecorded: a voter that has caught up on a new disk before the leader has recorded its directory is
+// still the one that answers at its address.
+func TestNewDirectoryIsRecorded(t *testing.T) {
+	for seed := range uint64(10) {
+		w, n := withRecordedDirectories(t, seed)
+		n.kill()
+		n.directory[0]++
+		n.start()
+		recorded := func() bool { l := w.leader(); return l != nil && l.q.Status().Voters[n.id].Directory == n.directory }
+		if !w.run(10*time.Second, recorded) {
+			t.Errorf("seed %d: the leader keeps the old directory", seed)
+		}
+	}
+}
+
+// withRecordedDirectories is a quorum of three whose voters have changed once, and one of its followers.
+func withRecordedDirectories(t *testing.T, seed uint64) (*world, *testNode) {
+	t.Helper()
+	w := formed(t, seed, 3)
+	n := w.nodes[(w.leader().id+1)%3]
+	for _, kind := range []quorum.ChangeKind{quorum.RemoveVoter, quorum.AddVoter} {
+		w.run(2*time.Second, nil)
+		if err := w.change(quorum.Change{Kind: kind, Member: n.voter()}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.run(2*time.Second, nil)
+	return w, n
 }
 
 // TestNewDiskWithoutVoters: a voter of a cluster whose voters have never changed comes back with a new disk, and with

@@ -68,7 +68,10 @@ func (q *Quorum) isAnother(m Message) bool {
 	}
 	holds := q.cfg.Clock.Now().Sub(p.holds) < 2*q.cfg.LeaderTimeout
 	if at := position(q.state.Members, m.From); at >= 0 && !q.state.Members[at].Directory.IsZero() {
-		return holds && q.state.Members[at].Directory != m.Sender.Directory
+		known := q.member(m.From)
+		// One with metadata at the known address is the one that answers: it has caught up on a new disk.
+		same := !m.Empty && known.Host == m.Sender.Host && known.Port == m.Sender.Port
+		return holds && !same && known.Directory != m.Sender.Directory
 	}
 	return holds && m.Empty
 }
