@@ -13,6 +13,24 @@ import (
 	"kserver/protocol"
 )
 
+// TestRefusedProducerIDsAreRetried: a client gets a retriable error, whatever the controller has against this broker.
+func TestRefusedProducerIDsAreRetried(t *testing.T) {
+	for _, code := range []protocol.ErrorCode{protocol.StaleBrokerEpoch, protocol.BrokerIDNotRegistered, protocol.ThrottlingQuotaExceeded} {
+		m := New(Config{Logger: slog.New(slog.DiscardHandler), Controller: &ToController{
+			Clock: clock.NewManual(time.Unix(1_000_000, 0)),
+			Local: func(_ kmsg.Request, done func(kmsg.Response)) {
+				done(&kmsg.AllocateProducerIDsResponse{ErrorCode: int16(code)})
+			},
+			Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true },
+		}})
+		var got error
+		m.NewProducerID(func(_ int64, err error) { got = err })
+		if protocol.CodeOf(got) != protocol.CoordinatorLoadInProgress {
+			t.Errorf("the controller says %s, and the client is told %v", code, got)
+		}
+	}
+}
+
 // TestMemberTriesAgainSoon: a registration or a heartbeat that fails is not put off until the next heartbeat is due.
 func TestMemberTriesAgainSoon(t *testing.T) {
 	for _, failing := range []kmsg.Key{kmsg.BrokerRegistration, kmsg.BrokerHeartbeat} {

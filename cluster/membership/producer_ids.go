@@ -36,10 +36,13 @@ func (m *Member) NewProducerID(done func(id int64, err error)) {
 }
 
 func (m *Member) allocated(resp kmsg.Response, err error) {
+	if err == nil && codeOf(resp) != protocol.None {
+		err = &protocol.Error{Code: codeOf(resp)}
+	}
 	if err != nil {
-		err = &protocol.Error{Code: protocol.CoordinatorLoadInProgress} // clients try again
-	} else if code := protocol.ErrorCode(resp.(*kmsg.AllocateProducerIDsResponse).ErrorCode); code != protocol.None {
-		err = &protocol.Error{Code: code}
+		// As in Kafka, clients try again. The controller's error is about this broker, and would be fatal to them.
+		m.cfg.Logger.Warn("the controller has not allocated producer ids", "err", err)
+		err = &protocol.Error{Code: protocol.CoordinatorLoadInProgress}
 	}
 	m.mu.Lock()
 	if err == nil {
