@@ -171,6 +171,13 @@ func (m *LogManager) TrackedBrokerEpoch() int64 {
 	return epoch
 }
 
+// CrashedUnsynced reports whether the last run crashed, and may have acknowledged records without syncing them.
+func (m *LogManager) CrashedUnsynced() bool {
+	return slices.ContainsFunc(m.dirs, func(d *logDir) bool {
+		return d.unclean && (d.losses.previous.BrokerEpoch < 0 || len(d.losses.previous.Topics) > 0)
+	})
+}
+
 // GivenUp reports whether the operator has given up a log with a directory <topic>-<partition>-delete.
 func (m *LogManager) GivenUp(tp TopicPartition) bool {
 	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return slices.Contains(d.givenUpLogs(), tp) })

@@ -25,7 +25,7 @@ type Config struct {
 	LogDirs     []metadata.UUID
 	ClusterID   func() string
 	// MissingDirs are those of LogDirs that are not there. BeginAnew says that partitions begin without
-	// their records: they get another leader epoch, by a fence that is lifted again.
+	// their records, or may have lost some: they get another leader epoch, by a fence that is lifted again.
 	MissingDirs []metadata.UUID
 	BeginAnew   bool
 	// PreviousEpoch is that of the registration before this start, -1 if records may have been lost since

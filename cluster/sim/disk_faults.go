@@ -49,7 +49,7 @@ func (m *machine) replaceDisk() {
 	}
 	m.disk = vfs.NewMem()
 	m.shown, m.owes = -1, m.w.checks.newest.Version
-	m.w.checks.suspectAll(m.id)
+	m.w.checks.suspectAll(m.id, gone)
 	m.start()
 }
 
@@ -58,7 +58,7 @@ func (m *machine) replaceDisk() {
 // gets a new disk.
 func (m *machine) damageLog() {
 	m.die(true)
-	m.w.checks.suspectAll(m.id)
+	m.w.checks.suspectAll(m.id, gone)
 	dir, err := m.overwriteEndOfALog()
 	if err != nil {
 		m.w.failf("node %d: damaging a log: %w", m.id, err)

@@ -12,28 +12,42 @@ import (
 //
 //   - The operator allows unclean elections.
 //   - min.insync.replicas of its candidates (the ISR and the ELR) are suspects at the same time,
-//     and no other candidate is left. That is the limit of KIP-966.
+//     and no candidate is left that must have all records. That is the limit of KIP-966.
 //
-// A replica is a suspect from the moment that its disk loses data, its broker is unregistered, or
-// its broker crashes while it does not sync what it acknowledges, until it is in the ISR again.
+// A replica is a suspect from one of the causes below until it is in the ISR again.
+
+// cause is why a replica is a suspect. The greater one counts.
+type cause uint8
+
+const (
+	// crashed is a crash of a broker that syncs all that it acknowledges. It has lost nothing, but
+	// cannot always prove that. It counts only against a candidate that has crashed unsynced
+	// (docs/cluster/failures.md: "when all other candidates have crashed, too").
+	crashed cause = iota + 1
+	// crashedUnsynced is a crash of a broker with Kafka's flush setting.
+	crashedUnsynced
+	// gone is a disk that has lost data, a discarded replica, or a broker that is unregistered.
+	gone
+)
 
 // suspicion is held against one replica.
 type suspicion struct {
+	cause     cause
 	since     int64 // version of the metadata; a registration up to it is from before the event
 	candidate bool  // the replica has been a candidate since then
 }
 
 // suspectAll makes all replicas of a broker suspects.
-func (c *checks) suspectAll(id int32) {
+func (c *checks) suspectAll(id int32, why cause) {
 	for _, known := range c.logs {
-		c.suspect(known, id)
+		c.suspect(known, id, why)
 	}
 }
 
 // suspect makes one replica a suspect.
-func (c *checks) suspect(known *committedLog, id int32) {
-	if slices.Contains(known.state.Replicas, id) {
-		known.suspects[id] = suspicion{since: c.newest.Version, candidate: known.suspects[id].candidate}
+func (c *checks) suspect(known *committedLog, id int32, why cause) {
+	if s := known.suspects[id]; slices.Contains(known.state.Replicas, id) {
+		known.suspects[id] = suspicion{max(s.cause, why), c.newest.Version, s.candidate}
 		known.weighSuspects()
 	}
 }
@@ -42,14 +56,15 @@ func (c *checks) suspect(known *committedLog, id int32) {
 func (l *committedLog) weighSuspects() {
 	p, count := l.state, 0
 	candidates := slices.Concat(p.ISR, p.ELR)
+	unsyncedLeft := slices.ContainsFunc(candidates, func(id int32) bool { return l.suspects[id].cause == crashedUnsynced })
 	for id, s := range l.suspects {
-		if s.candidate || slices.Contains(candidates, id) {
-			l.suspects[id] = suspicion{s.since, true}
+		s.candidate = s.candidate || slices.Contains(candidates, id)
+		if l.suspects[id] = s; s.candidate && (s.cause > crashed || unsyncedLeft) {
 			count++
 		}
 	}
-	intact := func(id int32) bool { _, ok := l.suspects[id]; return !ok }
-	if count >= max(1, min(l.minISR, len(p.Replicas)-len(p.Adding))) && !slices.ContainsFunc(candidates, intact) {
+	complete := func(id int32) bool { return l.suspects[id].cause <= crashed }
+	if count >= max(1, min(l.minISR, len(p.Replicas)-len(p.Adding))) && !slices.ContainsFunc(candidates, complete) {
 		l.mayLose = true
 	}
 }
@@ -65,8 +80,11 @@ func (c *checks) follow(t *metadata.Topic, index int) {
 	}
 	for _, id := range known.state.Replicas {
 		if _, ok := c.newest.Broker(id); !ok {
-			c.suspect(known, id)
+			c.suspect(known, id, gone)
 		}
+	}
+	if known.state != p {
+		c.w.note("%s-%d has leader %d in epoch %d, replicas %v, ISR %v, ELR %v", t.Name, index, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.ELR)
 	}
 	known.state = p
 	known.weighSuspects()

@@ -176,8 +176,12 @@ func (m *machine) cancelPendingStart() {
 // die ends the life of the node. With power it loses what was not synced.
 func (m *machine) die(power bool) {
 	m.w.note("node %d dies, power loss %t", m.id, power)
-	if m.tuning.Unsynced && (!m.closed || m.fault.Crashed()) {
-		m.w.checks.suspectAll(m.id)
+	switch {
+	case m.closed && !m.fault.Crashed():
+	case m.unsynced:
+		m.w.checks.suspectAll(m.id, crashedUnsynced)
+	default:
+		m.w.checks.suspectAll(m.id, crashed)
 	}
 	m.over, m.running = true, nil
 	m.w.net.Crash(m.id)

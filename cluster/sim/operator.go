@@ -83,7 +83,7 @@ func (w *world) discardReplica(m *machine) bool {
 		if err := errors.Join(m.disk.RemoveAll(dir+"-delete"), m.disk.Rename(dir, dir+"-delete"), m.disk.SyncDir(dataDir)); err != nil {
 			w.failf("node %d: discarding %s: %w", m.id, r.name, err)
 		}
-		w.checks.suspect(r.known, m.id)
+		w.checks.suspect(r.known, m.id, gone)
 	}
 	m.leave()
 	return true

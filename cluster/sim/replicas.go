@@ -69,10 +69,13 @@ type checkedReplica struct {
 func (c *checks) replica(m *machine, r *checkedReplica) {
 	known, l := r.known, r.Leadership()
 	if l.IsLeader {
-		if other := known.leaders[l.LeaderEpoch]; other != nil && other != m.running && !keepsEpoch(other, m, r) {
+		if other := known.leaders[l.LeaderEpoch]; other == nil {
+			known.leaders[l.LeaderEpoch], known.latest = m.running, max(known.latest, l.LeaderEpoch)
+		} else if other != m.running && !keepsEpoch(other, m, r) {
 			c.w.failf("%s: node %d leads it in epoch %d, and node %d did before", r.name, m.id, l.LeaderEpoch, other.machine.id)
+		} else if m.serves() {
+			known.leaders[l.LeaderEpoch] = m.running
 		}
-		known.leaders[l.LeaderEpoch], known.latest = m.running, max(known.latest, l.LeaderEpoch)
 		if end := r.Log().LogEndOffset(); l.LeaderEpoch == known.latest && end < known.end() && !known.lost {
 			c.lostf(r, "%s: node %d leads it in epoch %d with %d records, and %d are committed", r.name, m.id, l.LeaderEpoch, end, known.end())
 		}
@@ -87,9 +90,9 @@ func (c *checks) replica(m *machine, r *checkedReplica) {
 }
 
 // keepsEpoch reports whether a node may lead in the same epoch after a restart. The only replica
-// may, if it syncs all that it acknowledges: nobody else has seen records that it could have lost.
+// may if it has lost no record that a client has seen, and in any case until it serves clients.
 func keepsEpoch(before *running, m *machine, r *checkedReplica) bool {
-	return before.machine == m && len(r.state.Replicas) == 1 && (!before.unsynced || before.closed)
+	return before.machine == m && len(r.state.Replicas) == 1 && (!before.unsynced || before.closed || !m.serves())
 }
 
 // inSync checks that a replica in the ISR has all that is committed, and has synced it if it is to.

@@ -159,10 +159,13 @@ func (s *streamer) turn() {
 		return
 	}
 	p := s.owns[s.w.rand.IntN(len(s.owns))]
-	if _, ok := s.next[p]; ok {
-		s.commit(p)
-	} else {
+	switch _, ok := s.next[p]; {
+	case !ok:
 		s.read(p)
+	case s.w.healing:
+		s.heartbeat()
+	default:
+		s.commit(p)
 	}
 }
 

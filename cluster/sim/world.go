@@ -213,7 +213,10 @@ func (l nodeLog) Write(p []byte) (int, error) {
 }
 
 // Run simulates one history.
-func Run(cfg Config) (r Report) {
+func Run(cfg Config) Report { return simulate(cfg, (*world).live) }
+
+// simulate runs a story until it ends or a promise is broken.
+func simulate(cfg Config, story func(*world)) (r Report) {
 	w := newWorld(cfg)
 	defer func() {
 		if p := recover(); p != nil {
@@ -226,6 +229,6 @@ func Run(cfg Config) (r Report) {
 		}
 		r.Trace, r.Time, r.Counts = w.trace, w.elapsed(), w.counts
 	}()
-	w.live()
+	story(w)
 	return r
 }
