@@ -54,6 +54,7 @@ func (s *shard) joinClassicMember(ev *coordinator.Event, g *consumerGroup, r joi
 		return nil, err
 	}
 	m := g.members[req.MemberID]
+	g.awaitHeartbeat(ev, m, s.sessionTimeout(g, m), s.consumerFence(g))
 	if s.mayDowngrade(g, nil) && s.downgrade(ev, g, nil) { // it took the place of the last instance that spoke the consumer protocol
 		r.MemberID = m.id
 		s.joinKnown(ev, s.classic(g.id), r)
@@ -66,7 +67,6 @@ func (s *shard) joinClassicMember(ev *coordinator.Event, g *consumerGroup, r joi
 		return nil, err
 	}
 	s.awaitClassic(ev, g, m, "the member failed to sync within its rebalance timeout")
-	g.awaitHeartbeat(ev, m, s.sessionTimeout(g, m), s.consumerFence(g))
 	return m.joined(), nil
 }
 

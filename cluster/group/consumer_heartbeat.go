@@ -31,6 +31,8 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	}
 	g = s.groups[req.Group].(*consumerGroup)
 	m = g.members[req.MemberID]
+	times := s.cfg.Times(KindConsumer, g.id)
+	g.awaitHeartbeat(ev, m, times.Session, s.consumerFence(g))
 	s.refreshPatterns(ev, g, client)
 	if err := s.assignConsumers(ev, g); err != nil {
 		return nil, err
@@ -39,8 +41,6 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	if err := s.reconcile(ev, g, m, ownedPartitions(req.Topics), resubscribed); err != nil {
 		return nil, err
 	}
-	times := s.cfg.Times(KindConsumer, g.id)
-	g.awaitHeartbeat(ev, m, times.Session, s.consumerFence(g))
 
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch = &m.id, m.epoch

@@ -5,6 +5,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/group"
 	"kserver/cluster/group/assign"
 	"kserver/protocol"
 )
@@ -76,4 +79,49 @@ func TestFenceIsRetried(t *testing.T) {
 		s.expect("advance 1s", "")
 		s.expect("consume a epoch=2", "UNKNOWN_MEMBER_ID")
 	})
+}
+
+// A member that was stored has a session even if the rest of its first heartbeat fails. Otherwise it would stay in the group,
+// and keep its share of the partitions, after its client has gone.
+func TestMemberOfFailedJoinExpires(t *testing.T) {
+	for kind, join := range map[string]func(s *script){
+		"consumer": func(s *script) { s.expect("consume a", "UNKNOWN_SERVER_ERROR") },
+		"streams":  func(s *script) { s.expect("stream a", "UNKNOWN_SERVER_ERROR") },
+		"classic member of a consumer group": func(s *script) {
+			s.expect("consume b topics=(u)", "NONE")
+			s.time.Advance(2 * time.Second)
+			said := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
+			req := kmsg.NewPtrJoinGroupRequest()
+			req.Group, req.ProtocolType, req.SessionTimeoutMillis = "g", "consumer", 10_000
+			req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: said.AppendTo(nil)}}
+			s.coordinator.JoinGroup(group.Client{}, req, func(*kmsg.JoinGroupResponse) {})
+		},
+		"share": func(s *script) {
+			req := kmsg.NewPtrShareGroupHeartbeatRequest()
+			req.GroupID, req.SubscribedTopicNames = "g", []string{"t"}
+			s.storage.MaxBytes = 0
+			req.MemberID = "b"
+			s.coordinator.ShareGroupHeartbeat(group.Client{}, req, func(*kmsg.ShareGroupHeartbeatResponse) {})
+			s.time.Advance(2 * time.Second)
+			s.storage.MaxBytes = 1000
+			req.MemberID = "a"
+			s.coordinator.ShareGroupHeartbeat(group.Client{}, req, func(*kmsg.ShareGroupHeartbeatResponse) {})
+		},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			scripted(t, func(s *script) {
+				s.cfg.ShareStates = &shareStates{epoch: make(map[assign.Partition]int32)}
+				s.expect("streams-config x delay=0", "")
+				s.coordinator.Close()
+				s.start()
+				s.topics.create("t", 1000)
+				s.storage.MaxBytes = 1000 // a member fits, and its assignment does not
+				join(s)
+				s.expect("delete-groups x groups=(g)", "NON_EMPTY_GROUP")
+				s.storage.MaxBytes = 0
+				s.time.Advance(2 * time.Minute)
+				s.expect("list x states=(Empty)", "Empty")
+			})
+		})
+	}
 }

@@ -13,7 +13,8 @@ type fence[M modernMemberOf] func(ev *coordinator.Event, m M, why string)
 // fenceBackoff is the pause before another attempt to remove a member that keeps its partitions.
 const fenceBackoff = time.Second
 
-// awaitHeartbeat gives m a whole session timeout from now to be heard of again.
+// awaitHeartbeat gives m a whole session timeout from now to be heard of again. Call it as soon as a member is
+// stored: a later step of its request may fail, and nothing removes a member that has no session.
 func (g *modernGroup[M]) awaitHeartbeat(ev *coordinator.Event, m M, timeout time.Duration, f fence[M]) {
 	c := m.common()
 	c.session.extend(ev, timeout, func(ev *coordinator.Event) {

@@ -44,6 +44,8 @@ func (s *shard) shareHeartbeat(ev *coordinator.Event, client Client, req *kmsg.S
 	}
 	g = s.groups[req.GroupID].(*shareGroup)
 	m = g.members[req.MemberID]
+	times := s.cfg.Times(KindShare, g.id)
+	g.awaitHeartbeat(ev, m, times.Session, s.shareFence(g))
 	if err := s.assignShares(ev, g); err != nil {
 		return nil, err
 	}
@@ -54,8 +56,6 @@ func (s *shard) shareHeartbeat(ev *coordinator.Event, client Client, req *kmsg.S
 			return nil, err
 		}
 	}
-	times := s.cfg.Times(KindShare, g.id)
-	g.awaitHeartbeat(ev, m, times.Session, s.shareFence(g))
 	resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.epoch, int32(g.heartbeatInterval(ev.NowMs(), times).Milliseconds())
 	if joins || req.SubscribedTopicNames != nil || !slices.Equal(before, m.assigned) {
 		resp.Assignment = m.response()

@@ -35,6 +35,8 @@ func (s *shard) streamsHeartbeat(ev *coordinator.Event, client Client, req *kmsg
 		return nil, nil, err
 	}
 	m = g.members[req.MemberID]
+	times := s.cfg.Times(KindStreams, g.id)
+	g.awaitHeartbeat(ev, m, times.Session, s.streamsFence(g))
 	if first {
 		s.delayFirstAssignment(ev, g)
 	}
@@ -46,8 +48,6 @@ func (s *shard) streamsHeartbeat(ev *coordinator.Event, client Client, req *kmsg
 	if err := s.stepStreams(ev, g, m, reported); err != nil {
 		return nil, nil, err
 	}
-	times := s.cfg.Times(KindStreams, g.id)
-	g.awaitHeartbeat(ev, m, times.Session, s.streamsFence(g))
 	if req.ShutdownApplication {
 		s.shutDownStreams(g, m.id)
 	}
