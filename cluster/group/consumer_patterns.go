@@ -1,10 +1,7 @@
 package group
 
 import (
-	"errors"
 	"maps"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 	"time"
 
@@ -15,8 +12,6 @@ import (
 // Bounds of subscribed patterns. Matching takes time in proportion to the length of a name and the size of a pattern,
 // and every group can bring patterns of its own.
 const (
-	maxPatternBytes   = 4096
-	maxPatternSize    = 10_000  // instructions of the compiled pattern
 	maxGroupPatterns  = 100     // different patterns of one group
 	patternStepCost   = 500_000 // instructions times bytes of names that one event may take: some milliseconds
 	patternMinRefresh = 10 * time.Second
@@ -35,37 +30,20 @@ func (p *resolvedPattern) sorted() *resolvedPattern {
 	return p
 }
 
-// pattern is a compiled regular expression (RE2) that matches whole names.
+// pattern is a subscribed regular expression. It has no Regexp if it did not compile.
 type pattern struct {
 	text string
-	expr *regexp.Regexp
-	size int
+	coordinator.Pattern
 }
 
 // compilePattern gives Kafka's error for what is no pattern, and one of ours for those that cost too much.
 func compilePattern(text string) (pattern, *protocol.Error) {
-	refuse := func(why string) (pattern, *protocol.Error) {
-		return pattern{}, protocol.Errorf(protocol.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %s.",
-			text[:min(len(text), maxPatternBytes)], why)
-	}
-	if len(text) > maxPatternBytes {
-		return refuse("it is too long")
-	}
-	parsed, err := syntax.Parse(text, syntax.Perl)
-	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
-		return refuse(invalid.Code.String())
-	} else if err != nil {
-		return refuse(err.Error())
-	}
-	program, err := syntax.Compile(parsed.Simplify())
-	if err != nil || len(program.Inst) > maxPatternSize {
-		return refuse("it is too large")
-	}
-	expr, err := regexp.Compile(`\A(?:` + text + `)\z`)
+	compiled, err := coordinator.CompilePattern(text)
 	if err != nil {
-		return refuse(err.Error())
+		return pattern{}, protocol.Errorf(protocol.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v.",
+			text[:min(len(text), coordinator.MaxPatternBytes)], err)
 	}
-	return pattern{text, expr, len(program.Inst)}, nil
+	return pattern{text, compiled}, nil
 }
 
 // patternSearch looks through the topics for patterns of a group, a part in each event.
@@ -114,7 +92,7 @@ func (s *shard) refreshPatterns(ev *coordinator.Event, g *consumerGroup, client 
 			s.log.Warn("pattern of a consumer group not used", "group", g.id, "err", err)
 			p.text = text
 		}
-		search.cost += p.size
+		search.cost += p.Size
 		search.patterns = append(search.patterns, p)
 	}
 	search.found = make([][]string, len(search.patterns))
@@ -137,7 +115,7 @@ func (s *shard) searchTopics(ev *coordinator.Event, g *consumerGroup) {
 		}
 		left -= search.cost * len(t.Name)
 		for i, p := range search.patterns {
-			if p.expr != nil && p.expr.MatchString(t.Name) && (search.maySee == nil || search.maySee(t.Name)) {
+			if p.Regexp != nil && p.MatchString(t.Name) && (search.maySee == nil || search.maySee(t.Name)) {
 				search.found[i] = append(search.found[i], t.Name)
 			}
 		}

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -16,12 +15,17 @@ import (
 // kafkaStates are states of Kafka that a client may name in a filter, and that no transaction has here.
 var kafkaStates = []string{"Dead", "PrepareEpochFence"}
 
+// maxMatchCost bounds the work that the pattern of one ListTransactions may cause while transactions
+// wait: its size times the bytes of the ids.
+const maxMatchCost = 1 << 28
+
 // filter is what ListTransactions asks for.
 type filter struct {
 	states    []string
 	producers []int64 // sorted
 	olderMs   int64   // -1: any
-	id        *regexp.Regexp
+	id        *coordinator.Pattern
+	cost      int64 // of matching id so far
 }
 
 func (f *filter) wants(e *entry, nowMs int64) bool {
@@ -30,6 +34,16 @@ func (f *filter) wants(e *entry, nowMs int64) bool {
 		(len(f.producers) == 0 || named) &&
 		(f.olderMs < 0 || nowMs-e.startMs > f.olderMs) &&
 		(f.id == nil || f.id.MatchString(e.id))
+}
+
+// affords adds the cost of matching the ids of a shard, and reports whether the request may cause it.
+func (f *filter) affords(s *shard) bool {
+	if f.id != nil {
+		for id := range s.ids {
+			f.cost += int64(f.id.Size * len(id))
+		}
+	}
+	return f.cost <= maxMatchCost
 }
 
 // ListTransactions handles ListTransactions v0-2: the transactional ids of all partitions here. If one of them is
@@ -43,12 +57,13 @@ func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply 
 		}
 	}
 	if p := req.TransactionalIDPattern; p != nil && *p != "" {
-		var err error
-		if f.id, err = regexp.Compile(`\A(?:` + *p + `)\z`); err != nil {
+		pattern, err := coordinator.CompilePattern(*p)
+		if err != nil {
 			resp.ErrorCode = int16(protocol.InvalidRegularExpression)
 			reply(resp)
 			return
 		}
+		f.id = &pattern
 	}
 	var mu sync.Mutex // guards resp and report
 	var report Report
@@ -75,6 +90,10 @@ func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply 
 	}
 	for _, p := range partitions {
 		c.do(p, func(ev *coordinator.Event, s *shard) {
+			if !f.affords(s) {
+				ev.Answer(func(protocol.ErrorCode) { failed(protocol.InvalidRegularExpression) })
+				return
+			}
 			list, open := s.list(&f, ev.NowMs(), inquiry)
 			searched := ShardEpoch{p, ev.LeaderEpoch()}
 			ev.Answer(func(code protocol.ErrorCode) {
