@@ -57,10 +57,12 @@ func (s *shard) sourcePartitions(g *streamsGroup, tasks streams.Tasks) func(yiel
 			}
 			for _, topic := range sub.Sources() {
 				var partitions []int32
+				count := s.topicPartitions(topic)
 				for _, t := range tasks {
-					if t.Partition < s.topicPartitions(topic) { // sources need not have equally many
-						partitions = append(partitions, t.Partition)
+					if t.Partition >= count { // sources need not have equally many, and tasks are in order
+						break
 					}
+					partitions = append(partitions, t.Partition)
 				}
 				if !yield(topic, partitions) {
 					return

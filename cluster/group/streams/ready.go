@@ -64,18 +64,28 @@ func (t *Topology) Plan(existing Partitions) (*Plan, error) {
 			}
 		}
 	}
-	plan, tasks := p.plan(), 0
+	plan, tasks, inputs := p.plan(), 0, 0
 	for i := range plan.Subtopologies {
 		tasks += int(plan.Subtopologies[i].Tasks)
+		for _, topic := range plan.Subtopologies[i].Sources() {
+			inputs += int(p.partitions(topic))
+		}
 	}
 	if tasks > MaxTasks {
 		return nil, invalid("The topology has %d tasks, and a group can have %d.", tasks, MaxTasks)
+	}
+	if inputs > maxInputs {
+		return nil, invalid("The topology reads %d partitions, and a group can read %d.", inputs, maxInputs)
 	}
 	return plan, nil
 }
 
 // MaxTasks bounds the tasks of one group. More would not fit into the records of a few members.
 const MaxTasks = 100_000
+
+// maxInputs bounds the partitions that the tasks of one group read, counted as often as the topology
+// names their topic. Heartbeat responses list them by endpoint.
+const maxInputs = 1_000_000
 
 func (t *Topology) missingSources(existing Partitions) []string {
 	var missing []string

@@ -161,3 +161,10 @@ func TestValidate(t *testing.T) {
 		t.Error("a changelog has a reader")
 	}
 }
+
+func TestPlanBoundsThePartitionsThatTasksRead(t *testing.T) {
+	topology := &Topology{Subtopologies: []Subtopology{{ID: "0", SourceTopics: slices.Repeat([]string{"t"}, 10_000)}}}
+	if _, err := topology.Plan(func(string) int32 { return 1000 }); protocol.CodeOf(err) != protocol.StreamsInvalidTopology {
+		t.Errorf("a topology that reads 10 million partitions: %v", err)
+	}
+}
