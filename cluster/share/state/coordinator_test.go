@@ -113,6 +113,18 @@ func (b *bench) states() map[Key]snapshot {
 	return out
 }
 
+// A request that timed out may arrive after its retry. If it began the state again, the partition's next leader would start
+// at the end of the log, and skip what is not delivered yet.
+func TestLateInitializeKeepsTheState(t *testing.T) {
+	b := newBench(t)
+	b.expect("initialize", b.initialize(0, 2, -1), protocol.None)
+	b.expect("write", b.write(0, 2, 7, 10, 0), protocol.None)
+	b.expect("initialize late", b.initialize(0, 2, -1), protocol.None)
+	if got := b.read(0, 8); got.StartOffset != 10 {
+		t.Errorf("the state starts at %d, want 10", got.StartOffset)
+	}
+}
+
 func TestOperations(t *testing.T) {
 	b := newBench(t)
 	b.expect("write to nothing", b.write(0, 0, 1, 5, 0), protocol.InvalidRequest)
