@@ -13,15 +13,15 @@ func TestControllerReadsTopicsAsBrokersDo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &Node{live: configs.NewLive(cfg)}
+	b, image := &Node{cfg: Config{Broker: cfg}}, metadata.NewImage("")
 	topic := &metadata.Topic{Configs: map[string]string{"min.insync.replicas": " 2 ", "unclean.leader.election.enable": "TRUE"}}
-	if resolved, ignored := configs.ResolveStored(cfg, topic.Configs); len(ignored) > 0 || b.minISR(nil, topic) != resolved.MinInsyncReplicas {
-		t.Errorf("min.insync.replicas is %d, for brokers %d, %v", b.minISR(nil, topic), resolved.MinInsyncReplicas, ignored)
+	if resolved, ignored := configs.ResolveStored(cfg, topic.Configs); len(ignored) > 0 || b.minISR(image, topic) != resolved.MinInsyncReplicas {
+		t.Errorf("min.insync.replicas is %d, for brokers %d, %v", b.minISR(image, topic), resolved.MinInsyncReplicas, ignored)
 	}
-	if !b.uncleanElection(nil, topic) {
+	if !b.uncleanElection(image, topic) {
 		t.Error("unclean.leader.election.enable is off")
 	}
-	if topic.Configs = nil; b.minISR(nil, topic) != 1 || b.uncleanElection(nil, topic) {
+	if topic.Configs = nil; b.minISR(image, topic) != 1 || b.uncleanElection(image, topic) {
 		t.Error("not the defaults of the cluster")
 	}
 }
