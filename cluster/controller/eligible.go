@@ -18,9 +18,7 @@ func keepsEligible(image *metadata.MetadataImage) bool {
 
 // noteEligible adds to changes of partitions what they mean for the eligible leader replicas.
 func (c *Controller) noteEligible(image *metadata.MetadataImage, records []metadata.Record) {
-	if !keepsEligible(image) {
-		return
-	}
+	keeps := keepsEligible(image)
 	for _, r := range records {
 		change, ok := r.(*metadata.PartitionChangeRecord)
 		if !ok || change.ISR == nil && change.Leader == nil && change.Replicas == nil {
@@ -30,7 +28,12 @@ func (c *Controller) noteEligible(image *metadata.MetadataImage, records []metad
 		if !ok || int(change.Index) >= len(t.Partitions) {
 			continue // start finds the mistake
 		}
-		setEligible(t.Partitions[change.Index], change, c.cfg.MinISR(image, t))
+		switch p := t.Partitions[change.Index]; {
+		case keeps:
+			setEligible(p, change, c.cfg.MinISR(image, t))
+		case len(change.ISR) > 0 && len(p.ELR)+len(p.LastKnownELR) > 0: // left from before a downgrade of the feature
+			change.ELR, change.LastKnownELR = []int32{}, []int32{}
+		}
 	}
 }
 

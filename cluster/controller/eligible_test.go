@@ -114,3 +114,14 @@ func TestEligibleReplicaCrashes(t *testing.T) {
 	f.join(3, 2)
 	f.expectEligible("3 [3] [2] []")
 }
+
+// TestEligibleAfterDowngrade: an ELR that outlives the feature serves one election and is then dropped,
+// because a leader commits nothing while there is one.
+func TestEligibleAfterDowngrade(t *testing.T) {
+	f := withoutLeader(t, 2)
+	if err := f.UpdateFeatures(t.Context(), []FeatureUpdate{{metadata.EligibleReplicasFeature, 0, SafeDowngrade}}, false); err != nil {
+		t.Fatal(err)
+	}
+	f.join(3, 2)
+	f.expectEligible("3 [3] [] []")
+}
