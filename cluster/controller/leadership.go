@@ -94,11 +94,16 @@ func finishByElection(image *metadata.MetadataImage, p *metadata.Partition, chan
 	}
 }
 
-// uncleanLeader finds any replica that can lead; one that is known to be empty only if there is no other.
+// uncleanLeader finds any replica that can lead. The last known ELR comes first, because it may have all
+// records, and a replica that is known to be empty comes last.
 func uncleanLeader(image *metadata.MetadataImage, p *metadata.Partition) int32 {
 	leader := metadata.NoLeader
 	for at, id := range p.Replicas {
-		if eligible(image, p, at) && (leader == metadata.NoLeader || emptied(p, leader)) {
+		switch {
+		case !eligible(image, p, at):
+		case slices.Contains(p.LastKnownELR, id) && !emptied(p, id):
+			return id
+		case leader == metadata.NoLeader || emptied(p, leader):
 			leader = id
 		}
 	}

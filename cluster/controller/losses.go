@@ -115,11 +115,11 @@ func afterLoss(image *metadata.MetadataImage, t *metadata.Topic, index, id int32
 		return registered
 	})
 	switch {
-	case last && (!empty || !inISR && !inELR):
+	case last && !empty, emptied(p, id):
 		return nil
 	case last && len(known) > 0:
 		elr = known
-	case last || !empty:
+	case !empty || len(isr)+len(elr) == 0:
 		known = append(known, id)
 	}
 	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index}

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -86,5 +87,32 @@ func TestUntrustedReport(t *testing.T) {
 	req.UnknownTags.Set(protocol.TagLosses, []byte{1})
 	if r := serve[*kmsg.BrokerHeartbeatResponse](f.node, req); r.ErrorCode != int16(protocol.InvalidRequest) {
 		t.Errorf("a malformed report: %+v", r)
+	}
+}
+
+// TestUncleanElectionPrefersShortReplica: the last candidate, 2, is gone for good. A replica that may have
+// everything beats one that is known to lag, and an empty one does not.
+func TestUncleanElectionPrefersShortReplica(t *testing.T) {
+	for empty, want := range map[bool]string{false: "3 [3] [] []", true: "4 [4] [] []"} {
+		f := newFleetWith(t, func(c *Config) { c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 2 } })
+		f.topic("t", 4, 3, 2)
+		f.gone(4)
+		f.gone(2)
+		f.gone(3)
+		f.join(4, 2)
+		if !empty {
+			f.joinAfterLoss(3, false)
+		}
+		unregister := func(timeout time.Duration, done func(*protocol.Error)) { f.UnregisterBroker(timeout, 2, done) }
+		if err := wait(t.Context(), unregister); err != nil {
+			t.Fatal(err)
+		}
+		if empty {
+			f.joinAfterLoss(3, true)
+		}
+		if _, err := f.ElectLeaders(t.Context(), ElectUnclean, nil); err != nil {
+			t.Fatal(err)
+		}
+		f.expectEligible(want)
 	}
 }
