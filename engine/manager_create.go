@@ -17,10 +17,10 @@ func (m *LogManager) Create(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 }
 
 // Reopen is Create for a partition that existed before this start. A log that was set aside as a
-// stray comes back. After AssumeAway the log of a partition that is not found answers everything
-// with ErrStorage, and so does one whose own directory is missing. (Making an empty one would give
-// its offsets out a second time.) A partition that cannot be opened gets a log that answers
-// everything with the reason, so that the others are served.
+// stray comes back, until AllFound. After AssumeAway the log of a partition that is not found answers
+// everything with ErrStorage, and so does one whose own directory is missing. (Making an empty one
+// would give its offsets out a second time.) A partition that cannot be opened gets a log that
+// answers everything with the reason, so that the others are served.
 //
 // Errors: ErrLogClosed.
 func (m *LogManager) Reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
@@ -84,8 +84,15 @@ func (m *LogManager) AssumeAway() {
 }
 
 // AllFound ends what AssumeAway began, when all partitions of before the start were reopened: one that is not found
-// later is new here.
-func (m *LogManager) AllFound() { m.away = nil }
+// later is new here. It does not get a stray log back, which may have missed tombstones that are gone by now.
+func (m *LogManager) AllFound() {
+	m.createMu.Lock()
+	defer m.createMu.Unlock()
+	m.away = nil
+	for _, d := range m.dirs {
+		d.retired = nil
+	}
+}
 
 // CreateFirst is Create for the log on which all others depend, the cluster's metadata: it lives in the first
 // directory. If it is not found while a directory that may hold it is offline, that is an error.

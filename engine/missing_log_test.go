@@ -244,3 +244,23 @@ func TestStrayLogComesBack(t *testing.T) {
 		t.Errorf("a crash took what was durable: %v", err)
 	}
 }
+
+// A replica that is assigned to the broker again starts empty. The stray log of its earlier assignment may
+// have keys whose tombstones the other replicas have dropped since.
+func TestStrayLogStaysAsideAfterTheStart(t *testing.T) {
+	mem := vfs.NewMem()
+	oneRecord(t, mem, testTP)
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	if _, err := m.SetAside(testTP); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	m = openManager(t, Config{FS: mem, Stepped: true})
+	defer m.Close()
+	m.AllFound()
+	if l, err := m.Reopen(testTP, testTID, testLogConfig()); err != nil || l.LogEndOffset() != 0 {
+		t.Errorf("the old records come back: %v", err)
+	}
+}
