@@ -65,8 +65,11 @@ func (b *Node) openControl() (*control, error) {
 	c := &control{serving: make(chan struct{}), current: make(chan struct{})}
 	c.stored.Store(metadata.NewImage(""))
 	b.publisher = b.newPublisher()
-	b.publisher.noteStop = func(offset int64) {
-		c.follower.Await(offset, func(error) {
+	b.publisher.brokersChanged = func(image *metadata.MetadataImage) {
+		if !b.publisher.brokerStops(image) && !b.alone() { // a sole controller sends no heartbeats until another broker comes
+			return
+		}
+		c.follower.Await(image.Version, func(error) {
 			if m := c.member.Load(); m != nil {
 				m.Beat()
 			}
@@ -232,7 +235,7 @@ func (b *Node) newMember() (*membership.Member, error) {
 			c.follower.Await(epoch, func(error) { c.member.Load().Beat() })
 		},
 		Serving:           func() { close(c.serving) },
-		Alone:             b.alone,
+		Alone:             b.onlyNode,
 		HeartbeatInterval: b.cfg.Broker.Session.HeartbeatInterval,
 		Clock:             b.env.Clock, Logger: b.logger,
 	}

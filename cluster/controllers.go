@@ -86,6 +86,12 @@ func (b *Node) alone() bool {
 	return s.Voting && len(s.Voters) == 1
 }
 
+// onlyNode reports whether the cluster has no other controller and no other broker.
+func (b *Node) onlyNode() bool {
+	other := func(o *metadata.Broker) bool { return o.ID != b.cfg.Broker.NodeID }
+	return b.alone() && !slices.ContainsFunc(b.image().Brokers(), other)
+}
+
 // changeControllers has the active controller add, remove or change a controller. done hears why that was refused,
 // or err as for quorum.Quorum.Propose; it must not block.
 func (b *Node) changeControllers(c quorum.Change, done func(refused, err error)) {

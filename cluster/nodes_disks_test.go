@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/engine/vfs"
 )
@@ -69,4 +71,28 @@ func TestNodeOfAnotherCluster(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "are of cluster cV5ftsbGSEyJ7F5UgT3XRQ") {
 		t.Errorf("a node of another cluster starts: %v", err)
 	}
+}
+
+// TestDiskOfSoleControllerFails: the only controller is a broker too. Other brokers take over the partitions
+// of its failed log directory.
+func TestDiskOfSoleControllerFails(t *testing.T) {
+	address, disk := freeAddresses(t, 1)[0], vfs.NewFault(vfs.NewMem())
+	voters := "1@" + address
+	first := serveOn(t, disk, "/one,/two", "controller.quorum.voters", voters, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+address)
+	t.Cleanup(func() { stopBroker(t, first) })
+	brokerOn(t, 2, voters, vfs.NewMem())
+	waitFor(t, "the second broker", func() bool { b, ok := first.image().Broker(2); return ok && b.Active() })
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}}
+	for i := range int32(4) {
+		assigned := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: []int32{1, 2}}
+		create.Topics[0].ReplicaAssignment = append(create.Topics[0].ReplicaAssignment, assigned)
+	}
+	if _, err := create.RequestWith(testContext(t), client(t, first)); err != nil {
+		t.Fatal(err)
+	}
+	_, inTwo := split(t, first)
+	disk.AddRule(vfs.Rule{Glob: "/two/*/*", Err: syscall.EIO})
+	produceCode(t, first, inTwo)
+	waitFor(t, "another leader", func() bool { return first.topic(t, "t").Partitions[inTwo].Leader == 2 })
 }

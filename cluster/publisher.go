@@ -36,9 +36,9 @@ type publisher struct {
 	connections  *quota.Connections
 	// configure puts broker settings in force, besides those of topics and groups.
 	configure func(*configs.Broker)
-	// noteStop hears of a change after which a broker is about to go.
-	noteStop func(offset int64)
-	logger   *slog.Logger
+	// brokersChanged hears of a change of the brokers, which may call for a heartbeat.
+	brokersChanged func(*metadata.MetadataImage)
+	logger         *slog.Logger
 	// assignDir tells the controller in which log directory this broker keeps a replica.
 	assignDir func(topic [16]byte, partition int32, dir [16]byte)
 	started   bool // the first Publish, with everything, has begun
@@ -96,8 +96,8 @@ func (p *publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 			return err
 		}
 	}
-	if d.BrokersChanged() && p.brokerStops(image) {
-		p.noteStop(image.Version)
+	if d.BrokersChanged() {
+		p.brokersChanged(image)
 	}
 	if clientMetricsChanged(d) {
 		p.telemetry.Update(p.subscriptions(image))

@@ -57,7 +57,7 @@ type Config struct {
 	// Serving tells, once, that the controller has lifted this broker's fence.
 	Serving func()
 
-	// Alone says that this node is the only controller: it needs no heartbeats to know that it is there.
+	// Alone says that this node is the only controller and the only broker: it needs no heartbeats.
 	Alone func() bool
 	// HeartbeatInterval is the time between two signs of life (broker.heartbeat.interval.ms).
 	HeartbeatInterval time.Duration
