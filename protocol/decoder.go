@@ -62,7 +62,7 @@ func (d *decoder) bytes(classic int) []byte {
 // nullableString splits off a string; nil is null.
 func (d *decoder) nullableString() []byte {
 	p := d.bytes(2)
-	d.ok = d.ok && len(p) <= MaxStringBytes
+	d.ok = d.ok && d.addString(len(p))
 	return p
 }
 
@@ -86,7 +86,7 @@ func (d *decoder) count() int {
 		d.ok = false
 		return 0
 	}
-	if d.elements += n; d.elements > d.limit {
+	if !d.addElements(n) || d.elements > d.limit {
 		d.ok = false
 	}
 	return n

@@ -29,6 +29,8 @@
 //
 //   - A request with more than 2^18 array elements or more than 1000 tagged fields
 //     nobody defined is malformed.
+//   - So is one in which names of more than 4 KiB, counted once for each element that they apply to,
+//     add up to more than 16 MiB.
 //   - An error message of more than MaxStringBytes is shortened. Kafka fails to send the response.
 //   - InitProducerId is decoded up to version 5: 6 is unstable in Kafka 4.4.
 package protocol

@@ -105,12 +105,14 @@ func (d *fetchDecoder) request(r *FetchRequest) {
 		var t *FetchTopic
 		r.Topics, t = more(r.Topics)
 		d.topic(r.Version, t)
+		d.longName = 0
 	}
 	if r.Version >= fetchSessions {
 		for n := d.count(); n > 0 && d.ok; n-- {
 			var t *ForgottenTopic
 			r.Forgotten, t = more(r.Forgotten)
 			d.forgotten(r.Version, t)
+			d.longName = 0
 		}
 	}
 	if r.Version >= fetchRack {

@@ -87,10 +87,12 @@ func (d *produceDecoder) request(r *ProduceRequest) {
 		return
 	}
 	r.Acks, r.TimeoutMs = int16(binary.BigEndian.Uint16(head)), int32(binary.BigEndian.Uint32(head[2:]))
+	outer := d.longName
 	for n := d.count(); n > 0 && d.ok; n-- {
 		var t *ProduceTopic
 		r.Topics, t = more(r.Topics)
 		d.topic(r.Version, t)
+		d.longName = outer
 	}
 	d.tagged(nil)
 }

@@ -19,6 +19,12 @@ const (
 	// MaxStringBytes is the length of the longest string. Kafka applies this limit of a 16-bit length
 	// to compact strings too, so a string that was read in one version can be written in any other.
 	MaxStringBytes = math.MaxInt16
+	// A name applies to all the entries that follow it in its structure: a group id to the topics,
+	// a topic to the partitions. Handlers put it into a key, a record or a message for each of
+	// them, so the cost is the product. maxRepeatedBytes bounds that product for strings of more
+	// than longNameBytes, which is far above the names of real clients.
+	maxRepeatedBytes = 16 << 20
+	longNameBytes    = 4096
 	// maxUnknownTags is the number of tagged fields nobody has defined.
 	maxUnknownTags = 1000
 )
@@ -253,10 +259,28 @@ func allocated(n int) int { return n + min(n/8, 8<<10) + 2*wordBytes }
 // checker walks a body along its layout. It allocates nothing.
 type checker struct {
 	flexible    bool
-	longStrings bool // MaxStringBytes does not apply
+	longStrings bool // MaxStringBytes and maxRepeatedBytes do not apply
 	elements    int  // array elements so far
 	unknownTags int
 	held        int // bytes that the decoded values point to so far
+	longName    int // bytes of the longest name that applies here, 0 if none is above longNameBytes
+	repeated    int // longName, summed over the elements so far
+}
+
+// addString takes note of a string, and reports whether it is within the limits.
+func (c *checker) addString(size int) bool {
+	if size <= longNameBytes || c.longStrings {
+		return true
+	}
+	c.longName = max(c.longName, size)
+	return size <= MaxStringBytes
+}
+
+// addElements counts the elements of an array, and reports whether the names before it may apply to so many.
+func (c *checker) addElements(count int) bool {
+	c.elements += count
+	c.repeated += count * c.longName
+	return c.repeated <= maxRepeatedBytes
 }
 
 // check reports whether body begins as l says, within the limits above, and what was
@@ -282,7 +306,7 @@ func (c *checker) field(n *node, b []byte) (rest []byte, ok bool) {
 		return skip(b, n.size)
 	case kindString:
 		size, b, ok := c.length(b, 2)
-		if !ok || size > MaxStringBytes && !c.longStrings {
+		if !ok || !c.addString(size) {
 			return nil, false
 		}
 		if size > 0 {
@@ -321,19 +345,20 @@ func (c *checker) array(elem *node, b []byte) (rest []byte, ok bool) {
 		return b, true
 	}
 	// elem.min is never 0: every field takes a byte, and no structure is without.
-	if count > len(b)/elem.min || count > MaxElements-c.elements {
+	if count > len(b)/elem.min || count > MaxElements-c.elements || !c.addElements(count) {
 		return nil, false
 	}
-	c.elements += count
 	if elem.kind == kindFixed {
 		c.held += allocated(count * elem.size)
 		return skip(b, count*elem.size)
 	}
 	c.held += allocated(count * elem.held)
+	outer := c.longName
 	for range count {
 		if b, ok = c.field(elem, b); !ok {
 			return nil, false
 		}
+		c.longName = outer
 	}
 	return b, true
 }

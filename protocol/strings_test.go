@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -63,6 +64,38 @@ func TestRequestStringLimit(t *testing.T) {
 			}
 		})
 	})
+}
+
+// A long name may apply to few entries only. The entries of its neighbors do not count.
+func TestLongNamesApplyToFewEntries(t *testing.T) {
+	const few = maxRepeatedBytes / MaxStringBytes
+	for _, tt := range []struct {
+		nameBytes, partitions int
+		ok                    bool
+	}{{longNameBytes, 100_000, true}, {MaxStringBytes, few, true}, {MaxStringBytes, few + 1, false}} {
+		produce, fetch := &kmsg.ProduceRequest{Version: 9}, &kmsg.FetchRequest{Version: 11}
+		for name, n := range map[string]int{strings.Repeat("x", tt.nameBytes): tt.partitions, "short": 10_000} {
+			partitions := make([]kmsg.ProduceRequestTopicPartition, n)
+			produce.Topics = append(produce.Topics, kmsg.ProduceRequestTopic{Topic: name, Partitions: partitions})
+			fetch.Topics = append(fetch.Topics, kmsg.FetchRequestTopic{Topic: name, Partitions: make([]kmsg.FetchRequestTopicPartition, n)})
+		}
+		commit := &kmsg.OffsetCommitRequest{Version: 8, Group: strings.Repeat("x", tt.nameBytes), Topics: []kmsg.OffsetCommitRequestTopic{
+			{Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, tt.partitions-1)},
+		}}
+		for range 2 {
+			slices.Reverse(produce.Topics)
+			slices.Reverse(fetch.Topics)
+			for i, err := range []error{
+				Decode(NewRequest(keyProduce, 9), produce.AppendTo(nil)), new(ProduceRequest).Decode(9, produce.AppendTo(nil), MaxElements),
+				Decode(NewRequest(keyFetch, 11), fetch.AppendTo(nil)), new(FetchRequest).Decode(11, fetch.AppendTo(nil)),
+				Decode(NewRequest(commit.Key(), 8), commit.AppendTo(nil)),
+			} {
+				if (err == nil) != tt.ok {
+					t.Errorf("decoder %d: %d partitions under a name of %d bytes: %v", i, tt.partitions, tt.nameBytes, err)
+				}
+			}
+		}
+	}
 }
 
 func TestStoredStringsHaveNoLimit(t *testing.T) {
