@@ -3,7 +3,6 @@ package configs
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -52,8 +51,10 @@ func (d *Def) read(text string) (v any, problem string) {
 
 // once leaves out items that came before.
 func once(items []string) (out []string) {
+	seen := make(map[string]bool)
 	for _, item := range items {
-		if !slices.Contains(out, item) {
+		if !seen[item] {
+			seen[item] = true
 			out = append(out, item)
 		}
 	}

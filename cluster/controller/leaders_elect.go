@@ -104,7 +104,7 @@ func everyPartition(image *metadata.MetadataImage) []TopicPartitions {
 func planElection(image *metadata.MetadataImage, kind ElectionType, topic string, index int32) (metadata.Record, *protocol.Error) {
 	t, ok := image.Topic(topic)
 	if !ok {
-		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "No such topic as %s", topic)
+		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "No such topic as %.*s", protocol.MaxTopicNameLength, topic)
 	}
 	if index < 0 || int(index) >= len(t.Partitions) {
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "No such partition as %s-%d", topic, index)

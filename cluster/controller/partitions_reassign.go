@@ -60,7 +60,7 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 func planReassignment(image *metadata.MetadataImage, topic string, r PartitionReassignment) (metadata.Record, *protocol.Error) {
 	t, ok := image.Topic(topic)
 	if !ok {
-		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "Unable to find a topic named %s.", topic)
+		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "Unable to find a topic named %.*s.", protocol.MaxTopicNameLength, topic)
 	}
 	if r.Index < 0 || int(r.Index) >= len(t.Partitions) {
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "Unable to find partition %s:%d.", topic, r.Index)

@@ -99,14 +99,17 @@ func (m *consumerMember) joined() *kmsg.JoinGroupResponse {
 // supports reports whether a classic member with these protocols can be in the group: all such members must have one in
 // common, should they be left among themselves.
 func (g *consumerGroup) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
-	return protocolType == consumerProtocol && slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool {
-		for _, m := range g.members {
-			if m.classic != nil && !slices.ContainsFunc(m.classic.protocols, func(o memberProtocol) bool { return o.name == p.Name }) {
-				return false
+	classic, supported := 0, map[string]int{} // a member lists a protocol once
+	for _, m := range g.members {
+		if m.classic != nil {
+			classic++
+			for _, p := range m.classic.protocols {
+				supported[p.name]++
 			}
 		}
-		return true
-	})
+	}
+	return protocolType == consumerProtocol &&
+		slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return supported[p.Name] >= classic })
 }
 
 // awaitClassic gives a classic member its rebalance timeout for its next request.

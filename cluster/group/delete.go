@@ -14,8 +14,10 @@ import (
 // here, as it is for commits.
 func (c *Coordinator) DeleteGroups(req *kmsg.DeleteGroupsRequest, reply func(*kmsg.DeleteGroupsResponse)) {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
+	seen := make(map[string]bool, len(req.Groups))
 	for _, id := range req.Groups {
-		if !slices.ContainsFunc(resp.Groups, func(g kmsg.DeleteGroupsResponseGroup) bool { return g.Group == id }) {
+		if !seen[id] {
+			seen[id] = true
 			resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id})
 		}
 	}

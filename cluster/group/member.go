@@ -66,10 +66,12 @@ func (m *member) awaitsCoordinator() bool {
 // twice counts once, as in Kafka's collection.
 func copyProtocols(in []kmsg.JoinGroupRequestProtocol) []memberProtocol {
 	out := make([]memberProtocol, 0, len(in))
+	seen := make(map[string]bool, len(in))
 	for i := range in {
-		if slices.ContainsFunc(out, func(p memberProtocol) bool { return p.name == in[i].Name }) {
+		if seen[in[i].Name] {
 			continue
 		}
+		seen[in[i].Name] = true
 		out = append(out, memberProtocol{name: cloneString(in[i].Name), metadata: bytes.Clone(in[i].Metadata)})
 	}
 	return out

@@ -268,7 +268,7 @@ func (f *shareFetch) giveBack() {
 
 // answer lays out the response: partitions with records, an error or an acknowledgement, and all when the session begins.
 func (f *shareFetch) answer() *shareFetchAnswer {
-	a := &shareFetchAnswer{lock: f.b.Shares.Lock(f.group)}
+	a := &shareFetchAnswer{lock: f.b.Shares.Lock(f.group), index: map[[16]byte]int{}}
 	var leaders []int32
 	for i := range f.results {
 		got, id := &f.results[i], f.ids[i]

@@ -13,6 +13,7 @@ import (
 type shareFetchAnswer struct {
 	lock      time.Duration // how long the member has its records
 	topics    []shareFetchTopic
+	index     map[[16]byte]int // into topics
 	endpoints []protocol.NodeEndpoint
 }
 
@@ -34,11 +35,9 @@ type shareFetchPartition struct {
 
 // partition adds a partition to the answer.
 func (a *shareFetchAnswer) partition(id share.PartitionID) *shareFetchPartition {
-	i := 0
-	for i < len(a.topics) && a.topics[i].id != id.Topic {
-		i++
-	}
-	if i == len(a.topics) {
+	i, ok := a.index[id.Topic]
+	if !ok {
+		i, a.index[id.Topic] = len(a.topics), len(a.topics)
 		a.topics = append(a.topics, shareFetchTopic{id: id.Topic})
 	}
 	t := &a.topics[i]

@@ -14,6 +14,8 @@ import (
 type Topology struct {
 	Epoch         int32
 	Subtopologies []Subtopology // by id
+
+	readers map[string]*Subtopology // by source topic; nil until the first call of Reader
 }
 
 // Subtopology is a part of an application whose tasks share no topic with those of other parts.
@@ -180,12 +182,17 @@ func (t *Topology) Topics() []string {
 	return slices.Compact(out)
 }
 
-// Reader finds the subtopology that reads a topic.
+// Reader finds the subtopology that reads a topic, the first if there are several. It is not safe for
+// concurrent use.
 func (t *Topology) Reader(topic string) (*Subtopology, bool) {
-	for i := range t.Subtopologies {
-		if s := &t.Subtopologies[i]; slices.Contains(s.Sources(), topic) {
-			return s, true
+	if t.readers == nil {
+		t.readers = make(map[string]*Subtopology)
+		for i := range slices.Backward(t.Subtopologies) {
+			for _, source := range t.Subtopologies[i].Sources() {
+				t.readers[source] = &t.Subtopologies[i]
+			}
 		}
 	}
-	return nil, false
+	s, ok := t.readers[topic]
+	return s, ok
 }
