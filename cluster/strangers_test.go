@@ -30,7 +30,10 @@ import (
 
 var (
 	strangerBursts = flag.Int("strangers.bursts", 300, "bursts of requests TestStrangers sends to each back-end")
-	strangerSeed   = flag.Uint64("strangers.seed", 1, "seed of these bursts")
+	strangerSeed   = flag.Uint64("strangers.seed", 1, "seed of the bursts and of the generated requests")
+
+	strangerRequests = flag.Int("strangers.requests", 3000, "number of requests that TestStrangers generates")
+	strangerTrace    = flag.Bool("strangers.trace", false, "print every generated request with its response")
 )
 
 const (
@@ -52,7 +55,10 @@ const (
 //
 // The bursts are those of a seed, which ones meet is not. -strangers.bursts and -strangers.seed make it longer and
 // different.
+//
+// The subtest "generated" sends requests that are well-formed; see generateRequests.
 func TestStrangers(t *testing.T) {
+	t.Run("generated", generateRequests)
 	onBothBackends(t, func(t *testing.T, backend string) {
 		goroutines, descriptors := runtime.NumGoroutine(), openDescriptors(t)
 		t.Run("run", func(t *testing.T) { meetStrangers(t, backend) })

@@ -114,6 +114,7 @@ var allowed = []rule{
 	{"cmd/kbench/...", []string{"cmd/kbench/...", "security/clientconfig"}},
 	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/hostile"}},
 	{"internal/hostile", []string{"cmd/kbench/..."}},
+	{"internal/hostile/odd", []string{"protocol/..."}},
 	{"internal/fuzzing", nil},
 	{"internal/heaptest", nil},
 	{"internal/obeyed", nil},
