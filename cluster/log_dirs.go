@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 
 	"kserver/cluster/disks"
 	"kserver/cluster/metadata"
@@ -74,5 +75,23 @@ func (p *publisher) setStraysAside(image *metadata.MetadataImage) error {
 	if err != nil {
 		return err
 	}
-	return p.replicas.SetAside(plan.Strays)
+	return p.replicas.SetAside(append(plan.Strays, p.unidentified(image, plan.Strays)...))
+}
+
+// unidentified lists the logs, other than strays, that have records and no topic id, and that can be
+// copied from a leader. A power loss can leave a new log so, and its records may be those of a deleted
+// topic with the same name. Without a leader there is nothing better, and the log is kept.
+func (p *publisher) unidentified(image *metadata.MetadataImage, strays []engine.TopicPartition) (out []engine.TopicPartition) {
+	for _, l := range p.logs.Logs() {
+		tp := l.TopicPartition()
+		t, ok := image.Topic(tp.Topic)
+		if _, identified := l.TopicID(); identified || !ok || int(tp.Partition) >= len(t.Partitions) || slices.Contains(strays, tp) {
+			continue
+		}
+		leader := t.Partitions[tp.Partition].Leader
+		if leader != metadata.NoLeader && leader != p.nodeID && l.Load() == nil && l.Err() == nil && l.Size() > 0 {
+			out = append(out, tp)
+		}
+	}
+	return out
 }

@@ -39,13 +39,19 @@ func (l *committedLog) end() int64 {
 	return l.batches[len(l.batches)-1].NextOffset()
 }
 
-// has reports whether a batch below the end is the committed one, or what compaction has left of it.
-func (l *committedLog) has(b recordbatch.Batch) bool {
+// accepts reports whether a batch below the end is the committed one, or what compaction has left of it.
+// A leader may commit and compact in one event, so a batch may be seen late: it fills its gap.
+func (l *committedLog) accepts(b recordbatch.Batch) bool {
 	at, ok := slices.BinarySearchFunc(l.batches, b.BaseOffset(), func(b recordbatch.Batch, offset int64) int {
 		return cmp.Compare(b.BaseOffset(), offset)
 	})
 	if !ok {
-		return false
+		gap := l.compacted && at < len(l.batches) && b.NextOffset() <= l.batches[at].BaseOffset() &&
+			(at == 0 || l.batches[at-1].NextOffset() <= b.BaseOffset())
+		if gap {
+			l.batches = slices.Insert(l.batches, at, b)
+		}
+		return gap
 	}
 	known := l.batches[at]
 	if !l.compacted {
@@ -115,7 +121,7 @@ func (c *checks) compare(m *machine, r *checkedReplica) {
 	for _, b := range c.read(m, r, r.next) {
 		if b.BaseOffset() >= known.end() {
 			known.batches, c.grown = append(known.batches, b), true
-		} else if !known.has(b) {
+		} else if !known.accepts(b) {
 			c.lostf(r, "%s: node %d has a batch that was not committed: offsets %d to %d of epoch %d",
 				r.name, m.id, b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch())
 			return
