@@ -151,7 +151,7 @@ func (h *handler) login(w http.ResponseWriter, r *http.Request) {
 // encoded again, so that a browser cannot read a host name into it.
 func ownPage(next string) string {
 	u, err := url.Parse(next)
-	if err != nil || !strings.HasPrefix(next, "/") || strings.HasPrefix(next, "//") {
+	if err != nil || !strings.HasPrefix(next, "/") || strings.HasPrefix(next, "//") || strings.HasPrefix(u.Path, "//") {
 		return "/"
 	}
 	return u.RequestURI()

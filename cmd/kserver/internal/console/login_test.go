@@ -76,6 +76,7 @@ func TestLoginRedirectsToOwnPages(t *testing.T) {
 		"/topics?q=a%5Cb": "/topics?q=a%5Cb", "/topic?name=a&x=//b": "/topic?name=a&x=//b",
 		"": "/", "topics": "/", "//host/": "/", "///host/": "/", "https://host/": "/", "https:/host": "/", "javascript:alert(1)": "/",
 		"/\t/host/": "/", "/\n/host/": "/", "/\r/host/": "/", " //host/": "/", "/\\host/": "/%5Chost/", "/./\\host": "/./%5Chost",
+		"/%2Fhost/\\": "/", "/%2fhost/a b": "/",
 	} {
 		if got := ownPage(next); got != want {
 			t.Errorf("next=%q leads to %q, want %q", next, got, want)
