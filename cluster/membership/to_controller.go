@@ -4,6 +4,7 @@ import (
 	"errors"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,11 +35,23 @@ type ToController struct {
 // one. One that was cut off says nothing.
 const watchInterval = 500 * time.Millisecond
 
+// The requests of all clients share one connection, in Envelopes. A client chooses the content and the
+// timeout of its own, and must not be able to keep that connection closed.
+const (
+	// maxForwardLosses is how often a forwarded request may lose its connection. It may be the cause: a
+	// controller closes the connection at a request that is too long for it.
+	maxForwardLosses = 5
+	// minForwardWait is how long the connection waits for a response at least. It closes when the wait
+	// is over, and the other requests on it are sent again.
+	minForwardWait = 5 * time.Second
+)
+
 // Send has the active controller answer a request. When the controller moves or its connection is
 // lost, the next one is asked, until the timeout. done is called once, on any goroutine, and must
 // not block.
 func (t *ToController) Send(class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error)) {
 	a := &attempts{t: t, class: class, req: req, end: t.Clock.Now().Add(timeout), done: done}
+	_, a.forwarded = req.(*kmsg.EnvelopeRequest)
 	a.next(0)
 }
 
@@ -49,6 +62,9 @@ type attempts struct {
 	req   kmsg.Request
 	end   time.Time
 	done  func(kmsg.Response, error)
+
+	forwarded bool         // it is a client's request
+	losses    atomic.Int32 // of the connection
 
 	mu sync.Mutex
 	// number is the attempt under way, from 1 on; what comes of an earlier one is too late. -1: it
@@ -100,6 +116,9 @@ func (a *attempts) next(ended int) {
 	case here:
 		a.t.Local(copyOf(a.req), func(r kmsg.Response) { a.answered(number, r, nil) })
 	default:
+		if a.forwarded {
+			left = max(left, minForwardWait) // watch ends the request in time
+		}
 		a.t.Peers.Send(node, a.class, copyOf(a.req), left, func(r kmsg.Response, err error) { a.answered(number, r, err) })
 		a.watch(number, node)
 	}
@@ -117,14 +136,24 @@ func (a *attempts) later(number int) {
 	a.t.Clock.AfterFunc(min(a.t.RetryPause, a.end.Sub(a.t.Clock.Now())), func() { a.next(number) })
 }
 
-// watch gives an attempt up when another controller has become the active one.
+// watch gives an attempt up when another controller has become the active one, or when the time of a
+// forwarded request is over.
 func (a *attempts) watch(number int, asked peer.Node) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.number != number {
 		return
 	}
-	a.stopWatch = a.t.Clock.AfterFunc(watchInterval, func() {
+	left := a.end.Sub(a.t.Clock.Now())
+	pause, last := watchInterval, a.forwarded && left <= watchInterval
+	if last {
+		pause = max(left, 0)
+	}
+	a.stopWatch = a.t.Clock.AfterFunc(pause, func() {
+		if last {
+			a.finish(number, nil, ErrNoController)
+			return
+		}
 		if node, here, found := a.t.Active(); found && (here || node != asked) {
 			a.next(number)
 			return
@@ -136,6 +165,8 @@ func (a *attempts) watch(number int, asked peer.Node) {
 func (a *attempts) answered(number int, r kmsg.Response, err error) {
 	switch {
 	case errors.Is(err, peer.ErrClosed), errors.Is(err, peer.ErrUnsupported):
+		a.finish(number, nil, err)
+	case a.forwarded && errors.Is(err, peer.ErrDisconnected) && a.losses.Add(1) >= maxForwardLosses:
 		a.finish(number, nil, err)
 	case err != nil || codeOf(r) == protocol.NotController:
 		a.later(number)

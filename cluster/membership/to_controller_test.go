@@ -102,3 +102,50 @@ func TestToControllerMoved(t *testing.T) {
 		t.Errorf("asked %d times, %v", asked, outcome)
 	}
 }
+
+// closingPeers is a controller that closes the connection at every request.
+type closingPeers struct {
+	peer.Client
+	asked int
+}
+
+func (p *closingPeers) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Duration, done func(kmsg.Response, error)) {
+	p.asked++
+	done(nil, peer.ErrDisconnected)
+}
+
+func nodeOne() (peer.Node, bool, bool) { return peer.Node{ID: 1}, false, true }
+
+// A client chooses the timeout, so it cannot be what ends a request that is too long for the controller.
+func TestForwardingGivesUpRequestThatClosesConnections(t *testing.T) {
+	now, peers := clock.NewManual(time.Unix(1_000_000, 0)), new(closingPeers)
+	to := &ToController{Peers: peers, Clock: now, RetryPause: 20 * time.Millisecond, Active: nodeOne}
+	var outcome error
+	to.Send("forward", kmsg.NewPtrEnvelopeRequest(), 24*time.Hour, func(_ kmsg.Response, err error) { outcome = err })
+	now.Advance(time.Minute)
+	if !errors.Is(outcome, peer.ErrDisconnected) || peers.asked > 10 {
+		t.Errorf("sent %d times, outcome %v", peers.asked, outcome)
+	}
+}
+
+// The short timeout of one client does not close the connection that has the requests of others, which
+// would then be carried out twice.
+func TestForwardedTimeoutLeavesOthersAlone(t *testing.T) {
+	now := clock.NewManual(time.Unix(1_000_000, 0))
+	network := peertest.NewNetwork(now, 1)
+	served := map[string]int{}
+	network.Join(1, func(req kmsg.Request, answer func(kmsg.Response)) {
+		served[string(req.(*kmsg.EnvelopeRequest).RequestData)]++
+		now.AfterFunc(100*time.Millisecond, func() { answer(req.ResponseKind()) })
+	})
+	to := &ToController{Peers: network.Join(2, nil), Clock: now, RetryPause: 20 * time.Millisecond, Active: nodeOne}
+	var patient, hasty error
+	to.Send("forward", &kmsg.EnvelopeRequest{RequestData: []byte("patient")}, time.Minute, func(_ kmsg.Response, err error) { patient = err })
+	to.Send("forward", &kmsg.EnvelopeRequest{RequestData: []byte("hasty")}, time.Millisecond, func(_ kmsg.Response, err error) { hasty = err })
+	if now.Advance(time.Millisecond); !errors.Is(hasty, ErrNoController) {
+		t.Errorf("at the short timeout: %v", hasty)
+	}
+	if now.Advance(time.Minute); patient != nil || served["patient"] != 1 {
+		t.Errorf("the other request was carried out %d times: %v", served["patient"], patient)
+	}
+}
