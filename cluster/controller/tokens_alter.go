@@ -27,15 +27,31 @@ type NewToken struct {
 	MaxLifetime time.Duration
 }
 
-// maxExpired bounds the expired tokens that go when a new one is made.
-const maxExpired = 1000
+const (
+	// maxExpired bounds the expired tokens that go when a new one is made.
+	maxExpired = 1000
+	// maxRequesterBytes bounds the unexpired tokens that one user has requested, as tokenBytes counts
+	// them: about 50,000 ordinary ones. Requesting one needs no permission.
+	maxRequesterBytes = 16 << 20
+)
 
 var (
 	errTokensDisabled = &protocol.Error{Code: protocol.DelegationTokenAuthDisabled}
 	errNoToken        = &protocol.Error{Code: protocol.DelegationTokenNotFound}
 	errTokenExpired   = &protocol.Error{Code: protocol.DelegationTokenExpired}
 	errNotRenewer     = &protocol.Error{Code: protocol.DelegationTokenOwnerMismatch}
+	errTooManyTokens  = protocol.Errorf(protocol.PolicyViolation, "The user has requested too many delegation tokens.")
 )
+
+// tokenBytes estimates the memory of a token.
+func tokenBytes(t *metadata.DelegationToken) int {
+	const perToken, perRenewer = 256, 16
+	n := perToken + len(t.Owner) + len(t.Requester)
+	for _, renewer := range t.Renewers {
+		n += perRenewer + len(renewer)
+	}
+	return n
+}
 
 // CreateToken makes a token. Tokens that have expired go with the same change: so their number is bounded
 // without anybody looking for them.
@@ -54,10 +70,17 @@ func (c *Controller) CreateToken(timeout time.Duration, t NewToken, done func(me
 			ID: id.String(), Owner: t.Owner, Requester: t.Requester, Renewers: t.Renewers, Issued: now,
 			Expires: now + min(most, c.cfg.Tokens.Lifetime).Milliseconds(), Max: now + most.Milliseconds(),
 		}
+		held := tokenBytes(&token)
 		for _, old := range image.DelegationTokens() {
-			if old.Expires < now && len(records) < maxExpired {
+			switch {
+			case old.Expires < now && len(records) < maxExpired:
 				records = append(records, &metadata.RemoveDelegationTokenRecord{ID: old.ID})
+			case old.Expires >= now && old.Requester == t.Requester:
+				held += tokenBytes(old)
 			}
+		}
+		if held > maxRequesterBytes {
+			return metadata.DelegationToken{}, nil, errTooManyTokens
 		}
 		return token, append(records, &metadata.DelegationTokenRecord{DelegationToken: token}), nil
 	}, done)

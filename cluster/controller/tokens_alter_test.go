@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,5 +97,34 @@ func TestDelegationTokens(t *testing.T) {
 	c = open(t, &quorumtest.Log{}, testConfig())
 	if r := create(-1); r.code != protocol.DelegationTokenAuthDisabled {
 		t.Errorf("without a secret: %+v", r)
+	}
+}
+
+// Every user that can log in may create tokens, and all nodes keep them in memory.
+func TestTokensOfOneRequesterAreBounded(t *testing.T) {
+	cfg := testConfig()
+	clock := clock.NewManual(time.Unix(1e9, 0))
+	cfg.Clock, cfg.Tokens = clock, TokenConfig{Secret: "secret", Lifetime: time.Hour, MaxLifetime: time.Hour}
+	c := open(t, &quorumtest.Log{}, cfg)
+	renewers := slices.Repeat([]string{"User:" + strings.Repeat("r", 30_000)}, 50)
+	create := func(user string) *protocol.Error {
+		out := make(chan *protocol.Error, 1)
+		wanted := NewToken{Owner: user, Requester: user, Renewers: renewers}
+		c.CreateToken(time.Minute, wanted, func(_ metadata.DelegationToken, err *protocol.Error) { out <- err })
+		return <-out
+	}
+	var err *protocol.Error
+	for i := 0; i < 20 && err == nil; i++ {
+		err = create("User:a")
+	}
+	if err == nil || err.Code != protocol.PolicyViolation {
+		t.Fatalf("30 MB of tokens: %v", err)
+	}
+	if err := create("User:b"); err != nil {
+		t.Errorf("another user: %v", err)
+	}
+	clock.Advance(2 * time.Hour)
+	if err := create("User:a"); err != nil {
+		t.Errorf("after the tokens have expired: %v", err)
 	}
 }
