@@ -22,7 +22,7 @@ const askedTag = 10001
 // A broker that is not the active controller passes on what a client asked for: the client's
 // request as it came, who the client is, and its address. The answer is the one for the client.
 // NOT_CONTROLLER, also anywhere in that answer, has the broker ask the next controller.
-// INVALID_REQUEST is the answer for requests that are not the controller's to answer.
+// INVALID_REQUEST is the answer for requests that are malformed, or not the controller's to answer.
 func handle58Envelope(b *Broker, r *Request) {
 	var req kmsg.EnvelopeRequest
 	if !r.DecodeAliased(&req) {
@@ -56,6 +56,12 @@ func handle58Envelope(b *Broker, r *Request) {
 			inner.asked = int32(binary.BigEndian.Uint32(value))
 		}
 	})
+	if inner.checked, err = protocol.Check(h.Key, h.Version, body); err != nil {
+		refuse(protocol.InvalidRequest) // the connection is the broker's, and has the requests of other clients
+		return
+	}
+	inner.isChecked = true
+	inner.ChargeMemory(inner.checked.Memory)
 	inner.enclosed = func(answer kmsg.Response) {
 		if hasCode(answer, protocol.NotController) {
 			refuse(protocol.NotController)

@@ -279,3 +279,40 @@ func TestAuditClipsRefusedNames(t *testing.T) {
 		t.Errorf("the audit log has %d bytes", size)
 	}
 }
+
+// A token logs in as the user with its owner's name, whatever the owner's type.
+func TestTokenOwnerTypeDoesNotEvadeACL(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	rule := acl.Rule{
+		Resource: acl.User, Name: "*", Pattern: acl.Literal, Principal: "User:*", Host: "*", Operation: acl.CreateTokens, Permission: acl.Allow,
+	}
+	set := acl.Set{}.With(acl.ID{1}, rule)
+	rule.Name, rule.Permission = "User:admin", acl.Deny
+	set = set.With(acl.ID{2}, rule)
+	b.ACLs = func(int16) *acl.Set { return &set }
+	for _, c := range []struct {
+		kind, name string
+		want       bool
+	}{{"User", "ann", true}, {"Group", "ann", true}, {"User", "admin", false}, {"Group", "admin", false}} {
+		passed := false
+		req := &kmsg.CreateDelegationTokenRequest{OwnerPrincipalType: &c.kind, OwnerPrincipalName: &c.name}
+		if authorized[kmsg.Response](t, b, req, 3, spy(func(kmsg.Request) { passed = true })); passed != c.want {
+			t.Errorf("a token for %s:%s is allowed: %v", c.kind, c.name, passed)
+		}
+	}
+}
+
+// Older brokers forward strings that are too long. The connection carries the requests of other clients
+// too, and the broker would send the same one again.
+func TestEnvelopeWithMalformedRequestIsAnswered(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	b.Authorizer = nil
+	inner := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: strings.Repeat("t", 40_000)}}}
+	req := &kmsg.EnvelopeRequest{
+		RequestData:      inner.AppendTo(protocol.AppendRequestHeader(nil, protocol.RequestHeader{Key: inner.Key(), Version: inner.Version})),
+		RequestPrincipal: protocol.Anonymous.Append(nil), ClientHostAddress: []byte{127, 0, 0, 1},
+	}
+	if resp := authorized[*kmsg.EnvelopeResponse](t, b, req, 0, nil); resp.ErrorCode != int16(protocol.InvalidRequest) {
+		t.Errorf("error %d", resp.ErrorCode)
+	}
+}

@@ -226,10 +226,14 @@ func checkDescribeCluster(r *Request, req kmsg.Request) kmsg.Response {
 	return failed(req, protocol.ClusterAuthorizationFailed)
 }
 
-// checkCreateDelegationToken requires a permission for a token of another owner.
+// checkCreateDelegationToken requires a permission for a token of another owner. The token logs in as
+// the user of that name whatever the owner's type, so the permission must hold for that user too.
 func checkCreateDelegationToken(r *Request, req *kmsg.CreateDelegationTokenRequest) kmsg.Response {
 	owner := tokenOwner(r, req)
-	if owner.String() == r.Client.Principal.String() || r.may(acl.CreateTokens, acl.User, owner.String()) {
+	_, name := splitPrincipal(owner.String())
+	user := protocol.Principal{Type: protocol.UserType, Name: name}
+	if owner.String() == r.Client.Principal.String() ||
+		r.may(acl.CreateTokens, acl.User, owner.String()) && r.may(acl.CreateTokens, acl.User, user.String()) {
 		return nil
 	}
 	if !r.Client.mayHaveTokens() {

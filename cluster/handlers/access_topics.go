@@ -81,6 +81,8 @@ func withoutRefusedRepeats[T any, K comparable](list *[]T, key func(*T) K, autho
 }
 
 // checkCreateTopics also hides the settings of new topics from a client that may not describe them.
+// Brokers need only ClusterAction for the topics that they create at the controller: with it they could
+// also forward the request in anybody's name.
 func checkCreateTopics(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 	type entry = kmsg.CreateTopicsRequestTopic
 	type result = kmsg.CreateTopicsResponseTopic
@@ -93,6 +95,9 @@ func checkCreateTopics(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response 
 			}
 		}
 	})
+	if r.Client.From == Controllers && r.enclosed == nil && r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+		return nil
+	}
 	authorized := func(t *entry) bool { return r.mayCreateTopic(t.Topic) }
 	times := withoutRefusedRepeats(&req.Topics, func(t *entry) string { return t.Topic }, authorized)
 	results := func(resp *kmsg.CreateTopicsResponse) *[]result { return &resp.Topics }
