@@ -10,6 +10,14 @@ import (
 const (
 	MaxPatternBytes = 4096
 	maxPatternSize  = 10_000
+	// maxFoldedRanges bounds the character ranges beyond ASCII in a pattern that ignores case. The
+	// parser visits each of their characters, which takes milliseconds for one range.
+	maxFoldedRanges = 8
+)
+
+var (
+	ignoresCase = regexp.MustCompile(`\(\?[msU]*i`)
+	wideRange   = regexp.MustCompile(`-(?:[^[:ascii:]]|\\x\{)`)
 )
 
 // Pattern is a client's regular expression (RE2) that matches whole names. It is matched while a
@@ -24,6 +32,9 @@ type Pattern struct {
 func CompilePattern(text string) (Pattern, error) {
 	if len(text) > MaxPatternBytes {
 		return Pattern{}, errors.New("it is too long")
+	}
+	if ignoresCase.MatchString(text) && len(wideRange.FindAllStringIndex(text, -1)) > maxFoldedRanges {
+		return Pattern{}, errors.New("it has too many character ranges that ignore case")
 	}
 	parsed, err := syntax.Parse(text, syntax.Perl)
 	if invalid, ok := errors.AsType[*syntax.Error](err); ok {

@@ -32,3 +32,15 @@ func TestLargePatternIsRefusedBeforeItIsCompiled(t *testing.T) {
 		t.Errorf("error %v after %d bytes were allocated", err, allocated)
 	}
 }
+
+// Such a pattern has few instructions, and takes seconds to parse.
+func TestPatternWithManyFoldedRangesIsRefused(t *testing.T) {
+	for _, text := range []string{"(?i)[" + strings.Repeat("B-\U0001E942", 600) + "]", "(?si:" + strings.Repeat(`[B-\x{1E942}]`, 300) + ")"} {
+		if _, err := coordinator.CompilePattern(text); err == nil {
+			t.Errorf("%.20q is accepted", text)
+		}
+	}
+	if _, err := coordinator.CompilePattern(`(?i)[a-zà-ÿ]+`); err != nil {
+		t.Error(err)
+	}
+}
