@@ -140,8 +140,11 @@ func TestForwardedTimeoutLeavesOthersAlone(t *testing.T) {
 	})
 	to := &ToController{Peers: network.Join(2, nil), Clock: now, RetryPause: 20 * time.Millisecond, Active: nodeOne}
 	var patient, hasty error
-	to.Send("forward", &kmsg.EnvelopeRequest{RequestData: []byte("patient")}, time.Minute, func(_ kmsg.Response, err error) { patient = err })
-	to.Send("forward", &kmsg.EnvelopeRequest{RequestData: []byte("hasty")}, time.Millisecond, func(_ kmsg.Response, err error) { hasty = err })
+	send := func(name string, timeout time.Duration, outcome *error) {
+		to.Send("forward", &kmsg.EnvelopeRequest{RequestData: []byte(name)}, timeout, func(_ kmsg.Response, err error) { *outcome = err })
+	}
+	send("patient", time.Minute, &patient)
+	send("hasty", time.Millisecond, &hasty)
 	if now.Advance(time.Millisecond); !errors.Is(hasty, ErrNoController) {
 		t.Errorf("at the short timeout: %v", hasty)
 	}
