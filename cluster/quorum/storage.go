@@ -230,7 +230,11 @@ func batchOf(e *pb.Entry) ([]byte, error) {
 // batches calls fn for the committed entries from index on, up to and with last.
 func (s *storage) batches(index, last uint64, fn func(metadata.Committed)) error {
 	for index <= last {
-		b, err := s.log.Read(s.at(index).base, readBytes)
+		maxBytes := readBytes
+		if index == last {
+			maxBytes = 1 // one batch: entries are applied one by one, and much of the log may follow
+		}
+		b, err := s.log.Read(s.at(index).base, maxBytes)
 		if err != nil {
 			return err
 		}

@@ -18,6 +18,8 @@ type Log struct {
 	Err atomic.Pointer[error]
 	// Appends counts the writes.
 	Appends int
+	// BytesRead counts what Read has returned.
+	BytesRead atomic.Int64
 }
 
 // End implements quorum.Log.
@@ -93,6 +95,7 @@ func (l *Log) Read(offset int64, maxBytes int) (out []byte, _ error) {
 		}
 		out = append(out, b...)
 	}
+	l.BytesRead.Add(int64(len(out)))
 	return out, nil
 }
 
