@@ -72,7 +72,7 @@ func (p controlPlane) Receive(m *protocol.RaftMessagesRequest, done func(*protoc
 		done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.NotController)})
 		return
 	}
-	if known := p.b.image().ClusterID; known != "" && m.ClusterID != "" && m.ClusterID != known {
+	if known := p.b.logs.ClusterID(); known != "" && m.ClusterID != "" && m.ClusterID != known {
 		p.b.calledFromElsewhere(m)
 		done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.InconsistentClusterID)})
 		return

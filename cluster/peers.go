@@ -55,7 +55,7 @@ func (b *Node) brokerEpoch() int64 {
 // sendToController takes messages of the quorum to another controller, or loses them: the quorum sends again.
 func (b *Node) sendToController(to quorum.Member, m quorum.Message) {
 	req := &protocol.RaftMessagesRequest{
-		ClusterID: b.image().ClusterID, From: m.From, Empty: m.Empty, Ask: m.Ask, Forgot: m.Forgot, Messages: m.Raft, Index: int64(m.Index),
+		ClusterID: b.logs.ClusterID(), From: m.From, Empty: m.Empty, Ask: m.Ask, Forgot: m.Forgot, Messages: m.Raft, Index: int64(m.Index),
 	}
 	if m.Ask {
 		m.Members = []quorum.Member{m.Sender}

@@ -47,7 +47,7 @@ func (b *Node) refusedBy(to quorum.Member, code protocol.ErrorCode) {
 			"node.id", b.cfg.Broker.NodeID, "told_by", to.ID)
 	case code == protocol.InconsistentClusterID:
 		b.logger.Error("another controller is of another cluster: its log.dirs have the data of one, or this node names the wrong address",
-			"node", to.ID, "host", to.Host, "port", to.Port, "cluster", b.image().ClusterID)
+			"node", to.ID, "host", to.Host, "port", to.Port, "cluster", b.logs.ClusterID())
 	default:
 		b.logger.Warn("another controller does not take messages of this one", "node", to.ID, "err", code)
 	}
@@ -64,7 +64,7 @@ func (b *Node) calledFromElsewhere(m *protocol.RaftMessagesRequest) {
 	b.wrong.mu.Unlock()
 	if due {
 		b.logger.Error("nodes of another cluster take this one for theirs: if it is, stop it, and start it with log.dirs that are empty",
-			"node", m.From, "their_cluster", m.ClusterID, "this_cluster", b.image().ClusterID)
+			"node", m.From, "their_cluster", m.ClusterID, "this_cluster", b.logs.ClusterID())
 	}
 }
 

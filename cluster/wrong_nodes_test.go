@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -173,4 +174,35 @@ func TestOtherVoters(t *testing.T) {
 		stopBroker(t, b)
 	}
 	createTopic(t, client(t, nodes[0]), "t", 1, nil)
+}
+
+// TestControllerWithDiskOfAnotherCluster: such a node is refused from its first message on, and its metadata stays as it is.
+func TestControllerWithDiskOfAnotherCluster(t *testing.T) {
+	roles := []string{"controller", "controller", "controller"}
+	ours, theirs := newRestartable(t, "PLAINTEXT", roles), newRestartable(t, "PLAINTEXT", roles)
+	theirs.start(1, 2, 3)
+	theirs.stop(1, 2, 3)
+	ours.start(1, 2, 3)
+	ours.stop(1, 2, 3)
+	ours.start(1, 2) // in a later epoch than theirs
+
+	ours.set(3, "log.dirs", theirs.config(3).Broker.Storage.Dirs[0])
+	cfg, log := ours.config(3), &logText{}
+	until, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	cfg.Until, cfg.Logger = until, slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil))
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		if b, err := New(cfg); err == nil {
+			t.Error("the node has taken over the metadata of this cluster")
+			stopBroker(t, b)
+		}
+	}()
+	waitFor(t, "the reason in the log", func() bool {
+		return closed(ended) || log.has("another controller is of another cluster") && log.has("nodes of another cluster take this one for theirs")
+	})
+	giveUp()
+	<-ended
+	theirs.start(1, 3)
 }
