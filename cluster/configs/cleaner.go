@@ -52,8 +52,6 @@ func cleanerConfig(values map[string]value) (c engine.CleanerConfig, key string,
 func checkCleanerChange(now, next *Broker) error {
 	have, want := now.values[cleanerThreads].parsed.(int64), next.values[cleanerThreads].parsed.(int64)
 	switch {
-	case have == want:
-		return nil
 	case want < 1:
 		return protocol.Errorf(protocol.InvalidRequest, "Log cleaner threads should be at least 1")
 	case want < have/2:

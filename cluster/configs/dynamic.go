@@ -72,7 +72,11 @@ func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]strin
 		if !ok {
 			continue
 		}
-		if err := check(now, next); err != nil {
+		from := now
+		if !l.start.Roles.Broker && before[key] == "" && (!perBroker || shared[key] == "") {
+			from = next // a dedicated controller does not know what brokers were started with
+		}
+		if err := check(from, next); err != nil {
 			return err
 		}
 	}

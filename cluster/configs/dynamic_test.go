@@ -127,6 +127,26 @@ func TestCheckDynamicOfAnotherBroker(t *testing.T) {
 	}
 }
 
+// A dedicated controller does not know with how many threads the brokers were started.
+func TestCheckDynamicOnDedicatedController(t *testing.T) {
+	start := started(t)
+	start.Roles.Broker = false
+	l := NewLive(start)
+	for _, test := range []struct {
+		before, after map[string]string
+		valid         bool
+	}{
+		{nil, pairs("log.cleaner.threads", "5"), true},
+		{nil, pairs("num.io.threads", "40"), true},
+		{nil, pairs("log.cleaner.threads", "0"), false},
+		{pairs("log.cleaner.threads", "2"), pairs("log.cleaner.threads", "5"), false},
+	} {
+		if err := l.CheckDynamic(true, test.before, nil, test.after); (err == nil) != test.valid {
+			t.Errorf("from %v to %v: %v", test.before, test.after, err)
+		}
+	}
+}
+
 // TestEveryDynamicKeyIsDecided makes sure that each key that Kafka can change at run time is either put in force
 // or refused, and that an obeyed one is not accepted in silence.
 func TestEveryDynamicKeyIsDecided(t *testing.T) {
