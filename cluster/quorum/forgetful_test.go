@@ -179,3 +179,24 @@ func TestAllLogsCut(t *testing.T) {
 		t.Fatal("the voters did not come to agree")
 	}
 }
+
+// TestSoleVoterWithBrokersLeadsOn: the only controller of some brokers is restarted with the names of controllers
+// that are yet to come. It has not lost a vote, so it does not wait for them.
+func TestSoleVoterWithBrokersLeadsOn(t *testing.T) {
+	w := formed(t, 1, 1)
+	n := w.nodes[0]
+	n.propose([]metadata.Record{&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 9}}}, func(int64, error) {})
+	w.run(time.Second, nil)
+	n.kill()
+	n.voters = []quorum.Member{{ID: 0}, {ID: 1}, {ID: 2}}
+	n.directory[0]++
+	w.add(n.voters)
+	w.add(n.voters)
+	n.start()
+	if !w.run(10*time.Second, func() bool { return w.leader() == n }) {
+		t.Fatal("the controller does not lead")
+	}
+	if got := n.q.Status().Voters; len(got) != 1 || got[0].Directory != n.directory {
+		t.Errorf("the voters are %+v", got)
+	}
+}

@@ -27,14 +27,28 @@ func (q *Quorum) hadCompany() (yes bool, err error) {
 	if n := q.saved.newest; n != nil && len(n.Members) > 1 {
 		return true, nil
 	}
-	err = q.store.batches(q.store.base+1, q.store.last(), func(c metadata.Committed) {
-		for _, r := range c.Records {
-			if b, ok := r.(*metadata.RegisterBrokerRecord); ok && b.ID != q.cfg.Self.ID {
-				yes = true
-			}
-		}
-	})
+	err = q.store.batches(q.store.base+1, q.store.last(), func(c metadata.Committed) { yes = yes || q.registersAnother(c) })
 	return yes, err
+}
+
+// registersAnother reports whether a batch registers another node as a broker.
+func (q *Quorum) registersAnother(c metadata.Committed) bool {
+	return slices.ContainsFunc(c.Records, func(r metadata.Record) bool {
+		b, ok := r.(*metadata.RegisterBrokerRecord)
+		return ok && b.ID != q.cfg.Self.ID
+	})
+}
+
+// noteCompany makes a sole controller write its state when it gets its first broker. Without the file,
+// hadCompany would take that broker for a sign of a lost vote.
+func (q *Quorum) noteCompany(c metadata.Committed) {
+	if q.hasStateFile || !q.solitary() || !q.registersAnother(c) {
+		return
+	}
+	err := q.state.write(q.cfg.FS, q.cfg.StatePath)
+	if q.hasStateFile = err == nil; err != nil { // the next start tries again
+		q.cfg.Logger.Warn("cannot record that this controller is the only one", "err", err)
+	}
 }
 
 // empty reports whether this node has nothing of a cluster.

@@ -76,6 +76,8 @@ type Quorum struct {
 	progress  map[int32]*progress // of the others
 	saved     saved
 	arriving  assembly
+	// hasStateFile says that the state was found at the start, or written by noteCompany.
+	hasStateFile bool
 	// answering is the controller whose messages are at hand, if it waits for an answer, else NoLeader. answer is what
 	// there is for it.
 	answering int32
@@ -173,6 +175,9 @@ func (q *Quorum) takeState(s state, found bool) error {
 		s.Remembers = len(s.Members) == 1 && s.Members[0].ID == q.cfg.Self.ID
 	} else if len(s.Members) == 0 {
 		s.Members = q.cfg.Voters
+	} else if len(s.Members) == 1 && s.Members[0].ID == q.cfg.Self.ID && max(s.Applied, s.Since) == 0 {
+		s.Members[0] = q.cfg.Self // a sole controller may have moved
+		s.Members[0].Votes = true
 	}
 	if last > 0 {
 		epoch, err := q.store.Term(last)
@@ -192,7 +197,7 @@ func (q *Quorum) takeState(s state, found bool) error {
 	}
 	s.Replaced = false
 	s.Remembers = s.Remembers || planted.Is(planted.EmptyDiskVotes)
-	q.state = s
+	q.state, q.hasStateFile = s, found
 	q.setMembers(s.Members)
 	return nil
 }
@@ -469,7 +474,11 @@ func (q *Quorum) apply(e *pb.Entry) error {
 			return err
 		}
 	}
-	if err := q.store.batches(index, index, q.cfg.Committed); err != nil {
+	err := q.store.batches(index, index, func(c metadata.Committed) {
+		q.noteCompany(c)
+		q.cfg.Committed(c)
+	})
+	if err != nil {
 		return err
 	}
 	q.applied = index
