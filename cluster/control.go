@@ -306,8 +306,8 @@ func (b *Node) Join(ctx context.Context) error {
 		defer cancel()
 	}
 	if err := b.await(finding, c.current); err != nil {
-		if b.withoutMetadata != nil && errors.Is(err, errNoQuorum) {
-			return errors.Join(err, b.withoutMetadata)
+		if errors.Is(err, errNoQuorum) {
+			return errors.Join(err, b.withoutMetadata, b.refusedCluster())
 		}
 		return err
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -51,6 +52,19 @@ func (b *Node) refusedBy(to quorum.Member, code protocol.ErrorCode) {
 	default:
 		b.logger.Warn("another controller does not take messages of this one", "node", to.ID, "err", code)
 	}
+}
+
+// refusedCluster is an error if a controller refuses this node for its cluster id.
+func (b *Node) refusedCluster() error {
+	b.wrong.mu.Lock()
+	defer b.wrong.mu.Unlock()
+	for _, code := range b.wrong.refused {
+		if code == protocol.InconsistentClusterID {
+			return fmt.Errorf("the log directories of this node are of cluster %s, and another controller is not: correct "+
+				"controller.quorum.voters or cluster.id, or give the node that is wrong empty directories in log.dirs", b.logs.ClusterID())
+		}
+	}
+	return nil
 }
 
 // calledFromElsewhere says that a controller of another cluster takes this node for one of its own.
