@@ -191,7 +191,7 @@ func forFetch(err *protocol.Error) *protocol.Error {
 	case protocol.NotLeaderOrFollower, protocol.FencedLeaderEpoch, protocol.UnknownTopicOrPartition, protocol.UnknownTopicID,
 		protocol.OffsetNotAvailable, protocol.KafkaStorageError, protocol.CorruptMessage, protocol.UnknownServerError:
 		return err
-	case protocol.CoordinatorNotAvailable:
+	case protocol.CoordinatorNotAvailable, protocol.NotCoordinator, protocol.CoordinatorLoadInProgress:
 		return protocol.Errorf(protocol.OffsetNotAvailable, "%s", err.Text())
 	}
 	return protocol.Errorf(protocol.UnknownServerError, "%s", err.Text())
