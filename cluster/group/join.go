@@ -79,7 +79,11 @@ func (s *shard) makeRoom(ev *coordinator.Event, other group, r joinRequest) bool
 		return false
 	}
 	code := protocol.InconsistentGroupProtocol
-	if _, shares := other.(*shareGroup); !shares && other.isEmpty() {
+	switch _, shares := other.(*shareGroup); {
+	case shares || !other.isEmpty():
+	case r.MemberID != "":
+		code = protocol.UnknownMemberID
+	default:
 		err := ev.Write(other.tombstones()...)
 		if err == nil {
 			return true

@@ -184,6 +184,11 @@ func loadMember(value *kmsg.GroupMetadataValue, v *kmsg.GroupMetadataValueMember
 func (s *shard) Loaded(ev *coordinator.Event) {
 	s.loaded = true
 	s.metrics.Offsets.Add(s.offsetCount)
+	for _, id := range slices.AppendSeq(slices.Collect(maps.Keys(s.offsets)), maps.Keys(s.pending.groups)) {
+		if s.groups[id] == nil && s.hasOffsets(id) { // a classic group took over the id, and has not been stored yet
+			s.newClassic(ev, id)
+		}
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		s.groups[id].loaded(ev, s)
 	}
