@@ -40,8 +40,9 @@ func (u processUsage) since(before processUsage) processUsage {
 type linearBudget struct{ fixed, perByte, perEntry, perStoredByte int64 }
 
 var (
-	responseBudget   = linearBudget{fixed: 256 << 10, perByte: 8, perEntry: 512, perStoredByte: 4}
-	allocationBudget = linearBudget{fixed: 32 << 20, perByte: 100, perEntry: 8 << 10, perStoredByte: 100}
+	responseBudget = linearBudget{fixed: 256 << 10, perByte: 8, perEntry: 512, perStoredByte: 4}
+	// Compiling a regular expression allocates about 300 bytes for each of its bytes.
+	allocationBudget = linearBudget{fixed: 32 << 20, perByte: 500, perEntry: 8 << 10, perStoredByte: 100}
 )
 
 const (
