@@ -186,7 +186,9 @@ func (p *Partition) askISR(of *metadata.Partition, isr []BrokerState) {
 		case r.Err == nil:
 			next := *now
 			next.ISR, next.PartitionEpoch, next.RecoveryState = r.ISR, r.PartitionEpoch, r.LeaderRecoveryState
-			next.ELR = nil // the metadata tells, which may take a while; min.insync.replicas holds until then
+			// The answer lacks the ELR, which depends on the controller's min.insync.replicas. Until the
+			// metadata has it, every replica that may be a member counts as one.
+			next.ELR = slices.DeleteFunc(slices.Concat(now.ISR, now.ELR), func(id int32) bool { return slices.Contains(r.ISR, id) })
 			l := *p.leadership.Load()
 			l.ISR = len(r.ISR)
 			p.state.answered()

@@ -44,6 +44,8 @@ type simulation struct {
 	deaf  []int32
 	mute  bool
 	asked int // ISRs that the controller has taken
+	// minISR is the controller's min.insync.replicas: who leaves a smaller ISR enters the ELR.
+	minISR int
 	// startFaults are those of the disks of brokers that start.
 	startFaults []vfs.Rule
 	// producers send all the time, and no records are deleted then.
@@ -238,6 +240,9 @@ func (s *simulation) alter(from int32, c ISRChange) ISRResult {
 		leaves := func(id int32) bool { return slices.Contains(state.Removing, id) }
 		change.ISR, change.Replicas = slices.DeleteFunc(isr, leaves), slices.DeleteFunc(slices.Clone(state.Replicas), leaves)
 		change.Adding, change.Removing = []int32{}, []int32{}
+	}
+	if change.ELR = []int32{}; len(change.ISR) < s.minISR {
+		change.ELR = slices.DeleteFunc(slices.Concat(state.ISR, state.ELR), func(id int32) bool { return slices.Contains(change.ISR, id) })
 	}
 	s.change(change)
 	state = s.state(int(c.Partition))

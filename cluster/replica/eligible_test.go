@@ -1,0 +1,34 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"kserver/engine"
+	"kserver/protocol"
+)
+
+// TestControllerHasLargerMinISR: nothing is committed that a member of the ELR lacks, also between the
+// controller's answer and the metadata. Once the metadata has the ELR, acks=all is refused.
+func TestControllerHasLargerMinISR(t *testing.T) {
+	s := simulate(t, 1, 2, 1)
+	s.settings.MinISR, s.minISR = 1, 2
+	leader := s.nodes[0]
+	leader.publish()
+	s.run(100 * time.Millisecond)
+	s.deaf = []int32{1}
+	s.net.Crash(2)
+	s.produce(0)
+	s.run(2 * time.Second)
+	if p := s.state(0); len(p.ELR) != 1 || s.total > 0 {
+		t.Errorf("%d records are acknowledged with ISR %v and ELR %v", s.total, p.ISR, p.ELR)
+	}
+	leader.publish()
+	p, missing := leader.m.Partition("t", 0)
+	if missing != nil {
+		t.Fatal(missing)
+	}
+	if _, err := p.Append(s.record(), AnyEpoch, true, engine.AppendOptions{}); protocol.CodeOf(err) != protocol.NotEnoughReplicas {
+		t.Errorf("append with acks=all: %v", err)
+	}
+}
