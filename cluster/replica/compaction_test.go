@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
+	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
 
@@ -70,8 +71,8 @@ func (s compactedTopic) compact() {
 	}
 }
 
-// deletions lists the tombstones and markers in the log of a broker.
-func (s compactedTopic) deletions(id int32) (found []string) {
+// batches reads the log of a broker.
+func (s compactedTopic) batches(id int32) (all []recordbatch.Batch) {
 	log := s.replica(id).log
 	for offset, end := int64(0), log.LogEndOffset(); offset < end; {
 		info, err := log.Read(offset, 1, end, true)
@@ -85,6 +86,24 @@ func (s compactedTopic) deletions(id int32) (found []string) {
 			s.t.Fatal(err)
 		}
 		b := recordbatch.Batch(data)
+		all, offset = append(all, b), b.NextOffset()
+	}
+	return all
+}
+
+// keys lists the keys of the records in the log of a broker.
+func (s compactedTopic) keys(id int32) (found []string) {
+	for _, b := range s.batches(id) {
+		for r := range b.Records(0) {
+			found = append(found, string(r.Key))
+		}
+	}
+	return found
+}
+
+// deletions lists the tombstones and markers in the log of a broker.
+func (s compactedTopic) deletions(id int32) (found []string) {
+	for _, b := range s.batches(id) {
 		for r := range b.Records(0) {
 			if b.IsControl() {
 				found = append(found, "marker")
@@ -92,7 +111,6 @@ func (s compactedTopic) deletions(id int32) (found []string) {
 				found = append(found, fmt.Sprintf("tombstone %s", r.Key))
 			}
 		}
-		offset = b.NextOffset()
 	}
 	return found
 }
@@ -148,5 +166,39 @@ func TestTombstonesWaitForAllReplicas(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestFirstCopySurvivesLeaderChange: an empty replica copies a record from one leader, and the next leader has already
+// removed that record with its tombstone.
+func TestFirstCopySurvivesLeaderChange(t *testing.T) {
+	s := newCompactedTopic(t)
+	s.put("deleted", []byte("old"), recordbatch.BuilderConfig{})
+	s.put("filler", make([]byte, 4000), recordbatch.BuilderConfig{}) // a fetch ends with its segment
+	s.put("deleted", nil, recordbatch.BuilderConfig{})
+	for range 4 {
+		s.put("filler", make([]byte, 4000), recordbatch.BuilderConfig{})
+		if err := s.nodes[1].logs.RunCompaction(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := s.deletions(2); len(got) > 0 {
+		t.Fatalf("broker 2 still has %q", got)
+	}
+	s.crash(3)
+	s.nodes[2].fs = vfs.NewMem()
+	s.run(time.Second)
+	s.restart(3)
+	log := s.replica(3).log
+	for i := 0; log.LogEndOffset() == 0 && i < 100_000; i++ {
+		s.run(10 * time.Microsecond)
+	}
+	s.crash(1)
+	s.run(time.Second)
+	if end := s.replica(2).log.LogEndOffset(); log.LogEndOffset() != end {
+		t.Fatalf("broker 3 has %d of %d offsets", log.LogEndOffset(), end)
+	}
+	if keys := s.keys(3); slices.Contains(keys, "deleted") && len(s.deletions(3)) == 0 {
+		t.Errorf("broker 3 has %q, and no tombstone", keys)
 	}
 }

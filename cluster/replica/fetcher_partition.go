@@ -58,6 +58,8 @@ func (f *fetcher) takePartition(part *fetched, data *kmsg.FetchResponseTopicPart
 		part.refused++
 	case data.DivergingEpoch.EndOffset >= 0:
 		f.diverged(part, data)
+	case !part.p.mayContinue(f.leader, data.HighWatermark):
+		f.beginAnew(part, data.LogStartOffset, "the leader changed during the first copy of a compacted partition")
 	default:
 		f.append(part, data)
 	}
@@ -135,7 +137,7 @@ func (f *fetcher) diverged(part *fetched, data *kmsg.FetchResponseTopicPartition
 		end = min(end, own)
 	}
 	if end < log.LogStartOffset() {
-		f.beginAnew(part, data.LogStartOffset)
+		f.beginAnew(part, data.LogStartOffset, noSharedOffsets)
 		return
 	}
 	f.m.cfg.Logger.Info("truncating a partition to what its leader has", "topic", part.p.TopicPartition().Topic,
@@ -202,7 +204,7 @@ func (f *fetcher) findStarts() {
 					for _, p := range t.Partitions {
 						part := byTopic[engine.TopicPartition{Topic: t.Topic, Partition: p.Partition}.String()]
 						if part != nil && part.state == resting && p.ErrorCode == 0 && part.lacks(p.Offset) {
-							f.beginAnew(part, p.Offset)
+							f.beginAnew(part, p.Offset, noSharedOffsets)
 						}
 					}
 				}
@@ -221,10 +223,12 @@ func (part *fetched) lacks(start int64) bool {
 	return start > end || log.LogStartOffset() == end
 }
 
+const noSharedOffsets = "the replica shares no offsets with its leader"
+
 // beginAnew has a partition drop its records and go on where the leader's log begins.
-func (f *fetcher) beginAnew(part *fetched, start int64) {
+func (f *fetcher) beginAnew(part *fetched, start int64, reason string) {
 	log := part.p.log
-	f.m.cfg.Logger.Info("a partition has nothing in common with its leader's: it begins anew", "topic", part.p.TopicPartition().Topic,
+	f.m.cfg.Logger.Info("truncating a replica fully", "reason", reason, "topic", part.p.TopicPartition().Topic,
 		"partition", part.index, "leader", f.leader, "epoch", part.epoch, "from", log.LogEndOffset(), "to", start)
 	if err := log.BeginAnew(start); err != nil {
 		f.failed(part, err)
