@@ -44,6 +44,8 @@ type control struct {
 	current, serving chan struct{}
 	// stored has the ACLs and credentials of this node's own log. It is nil once the node is current.
 	stored atomic.Pointer[metadata.MetadataImage]
+	// learned has the newest ACLs that another controller has sent while this one was not current.
+	learned atomic.Pointer[learnedACLs]
 	// loggedIn says that another controller has answered this one, and so has accepted its credentials.
 	loggedIn atomic.Bool
 }
@@ -110,7 +112,7 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 	cfg := quorum.Config{
 		Self: b.controllerSelf(log),
 		Log:  metadataLog{log}, StatePath: quorumPath(log), FS: b.cfg.fs(), Partitions: b.withoutMetadata != nil,
-		TailCut:  log.TailCut(),
+		TailCut: log.TailCut(), Dedicated: !b.cfg.Broker.Roles.Broker,
 		AutoJoin: b.cfg.Broker.Quorum.AutoJoin, Dir: metadataLogDir(log), Image: c.follower.Latest, Restored: c.restored,
 		Snapshots: b.snapshotPolicy(), MaxMessageBytes: b.cfg.Broker.Network.MaxRequestBytes,
 		Background: b.env.Executor(),

@@ -93,7 +93,12 @@ func (p controlPlane) Receive(m *protocol.RaftMessagesRequest, done func(*protoc
 			return
 		}
 	}
+	resp := &protocol.RaftMessagesResponse{MaxRequestBytes: int32(p.b.cfg.Broker.Network.MaxRequestBytes)}
+	if m.Ask {
+		resp.ClusterACLs = p.b.clusterACLs()
+	}
 	p.b.control.quorum.Receive(message, func(raft [][]byte) {
-		done(&protocol.RaftMessagesResponse{Messages: raft, Holds: p.b.control.quorum.Status().LogEnd > 0})
+		resp.Messages, resp.Holds = raft, p.b.control.quorum.Status().LogEnd > 0
+		done(resp)
 	})
 }

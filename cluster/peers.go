@@ -67,8 +67,10 @@ func (b *Node) sendToController(to quorum.Member, m quorum.Message) {
 		if err != nil {
 			return
 		}
-		b.control.loggedIn.Store(true)
 		answer := resp.(*protocol.RaftMessagesResponse)
+		b.learnACLs(to, answer.ClusterACLs) // before loggedIn: see acls
+		b.control.loggedIn.Store(true)
+		b.control.quorum.SetLimit(to.ID, int(answer.MaxRequestBytes))
 		b.refusedBy(to, protocol.ErrorCode(answer.ErrorCode))
 		if len(answer.Messages) > 0 {
 			b.control.quorum.Receive(quorum.Message{From: to.ID, Holds: answer.Holds, Raft: answer.Messages}, nil)

@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/quorum"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 	"kserver/security/acl"
 )
 
@@ -20,8 +21,9 @@ import (
 //	published      the published image   the published image
 //
 // One request is an exception. Kafka's followers pull the metadata log, while our leader pushes it
-// with RaftMessages. A node that is not current authorizes that request by the ACLs in its own log,
-// or else controllers that are not super users could never form a quorum.
+// with RaftMessages. A node that is not current authorizes that request by the newest ACLs it can get,
+// or else controllers that are not super users could never form a quorum. These are the ACLs in its own
+// log, or those with which the other controllers answer when it asks for the cluster.
 
 // storedImage returns the metadata that a controller's own log leads to, committed or not.
 func storedImage(q *quorum.Quorum) (*metadata.MetadataImage, error) {
@@ -55,10 +57,78 @@ func (b *Node) accessImage() (image *metadata.MetadataImage, current bool) {
 
 // acls returns the ACLs for requests with an API key, nil while only super users may send them.
 func (b *Node) acls(key int16) *acl.Set {
-	if image, current := b.accessImage(); current || key == protocol.KeyRaftMessages {
+	image, current := b.accessImage()
+	if current {
 		return image.ACLs()
 	}
-	return nil
+	answered, learned := b.control.loggedIn.Load(), b.control.learned.Load()
+	switch {
+	case key != protocol.KeyRaftMessages:
+		return nil
+	case learned != nil && learned.offset > image.Version:
+		return &learned.acls
+	case image.Version < 0 && !answered: // an empty disk does not mean that the cluster has no ACLs
+		return nil
+	}
+	return image.ACLs()
+}
+
+// learnedACLs are the ACLs for the cluster resource at an offset of the metadata log.
+type learnedACLs struct {
+	offset int64
+	acls   acl.Set
+}
+
+// clusterACLs encodes this node's ACLs for the cluster resource for another controller. It returns nil if
+// the node has no authorizer or no metadata, or if they do not fit into one batch.
+func (b *Node) clusterACLs() []byte {
+	image, _ := b.accessImage()
+	if b.cfg.Broker.Authorizer == nil || image.Version < 0 {
+		return nil
+	}
+	records := []metadata.Record{metadata.NoOpRecord{}} // a batch cannot be empty
+	for id, rule := range image.ACLs().All() {
+		if rule.Resource == acl.Cluster {
+			records = append(records, &metadata.AccessControlEntryRecord{ID: id, Rule: *rule})
+		}
+	}
+	if len(records) > metadata.MaxRecordsPerBatch {
+		return nil
+	}
+	batch, err := metadata.EncodeBatch(records, 0)
+	if err != nil {
+		return nil
+	}
+	batch.SetBaseOffset(image.Version)
+	return batch
+}
+
+// learnACLs keeps the clusterACLs of another controller if they are the newest so far.
+func (b *Node) learnACLs(from quorum.Member, encoded []byte) {
+	if encoded == nil || b.control.stored.Load() == nil {
+		return
+	}
+	var decoded metadata.Committed
+	batch, _, err := recordbatch.Next(encoded)
+	if err == nil {
+		decoded, err = metadata.DecodeBatch(batch)
+	}
+	if err != nil {
+		b.logger.Warn("the ACLs of another controller cannot be read", "node", from.ID, "err", err)
+		return
+	}
+	learned := &learnedACLs{offset: decoded.BaseOffset}
+	for _, r := range decoded.Records {
+		if entry, ok := r.(*metadata.AccessControlEntryRecord); ok {
+			learned.acls = learned.acls.With(entry.ID, entry.Rule)
+		}
+	}
+	for {
+		known := b.control.learned.Load()
+		if known != nil && known.offset >= learned.offset || b.control.learned.CompareAndSwap(known, learned) {
+			return
+		}
+	}
 }
 
 // credentials returns the image that has the SCRAM credentials.

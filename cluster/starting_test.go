@@ -134,6 +134,85 @@ func allowOnCluster(t *testing.T, admin *kadm.Client, operations []kadm.ACLOpera
 	}
 }
 
+// withoutSockets opens a node on a simulated network. ask sends it a request of a user.
+func (c *restartable) withoutSockets(id int, net *peertest.Network) (node *Node, ask func(string, handlers.Audience, kmsg.Request) kmsg.Response) {
+	node, err := NewNode(c.config(id), Environment{
+		Do:          func(_ int64, f func()) { go f() },
+		Peers:       func(func(peer.Node, string)) peer.Client { return net.Join(int32(id), nil) },
+		Connections: quota.NewConnections(), Configure: func(*configs.Network) {}, Clock: clock.System, Executor: serial.New, Random: rand.Reader,
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() {
+		if err := node.Close(); err != nil {
+			c.t.Error(err)
+		}
+	})
+	return node, func(user string, from handlers.Audience, req kmsg.Request) kmsg.Response {
+		answer := make(chan kmsg.Response, 1)
+		who := &handlers.Client{From: from, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Principal: protocol.Principal{Type: "User", Name: user}}
+		node.Requests().Serve(req, who, func(resp kmsg.Response) { answer <- resp })
+		return <-answer
+	}
+}
+
+// TestEmptyControllerAsksForACLs: a controller with an empty disk does not take that for a cluster without ACLs.
+func TestEmptyControllerAsksForACLs(t *testing.T) {
+	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 2), append(openACLs, "super.users", "User:ANONYMOUS")...)
+	c.start(1, 2)
+	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpClusterAction}, "User:node")
+	awaitMetadata(t, c.nodes)
+	c.stop(2, 1)
+	c.set(2, "log.dirs", t.TempDir())
+
+	net := peertest.NewNetwork(clock.System, 1)
+	_, askOther := c.withoutSockets(1, peertest.NewNetwork(clock.System, 1))
+	net.Join(1, func(req kmsg.Request, answer func(kmsg.Response)) {
+		answer(askOther("node", handlers.Controllers, req))
+	})
+	empty, ask := c.withoutSockets(2, net)
+	admits := func(user string) bool {
+		return ask(user, handlers.Controllers, &protocol.RaftMessagesRequest{From: 1}).(*protocol.RaftMessagesResponse).ErrorCode == 0
+	}
+	if admits("stranger") {
+		t.Error("a stranger is admitted before another controller has answered")
+	}
+	empty.Start()
+	waitFor(t, "the other controller's user to be admitted", func() bool { return admits("node") })
+	if admits("stranger") {
+		t.Error("a stranger is admitted after another controller has answered")
+	}
+}
+
+// TestControllerMissedACLsOfItsPeers: nodes with users of their own form a cluster without being super users. One is down
+// while the others get new users, and then loses its disk.
+func TestControllerMissedACLsOfItsPeers(t *testing.T) {
+	login := func(user string) []string {
+		return []string{"sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required username="` + user +
+			`" password="p" user_old1="p" user_old2="p" user_old3="p" user_new1="p" user_new2="p";`}
+	}
+	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3), slices.Concat(openACLs, login("old%d"), []string{
+		"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms", "PLAIN",
+		"super.users", "User:ANONYMOUS",
+	})...)
+	c.start(1, 2, 3)
+	admin, action := kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpClusterAction}
+	allowOnCluster(t, admin, action, "User:old1", "User:old2", "User:old3")
+	awaitMetadata(t, c.nodes)
+	c.stop(3)
+	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), action, "User:new1", "User:new2")
+	c.stop(2, 1)
+	c.set(1, login("new1")...)
+	c.set(2, login("new2")...)
+	c.start(1, 3)
+
+	c.start(2)
+	c.stop(3)
+	c.set(3, "log.dirs", t.TempDir(), "allow.everyone.if.no.acl.found", "false")
+	c.start(3)
+}
+
 // TestAuthorizationBeforeMetadataIsCurrent: a node that has not found its quorum yet serves only
 // super users, but takes messages of the quorum from users with ClusterAction in its own log.
 func TestAuthorizationBeforeMetadataIsCurrent(t *testing.T) {
@@ -142,25 +221,7 @@ func TestAuthorizationBeforeMetadataIsCurrent(t *testing.T) {
 	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpAll}, "User:node")
 	c.stop(1)
 
-	node, err := NewNode(c.config(1), Environment{
-		Do:          func(_ int64, f func()) { go f() },
-		Peers:       func(func(peer.Node, string)) peer.Client { return peertest.NewNetwork(clock.System, 1).Join(1, nil) },
-		Connections: quota.NewConnections(), Configure: func(*configs.Network) {}, Clock: clock.System, Executor: serial.New, Random: rand.Reader,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := node.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
-	ask := func(user string, from handlers.Audience, req kmsg.Request) kmsg.Response {
-		answer := make(chan kmsg.Response, 1)
-		who := &handlers.Client{From: from, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Principal: protocol.Principal{Type: "User", Name: user}}
-		node.Requests().Serve(req, who, func(resp kmsg.Response) { answer <- resp })
-		return <-answer
-	}
+	_, ask := c.withoutSockets(1, peertest.NewNetwork(clock.System, 1))
 	const denied = int16(protocol.ClusterAuthorizationFailed)
 	describe := &kmsg.DescribeACLsRequest{Version: 3, ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}
 	for user, want := range map[string]struct{ raft, others int16 }{"ANONYMOUS": {0, 0}, "node": {0, denied}, "stranger": {denied, denied}} {

@@ -102,9 +102,18 @@ type RaftMessagesResponse struct {
 	Messages  [][]byte
 	// Holds says that the sender has metadata.
 	Holds bool
-
-	UnknownTags kmsg.Tags
+	// MaxRequestBytes is the sender's socket.request.max.bytes, 0 if it does not say. Tagged.
+	MaxRequestBytes int32
+	// ClusterACLs answers a request with Ask: a metadata batch with the sender's ACLs for the cluster
+	// resource. Its base offset is that of the sender's metadata. Tagged, and may be nil.
+	ClusterACLs []byte
 }
+
+// The tagged fields of RaftMessagesResponse.
+const (
+	tagMaxRequestBytes = iota
+	tagClusterACLs
+)
 
 // Key implements kmsg.Response.
 func (*RaftMessagesResponse) Key() int16 { return KeyRaftMessages }
@@ -127,14 +136,29 @@ func (*RaftMessagesResponse) RequestKind() kmsg.Request { return &RaftMessagesRe
 // AppendTo implements kmsg.Response.
 func (r *RaftMessagesResponse) AppendTo(dst []byte) []byte {
 	dst = appendMessages(kbin.AppendInt16(dst, r.ErrorCode), r.Messages)
-	return appendTags(kbin.AppendBool(dst, r.Holds), &r.UnknownTags)
+	var tags kmsg.Tags
+	if r.MaxRequestBytes != 0 {
+		tags.Set(tagMaxRequestBytes, kbin.AppendInt32(nil, r.MaxRequestBytes))
+	}
+	if r.ClusterACLs != nil {
+		tags.Set(tagClusterACLs, r.ClusterACLs)
+	}
+	return appendTags(kbin.AppendBool(dst, r.Holds), &tags)
 }
 
 // ReadFrom implements kmsg.Response. Messages refer to src.
 func (r *RaftMessagesResponse) ReadFrom(src []byte) error {
 	b := kbin.Reader{Src: src}
 	*r = RaftMessagesResponse{ErrorCode: b.Int16(), Messages: readMessages(&b), Holds: b.Bool()}
-	r.UnknownTags = kmsg.ReadTags(&b)
+	tags := kmsg.ReadTags(&b)
+	tags.Each(func(tag uint32, value []byte) {
+		switch tag {
+		case tagMaxRequestBytes:
+			r.MaxRequestBytes = (&kbin.Reader{Src: value}).Int32()
+		case tagClusterACLs:
+			r.ClusterACLs = value
+		}
+	})
 	return b.Complete()
 }
 

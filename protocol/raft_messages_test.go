@@ -28,7 +28,7 @@ func TestRaftMessages(t *testing.T) {
 		t.Error(diff)
 	}
 
-	resp := &RaftMessagesResponse{ErrorCode: 104, Messages: [][]byte{{7}}}
+	resp := &RaftMessagesResponse{ErrorCode: 104, Messages: [][]byte{{7}}, MaxRequestBytes: 4000, ClusterACLs: []byte{8}}
 	again := req.ResponseKind()
 	if err := again.ReadFrom(resp.AppendTo(nil)); err != nil {
 		t.Fatal(err)

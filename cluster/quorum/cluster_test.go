@@ -2,6 +2,7 @@ package quorum_test
 
 import (
 	"bytes"
+	"cmp"
 	"container/heap"
 	"errors"
 	"fmt"
@@ -93,6 +94,7 @@ type testNode struct {
 	id         int32
 	voters     []quorum.Member
 	autoJoin   bool
+	dedicated  bool
 	partitions bool // it has partitions at its start
 	tailCut    bool // its log was cut at its start
 	fs         vfs.FS
@@ -109,21 +111,44 @@ type testNode struct {
 	image     *metadata.MetadataImage
 	snapshots int64 // bytes between them; 0 is the default
 	current   bool
-	last      struct { // what LastLeader said
+	// maxMessage, unless 0, replaces that of the world for this node.
+	maxMessage int
+	// appendTime is how long a write to the log takes. The node does nothing else until busyUntil.
+	appendTime time.Duration
+	busyUntil  time.Time
+	last       struct { // what LastLeader said
 		id    int32
 		heard time.Time
 	}
 }
 
-func (n *testNode) Now() time.Time { return n.w.now }
+func (n *testNode) Now() time.Time { return n.w.now.Add(n.busy()) }
+
+func (n *testNode) busy() time.Duration { return max(0, n.busyUntil.Sub(n.w.now)) }
+
+// slowLog is a node's log with its appendTime.
+type slowLog struct {
+	*quorumtest.Log
+	n *testNode
+}
+
+func (l slowLog) Append(batches []byte) error {
+	l.n.busyUntil = l.n.Now().Add(l.n.appendTime)
+	return l.Log.Append(batches)
+}
 
 func (n *testNode) AfterFunc(d time.Duration, f func()) func() {
 	life := n.life
-	e := n.w.after(d, func() {
-		if n.life == life {
+	var e *event
+	var run func()
+	run = func() {
+		if n.busy() > 0 {
+			e = n.w.after(n.busy(), run)
+		} else if n.life == life {
 			f()
 		}
-	})
+	}
+	e = n.w.after(n.busy()+d, run)
 	return func() { e.run = nil }
 }
 
@@ -199,12 +224,12 @@ func (n *testNode) start() {
 	}
 	n.q, err = quorum.Open(quorum.Config{
 		Self: quorum.Member{ID: n.id, Directory: n.directory, Host: fmt.Sprint("c", n.id), Port: 9093}, Voters: n.voters, Addresses: n.addresses(),
-		Log: n.log, FS: n.fs, StatePath: "/d/quorum", Dir: "/d", Clock: n, Executor: n, Background: n, Random: n,
+		Log: slowLog{n.log, n}, FS: n.fs, StatePath: "/d/quorum", Dir: "/d", Clock: n, Executor: n, Background: n, Random: n,
 		Image: func() *metadata.MetadataImage { return n.image }, Restored: n.restored,
 		Snapshots:  snapshots.Policy{Bytes: n.snapshots, RetentionBytes: 2 * n.snapshots},
 		Partitions: n.partitions, TailCut: n.tailCut, AutoJoin: n.autoJoin, LeaderTimeout: n.w.timeout, Changed: func() {},
-		MaxMessageBytes: n.w.maxMessage,
-		Send:            n.send, Committed: n.committed, Logger: slog.New(slog.DiscardHandler),
+		MaxMessageBytes: cmp.Or(n.maxMessage, n.w.maxMessage), Dedicated: n.dedicated,
+		Send: n.send, Committed: n.committed, Logger: slog.New(slog.DiscardHandler),
 		Suggest: func(c quorum.Change) { n.proposeChange(c, func(error, error) {}) },
 		Leading: func(epoch int32) {
 			if other, ok := n.w.leaders[epoch]; ok && other != n.id {
@@ -290,12 +315,13 @@ func (n *testNode) send(to quorum.Member, m quorum.Message) {
 	m.Holds = n.log.End() > 0
 	delay := n.w.delay + time.Duration(200+n.w.rnd.IntN(2000))*time.Microsecond
 	if n.w.maxMessage > 0 {
-		if delay = time.Millisecond; len(bytes.Join(m.Raft, nil)) > n.w.maxMessage {
+		if delay = time.Millisecond; len(bytes.Join(m.Raft, nil)) > cmp.Or(other.maxMessage, n.w.maxMessage) {
 			return
 		}
 	}
-	n.w.after(delay, func() {
+	n.w.after(n.busy()+delay, func() {
 		if other.up && other.life == life {
+			n.q.SetLimit(other.id, other.maxMessage) // as every response does
 			if n.id%2 == 0 {
 				other.q.Receive(m, nil)
 				return

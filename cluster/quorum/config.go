@@ -57,6 +57,8 @@ type Config struct {
 	Addresses []Member
 	// AutoJoin has this controller ask for a vote by itself.
 	AutoJoin bool
+	// Dedicated says that this node does not register as a broker.
+	Dedicated bool
 	// Partitions says that this node has partitions of a cluster: it does not agree to begin another one.
 	Partitions bool
 	// TailCut says that recovery has cut off the end of Log, which may have held confirmed entries.
@@ -71,8 +73,8 @@ type Config struct {
 
 	// Send takes messages to another controller, in order, or loses them.
 	Send func(to Member, m Message)
-	// MaxMessageBytes is the size of the largest request that the other controllers read
-	// (socket.request.max.bytes). Default 100 MiB.
+	// MaxMessageBytes is the size of the largest request that another controller reads
+	// (socket.request.max.bytes), until Quorum.SetLimit says otherwise. Default 100 MiB.
 	MaxMessageBytes int
 	// Suggest asks for a call of Change among the changes of the metadata. It runs on the executor.
 	Suggest func(Change)

@@ -85,7 +85,8 @@ func (q *Quorum) turn() {
 		spread = q.electionTime()
 		wait = spread
 	}
-	if !heard && !q.votes || q.outdated() || q.cfg.AutoJoin && !q.votes {
+	// A controller that is not current may refuse the leader until it has asked for the newest ACLs.
+	if !heard && (!q.votes || !q.current) || q.outdated() || q.cfg.AutoJoin && !q.votes {
 		q.join()
 	}
 	q.after(wait + q.randomUpTo(spread))
@@ -160,6 +161,14 @@ func (q *Quorum) heardFromLeader() bool {
 	// What a leader sent before its connection was closed may arrive after that.
 	return q.role.leader != NoLeader && q.timing.heard.Sub(q.timing.gone) > leaderGoneDelay &&
 		q.cfg.Clock.Now().Sub(q.timing.heard) < q.cfg.LeaderTimeout
+}
+
+// stillHeard restarts the election timeout if the node is the leader. The time that this voter needs to
+// receive, write and apply a large batch is not silence of the leader, whose heartbeats wait behind it.
+func (q *Quorum) stillHeard(node int32) {
+	if node == q.role.leader {
+		q.timing.heard = q.cfg.Clock.Now()
+	}
 }
 
 // Disconnected tells that a connection with another node was closed. If that one led, its place is

@@ -17,3 +17,20 @@ func TestDistantVotersElect(t *testing.T) {
 		}
 	}
 }
+
+// TestSlowWriteIsNoSilence: the time that a voter needs to write a large batch does not count against the leader.
+func TestSlowWriteIsNoSilence(t *testing.T) {
+	for seed := range uint64(30) {
+		w := formed(t, seed, 3)
+		w.run(time.Duration(w.rnd.IntN(1000))*time.Millisecond, nil)
+		for _, n := range w.nodes {
+			n.appendTime = 800 * time.Millisecond
+		}
+		l, epoch := w.leader(), w.leader().leading
+		l.appendTime += 100 * time.Millisecond
+		l.propose(record("large"), func(int64, error) {})
+		if w.run(5*time.Second, nil); l.leading != epoch || l.value() != "large" {
+			t.Errorf("seed %d: the leader has not stayed: %+v", seed, l.q.Status())
+		}
+	}
+}

@@ -200,3 +200,44 @@ func TestSoleVoterWithBrokersLeadsOn(t *testing.T) {
 		t.Errorf("the voters are %+v", got)
 	}
 }
+
+// TestVoteLostBeforeAnyBroker: a log without registrations does not prove that its controller was alone.
+func TestVoteLostBeforeAnyBroker(t *testing.T) {
+	w := formed(t, 1, 3)
+	n := w.nodes[(w.leader().id+1)%3]
+	n.kill()
+	n.fs = vfs.NewMem()
+	n.start()
+	if w.run(0, nil); n.leading > 0 {
+		t.Fatal("the controller leads a cluster of its own")
+	}
+	if !w.run(10*time.Second, w.settled) {
+		t.Fatal("the voters did not come to agree")
+	}
+}
+
+// TestSoleControllerLeadsOn: a controller that was the only one keeps its cluster when its configuration names more voters.
+func TestSoleControllerLeadsOn(t *testing.T) {
+	for _, test := range []struct {
+		dedicated bool
+		brokers   []int32
+	}{{false, []int32{0}}, {true, nil}, {true, []int32{9}}} {
+		w := newWorld(t, 1, 1)
+		n := w.nodes[0]
+		n.dedicated = test.dedicated
+		n.start()
+		w.run(0, nil)
+		for _, id := range test.brokers {
+			n.propose([]metadata.Record{&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id}}}, func(int64, error) {})
+		}
+		w.run(0, nil)
+		n.kill()
+		n.voters = []quorum.Member{{ID: 0}, {ID: 1}, {ID: 2}}
+		w.add(n.voters)
+		w.add(n.voters)
+		n.start()
+		if w.run(0, nil); n.leading != 2 {
+			t.Errorf("%+v: leads in epoch %d", test, n.leading)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
@@ -18,8 +19,16 @@ const fragmentHeaderBytes = 13
 // envelopeBytes is more than a request needs around its raft messages.
 const envelopeBytes = 1 << 10
 
-// room is how many bytes of raft messages fit into one Message.
-func (q *Quorum) room() int { return max(q.cfg.MaxMessageBytes-envelopeBytes, envelopeBytes) }
+// SetLimit records the size of the largest request that another controller reads; 0 means that it has not
+// said so. It may be called from any goroutine.
+func (q *Quorum) SetLimit(node int32, bytes int) { q.limits.Store(node, bytes) }
+
+// room is how many bytes of raft messages fit into one Message for a node.
+func (q *Quorum) room(node int32) int {
+	stored, _ := q.limits.Load(node)
+	limit, _ := stored.(int)
+	return max(cmp.Or(limit, q.cfg.MaxMessageBytes)-envelopeBytes, envelopeBytes)
+}
 
 // wireBytes is at least what raft messages take in a request, with their lengths.
 func wireBytes(raft [][]byte) (n int) {
@@ -31,12 +40,13 @@ func wireBytes(raft [][]byte) (n int) {
 
 // transmit sends m, in several parts if it is too large.
 func (q *Quorum) transmit(to Member, m Message) {
-	if wireBytes(m.Raft) <= q.room() {
+	room := q.room(to.ID)
+	if wireBytes(m.Raft) <= room {
 		q.cfg.Send(to, m)
 		return
 	}
 	for _, whole := range m.Raft {
-		for _, part := range fragments(whole, q.room()) {
+		for _, part := range fragments(whole, room) {
 			q.cfg.Send(to, Message{From: m.From, Empty: m.Empty, Raft: [][]byte{part}})
 		}
 	}

@@ -18,17 +18,26 @@ type joining struct {
 	forgot uint64         // the term whose leader counts on entries that are not here
 }
 
-// hadCompany reports whether a log without a vote knows of other nodes. Then the vote was lost. A node alone writes none,
-// and leads on, whatever the configuration says now.
-func (q *Quorum) hadCompany() (yes bool, err error) {
+// hadCompany reports whether a log without a state file may be that of a quorum of several. Then the vote
+// was lost. A combined node that is alone writes no such file, and leads on, whatever the configuration
+// says now. Its log shows that: it is the only broker there, or the only controller of a snapshot.
+func (q *Quorum) hadCompany() (bool, error) {
 	if len(q.cfg.Voters)+len(q.cfg.Addresses) == 1 {
 		return false, nil
 	}
-	if n := q.saved.newest; n != nil && len(n.Members) > 1 {
+	n := q.saved.newest
+	if n != nil && len(n.Members) > 1 {
 		return true, nil
 	}
-	err = q.store.batches(q.store.base+1, q.store.last(), func(c metadata.Committed) { yes = yes || q.registersAnother(c) })
-	return yes, err
+	self, others := n != nil, false
+	err := q.store.batches(q.store.base+1, q.store.last(), func(c metadata.Committed) {
+		for _, r := range c.Records {
+			if b, ok := r.(*metadata.RegisterBrokerRecord); ok {
+				self, others = self || b.ID == q.cfg.Self.ID, others || b.ID != q.cfg.Self.ID
+			}
+		}
+	})
+	return others || !self, err
 }
 
 // registersAnother reports whether a batch registers another node as a broker.
@@ -39,10 +48,10 @@ func (q *Quorum) registersAnother(c metadata.Committed) bool {
 	})
 }
 
-// noteCompany makes a sole controller write its state when it gets its first broker. Without the file,
-// hadCompany would take that broker for a sign of a lost vote.
+// noteCompany makes a sole controller write its state when it gets its first broker, or at once if it is
+// dedicated. Without the file, hadCompany would take its log for that of a controller that lost its vote.
 func (q *Quorum) noteCompany(c metadata.Committed) {
-	if q.hasStateFile || !q.solitary() || !q.registersAnother(c) {
+	if q.hasStateFile || !q.solitary() || !q.cfg.Dedicated && !q.registersAnother(c) {
 		return
 	}
 	err := q.state.write(q.cfg.FS, q.cfg.StatePath)

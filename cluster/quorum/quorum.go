@@ -48,6 +48,7 @@ type Quorum struct {
 	cfg       Config
 	status    atomic.Pointer[Status]
 	impostors impostors
+	limits    sync.Map // by node id, the bytes that SetLimit was told
 
 	mu        sync.Mutex
 	proposals []*proposal // that raft has not got yet; guarded by mu
@@ -311,6 +312,7 @@ func (q *Quorum) receive(m Message) {
 	for _, b := range m.Raft {
 		b, whole := q.arriving.add(b)
 		if !whole {
+			q.stillHeard(m.From)
 			continue
 		}
 		var r pb.Message
@@ -348,6 +350,9 @@ func (q *Quorum) step(m *pb.Message) {
 		q.cfg.Logger.Debug("message between controllers ignored", "from", nodeID(m.GetFrom()), "type", m.GetType().String(), "err", err)
 	}
 	q.work()
+	if t := m.GetType(); (t == pb.MsgApp || t == pb.MsgHeartbeat || t == pb.MsgSnap) && m.GetTerm() == q.state.Term {
+		q.stillHeard(nodeID(m.GetFrom()))
+	}
 	if m.GetType() == pb.MsgVote && m.GetTerm() == q.state.Term && m.GetFrom() == q.state.Vote {
 		q.awaitCandidate()
 	}
@@ -457,7 +462,7 @@ func (q *Quorum) send(messages []*pb.Message) {
 			}
 			m.Raft = append(m.Raft, b)
 		}
-		if nodeID(to) == q.answering && !m.Empty && wireBytes(q.answer)+wireBytes(m.Raft) <= q.room() {
+		if nodeID(to) == q.answering && !m.Empty && wireBytes(q.answer)+wireBytes(m.Raft) <= q.room(nodeID(to)) {
 			q.answer = append(q.answer, m.Raft...)
 		} else {
 			q.transmit(q.member(nodeID(to)), m)

@@ -95,3 +95,17 @@ func TestLargerThanARequest(t *testing.T) {
 		t.Errorf("%+v after %d snapshots and %d elections", behind.q.Status(), w.restored, len(w.leaders))
 	}
 }
+
+// TestVoterWithLowerLimit: fragments fit the limit of the voter that reads them.
+func TestVoterWithLowerLimit(t *testing.T) {
+	w := formed(t, 3, 3)
+	w.maxMessage = 100 << 20
+	small := w.nodes[(w.leader().id+1)%3]
+	small.kill()
+	small.maxMessage = 4000
+	small.start()
+	w.propose(strings.Repeat("a", 20_000))
+	if !w.run(10*time.Second, w.settled) {
+		t.Errorf("the voter has not caught up: %+v", small.q.Status())
+	}
+}
