@@ -3,6 +3,8 @@ package quorum_test
 import (
 	"testing"
 	"time"
+
+	"kserver/cluster/quorum"
 )
 
 // TestDistantVotersElect: an election ends although a round trip takes longer than the time that
@@ -32,5 +34,23 @@ func TestSlowWriteIsNoSilence(t *testing.T) {
 		if w.run(5*time.Second, nil); l.leading != epoch || l.value() != "large" {
 			t.Errorf("seed %d: the leader has not stayed: %+v", seed, l.q.Status())
 		}
+	}
+}
+
+// TestDistantFollowerCatchesUp: a follower that is always one round trip behind a growing log may become a voter.
+func TestDistantFollowerCatchesUp(t *testing.T) {
+	w := formed(t, 1, 1)
+	n := w.add(nil)
+	n.start()
+	if !w.run(10*time.Second, n.caughtUp) {
+		t.Fatal("the follower does not join")
+	}
+	w.delay = 200 * time.Millisecond
+	for range 100 {
+		w.leader().propose(record("x"), func(int64, error) {})
+		w.run(50*time.Millisecond, nil)
+	}
+	if err := w.change(quorum.Change{Kind: quorum.AddVoter, Member: n.voter()}); err != nil {
+		t.Error(err)
 	}
 }

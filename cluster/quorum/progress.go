@@ -11,7 +11,7 @@ type progress struct {
 	heard time.Time // its last message
 	gone  bool      // its connection was closed since
 	holds time.Time // the last message that said that it has metadata
-	// While this controller leads: the last answer, this one's last entry at that time, and the last
+	// While this controller leads: an earlier answer, this one's last entry at that time, and the last
 	// time at which the other had all that this one had.
 	answered time.Time
 	last     uint64
@@ -35,8 +35,8 @@ func (q *Quorum) heardFrom(id int32) *progress {
 	return p
 }
 
-// answered notes how far another controller is. It has caught up when it has what this leader had at the
-// answer before (KIP-836).
+// answered notes how far another controller is. It has caught up when it has what this leader had at an
+// earlier answer (KIP-836).
 func (q *Quorum) answered(id int32) {
 	p, ok := q.node.Status().Progress[raftID(id)]
 	if !ok {
@@ -48,6 +48,8 @@ func (q *Quorum) answered(id int32) {
 		one.caughtUp = one.heard
 	case one.last > 0 && p.Match >= one.last:
 		one.caughtUp = one.answered
+	case one.last > 0 && one.last <= last:
+		return // a distant controller answers several times before it has that entry
 	}
 	one.answered, one.last = one.heard, last
 }
