@@ -51,7 +51,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		}
 		c.sessions.replaced[b.ID] = old.Incarnation
 	}
-	b.Fenced = b.ID != c.localBroker() || !alone(c.draft, b.ID)
+	b.Fenced = b.ID != c.localBroker() || !alone(c.draft, b.ID) || replicated(c.draft)
 	var epoch int64
 	answer := func(err error) {
 		if err != nil {
@@ -85,6 +85,16 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 // directory. If old comes back nevertheless, one of the two is a copy of the other, and the one that came last stays.
 func (c *Controller) restarted(old, b *metadata.Broker) bool {
 	return c.sessions.replaced[b.ID] != b.Incarnation && slices.ContainsFunc(b.LogDirs, func(dir metadata.UUID) bool { return slices.Contains(old.LogDirs, dir) })
+}
+
+// replicated reports whether any partition has several replicas, be they of brokers that are not registered.
+func replicated(image *metadata.MetadataImage) bool {
+	for t := range image.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) > 1 }) {
+			return true
+		}
+	}
+	return false
 }
 
 // alone reports whether no other broker is registered.

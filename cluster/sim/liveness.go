@@ -120,6 +120,9 @@ func (w *world) openTransactions() string {
 			return fmt.Sprintf("node %d lists %+v", m.id, r)
 		}
 		for _, r := range m.checked.replicas {
+			if r.known.lost && r.known.compacted && !r.Leadership().IsLeader {
+				continue // it need not equal its leader (see compareAtEnd), and ends what hangs once it leads
+			}
 			if open := r.Log().OpenTxns(); len(open) > 0 {
 				return fmt.Sprintf("%s on node %d has %+v", r.name, m.id, open)
 			}

@@ -103,9 +103,10 @@ func (m *machine) ifUp(do func()) bool {
 	return true
 }
 
-// troubled reports whether the node is down, is about to stop, or stands still in any part.
+// troubled reports whether the node is down, is about to stop, or has stood still in any part
+// within the last second: what follows from that may not be committed yet.
 func (m *machine) troubled() bool {
-	return !m.up() || m.leaving || m.doomed || m.stalled.After(m.w.Now())
+	return !m.up() || m.leaving || m.doomed || m.stalled.Add(time.Second).After(m.w.Now())
 }
 
 // serves reports whether clients may come.

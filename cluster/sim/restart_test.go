@@ -60,3 +60,26 @@ func TestLogWithoutTopicID(t *testing.T) {
 		t.Error(r.Err)
 	}
 }
+
+// TestLastRegisteredBroker: a broker leads in a new epoch after a restart also when the brokers of
+// the other replicas are unregistered. They may come back with records that it has lost.
+func TestLastRegisteredBroker(t *testing.T) {
+	r := simulate(Config{}, func(w *world) {
+		s := plainShape(2)
+		s.Roles, s.Replicas, s.MinISR = layout(0, 1, 1), 2, 1
+		w.begin(s)
+		w.createTopic(newTopic(topicName, 1, 2))
+		w.run(time.Second, nil)
+		w.machine(2).die(false)
+		w.machine(2).retired = true
+		w.unregister(w.machine(2))
+		w.run(time.Second, nil)
+		w.machine(1).crash(true)
+		w.expect("the node does not start", w.unrecovered)
+		w.produce(partition{topicName, 0}, true)
+		w.run(time.Second, nil)
+	})
+	if r.Err != nil {
+		t.Error(r.Err)
+	}
+}
