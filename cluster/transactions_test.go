@@ -5,12 +5,16 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // transact runs a transaction of a producer and returns the values it has sent.
@@ -144,27 +148,61 @@ func TestHangingTransactionEnds(t *testing.T) {
 	}
 }
 
-// A partition refuses a marker with an old epoch. If the producer has no transaction open there, the coordinator is told that
-// it is done with the partition.
+// A partition refuses a marker with an old epoch. The coordinator is told that it is done with the partition, unless
+// records of the marker's transaction may be open there.
 func TestLateMarkerIsDoneUnlessTransactionIsOpen(t *testing.T) {
 	b := startOn(t, vfs.NewMem())
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)
-	mark := func(epoch int16) protocol.ErrorCode {
-		req := kmsg.NewPtrWriteTxnMarkersRequest()
-		req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
-			ProducerID: 7, ProducerEpoch: epoch, Committed: true,
-			Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
-		}}
-		code := make(chan int16, 1)
-		b.txnLink.WriteMarkers(b.cfg.Broker.NodeID, req, func(resp *kmsg.WriteTxnMarkersResponse, _ error) {
-			code <- resp.Markers[0].Topics[0].Partitions[0].ErrorCode
-		})
-		return protocol.ErrorCode(<-code)
+	p, perr := b.replicas.Partition("t", 0)
+	if perr != nil {
+		t.Fatal(perr)
 	}
-	appendTxn(t, b, "t", 7, 0, false, "open")
-	got := []protocol.ErrorCode{mark(math.MinInt16), mark(2), mark(1)}
-	if want := []protocol.ErrorCode{protocol.InvalidProducerEpoch, protocol.None, protocol.None}; !slices.Equal(got, want) {
-		t.Errorf("markers get %v, want %v", got, want)
+	for i, c := range []struct {
+		why     string
+		records []int16 // the epochs of the producer's batches
+		ended   bool    // by a marker of the last of them
+		marker  int16
+		version int8
+		want    protocol.ErrorCode
+	}{
+		{"nothing is open", []int16{2}, true, 1, 1, protocol.None},
+		{"a later transaction is open", []int16{5}, false, 1, 1, protocol.None},
+		{"the next transaction is open", []int16{1}, false, 1, 2, protocol.None},
+		{"a later epoch has continued the transaction", []int16{1, 5}, false, 1, 1, protocol.InvalidProducerEpoch},
+		{"the next epoch has continued the transaction", []int16{0, 1}, false, 1, 2, protocol.InvalidProducerEpoch},
+		{"the epoch of the marker has overflowed", []int16{math.MaxInt16}, false, math.MinInt16, 2, protocol.InvalidProducerEpoch},
+	} {
+		id := int64(i)
+		commit := func(epoch int16) protocol.ErrorCode {
+			req := kmsg.NewPtrWriteTxnMarkersRequest()
+			req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
+				ProducerID: id, ProducerEpoch: epoch, Committed: true, TransactionVersion: c.version,
+				Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
+			}}
+			code := make(chan int16, 1)
+			b.txnLink.WriteMarkers(b.cfg.Broker.NodeID, req, func(resp *kmsg.WriteTxnMarkersResponse, _ error) {
+				code <- resp.Markers[0].Topics[0].Partitions[0].ErrorCode
+			})
+			return protocol.ErrorCode(<-code)
+		}
+		for _, epoch := range c.records {
+			build := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: id, Epoch: epoch}, Transactional: true})
+			build.Append(time.Now().UnixMilli(), nil, []byte("open"))
+			batch, err := build.Build()
+			if err == nil {
+				_, err = p.Append(batch, replica.AnyEpoch, false, engine.AppendOptions{})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if c.ended {
+			commit(slices.Max(c.records))
+		}
+		end := p.Log().LogEndOffset()
+		if got := commit(c.marker); got != c.want || p.Log().LogEndOffset() != end {
+			t.Errorf("%s: the marker gets %v, want %v; %d records are written", c.why, got, c.want, p.Log().LogEndOffset()-end)
+		}
 	}
 }

@@ -23,6 +23,9 @@ type Marker struct {
 	Version          int16 // of transactions, by which the end was decided
 }
 
+// bumpingTransactions is the first version of transactions whose markers have a later epoch than their records.
+const bumpingTransactions = 2
+
 // Markers writes transaction markers on the partitions that this broker leads. Its fields are set once, before use.
 type Markers struct {
 	Replicas *replica.Manager
@@ -168,11 +171,40 @@ func (w *writing) Reached(token int32, err error) {
 // refused settles a partition that did not take its marker. A coordinator repeats a commit marker until it succeeds, so one
 // that is refused for its epoch succeeds if there is nothing left for it to end. It may wait for the disk.
 func (w *writing) refused(token int32, code protocol.ErrorCode, p *replica.Partition, marker Marker) {
-	ofProducer := func(o engine.ProducerInfo) bool { return o.ProducerID == marker.ProducerID }
-	if code == protocol.InvalidProducerEpoch && w.fromCoordinator && !slices.ContainsFunc(p.Log().OpenTxns(), ofProducer) && p.Loaded() {
+	if code == protocol.InvalidProducerEpoch && w.fromCoordinator && marker.obsolete(p.Log()) && p.Loaded() {
 		code = protocol.None
 	}
 	w.settle(token, code)
+}
+
+// obsolete reports whether no record of the marker's transaction is open in a log: the producer has no
+// transaction there, or one that began later. A coordinator that has lost the end of its own log does
+// not know the later one, which Hanging aborts once the marker's transaction is complete.
+func (m Marker) obsolete(log *engine.Log) bool {
+	open := log.OpenTxns()
+	i := slices.IndexFunc(open, func(o engine.ProducerInfo) bool { return o.ProducerID == m.ProducerID })
+	if i < 0 {
+		return true
+	}
+	// The producer's latest epoch proves nothing: a later epoch can add records to an open transaction.
+	first := open[i].CurrentTxnStartOffset
+	info, err := log.Read(first, 1, log.LogEndOffset(), true)
+	if err != nil || info.Range == nil {
+		return false
+	}
+	defer info.Range.Release()
+	later := false
+	err = info.Range.Batches(func(b recordbatch.Batch, _ int) bool {
+		later = b.BaseOffset() == first && b.ProducerID() == m.ProducerID && m.precedes(b.ProducerEpoch())
+		return false
+	})
+	return later && err == nil
+}
+
+// precedes reports whether records of an epoch belong to a later transaction than the marker's. An
+// epoch that has overflowed precedes nothing.
+func (m Marker) precedes(epoch int16) bool {
+	return m.ProducerEpoch >= 0 && (epoch > m.ProducerEpoch || epoch == m.ProducerEpoch && m.Version >= bumpingTransactions)
 }
 
 // settle notes the outcome of one partition. The last one answers the request.
