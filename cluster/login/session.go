@@ -43,7 +43,7 @@ func (s *Session) Err() error { return s.err }
 // Principal is who the client is, once it has logged in.
 func (s *Session) Principal() protocol.Principal { return s.who }
 
-// MaxMessageBytes is the longest message before the first login.
+// MaxMessageBytes is the longest message of a login, if it is positive.
 func (s *Session) MaxMessageBytes() int { return s.listener.maxMessageBytes }
 
 // Mechanism is the name of the one of the last login, "" before the first.
@@ -108,6 +108,10 @@ func (s *Session) Next(message []byte) (answer []byte, lifetime time.Duration, r
 			return nil, 0, protocol.Errorf(protocol.IllegalSASLState, "SaslAuthenticate request received after successful authentication")
 		}
 		return nil, 0, s.refuse(protocol.IllegalSASLState, "SaslAuthenticate request received before SaslHandshake", "")
+	}
+	if most := s.MaxMessageBytes(); most > 0 && len(message) > most { // only the frames before the first login have this limit
+		text := fmt.Sprintf("The SASL message has %d bytes, more than sasl.server.max.receive.size.", len(message))
+		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, text, text)
 	}
 	answer, who, err := s.exchange.Next(message)
 	switch {

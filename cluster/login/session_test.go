@@ -2,6 +2,8 @@ package login
 
 import (
 	"errors"
+	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -124,5 +126,27 @@ func TestSessionsEnd(t *testing.T) {
 	want := "SASL mechanism 'SCRAM-SHA-256' requested by client is not supported for re-authentication of mechanism 'PLAIN'"
 	if _, refusal := login(s, sasl.ScramSHA256, "n,,n=alice,r=x"); refusal == nil || refusal.Message != want {
 		t.Error(refusal)
+	}
+}
+
+// The frames of a client that has logged in may be long, but the messages of its next login may not.
+func TestReauthenticationBoundsMessages(t *testing.T) {
+	clock := time.Unix(1e9, 0)
+	s := newSession(t, &clock, time.Minute)
+	s.Begin(sasl.Plain, false)
+	if _, _, refusal := s.Next([]byte("\x00alice\x00a")); refusal != nil {
+		t.Fatal(refusal)
+	}
+	s.Begin(sasl.Plain, false)
+	message := make([]byte, 1<<20)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, _, refusal := s.Next(message)
+	runtime.ReadMemStats(&after)
+	if refusal == nil || !strings.Contains(refusal.Message, "sasl.server.max.receive.size") || !errors.Is(s.Err(), ErrRefused) {
+		t.Error(refusal, s.Err())
+	}
+	if n := after.TotalAlloc - before.TotalAlloc; n > uint64(len(message)) {
+		t.Errorf("a message of %d bytes took %d", len(message), n)
 	}
 }

@@ -34,9 +34,9 @@ func NewPlain(p Passwords) Exchange { return plainServer{p} }
 
 // Next implements Exchange. Its texts are Kafka's.
 func (s plainServer) Next(message []byte) ([]byte, *Identity, error) {
-	parts := bytes.Split(message, []byte{0})
+	parts := bytes.SplitN(message, []byte{0}, 4)
 	if len(parts) != 3 {
-		return nil, nil, tell("Invalid SASL/PLAIN response: expected 3 tokens, got %d", min(len(parts), 4))
+		return nil, nil, tell("Invalid SASL/PLAIN response: expected 3 tokens, got %d", len(parts))
 	}
 	authzid, user, password := parts[0], parts[1], parts[2]
 	switch {
