@@ -31,6 +31,15 @@ type Event struct {
 	Result string `json:"result"`
 }
 
+// room is how much of a capacity the event may use. Any client can cause failures at will, so they leave
+// a quarter of it to successes.
+func (e *Event) room(capacity int) int {
+	if e.Result == "NONE" {
+		return capacity
+	}
+	return capacity * 3 / 4
+}
+
 // line is an event as it is written.
 type line struct {
 	Time time.Time `json:"time"`
@@ -87,7 +96,7 @@ func (l *Log) Record(e Event) {
 	case known:
 		l.recent[e]++
 		return
-	case len(l.recent) >= mostKinds:
+	case len(l.recent) >= e.room(mostKinds):
 		l.missing++
 		return
 	}
@@ -120,16 +129,16 @@ func (l *Log) forget() {
 
 // write puts a line into the queue.
 func (l *Log) write(e Event, repeated int) {
+	if len(l.lines) >= e.room(mostLines) {
+		l.missing += 1 + repeated
+		return
+	}
 	b, err := json.Marshal(line{l.clock.Now().UTC(), e, repeated, l.missing})
 	if err != nil {
 		panic("audit: " + err.Error()) // strings and numbers only
 	}
-	select {
-	case l.lines <- append(b, '\n'):
-		l.missing = 0
-	default:
-		l.missing += 1 + repeated
-	}
+	l.lines <- append(b, '\n') // does not block: every sender holds l.mu
+	l.missing = 0
 }
 
 // Close returns when all lines are written.

@@ -125,3 +125,23 @@ func TestFileBeginsAnew(t *testing.T) {
 		t.Errorf("%d messages: %s", n, log.String())
 	}
 }
+
+// One request without any permission can name thousands of topics. Its refusals must not hide what others do.
+func TestRefusalsLeaveRoomForSuccesses(t *testing.T) {
+	written := make(chan struct{})
+	var text strings.Builder
+	l := New(clock.NewManual(time.Unix(1_000_000, 0)), func(b []byte) {
+		<-written // the disk is slow
+		text.Write(b)
+	})
+	for i := range 2 * mostKinds {
+		l.Record(Event{Event: Refusal, Resource: fmt.Sprint(i), Result: "TOPIC_AUTHORIZATION_FAILED"})
+	}
+	l.Record(Event{Event: Login, Principal: "User:admin", Result: "NONE"})
+	l.Record(Event{Event: Change, Principal: "User:admin", Request: "DeleteTopics", Result: "NONE"})
+	close(written)
+	l.Close()
+	if n := strings.Count(text.String(), "User:admin"); n != 2 {
+		t.Errorf("%d lines for a login and a change", n)
+	}
+}
