@@ -169,7 +169,7 @@ func checkStreamsGroupDescribe(r *Request, req *kmsg.StreamsGroupDescribeRequest
 			if g.Topology != nil {
 				for i := range g.Topology.Subtopologies {
 					s := &g.Topology.Subtopologies[i]
-					names = slices.Concat(names, s.SourceTopics, s.RepartitionSinkTopics)
+					names = append(append(names, s.SourceTopics...), s.RepartitionSinkTopics...)
 					for _, t := range slices.Concat(s.RepartitionSourceTopics, s.StateChangelogTopics) {
 						names = append(names, t.Topic)
 					}

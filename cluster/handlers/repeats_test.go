@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -105,5 +106,29 @@ func TestNoFetchSessionWithoutPermission(t *testing.T) {
 	b.Authorizer.SuperUsers = []acl.Principal{{Type: protocol.Anonymous.Type, Name: protocol.Anonymous.Name}}
 	if fetch(7, "secret").SessionID == 0 {
 		t.Error("no session for a follower with ClusterAction")
+	}
+}
+
+func TestAuthorizingATopologyIsLinear(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	const n = 5000
+	topology := &kmsg.StreamsGroupDescribeResponseGroupTopology{
+		Subtopologies: slices.Repeat([]kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{{SourceTopics: []string{"open"}}}, n),
+	}
+	topology.Subtopologies[n-1].SourceTopics = []string{"secret"}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	req := &kmsg.StreamsGroupDescribeRequest{Groups: []string{"g"}}
+	resp := authorized[*kmsg.StreamsGroupDescribeResponse](t, b, req, 0, func(_ *Broker, r *Request) {
+		if r.Decode(new(kmsg.StreamsGroupDescribeRequest)) {
+			r.Reply(&kmsg.StreamsGroupDescribeResponse{Groups: []kmsg.StreamsGroupDescribeResponseGroup{{Group: "g", Topology: topology}}})
+		}
+	})
+	runtime.ReadMemStats(&after)
+	if code := protocol.ErrorCode(resp.Groups[0].ErrorCode); code != refusedTopic {
+		t.Error(code)
+	}
+	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 2000*n {
+		t.Errorf("%d subtopologies took %d bytes", n, bytes)
 	}
 }
