@@ -16,17 +16,24 @@ func handle33AlterConfigs(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
+	resources := replaced(&req)
+	alterConfigs(b, r, resources, req.ValidateOnly, func() { r.Reply(replacedAnswer(resources)) })
+}
+
+func replaced(req *kmsg.AlterConfigsRequest) []alteredResource {
 	resources := make([]alteredResource, len(req.Resources))
 	for i := range req.Resources {
 		resources[i] = replacedResource(&req.Resources[i])
 	}
-	alterConfigs(b, r, resources, req.ValidateOnly, func() {
-		resp := kmsg.NewPtrAlterConfigsResponse()
-		for i := range resources {
-			resp.Resources = append(resp.Resources, replacedResult(&resources[i]))
-		}
-		r.Reply(resp)
-	})
+	return resources
+}
+
+func replacedAnswer(resources []alteredResource) kmsg.Response {
+	resp := kmsg.NewPtrAlterConfigsResponse()
+	for i := range resources {
+		resp.Resources = append(resp.Resources, replacedResult(&resources[i]))
+	}
+	return resp
 }
 
 func replacedResource(rr *kmsg.AlterConfigsRequestResource) alteredResource {

@@ -1,10 +1,6 @@
 package handlers
 
-import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kserver/protocol"
-)
+import "github.com/twmb/franz-go/pkg/kmsg"
 
 // IncrementalAlterConfigs (key 44), versions 0-1 (KIP-339).
 //
@@ -57,24 +53,4 @@ func changedResult(r *alteredResource) kmsg.IncrementalAlterConfigsResponseResou
 	out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(r.kind), r.name
 	out.ErrorCode, out.ErrorMessage = codeAndMessage(r.err)
 	return out
-}
-
-// refuseCertificates answers a request for the controller if it names certificates that this broker cannot use; then nothing of
-// it is changed. Who may not change them hears that from the controller.
-func refuseCertificates(b *Broker, r *Request, req *kmsg.IncrementalAlterConfigsRequest) bool {
-	resources := incrementallyAltered(req)
-	own := r.ownCertificates(b, resources)
-	if own == nil {
-		return false
-	}
-	if own.err = own.checkCertificates(b); own.err == nil {
-		return false
-	}
-	for i := range resources {
-		if resources[i].err == nil {
-			resources[i].err = protocol.Errorf(protocol.InvalidRequest, "Not changed, because the request names certificates that cannot be used.")
-		}
-	}
-	r.Reply(incrementalAnswer(resources))
-	return true
 }

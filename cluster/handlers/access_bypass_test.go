@@ -316,3 +316,24 @@ func TestEnvelopeWithMalformedRequestIsAnswered(t *testing.T) {
 		t.Errorf("error %d", resp.ErrorCode)
 	}
 }
+
+// Only the broker has the files of its certificates, so it tries them before it forwards either kind of request.
+func TestForwardingRefusesUnusableCertificates(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	b.Authorizer, b.Control = nil, following{b.Control}
+	b.CheckSecurity = func(map[string]configs.Security) error { return errors.New("no such file") }
+	const broker, key = kmsg.ConfigResourceTypeBroker, "listener.name.plaintext.ssl.keystore.location"
+	for _, req := range []kmsg.Request{
+		&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{
+			{ResourceType: broker, ResourceName: "1", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: key, Value: new("x")}}},
+		}},
+		&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+			{ResourceType: broker, ResourceName: "1", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: new("x")}}},
+		}},
+	} {
+		resp := authorized[kmsg.Response](t, b, req, 1, nil)
+		if code := firstError(reflect.ValueOf(resp).Elem()); code != protocol.InvalidRequest {
+			t.Errorf("%T was forwarded: %v", req, code)
+		}
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"kserver/cluster/configs"
 	"kserver/cluster/controller"
 	"kserver/cluster/metadata"
@@ -107,6 +109,33 @@ func (r *alteredResource) checkCertificates(b *Broker) *protocol.Error {
 		return protocol.Errorf(protocol.InvalidRequest, "Validation of dynamic config update of SSLFactory failed: %s", err)
 	}
 	return nil
+}
+
+// refuseCertificates returns the response to a request that names certificates which this broker cannot
+// use, and nil for a request that may be forwarded. The controller refuses a client without permission.
+func refuseCertificates(b *Broker, r *Request, req kmsg.Request) kmsg.Response {
+	var resources []alteredResource
+	var answer func([]alteredResource) kmsg.Response
+	switch req := req.(type) {
+	case *kmsg.AlterConfigsRequest:
+		resources, answer = replaced(req), replacedAnswer
+	case *kmsg.IncrementalAlterConfigsRequest:
+		resources, answer = incrementallyAltered(req), incrementalAnswer
+	}
+	own := r.ownCertificates(b, resources)
+	if own == nil {
+		return nil
+	}
+	if own.err = own.checkCertificates(b); own.err == nil {
+		return nil
+	}
+	others := protocol.Errorf(protocol.InvalidRequest, "Not changed, because the request names certificates that cannot be used.")
+	for i := range resources {
+		if resources[i].err == nil {
+			resources[i].err = others
+		}
+	}
+	return answer(resources)
 }
 
 func (r *alteredResource) resource() metadata.ConfigResource {

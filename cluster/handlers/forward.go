@@ -18,7 +18,8 @@ func forward(b *Broker, r *Request) {
 	if !r.Decode(req) {
 		return
 	}
-	if alter, ok := req.(*kmsg.IncrementalAlterConfigsRequest); ok && refuseCertificates(b, r, alter) {
+	if refusal := refuseCertificates(b, r, req); refusal != nil {
+		r.Reply(refusal)
 		return
 	}
 	envelope := kmsg.NewPtrEnvelopeRequest()
