@@ -30,7 +30,7 @@ func (o *Observer) described(from peer.Node, r kmsg.Response) {
 		o.fail(fmt.Errorf("controller at %s: %w", from.Addr(), err))
 		return
 	}
-	o.found = true
+	o.clusterID = resp.ClusterID
 	o.asked-- // it may be the leader
 	o.ask()
 }
@@ -43,7 +43,7 @@ const maxFetchBytes = 1 << 20
 func (o *Observer) fetchRequest() *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 18
-	req.ReplicaState.ID = o.cfg.NodeID
+	req.ClusterID, req.ReplicaState.ID = new(o.clusterID), o.cfg.NodeID
 	req.MaxWaitMillis, req.MaxBytes = int32(o.cfg.Wait.Milliseconds()), maxFetchBytes
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = o.epoch, o.cfg.Log.End(), o.lastEpoch()

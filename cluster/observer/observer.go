@@ -35,7 +35,8 @@ type Observer struct {
 	highWatermark int64
 	// applied is the offset behind the last record that went to Committed or Restored.
 	applied int64
-	found   bool // Found was called
+	// clusterID is what Found accepted, "" before. Fetches carry it, so that other clusters refuse them.
+	clusterID string
 	// target is the high watermark when the leader was met first, -1 before; then Current is due.
 	target  int64
 	current bool
@@ -123,7 +124,7 @@ func (o *Observer) ask() {
 	wait := time.Duration(0)
 	answered := o.fetched
 	switch {
-	case !o.found:
+	case o.clusterID == "":
 		req, answered = clusterRequest(), o.described
 	case o.download != nil:
 		req, answered = o.snapshotRequest(), o.downloaded

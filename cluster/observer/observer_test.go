@@ -538,3 +538,27 @@ func TestDamagedSnapshot(t *testing.T) {
 	}
 	w.restart()
 }
+
+// TestAddressOfAnotherCluster: while its leader is away, the observer asks at an address where a controller of another
+// cluster answers. It takes neither a leader nor records from it.
+func TestAddressOfAnotherCluster(t *testing.T) {
+	w := newWorld(t, 1)
+	w.logs[1].add(t, 1, 1)
+	w.sources[1].Committed(1)
+	w.logs[2].add(t, 1, 1)
+	w.logs[2].add(t, 5, 1)
+	w.sources[2].ClusterID = func() string { return "other" }
+	w.sources[2].Leadership = func() Leadership { return Leadership{2, true, 5} }
+	w.sources[2].Committed(2)
+	w.start()
+	w.clock.Advance(time.Second)
+	w.network.Crash(1)
+	w.clock.Advance(time.Second)
+	w.serve(1)
+	w.logs[1].add(t, 1, 1)
+	w.sources[1].Committed(2)
+	w.clock.Advance(time.Second)
+	if want := w.logs[1].values(t, 2); !slices.Equal(w.got, want) || w.failed != nil {
+		t.Errorf("got %q, want %q; failed: %v", w.got, want, w.failed)
+	}
+}

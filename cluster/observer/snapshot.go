@@ -121,7 +121,7 @@ func (o *Observer) beginDownload(id metadata.SnapshotID) error {
 func (o *Observer) snapshotRequest() kmsg.Request {
 	req := kmsg.NewPtrFetchSnapshotRequest()
 	req.Version = 0
-	req.ReplicaID, req.MaxBytes = o.cfg.NodeID, maxFetchBytes
+	req.ClusterID, req.ReplicaID, req.MaxBytes = new(o.clusterID), o.cfg.NodeID, maxFetchBytes
 	p := kmsg.NewFetchSnapshotRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.Position = o.epoch, o.download.at
 	p.SnapshotID.EndOffset, p.SnapshotID.Epoch = o.download.EndOffset, o.download.Epoch
