@@ -116,7 +116,9 @@ type testNode struct {
 	// appendTime is how long a write to the log takes. The node does nothing else until busyUntil.
 	appendTime time.Duration
 	busyUntil  time.Time
-	last       struct { // what LastLeader said
+	// beforeReset, unless nil, is called before the log is emptied.
+	beforeReset func()
+	last        struct { // what LastLeader said
 		id    int32
 		heard time.Time
 	}
@@ -135,6 +137,13 @@ type slowLog struct {
 func (l slowLog) Append(batches []byte) error {
 	l.n.busyUntil = l.n.Now().Add(l.n.appendTime)
 	return l.Log.Append(batches)
+}
+
+func (l slowLog) BeginAnew(offset int64) error {
+	if l.n.beforeReset != nil {
+		l.n.beforeReset()
+	}
+	return l.Log.BeginAnew(offset)
 }
 
 func (n *testNode) AfterFunc(d time.Duration, f func()) func() {
@@ -215,12 +224,18 @@ func (n *testNode) newDisk() {
 
 func (n *testNode) start() {
 	n.w.t.Helper()
+	if err := n.open(); err != nil {
+		n.w.t.Fatal(err)
+	}
+	n.q.Start()
+}
+
+func (n *testNode) open() (err error) {
 	n.life++
 	n.up, n.applied, n.leading, n.current = true, 0, 0, false
 	n.image = metadata.NewImage("")
-	var err error
 	if err := n.fs.MkdirAll("/d"); err != nil {
-		n.w.t.Fatal(err)
+		return err
 	}
 	n.q, err = quorum.Open(quorum.Config{
 		Self: quorum.Member{ID: n.id, Directory: n.directory, Host: fmt.Sprint("c", n.id), Port: 9093}, Voters: n.voters, Addresses: n.addresses(),
@@ -242,10 +257,7 @@ func (n *testNode) start() {
 		Current:   func() { n.current = true },
 		Failed:    func(err error) { n.w.t.Fatalf("node %d: %v", n.id, err) },
 	})
-	if err != nil {
-		n.w.t.Fatal(err)
-	}
-	n.q.Start()
+	return err
 }
 
 // batch encodes records for an offset and an epoch.

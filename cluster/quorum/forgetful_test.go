@@ -1,6 +1,7 @@
 package quorum_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -239,5 +240,63 @@ func TestSoleControllerLeadsOn(t *testing.T) {
 		if w.run(0, nil); n.leading != 2 {
 			t.Errorf("%+v: leads in epoch %d", test, n.leading)
 		}
+	}
+}
+
+// TestNewDiskWaitsForCommitOfNewLeader: a leader that has just restarted does not know what is committed. A voter with a
+// new disk that meets it must not vote before it has all of that.
+func TestNewDiskWaitsForCommitOfNewLeader(t *testing.T) {
+	for seed := range uint64(5) {
+		w := formed(t, seed, 3)
+		has := w.leader()
+		replaced, lacks := w.nodes[(has.id+1)%3], w.nodes[(has.id+2)%3]
+		lacks.kill()
+		for range 40 { // more than one message carries
+			has.propose(record(strings.Repeat("x", 30_000)), func(int64, error) {})
+		}
+		w.run(100*time.Millisecond, nil)
+		committed := has.image.Version
+		has.kill()
+		replaced.kill()
+		replaced.newDisk()
+		w.heal()
+		w.run(5*time.Second, func() bool { return has.q.Status().Leader == has.id })
+		w.cut[[2]int32{has.id, lacks.id}] = true
+		w.run(time.Second, func() bool { return replaced.log.End() > 0 })
+		if s := replaced.q.Status(); s.LogEnd == 0 || s.Voting && s.LogEnd <= committed {
+			t.Errorf("seed %d: voting is %t with %d of %d committed records", seed, s.Voting, s.LogEnd, committed+1)
+		}
+		has.kill()
+		w.run(5*time.Second, nil) // the world fails if a new leader commits other records
+		w.heal()
+		if !w.run(10*time.Second, w.settled) {
+			t.Fatalf("seed %d: the voters did not come to agree", seed)
+		}
+	}
+}
+
+// TestOlderDiskWithLostEntry: the last entry on an older disk was never committed, and the leader has another in its place.
+func TestOlderDiskWithLostEntry(t *testing.T) {
+	w := formed(t, 1, 3)
+	n := w.leader()
+	for _, other := range w.nodes {
+		w.cut[[2]int32{n.id, other.id}] = true
+	}
+	n.propose(record("lost"), func(int64, error) {})
+	w.run(time.Millisecond, nil)
+	n.kill()
+	disk, log := n.fs, n.log
+	n.fs, n.log = vfs.NewMem(), &quorumtest.Log{}
+	w.heal()
+	if !w.run(10*time.Second, w.settled) {
+		t.Fatal("the voters did not come to agree")
+	}
+	w.propose("kept")
+	w.run(time.Second, nil)
+	n.kill()
+	n.fs, n.log = disk, log
+	n.start()
+	if !w.run(10*time.Second, w.settled) || n.value() != "kept" {
+		t.Errorf("the voter has %q: %+v", n.value(), n.q.Status())
 	}
 }

@@ -214,15 +214,16 @@ func (q *Quorum) met(node int32) {
 	}
 }
 
-// caughtUp ends the joining of a voter that has all that was committed when it met the leader.
+// caughtUp ends the joining of a voter that has all that was committed when it met the leader. A new leader's
+// commit index may be lower than that, until an entry of its own term is committed.
 func (q *Quorum) caughtUp(m *pb.Message) {
-	if q.state.Remembers || q.failed || m.GetType() != pb.MsgApp {
+	if q.state.Remembers || q.failed || m.GetType() != pb.MsgApp && m.GetType() != pb.MsgHeartbeat {
 		return
 	}
-	if q.joining.target == 0 {
+	if q.joining.target == 0 && m.GetType() == pb.MsgApp { // a heartbeat's commit index is capped
 		q.joining.target = max(m.GetCommit(), 1)
 	}
-	if q.store.last() >= q.joining.target {
+	if q.joining.target > 0 && q.applied >= q.joining.target && q.appliedInTerm() {
 		q.cfg.Logger.Info("controller has caught up and votes from now on", "leader", nodeID(m.GetFrom()))
 		q.becomeMember()
 	}

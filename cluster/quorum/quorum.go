@@ -196,7 +196,12 @@ func (q *Quorum) takeState(s state, found bool) error {
 	if n := q.saved.newest; n != nil && found && len(n.Members) > 0 && n.Index > max(s.Applied, s.Since) {
 		s.Members, s.Since = n.Members, n.Index
 	}
-	s.Replaced = false
+	if s.Replaced { // or the next start would empty the log again
+		s.Replaced = false
+		if err := s.write(q.cfg.FS, q.cfg.StatePath); err != nil {
+			return err
+		}
+	}
 	s.Remembers = s.Remembers || planted.Is(planted.EmptyDiskVotes)
 	q.state, q.hasStateFile = s, found
 	q.setMembers(s.Members)
@@ -341,9 +346,9 @@ func (q *Quorum) step(m *pb.Message) {
 		}
 	}
 	if m.GetType() == pb.MsgHeartbeat && m.GetCommit() > q.store.last() {
-		// The leader speaks of entries that were here.
+		// The leader speaks of entries that were here. Those that are here instead may differ from its own.
 		q.forgot(m.GetTerm())
-		m.Commit = new(q.store.last())
+		m.Commit = new(q.applied)
 	}
 	// A message that does not fit (of a node that was removed, say) is none of raft's errors that matter.
 	if err := q.node.Step(m); err != nil {
@@ -371,10 +376,15 @@ func (q *Quorum) checkCurrent(m *pb.Message) {
 		q.join()
 		return
 	}
-	// A new leader knows what is committed only when an entry of its own term is.
-	if term, err := q.store.Term(q.applied); err == nil && term == q.state.Term {
+	if q.appliedInTerm() {
 		q.nowCurrent()
 	}
+}
+
+// appliedInTerm reports whether an entry of the present term is applied, and so all that earlier leaders have committed.
+func (q *Quorum) appliedInTerm() bool {
+	term, err := q.store.Term(q.applied)
+	return err == nil && term == q.state.Term
 }
 
 func (q *Quorum) nowCurrent() {

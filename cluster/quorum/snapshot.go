@@ -58,7 +58,9 @@ func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
 			return nil, err
 		case s.Index == 0: // of Kafka's: the log has all that follows
 			continue
-		case replaces || log.End() < id.EndOffset || log.Start() > id.EndOffset:
+		case log.Start() > id.EndOffset && !replaces:
+			return nil, errNoSnapshot
+		case replaces || log.End() < id.EndOffset:
 			err = log.BeginAnew(id.EndOffset)
 		}
 		return s, err

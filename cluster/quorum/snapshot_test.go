@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/snapshots"
+	"kserver/engine/vfs"
 )
 
 // TestSnapshots: the log is cut behind snapshots. Restarts begin with them, and so do a voter that is far behind, one with
@@ -107,5 +109,73 @@ func TestVoterWithLowerLimit(t *testing.T) {
 	w.propose(strings.Repeat("a", 20_000))
 	if !w.run(10*time.Second, w.settled) {
 		t.Errorf("the voter has not caught up: %+v", small.q.Status())
+	}
+}
+
+// behindSnapshot returns a voter that is down and needs the leader's snapshot. It has an older one of its own.
+func behindSnapshot(t *testing.T) (*world, *testNode) {
+	w := newWorld(t, 3, 3)
+	for _, n := range w.nodes {
+		n.snapshots = 3000
+	}
+	w.heal()
+	if !w.run(5*time.Second, w.settled) {
+		t.Fatal("no cluster")
+	}
+	n := w.nodes[(w.leader().id+1)%3]
+	for i := range 120 {
+		if w.propose(strings.Repeat("x", 100)); i == 20 {
+			n.kill()
+		}
+	}
+	n.snapshots = 0
+	return w, n
+}
+
+// TestCrashWhileInstalling: a voter that was killed while a snapshot replaced its log finishes that at the next start, and
+// keeps its new entries at the start after that.
+func TestCrashWhileInstalling(t *testing.T) {
+	w, n := behindSnapshot(t)
+	var state []byte
+	n.beforeReset = func() { state, _ = vfs.ReadFile(n.fs, "/d/quorum", 1<<20) }
+	n.start()
+	w.run(time.Minute, func() bool { return state != nil })
+	n.kill()
+	if err := vfs.ReplaceFileDurably(n.fs, "/d", "/d/quorum", state); err != nil {
+		t.Fatal(err)
+	}
+	n.start()
+	w.propose("confirmed")
+	if !w.run(time.Minute, w.settled) {
+		t.Fatal("the voter does not catch up")
+	}
+	end := n.log.End()
+	n.kill()
+	if n.start(); n.log.End() != end {
+		t.Errorf("a restart cut the log from %d to %d", end, n.log.End())
+	}
+}
+
+// TestOlderSnapshotBeforeLog: an older snapshot replaces a damaged one only if the log continues it. Otherwise the voter would
+// drop its log, and vote without entries that it has confirmed.
+func TestOlderSnapshotBeforeLog(t *testing.T) {
+	w, n := behindSnapshot(t)
+	n.start()
+	w.propose("confirmed")
+	if !w.run(time.Minute, w.settled) {
+		t.Fatal("the voter does not catch up")
+	}
+	n.kill()
+	dir := snapshots.Dir{FS: n.fs, Path: "/d"}
+	ids, err := dir.List()
+	if err != nil || len(ids) < 2 {
+		t.Fatalf("snapshots %v: %v", ids, err)
+	}
+	if err := dir.Write(ids[len(ids)-1], []byte("damaged")); err != nil {
+		t.Fatal(err)
+	}
+	end := n.log.End()
+	if err := n.open(); err == nil || n.log.End() != end {
+		t.Errorf("the log went from %d to %d: %v", end, n.log.End(), err)
 	}
 }
