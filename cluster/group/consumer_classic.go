@@ -176,11 +176,35 @@ func (s *shard) heartbeatConsumer(ev *coordinator.Event, g *consumerGroup, req *
 		return code
 	}
 	g.awaitHeartbeat(ev, m, s.sessionTimeout(g, m), s.consumerFence(g))
+	if err := s.assignClassicOnly(ev, g); err != nil {
+		s.log.Warn("target assignment not stored, the next heartbeat tries again", "group", g.id, "err", err)
+	}
 	if m.epoch < g.assignmentEpoch || m.state == memberUnrevoked || m.state == memberUnreleased && !g.awaitsOthers(m) {
 		s.awaitRejoin(ev, g, m)
 		return protocol.RebalanceInProgress
 	}
 	return protocol.None
+}
+
+// assignClassicOnly brings the target assignment up to date in a group that has only classic members, as when it cannot
+// be downgraded. They do not join again until there is a new one, and no ConsumerGroupHeartbeat comes to compute it.
+func (s *shard) assignClassicOnly(ev *coordinator.Event, g *consumerGroup) error {
+	version := s.cfg.Topics.Version()
+	if g.epoch <= g.assignmentEpoch && version == g.topicsVersion {
+		return nil
+	}
+	for _, m := range g.members {
+		if m.classic == nil {
+			return nil
+		}
+	}
+	if hash := hashTopics(s.cfg.Topics, g.subscriptions.after(nil, nil), g.patterns); hash != g.topicsHash {
+		if err := ev.Write(g.epochRecord(g.epoch+1, hash)); err != nil {
+			return err
+		}
+	}
+	g.topicsVersion = version
+	return s.assignConsumers(ev, g)
 }
 
 // awaitRejoin has the member join again within its rebalance timeout, counted from when it was first told to.
