@@ -53,6 +53,7 @@ type patternSearch struct {
 	next     string                  // the name to go on with
 	version  int64                   // of the topics when it began
 	cost     int                     // of one byte of a name
+	partial  bool                    // it leaves out patterns of the group, which are then as stale as before
 	maySee   func(topic string) bool // of the client that began it; nil: all
 }
 
@@ -85,7 +86,7 @@ func (s *shard) refreshPatterns(ev *coordinator.Event, g *consumerGroup, client 
 		return
 	}
 	slices.Sort(missing)
-	search := &patternSearch{version: version, maySee: client.MaySee}
+	search := &patternSearch{version: version, partial: len(missing) < len(all), maySee: client.MaySee}
 	for _, text := range slices.Compact(missing) {
 		p, err := compilePattern(text)
 		if err != nil { // another release, or Kafka, took it; it matches nothing
@@ -125,7 +126,9 @@ func (s *shard) searchTopics(ev *coordinator.Event, g *consumerGroup) {
 		s.log.Warn("topics of patterns not stored", "group", g.id, "err", err)
 		return // the next heartbeat tries again
 	}
-	g.searchedMs, g.searchedVersion = ev.NowMs(), search.version
+	if !search.partial {
+		g.searchedMs, g.searchedVersion = ev.NowMs(), search.version
+	}
 }
 
 // storePatterns stores what a search found, and raises the group epoch if that is new.
