@@ -142,7 +142,7 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 		resp.Topics = append(resp.Topics, out)
 	}
 	altered := assign.SetOf(list)
-	epoch := int32(0)
+	epoch, initializing := int32(0), false
 	// Until the group has stored that the states have begun, the next member would begin them again, at other offsets.
 	fail := func(err error) {
 		resp.Topics = nil
@@ -157,9 +157,16 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 		next := g.states
 		next.beginning = union(next.beginning, altered)
 		epoch = g.epoch + 1
-		return ev.Write(g.epochRecord(epoch, g.topicsHash), g.statesRecord(s.cfg.Topics, next))
+		if err := ev.Write(g.epochRecord(epoch, g.topicsHash), g.statesRecord(s.cfg.Topics, next)); err != nil {
+			return err
+		}
+		s.groups[g.id].(*shareGroup).initializing, initializing = true, true
+		return nil
 	}, func(err error) {
 		if err != nil {
+			if initializing { // a write that timed out leaves the group as it is
+				c.endInitializing(req.GroupID, nil)
+			}
 			fail(err)
 			return
 		}

@@ -38,7 +38,7 @@ func (s *shard) statesToBegin(ev *coordinator.Event, g *shareGroup) (assign.Part
 		return nil, nil
 	}
 	next := g.states
-	next.beginning = missing
+	next.beginning = union(next.beginning, missing) // those of earlier attempts may have begun
 	if err := ev.Write(g.statesRecord(s.cfg.Topics, next)); err != nil {
 		return nil, err
 	}
@@ -71,19 +71,20 @@ func (c *Coordinator) beginStates(id string, epoch int32, missing assign.Partiti
 // endInitializing ends the attempt that statesToBegin started. The next heartbeat tries again for states that have not begun.
 func (c *Coordinator) endInitializing(id string, begun assign.Partitions) {
 	c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
-		if g, ok := s.groups[id].(*shareGroup); ok {
-			g.initializing = false
-		}
 		if err := s.statesBegun(ev, id, begun); err != nil {
 			s.log.Warn("partitions of a share group not noted, the next heartbeat tries again", "group", id, "err", err)
 		}
 	}, func(protocol.ErrorCode) {}) // the next coordinator makes its own attempt
 }
 
-// statesBegun lets the group's members have partitions.
+// statesBegun ends an attempt to begin states, and lets the group's members have the partitions whose states have begun.
 func (s *shard) statesBegun(ev *coordinator.Event, id string, begun assign.Partitions) error {
 	g, ok := s.groups[id].(*shareGroup)
-	if !ok || len(begun) == 0 {
+	if !ok {
+		return nil
+	}
+	g.initializing = false
+	if len(begun) == 0 {
 		return nil
 	}
 	next := g.states
