@@ -275,14 +275,22 @@ func TestNewDiskWaitsForCommitOfNewLeader(t *testing.T) {
 	}
 }
 
-// TestOlderDiskWithLostEntry: the last entry on an older disk was never committed, and the leader has another in its place.
-func TestOlderDiskWithLostEntry(t *testing.T) {
+// TestOlderDiskWithLostEntries: the last entries on an older disk were never committed, and the leader has others in their
+// place. They end before the leader's commit index, or after it.
+func TestOlderDiskWithLostEntries(t *testing.T) {
+	t.Run("shorter", func(t *testing.T) { restoreOlderDisk(t, 1) })
+	t.Run("longer", func(t *testing.T) { restoreOlderDisk(t, 10) })
+}
+
+func restoreOlderDisk(t *testing.T, lost int) {
 	w := formed(t, 1, 3)
 	n := w.leader()
 	for _, other := range w.nodes {
 		w.cut[[2]int32{n.id, other.id}] = true
 	}
-	n.propose(record("lost"), func(int64, error) {})
+	for range lost {
+		n.propose(record("lost"), func(int64, error) {})
+	}
 	w.run(time.Millisecond, nil)
 	n.kill()
 	disk, log := n.fs, n.log

@@ -63,6 +63,14 @@ func (q *Quorum) noteCompany(c metadata.Committed) {
 // empty reports whether this node has nothing of a cluster.
 func (q *Quorum) empty() bool { return q.store.last() == 0 && !q.cfg.Partitions }
 
+// mayCommit reports whether the commit index in a heartbeat of a term's leader applies to this log.
+// The leader relies on what this voter has confirmed, which an older disk may not hold. The logs are
+// known to match if an append of that leader has fitted since the start, or the last entry is its own.
+func (q *Quorum) mayCommit(index, term uint64) bool {
+	last := q.store.last()
+	return index <= q.applied || index <= last && (term < q.state.Term || q.matchedIn == term || q.hasEntry(last, term))
+}
+
 // forgot takes the vote from a voter whose disk was replaced by an older one, until it has caught up.
 func (q *Quorum) forgot(term uint64) {
 	if !q.state.Remembers {

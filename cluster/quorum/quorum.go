@@ -67,9 +67,11 @@ type Quorum struct {
 	role              role
 	timing            timing
 	joining           joining
-	abstainsUntil     time.Time // zero unless the log was cut
-	current           bool      // Current was called
-	handed            func()    // HandOver's done, while it waits
+	// matchedIn is the latest term whose leader has sent an append that fitted this log; see mayCommit.
+	matchedIn     uint64
+	abstainsUntil time.Time // zero unless the log was cut
+	current       bool      // Current was called
+	handed        func()    // HandOver's done, while it waits
 	// changing is the entry of the last change of the controllers that this leader proposed, and suggested
 	// the time when it had one made by itself.
 	changing  uint64
@@ -345,7 +347,10 @@ func (q *Quorum) step(m *pb.Message) {
 			q.timing.term = m.GetTerm()
 		}
 	}
-	if m.GetType() == pb.MsgHeartbeat && m.GetCommit() > q.store.last() {
+	if m.GetType() == pb.MsgApp && q.hasEntry(m.GetIndex(), m.GetLogTerm()) {
+		q.matchedIn = max(q.matchedIn, m.GetTerm())
+	}
+	if m.GetType() == pb.MsgHeartbeat && !q.mayCommit(m.GetCommit(), m.GetTerm()) {
 		// The leader speaks of entries that were here. Those that are here instead may differ from its own.
 		q.forgot(m.GetTerm())
 		m.Commit = new(q.applied)
@@ -382,9 +387,12 @@ func (q *Quorum) checkCurrent(m *pb.Message) {
 }
 
 // appliedInTerm reports whether an entry of the present term is applied, and so all that earlier leaders have committed.
-func (q *Quorum) appliedInTerm() bool {
-	term, err := q.store.Term(q.applied)
-	return err == nil && term == q.state.Term
+func (q *Quorum) appliedInTerm() bool { return q.hasEntry(q.applied, q.state.Term) }
+
+// hasEntry reports whether the entry at an index of the log is of a term.
+func (q *Quorum) hasEntry(index, term uint64) bool {
+	stored, err := q.store.Term(index)
+	return err == nil && stored == term
 }
 
 func (q *Quorum) nowCurrent() {
