@@ -31,6 +31,8 @@ type world struct {
 	cut    map[[2]int32]bool // one way
 	loss   float64
 	delay  time.Duration // of every message, beside a random time
+	// drops, unless nil, chooses messages that are lost.
+	drops func(quorum.Message) bool
 	// maxMessage, unless 0, is the size above which a message is dropped. Messages then arrive in order.
 	maxMessage int
 	timeout    time.Duration // LeaderTimeout of nodes that start, 0 for the default
@@ -320,7 +322,7 @@ func (n *testNode) send(to quorum.Member, m quorum.Message) {
 		to.ID = -1 - to.ID
 	}
 	other := n.w.nodes[to.ID]
-	if n.w.cut[[2]int32{n.id, to.ID}] || n.w.rnd.Float64() < n.w.loss {
+	if n.w.cut[[2]int32{n.id, to.ID}] || n.w.rnd.Float64() < n.w.loss || n.w.drops != nil && n.w.drops(m) {
 		return
 	}
 	life := other.life

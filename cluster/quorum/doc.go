@@ -26,8 +26,8 @@
 // never elect a leader beside a third one that holds the data.
 //
 // A voter whose log was cut by recovery cannot tell a torn write from damage to entries that it had
-// confirmed. It leaves elections to the others until it has caught up, but only for a few timeouts:
-// after a power loss all voters may have a torn write, and must still elect a leader.
+// confirmed. It leaves elections to the others until it has caught up, or until they have held none
+// for a few timeouts: after a power loss all voters may have a torn write, and must still elect a leader.
 //
 // # Controllers that come and go
 //

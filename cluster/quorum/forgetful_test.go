@@ -1,9 +1,13 @@
 package quorum_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/quorum"
@@ -165,6 +169,29 @@ func TestCutLogElectsNobody(t *testing.T) {
 		if !w.run(10*time.Second, w.settled) {
 			t.Fatalf("seed %d: the voters did not come to agree", seed)
 		}
+	}
+}
+
+// TestCutLogOutwaitsElections: a voter with a cut log abstains for as long as a majority holds elections without it.
+func TestCutLogOutwaitsElections(t *testing.T) {
+	w := formed(t, 1, 3)
+	w.drops = func(m quorum.Message) bool { // no election ends, as if the votes split each time
+		return slices.ContainsFunc(m.Raft, func(b []byte) bool {
+			var r pb.Message
+			return proto.Unmarshal(b, &r) == nil && r.GetType() == pb.MsgVoteResp
+		})
+	}
+	damaged := w.leader()
+	damaged.kill()
+	damaged.tailCut = true
+	damaged.start()
+	if w.run(30*time.Second, func() bool { return damaged.q.Status().Voting }) {
+		t.Fatal("the voter votes although the others are a majority")
+	}
+	w.nodes[(damaged.id+1)%3].kill()
+	w.drops = nil
+	if !w.run(10*time.Second, func() bool { return w.leader() != nil }) {
+		t.Fatal("the voter abstains although its vote is needed")
 	}
 }
 

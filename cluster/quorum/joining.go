@@ -257,15 +257,21 @@ func (q *Quorum) mayVote(term uint64) bool {
 }
 
 // abstainTimeouts is for how many Config.LeaderTimeout a voter with a cut log leaves elections to the
-// others. They need two, unless their votes split.
+// others. They need two, unless their votes split; the time starts again with each of their elections.
 const abstainTimeouts = 5
 
 // abstain keeps a voter whose log was cut out of elections for a while. Its vote could elect a leader
 // without an entry that only this voter and a minority had.
 func (q *Quorum) abstain() {
+	wait := q.prolongAbstention()
+	q.cfg.Logger.Warn("the end of the metadata log was cut off: this controller votes when it has caught up, or after a wait", "wait", wait)
+}
+
+// prolongAbstention starts that time now, and returns its length.
+func (q *Quorum) prolongAbstention() time.Duration {
 	wait := abstainTimeouts * q.cfg.LeaderTimeout
 	q.abstainsUntil = q.cfg.Clock.Now().Add(wait)
-	q.cfg.Logger.Warn("the end of the metadata log was cut off: this controller votes when it has caught up, or after a wait", "wait", wait)
+	return wait
 }
 
 // abstains reports whether that time goes on. It ends early when the voter has caught up with a leader.

@@ -338,6 +338,9 @@ func (q *Quorum) receive(m Message) {
 func (q *Quorum) step(m *pb.Message) {
 	switch m.GetType() {
 	case pb.MsgPreVote, pb.MsgVote:
+		if m.GetType() == pb.MsgVote && q.abstains() {
+			q.prolongAbstention() // the candidate has won a pre-vote, so a majority can do without this voter
+		}
 		if q.heardFromLeader() && string(m.GetContext()) != "CampaignTransfer" || !q.mayVote(m.GetTerm()) {
 			return
 		}
