@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/protocol"
 )
@@ -30,5 +31,21 @@ func TestControllerHasLargerMinISR(t *testing.T) {
 	}
 	if _, err := p.Append(s.record(), AnyEpoch, true, engine.AppendOptions{}); protocol.CodeOf(err) != protocol.NotEnoughReplicas {
 		t.Errorf("append with acks=all: %v", err)
+	}
+}
+
+// TestELRWithRemovedReplicas: when a reassignment leaves fewer replicas than min.insync.replicas, Kafka's
+// controller puts the removed ones into the ELR. They cannot be elected, so the leader commits without them.
+func TestELRWithRemovedReplicas(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(100 * time.Millisecond)
+	s.change(&metadata.PartitionChangeRecord{
+		TopicID: testID, Leader: new(int32(1)), Replicas: []int32{1}, ISR: []int32{1}, ELR: []int32{2, 3},
+	})
+	s.run(100 * time.Millisecond)
+	s.produce(0)
+	s.run(time.Second)
+	if p := s.state(0); len(p.ELR) != 2 || s.total == 0 {
+		t.Errorf("%d records are acknowledged with replicas %v and ELR %v", s.total, p.Replicas, p.ELR)
 	}
 }

@@ -267,7 +267,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 		Replicas: len(to.Replicas), ISR: len(to.ISR), MinISR: s.MinISR,
 		LeaderThrottled: s.ThrottledLeaders.Has(index, m.cfg.NodeID), FollowerThrottled: s.ThrottledFollowers.Has(index, m.cfg.NodeID),
 	}
-	if len(to.ELR) > 0 { // nothing can be committed, even if only the controller's min.insync.replicas says so
+	if hasELR(to) { // nothing can be committed, even if only the controller's min.insync.replicas says so
 		l.MinISR = max(l.MinISR, l.ISR+1)
 	}
 	if shared == nil || *shared != l {

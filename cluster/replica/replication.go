@@ -196,7 +196,7 @@ func (r *replication) fullyReplicated() bool {
 func (r *replication) advance() bool {
 	at := min(r.durable, r.leaderMark)
 	if r.leading {
-		if !r.enoughInSync() || len(r.partition.ELR) > 0 {
+		if !r.enoughInSync() || hasELR(r.partition) {
 			return false
 		}
 		at = r.durable
@@ -209,6 +209,12 @@ func (r *replication) advance() bool {
 	}
 	r.highWatermark = at
 	return true
+}
+
+// hasELR reports whether a replica outside the ISR may be elected. Kafka's controller also keeps brokers
+// in the ELR that a reassignment has removed, and those may not.
+func hasELR(p *metadata.Partition) bool {
+	return slices.ContainsFunc(p.ELR, func(id int32) bool { return slices.Contains(p.Replicas, id) })
 }
 
 // synced is up to where all who count for the high watermark have the log.
