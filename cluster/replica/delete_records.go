@@ -31,6 +31,11 @@ func (p *Partition) DeleteRecords(offset int64, timeout time.Duration, done func
 		d.Reached(0, nil)
 		return
 	}
+	if p.state.others == nil { // a follower by now, whose log was truncated
+		p.mu.Unlock()
+		done(-1, errNotLeader)
+		return
+	}
 	p.state.others.deletions.Wait(start, d, 0)
 	p.mu.Unlock()
 	p.m.cfg.Clock.AfterFunc(timeout, func() { d.Reached(0, errDeletionTimedOut) })

@@ -1,0 +1,40 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"kserver/protocol"
+)
+
+// afterLogStart is the listener of a partition's log. It calls then when the log start has moved.
+type afterLogStart struct {
+	*Partition
+	then func()
+}
+
+func (l afterLogStart) LogStartMoved(int64) { l.then() }
+
+// TestDeleteRecordsLosesLeadership: while the request waits for the disk, the broker becomes a follower
+// and truncates its log fully.
+func TestDeleteRecordsLosesLeadership(t *testing.T) {
+	s := simulate(t, 1, 2, 1)
+	s.run(100 * time.Millisecond)
+	s.produce(0)
+	s.run(100 * time.Millisecond)
+	p, _ := s.nodes[0].m.Partition("t", 0)
+	p.log.SetDurableListener(afterLogStart{p, func() {
+		p.log.SetDurableListener(p)
+		next := *s.state(0)
+		next.Leader, next.LeaderEpoch = 2, next.LeaderEpoch+1
+		p.follow(&next, &Leadership{Leader: next.Leader, LeaderEpoch: next.LeaderEpoch})
+		if err := p.log.BeginAnew(0); err != nil {
+			t.Fatal(err)
+		}
+	}})
+	var got *protocol.Error
+	p.DeleteRecords(1, time.Second, func(_ int64, err *protocol.Error) { got = err })
+	if got != errNotLeader {
+		t.Errorf("the answer is %v", got)
+	}
+}
