@@ -74,6 +74,15 @@ func fromEligible(image *metadata.MetadataImage, p *metadata.Partition) int32 {
 	return metadata.NoLeader
 }
 
+// dropOutdatedELR returns the change that ends an ELR which a controller with a larger min.insync.replicas
+// has left, nil for none. The leader commits nothing until then.
+func (c *Controller) dropOutdatedELR(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
+	if p := t.Partitions[index]; len(p.ELR) == 0 || len(p.ISR) < min(c.cfg.MinISR(image, t), len(p.Replicas)) {
+		return nil
+	}
+	return &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(index), ELR: []int32{}, LastKnownELR: []int32{}}
+}
+
 // forgetEligible goes with changes of min.insync.replicas: leaders may commit more from then on, which the
 // eligible replicas do not have. Where nobody is in sync nothing is committed, and they stay.
 func forgetEligible(image *metadata.MetadataImage, settings []metadata.Record) (changes []metadata.Record) {

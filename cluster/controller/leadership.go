@@ -138,7 +138,7 @@ func (c *Controller) repairs(image *metadata.MetadataImage) (records []metadata.
 // repairOf returns the change that a partition needs, nil for none.
 func (c *Controller) repairOf(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
 	if sound(image, t.Partitions[index]) {
-		return nil
+		return c.dropOutdatedELR(image, t, index)
 	}
 	return repair(image, t, index, c.cfg.Unclean(image, t))
 }

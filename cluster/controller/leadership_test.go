@@ -126,3 +126,56 @@ func TestElectionEndsReassignment(t *testing.T) {
 		f.expect("t", "3 2 [3]")
 	}
 }
+
+// TestNewControllerDropsELR: the controllers were restarted with a lower min.insync.replicas, so that writes go on
+// without a dead replica. The leader commits nothing until that replica has left the ELR.
+func TestNewControllerDropsELR(t *testing.T) {
+	for minISR, want := range map[int]int{1: 0, 2: 1} {
+		now := clock.NewManual(time.Unix(1_000_000, 0))
+		cfg := testConfig()
+		cfg.Clock, cfg.SessionTimeout = now, testSession
+		cfg.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return minISR }
+		p := placed(3, []int32{2, 3}, []int32{3})
+		p.ELR = []int32{2}
+		s := newStepped(t, cfg,
+			&metadata.FeatureLevelRecord{Name: metadata.EligibleReplicasFeature, Level: 1},
+			&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2, Fenced: true}},
+			&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 3}},
+			&metadata.TopicRecord{Name: "t", ID: metadata.UUID{9}},
+			&metadata.PartitionRecord{TopicID: metadata.UUID{9}, Partition: p})
+		now.Advance(testSession / 2)
+		s.Serve(&kmsg.BrokerHeartbeatRequest{BrokerID: 3}, func(kmsg.Response) {})
+		now.Advance(testSession / 2)
+		if topic, _ := s.draft.Topic("t"); len(topic.Partitions[0].ELR) != want {
+			t.Errorf("min.insync.replicas=%d: %+v", minISR, topic.Partitions[0])
+		}
+	}
+}
+
+// TestCancelNeedsUncleanElection: only a replica that is being added is in sync.
+func TestCancelNeedsUncleanElection(t *testing.T) {
+	f := newFleetWith(t, uncleanByTopic)
+	topic := f.topic("t", 2)
+	move := func(to []int32) *protocol.Error {
+		r, err := f.AlterReassignments(t.Context(), []Reassignment{{"t", []PartitionReassignment{{0, to}}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r[0].Partitions[0].Err
+	}
+	if err := move([]int32{3, 4}); err != nil {
+		t.Fatal(err)
+	}
+	p := f.partition("t")
+	f.alter(topic, 2, p.LeaderEpoch, p.PartitionEpoch, 2, 3)
+	f.join(2, 2)
+	f.expect("t", "3 1 [3] +[3 4] -[2]")
+	if err := move(nil); err == nil || err.Code != protocol.InvalidReplicaAssignment {
+		t.Errorf("without unclean elections: %v", err)
+	}
+	f.allowUnclean()
+	if err := move(nil); err != nil {
+		t.Errorf("with unclean elections: %v", err)
+	}
+	f.expect("t", "2 2 [2]")
+}

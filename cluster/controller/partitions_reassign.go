@@ -34,7 +34,7 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 		for i := range topics {
 			o := PartitionsOutcome{Topic: topics[i].Topic}
 			for _, p := range topics[i].Partitions {
-				change, err := planReassignment(image, topics[i].Topic, p)
+				change, err := c.planReassignment(image, topics[i].Topic, p)
 				switch {
 				case err == nil && change != nil && len(records) == metadata.MaxRecordsPerBatch:
 					err = errTooLarge
@@ -57,7 +57,7 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 
 // planReassignment checks the move of one partition; the record is nil when
 // nothing changes.
-func planReassignment(image *metadata.MetadataImage, topic string, r PartitionReassignment) (metadata.Record, *protocol.Error) {
+func (c *Controller) planReassignment(image *metadata.MetadataImage, topic string, r PartitionReassignment) (metadata.Record, *protocol.Error) {
 	t, ok := image.Topic(topic)
 	if !ok {
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "Unable to find a topic named %.*s.", protocol.MaxTopicNameLength, topic)
@@ -67,7 +67,7 @@ func planReassignment(image *metadata.MetadataImage, topic string, r PartitionRe
 	}
 	p := t.Partitions[r.Index]
 	if r.Replicas == nil {
-		return cancelReassignment(image, t, r.Index, p)
+		return cancelReassignment(image, t, r.Index, c.cfg.Unclean(image, t))
 	}
 	if _, err := assign(image, Assignment{Partition: r.Index, Brokers: r.Replicas}, 0); err != nil {
 		return nil, err
@@ -164,8 +164,9 @@ func selected(ids []int32, keep func(int32) bool) []int32 {
 }
 
 // cancelReassignment takes the replicas that were being added off again (Kafka's
-// PartitionReassignmentRevert).
-func cancelReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32, p *metadata.Partition) (metadata.Record, *protocol.Error) {
+// PartitionReassignmentRevert). If no other replica is in sync, that takes an unclean election.
+func cancelReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32, unclean bool) (metadata.Record, *protocol.Error) {
+	p := t.Partitions[index]
 	if !p.Reassigning() {
 		return nil, &protocol.Error{Code: protocol.NoReassignmentInProgress}
 	}
@@ -183,6 +184,13 @@ func cancelReassignment(image *metadata.MetadataImage, t *metadata.Topic, index 
 		}
 		if slices.Contains(p.ISR, id) {
 			change.ISR = append(change.ISR, id)
+		}
+	}
+	if len(change.ISR) == 0 && unclean {
+		after := *p
+		after.Leader, after.Replicas, after.Directories = metadata.NoLeader, change.Replicas, change.Directories
+		if leader, _ := chooseLeader(image, ElectUnclean, &after); leader != metadata.NoLeader {
+			change.ISR = []int32{leader}
 		}
 	}
 	if len(change.ISR) == 0 {
