@@ -60,11 +60,11 @@ type shape struct {
 }
 
 // founders is the number of voters at the first start.
-func (s *shape) founders() int {
-	if s.Grows {
+func (sh *shape) founders() int {
+	if sh.Grows {
 		return 1
 	}
-	return len(slices.DeleteFunc(slices.Clone(s.Roles), func(r role) bool { return !r.controller() }))
+	return len(slices.DeleteFunc(slices.Clone(sh.Roles), func(r role) bool { return !r.controller() }))
 }
 
 // timeouts are the settings, in ms, by which a node decides that another one has failed.
