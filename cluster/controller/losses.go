@@ -37,6 +37,9 @@ func (c *Controller) suspectAll(id int32, done func(error)) {
 					}
 				}
 			}
+			if len(changes) > 0 {
+				c.log.Warn("a broker cannot tell which records it has lost: its replicas leave the ELR", "broker", id, "partitions", len(changes))
+			}
 			return changes
 		},
 		done: done,
