@@ -74,7 +74,11 @@ func (g *classicGroup) loaded(ev *coordinator.Event, s *shard) {
 	for _, m := range g.order {
 		s.extendSession(ev, g, m)
 	}
-	if len(g.members) > s.cfg.MaxSize {
+	switch {
+	case g.downgraded:
+		g.downgraded = false
+		s.prepareRebalance(ev, g, "the last member of the consumer protocol has left")
+	case len(g.members) > s.cfg.MaxSize:
 		s.prepareRebalance(ev, g, "the loaded group is larger than group.max.size")
 	}
 }

@@ -53,6 +53,8 @@ type classicGroup struct {
 	// stored says that a group record may be in the log; unstored that the
 	// log's is older than the group's last change that should be there.
 	stored, unstored bool
+	// downgraded says that the replayed record has members but no leader, as downgrade writes it: a rebalance is due.
+	downgraded bool
 }
 
 func newClassicGroup(id string, nowMs int64) *classicGroup {

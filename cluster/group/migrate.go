@@ -152,6 +152,8 @@ func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *cons
 		})
 	}
 	next.protocol = next.selectProtocol()
+	// The record has no field for a pending rebalance. One without a leader tells every coordinator that loads it to start one.
+	next.leader = ""
 	records := append(g.tombstones(), groupRecord(next, func(m *member) []byte { return assigned[m.id] }))
 	if err := ev.Write(records...); err != nil {
 		s.log.Warn("consumer group not downgraded to a classic group", "group", g.id, "err", err)
@@ -162,10 +164,7 @@ func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *cons
 	for _, m := range stored.order {
 		m.epoch = epochs[m.id] // one that has not caught up with the group still commits, and hears of the rebalance
 	}
-	stored.loaded(ev, s)
 	s.log.Info("consumer group downgraded to a classic group", "group", g.id, "members", len(stored.members))
-	if stored.state.canRebalance() {
-		s.prepareRebalance(ev, stored, "the last member of the consumer protocol has left")
-	}
+	stored.loaded(ev, s)
 	return true
 }

@@ -142,7 +142,7 @@ func (s *shard) replayGroup(r coordinator.ReplayedRecord) error {
 	}
 	g.protocolType = value.ProtocolType
 	if len(g.members) > 0 {
-		g.state = stateStable
+		g.state, g.downgraded = stateStable, value.Leader == nil
 	}
 	g.readSubscriptions()
 	s.groups[key.Group] = g

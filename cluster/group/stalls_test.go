@@ -117,3 +117,18 @@ func TestJoinDoesNotUndoAlteredShareOffsets(t *testing.T) {
 		}
 	})
 }
+
+// The partitions of the member whose departure downgrades the group are assigned even if the coordinator moves at once.
+func TestDowngradeRebalancesAfterFailover(t *testing.T) {
+	scripted(t, func(s *script) {
+		upgraded(s)
+		s.expect("consume n epoch=-1", "NONE")
+		s.expect("restart", "")
+		s.expect("heartbeat a member=c-1 gen=2", "REBALANCE_IN_PROGRESS")
+		s.expect("join a member=c-1 v=3 proto=(range:sub+t/t-0+t-1)", "gen=3")
+		s.expect("sync a member=c-1 gen=3 assign=(c-1:has+t-0+t-1+t-2+t-3)", "NONE")
+
+		s.expect("restart", "")
+		s.expect("heartbeat a member=c-1 gen=3", "NONE")
+	})
+}
