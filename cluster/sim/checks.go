@@ -207,7 +207,7 @@ func (c *checks) logOf(t *metadata.Topic, index int) *committedLog {
 	if c.logs[id] == nil {
 		c.logs[id] = &committedLog{
 			leaders: map[int32]*running{}, latest: -1, compacted: t.Configs["cleanup.policy"] == "compact",
-			state: t.Partitions[index], suspects: map[int32]suspicion{},
+			state: t.Partitions[index], suspects: map[int32]suspicion{}, deposed: map[int32]time.Duration{},
 		}
 	}
 	return c.logs[id]

@@ -28,9 +28,8 @@ type member struct {
 	topic [16]byte
 	owns  []int32
 	// told says that the coordinator knows of what the member owns; else the next heartbeat has to say it.
-	told bool
-	// sent is when the last heartbeat was, and heard the last one that was answered well: the session began no earlier.
-	sent, heard time.Duration
+	told    bool
+	session session
 }
 
 func (w *world) join() {
@@ -58,7 +57,7 @@ func (m *member) heartbeat() {
 
 // request says all that is new, or everything when an answer was lost.
 func (m *member) request() kmsg.Request {
-	m.sent = m.w.elapsed()
+	m.session.send(m.client, consumerGroup)
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.MemberEpoch = 1, consumerGroup, m.name, m.epoch
 	if m.told {
@@ -80,7 +79,8 @@ func (m *member) answered(r kmsg.Response) {
 	m.w.note("client %d: heartbeat of %s in epoch %d, owner of %v: %s", m.id, m.name, m.epoch, m.owns, code)
 	switch code {
 	case protocol.None:
-		m.told, m.heard = true, m.sent
+		m.told = true
+		m.session.renew(m.w, consumerGroup)
 		m.take(r.(*kmsg.ConsumerGroupHeartbeatResponse))
 	case protocol.RequestTimedOut, protocol.NotCoordinator, protocol.CoordinatorNotAvailable, protocol.CoordinatorLoadInProgress:
 		m.told = false
@@ -112,7 +112,7 @@ func (m *member) take(r *kmsg.ConsumerGroupHeartbeatResponse) {
 	}
 	for _, p := range assigned {
 		for _, other := range m.w.members {
-			if other != m && slices.Contains(other.owns, p) && m.w.elapsed() < other.heard+sessionTimeout {
+			if other != m && slices.Contains(other.owns, p) && m.w.elapsed() < other.session.until {
 				m.w.failf("%s is given partition %d, which %s owns", m.name, p, other.name)
 			}
 		}

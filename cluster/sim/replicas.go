@@ -24,6 +24,8 @@ type committedLog struct {
 	state    *metadata.Partition
 	minISR   int
 	suspects map[int32]suspicion
+	// deposed says when each former leader lost the partition, which it may not know yet.
+	deposed map[int32]time.Duration
 	// mayLose says that a loss is allowed (see losses.go) until a leader has shown all batches. lost
 	// says that there was one.
 	mayLose, lost bool

@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -31,9 +30,8 @@ type streamer struct {
 	// next are the offsets to commit, for the tasks whose committed offset the member has read.
 	next map[partition]int64
 	// told says that the coordinator knows of what the member owns; else the next heartbeat has to say it.
-	told bool
-	// sent is when the last heartbeat was, and heard the last one that was answered well: the session began no earlier.
-	sent, heard time.Duration
+	told    bool
+	session session
 }
 
 func (w *world) stream() {
@@ -60,7 +58,8 @@ func (s *streamer) heartbeat() {
 			code = protocol.ErrorCode(r.(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode)
 		}
 		if s.judge("heartbeat", code); code == protocol.None {
-			s.told, s.heard = true, s.sent
+			s.told = true
+			s.session.renew(s.w, streamsGroup)
 			s.take(r.(*kmsg.StreamsGroupHeartbeatResponse))
 		}
 		s.w.AfterFunc(s.w.upTo(heartbeatPause), s.turn)
@@ -69,7 +68,7 @@ func (s *streamer) heartbeat() {
 
 // request says all that is new, or everything when an answer was lost.
 func (s *streamer) request() kmsg.Request {
-	s.sent = s.w.elapsed()
+	s.session.send(s.client, streamsGroup)
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	req.Group, req.MemberID, req.MemberEpoch = streamsGroup, s.name, s.epoch
 	if s.epoch == 0 {
@@ -129,7 +128,7 @@ func (s *streamer) take(r *kmsg.StreamsGroupHeartbeatResponse) {
 	}
 	for _, p := range assigned {
 		for _, other := range s.w.streamers {
-			if other != s && slices.Contains(other.owns, p) && s.w.elapsed() < other.heard+sessionTimeout {
+			if other != s && slices.Contains(other.owns, p) && s.w.elapsed() < other.session.until {
 				s.w.failf("%s is given the task of %s, which %s has", s.name, p, other.name)
 			}
 		}

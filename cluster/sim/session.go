@@ -1,0 +1,36 @@
+package sim
+
+import (
+	"time"
+
+	"kserver/cluster/coordinator"
+	"kserver/cluster/group"
+	"kserver/protocol"
+)
+
+// session tracks how long a member of a group is sure to keep its assignment.
+type session struct {
+	// sent is when the last heartbeat was sent, and node where to.
+	sent time.Duration
+	node int32
+	// until is the earliest time at which a coordinator may expire the member.
+	until time.Duration
+}
+
+// send notes that c sends a heartbeat to the coordinator of a group.
+func (s *session) send(c *client, groupID string) {
+	s.sent, s.node = c.w.elapsed(), c.coordinators[coordinated{coordinator.KeyGroup, groupID}]
+}
+
+// renew notes that the last heartbeat succeeded. A heartbeat that changes nothing is not replicated, so, as in Kafka, a
+// coordinator that has not yet learned of its successor still accepts it. The successor counts the session from when it
+// loaded the group, so such a heartbeat counts as sent when the old coordinator lost the partition.
+func (s *session) renew(w *world, groupID string) {
+	began := s.sent
+	if log := w.checks.logNamed(partition{group.TopicName, protocol.CoordinatorPartition(groupID, partitions)}); log != nil {
+		if at, ok := log.deposed[s.node]; ok {
+			began = min(began, at)
+		}
+	}
+	s.until = max(s.until, began+sessionTimeout)
+}
