@@ -191,8 +191,8 @@ func Check(key, version int16, body []byte) (Checked, error) {
 	if !ok {
 		return Checked{}, fmt.Errorf("%w: body of key %d version %d", ErrMalformed, key, version)
 	}
-	checked := Checked{Elements: c.elements, Memory: int64(c.held), hasBytes: l.hasBytes}
-	if l.hasBytes {
+	checked := Checked{Elements: c.elements, Memory: int64(c.held), hasBytes: l.hasBytes || c.unknownTags > 0}
+	if checked.hasBytes {
 		checked.Memory += int64(allocated(len(body)))
 	}
 	return checked, nil
@@ -204,7 +204,7 @@ func Check(key, version int16, body []byte) (Checked, error) {
 // Errors: ErrMalformed.
 func (c Checked) Decode(req kmsg.Request, body []byte) error {
 	if c.hasBytes {
-		body = bytes.Clone(body) // kmsg copies strings, but not bytes
+		body = bytes.Clone(body) // kmsg copies strings, but not bytes or the values of unknown tags
 	}
 	return decodeError(req.Key(), req.GetVersion(), req.ReadFrom(body))
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -154,7 +153,7 @@ func TestDecodeDoesNotAlias(t *testing.T) {
 		for i := range frame {
 			frame[i] = 0xAA
 		}
-		if diff := cmp.Diff(want, got, cmpopts.IgnoreTypes(kmsg.Tags{})); diff != "" {
+		if diff := cmp.Diff(want, got, cmp.AllowUnexported(kmsg.Tags{})); diff != "" {
 			t.Errorf("%s: changed with the frame:\n%s", name, diff)
 		}
 	})
