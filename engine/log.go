@@ -79,14 +79,17 @@ type Log struct {
 	// Guarded by the committer's lock: waiting for a round.
 	commitQueued bool
 
+	// missing: the log's directory was gone at the start, with records in it; see findMissing.
+	missing bool
+
 	// outside counts those who keep the log out of the commit journal, see leaveJournal.
 	outside atomic.Int32
 
 	topicIDRead atomic.Bool
 	// unborn: a full disk has kept the log from making its directory so far.
 	unborn atomic.Bool
-	// missing: the log's directory was gone at the start, with records in it; see findMissing.
-	missing bool
+	// firstCopy is the leader epoch in firstCopyFile, or noFirstCopy, once loaded. Changed under appendMu.
+	firstCopy atomic.Int32
 	// unrecovered: the last stop was unclean and the log has not been checked yet. Cleared under loadMu.
 	unrecovered atomic.Bool
 

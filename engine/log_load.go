@@ -41,6 +41,7 @@ type logFiles struct {
 	snapshots []int64 // sorted
 	txnBases  []int64 // of segments with a transaction index
 	txnSums   bool    // their checksums are there
+	firstCopy bool    // firstCopyFile is there
 	leftovers []string
 	swaps     []string // of compactions that were interrupted
 }
@@ -59,6 +60,8 @@ func listLogFiles(fsys vfs.FS, dir string) (files logFiles, err error) {
 			files.txnBases = append(files.txnBases, base)
 		} else if e.Name == txnSumsFile {
 			files.txnSums = true
+		} else if e.Name == firstCopyFile {
+			files.firstCopy = true
 		} else if strings.HasSuffix(e.Name, deletedFileSuffix) || strings.HasSuffix(e.Name, tmpSuffix) {
 			files.leftovers = append(files.leftovers, e.Name)
 		} else if strings.HasSuffix(e.Name, cleanedSuffix) || strings.HasSuffix(e.Name, swapSuffix) {
@@ -225,6 +228,10 @@ func (l *Log) loadLocked(unclean bool) error {
 	l.noteTxnIndexes(files.txnBases, end)
 	if files.txnSums {
 		l.loadTxnSums(end)
+	}
+	l.firstCopy.Store(noFirstCopy)
+	if files.firstCopy {
+		l.firstCopy.Store(l.readFirstCopy())
 	}
 	l.producers = newProducerState(l.m.cfg.maxProducers)
 	if err := l.rebuildProducersFrom(files.snapshots, start, end); err != nil {

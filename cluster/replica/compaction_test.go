@@ -202,3 +202,69 @@ func TestFirstCopySurvivesLeaderChange(t *testing.T) {
 		t.Errorf("broker 3 has %q, and no tombstone", keys)
 	}
 }
+
+// crashDuringFirstCopy has broker 3 lose its disk, copy a record from broker 1 that broker 2 has removed with its
+// tombstone, and crash.
+func (s compactedTopic) crashDuringFirstCopy() {
+	s.put("deleted", []byte("old"), recordbatch.BuilderConfig{})
+	s.put("filler", make([]byte, 4000), recordbatch.BuilderConfig{})
+	s.put("deleted", nil, recordbatch.BuilderConfig{})
+	for range 4 {
+		s.put("filler", make([]byte, 4000), recordbatch.BuilderConfig{})
+		if err := s.nodes[1].logs.RunCompaction(); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	s.crash(3)
+	s.nodes[2].fs = vfs.NewMem()
+	s.run(time.Second)
+	s.restart(3)
+	for i := 0; s.replica(3).log.DurableEndOffset() == 0 && i < 100_000; i++ {
+		s.run(10 * time.Microsecond)
+	}
+	s.crash(3)
+}
+
+// restartKeepsLog restarts broker 3 and checks that it catches up without dropping its records.
+func (s compactedTopic) restartKeepsLog() {
+	s.t.Helper()
+	s.restart(3)
+	log := s.replica(3).log
+	had := log.LogEndOffset()
+	for i := 0; !slices.Contains(s.state(0).ISR, 3); i++ {
+		if end := log.LogEndOffset(); had == 0 || end < had || i == 200_000 {
+			s.t.Fatalf("broker 3 had %d offsets and has %d; the ISR is %v", had, end, s.state(0).ISR)
+		}
+		s.run(10 * time.Microsecond)
+	}
+	s.run(time.Second)
+}
+
+// TestFirstCopySurvivesRestart is TestFirstCopySurvivesLeaderChange with a follower that restarts in between.
+func TestFirstCopySurvivesRestart(t *testing.T) {
+	s := newCompactedTopic(t)
+	s.crashDuringFirstCopy()
+	s.crash(1)
+	s.run(time.Second)
+	s.restart(3)
+	s.run(time.Second)
+	if got, want := s.keys(3), s.keys(2); !slices.Equal(got, want) {
+		t.Errorf("broker 3 has %q, its leader %q; the ISR is %v", got, want, s.state(0).ISR)
+	}
+}
+
+// TestRestartDoesNotCopyAgain: a first copy resumes under the same leader, and a finished one under any.
+func TestRestartDoesNotCopyAgain(t *testing.T) {
+	s := newCompactedTopic(t)
+	s.crashDuringFirstCopy()
+	s.run(time.Second)
+	s.restartKeepsLog()
+
+	s.crash(3)
+	s.crash(1)
+	s.run(time.Second)
+	s.restart(1)
+	s.run(time.Second)
+	s.put("missed", []byte("x"), recordbatch.BuilderConfig{})
+	s.restartKeepsLog()
+}

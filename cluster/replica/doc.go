@@ -22,6 +22,7 @@
 //
 // Compaction removes expired tombstones and transaction markers only while all assigned replicas are in
 // sync (Partition.FullyReplicated). That holds on followers too, because any of them may lead later.
+// A replica that begins empty must copy such a partition within one leader epoch (Partition.mayContinue).
 //
 // # Who signals whom
 //

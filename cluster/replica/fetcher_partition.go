@@ -58,10 +58,14 @@ func (f *fetcher) takePartition(part *fetched, data *kmsg.FetchResponseTopicPart
 		part.refused++
 	case data.DivergingEpoch.EndOffset >= 0:
 		f.diverged(part, data)
-	case !part.p.mayContinue(f.leader, data.HighWatermark):
-		f.beginAnew(part, data.LogStartOffset, "the leader changed during the first copy of a compacted partition")
 	default:
-		f.append(part, data)
+		if ok, err := part.p.mayContinue(part.epoch, data.HighWatermark); err != nil {
+			f.failed(part, err)
+		} else if ok {
+			f.append(part, data)
+		} else {
+			f.beginAnew(part, data.LogStartOffset, "the leader epoch changed during the first copy of a compacted partition")
+		}
 	}
 }
 

@@ -391,18 +391,6 @@ func (p *Partition) heard(epoch int32, highWatermark int64, underReplicated bool
 	p.tell(acked, rose)
 }
 
-// mayContinue reports whether this follower may append what a leader with that high watermark has sent.
-// If not, it has to copy the partition again.
-func (p *Partition) mayContinue(leader int32, highWatermark int64) bool {
-	if !p.log.Config().Compact {
-		return true
-	}
-	start, end := p.log.LogStartOffset(), p.log.LogEndOffset()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state.mayContinue(leader, start == end, end < highWatermark)
-}
-
 // truncated follows a truncation of the log.
 func (p *Partition) truncated() {
 	p.mu.Lock()

@@ -26,10 +26,6 @@ type replication struct {
 	replaced bool
 	// leaderHasAll: the leader's last fetch response in this epoch said that all replicas are in sync.
 	leaderHasAll bool
-	// firstCopy: this follower of a compacted topic began empty and has not reached the high watermark
-	// yet. All its records are from the broker copiesFrom.
-	firstCopy  bool
-	copiesFrom int32
 	// since is the leader epoch from which on this broker has led without a break. What it appended
 	// since then is in its log.
 	since int32
@@ -139,21 +135,7 @@ func (r *replication) follow(to *metadata.Partition) {
 	*r = replication{
 		self: r.self, minISR: r.minISR, partition: to, replaced: r.leading,
 		durable: r.durable, highWatermark: r.highWatermark,
-		firstCopy: r.firstCopy && !r.leading, copiesFrom: r.copiesFrom,
 	}
-}
-
-// mayContinue reports whether a follower of a compacted topic may append the records of a leader to its
-// own. behind says that the log ends before that leader's high watermark, so the follower is not in sync.
-//
-// Tombstones are kept only for the replicas that were assigned and out of sync when they expired. For a
-// replica that began empty later, one leader may still have a record whose tombstone the next has removed.
-func (r *replication) mayContinue(leader int32, empty, behind bool) bool {
-	if empty {
-		r.firstCopy, r.copiesFrom = true, leader
-	}
-	r.firstCopy = r.firstCopy && behind
-	return !r.firstCopy || r.copiesFrom == leader
 }
 
 // loaded tells the offsets of a log that was not known so far.

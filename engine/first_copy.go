@@ -1,0 +1,94 @@
+package engine
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"kserver/engine/vfs"
+)
+
+// firstCopyFile marks a log that a follower began empty and has not finished copying. It holds the leader
+// epoch in which the copy began.
+const firstCopyFile = "first-copy"
+
+// noFirstCopy is Log.firstCopy of a log without a mark.
+const noFirstCopy = -2
+
+// FirstCopy returns the leader epoch given to BeginFirstCopy, also after a restart, or -1 if the mark is
+// damaged. marked is false if there is no mark.
+func (l *Log) FirstCopy() (epoch int32, marked bool) {
+	if l.ensureLoaded() != nil {
+		return -1, false
+	}
+	epoch = l.firstCopy.Load()
+	return max(epoch, -1), epoch != noFirstCopy
+}
+
+// BeginFirstCopy marks the log, durably, as an unfinished copy from the leader of an epoch.
+//
+// Errors: ErrStorage, ErrLogClosed.
+func (l *Log) BeginFirstCopy(epoch int32) error {
+	if current, marked := l.FirstCopy(); marked && current == epoch {
+		return nil
+	}
+	if err := l.makeDir(); err != nil {
+		return err
+	}
+	return l.setFirstCopy(epoch, func(fsys vfs.FS, path string) error {
+		if err := vfs.ReplaceFileDurably(fsys, l.path, path, fmt.Appendf(nil, "%d\n", epoch)); err != nil {
+			return err
+		}
+		// Otherwise a replay of the commit journal could recreate the directory with records and no mark.
+		return fsys.SyncDir(l.dir.path)
+	})
+}
+
+// EndFirstCopy removes the mark durably, if there is one.
+//
+// Errors: ErrStorage, ErrLogClosed.
+func (l *Log) EndFirstCopy() error {
+	if _, marked := l.FirstCopy(); !marked {
+		return nil
+	}
+	return l.setFirstCopy(noFirstCopy, func(fsys vfs.FS, path string) error {
+		if err := fsys.Remove(path); err != nil && !isNotExist(err) {
+			return err
+		}
+		return fsys.SyncDir(l.path)
+	})
+}
+
+// setFirstCopy changes the mark: on disk with write, then in memory.
+func (l *Log) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) error) error {
+	if err := l.ensureLoaded(); err != nil {
+		return err
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if err := l.usableLocked(); err != nil {
+		return err
+	}
+	switch err := write(l.m.cfg.FS, filepath.Join(l.path, firstCopyFile)); {
+	case errIsFinal(err), isDiskFull(err):
+		return l.writeFailed(nil, 0, err)
+	case err != nil:
+		return fmt.Errorf("%w: %s of %s: %w", ErrStorage, firstCopyFile, l.tp, err)
+	}
+	l.firstCopy.Store(epoch)
+	return nil
+}
+
+// readFirstCopy reads the epoch of a mark that exists, -1 if it cannot be read. appendMu is held.
+func (l *Log) readFirstCopy() int32 {
+	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, firstCopyFile), maxPropertiesBytes)
+	if err != nil {
+		return -1
+	}
+	epoch, err := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 31)
+	if err != nil {
+		return -1
+	}
+	return int32(epoch)
+}
