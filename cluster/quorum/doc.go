@@ -44,7 +44,8 @@
 //
 // Every controller writes a snapshot of the metadata from time to time, in Kafka's format, and drops the log
 // before the older ones. It starts from the newest and what follows it. Another controller that lacks
-// what was dropped gets the snapshot of the leader, in fragments if it exceeds a request.
+// what was dropped gets the snapshot of the leader, in fragments if it exceeds a request. Both verify its
+// checksums: the leader replaces a damaged file with a new snapshot, and the receiver ignores a damaged one.
 //
 // # Concurrency
 //

@@ -334,7 +334,7 @@ func (q *Quorum) receive(m Message) {
 	}
 }
 
-// step gives raft one message, unless it is a vote that is not to be given.
+// step gives raft one message, unless it asks for a vote that must not be given or carries a damaged snapshot.
 func (q *Quorum) step(m *pb.Message) {
 	switch m.GetType() {
 	case pb.MsgPreVote, pb.MsgVote:
@@ -349,6 +349,9 @@ func (q *Quorum) step(m *pb.Message) {
 			q.timing.heard, q.timing.leader = q.cfg.Clock.Now(), nodeID(m.GetFrom())
 			q.timing.term = m.GetTerm()
 		}
+	}
+	if m.GetType() == pb.MsgSnap && !q.intact(m) {
+		return
 	}
 	if m.GetType() == pb.MsgApp && q.hasEntry(m.GetIndex(), m.GetLogTerm()) {
 		q.matchedIn = max(q.matchedIn, m.GetTerm())
@@ -439,8 +442,11 @@ func (q *Quorum) work() {
 // persist makes durable what raft must not forget.
 func (q *Quorum) persist(rd *raft.Ready) error {
 	if h := rd.HardState; h != nil && (h.GetTerm() != q.state.Term || h.GetVote() != q.state.Vote) {
+		term, vote := q.state.Term, q.state.Vote
 		q.state.Term, q.state.Vote = h.GetTerm(), h.GetVote()
 		if err := q.writeState(); err != nil {
+			// After a full disk raft restarts from q.state, and would grant a vote it finds there without a write.
+			q.state.Term, q.state.Vote = term, vote
 			return err
 		}
 	}

@@ -155,8 +155,13 @@ func (q *Quorum) snapshotForOther() (*pb.Snapshot, error) {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	b, err := q.dir().Read(s.id)
+	if err == nil {
+		err = snapshots.Check(s.id, b)
+	}
 	if err != nil {
-		q.cfg.Logger.Error("snapshot of the metadata cannot be read", "err", err)
+		q.cfg.Logger.Error("snapshot of the metadata cannot be read: taking a new one", "err", err)
+		q.saved.newest = nil
+		q.takeSnapshot()
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	q.cfg.Logger.Info("sending a snapshot of the metadata to a controller that is far behind", "offset", s.id.EndOffset, "bytes", len(b))
@@ -165,13 +170,34 @@ func (q *Quorum) snapshotForOther() (*pb.Snapshot, error) {
 	}}, nil
 }
 
+// unpackSnapshot returns the id and the file of a snapshot that snapshotForOther made.
+func unpackSnapshot(from *pb.Snapshot) (metadata.SnapshotID, []byte, error) {
+	data := from.GetData()
+	if len(data) < 8 {
+		return metadata.SnapshotID{}, nil, fmt.Errorf("%w: the leader sent %d bytes", metadata.ErrSnapshot, len(data))
+	}
+	return metadata.SnapshotID{EndOffset: int64(binary.BigEndian.Uint64(data)), Epoch: int32(from.GetMetadata().GetTerm())}, data[8:], nil
+}
+
+// intact reports whether the snapshot in a message is undamaged. Once raft has accepted a snapshot, a failure to
+// install it stops this controller. The leader sends an ignored snapshot again after snapshotTimeout.
+func (q *Quorum) intact(m *pb.Message) bool {
+	id, file, err := unpackSnapshot(m.GetSnapshot())
+	if err == nil {
+		err = snapshots.Check(id, file)
+	}
+	if err != nil {
+		q.cfg.Logger.Error("ignoring a damaged snapshot of the metadata from the leader", "leader", nodeID(m.GetFrom()), "err", err)
+	}
+	return err == nil
+}
+
 // install puts a snapshot of the leader in the place of the log.
 func (q *Quorum) install(from *pb.Snapshot) error {
-	if len(from.Data) < 8 {
-		return fmt.Errorf("%w: the leader sent %d bytes", metadata.ErrSnapshot, len(from.Data))
+	id, b, err := unpackSnapshot(from)
+	if err != nil {
+		return err
 	}
-	id := metadata.SnapshotID{EndOffset: int64(binary.BigEndian.Uint64(from.Data)), Epoch: int32(from.GetMetadata().GetTerm())}
-	b := from.Data[8:]
 	s, err := decodeSnapshot(id, b)
 	if err != nil {
 		return err

@@ -5,9 +5,14 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
 	"kserver/cluster/metadata"
+	"kserver/cluster/quorum"
 	"kserver/cluster/snapshots"
 	"kserver/engine/vfs"
+	"kserver/protocol/recordbatch"
 )
 
 // TestSnapshots: the log is cut behind snapshots. Restarts begin with them, and so do a voter that is far behind, one with
@@ -177,5 +182,58 @@ func TestOlderSnapshotBeforeLog(t *testing.T) {
 	end := n.log.End()
 	if err := n.open(); err == nil || n.log.End() != end {
 		t.Errorf("the log went from %d to %d: %v", end, n.log.End(), err)
+	}
+}
+
+// TestLeaderReplacesDamagedSnapshot: a voter catches up although the leader's snapshot file is damaged, and no new record
+// makes another snapshot due.
+func TestLeaderReplacesDamagedSnapshot(t *testing.T) {
+	for name, damage := range map[string]func(file []byte) []byte{
+		"flipped bit": func(file []byte) []byte { file[len(file)/2] ^= 1; return file },
+		"base offset": func(file []byte) []byte { file[7] ^= 1; return file },
+		"cut":         func(file []byte) []byte { return file[:len(file)-1] },
+		"empty":       func([]byte) []byte { return nil },
+		"header only": func(file []byte) []byte { header, _, _ := recordbatch.Next(file); return header },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, n := behindSnapshot(t)
+			dir := snapshots.Dir{FS: w.leader().fs, Path: "/d"}
+			ids, err := dir.List()
+			if err != nil {
+				t.Fatal(err)
+			}
+			newest := ids[len(ids)-1]
+			file, err := dir.Read(newest)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := dir.Write(newest, damage(file)); err != nil {
+				t.Fatal(err)
+			}
+			n.start()
+			if !w.run(time.Minute, w.settled) {
+				t.Error("the voter does not catch up")
+			}
+		})
+	}
+}
+
+// TestDamagedSnapshotIsIgnored: a voter that receives a damaged snapshot keeps running, and installs the next one.
+func TestDamagedSnapshotIsIgnored(t *testing.T) {
+	w, n := behindSnapshot(t)
+	damaged := false
+	n.start()
+	w.drops = func(m quorum.Message) bool {
+		for _, b := range m.Raft {
+			var r pb.Message
+			if proto.Unmarshal(b, &r) == nil && r.GetType() == pb.MsgSnap && !damaged {
+				b[len(b)/2] ^= 1
+				damaged = true
+			}
+		}
+		return false
+	}
+	if !w.run(time.Minute, w.settled) || !damaged {
+		t.Errorf("damaged: %v, the voter is at %+v", damaged, n.q.Status())
 	}
 }

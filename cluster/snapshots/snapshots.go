@@ -89,6 +89,30 @@ func (d Dir) Save(id metadata.SnapshotID, s metadata.Snapshot, now time.Time) (i
 	return len(file), d.Write(id, file)
 }
 
+// Check verifies the checksums and offsets of a snapshot's file, and that it reaches its footer. It decodes no
+// records, so it is much cheaper than Decode. Errors wrap metadata.ErrSnapshot.
+func Check(id metadata.SnapshotID, file []byte) error {
+	next, complete := int64(0), false
+	for len(file) > 0 {
+		batch, rest, err := recordbatch.Next(file)
+		if err == nil {
+			err = batch.CheckCRC()
+		}
+		if err == nil && batch.BaseOffset() != next {
+			err = fmt.Errorf("batch at %d where %d follows", batch.BaseOffset(), next)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %s: %w", metadata.ErrSnapshot, id.FileName(), err)
+		}
+		complete = batch.IsControl() && next > 0 // the first control batch is the header
+		next, file = batch.NextOffset(), rest
+	}
+	if !complete {
+		return fmt.Errorf("%w: %s has no footer", metadata.ErrSnapshot, id.FileName())
+	}
+	return nil
+}
+
 // Decode reads the file of a snapshot. Errors wrap metadata.ErrSnapshot.
 func Decode(id metadata.SnapshotID, file []byte) (metadata.Snapshot, error) {
 	d := metadata.NewSnapshotDecoder(id, "")
