@@ -1,6 +1,7 @@
 package group_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/group"
+	"kserver/cluster/group/assign"
 	"kserver/internal/fuzzing"
 	"kserver/protocol"
 	"kserver/protocol/flexible"
@@ -147,6 +149,57 @@ func TestLargeCommitIsRefusedEarly(t *testing.T) {
 		})
 		if code != protocol.UnknownServerError {
 			t.Errorf("the commit gets %v", code)
+		}
+	})
+}
+
+// Neither a long group id nor the partitions of a group are copied for each entry of a request.
+func TestRepeatedEntriesAllocateLittle(t *testing.T) {
+	const entries, limit = 10_000, 16 << 20
+	id := tooLong[:30_000]
+	scripted(t, func(s *script) {
+		s.expect("commit a group="+id+" topics=(t-0:5)", "NONE")
+		req := kmsg.NewPtrOffsetDeleteRequest()
+		req.Group = id
+		req.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetDeleteRequestTopicPartition, entries)}}
+		var resp *kmsg.OffsetDeleteResponse
+		fuzzing.Bounded(t, limit, func() { s.coordinator.OffsetDelete(req, func(r *kmsg.OffsetDeleteResponse) { resp = r }) })
+		if resp == nil || resp.ErrorCode != 0 {
+			t.Errorf("OffsetDelete gets %+v", resp)
+		}
+	})
+	scripted(t, func(s *script) {
+		s.cfg.Enlist = func(_ group.Enlistment, done func(protocol.ErrorCode)) { done(protocol.None) }
+		s.expect("config", "")
+		req := kmsg.NewPtrTxnOffsetCommitRequest()
+		req.Group, req.Generation = id, -1
+		req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, entries)}}
+		var code protocol.ErrorCode
+		fuzzing.Bounded(t, limit, func() {
+			s.coordinator.TxnOffsetCommit(req, func(r *kmsg.TxnOffsetCommitResponse) {
+				code = protocol.ErrorCode(r.Topics[0].Partitions[0].ErrorCode)
+			})
+		})
+		if code != protocol.UnknownServerError {
+			t.Errorf("TxnOffsetCommit gets %v", code)
+		}
+	})
+	scripted(t, func(s *script) {
+		s.cfg.ShareStates = &shareStates{epoch: make(map[assign.Partition]int32)}
+		s.expect("config", "")
+		s.topics.create("wide", 500)
+		m := &shareMember{topics: []string{"wide"}}
+		m.heartbeat(s, "a")
+		m.epoch = -1
+		m.heartbeat(s, "a")
+		req := kmsg.NewPtrDeleteShareGroupOffsetsRequest()
+		req.GroupID, req.Topics = "g", slices.Repeat([]kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "wide"}}, entries)
+		var resp *kmsg.DeleteShareGroupOffsetsResponse
+		allocated := fuzzing.Allocated(func() { // Bounded would try again, with nothing left to delete
+			s.coordinator.DeleteShareGroupOffsets(req, func(r *kmsg.DeleteShareGroupOffsetsResponse) { resp = r })
+		})
+		if code := resp.Topics[entries-1].ErrorCode; code != 0 || allocated > limit {
+			t.Errorf("DeleteShareGroupOffsets gets code %d and allocates %d bytes", code, allocated)
 		}
 	})
 }

@@ -217,10 +217,11 @@ func (c *Coordinator) DeleteShareGroupOffsets(req *kmsg.DeleteShareGroupOffsetsR
 		if err != nil {
 			return err
 		}
+		stored := g.states.stored(s.cfg.Topics)
 		for i := range req.Topics {
 			info, known := c.cfg.Topics.TopicByName(req.Topics[i].Topic)
 			out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: req.Topics[i].Topic, TopicID: info.ID}
-			has := g.states.of(info)
+			has := stored[info.ID]
 			switch {
 			case !known:
 				out.ErrorCode, out.ErrorMessage = topicError(&protocol.Error{Code: protocol.UnknownTopicOrPartition})
@@ -250,16 +251,22 @@ func (c *Coordinator) DeleteShareGroupOffsets(req *kmsg.DeleteShareGroupOffsetsR
 	})
 }
 
-// of are the partitions of a topic that have a state, or may have one.
-func (st *shareStates) of(t TopicInfo) assign.Partitions {
-	if slices.Contains(st.deleting, t.ID) {
-		var all assign.Partitions
-		for i := range t.Partitions {
-			all = append(all, assign.Partition{Topic: t.ID, Index: i})
-		}
-		return all
+// stored returns, by topic, the partitions that have a state or may have one.
+func (st *shareStates) stored(topics Topics) map[assign.TopicID]assign.Partitions {
+	stored := make(map[assign.TopicID]assign.Partitions)
+	for _, t := range byTopic(union(st.beginning, st.begun)) {
+		stored[t[0].Topic] = t
 	}
-	return slices.DeleteFunc(union(st.beginning, st.begun), func(p assign.Partition) bool { return p.Topic != t.ID })
+	for _, id := range st.deleting {
+		if info, ok := topics.TopicByID(id); ok {
+			var all assign.Partitions
+			for i := range info.Partitions {
+				all = append(all, assign.Partition{Topic: id, Index: i})
+			}
+			stored[id] = all
+		}
+	}
+	return stored
 }
 
 // topicIDs lists the topics of a set in order.
@@ -324,20 +331,13 @@ func (c *Coordinator) deleteStates(id string, ending map[assign.TopicID]assign.P
 // endShareGroup deletes the states of a share group that is to be deleted. next is called once, with the reason why the
 // group has to stay; a group of another kind has none.
 func (c *Coordinator) endShareGroup(id string, next func(protocol.ErrorCode)) {
-	ending := make(map[assign.TopicID]assign.Partitions)
+	var ending map[assign.TopicID]assign.Partitions
 	c.onShare(id, func(ev *coordinator.Event, s *shard) error {
 		g, ok := s.groups[id].(*shareGroup)
 		if !ok || !g.isEmpty() {
 			return nil
 		}
-		for _, t := range byTopic(union(g.states.beginning, g.states.begun)) {
-			ending[t[0].Topic] = t
-		}
-		for _, topic := range g.states.deleting {
-			if info, ok := s.cfg.Topics.TopicByID(topic); ok {
-				ending[topic] = g.states.of(info)
-			}
-		}
+		ending = g.states.stored(s.cfg.Topics)
 		return s.endStates(ev, g, ending)
 	}, func(err error) {
 		if err != nil {

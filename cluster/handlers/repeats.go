@@ -20,6 +20,9 @@ const (
 	// maxUnstoredResources bounds the groups and client metrics subscriptions of one DescribeConfigs: any
 	// name has a full list of settings, whether something is stored for it or not.
 	maxUnstoredResources = 2_000
+	// maxShareGroupIDBytes bounds the group ids of a request for share group offsets, counted once for each
+	// partition entry. Each entry becomes a request to the share coordinator, and perhaps a record, with the id.
+	maxShareGroupIDBytes = 32 << 20
 )
 
 const invalidRequest = int16(protocol.InvalidRequest)
@@ -63,7 +66,14 @@ func (r *Request) limitRepeats(req kmsg.Request) kmsg.Response {
 		limitNames(r, &req.TransactionalIDs, func(resp *kmsg.DescribeTransactionsResponse) *[]result { return &resp.TransactionStates },
 			func(s *result, id string) { s.TransactionalID, s.ErrorCode = id, invalidRequest })
 	case *kmsg.DescribeShareGroupOffsetsRequest:
+		if describedGroupIDBytes(req) > maxShareGroupIDBytes {
+			return refused(req, protocol.InvalidRequest)
+		}
 		limitShareGroupOffsets(r, req)
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		if alteredGroupIDBytes(req) > maxShareGroupIDBytes {
+			return failed(req, protocol.InvalidRequest)
+		}
 	case *kmsg.ListGroupsRequest:
 		if max(len(req.StatesFilter), len(req.TypesFilter)) > maxFilterNames {
 			return failed(req, protocol.InvalidRequest)
@@ -119,6 +129,22 @@ func limitDescribeConfigs(r *Request, req *kmsg.DescribeConfigsRequest) {
 			ResourceType: e.ResourceType, ResourceName: e.ResourceName, ErrorCode: invalidRequest, ErrorMessage: &errRepeated.Message,
 		}
 	})
+}
+
+func describedGroupIDBytes(req *kmsg.DescribeShareGroupOffsetsRequest) (n int64) {
+	for _, g := range req.Groups {
+		for _, t := range g.Topics {
+			n += int64(len(g.GroupID)) * int64(len(t.Partitions))
+		}
+	}
+	return n
+}
+
+func alteredGroupIDBytes(req *kmsg.AlterShareGroupOffsetsRequest) (n int64) {
+	for _, t := range req.Topics {
+		n += int64(len(req.GroupID)) * int64(len(t.Partitions))
+	}
+	return n
 }
 
 // limitShareGroupOffsets limits the entries that ask for all topics of a group.

@@ -44,6 +44,38 @@ func TestRepeatedEntriesAreLimited(t *testing.T) {
 	}
 }
 
+// The share coordinator gets a request of its own, with the group id, for each partition entry.
+func TestShareGroupIDIsNotMultiplied(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	b.Authorizer = nil
+	const n = 10_000
+	for id, want := range map[string]bool{"g": true, strings.Repeat("g", 4096): false} {
+		described := kmsg.DescribeShareGroupOffsetsRequestGroup{
+			GroupID: id, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "open", Partitions: make([]int32, n/2)}},
+		}
+		altered := kmsg.AlterShareGroupOffsetsRequestTopic{
+			Topic: "open", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, n),
+		}
+		for _, req := range []kmsg.Request{
+			&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{described, described}},
+			&kmsg.AlterShareGroupOffsetsRequest{GroupID: id, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{altered}},
+		} {
+			handled, code := false, int16(0)
+			switch resp := authorized[kmsg.Response](t, b, req, 0, spy(func(kmsg.Request) { handled = true })).(type) {
+			case *kmsg.DescribeShareGroupOffsetsResponse:
+				for _, g := range resp.Groups {
+					code = g.ErrorCode
+				}
+			case *kmsg.AlterShareGroupOffsetsResponse:
+				code = resp.ErrorCode
+			}
+			if handled != want || !want && code != invalidRequest {
+				t.Errorf("%T with an id of %d bytes: handled %v, code %d", req, len(id), handled, code)
+			}
+		}
+	}
+}
+
 func TestOffsetMetadataIsNotMultiplied(t *testing.T) {
 	b, _, _ := guardedBroker(t)
 	partitions := slices.Repeat([]kmsg.OffsetFetchResponseGroupTopicPartition{{Metadata: new(strings.Repeat("m", 4096))}}, 100)
