@@ -77,7 +77,10 @@ func (b *Node) openControl() (*control, error) {
 			}
 		})
 	}
-	c.follower = publish.New(publish.Config{Publish: b.publisher.Publish, Failed: b.fail, Executor: b.env.Executor(), Logger: b.logger})
+	c.follower = publish.New(publish.Config{
+		Publish: b.publisher.Publish, Failed: b.fail, StoredEnd: log.LogEndOffset(), Executor: b.env.Executor(), Logger: b.logger,
+	})
+	b.publisher.stored = c.follower.Stored
 	cfg := b.cfg.controllerConfig()
 	if b.cfg.Broker.Roles.Controller {
 		if err := b.openQuorum(c, log); err != nil {

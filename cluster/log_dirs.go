@@ -78,10 +78,12 @@ func (p *publisher) setStraysAside(image *metadata.MetadataImage) error {
 	return p.replicas.SetAside(append(plan.Strays, p.unidentified(image, plan.Strays)...))
 }
 
-// unidentified lists the logs, other than strays, that have records and no topic id, and that can be
-// copied from a leader. A power loss can leave a new log so, and its records may be those of a deleted
-// topic with the same name. Without a leader there is nothing better, and the log is kept.
+// unidentified lists the logs, other than strays, that have records and no topic id, and must not be
+// used. A power loss can leave a new log so, and its records may be those of a deleted topic with the
+// same name. They are if the topic is newer than the metadata that this node had on disk. Otherwise the
+// log is kept only if there is no leader to copy it from.
 func (p *publisher) unidentified(image *metadata.MetadataImage, strays []engine.TopicPartition) (out []engine.TopicPartition) {
+	stored := p.stored()
 	for _, l := range p.logs.Logs() {
 		tp := l.TopicPartition()
 		t, ok := image.Topic(tp.Topic)
@@ -89,7 +91,9 @@ func (p *publisher) unidentified(image *metadata.MetadataImage, strays []engine.
 			continue
 		}
 		leader := t.Partitions[tp.Partition].Leader
-		if leader != metadata.NoLeader && leader != p.nodeID && l.Load() == nil && l.Err() == nil && l.Size() > 0 {
+		_, known := stored.TopicByID(t.ID)
+		recreated := !known && stored.Version >= 0
+		if (recreated || leader != metadata.NoLeader && leader != p.nodeID) && l.Load() == nil && l.Err() == nil && l.Size() > 0 {
 			out = append(out, tp)
 		}
 	}

@@ -42,6 +42,8 @@ type publisher struct {
 	// assignDir tells the controller in which log directory this broker keeps a replica.
 	assignDir func(topic [16]byte, partition int32, dir [16]byte)
 	started   bool // the first Publish, with everything, has begun
+	// stored returns the metadata that this node had on disk at the start.
+	stored func() *metadata.MetadataImage
 	// onLostDisk are the replicas that were in a log directory of lost.log.dirs.
 	onLostDisk map[engine.TopicPartition]bool
 	losses     atomic.Pointer[[]metadata.Loss] // see findLosses

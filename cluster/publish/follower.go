@@ -10,6 +10,7 @@
 package publish
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"maps"
@@ -32,9 +33,11 @@ type Config struct {
 	Publish func(delta *metadata.Delta, image *metadata.MetadataImage) error
 	// Failed tells that a committed batch cannot be replayed: this node's metadata is not that of the
 	// cluster, and it must stop.
-	Failed   func(error)
-	Executor serial.Executor
-	Logger   *slog.Logger
+	Failed func(error)
+	// StoredEnd is the end offset of this node's metadata log at the start; see Stored.
+	StoredEnd int64
+	Executor  serial.Executor
+	Logger    *slog.Logger
 }
 
 // Follower keeps this node's image. Its methods may be called from any goroutine.
@@ -45,6 +48,7 @@ type Follower struct {
 
 	mu      sync.Mutex
 	latest  *metadata.MetadataImage // with every committed record
+	stored  *metadata.MetadataImage // see Stored; nil until a batch reaches StoredEnd, and once published
 	sealed  bool                    // somebody holds latest: the next batch makes another image
 	changes []*metadata.Delta       // not published yet, in order
 	openAt  int64                   // OpenAt; publishing begins when latest has this offset
@@ -89,6 +93,14 @@ func (f *Follower) Latest() *metadata.MetadataImage {
 	return f.latest
 }
 
+// Stored is the committed state that this node's own log led to, before anything arrived from other
+// nodes. It is for the first call of Config.Publish.
+func (f *Follower) Stored() *metadata.MetadataImage {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return cmp.Or(f.stored, f.latest)
+}
+
 // Metrics gives the follower's counters.
 func (f *Follower) Metrics() *Metrics { return &f.metrics }
 
@@ -98,6 +110,9 @@ func (f *Follower) Committed(c metadata.Committed) {
 	defer f.mu.Unlock()
 	if f.failed {
 		return
+	}
+	if f.stored == nil && !f.open && c.LastOffset >= f.cfg.StoredEnd {
+		f.stored, f.sealed = f.latest, true
 	}
 	if n := len(f.changes); n == 0 || (f.open || planted.Is(planted.PublishedTooSoon)) && (f.sealed || n < maxChanges) {
 		f.changes = append(f.changes, metadata.NewDelta(f.latest))
@@ -153,7 +168,7 @@ func (f *Follower) publish() {
 		}
 		f.published.Store(image)
 		f.mu.Lock()
-		f.busy = false
+		f.busy, f.stored = false, nil
 		due := append(f.due(image.Version), f.found(image)...)
 		f.publish()
 		f.mu.Unlock()

@@ -4,6 +4,10 @@ import (
 	"path"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
 )
 
 // TestSoleBrokerAfterLoss: a single node that may have lost records leads in a new epoch, so that
@@ -58,6 +62,61 @@ func TestLogWithoutTopicID(t *testing.T) {
 	})
 	if r.Err != nil {
 		t.Error(r.Err)
+	}
+}
+
+// TestLeaderlessLogWithoutTopicID: also when the partition has no leader to copy from, a log without
+// a topic id is kept only if its topic was not deleted. Node 3 is a voter and node 4 is only a broker.
+func TestLeaderlessLogWithoutTopicID(t *testing.T) {
+	for _, tc := range []struct {
+		node, other int32
+		recreate    bool
+	}{{3, 5, true}, {4, 5, true}, {3, 5, false}, {4, 5, false}} {
+		r := simulate(Config{}, func(w *world) {
+			name := partition{scratchTopics[0], 0}
+			topic := newTopic(name.topic, -1, -1)
+			topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{tc.other, tc.node}}}
+			stop := func(m *machine) {
+				m.die(true)
+				m.retired = true
+				w.await(recoveryTime, func() bool { b, _ := w.checks.newest.Broker(m.id); return b.Fenced })
+			}
+			s := plainShape(3)
+			s.Roles = layout(0, 3, 2)
+			w.begin(s)
+			w.createTopic(topic)
+			w.run(time.Second, nil)
+			w.operator.writeScratch()
+			w.run(time.Second, nil)
+			m := w.machine(tc.node)
+			stop(m)
+			if err := m.disk.Remove(path.Join(dataDir, name.topic+"-0", "partition.metadata")); err != nil {
+				t.Fatal(err)
+			}
+			want := int64(1)
+			if tc.recreate {
+				w.call(w.controller().id, clientPort, deleteTopics(name.topic))
+				w.createTopic(topic)
+				want = 0
+			}
+			stop(w.machine(tc.other))
+			if created, _ := w.checks.newest.Topic(name.topic); created.Partitions[0].Leader != metadata.NoLeader {
+				t.Fatal("the partition has a leader")
+			}
+			m.retired = false
+			m.start()
+			w.await(recoveryTime, func() bool { return m.up() && m.serves() })
+			w.run(time.Second, nil)
+			for _, r := range m.checked.replicas {
+				if r.name == name && r.Log().LogEndOffset() == want {
+					return
+				}
+			}
+			t.Errorf("%+v: the node has no replica with %d records", tc, want)
+		})
+		if r.Err != nil {
+			t.Error(tc, r.Err)
+		}
 	}
 }
 
