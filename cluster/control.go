@@ -44,8 +44,8 @@ type control struct {
 	current, serving chan struct{}
 	// stored has the ACLs and credentials of this node's own log. It is nil once the node is current.
 	stored atomic.Pointer[metadata.MetadataImage]
-	// learned has the newest ACLs that another controller has sent while this one was not current.
-	learned atomic.Pointer[learnedACLs]
+	// learned is what other controllers have answered while this one was not current.
+	learned learnedACLs
 	// loggedIn says that another controller has answered this one, and so has accepted its credentials.
 	loggedIn atomic.Bool
 }

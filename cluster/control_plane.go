@@ -66,6 +66,18 @@ func (p controlPlane) ChangeControllers(c quorum.Change, done func(refused, err 
 	p.b.changeControllers(c, done)
 }
 
+// MetadataState implements handlers.ControlPlane.
+func (p controlPlane) MetadataState(clusterID string) *protocol.MetadataState {
+	if known := p.b.logs.ClusterID(); p.b.control.quorum == nil || known != "" && clusterID != "" && clusterID != known {
+		return nil
+	}
+	image, current := p.b.accessImage()
+	if !current && !guardsControllerListeners(p.b.cfg.Broker) { // the log has not been read
+		return nil
+	}
+	return &protocol.MetadataState{Offset: image.Version, Current: current}
+}
+
 // Receive implements handlers.ControlPlane.
 func (p controlPlane) Receive(m *protocol.RaftMessagesRequest, done func(*protocol.RaftMessagesResponse)) {
 	if p.b.control.quorum == nil {
@@ -95,6 +107,7 @@ func (p controlPlane) Receive(m *protocol.RaftMessagesRequest, done func(*protoc
 	}
 	resp := &protocol.RaftMessagesResponse{MaxRequestBytes: int32(p.b.cfg.Broker.Network.MaxRequestBytes)}
 	if m.Ask {
+		resp.Metadata = p.MetadataState(m.ClusterID) // first, so that the ACLs are not older
 		resp.ClusterACLs = p.b.clusterACLs()
 	}
 	p.b.control.quorum.Receive(message, func(raft [][]byte) {

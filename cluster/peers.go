@@ -68,8 +68,12 @@ func (b *Node) sendToController(to quorum.Member, m quorum.Message) {
 			return
 		}
 		answer := resp.(*protocol.RaftMessagesResponse)
-		b.learnACLs(to, answer.ClusterACLs) // before loggedIn: see acls
-		b.control.loggedIn.Store(true)
+		if m.Ask {
+			b.learnACLs(to, answer)
+		}
+		if protocol.ErrorCode(answer.ErrorCode) != protocol.InconsistentClusterID {
+			b.control.loggedIn.Store(true)
+		}
 		b.control.quorum.SetLimit(to.ID, int(answer.MaxRequestBytes))
 		b.refusedBy(to, protocol.ErrorCode(answer.ErrorCode))
 		if len(answer.Messages) > 0 {

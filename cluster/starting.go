@@ -3,9 +3,11 @@ package cluster
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/cluster/peer"
 	"kserver/cluster/quorum"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -21,9 +23,9 @@ import (
 //	published      the published image   the published image
 //
 // One request is an exception. Kafka's followers pull the metadata log, while our leader pushes it
-// with RaftMessages. A node that is not current authorizes that request by the newest ACLs it can get,
-// or else controllers that are not super users could never form a quorum. These are the ACLs in its own
-// log, or those with which the other controllers answer when it asks for the cluster.
+// with RaftMessages. A node that is not current has to authorize that request by ACLs, or else
+// controllers that are not super users could never form a quorum. It takes the newest ones, from its
+// own log or from the answers of other controllers, once the answers prove that it has missed none.
 
 // storedImage returns the metadata that a controller's own log leads to, committed or not.
 func storedImage(q *quorum.Quorum) (*metadata.MetadataImage, error) {
@@ -61,29 +63,86 @@ func (b *Node) acls(key int16) *acl.Set {
 	if current {
 		return image.ACLs()
 	}
-	answered, learned := b.control.loggedIn.Load(), b.control.learned.Load()
-	switch {
-	case key != protocol.KeyRaftMessages:
-		return nil
-	case learned != nil && learned.offset > image.Version:
-		return &learned.acls
-	case image.Version < 0 && !answered: // an empty disk does not mean that the cluster has no ACLs
+	if key != protocol.KeyRaftMessages {
 		return nil
 	}
-	return image.ACLs()
+	return b.control.learned.newest(image, b.cfg.Broker.NodeID, b.controllers())
 }
 
-// learnedACLs are the ACLs for the cluster resource at an offset of the metadata log.
+// learnedACLs is what a starting controller knows about the ACLs of the other controllers.
 type learnedACLs struct {
+	mu sync.Mutex
+	// acls are the newest ACLs for the cluster resource that another controller has sent, nil if none
+	// has. offset is that of its metadata.
+	acls   *acl.Set
 	offset int64
-	acls   acl.Set
+	// states has the last answer of each controller, by node id.
+	states map[int32]protocol.MetadataState
+	// complete says that no ACL was missed. It stays set while the logs of the others grow.
+	complete bool
+}
+
+// newest returns the newer of the learned ACLs and those in own, the image of this node's log. It
+// returns nil while the cluster may have committed later ones.
+func (l *learnedACLs) newest(own *metadata.MetadataImage, self int32, voters []peer.Node) *acl.Set {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	acls, offset := own.ACLs(), own.Version
+	if l.acls != nil && l.offset > offset {
+		acls, offset = l.acls, l.offset
+	}
+	l.setState(self, protocol.MetadataState{Offset: own.Version})
+	if l.complete = l.complete || l.coveredBy(offset, voters); !l.complete {
+		return nil
+	}
+	return acls
+}
+
+// coveredBy reports whether metadata up to offset has all that was committed before this start. It has
+// if it is as new as that of a current controller, of all voters, or of half of them, which
+// overlaps every majority. An empty voter does not count towards the half: it may have lost its disk.
+func (l *learnedACLs) coveredBy(offset int64, voters []peer.Node) bool {
+	for _, s := range l.states {
+		if s.Current && s.Offset <= offset {
+			return true
+		}
+	}
+	covered, empty := 0, 0
+	for _, v := range voters {
+		switch s, answered := l.states[v.ID]; {
+		case !answered || s.Offset > offset:
+		case s.Offset < 0:
+			empty++
+		default:
+			covered++
+		}
+	}
+	return len(voters) > 0 && (2*covered >= len(voters) || covered+empty == len(voters))
+}
+
+// setState is called with mu held.
+func (l *learnedACLs) setState(node int32, s protocol.MetadataState) {
+	if l.states == nil {
+		l.states = map[int32]protocol.MetadataState{}
+	}
+	l.states[node] = s
+}
+
+// add records the answer of a controller. acls is nil if it has sent none.
+func (l *learnedACLs) add(node int32, s protocol.MetadataState, acls *acl.Set) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.setState(node, s)
+	if acls != nil && (l.acls == nil || s.Offset > l.offset) {
+		l.acls, l.offset = acls, s.Offset
+	}
 }
 
 // clusterACLs encodes this node's ACLs for the cluster resource for another controller. It returns nil if
-// the node has no authorizer or no metadata, or if they do not fit into one batch.
+// the node has no metadata, or if they do not fit into one batch.
 func (b *Node) clusterACLs() []byte {
 	image, _ := b.accessImage()
-	if b.cfg.Broker.Authorizer == nil || image.Version < 0 {
+	if image.Version < 0 {
 		return nil
 	}
 	records := []metadata.Record{metadata.NoOpRecord{}} // a batch cannot be empty
@@ -99,36 +158,51 @@ func (b *Node) clusterACLs() []byte {
 	if err != nil {
 		return nil
 	}
-	batch.SetBaseOffset(image.Version)
 	return batch
 }
 
-// learnACLs keeps the clusterACLs of another controller if they are the newest so far.
-func (b *Node) learnACLs(from quorum.Member, encoded []byte) {
-	if encoded == nil || b.control.stored.Load() == nil {
+// learnACLs takes the answer of another controller to a request with Ask.
+func (b *Node) learnACLs(from quorum.Member, answer *protocol.RaftMessagesResponse) {
+	if b.control.stored.Load() == nil {
 		return
 	}
-	var decoded metadata.Committed
-	batch, _, err := recordbatch.Next(encoded)
-	if err == nil {
-		decoded, err = metadata.DecodeBatch(batch)
-	}
-	if err != nil {
-		b.logger.Warn("the ACLs of another controller cannot be read", "node", from.ID, "err", err)
-		return
-	}
-	learned := &learnedACLs{offset: decoded.BaseOffset}
-	for _, r := range decoded.Records {
-		if entry, ok := r.(*metadata.AccessControlEntryRecord); ok {
-			learned.acls = learned.acls.With(entry.ID, entry.Rule)
-		}
-	}
-	for {
-		known := b.control.learned.Load()
-		if known != nil && known.offset >= learned.offset || b.control.learned.CompareAndSwap(known, learned) {
+	state := answer.Metadata
+	if state == nil {
+		if answer.ErrorCode != 0 {
 			return
 		}
+		// An earlier release says only whether it has metadata, and so at least the first record.
+		if state = (&protocol.MetadataState{Offset: -1}); answer.Holds {
+			state.Offset = 0
+		}
 	}
+	acls, err := decodeClusterACLs(answer.ClusterACLs)
+	if err != nil {
+		b.logger.Warn("the ACLs of another controller cannot be read", "node", from.ID, "err", err)
+	}
+	b.control.learned.add(from.ID, *state, acls)
+}
+
+// decodeClusterACLs reads the result of clusterACLs. It returns nil for nil.
+func decodeClusterACLs(encoded []byte) (*acl.Set, error) {
+	if encoded == nil {
+		return nil, nil
+	}
+	batch, _, err := recordbatch.Next(encoded)
+	if err != nil {
+		return nil, err
+	}
+	decoded, err := metadata.DecodeBatch(batch)
+	if err != nil {
+		return nil, err
+	}
+	var acls acl.Set
+	for _, r := range decoded.Records {
+		if entry, ok := r.(*metadata.AccessControlEntryRecord); ok {
+			acls = acls.With(entry.ID, entry.Rule)
+		}
+	}
+	return &acls, nil
 }
 
 // credentials returns the image that has the SCRAM credentials.

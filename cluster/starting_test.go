@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -183,6 +184,73 @@ func TestEmptyControllerAsksForACLs(t *testing.T) {
 	if admits("stranger") {
 		t.Error("a stranger is admitted after another controller has answered")
 	}
+}
+
+// TestAnswersWithoutACLsAdmitNobody: an answer of another controller does not prove that the cluster has no ACLs.
+func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
+	for name, tc := range map[string]struct {
+		voters int
+		answer protocol.RaftMessagesResponse
+	}{
+		"refusal":                  {2, protocol.RaftMessagesResponse{ErrorCode: int16(protocol.ClusterAuthorizationFailed)}},
+		"another cluster":          {2, protocol.RaftMessagesResponse{ErrorCode: int16(protocol.InconsistentClusterID)}},
+		"earlier release":          {2, protocol.RaftMessagesResponse{Holds: true}},
+		"two empty disks of three": {3, protocol.RaftMessagesResponse{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, tc.voters), openACLs...)
+			net := peertest.NewNetwork(clock.System, 1)
+			var asked atomic.Int32
+			net.Join(1, func(_ kmsg.Request, answer func(kmsg.Response)) {
+				answer(new(tc.answer))
+				asked.Add(1)
+			})
+			empty, ask := c.withoutSockets(2, net)
+			empty.Start()
+			waitFor(t, "repeated requests", func() bool { return asked.Load() >= 3 })
+			req := &protocol.RaftMessagesRequest{From: 1}
+			if ask("stranger", handlers.Controllers, req).(*protocol.RaftMessagesResponse).ErrorCode == 0 {
+				t.Error("a stranger is admitted")
+			}
+		})
+	}
+}
+
+// TestOutdatedACLsAdmitNobody: a cluster forms without super users, and gets its first ACL while a voter is down.
+// That voter relies neither on its own log nor, with an empty disk, on a voter with such a log.
+func TestOutdatedACLsAdmitNobody(t *testing.T) {
+	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3), openACLs...)
+	c.start(1, 2, 3)
+	c.stop(3)
+	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpClusterAction}, "User:ANONYMOUS")
+	c.stop(2, 1)
+
+	t.Run("without the other voters", func(t *testing.T) {
+		c := &restartable{t: t, settings: slices.Clone(c.settings)}
+		c.set(2, "log.dirs", t.TempDir(), "super.users", "User:node")
+		c.set(3, "super.users", "User:node")
+		_, askOutdated := c.withoutSockets(3, peertest.NewNetwork(clock.System, 1))
+		net := peertest.NewNetwork(clock.System, 1)
+		var asked atomic.Int32
+		net.Join(3, func(req kmsg.Request, answer func(kmsg.Response)) {
+			answer(askOutdated("node", handlers.Controllers, req))
+			asked.Add(1)
+		})
+		empty, askEmpty := c.withoutSockets(2, net)
+		empty.Start()
+		waitFor(t, "repeated requests", func() bool { return asked.Load() >= 3 })
+		req := &protocol.RaftMessagesRequest{From: 1}
+		if askOutdated("stranger", handlers.Controllers, req).(*protocol.RaftMessagesResponse).ErrorCode == 0 {
+			t.Error("the voter with the outdated log admits a stranger")
+		}
+		if askEmpty("stranger", handlers.Controllers, req).(*protocol.RaftMessagesResponse).ErrorCode == 0 {
+			t.Error("the voter with the empty disk admits a stranger")
+		}
+	})
+
+	c.start(1, 3)
+	c.set(2, "log.dirs", t.TempDir())
+	c.start(2)
 }
 
 // TestControllerMissedACLsOfItsPeers: nodes with users of their own form a cluster without being super users. One is down

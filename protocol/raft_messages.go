@@ -105,14 +105,25 @@ type RaftMessagesResponse struct {
 	// MaxRequestBytes is the sender's socket.request.max.bytes, 0 if it does not say. Tagged.
 	MaxRequestBytes int32
 	// ClusterACLs answers a request with Ask: a metadata batch with the sender's ACLs for the cluster
-	// resource. Its base offset is that of the sender's metadata. Tagged, and may be nil.
+	// resource, at least as new as Metadata says. Tagged, and may be nil.
 	ClusterACLs []byte
+	// Metadata answers a request with Ask, also one that is not authorized. Tagged, and may be nil.
+	Metadata *MetadataState
+}
+
+// MetadataState says how new the metadata of a controller is.
+type MetadataState struct {
+	// Offset is that of the last record, -1 without metadata.
+	Offset int64
+	// Current says that the controller has caught up with the quorum since its start.
+	Current bool
 }
 
 // The tagged fields of RaftMessagesResponse.
 const (
 	tagMaxRequestBytes = iota
 	tagClusterACLs
+	tagMetadataState
 )
 
 // Key implements kmsg.Response.
@@ -143,6 +154,9 @@ func (r *RaftMessagesResponse) AppendTo(dst []byte) []byte {
 	if r.ClusterACLs != nil {
 		tags.Set(tagClusterACLs, r.ClusterACLs)
 	}
+	if m := r.Metadata; m != nil {
+		tags.Set(tagMetadataState, kbin.AppendBool(kbin.AppendInt64(nil, m.Offset), m.Current))
+	}
 	return appendTags(kbin.AppendBool(dst, r.Holds), &tags)
 }
 
@@ -157,6 +171,11 @@ func (r *RaftMessagesResponse) ReadFrom(src []byte) error {
 			r.MaxRequestBytes = (&kbin.Reader{Src: value}).Int32()
 		case tagClusterACLs:
 			r.ClusterACLs = value
+		case tagMetadataState:
+			field := kbin.Reader{Src: value}
+			if m := (MetadataState{Offset: field.Int64(), Current: field.Bool()}); field.Ok() {
+				r.Metadata = &m
+			}
 		}
 	})
 	return b.Complete()

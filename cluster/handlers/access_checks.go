@@ -69,6 +69,8 @@ var checks = map[int16]check{
 	90: of(checkDescribeShareGroupOffsets),
 	91: of(checkAlterShareGroupOffsets),
 	92: of(checkDeleteShareGroupOffsets),
+
+	protocol.KeyRaftMessages: of(checkRaftMessages),
 }
 
 func byLookup(*Request, kmsg.Request) kmsg.Response { return nil }
@@ -240,4 +242,17 @@ func checkCreateDelegationToken(r *Request, req *kmsg.CreateDelegationTokenReque
 		return noToken(r, owner, protocol.DelegationTokenRequestNotAllowed)
 	}
 	return noToken(r, owner, protocol.DelegationTokenAuthorizationFailed)
+}
+
+// checkRaftMessages requires ClusterAction. A refusal still says how new the metadata here is: starting
+// controllers refuse each other until one of them knows that it has the newest ACLs.
+func checkRaftMessages(r *Request, req *protocol.RaftMessagesRequest) kmsg.Response {
+	if r.mayCluster(acl.ClusterAction) {
+		return nil
+	}
+	resp := &protocol.RaftMessagesResponse{ErrorCode: int16(protocol.ClusterAuthorizationFailed)}
+	if req.Ask {
+		resp.Metadata = r.access.broker.Control.MetadataState(req.ClusterID)
+	}
+	return resp
 }

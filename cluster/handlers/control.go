@@ -43,4 +43,6 @@ type ControlPlane interface {
 	ChangeControllers(c quorum.Change, done func(refused, err error))
 	// Receive takes messages of another controller. done gets the answer, on any goroutine.
 	Receive(req *protocol.RaftMessagesRequest, done func(*protocol.RaftMessagesResponse))
+	// MetadataState is what this controller tells a node of a cluster about its metadata; nil for nothing.
+	MetadataState(clusterID string) *protocol.MetadataState
 }

@@ -81,6 +81,8 @@ func (c *fakeControl) ChangeControllers(change quorum.Change, done func(refused,
 	done(c.refusal, nil)
 }
 
+func (*fakeControl) MetadataState(string) *protocol.MetadataState { return nil }
+
 func (c *fakeControl) Receive(req *protocol.RaftMessagesRequest, done func(*protocol.RaftMessagesResponse)) {
 	c.received = req
 	done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.InconsistentClusterID)})
