@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"reflect"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,8 +21,9 @@ const (
 	// maxUnstoredResources bounds the groups and client metrics subscriptions of one DescribeConfigs: any
 	// name has a full list of settings, whether something is stored for it or not.
 	maxUnstoredResources = 2_000
-	// maxShareGroupIDBytes bounds the group ids of a request for share group offsets, counted once for each
-	// partition entry. Each entry becomes a request to the share coordinator, and perhaps a record, with the id.
+	// maxShareGroupIDBytes bounds the group ids of a request for share group offsets or state, counted once for
+	// each partition entry. Each entry becomes an operation of the share coordinator, and perhaps a record, with
+	// the id. Our brokers send one entry in each request for state.
 	maxShareGroupIDBytes = 32 << 20
 )
 
@@ -71,8 +73,13 @@ func (r *Request) limitRepeats(req kmsg.Request) kmsg.Response {
 		}
 		limitShareGroupOffsets(r, req)
 	case *kmsg.AlterShareGroupOffsetsRequest:
-		if alteredGroupIDBytes(req) > maxShareGroupIDBytes {
+		if groupIDBytes(req) > maxShareGroupIDBytes {
 			return failed(req, protocol.InvalidRequest)
+		}
+	case *kmsg.InitializeShareGroupStateRequest, *kmsg.ReadShareGroupStateRequest, *kmsg.WriteShareGroupStateRequest,
+		*kmsg.DeleteShareGroupStateRequest, *kmsg.ReadShareGroupStateSummaryRequest:
+		if groupIDBytes(req) > maxShareGroupIDBytes {
+			return refused(req, protocol.InvalidRequest)
 		}
 	case *kmsg.ListGroupsRequest:
 		if max(len(req.StatesFilter), len(req.TypesFilter)) > maxFilterNames {
@@ -140,9 +147,12 @@ func describedGroupIDBytes(req *kmsg.DescribeShareGroupOffsetsRequest) (n int64)
 	return n
 }
 
-func alteredGroupIDBytes(req *kmsg.AlterShareGroupOffsetsRequest) (n int64) {
-	for _, t := range req.Topics {
-		n += int64(len(req.GroupID)) * int64(len(t.Partitions))
+// groupIDBytes counts the GroupID of a request once for each of the Partitions of its Topics.
+func groupIDBytes(req kmsg.Request) (n int64) {
+	v := reflect.ValueOf(req).Elem()
+	id, topics := v.FieldByName("GroupID"), v.FieldByName("Topics")
+	for i := range topics.Len() {
+		n += int64(id.Len()) * int64(topics.Index(i).FieldByName("Partitions").Len())
 	}
 	return n
 }

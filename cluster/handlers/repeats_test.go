@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"fmt"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -162,5 +163,35 @@ func TestAuthorizingATopologyIsLinear(t *testing.T) {
 	}
 	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 2000*n {
 		t.Errorf("%d subtopologies took %d bytes", n, bytes)
+	}
+}
+
+// The share coordinator makes a key, and perhaps a record, with the group id for each partition entry.
+func TestShareStateGroupIDIsNotMultiplied(t *testing.T) {
+	b, _, _ := guardedBroker(t)
+	b.Authorizer = nil
+	for key := int16(83); key <= 87; key++ {
+		for _, c := range []struct {
+			idBytes, partitions int
+			want                bool
+		}{{1, 10_000, true}, {32_767, 1, true}, {4096, 10_000, false}} {
+			req := kmsg.RequestForKey(key)
+			v := reflect.ValueOf(req).Elem()
+			v.FieldByName("GroupID").SetString(strings.Repeat("g", c.idBytes))
+			topics := v.FieldByName("Topics")
+			topics.Set(reflect.MakeSlice(topics.Type(), 1, 1))
+			partitions := topics.Index(0).FieldByName("Partitions")
+			partitions.Set(reflect.MakeSlice(partitions.Type(), c.partitions, c.partitions))
+			handled := false
+			resp := authorized[kmsg.Response](t, b, req, 0, spy(func(kmsg.Request) { handled = true }))
+			if handled != c.want {
+				t.Errorf("%T, %+v: handled %v", req, c, handled)
+			} else if !handled {
+				first := reflect.ValueOf(resp).Elem().FieldByName("Topics").Index(0).FieldByName("Partitions").Index(0)
+				if code := first.FieldByName("ErrorCode").Int(); code != int64(invalidRequest) {
+					t.Errorf("%T: code %d", req, code)
+				}
+			}
+		}
 	}
 }
