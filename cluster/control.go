@@ -111,6 +111,7 @@ func refuse(_ recordbatch.Batch, done func(error)) { done(quorum.ErrNotCommitted
 func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 	c.source = &observer.Source{
 		Log: observedLog{metadataLog{log}}, Dir: metadataLogDir(log), FS: b.cfg.fs(), Leadership: b.leadership, Node: b.voter, ClusterID: b.logs.ClusterID, Clock: b.env.Clock,
+		Damaged: func(id metadata.SnapshotID, err error) { c.quorum.ReplaceSnapshot(id, err) },
 	}
 	cfg := quorum.Config{
 		Self: b.controllerSelf(log),

@@ -562,3 +562,54 @@ func TestAddressOfAnotherCluster(t *testing.T) {
 		t.Errorf("got %q, want %q; failed: %v", w.got, want, w.failed)
 	}
 }
+
+// TestDamagedDownload: an observer keeps its log when the controller's snapshot is damaged, and fetches the replacement.
+func TestDamagedDownload(t *testing.T) {
+	for _, inTransit := range []bool{false, true} {
+		w := newWorld(t, 1)
+		w.start()
+		w.commit(2)
+		w.stop()
+		w.commit(2)
+		w.snapshot(false)
+		id, dir := metadata.SnapshotID{EndOffset: 4, Epoch: 1}, snapshots.Dir{FS: w.fs, Path: "/1"}
+		file, err := dir.Read(id)
+		if err == nil && !inTransit {
+			err = dir.Write(id, file[:len(file)-1])
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		var reported metadata.SnapshotID
+		w.sources[1].Damaged = func(id metadata.SnapshotID, _ error) { reported = id }
+		corrupt := inTransit // as from a controller that does not check its file
+		w.network.Crash(1)
+		w.network.Join(1, func(req kmsg.Request, answer func(kmsg.Response)) {
+			switch req := req.(type) {
+			case *kmsg.DescribeClusterRequest:
+				answer(&kmsg.DescribeClusterResponse{ClusterID: "c"})
+			case *kmsg.FetchRequest:
+				w.sources[1].Fetch(req, func(r *kmsg.FetchResponse) { answer(r) })
+			case *kmsg.FetchSnapshotRequest:
+				resp := w.sources[1].FetchSnapshot(req)
+				if corrupt {
+					resp.Topics[0].Partitions[0].Bytes[len(file)-1] ^= 1
+				}
+				answer(resp)
+			}
+		})
+		w.start()
+		w.clock.Advance(time.Second)
+		if ids, _ := w.observer.dir.List(); w.failed != nil || len(ids) > 0 || w.log.End() != 2 || (reported == id) == inTransit {
+			t.Errorf("in transit %v: failed: %v; snapshots %v, log end %d, reported %v", inTransit, w.failed, ids, w.log.End(), reported)
+		}
+		corrupt = false
+		if err := dir.Write(id, file); err != nil {
+			t.Fatal(err)
+		}
+		w.clock.Advance(5 * time.Second)
+		if len(w.got) != 4 || w.failed != nil {
+			t.Errorf("in transit %v: got %q; failed: %v", inTransit, w.got, w.failed)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,6 +20,9 @@ import (
 
 // partSuffix ends the name of a snapshot that is on its way.
 const partSuffix = ".part"
+
+// damagedSnapshotPause is the time before a snapshot that arrived damaged is fetched again.
+const damagedSnapshotPause = time.Second
 
 // openSnapshots finds the newest snapshot, and removes what a crash has left of unfinished ones.
 func (o *Observer) openSnapshots() error {
@@ -147,12 +151,19 @@ func (o *Observer) downloaded(from peer.Node, r kmsg.Response) {
 		o.later()
 		return
 	}
-	if err := o.saveSnapshot(data.Bytes, data.Size); err != nil {
+	switch err := o.saveSnapshot(data.Bytes, data.Size); {
+	case errors.Is(err, errDamagedDownload):
+		o.cfg.Logger.Error("the controller sent a damaged snapshot of the metadata: fetching it again", "controller", from.ID, "err", err)
+		o.cfg.Clock.AfterFunc(damagedSnapshotPause, func() { o.cfg.Executor.Post(o.ask) })
+	case err != nil:
 		o.fail(err)
-		return
+	default:
+		o.ask()
 	}
-	o.ask()
 }
+
+// errDamagedDownload says that a snapshot was discarded before it replaced anything.
+var errDamagedDownload = errors.New("download discarded")
 
 func (o *Observer) giveUpDownload(why ...any) {
 	o.cfg.Logger.Info("the controller does not go on with its snapshot of the metadata", why...)
@@ -180,6 +191,9 @@ func (o *Observer) saveSnapshot(piece []byte, size int64) error {
 		return err
 	}
 	path := o.dir.File(d.SnapshotID)
+	if err := snapshots.CheckFile(o.cfg.FS, path+partSuffix, d.SnapshotID); err != nil {
+		return errors.Join(fmt.Errorf("%w: %w", errDamagedDownload, err), o.cfg.FS.Remove(path+partSuffix))
+	}
 	if err := o.cfg.FS.Rename(path+partSuffix, path); err != nil {
 		return err
 	}

@@ -38,6 +38,8 @@ type Source struct {
 	// Dir is the directory on FS with the log's snapshots.
 	Dir string
 	FS  vfs.FS
+	// Damaged reports a snapshot that cannot be served, so that a new one is taken. It must not block.
+	Damaged func(id metadata.SnapshotID, err error)
 	// Leadership is what this controller knows now, and Node where another is reached.
 	Leadership func() Leadership
 	Node       func(id int32) (peer.Node, bool)
@@ -45,6 +47,7 @@ type Source struct {
 	Clock      clock.Clock
 
 	committed atomic.Int64 // the offset behind the last committed record
+	checking  sync.Mutex   // held while a whole snapshot is in memory to be verified
 
 	mu        sync.Mutex
 	waiting   []*waitingFetch // for something new, in the order they came; guarded by mu

@@ -66,7 +66,7 @@ func (s *Source) FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapsh
 		out.Bytes, out.Size, err = s.readSnapshot(id, p.Position, int(req.MaxBytes))
 	}
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, metadata.ErrSnapshot):
 		out.ErrorCode = int16(protocol.SnapshotNotFound)
 	case errors.Is(err, errPosition):
 		out.ErrorCode = int16(protocol.PositionOutOfRange)
@@ -82,8 +82,24 @@ func (s *Source) FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapsh
 // errPosition says that a snapshot ends before the asked position.
 var errPosition = errors.New("observer: the snapshot ends before")
 
-// readSnapshot reads a piece of a snapshot, and its whole size.
+// checkSnapshot verifies the file of a snapshot, and reports one that is damaged or unreadable.
+func (s *Source) checkSnapshot(id metadata.SnapshotID) error {
+	s.checking.Lock()
+	defer s.checking.Unlock()
+	err := snapshots.CheckFile(s.FS, filepath.Join(s.Dir, id.FileName()), id)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.Damaged(id, err)
+	}
+	return err
+}
+
+// readSnapshot reads a piece of a snapshot, and its whole size. The file is verified before its first piece.
 func (s *Source) readSnapshot(id metadata.SnapshotID, position int64, maxBytes int) (piece []byte, size int64, err error) {
+	if position == 0 {
+		if err := s.checkSnapshot(id); err != nil {
+			return nil, 0, err
+		}
+	}
 	f, err := s.FS.Open(filepath.Join(s.Dir, id.FileName()))
 	if err != nil {
 		return nil, 0, err

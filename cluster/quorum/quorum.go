@@ -458,6 +458,9 @@ func (q *Quorum) persist(rd *raft.Ready) error {
 	if len(rd.Entries) == 0 {
 		return nil
 	}
+	if err := q.clearReplaced(); err != nil {
+		return err
+	}
 	return q.store.append(rd.Entries)
 }
 

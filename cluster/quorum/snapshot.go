@@ -34,6 +34,8 @@ type saved struct {
 	at       time.Time // when it was taken, or this life began
 	appended int64     // storage.appended at that time
 	writing  bool      // another is being written
+	// markedReplaced says that the state file may have Replaced set. Quorum.state never has.
+	markedReplaced bool
 }
 
 // errNoSnapshot says that the metadata log has lost its beginning.
@@ -159,15 +161,29 @@ func (q *Quorum) snapshotForOther() (*pb.Snapshot, error) {
 		err = snapshots.Check(s.id, b)
 	}
 	if err != nil {
-		q.cfg.Logger.Error("snapshot of the metadata cannot be read: taking a new one", "err", err)
-		q.saved.newest = nil
-		q.takeSnapshot()
+		q.replaceSnapshot(err)
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	q.cfg.Logger.Info("sending a snapshot of the metadata to a controller that is far behind", "offset", s.id.EndOffset, "bytes", len(b))
 	return &pb.Snapshot{Data: append(binary.BigEndian.AppendUint64(nil, uint64(s.id.EndOffset)), b...), Metadata: &pb.SnapshotMetadata{
 		ConfState: confState(s.Members), Index: new(s.Index), Term: new(uint64(s.id.Epoch)),
 	}}, nil
+}
+
+// ReplaceSnapshot takes a new snapshot because the file of id is damaged, unless there is a newer one.
+// It may be called from any goroutine.
+func (q *Quorum) ReplaceSnapshot(id metadata.SnapshotID, damage error) {
+	q.cfg.Executor.Post(func() {
+		if s := q.saved.newest; !q.stopped() && !q.saved.writing && (s == nil || s.id.Compare(id) <= 0) {
+			q.replaceSnapshot(damage)
+		}
+	})
+}
+
+func (q *Quorum) replaceSnapshot(damage error) {
+	q.cfg.Logger.Error("snapshot of the metadata cannot be read: taking a new one", "err", damage)
+	q.saved.newest = nil
+	q.takeSnapshot()
 }
 
 // unpackSnapshot returns the id and the file of a snapshot that snapshotForOther made.
@@ -208,18 +224,19 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 	if err := q.dir().Write(id, b); err != nil {
 		return err
 	}
-	q.setMembers(s.Members)
-	q.state.Since, q.state.Applied, q.state.Replaced = s.Index, 0, true
-	if err := q.state.write(q.cfg.FS, q.cfg.StatePath); err != nil {
+	// After a full disk raft restarts from memory, so memory changes only together with the log.
+	next := q.state
+	next.Members, next.Since, next.Applied, next.Replaced = s.Members, s.Index, 0, true
+	q.saved.markedReplaced = true
+	if err := next.write(q.cfg.FS, q.cfg.StatePath); err != nil {
 		return err
 	}
 	if err := q.cfg.Log.BeginAnew(id.EndOffset); err != nil {
-		return err
+		// Not wrapped: the log may be half removed, so even a full disk stops this controller. The next start finishes.
+		return errors.New("quorum: cannot replace the metadata log with a snapshot: " + err.Error())
 	}
-	q.state.Replaced = false
-	if err := q.state.write(q.cfg.FS, q.cfg.StatePath); err != nil {
-		return err
-	}
+	q.setMembers(s.Members)
+	q.state.Since, q.state.Applied = s.Index, 0
 	q.store.base, q.store.baseEpoch, q.store.entries = s.Index, id.Epoch, nil
 	q.applied = s.Index
 	image := s.image
@@ -228,5 +245,16 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 	q.cfg.Logger.Info("the metadata begins with a snapshot of the leader", "offset", id.EndOffset)
 	q.cfg.Restored(image)
 	q.cfg.Changed()
-	return nil
+	return q.clearReplaced()
+}
+
+// clearReplaced removes Replaced from the state file. It must succeed before entries are appended, or the next
+// start would drop them.
+func (q *Quorum) clearReplaced() error {
+	if !q.saved.markedReplaced {
+		return nil
+	}
+	err := q.state.write(q.cfg.FS, q.cfg.StatePath)
+	q.saved.markedReplaced = err != nil
+	return err
 }

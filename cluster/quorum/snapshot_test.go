@@ -2,6 +2,7 @@ package quorum_test
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -235,5 +236,74 @@ func TestDamagedSnapshotIsIgnored(t *testing.T) {
 	}
 	if !w.run(time.Minute, w.settled) || !damaged {
 		t.Errorf("damaged: %v, the voter is at %+v", damaged, n.q.Status())
+	}
+}
+
+// TestFullDiskWhileInstalling: whichever write of the state fails, the voter catches up, a restart keeps its log, and
+// the state does not claim a replacement that did not happen.
+func TestFullDiskWhileInstalling(t *testing.T) {
+	for _, afterReset := range []bool{false, true} {
+		w, n := behindSnapshot(t)
+		disk, dir := vfs.NewFault(n.fs), snapshots.Dir{FS: n.fs, Path: "/d"}
+		old, _ := dir.List()
+		reset, failed := false, false
+		n.fs, n.beforeReset = disk, func() { reset = true }
+		disk.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "quorum*", Err: syscall.ENOSPC, When: func() bool {
+			ids, _ := dir.List()
+			return len(ids) > len(old) && reset == afterReset
+		}, Fired: func(vfs.Op, string) { failed = true }})
+		n.start()
+		if !w.run(time.Minute, func() bool { return failed }) {
+			t.Fatal("no write failed")
+		}
+		disk.ClearRules()
+		if !afterReset {
+			heartbeat, err := proto.Marshal(&pb.Message{
+				Type: pb.MsgHeartbeat.Enum(), From: new(uint64(w.leader().id) + 1), To: new(uint64(n.id) + 1),
+				Term: new(uint64(w.leader().leading) + 1),
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			n.q.Receive(quorum.Message{From: w.leader().id, Raft: [][]byte{heartbeat}}, nil) // a new term is stored
+			w.run(0, nil)
+			if state, _ := vfs.ReadFile(disk, "/d/quorum", 1<<20); strings.Contains(string(state), "replaced") {
+				t.Errorf("the log was not replaced, but the state is %s", state)
+			}
+		}
+		w.run(time.Minute, w.settled)
+		w.propose("confirmed")
+		if !w.run(time.Minute, w.settled) {
+			t.Fatalf("after reset %v: the voter does not catch up", afterReset)
+		}
+		end := n.log.End()
+		n.kill()
+		if n.start(); n.log.End() != end {
+			t.Errorf("after reset %v: a restart cut the log from %d to %d", afterReset, end, n.log.End())
+		}
+	}
+}
+
+// TestReplaceSnapshot: a snapshot that is reported as damaged is written again although no record is new.
+func TestReplaceSnapshot(t *testing.T) {
+	w, _ := behindSnapshot(t)
+	dir := snapshots.Dir{FS: w.leader().fs, Path: "/d"}
+	newest := func() metadata.SnapshotID {
+		ids, err := dir.List()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return ids[len(ids)-1]
+	}
+	for range 2 { // the second time, the snapshot is at the end of the log
+		w.run(time.Second, nil)
+		if err := dir.Write(newest(), []byte("damaged")); err != nil {
+			t.Fatal(err)
+		}
+		w.leader().q.ReplaceSnapshot(newest(), metadata.ErrSnapshot)
+		w.run(time.Second, nil)
+		if err := snapshots.CheckFile(dir.FS, dir.File(newest()), newest()); err != nil {
+			t.Error(err)
+		}
 	}
 }

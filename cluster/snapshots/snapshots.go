@@ -113,6 +113,15 @@ func Check(id metadata.SnapshotID, file []byte) error {
 	return nil
 }
 
+// CheckFile reads the file at path and checks it as the snapshot id.
+func CheckFile(fsys vfs.FS, path string, id metadata.SnapshotID) error {
+	file, err := vfs.ReadFile(fsys, path, maxBytes)
+	if err != nil {
+		return err
+	}
+	return Check(id, file)
+}
+
 // Decode reads the file of a snapshot. Errors wrap metadata.ErrSnapshot.
 func Decode(id metadata.SnapshotID, file []byte) (metadata.Snapshot, error) {
 	d := metadata.NewSnapshotDecoder(id, "")
