@@ -75,7 +75,9 @@ func (c *checkpointedOffsets) put(tp TopicPartition, recovery, starts, watermark
 func (d *logDir) checkpointed(tp TopicPartition) checkpointedOffsets {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
-	return checkpointedOffsets{d.recovery[tp], d.starts[tp], d.watermarks[tp]}
+	// Only committed records are compacted, and the cleaner's checkpoint may be the newer one. A follower that
+	// reaches the high watermark must be past every tombstone that was removed here.
+	return checkpointedOffsets{d.recovery[tp], d.starts[tp], max(d.watermarks[tp], d.cleaned[tp])}
 }
 
 // offline is why the directory cannot be used any more, or nil.

@@ -253,6 +253,23 @@ func TestFirstCopySurvivesRestart(t *testing.T) {
 	}
 }
 
+// TestFirstCopySurvivesLeaderRestart: the next leader has crashed before it checkpointed its high watermark, so the
+// partial copy seems to have reached it.
+func TestFirstCopySurvivesLeaderRestart(t *testing.T) {
+	s := newCompactedTopic(t)
+	s.crashDuringFirstCopy()
+	s.crash(1)
+	s.run(time.Second)
+	s.crash(2)
+	s.restart(2)
+	s.run(time.Second)
+	s.restart(3)
+	s.run(time.Second)
+	if got, want := s.keys(3), s.keys(2); !slices.Equal(got, want) {
+		t.Errorf("broker 3 has %q, its leader %q; the ISR is %v", got, want, s.state(0).ISR)
+	}
+}
+
 // TestRestartDoesNotCopyAgain: a first copy resumes under the same leader, and a finished one under any.
 func TestRestartDoesNotCopyAgain(t *testing.T) {
 	s := newCompactedTopic(t)
