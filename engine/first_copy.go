@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -45,7 +46,8 @@ func (l *Log) BeginFirstCopy(epoch int32) error {
 	})
 }
 
-// EndFirstCopy removes the mark durably, if there is one.
+// EndFirstCopy removes the mark durably, if there is one. It syncs the log first, whatever flush.messages says:
+// a power loss must not leave a part of the copy without the mark.
 //
 // Errors: ErrStorage, ErrLogClosed.
 func (l *Log) EndFirstCopy() error {
@@ -53,11 +55,31 @@ func (l *Log) EndFirstCopy() error {
 		return nil
 	}
 	return l.setFirstCopy(noFirstCopy, func(fsys vfs.FS, path string) error {
+		if err := l.syncUncommitted(); err != nil {
+			return err
+		}
 		if err := fsys.Remove(path); err != nil && !isNotExist(err) {
 			return err
 		}
 		return fsys.SyncDir(l.path)
 	})
+}
+
+// syncUncommitted syncs the segments that have bytes which no commit round has made durable, and their names.
+// appendMu is held.
+func (l *Log) syncUncommitted() error {
+	l.viewMu.Lock()
+	segments := slices.DeleteFunc(slices.Clone(l.segments), func(s *LogSegment) bool { return s.committed >= s.size.Load() })
+	l.viewMu.Unlock()
+	if len(segments) == 0 {
+		return nil
+	}
+	for _, s := range segments {
+		if err := s.syncLog(); err != nil {
+			return err
+		}
+	}
+	return l.m.cfg.FS.SyncDir(l.path)
 }
 
 // setFirstCopy changes the mark: on disk with write, then in memory.
