@@ -30,6 +30,7 @@ type Controller struct {
 	// inFlight is the last proposal, until its outcome is known; nil when the draft is all committed.
 	inFlight *proposal
 	sessions sessions
+	load     clusterLoad
 	// awake measures the sessions: a pause of this process is not the silence of brokers.
 	awake *clock.Awake
 }

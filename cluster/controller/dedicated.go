@@ -39,8 +39,6 @@ func (c *Controller) retireMisregistered() {
 	for _, b := range c.draft.Brokers() {
 		if b.Fenced && c.misregistered(b) {
 			r.retired = append(r.retired, b.ID)
-		} else if c.takesReplicas(b) {
-			r.brokers = append(r.brokers, b)
 		}
 	}
 	if len(r.retired) == 0 {
@@ -48,6 +46,7 @@ func (c *Controller) retireMisregistered() {
 	}
 	c.start(&operation{
 		plan: func(image *metadata.MetadataImage) []metadata.Record {
+			r.placer = c.newPlacer(image)
 			moves, unregistered := r.plan(image)
 			if len(moves)+len(unregistered) > 0 {
 				c.log.Info("removing dedicated controllers from the brokers", "nodes", r.retired, "partitions", len(moves), "unregistered", len(unregistered))
@@ -63,9 +62,8 @@ const maxRetiredPartitions = 1000
 
 // retirement plans one step of retireMisregistered.
 type retirement struct {
-	retired []int32            // the fenced, misregistered controllers
-	brokers []*metadata.Broker // that may take their replicas
-	turn    int                // spreads the new replicas over brokers
+	retired []int32 // the fenced, misregistered controllers
+	placer  *placer
 }
 
 // plan returns the changes of partitions, and unregisters the controllers that have no replicas in image.
@@ -110,11 +108,10 @@ func (r *retirement) move(image *metadata.MetadataImage, t *metadata.Topic, inde
 		if stays(id) || slices.Contains(p.Removing, id) {
 			continue
 		}
-		if spare, ok := r.spare(image, after.Replicas); ok {
-			after.Replicas = append(after.Replicas, spare)
-			if p.Reassigning() {
-				after.Adding = append(after.Adding, spare)
-			}
+		kept := len(after.Replicas)
+		after.Replicas = r.placer.extend(after.Replicas, kept+1)
+		if p.Reassigning() {
+			after.Adding = append(after.Adding, after.Replicas[kept:]...)
 		}
 	}
 	after.Directories = directoriesOf(image, p, after.Replicas)
@@ -152,28 +149,4 @@ func (r *retirement) nothingCommitted(p *metadata.Partition) bool {
 		}
 	}
 	return len(complete) > 0
-}
-
-// spare picks a broker that is not among replicas. It prefers active ones, and then racks that have no replica.
-func (r *retirement) spare(image *metadata.MetadataImage, replicas []int32) (id int32, ok bool) {
-	best := -1
-	r.turn++
-	for i := range r.brokers {
-		b := r.brokers[(r.turn+i)%len(r.brokers)]
-		sameRack := func(id int32) bool {
-			other, ok := image.Broker(id)
-			return ok && b.Rack != nil && other.Rack != nil && *b.Rack == *other.Rack
-		}
-		score := 0
-		if b.Active() {
-			score += 2
-		}
-		if !slices.ContainsFunc(replicas, sameRack) {
-			score++
-		}
-		if score > best && !slices.Contains(replicas, b.ID) {
-			id, best = b.ID, score
-		}
-	}
-	return id, best >= 0
 }

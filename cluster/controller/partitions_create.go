@@ -52,6 +52,7 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 	}
 	results := make([]PartitionsResult, 0, len(topics))
 	var records []metadata.Record
+	pl := c.newPlacer(image)
 	for i := range topics {
 		t := &topics[i]
 		switch n := times[t.Name]; {
@@ -62,7 +63,7 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 			results = append(results, PartitionsResult{t.Name, protocol.Errorf(protocol.InvalidRequest, "Duplicate topic name.")})
 			continue
 		}
-		added, err := c.planMore(image, t, metadata.MaxRecordsPerBatch-len(records), permit)
+		added, err := planMore(image, pl, t, metadata.MaxRecordsPerBatch-len(records), permit)
 		if err == errTooLarge {
 			return failNewPartitions(topics, err), nil
 		}
@@ -74,7 +75,7 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 
 // planMore checks one topic and returns the records of its new partitions, at
 // most room.
-func (c *Controller) planMore(image *metadata.MetadataImage, t *NewPartitions, room int, permit Permit) ([]metadata.Record, *protocol.Error) {
+func planMore(image *metadata.MetadataImage, pl *placer, t *NewPartitions, room int, permit Permit) ([]metadata.Record, *protocol.Error) {
 	topic, ok := image.Topic(t.Name)
 	if !ok {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicOrPartition}
@@ -98,7 +99,7 @@ func (c *Controller) planMore(image *metadata.MetadataImage, t *NewPartitions, r
 	if err := permit.ask(more); err != nil {
 		return nil, err
 	}
-	added, err := c.placeMore(image, topic, t, more)
+	added, err := placeMore(image, pl, topic, t, more)
 	if err != nil {
 		return nil, err
 	}
@@ -111,10 +112,10 @@ func (c *Controller) planMore(image *metadata.MetadataImage, t *NewPartitions, r
 
 // placeMore places the new partitions of a topic: as the request says, or with
 // as many replicas as the topic's first partition has.
-func (c *Controller) placeMore(image *metadata.MetadataImage, topic *metadata.Topic, t *NewPartitions, more int) ([]*metadata.Partition, *protocol.Error) {
+func placeMore(image *metadata.MetadataImage, pl *placer, topic *metadata.Topic, t *NewPartitions, more int) ([]*metadata.Partition, *protocol.Error) {
 	have, factor := len(topic.Partitions), len(topic.Partitions[0].Replicas)
 	if t.Assignments == nil {
-		return c.place(image, have, more, factor)
+		return pl.add(topic.Partitions, more, factor)
 	}
 	added := make([]*metadata.Partition, 0, more)
 	for i, brokers := range t.Assignments {

@@ -2,9 +2,9 @@ package controller
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/placement"
 	"kserver/protocol"
 )
 
@@ -43,72 +43,103 @@ func firstDirectory(image *metadata.MetadataImage, broker int32) metadata.UUID {
 	return metadata.DirectoryUnassigned
 }
 
-// place spreads count partitions, the first with index first, over the brokers.
-// Leaders go round the active brokers from a random one on; the other replicas
-// follow in an order that alternates between racks (KIP-36) and shifts with
-// every round, so that no two brokers share all their partitions. The error's
-// message is Kafka's, without its beginning.
-func (c *Controller) place(image *metadata.MetadataImage, first, count, factor int) ([]*metadata.Partition, *protocol.Error) {
-	brokers := slices.DeleteFunc(slices.Clone(image.Brokers()), func(b *metadata.Broker) bool { return !c.takesReplicas(b) })
-	active, fenced := striped(brokers)
+// placer places the replicas of one change. It counts what it has placed, which the image does not show yet.
+type placer struct {
+	image   *metadata.MetadataImage
+	brokers []placement.Broker
+	load    *placement.Load
+}
+
+// clusterLoad is the load of the brokers as last counted, plus what was placed since.
+type clusterLoad struct {
+	placement.Load
+	partitions int   // at the time of counting
+	version    int64 // of the image that was counted
+	uses       int64 // since then
+}
+
+// recountPartitions is how many partitions are counted, on average, for each placement or metadata record.
+// A cluster with more partitions is not counted every time. Its load may be slightly out of date, which
+// affects only the choice between brokers that are equally good for the topic.
+const recountPartitions = 512
+
+// newPlacer returns a placer for a change of image.
+func (c *Controller) newPlacer(image *metadata.MetadataImage) *placer {
+	l := &c.load
+	l.uses++
+	if age := image.Version - l.version; age < 0 || (age+l.uses)*recountPartitions >= int64(l.partitions) {
+		*l = clusterLoad{version: image.Version}
+		for t := range image.Topics() {
+			l.partitions += len(t.Partitions)
+			for _, p := range t.Partitions {
+				l.Add(p.Replicas)
+			}
+		}
+	}
+	brokers := make([]placement.Broker, len(image.Brokers()))
+	first := c.randomBelow(len(brokers)) // ties do not always go to the lowest id
+	for i, b := range image.Brokers() {
+		to := &brokers[(first+i)%len(brokers)]
+		if to.ID = b.ID; b.Rack != nil {
+			to.Rack = *b.Rack
+		}
+		if !c.takesReplicas(b) {
+			to.State = placement.Closed
+		} else if !b.Active() {
+			to.State = placement.Fenced
+		}
+	}
+	return &placer{image: image, brokers: brokers, load: &l.Load}
+}
+
+// count returns the number of brokers in a state.
+func (pl *placer) count(state placement.State) (n int) {
+	for _, b := range pl.brokers {
+		if b.State == state {
+			n++
+		}
+	}
+	return n
+}
+
+// add places count new partitions of a topic that has the existing ones. The error's message is
+// Kafka's, without its beginning.
+func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*metadata.Partition, *protocol.Error) {
 	refuse := func(format string, args ...any) ([]*metadata.Partition, *protocol.Error) {
 		return nil, protocol.Errorf(protocol.InvalidReplicationFactor, format, args...)
 	}
-	total := len(active) + len(fenced)
-	switch {
+	active := pl.count(placement.Active)
+	switch total := active + pl.count(placement.Fenced); {
 	case factor <= 0:
 		return refuse("Invalid replication factor %d: the replication factor must be positive.", factor)
-	case len(active) == 0:
+	case active == 0:
 		return refuse("All brokers are currently fenced, or have all their log directories cordoned.")
 	case factor > total:
 		return refuse("The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, total)
 	}
-	start := c.randomBelow(len(active)) + first
-	partitions := make([]*metadata.Partition, count)
-	for i := range partitions {
-		replicas := make([]int32, 0, factor)
-		leader := (start + i) % len(active)
-		replicas = append(replicas, active[leader])
-		others := slices.Concat(active[leader+1:], active[:leader])
-		if n := len(others); n > 0 {
-			shift := (start + i) / len(active) % n
-			others = slices.Concat(others[shift:], others[:shift])
-		}
-		others = append(others, fenced...)
-		partitions[i] = newPartition(image, append(replicas, others[:factor-1]...))
+	topic := make([]placement.Partition, 0, len(existing)+count)
+	for _, p := range existing {
+		topic = append(topic, placement.Partition{Replicas: p.Replicas})
 	}
-	return partitions, nil
+	for range count {
+		topic = append(topic, placement.Partition{Factor: factor})
+	}
+	added := make([]*metadata.Partition, count)
+	for i, replicas := range placement.Place(pl.brokers, *pl.load, topic)[len(existing):] {
+		pl.load.Add(replicas)
+		added[i] = newPartition(pl.image, replicas)
+	}
+	return added, nil
 }
 
-// striped returns the ids of the active and of the other brokers, each with
-// neighbours in different racks as far as there are any.
-func striped(brokers []*metadata.Broker) (active, others []int32) {
-	racks := map[string][]*metadata.Broker{}
-	for _, b := range brokers {
-		rack := ""
-		if b.Rack != nil {
-			rack = *b.Rack
-		}
-		racks[rack] = append(racks[rack], b)
+// extend returns replicas followed by more brokers, up to factor in all if there are enough.
+func (pl *placer) extend(replicas []int32, factor int) []int32 {
+	if factor <= len(replicas) {
+		return replicas
 	}
-	names := make([]string, 0, len(racks))
-	for name := range racks {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for round := 0; len(active)+len(others) < len(brokers); round++ {
-		for _, name := range names {
-			if round >= len(racks[name]) {
-				continue
-			}
-			if b := racks[name][round]; b.Active() {
-				active = append(active, b.ID)
-			} else {
-				others = append(others, b.ID)
-			}
-		}
-	}
-	return active, others
+	extended := placement.Place(pl.brokers, *pl.load, []placement.Partition{{Replicas: replicas, Factor: factor}})[0]
+	pl.load.Move(replicas, extended)
+	return extended
 }
 
 // randomBelow returns a number in [0, n). Without random bytes it is 0, which

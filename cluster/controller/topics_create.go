@@ -90,6 +90,7 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 	}
 	results := make([]TopicResult, 0, len(topics))
 	var records []metadata.Record
+	pl := c.newPlacer(image)
 	for i := range topics {
 		t := &topics[i]
 		switch n := times[t.Name]; {
@@ -100,7 +101,7 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 			results = append(results, TopicResult{Name: t.Name, Err: protocol.Errorf(protocol.InvalidRequest, "Duplicate topic name.")})
 			continue
 		}
-		created, err := c.planTopic(image, t)
+		created, err := c.planTopic(image, pl, t)
 		if err == nil {
 			if err = permit.ask(len(created.Partitions)); err != nil {
 				created = nil
@@ -145,7 +146,7 @@ func appendTopic(records []metadata.Record, t *metadata.Topic) []metadata.Record
 }
 
 // planTopic checks one topic and returns it as it will be.
-func (c *Controller) planTopic(image *metadata.MetadataImage, t *CreatableTopic) (*metadata.Topic, *protocol.Error) {
+func (c *Controller) planTopic(image *metadata.MetadataImage, pl *placer, t *CreatableTopic) (*metadata.Topic, *protocol.Error) {
 	if err := checkNewName(image, t.Name); err != nil {
 		return nil, err
 	}
@@ -153,7 +154,7 @@ func (c *Controller) planTopic(image *metadata.MetadataImage, t *CreatableTopic)
 	if err != nil {
 		return nil, err
 	}
-	partitions, err := c.planPartitions(image, t)
+	partitions, err := c.planPartitions(image, pl, t)
 	if err != nil {
 		return nil, err
 	}
@@ -209,7 +210,7 @@ func (c *Controller) topicConfigs(settings []TopicSetting) (map[string]string, *
 }
 
 // planPartitions places the partitions of a new topic.
-func (c *Controller) planPartitions(image *metadata.MetadataImage, t *CreatableTopic) ([]*metadata.Partition, *protocol.Error) {
+func (c *Controller) planPartitions(image *metadata.MetadataImage, pl *placer, t *CreatableTopic) ([]*metadata.Partition, *protocol.Error) {
 	if len(t.Assignments) > 0 {
 		return planAssignments(image, t)
 	}
@@ -226,7 +227,7 @@ func (c *Controller) planPartitions(image *metadata.MetadataImage, t *CreatableT
 	if factor == -1 {
 		factor = c.cfg.ReplicationFactor
 	}
-	placed, err := c.place(image, 0, int(count), int(factor))
+	placed, err := pl.add(nil, int(count), int(factor))
 	if err != nil {
 		return nil, protocol.Errorf(err.Code, "Unable to replicate the partition %d time(s): %s", factor, err.Message)
 	}

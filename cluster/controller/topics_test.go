@@ -238,7 +238,7 @@ func TestPlacement(t *testing.T) {
 	}
 	image := d.Image()
 	c := &Controller{cfg: Config{Random: bytes.NewReader(bytes.Repeat([]byte{3}, 1000))}}
-	partitions, err := c.place(image, 0, 60, 3)
+	partitions, err := c.newPlacer(image).add(nil, 60, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,22 +248,22 @@ func TestPlacement(t *testing.T) {
 		for _, id := range p.Replicas {
 			replicas[id]++
 		}
-		if distinct := slices.Compact(slices.Sorted(slices.Values(p.Replicas))); len(distinct) != 3 {
-			t.Errorf("partition %d on %v", i, p.Replicas)
+		if a, b, c := racks[p.Replicas[0]], racks[p.Replicas[1]], racks[p.Replicas[2]]; a == b || b == c || a == c {
+			t.Errorf("partition %d has two replicas in a rack: %v", i, p.Replicas)
 		}
 		if p.Check() != nil || p.Directories[0] != (metadata.UUID{byte(p.Leader + 1)}) {
 			t.Errorf("partition %d: %+v", i, p)
 		}
 	}
 	for id := range int32(5) {
-		if leaders[id] != 12 || replicas[id] < 30 || replicas[id] > 42 {
+		if want := []int{30, 30, 30, 30, 60}[id]; leaders[id] != 12 || replicas[id] != want { // 4 is the only active broker of its rack
 			t.Errorf("broker %d leads %d, has %d replicas", id, leaders[id], replicas[id])
 		}
 	}
 	if leaders[5] != 0 {
 		t.Error("a fenced broker leads")
 	}
-	all, err := c.place(image, 0, 1, 6)
+	all, err := c.newPlacer(image).add(nil, 1, 6)
 	if err != nil || len(all[0].Replicas) != 6 || len(all[0].ISR) != 5 || slices.Contains(all[0].ISR, 5) {
 		t.Errorf("on all brokers: %+v, %v", all, err)
 	}
@@ -271,11 +271,11 @@ func TestPlacement(t *testing.T) {
 		0: "Invalid replication factor 0: the replication factor must be positive.",
 		7: "The target replication factor of 7 cannot be reached because only 6 broker(s) are registered or some brokers have all their log directories cordoned.",
 	} {
-		if _, err := c.place(image, 0, 1, factor); err == nil || err.Code != protocol.InvalidReplicationFactor || err.Message != message {
+		if _, err := c.newPlacer(image).add(nil, 1, factor); err == nil || err.Code != protocol.InvalidReplicationFactor || err.Message != message {
 			t.Errorf("factor %d: %v", factor, err)
 		}
 	}
-	if _, err := c.place(metadata.NewImage("c"), 0, 1, 1); err == nil || !strings.HasPrefix(err.Message, "All brokers are currently fenced") {
+	if _, err := c.newPlacer(metadata.NewImage("c")).add(nil, 1, 1); err == nil || !strings.HasPrefix(err.Message, "All brokers are currently fenced") {
 		t.Errorf("no brokers: %v", err)
 	}
 	// By hand on a fenced broker alone: nobody could lead.
@@ -286,6 +286,36 @@ func TestPlacement(t *testing.T) {
 	if _, err := assign(image, Assignment{7, []int32{1, 2}}, 3); err == nil ||
 		err.Message != "The manual partition assignment includes a partition with 2 replica(s), but this is not consistent with previous partitions, which have 3 replica(s)." {
 		t.Errorf("another factor by hand: %v", err)
+	}
+}
+
+// Topics of one partition are spread evenly, also when they come in one request.
+func TestPlacementOfSmallTopics(t *testing.T) {
+	d := metadata.NewDelta(metadata.NewImage("c"))
+	for id := range int32(4) {
+		if err := d.Apply(0, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, image, leaders := &Controller{cfg: testConfig()}, d.Image(), map[int32]int{}
+	c.cfg.EnsureDefaults()
+	for request := range 8 {
+		var topics []CreatableTopic
+		for i := range 5 {
+			topics = append(topics, CreatableTopic{Name: fmt.Sprintf("t%d-%d", request, i), NumPartitions: 1, ReplicationFactor: 2})
+		}
+		results, records := c.planTopics(image, topics, nil)
+		for _, r := range results {
+			leaders[r.Topic.Partitions[0].Leader]++
+		}
+		d := metadata.NewDelta(image)
+		if err := d.ApplyAll(records); err != nil {
+			t.Fatal(err)
+		}
+		image = d.Image()
+	}
+	if got := fmt.Sprint(leaders); got != "map[0:10 1:10 2:10 3:10]" {
+		t.Errorf("partitions by leader: %s", got)
 	}
 }
 

@@ -67,6 +67,7 @@ var allowed = []rule{
 	{"security/sasl", nil},
 	{"internal/planted", nil},
 	{"internal/history", nil},
+	{"internal/placement", nil},
 	{"internal/properties", nil},
 	{"internal/serial", nil},
 	{"engine/...", []string{"engine/...", "protocol/recordbatch", "pagecache", "netio/uring", "internal/histogram"}},
@@ -122,7 +123,7 @@ var allowed = []rule{
 }
 
 // open are the rooms that every other may import.
-var open = []string{"internal/clock", "internal/history", "internal/lag", "internal/planted", "internal/properties", "internal/serial"}
+var open = []string{"internal/clock", "internal/history", "internal/lag", "internal/placement", "internal/planted", "internal/properties", "internal/serial"}
 
 // clients are the rooms that may use the Kafka client library outside tests.
 var clients = []string{"cmd/kbench/...", "cmd/kserver/internal/...", "bench/..."}
