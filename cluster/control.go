@@ -94,7 +94,7 @@ func (b *Node) openControl() (*control, error) {
 		cfg.Propose, cfg.Resign = refuse, func(int32) {}
 	}
 	cfg.Await = c.follower.Await
-	cfg.ClusterID = b.newClusterID
+	cfg.ClusterID, cfg.InitialUsers = b.newClusterID, b.initialUsers
 	cfg.MaxPending, cfg.FirstLeaderEpoch = b.env.Limits.ControllerQueue, b.env.Limits.FirstLeaderEpoch
 	cfg.Settings, cfg.Unclean, cfg.MinISR = settingRules{b.live}, b.uncleanElection, b.minISR
 	cfg.Clock, cfg.Executor, cfg.Random = b.env.Clock, b.env.Executor(), b.env.Random

@@ -98,6 +98,7 @@ type Node struct {
 	quotas          *quota.Manager
 	telemetry       *telemetry.Manager
 	logins          *login.Logins
+	initialUsers    func() []metadata.ScramCredential
 	audit           *audit.Log  // nil where nobody wants to know
 	auditFile       *audit.File // nil without a file
 	control         *control
@@ -126,8 +127,9 @@ func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 	if err := b.openAudit(); err != nil {
 		return nil, err
 	}
+	b.initialUsers = login.HashOnce(cfg.Broker.InitialUsers)
 	b.logins, err = login.New(login.Config{
-		Security: cfg.Broker.Network.Security, Image: b.credentials, PreferOwn: b.ownPasswordIsNewer,
+		Security: cfg.Broker.Network.Security, Image: b.credentials, PreferOwn: b.ownPasswordIsNewer, InitialUsers: b.initialUsers,
 		TokenSecret: cfg.Broker.Tokens.Secret, Logger: b.logger, Now: env.Clock.Now,
 	})
 	if err != nil {

@@ -17,6 +17,9 @@ type Broker struct {
 	Rack      string // broker.rack; "" is none
 	Roles     Roles  // process.roles
 
+	// InitialUsers are the first SCRAM users of a new cluster (cluster.initial.scram.users).
+	InitialUsers []ScramUser
+
 	Quorum      Quorum
 	Replication Replication
 	Session     Session

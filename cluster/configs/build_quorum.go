@@ -19,9 +19,14 @@ type Quorum struct {
 	Voters []Voter
 	// Bootstrap are addresses of controllers (controller.quorum.bootstrap.servers).
 	Bootstrap []Address
-	// Others are those of Bootstrap that are not this node's own. A controller without data asks there for
-	// the cluster to follow; without any it begins a new one.
+	// Others are those of Bootstrap that are neither this node's own nor a voter's. A controller without
+	// data asks there for the cluster to join; without any, and without Voters, it forms a new one alone.
 	Others []Address
+	// Own is this node's entry in Bootstrap if it may form a new cluster with Others, else zero.
+	Own Address
+	// These come from cluster.initial.controllers. InitialVoters says that it has filled Voters. Standalone
+	// lets this node form a cluster alone in spite of Others. JoinOnly never lets it form one.
+	InitialVoters, Standalone, JoinOnly bool
 
 	AutoJoin        bool          // controller.quorum.auto.join.enable
 	ElectionTimeout time.Duration // controller.quorum.election.timeout.ms
@@ -46,6 +51,9 @@ type Voter struct {
 	Host string
 	Port int32
 }
+
+// Address is where the voter is reached.
+func (v Voter) Address() Address { return Address{Host: v.Host, Port: v.Port} }
 
 // Address is a host with a port.
 type Address struct {
@@ -110,7 +118,7 @@ func (p *parser) rackAware() bool {
 // buildCluster reads what a node needs to be one of several.
 func (p *parser) buildCluster(b *Broker) {
 	b.Quorum = Quorum{
-		Voters:    p.voters(),
+		Voters:    p.parseVoters("controller.quorum.voters", p.list("controller.quorum.voters")),
 		Bootstrap: p.bootstrap(),
 		Metadata: MetadataLog{
 			SnapshotBytes:    p.long("metadata.log.max.record.bytes.between.snapshots"),
@@ -135,7 +143,9 @@ func (p *parser) buildCluster(b *Broker) {
 	if m.Retention == 0 {
 		m.Retention = 1
 	}
+	p.buildInitialControllers(b)
 	p.checkQuorum(b)
+	b.InitialUsers = p.initialUsers()
 	b.Replication = Replication{
 		LagTimeMax:             p.duration("replica.lag.time.max.ms"),
 		FetchWaitMax:           max(0, p.duration("replica.fetch.wait.max.ms")),
@@ -172,11 +182,10 @@ func (p *parser) buildCluster(b *Broker) {
 	}
 }
 
-// voters reads controller.quorum.voters.
-func (p *parser) voters() []Voter {
-	const key = "controller.quorum.voters"
+// parseVoters reads the items of a key that names voters.
+func (p *parser) parseVoters(key string, items []string) []Voter {
 	var out []Voter
-	for _, item := range p.list(key) {
+	for _, item := range items {
 		number, address, _ := strings.Cut(item, "@")
 		id, err := strconv.ParseInt(number, 10, 32)
 		a, ok := parseAddress(address)
@@ -231,23 +240,35 @@ func (p *parser) checkQuorum(b *Broker) {
 	}
 }
 
-// findOthers fills q.Others, once the addresses of this node are known.
+// findOthers fills q.Others and q.Own, once the addresses of this node are known.
 func (p *parser) findOthers(b *Broker) {
 	q, n := &b.Quorum, &b.Network
-	if !b.Roles.Controller || len(q.Voters) > 0 {
+	if !b.Roles.Controller || len(q.Voters) > 0 && len(n.Controller) == 0 {
 		return
 	}
-	own := func(a Address) bool {
-		l := n.ControllerAddress
-		if len(n.Controller) > 0 && (n.Controller[0].Port != int(a.Port) && l.Port != int(a.Port)) {
-			return false
-		}
-		same := func(o Listener) bool { return strings.EqualFold(o.Host, a.Host) }
-		return Listener{Host: a.Host}.local() || same(l) || slices.ContainsFunc(n.Advertised, same)
-	}
+	var own []Address
 	for _, a := range q.Bootstrap {
-		if !own(a) {
+		switch {
+		case slices.Contains(own, a) || slices.Contains(q.Others, a):
+		case slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.Address() == a }):
+		case n.isOwnController(a):
+			own = append(own, a)
+		default:
 			q.Others = append(q.Others, a)
+		}
+	}
+	if q.JoinOnly && len(q.Others) == 0 {
+		p.fail(initialControllersKey, "lets this node only join a cluster, and it knows no other controller",
+			"name the others in controller.quorum.bootstrap.servers, or set standalone to form a cluster alone")
+	}
+	if i := slices.IndexFunc(q.Voters, func(v Voter) bool { return v.ID == b.NodeID }); i >= 0 && q.InitialVoters {
+		p.advertiseController(n, q.Voters[i].Address())
+	}
+	if len(own) == 1 && len(q.Others) > 0 && len(n.Controller) > 0 && len(q.Voters) == 0 && !q.Standalone && !q.JoinOnly {
+		remote := func(a Address) bool { return !Listener{Host: a.Host}.local() }
+		if remote(own[0]) || !slices.ContainsFunc(q.Others, remote) { // other machines do not reach a loopback address
+			q.Own = own[0]
+			p.advertiseController(n, q.Own)
 		}
 	}
 	if len(q.Others) > 0 && len(n.Controller) == 0 {
@@ -258,5 +279,36 @@ func (p *parser) findOthers(b *Broker) {
 		p.notices = append(p.notices, fmt.Sprintf("controller.quorum.bootstrap.servers=%s: this node has no listener for other controllers and does not join theirs; "+
 			"add one to listeners, as in CONTROLLER://:9093", q.Bootstrap[0]))
 		q.Others = nil
+	}
+}
+
+// isOwnController reports whether the settings alone show that an address is that of this node's controller listener.
+func (n *Network) isOwnController(a Address) bool {
+	self := n.ControllerAddress
+	same := func(l Listener) bool { return strings.EqualFold(l.Host, a.Host) }
+	if len(n.Controller) == 0 {
+		return Listener{Host: a.Host}.local() || slices.ContainsFunc(n.Advertised, same)
+	}
+	bound := n.Controller[0]
+	if bound.Port != int(a.Port) && self.Port != int(a.Port) {
+		return false
+	}
+	if (Listener{Host: a.Host}).local() { // nodes on one machine may have a loopback address each
+		ip, boundIP := net.ParseIP(a.Host), net.ParseIP(bound.Host)
+		return ip == nil || !boundIP.IsLoopback() || ip.Equal(boundIP) || differentFamilies(a.Host, bound.Host) || same(self)
+	}
+	// A pod's host name is the first label of its name in DNS.
+	label, _, _ := strings.Cut(a.Host, ".")
+	host, _ := hostname()
+	qualified := strings.EqualFold(label, host) && strings.EqualFold(self.Host, host)
+	return same(self) || same(bound) || qualified || slices.ContainsFunc(n.Advertised, same)
+}
+
+// advertiseController makes the address that the other controllers have for this one its advertised address,
+// where that would be the machine's host name only for want of a better one.
+func (p *parser) advertiseController(n *Network, a Address) {
+	advertised, _ := parseListeners(p.list("advertised.listeners"), false)
+	if l := n.Controller[0]; l.everywhere() && !slices.Contains(names(advertised), l.Name) {
+		n.ControllerAddress.Host, n.ControllerAddress.Port = a.Host, int(a.Port)
 	}
 }

@@ -4,6 +4,10 @@ package configs
 var ourKeys = []*Def{
 	own(String, "cluster.id", null, clusterID{},
 		"Id of the cluster, 22 characters of URL-safe base64 as kafka-storage random-uuid prints them. Null takes the one of the data directory, or makes a new one for an empty directory."),
+	own(List, initialControllersKey, "", emptyable(),
+		"The voters of a new cluster, as kafka-storage.sh format takes them: ID@HOST:PORT[:DIRECTORY] separated by commas (--initial-controllers), standalone for this node alone (--standalone), or none for a node that only joins (--no-initial-controllers). An existing cluster keeps its voters."),
+	own(Password, initialUsersKey, null, nil,
+		"The first SCRAM users of a new cluster, as kafka-storage.sh format --add-scram takes them, separated by commas: SCRAM-SHA-512=[name=NAME,password=PASSWORD]. Give all controllers the same. An existing cluster keeps its users."),
 	own(String, "io.backend", "auto", choice("auto", "io_uring", "epoll"),
 		"How sockets are driven: io_uring, epoll, or auto for io_uring where the system allows it."),
 	own(Boolean, "sendfile.enable", "true", nil,

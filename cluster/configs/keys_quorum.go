@@ -15,7 +15,7 @@ var quorumKeys = []*Def{
 	obeyed(List, "controller.quorum.voters", "", voters{}, ReadOnly,
 		"The controllers of a new cluster as ID@HOST:PORT separated by commas, the same on every node."),
 	obeyed(List, "controller.quorum.bootstrap.servers", "", hostPorts{}, ReadOnly,
-		"Addresses where a node finds the controllers if controller.quorum.voters does not name them. A controller without data that finds no address but its own begins a new cluster."),
+		"Addresses where a node finds the controllers, as HOST:PORT separated by commas. Controllers without data form a new cluster when all have the same list and each address is that of one of them."),
 	obeyed(Int, "controller.quorum.election.timeout.ms", "1000", atLeast(0), ReadOnly,
 		"Time without a sign of the leader after which a controller stands for election, in milliseconds; at least 100."),
 	inert(Int, "controller.quorum.election.backoff.max.ms", "1000", atLeast(0), ReadOnly, noteElection,

@@ -34,6 +34,8 @@ type Config struct {
 	InQuorum func(id int32) bool
 	// ClusterID names a new cluster. Called once, when the log is empty.
 	ClusterID func() string
+	// InitialUsers returns the SCRAM credentials that a new cluster starts with; nil for none.
+	InitialUsers func() []metadata.ScramCredential
 
 	// NumPartitions (num.partitions) and ReplicationFactor
 	// (default.replication.factor) are used where a request leaves them open;

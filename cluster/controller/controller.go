@@ -79,8 +79,8 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 	})
 }
 
-// firstRecords are what a log needs before anything else: the name of a new cluster and its features,
-// and the end of a transaction that Kafka's controller left open.
+// firstRecords are what a log needs before anything else: the name, features and users of a new
+// cluster, and the end of a transaction that Kafka's controller left open.
 func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []metadata.Record) {
 	if image.OpenTransaction() {
 		records = append(records, &metadata.AbortTransactionRecord{Reason: new("The controller that began it has gone")})
@@ -91,6 +91,11 @@ func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []meta
 	if _, ok := image.Features()[metadata.MetadataVersionFeature]; !ok {
 		for _, f := range metadata.SupportedFeatures() {
 			records = append(records, &metadata.FeatureLevelRecord{Name: f.Name, Level: f.Max})
+		}
+		if c.cfg.InitialUsers != nil {
+			for _, user := range c.cfg.InitialUsers() {
+				records = append(records, &metadata.UserScramCredentialRecord{ScramCredential: user})
+			}
 		}
 	}
 	return records

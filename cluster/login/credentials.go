@@ -1,6 +1,7 @@
 package login
 
 import (
+	"sync"
 	"time"
 
 	"kserver/cluster/configs"
@@ -17,6 +18,25 @@ type credentials struct {
 	own           string
 	ownCredential sasl.ScramCredential
 	preferOwn     func() bool // see Config.PreferOwn
+	// initial is Config.InitialUsers.
+	initial func() []metadata.ScramCredential
+}
+
+// HashOnce returns a function that gives the credentials of users. It hashes their passwords at its first
+// call, which a node of an existing cluster never makes.
+func HashOnce(users []configs.ScramUser) func() []metadata.ScramCredential {
+	return sync.OnceValue(func() (out []metadata.ScramCredential) {
+		for _, u := range users {
+			c, err := u.Credential()
+			if err != nil {
+				panic("login: " + err.Error()) // only for an invalid key length
+			}
+			out = append(out, metadata.ScramCredential{
+				User: u.Name, Mechanism: int8(u.Mechanism), Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int32(c.Iterations),
+			})
+		}
+		return out
+	})
 }
 
 // newCredentials takes the user of the configuration along.
@@ -44,6 +64,13 @@ func (c credentials) User(m sasl.ScramMechanism, name string) (sasl.ScramCredent
 	}
 	if found, ok := image.ScramCredential(name, int8(m)); ok {
 		return credential(found), true
+	}
+	if c.initial != nil && len(image.Features()) == 0 { // the controllers must log in before they can write the first records
+		for _, user := range c.initial() {
+			if user.User == name && user.Mechanism == int8(m) {
+				return credential(&user), true
+			}
+		}
 	}
 	return decoy(image, m, name), false
 }

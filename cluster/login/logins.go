@@ -21,6 +21,8 @@ type Config struct {
 	// PreferOwn reports whether the SCRAM password in the node's configuration overrides that of the
 	// same user in Image; nil is never.
 	PreferOwn func() bool
+	// InitialUsers returns the credentials that count while Image is empty; nil for none.
+	InitialUsers func() []metadata.ScramCredential
 	// TokenSecret signs delegation tokens; "" is no tokens.
 	TokenSecret string
 	// Logger; default discards.
@@ -89,6 +91,7 @@ func New(cfg Config) (*Logins, error) {
 func (l *Logins) beginner(m configs.Mechanism, cfg Config) (func() sasl.Exchange, error) {
 	if scram, ok := sasl.ScramByName(m.Name); ok {
 		c := newCredentials(scram, m.Own, l)
+		c.initial = cfg.InitialUsers
 		return func() sasl.Exchange { return sasl.NewScram(scram, c) }, nil
 	}
 	if m.Kerberos != nil {
