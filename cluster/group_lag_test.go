@@ -170,6 +170,7 @@ func TestPartitionMetrics(t *testing.T) {
 	nodes[2] = nil
 	for series, want := range map[string]float64{
 		`kserver_controller_fenced_brokers`:                                        2, // one, as both others see it
+		`kserver_controller_single_replica_partitions`:                             2 * 3,
 		`kserver_controller_unhealthy_partitions{problem="offline"}`:               2,
 		`kserver_controller_unhealthy_partitions{problem="under_replicated"}`:      2 * 3,
 		`kserver_topic_unhealthy_partitions{problem="offline",topic="single"}`:     1,

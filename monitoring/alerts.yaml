@@ -97,6 +97,17 @@ groups:
             Records are there, but on fewer brokers than they should be: the next fault may stop writes. Look for a broker
             that is down (kserver_controller_fenced_brokers), or one that cannot follow because of its disk or network.
 
+      # An hour is enough to add replicas after a single node has grown into a cluster.
+      - alert: KserverSingleReplicas
+        expr: max by (job) (kserver_controller_single_replica_partitions) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have a single replica"
+          description: >-
+            They are offline while their broker is down, and lost with its disk. kserver topic list --internal shows the topics.
+            Add replicas (kserver topic alter --all --replicas 3), and set default.replication.factor for new topics.
+
       - alert: KserverBrokerFenced
         expr: max by (job) (kserver_controller_fenced_brokers) > 0
         for: 15m

@@ -12,6 +12,7 @@ tests:
       - {series: 'kserver_controller_active{job="kserver", instance="a"}', values: '1x480'}
       - {series: 'kserver_controller_active{job="kserver", instance="b"}', values: '0x480'}
       - {series: 'kserver_controller_fenced_brokers{job="kserver", instance="a"}', values: '0x480'}
+      - {series: 'kserver_controller_single_replica_partitions{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="offline"}', values: '0x480'}
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="under_min_isr"}', values: '0x480'}
       # A broker starts again: ten minutes until its partitions have caught up.
@@ -45,6 +46,7 @@ tests:
       - {series: 'up{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_controller_active{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_controller_fenced_brokers{job="kserver", instance="a"}', values: '1x480'}
+      - {series: 'kserver_controller_single_replica_partitions{job="kserver", instance="a"}', values: '1x480'}
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="offline"}', values: '1x480'}
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="under_min_isr"}', values: '1x480'}
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="under_replicated"}', values: '1x480'}
@@ -89,5 +91,6 @@ tests:
           - {labels: '{alertname="KserverGroupStopped"}', value: 1}
           - {labels: '{alertname="KserverLeadersMoved"}', value: 1}
           - {labels: '{alertname="KserverSaturated"}', value: 1}
+          - {labels: '{alertname="KserverSingleReplicas"}', value: 1}
           - {labels: '{alertname="KserverSlowDisk"}', value: 1}
           - {labels: '{alertname="KserverUnderReplicated"}', value: 1}

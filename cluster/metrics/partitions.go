@@ -42,6 +42,7 @@ func (c *catalogue) partitions(src *Sources) {
 	unhealthy := c.gauge("controller_unhealthy_partitions", "Partitions of the cluster that need attention, by problem: offline (no leader: clients can neither write nor read), under_min_isr (too few replicas in sync for acks=all), under_replicated (a replica is missing or behind), not_preferred_leader (the load may be uneven). Each node shows the same. Kafka: OfflinePartitionsCount, PreferredReplicaImbalanceCount.", "problem")
 	active := c.gauge("controller_active", "1 on the node that is the active controller, 0 on others. Kafka: ActiveControllerCount.")
 	fenced := c.gauge("controller_fenced_brokers", "Registered brokers that do not serve now, because they stopped or are cut off. Each node shows the same. Kafka: FencedBrokerCount.")
+	single := c.gauge("controller_single_replica_partitions", "Partitions with one replica in a cluster of several brokers: they are offline while their broker is down. 0 with only one broker. Each node shows the same.")
 	topicProblems := c.gauge("topic_unhealthy_partitions", "Partitions of a topic that need attention, by the problems of kserver_controller_unhealthy_partitions. Only the active controller shows it, only for topics that have a problem, and for at most 100 topics for each problem; the rest is counted under an empty topic.", "topic", "problem")
 	size := c.gauge("topic_size_bytes", "Bytes of a topic's records on the disks of this broker. Topics that kserver_topic_received_bytes_total does not tell apart are counted under an empty topic.", "topic")
 	first := c.gauge("partition_start_offset", "Offset of the first record of a partition that this broker leads. Kafka: LogStartOffset."+onRequest, "topic", "partition")
@@ -51,8 +52,11 @@ func (c *catalogue) partitions(src *Sources) {
 	c.section(func(s *sink) {
 		image, isActive := src.Metadata.Image(), src.ActiveController()
 		s.flag(active, isActive)
-		down := int64(0)
+		down, brokers := int64(0), 0
 		for _, b := range image.Brokers() {
+			if len(b.Endpoints) > 0 { // not a dedicated controller that an earlier release registered
+				brokers++
+			}
 			if b.Fenced {
 				down++
 			}
@@ -69,6 +73,7 @@ func (c *catalogue) partitions(src *Sources) {
 			rest    [problems]int64
 			others  int64 // bytes of topics that are not told apart
 			shown   int
+			singles int64
 		)
 		for t := range image.Topics() {
 			minISR := src.MinISR(t)
@@ -76,6 +81,9 @@ func (c *catalogue) partitions(src *Sources) {
 			for _, p := range t.Partitions {
 				if p == nil {
 					continue
+				}
+				if len(p.Replicas) == 1 && brokers > 1 {
+					singles++
 				}
 				for i, is := range problemsOf(p, minISR) {
 					if is {
@@ -127,6 +135,7 @@ func (c *catalogue) partitions(src *Sources) {
 				others += sum
 			}
 		}
+		s.count(single, singles)
 		s.count(size, others, "")
 		s.count(left, int64(max(shown-maxPartitionSeries, 0)))
 		for i, n := range totals {

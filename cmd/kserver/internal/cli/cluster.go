@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -37,6 +38,8 @@ type clusterOverview struct {
 	UnderReplicated int `json:"under_replicated"`
 	Leaderless      int `json:"leaderless"`
 	OnFullDisk      int `json:"on_full_disk"`
+	// SingleReplica counts the partitions with one replica, if the cluster has several brokers.
+	SingleReplica int `json:"single_replica"`
 }
 
 type brokerLine struct {
@@ -66,6 +69,9 @@ func (s *session) overview(ctx context.Context) error {
 		o.Leaderless += line.Leaderless
 		for _, p := range t.Partitions {
 			leads[p.Leader]++
+			if len(p.Replicas) == 1 {
+				o.SingleReplica++
+			}
 			for _, r := range p.Replicas {
 				replicas[r]++
 			}
@@ -76,9 +82,17 @@ func (s *session) overview(ctx context.Context) error {
 			ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack), Leads: leads[b.NodeID], Replicas: replicas[b.NodeID], Controller: b.NodeID == m.Controller,
 		})
 	}
+	brokers := len(m.Brokers) + len(without(slices.Collect(maps.Keys(replicas)), m.Brokers.NodeIDs())) // with those that are down
+	if brokers < 2 {
+		o.SingleReplica = 0
+	}
 	slices.SortFunc(o.Brokers, func(a, b brokerLine) int { return cmp.Compare(a.ID, b.ID) })
 	return s.show(o, func(w io.Writer) error {
-		health := topicLine{UnderReplicated: o.UnderReplicated, Leaderless: o.Leaderless, OnFullDisk: o.OnFullDisk}.health()
+		var risks []string
+		if o.SingleReplica > 0 {
+			risks = append(risks, fmt.Sprintf("%d with a single replica", o.SingleReplica))
+		}
+		health := topicLine{UnderReplicated: o.UnderReplicated, Leaderless: o.Leaderless, OnFullDisk: o.OnFullDisk}.health(risks...)
 		controller := "none"
 		if o.Controller >= 0 {
 			controller = fmt.Sprintf("broker %d", o.Controller)
@@ -90,7 +104,12 @@ func (s *session) overview(ctx context.Context) error {
 		for i, b := range o.Brokers {
 			rows[i] = []string{fmt.Sprint(b.ID), b.Host, fmt.Sprint(b.Port), b.Rack, fmt.Sprint(b.Leads), fmt.Sprint(b.Replicas)}
 		}
-		return Table(w, "BROKER HOST PORT RACK LEADS REPLICAS", rows)
+		if err := Table(w, "BROKER HOST PORT RACK LEADS REPLICAS", rows); err != nil || o.SingleReplica == 0 {
+			return err
+		}
+		_, err := fmt.Fprintf(w, "\nwarning: a partition with a single replica is offline while its broker is down, and lost with its disk.\n"+
+			"To add replicas: kserver topic alter --all --replicas %d\n", min(brokers, 3))
+		return err
 	})
 }
 

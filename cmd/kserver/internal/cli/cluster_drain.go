@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,63 +25,44 @@ func newDrainCommand(c *connection) *cobra.Command {
 	dryRun := dryRunFlag(cmd)
 	var id int32
 	cmd.RunE = c.admin(nodeArgument(&id), func(ctx context.Context, s *session, _ []string) error {
-		m, err := s.adm.Metadata(ctx)
+		l, err := s.layout(ctx)
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(m.Brokers, func(b kadm.BrokerDetail) bool { return b.NodeID != id }) {
+		if len(without(l.running(), []int32{id})) == 0 {
 			return failf(ExitFailed, "no other broker is running that could take the partitions of node %d", id)
 		}
-		moves, stuck := planDrain(m.Brokers, m.Topics, id)
+		moves, stuck := l.place(l.topics.Names(), 0, id), 0
+		for _, m := range moves {
+			stuck += len(m.from) - len(m.to)
+		}
 		if stuck > 0 && !fewer {
 			return failf(ExitFailed, "%s on node %d cannot move: every other broker has one already; add a broker, or give --fewer-replicas", count(stuck, "replica"), id)
 		}
 		if *dryRun {
-			return s.planDrain(ctx, m.Topics, moves, id)
+			return s.planDrain(ctx, moves, id)
 		}
-		if len(moves) == 0 {
+		partitions := len(replicasOn(l.topics, id)) // with those that an earlier run began to move
+		if partitions == 0 {
 			return s.showNode(id, "has no partitions")
 		}
-		answers, err := s.adm.AlterPartitionAssignments(ctx, moves)
-		if err == nil {
-			err = answers.Error()
-		}
+		refused, err := s.reassign(ctx, moves)
 		if err != nil {
 			return err
 		}
-		if noWait {
-			return s.showNode(id, fmt.Sprintf("gives %s to others", count(len(replicasOn(m.Topics, id)), "partition")))
+		if len(refused) > 0 {
+			return refused[slices.Min(slices.Collect(maps.Keys(refused)))]
 		}
-		if err := s.drained(id); err != nil {
+		if noWait {
+			return s.showNode(id, fmt.Sprintf("gives %s to others", count(partitions, "partition")))
+		}
+		onNode := func(_ *layout, p kadm.PartitionDetail) bool { return slices.Contains(p.Replicas, id) }
+		if err := s.awaitMoves(onNode); err != nil {
 			return err
 		}
 		return s.showNode(id, "has no partitions left")
 	})
 	return cmd
-}
-
-// drained waits until a broker has no replicas, however long copying them takes.
-func (s *session) drained(id int32) error {
-	told := time.Now()
-	for {
-		m, err := s.adm.Metadata(s.signals)
-		if err != nil {
-			return err
-		}
-		left := len(replicasOn(m.Topics, id))
-		if left == 0 {
-			return nil
-		}
-		if time.Since(told) > 5*time.Second {
-			told = time.Now()
-			s.note("%s left to move; Ctrl-C ends this command, and the moves go on", count(left, "partition"))
-		}
-		select {
-		case <-s.signals.Done():
-			return errors.New("interrupted")
-		case <-time.After(retryPause):
-		}
-	}
 }
 
 // replicasOn lists the partitions that have a replica on a broker, in the order of their names.
@@ -96,61 +75,4 @@ func replicasOn(topics kadm.TopicDetails, id int32) (out []kadm.PartitionDetail)
 		}
 	}
 	return out
-}
-
-// planDrain gives each replica of a broker to the one that has the fewest of those in a rack where the partition is not
-// yet, or of all that do not have the partition. stuck counts those that nobody can take: they are given up.
-func planDrain(brokers kadm.BrokerDetails, topics kadm.TopicDetails, id int32) (moves kadm.AlterPartitionAssignmentsReq, stuck int) {
-	load, rack := map[int32]int{}, map[int32]string{}
-	for _, b := range brokers {
-		rack[b.NodeID] = deref(b.Rack)
-	}
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			for _, r := range p.Replicas {
-				load[r]++
-			}
-		}
-	}
-	for _, p := range replicasOn(topics, id) {
-		var others, racks = []int32{}, map[string]bool{}
-		for _, r := range p.Replicas {
-			if r != id {
-				others = append(others, r)
-				racks[rack[r]] = true
-			}
-		}
-		next := int32(-1)
-		better := func(a, b int32) int { // a before b
-			return cmp.Or(compareBool(racks[rack[a]], racks[rack[b]]), cmp.Compare(load[a], load[b]), cmp.Compare(a, b))
-		}
-		for _, b := range brokers {
-			if b.NodeID != id && !slices.Contains(others, b.NodeID) && (next < 0 || better(b.NodeID, next) < 0) {
-				next = b.NodeID
-			}
-		}
-		replicas := slices.Clone(p.Replicas)
-		at := slices.Index(replicas, id)
-		if next < 0 {
-			stuck++
-			replicas = slices.Delete(replicas, at, at+1)
-		} else {
-			replicas[at] = next
-			load[next]++
-		}
-		if len(replicas) > 0 {
-			moves.Assign(p.Topic, p.Partition, replicas)
-		}
-	}
-	return moves, stuck
-}
-
-// compareBool orders false before true.
-func compareBool(a, b bool) int {
-	if a == b {
-		return 0
-	} else if a {
-		return 1
-	}
-	return -1
 }

@@ -89,24 +89,26 @@ func (s *session) planRemove(ctx context.Context, id int32, keepVoter bool) erro
 // registered reports whether the cluster knows a broker, one that is down included. Clusters before Kafka 4.0 do not say
 // so of brokers that are down: those count as registered.
 func (s *session) registered(ctx context.Context, id int32) (bool, error) {
-	if err := s.need(ctx, "removing a node", kmsg.DescribeCluster); err != nil {
-		return false, err
-	}
-	if s.served[int16(kmsg.DescribeCluster)] < 2 {
-		return true, nil
+	brokers, known, err := s.registeredBrokers(ctx)
+	return !known || slices.ContainsFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }), err
+}
+
+// registeredBrokers returns all brokers, including those that are down. Clusters before Kafka 4.0 cannot tell: known is false.
+func (s *session) registeredBrokers(ctx context.Context) (brokers []kmsg.DescribeClusterResponseBroker, known bool, err error) {
+	if err := s.need(ctx, "listing brokers"); err != nil || s.served[int16(kmsg.DescribeCluster)] < 2 {
+		return nil, false, err
 	}
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
 	resp, err := req.RequestWith(ctx, s.cl)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
-	err = brokerError("the cluster", resp.ErrorCode, resp.ErrorMessage)
-	return slices.ContainsFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }), err
+	return resp.Brokers, true, brokerError("the cluster", resp.ErrorCode, resp.ErrorMessage)
 }
 
 // planDrain shows where the replicas of a broker would go. Kafka has no dry run for this.
-func (s *session) planDrain(ctx context.Context, topics kadm.TopicDetails, moves kadm.AlterPartitionAssignmentsReq, id int32) error {
+func (s *session) planDrain(ctx context.Context, moves []move, id int32) error {
 	if err := s.mayAlterCluster(ctx); err != nil {
 		return err
 	}
@@ -116,11 +118,9 @@ func (s *session) planDrain(ctx context.Context, topics kadm.TopicDetails, moves
 		return s.showPlan(Plan{part}, Plan{part})
 	}
 	moved := make(kadm.TopicsSet)
-	for _, topic := range slices.Sorted(maps.Keys(moves)) {
-		for _, p := range slices.Sorted(maps.Keys(moves[topic])) {
-			part.change(fmt.Sprintf("replicas of %s/%d", topic, p), ids(topics[topic].Partitions[p].Replicas), ids(moves[topic][p]))
-			moved.Add(topic, p)
-		}
+	for _, m := range moves {
+		part.change("replicas of "+m.String(), ids(m.from), ids(m.to))
+		moved.Add(m.topic, m.index)
 	}
 	size := int64(0)
 	for _, d := range s.logDirs(ctx, moved) {

@@ -247,13 +247,15 @@ func (s *session) planConfig(ctx context.Context, r resource, change configChang
 // topicDefaults are the settings that a topic without settings of its own has, as far as the broker tells. It tells them
 // of a topic that could be created.
 func (s *session) topicDefaults(ctx context.Context) map[string]kadm.Config {
-	const name = "kserver-asks-for-the-defaults"
-	answers, err := s.adm.ValidateCreateTopics(ctx, 1, 1, nil, name)
+	answers, err := s.adm.ValidateCreateTopics(ctx, 1, 1, nil, probeTopic)
 	if err != nil {
 		return nil
 	}
-	return answers[name].Configs
+	return answers[probeTopic].Configs
 }
+
+// probeTopic is the topic whose creation is validated, and never done, to learn the cluster's defaults.
+const probeTopic = "kserver-asks-for-the-defaults"
 
 // shown is the value that a plan shows for an entry, nil for one that is not there.
 func (e configEntry) shown() *string {

@@ -4,7 +4,7 @@
 // Commands returns them for a parent command to add. Each file that is named after a command holds it: flags, what
 // is asked of the cluster, and what is printed. Below them lie connection.go (which cluster, how to reach it),
 // failure.go (errors as one sentence and an exit code), output.go (tables and JSON), position.go (how users name
-// places in a partition) and package record (records as text).
+// places in a partition), reassign.go (moving replicas) and package record (records as text).
 //
 // # Output
 //

@@ -105,7 +105,8 @@ func newTopicLine(t kadm.TopicDetail) topicLine {
 	return line
 }
 
-func (t topicLine) health() string {
+// health names what is wrong with the partitions, followed by more, or says ok.
+func (t topicLine) health(more ...string) string {
 	var trouble []string
 	if t.Leaderless > 0 {
 		trouble = append(trouble, fmt.Sprintf("%d without leader", t.Leaderless))
@@ -116,7 +117,7 @@ func (t topicLine) health() string {
 	if t.OnFullDisk > 0 {
 		trouble = append(trouble, fmt.Sprintf("%d on a full disk", t.OnFullDisk))
 	}
-	return cmp.Or(strings.Join(trouble, ", "), "ok")
+	return cmp.Or(strings.Join(append(trouble, more...), ", "), "ok")
 }
 
 // topicID prints a topic's id as Kafka does, "" for one that has none.

@@ -143,17 +143,35 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 	var (
 		partitions   int
 		configs, del []string
+		replicas     replicasChange
 	)
 	cmd := &cobra.Command{
-		Use:               "alter TOPIC...",
-		Short:             "Add partitions to topics, or change their settings",
-		Example:           "  kserver topic alter orders --partitions 12\n  kserver topic alter orders -c retention.ms=3600000 --unset compression.type",
-		Args:              names("topic"),
+		Use:   "alter TOPIC...",
+		Short: "Change the partitions, replicas or settings of topics",
+		Long: "Add partitions to topics, change their number of replicas, or change their settings.\n\n" +
+			"--replicas spreads new replicas over racks and brokers, and returns when they have caught up. When it removes replicas, it\n" +
+			"removes those that are out of sync first. The copying goes on after Ctrl-C, and the same command waits for it again.",
+		Example: "  kserver topic alter orders --partitions 12\n  kserver topic alter orders --replicas 3\n" +
+			"  kserver topic alter --all --replicas 3\n  kserver topic alter orders -c retention.ms=3600000 --unset compression.type",
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case replicas.all && len(args) > 0:
+				return usagef("%s: give topics or --all, not both", short(cmd))
+			case replicas.all:
+				return nil
+			case len(args) == 0 && cmd.Flags().Changed("replicas"):
+				return usagef("%s: give the topic, or --all for every topic", short(cmd))
+			}
+			return names("topic")(cmd, args)
+		},
 		ValidArgsFunction: c.topicNames(0),
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.IntVarP(&partitions, "partitions", "p", 0, "new total `number` of partitions; it can only grow")
+	f.Int16VarP(&replicas.factor, "replicas", "r", 0, "new `number` of replicas of each partition")
+	f.BoolVar(&replicas.all, "all", false, "with --replicas: alter all topics, including internal ones")
+	f.BoolVar(&replicas.noWait, "no-wait", false, "with --replicas: return as soon as the copying has started")
 	f.StringArrayVarP(&configs, "config", "c", nil, "change this setting, as `key=value`; may be repeated")
 	f.StringArrayVar(&del, "unset", nil, "return the setting with this `key` to its default; may be repeated")
 	dryRun := dryRunFlag(cmd)
@@ -162,12 +180,23 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 		if change, err = newConfigChange("--config", configs, del); err != nil {
 			return err
 		}
-		if partitions < 0 || partitions == 0 && change.empty() {
-			return usagef("%s: say what to alter, with --partitions N, --config key=value or --unset key", short(cmd))
+		switch given := f.Changed("replicas"); {
+		case given && replicas.factor < 1:
+			return usagef("%s: --replicas %d: give 1 or more", short(cmd), replicas.factor)
+		case given && (partitions != 0 || !change.empty()):
+			return usagef("%s: give --replicas in a command of its own, before or after the other changes", short(cmd))
+		case !given && (replicas.all || replicas.noWait):
+			return usagef("%s: --all and --no-wait need --replicas N", short(cmd))
+		case !given && (partitions < 0 || partitions == 0 && change.empty()):
+			return usagef("%s: say what to alter, with --partitions N, --replicas N, --config key=value or --unset key", short(cmd))
 		}
 		return nil
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, names []string) error {
+		if replicas.factor > 0 {
+			replicas.dryRun = *dryRun
+			return s.alterReplicas(ctx, names, replicas)
+		}
 		before, err := s.topics(ctx, names...)
 		if err != nil {
 			return err

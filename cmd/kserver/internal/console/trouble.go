@@ -53,6 +53,10 @@ func (v *visit) troubles(m *metadata, brokers []brokerRow, disks *storage, group
 	if sum.UnderReplicated > 0 {
 		add(false, worst, "Topics", "%s with replicas that are not in sync.", partitions(sum.UnderReplicated))
 	}
+	if n := singleReplicas(m); n > 0 && len(brokers) > 1 {
+		add(false, "/topics?internal=1&sort=replicas", "Topics", "%s left with a single replica, and offline while that broker is down. "+
+			"To add replicas: kserver topic alter --all --replicas %d", partitions(n), min(len(brokers), 3))
+	}
 	if disks != nil {
 		for _, d := range disks.Dirs {
 			switch {
@@ -98,6 +102,18 @@ func (v *visit) troubles(m *metadata, brokers []brokerRow, disks *storage, group
 		return 1
 	})
 	return list
+}
+
+// singleReplicas counts the partitions with one replica.
+func singleReplicas(m *metadata) (n int) {
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if len(p.Replicas) == 1 {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // partitions is a count with its noun and verb.

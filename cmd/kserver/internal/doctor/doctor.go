@@ -4,6 +4,7 @@
 //	doctor.go    the findings and their order
 //	machine.go   limits, memory, kernel, clock
 //	disks.go     log.dirs
+//	replicas.go  partitions with a single replica
 //	network.go   listeners, advertised addresses, controllers
 package doctor
 
@@ -40,6 +41,7 @@ func Examine(ctx context.Context, b *configs.Broker) []Finding {
 	if usesTLS(b) {
 		findings = append(findings, kernelTLS())
 	}
+	findings = append(findings, replicas(ctx, b)...)
 	for _, dir := range b.Storage.Dirs {
 		findings = append(findings, logDir(b, dir)...)
 	}

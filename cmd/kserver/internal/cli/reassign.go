@@ -1,0 +1,210 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/internal/placement"
+)
+
+const (
+	// maxMovesPerRequest bounds the partitions of one reassignment request; controllers refuse more than 10,000.
+	maxMovesPerRequest = 1000
+	// progressInterval is how often a command that waits for reassignments says what is left.
+	progressInterval = 5 * time.Second
+)
+
+type topicPartition struct {
+	topic string
+	index int32
+}
+
+func (p topicPartition) String() string { return fmt.Sprintf("%s/%d", p.topic, p.index) }
+
+// layout is where the replicas of a cluster are.
+type layout struct {
+	brokers []placement.Broker // those that are down are closed: a copy to them would not finish
+	topics  kadm.TopicDetails
+	// moving holds the replicas that partitions will have after their reassignments. Meanwhile the
+	// metadata lists the old and the new replicas together.
+	moving map[topicPartition][]int32
+}
+
+// move is a change of the replicas of a partition.
+type move struct {
+	topicPartition
+	from, to []int32
+}
+
+func (s *session) layout(ctx context.Context) (*layout, error) {
+	moving, err := s.reassignments(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.adm.Metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l := &layout{topics: m.Topics, moving: moving}
+	for _, b := range m.Brokers {
+		l.brokers = append(l.brokers, placement.Broker{ID: b.NodeID, Rack: deref(b.Rack)})
+	}
+	registered, _, err := s.registeredBrokers(ctx)
+	for _, b := range registered {
+		if !l.runs(b.NodeID) {
+			l.brokers = append(l.brokers, placement.Broker{ID: b.NodeID, Rack: deref(b.Rack), State: placement.Closed})
+		}
+	}
+	return l, err
+}
+
+// reassignments returns the target replicas of all reassignments in progress.
+func (s *session) reassignments(ctx context.Context) (map[topicPartition][]int32, error) {
+	if err := s.need(ctx, "moving replicas", kmsg.ListPartitionReassignments, kmsg.AlterPartitionAssignments); err != nil {
+		return nil, err
+	}
+	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, s.cl)
+	if err != nil {
+		return nil, err
+	}
+	targets := map[topicPartition][]int32{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			targets[topicPartition{t.Topic, p.Partition}] = without(p.Replicas, p.RemovingReplicas)
+		}
+	}
+	return targets, brokerError("the cluster", resp.ErrorCode, resp.ErrorMessage)
+}
+
+// without returns the members of list that are not in others.
+func without(list, others []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(others, id) })
+}
+
+// running returns the brokers that can get replicas.
+func (l *layout) running() (ids []int32) {
+	for _, b := range l.brokers {
+		if b.State == placement.Active {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+func (l *layout) runs(id int32) bool { return slices.Contains(l.running(), id) }
+
+func (l *layout) isMoving(p kadm.PartitionDetail) bool {
+	_, ok := l.moving[topicPartition{p.Topic, p.Partition}]
+	return ok
+}
+
+// target returns the replicas that a partition has, or will have after its reassignment.
+func (l *layout) target(p kadm.PartitionDetail) []int32 {
+	if replicas, ok := l.moving[topicPartition{p.Topic, p.Partition}]; ok {
+		return replicas
+	}
+	return p.Replicas
+}
+
+// place returns the moves that give the partitions of topics factor replicas, or with 0 as many as
+// they have, and take the replicas off the leaving brokers. They are in the order of topics.
+func (l *layout) place(topics []string, factor int, leaving ...int32) (moves []move) {
+	var brokers []placement.Broker
+	for _, id := range leaving {
+		brokers = append(brokers, placement.Broker{ID: id, State: placement.Leaving})
+	}
+	for _, b := range l.brokers {
+		if !slices.Contains(leaving, b.ID) {
+			brokers = append(brokers, b)
+		}
+	}
+	var load placement.Load
+	l.topics.EachPartition(func(p kadm.PartitionDetail) { load.Add(l.target(p)) })
+	for _, name := range topics {
+		details := l.topics[name].Partitions.Sorted()
+		topic := make([]placement.Partition, len(details))
+		for i, p := range details {
+			topic[i] = placement.Partition{Replicas: l.target(p), Factor: factor, OutOfSync: without(l.target(p), p.ISR)}
+		}
+		for i, to := range placement.Place(brokers, load, topic) {
+			if from := topic[i].Replicas; !slices.Equal(from, to) {
+				load.Move(from, to)
+				moves = append(moves, move{topicPartition{name, details[i].Partition}, from, to})
+			}
+		}
+	}
+	return moves
+}
+
+// reassign starts moves. It returns, by topic, the first refusal of the controller.
+func (s *session) reassign(ctx context.Context, moves []move) (refused map[string]error, err error) {
+	refused = map[string]error{}
+	for batch := range slices.Chunk(moves, maxMovesPerRequest) {
+		var req kadm.AlterPartitionAssignmentsReq
+		for _, m := range batch {
+			req.Assign(m.topic, m.index, m.to)
+		}
+		answers, err := s.adm.AlterPartitionAssignments(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range answers.Sorted() {
+			if a.Err != nil && refused[a.Topic] == nil {
+				refused[a.Topic] = topicError(a.Topic, a.Err, a.ErrMessage)
+			}
+		}
+	}
+	return refused, nil
+}
+
+// awaitMoves waits until no partition is pending, however long copying takes. It fails if pending
+// partitions remain for --timeout while none of them is being reassigned.
+func (s *session) awaitMoves(pending func(*layout, kadm.PartitionDetail) bool) error {
+	told, lastMoving := time.Now(), time.Now()
+	for {
+		ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
+		l, err := s.layout(ctx)
+		cancel()
+		if err != nil {
+			return err
+		}
+		left, down := 0, map[int32]bool{}
+		running := l.running()
+		l.topics.EachPartition(func(p kadm.PartitionDetail) {
+			if !pending(l, p) {
+				return
+			}
+			left++
+			if target, ok := l.moving[topicPartition{p.Topic, p.Partition}]; ok {
+				lastMoving = time.Now()
+				for _, id := range without(target, running) {
+					down[id] = true
+				}
+			}
+		})
+		switch {
+		case left == 0:
+			return nil
+		case time.Since(lastMoving) > s.conn.timeout:
+			return failf(ExitFailed, "%s left, but none is being moved: it is new, or its move was cancelled; run the command again",
+				count(left, "partition"))
+		case time.Since(told) > progressInterval:
+			told = time.Now()
+			s.note("%s left to move; Ctrl-C ends this command, and the moves go on", count(left, "partition"))
+			if len(down) > 0 {
+				s.note("brokers that are down may hold them up: %s", ids(slices.Sorted(maps.Keys(down))))
+			}
+		}
+		select {
+		case <-s.signals.Done():
+			return failf(ExitInterrupted, "interrupted; the moves go on, and the same command waits for them again")
+		case <-time.After(retryPause):
+		}
+	}
+}

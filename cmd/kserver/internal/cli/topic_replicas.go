@@ -1,0 +1,169 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// replicasChange is what topic alter --replicas is asked to do.
+type replicasChange struct {
+	factor              int16
+	all, noWait, dryRun bool
+}
+
+// alterReplicas gives all partitions of the topics the same number of replicas, by reassignments. It plans
+// from where reassignments in progress will end, so a repeated command changes nothing more and only waits.
+func (s *session) alterReplicas(ctx context.Context, names []string, c replicasChange) error {
+	if !c.all {
+		if _, err := s.topics(ctx, names...); err != nil {
+			return err
+		}
+	}
+	l, err := s.layout(ctx)
+	if err != nil {
+		return err
+	}
+	if c.all {
+		names = l.topics.Names()
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	factor := int(c.factor)
+	moves := l.place(names, factor)
+	if slices.ContainsFunc(names, func(name string) bool { return l.fallsShort(name, factor) }) {
+		return failf(ExitFailed, "%s need as many brokers, but the cluster has %s running; nothing was changed",
+			count(factor, "replica"), count(len(l.running()), "broker"))
+	}
+	byTopic := map[string][]move{}
+	for _, m := range moves {
+		byTopic[m.topic] = append(byTopic[m.topic], m)
+	}
+	minISR, err := s.minISR(ctx, slices.Sorted(maps.Keys(byTopic)))
+	if err != nil {
+		return err
+	}
+
+	var failures tally
+	names = slices.DeleteFunc(names, func(name string) bool { return !failures.add(l.checkMoves(byTopic[name], minISR[name])) })
+	moves = nil
+	var plan Plan
+	for _, name := range names {
+		moves = append(moves, byTopic[name]...)
+		plan = append(plan, replicasPart(name, byTopic[name], minISR[name]))
+	}
+	// done returns the results, with what was done to the topics that change or were changing already.
+	done := func(what string) (results []topicResult) {
+		for _, name := range names {
+			r := topicResult{Name: name, Partitions: int32(len(l.topics[name].Partitions)), Replicas: c.factor, Done: what}
+			if len(byTopic[name]) == 0 && !slices.ContainsFunc(l.topics[name].Partitions.Sorted(), l.isMoving) {
+				r.Done = "is unchanged"
+			}
+			results = append(results, r)
+		}
+		return results
+	}
+	if c.dryRun {
+		if err := s.mayAlterCluster(ctx); err != nil {
+			return err
+		}
+		results := done("could be altered")
+		for i, r := range results {
+			plan[i].Done, plan[i].Title = r.Done, r.String()
+		}
+		return errors.Join(s.showTopicPlan(plan, results), failures.err())
+	}
+
+	for _, part := range plan {
+		for _, note := range part.Notes {
+			s.note("topic %s: %s", part.Name, note)
+		}
+	}
+	refused, err := s.reassign(ctx, moves)
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !failures.add(refused[name]) })
+	if c.all {
+		s.noteDefaultFactor(ctx, c.factor)
+	}
+	if c.noWait {
+		return errors.Join(s.showTopicResults(done("is being altered")), failures.err())
+	}
+	err = s.awaitMoves(func(now *layout, p kadm.PartitionDetail) bool {
+		_, named := slices.BinarySearch(names, p.Topic)
+		return named && (now.isMoving(p) || len(p.Replicas) != factor)
+	})
+	if err != nil {
+		return errors.Join(failures.err(), err)
+	}
+	return errors.Join(s.showTopicResults(done("altered")), failures.err())
+}
+
+// fallsShort reports whether a partition of a topic cannot get factor replicas from the brokers that run.
+func (l *layout) fallsShort(topic string, factor int) bool {
+	running := l.running()
+	return slices.ContainsFunc(l.topics[topic].Partitions.Sorted(), func(p kadm.PartitionDetail) bool {
+		return len(running)+len(without(l.target(p), running)) < factor
+	})
+}
+
+// checkMoves refuses moves of one topic that could not finish, or would weaken what the topic promises.
+func (l *layout) checkMoves(moves []move, minISR int) error {
+	for _, m := range moves {
+		if l.topics[m.topic].Partitions[m.index].Leader < 0 {
+			return failf(ExitFailed, "topic %s: partition %d has no leader; first start a broker that has it (%s)", m.topic, m.index, ids(m.from))
+		}
+		if n := len(m.to); n < len(m.from) && n < minISR {
+			return failf(ExitFailed, "topic %s: min.insync.replicas=%d needs more than %s; first: kserver topic alter %s -c min.insync.replicas=%d",
+				m.topic, minISR, count(n, "replica"), m.topic, max(n-1, 1))
+		}
+	}
+	return nil
+}
+
+// replicasPart describes the moves of one topic, and what they mean for producers.
+func replicasPart(topic string, moves []move, minISR int) PlanPart {
+	part := newPart("topic", topic, "")
+	for _, m := range moves {
+		part.change("replicas of "+m.String(), ids(m.from), ids(m.to))
+	}
+	if slices.ContainsFunc(moves, func(m move) bool { return len(m.from) < min(minISR, len(m.to)) }) {
+		part.note("Writes with acks=all are refused until the new replicas have caught up, because min.insync.replicas is %d.", minISR)
+	}
+	if len(moves) > 0 && len(moves[0].to) > 1 && len(moves[0].to) <= minISR {
+		part.note("Writes with acks=all stop whenever one replica is down, because min.insync.replicas is %d.", minISR)
+	}
+	return part
+}
+
+// minISR returns min.insync.replicas by topic.
+func (s *session) minISR(ctx context.Context, topics []string) (map[string]int, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	described, err := s.adm.DescribeTopicConfigs(ctx, topics...)
+	values := map[string]int{}
+	for _, t := range described {
+		if t.Err != nil {
+			return nil, topicError(t.Name, t.Err, t.ErrMessage)
+		}
+		for _, c := range t.Configs {
+			if c.Key == "min.insync.replicas" {
+				values[t.Name], _ = strconv.Atoi(c.MaybeValue()) // the broker has checked it
+			}
+		}
+	}
+	return values, err
+}
+
+// noteDefaultFactor warns if new topics would get fewer replicas than factor. A user who may not create topics is not told.
+func (s *session) noteDefaultFactor(ctx context.Context, factor int16) {
+	answers, err := s.adm.ValidateCreateTopics(ctx, 1, -1, nil, probeTopic)
+	if a := answers[probeTopic]; err == nil && a.Err == nil && a.ReplicationFactor > 0 && a.ReplicationFactor < factor {
+		s.note("new topics still get %s: set default.replication.factor=%d on every node", count(int(a.ReplicationFactor), "replica"), factor)
+	}
+}

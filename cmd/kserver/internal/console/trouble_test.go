@@ -1,0 +1,21 @@
+package console
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestSingleReplicasAreTroubleInACluster(t *testing.T) {
+	m := &metadata{Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{
+		{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}, {Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}},
+	}}}}
+	v := &visit{handler: new(handler)}
+	if list := v.troubles(m, []brokerRow{{ID: 1}}, nil, nil); len(list) > 0 {
+		t.Errorf("one broker: %v", list)
+	}
+	if list := v.troubles(m, []brokerRow{{ID: 1}, {ID: 2}}, nil, nil); len(list) != 1 || !strings.Contains(list[0].Text, "single replica") {
+		t.Errorf("two brokers: %v", list)
+	}
+}

@@ -1,0 +1,30 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+
+	"kserver/cluster/configs"
+	"kserver/cmd/kserver/internal/probe"
+)
+
+// replicas warns about partitions with one replica in a cluster of several brokers, those that exist and those to come.
+func replicas(ctx context.Context, b *configs.Broker) (findings []Finding) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	single, err := probe.SingleReplicas(ctx, b)
+	if err == nil && single > 0 {
+		findings = append(findings, Finding{
+			Warning, "replicas", fmt.Sprintf("partitions with a single replica: %d; they are offline while their broker is down", single),
+			"kserver topic alter --all --replicas 3, or 2 with two brokers",
+		})
+	}
+	// The controller's default applies to new topics.
+	inCluster := single > 0 || len(b.Quorum.Voters) > 1 || len(b.Quorum.Others) > 0
+	if inCluster && b.Roles.Controller && b.Topics.ReplicationFactor == 1 {
+		findings = append(findings, Finding{
+			Warning, "new topics", "they get a single replica by default", "set default.replication.factor=3 on every node, or 2 with two brokers",
+		})
+	}
+	return findings
+}

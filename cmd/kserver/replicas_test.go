@@ -1,0 +1,55 @@
+package main
+
+import (
+	"net"
+	"strings"
+	"testing"
+
+	"kserver/cluster/configs"
+	"kserver/cmd/kserver/internal/cli"
+)
+
+// A node gets a second broker. The commands warn about its single replicas until topic alter has added more.
+func TestAlterReplicas(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	controller := l.Addr().String()
+	l.Close()
+	set := configs.FlagSetting
+	address := startBroker(t, set("process.roles", "broker,controller"), set("node.id", "1"), set("controller.listener.names", "CONTROLLER"),
+		set("listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller))
+	u := user{t, []string{"KSERVER_BOOTSTRAP=" + address}}
+	says := func(want bool, text string, args ...string) {
+		t.Helper()
+		if _, stdout, stderr := execute(t, u.environ, args...); strings.Contains(stdout+stderr, text) != want {
+			t.Errorf("kserver %s: %q is there: %v\n%s%s", strings.Join(args, " "), text, !want, stdout, stderr)
+		}
+	}
+	doctor := []string{"doctor", "--listeners", "PLAINTEXT://" + address, "--log.dirs", t.TempDir()}
+	u.run(exitOK, "topic", "create", "a", "b", "-p", "2")
+	says(true, "4 (ok)", "cluster")
+	says(false, "single replica", doctor...)
+	u.fails(cli.ExitFailed, "2 replicas need as many brokers, but the cluster has 1 broker running", "topic", "alter", "a", "-r", "2")
+	u.fails(cli.ExitNotFound, "there is no topic c", "topic", "alter", "c", "-r", "1")
+	for _, args := range [][]string{{"a", "-r", "0"}, {"-r", "2"}, {"a", "--all", "-r", "2"}, {"--all", "-p", "3"}, {"a", "-r", "2", "-p", "3"}} {
+		u.run(cli.ExitUsage, append([]string{"topic", "alter"}, args...)...)
+	}
+
+	startBroker(t, set("process.roles", "broker"), set("node.id", "2"), set("controller.listener.names", "CONTROLLER"),
+		set("controller.quorum.bootstrap.servers", controller))
+	u.run(exitOK, "topic", "create", "c", "-r", "2") // returns when node 1 knows what node 2 does
+	says(true, "5 (4 with a single replica)", "cluster")
+	says(true, "partitions with a single replica: 4", doctor...)
+	says(true, "replicas of a/1  1 -> 1,2", "topic", "alter", "a", "-r", "2", "--dry-run")
+	u.prints("topic a altered, 2 partitions, 2 replicas each\n", "topic", "alter", "a", "-r", "2")
+	u.prints("topic a is unchanged, 2 partitions, 2 replicas each\n", "topic", "alter", "a", "-r", "2")
+	says(true, "new topics still get 1 replica", "topic", "alter", "--all", "-r", "2")
+	says(true, "5 (ok)", "cluster")
+	says(false, "single replica", doctor...)
+
+	u.run(exitOK, "topic", "alter", "a", "-c", "min.insync.replicas=2")
+	u.fails(cli.ExitFailed, "topic a: min.insync.replicas=2 needs more than 1 replica", "topic", "alter", "a", "b", "-r", "1")
+	says(true, "5 (2 with a single replica)", "cluster")
+}
