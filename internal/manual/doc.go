@@ -37,6 +37,7 @@
 //	<!-- not run: REASON -->     the example is not run; its commands, flags and keys are checked nevertheless
 //	<!-- before: COMMANDS -->    not for a block: does what the page takes for granted, such as making a topic
 //	<!-- stop -->                not for a block: the reader types Ctrl-C in the terminal that was opened last
+//	<!-- stop: TEXT -->          the same, in the terminal whose example contains TEXT
 //	<!-- checkout -->            not for a block: the page begins in a checkout of kserver instead of an empty directory
 //	<!-- built checkout -->      the same, with ./kserver built
 //

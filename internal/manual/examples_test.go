@@ -51,9 +51,10 @@ type reader struct {
 
 // server is an example that does not end by itself.
 type server struct {
-	cmd   *exec.Cmd
-	out   string // the file of its output
-	ended chan error
+	script string
+	cmd    *exec.Cmd
+	out    string // the file of its output
+	ended  chan error
 }
 
 func newReader(t *testing.T) *reader {
@@ -104,7 +105,7 @@ func (r *reader) follow(p *page) {
 			}
 			r.write(file, r.address.toReader.Replace(b.text))
 		case b.mark == "stop":
-			r.stopServers(len(r.servers) - 1)
+			r.stop(where, strings.TrimSpace(b.text))
 		case b.mark == "checkout":
 			r.checkOut()
 		case b.mark == "built checkout":
@@ -208,7 +209,7 @@ func (r *reader) serve(where, script string, shown *string) {
 	if last := found[len(found)-1]; ours(last[0]) && !slices.ContainsFunc(last, func(w string) bool { return strings.HasPrefix(w, "--config") || strings.HasPrefix(w, "--listeners") }) {
 		script = "export KSERVER_LISTENERS=PLAINTEXT://127.0.0.1:9092\n" + script
 	}
-	s := &server{cmd: r.command(context.Background(), script, out), out: out.Name(), ended: make(chan error, 1)}
+	s := &server{script: script, cmd: r.command(context.Background(), script, out), out: out.Name(), ended: make(chan error, 1)}
 	if err := s.cmd.Start(); err != nil {
 		r.t.Fatal(err)
 	}
@@ -227,6 +228,19 @@ func (r *reader) serve(where, script string, shown *string) {
 			r.t.Fatalf("%s:\n%s\nprints\n%s\nand not\n%s", where, script, printed, want)
 		}
 	}
+}
+
+// stop types Ctrl-C in the last terminal whose example contains text.
+func (r *reader) stop(where, text string) {
+	r.t.Helper()
+	for i, s := range slices.Backward(r.servers) {
+		if strings.Contains(s.script, text) {
+			r.servers = append(slices.Delete(r.servers, i, i+1), s)
+			r.stopServers(len(r.servers) - 1)
+			return
+		}
+	}
+	r.t.Fatalf("%s: no example with %q runs", where, text)
 }
 
 // stopServers types Ctrl-C in the terminals of the examples that have not ended, but for those of the first few.
