@@ -36,6 +36,7 @@ type Kerberos struct {
 	Keytab    string   // the file with the keys of Principal
 	Principal string   // this node's
 	Rules     []string // sasl.kerberos.principal.to.local.rules
+	Conf      string   // java.security.krb5.conf; "" for the default
 }
 
 // OAuth is which tokens are good.
@@ -81,12 +82,16 @@ func (p *parser) buildLogin(listener, key string, alone bool) sasl.Client {
 	}
 	var first error
 	for _, name := range names {
-		own := of.forMechanism(name)
-		client, err := sasl.NewClient(name, p.jaas(own, name), own.text)
+		jaas, unreadable := p.jaas(listener, name)
+		if jaas.section != nil && p.isSet(key) {
+			jaas.JAAS = jaas.section.ClientModule(name)
+		}
+		client, err := sasl.NewClient(name, jaas.JAAS, of.forMechanism(name).text)
 		if err == nil {
+			p.reportUnusedOptions(jaas)
 			return client
 		}
-		first = cmp.Or(first, err)
+		first = cmp.Or(first, unreadable, err)
 	}
 	if !alone && len(p.problems) == 0 {
 		p.fail(key, fmt.Sprintf("this node cannot log in at listener %s of other nodes: %s", listener, first), "set what it needs, such as username and password in "+of.prefixes[0]+"MECHANISM.sasl.jaas.config")
@@ -122,7 +127,11 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 	if class := s.text(handlerKey); class != "" && !strings.HasSuffix(class, tokenHandler) {
 		p.problem(s.value(handlerKey).setting, "names a Java class, and kserver cannot load one", "delete the key if users are to log in without it")
 	}
-	jaas := p.jaas(s, name)
+	jaas, err := p.jaas(listener, name)
+	if err != nil {
+		p.problem(jaas.setting, "cannot be used: "+err.Error(), "correct the file, or set "+s.prefixes[0]+jaasKey)
+	}
+	p.reportUnusedOptions(jaas)
 	switch {
 	case len(p.problems) > before:
 	case name == sasl.Plain:
@@ -133,37 +142,17 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 	case name == sasl.OAuthBearer:
 		m.OAuth = p.buildOAuth(s, jaas)
 	case name == sasl.GSSAPI:
-		m.Kerberos = p.buildKerberos(s, jaas)
-	default:
+		m.Kerberos = p.buildKerberos(s, jaas.JAAS)
+	case !jaas.DelegationToken():
 		m.Own = Credential{jaas.Options["username"], jaas.Options["password"]}
 	}
 	return m
 }
 
-// jaas returns the login module that a mechanism is configured with, an empty one without. A value for several mechanisms
-// counts where it fits.
-func (p *parser) jaas(s scope, mechanism string) sasl.JAAS {
-	v := s.value("sasl.jaas.config")
-	text, _ := v.parsed.(string)
-	if text == "" {
-		return sasl.JAAS{}
-	}
-	j, err := sasl.ParseJAAS(text)
-	switch {
-	case err != nil:
-		p.problem(v.setting, err.Error(), `correct it, as in org.apache.kafka.common.security.plain.PlainLoginModule required username="..." password="...";`)
-	case j.Mechanism == mechanism || j.Mechanism == sasl.Scram && strings.HasPrefix(mechanism, sasl.Scram):
-		return j
-	case strings.HasPrefix(v.setting.Key, s.prefixes[0]):
-		p.problem(v.setting, "has the login module of "+j.Mechanism, "use the one of "+mechanism)
-	}
-	return sasl.JAAS{}
-}
-
 // buildKerberos reads where the keys for tickets are, and the rules for names.
 func (p *parser) buildKerberos(s scope, jaas sasl.JAAS) *Kerberos {
 	const serviceKey, rulesKey = "sasl.kerberos.service.name", "sasl.kerberos.principal.to.local.rules"
-	k := &Kerberos{Keytab: jaas.Options["keyTab"], Principal: jaas.Options["principal"], Rules: s.list(rulesKey)}
+	k := &Kerberos{Keytab: jaas.Options["keyTab"], Principal: jaas.Options["principal"], Rules: s.list(rulesKey), Conf: p.text(sasl.Krb5ConfKey)}
 	if !strings.EqualFold(jaas.Options["useKeyTab"], "true") || k.Keytab == "" || k.Principal == "" {
 		p.problem(s.value("sasl.enabled.mechanisms").setting, "GSSAPI has no keytab to read tickets with", "set "+s.prefixes[0]+
 			`sasl.jaas.config to com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true keyTab="FILE" principal="kafka/HOST@REALM";`)
@@ -183,14 +172,24 @@ func (p *parser) buildKerberos(s scope, jaas sasl.JAAS) *Kerberos {
 
 // buildOAuth reads which tokens are good. Tokens without a signature are for tests: only the options of Kafka's module for
 // them allow them.
-func (p *parser) buildOAuth(s scope, jaas sasl.JAAS) *OAuth {
+func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 	const urlKey = "sasl.oauthbearer.jwks.endpoint.url"
 	o := &OAuth{Keys: sasl.KeysConfig{
 		URL: s.text(urlKey), Refresh: millis(s.long("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
 		Backoff:    millis(s.long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms")),
 		BackoffMax: millis(s.long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")),
 	}}
+	const option = "unsecuredValidator"
 	if o.Keys.URL != "" {
+		var err error
+		if o.Keys.TLS, err = jaas.ProviderTLS(); err != nil {
+			p.problem(jaas.setting, err.Error(), "correct the ssl.* options of the login module")
+		}
+		for _, name := range sortedKeys(jaas.Options) {
+			if strings.HasPrefix(name, option) {
+				p.noticeOnce("%s: %s: the option %s has no effect: %s is set", jaas.setting.Where, jaas.setting.Key, name, urlKey)
+			}
+		}
 		if err := sasl.CheckKeysURL(o.Keys.URL); err != nil {
 			p.problem(s.value(urlKey).setting, err.Error(), "name the provider's address of its keys, as in https://example.org/keys")
 		}
@@ -205,7 +204,6 @@ func (p *parser) buildOAuth(s scope, jaas sasl.JAAS) *OAuth {
 		}
 		return o
 	}
-	const option = "unsecuredValidator"
 	allowed, secured := false, s.text(handlerKey) != ""
 	for name := range jaas.Options {
 		allowed = allowed || strings.HasPrefix(name, "unsecured")
@@ -219,12 +217,12 @@ func (p *parser) buildOAuth(s scope, jaas sasl.JAAS) *OAuth {
 	if text := jaas.Options[option+"AllowableClockSkewMs"]; text != "" {
 		n, problem := parse(Int, text)
 		if problem != "" || n.(int64) < 0 {
-			p.problem(s.value("sasl.jaas.config").setting, "has no number in "+option+"AllowableClockSkewMs", "give milliseconds")
+			p.problem(jaas.setting, "has no number in "+option+"AllowableClockSkewMs", "give milliseconds")
 			return o
 		}
 		skew = n.(int64)
 	}
-	p.notices = append(p.notices, s.value("sasl.jaas.config").setting.Where+": tokens without a signature are good: every client can be any user")
+	p.notices = append(p.notices, jaas.setting.Where+": tokens without a signature are good: every client can be any user")
 	o.OAuthConfig = sasl.OAuthConfig{
 		ClockSkew: millis(skew), RequiredScope: strings.Fields(jaas.Options[option+"RequiredScope"]),
 		ScopeClaim: jaas.Options[option+"ScopeClaimName"], SubClaim: jaas.Options[option+"PrincipalClaimName"],

@@ -122,7 +122,8 @@ func ParseEnvironment(environ []string) (settings []Setting, notices []string) {
 			}
 		}
 	}
-	return append(kafka, settings...), notices
+	java, unused := javaSettings(environ)
+	return slices.Concat(java, kafka, settings), append(notices, unused...)
 }
 
 // envKey turns the part of a variable's name after the prefix into a key.

@@ -75,6 +75,9 @@ func (f *Front) Closed() map[string]int64 {
 
 // closed counts and logs the end of a connection.
 func (f *connHandler) closed(c *netio.Conn, k *conn, err error) {
+	if k.refused != nil {
+		err = k.refused // also if the client hangs up without confirming it
+	}
 	if err == nil || errors.Is(err, netio.ErrServerClosed) || errors.Is(err, netio.ErrDrained) {
 		return
 	}

@@ -59,6 +59,7 @@ type conn struct {
 	order    order
 	throttle throttle
 	login    *pendingLogin // nil once the client has logged in, or need not
+	refused  error         // the session's Announced, copied on the loop: a worker may be using the session
 }
 
 // noRequest is no API's key.

@@ -96,6 +96,7 @@ func (f *connHandler) loginStep(nr *netio.Request, k *conn, answered bool) (fail
 	if session == nil {
 		return false
 	}
+	k.refused = session.Announced()
 	err := session.Err()
 	if err == nil {
 		if k.login != nil && session.Done() {

@@ -39,6 +39,12 @@ var refusals = map[acl.Resource]protocol.ErrorCode{
 
 // auditLogin writes down how a login ended; err is nil for a success.
 func (b *Broker) auditLogin(r *Request, err *protocol.Error) {
+	if login := r.Client.Login; login.Announced() != nil {
+		if login.Err() != nil {
+			return // the client confirms a refusal that is recorded already
+		}
+		err = protocol.Errorf(protocol.SASLAuthenticationFailed, "%v", login.Announced())
+	}
 	if b.Audit == nil || err == nil && !r.Client.Login.Done() {
 		return
 	}

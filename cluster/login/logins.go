@@ -3,6 +3,7 @@ package login
 import (
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -105,6 +106,9 @@ func (l *Logins) beginner(m configs.Mechanism, cfg Config) (func() sasl.Exchange
 	tokens.Now = l.now
 	verifier := sasl.NewUnsecuredVerifier(tokens)
 	if from := m.OAuth.Keys; from.URL != "" {
+		if err := sasl.CheckProviderTLS(from.TLS); err != nil {
+			return nil, err
+		}
 		from.Logger = cfg.Logger
 		keys := sasl.ReadKeys(from)
 		l.keys = append(l.keys, keys)
@@ -115,11 +119,16 @@ func (l *Logins) beginner(m configs.Mechanism, cfg Config) (func() sasl.Exchange
 
 // kerberos reads the keys of the node's principal.
 func (l *Logins) kerberos(k *configs.Kerberos) (func() sasl.Exchange, error) {
-	keytab, err := sasl.OpenKeytab(k.Keytab, k.Principal)
+	if k.Conf != "" {
+		if _, err := os.Stat(k.Conf); err != nil {
+			return nil, fmt.Errorf("%s: %w", sasl.Krb5ConfKey, err)
+		}
+	}
+	keytab, err := sasl.OpenKeytab(k.Keytab, k.Principal, k.Conf)
 	if err != nil {
 		return nil, err
 	}
-	rules, err := sasl.ParseKerberosRules(k.Rules, sasl.DefaultRealm())
+	rules, err := sasl.ParseKerberosRules(k.Rules, sasl.DefaultRealm(k.Conf))
 	if err != nil {
 		return nil, err
 	}

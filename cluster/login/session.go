@@ -32,6 +32,7 @@ type Session struct {
 	done      bool      // the client has logged in
 	expires   time.Time // zero for a session without end
 	err       error     // of a login that failed
+	announced error     // of a login whose refusal the client has yet to confirm
 }
 
 // Done reports whether the client has logged in.
@@ -39,6 +40,10 @@ func (s *Session) Done() bool { return s.done }
 
 // Err is why the last login failed: the connection is to be closed then. It wraps ErrRefused.
 func (s *Session) Err() error { return s.err }
+
+// Announced is why a login is refused that fails only when the client confirms the refusal, as with
+// OAUTHBEARER. Many clients hang up instead. It wraps ErrRefused, and is nil for other logins.
+func (s *Session) Announced() error { return s.announced }
 
 // Principal is who the client is, once it has logged in.
 func (s *Session) Principal() protocol.Principal { return s.who }
@@ -75,8 +80,12 @@ func (s *Session) Admit(key int16) error {
 }
 
 // Begin begins a login. The result is None, UnsupportedSASLMechanism, after which the login has failed, or IllegalSASLState
-// when the client has logged in and its session has no end.
+// when the client has logged in and its session has no end, or when it was refused.
 func (s *Session) Begin(name string, bare bool) protocol.ErrorCode {
+	if s.announced != nil {
+		s.fail(s.announced)
+		return protocol.IllegalSASLState
+	}
 	if s.done && s.expires.IsZero() {
 		return protocol.IllegalSASLState
 	}
@@ -118,6 +127,10 @@ func (s *Session) Next(message []byte) (answer []byte, lifetime time.Duration, r
 	case err != nil:
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, s.public(err), err.Error())
 	case who == nil:
+		if r, ok := s.exchange.(sasl.Refuser); ok && r.Refusal() != nil {
+			s.announced = fmt.Errorf("%w: %s: %s", ErrRefused, s.mechanism.name, r.Refusal().Reason)
+			s.logins.refused.Add(1)
+		}
 		return answer, 0, nil
 	}
 	principal := protocol.Principal{Type: protocol.UserType, Name: who.User, TokenAuthenticated: who.Token}
@@ -146,7 +159,9 @@ func (s *Session) refuse(code protocol.ErrorCode, text, reason string) *protocol
 
 func (s *Session) fail(err error) {
 	s.err = err
-	s.logins.refused.Add(1)
+	if s.announced == nil { // else it is counted already
+		s.logins.refused.Add(1)
+	}
 }
 
 // public is what the client is told of the error of a mechanism. It does not say whether a user exists.

@@ -8,7 +8,7 @@ import (
 )
 
 // samples are the values to try for keys that have a syntax of their own, or a default that otherValues cannot vary. They
-// are only parsed: no address is contacted and no file is opened.
+// are only parsed: no address is contacted and only the JAAS file is opened.
 var samples = map[string][]string{
 	"advertised.listeners":                    {"PLAINTEXT://127.0.0.2:9092"},
 	"authorizer.class.name":                   {""},
@@ -19,6 +19,7 @@ var samples = map[string][]string{
 	"follower.replication.throttled.replicas": {"*"},
 	"group.consumer.assignors":                {"range"},
 	"inter.broker.listener.name":              {"SSL"},
+	"java.security.auth.login.config":         {"testdata/jaas.conf"},
 	"leader.replication.throttled.replicas":   {"*"},
 	"listener.security.protocol.map":          {"SASL_SSL:SASL_PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"},
 	"listeners":                               {"PLAINTEXT://127.0.0.2:9094"},

@@ -64,7 +64,7 @@ var allowed = []rule{
 	{"internal/lag/remote", []string{"internal/lag", "protocol/recordbatch"}},
 	{"cmd/kserver/internal/clientlag", []string{"internal/lag/..."}},
 	{"internal/manual", nil},
-	{"security/sasl", nil},
+	{"security/sasl", []string{"security/certificates/..."}},
 	{"internal/planted", nil},
 	{"internal/history", nil},
 	{"internal/placement", nil},

@@ -22,12 +22,14 @@ import (
 type Connection struct {
 	// Login is the client's side of SASL, nil where it does not log in.
 	Login sasl.Client
+	// Notices name the JAAS options that have no effect.
+	Notices []string
 
 	certificates *certificates.Store // nil without TLS
 }
 
-// Load reads a properties file. environ is as os.Environ returns it, for ${env:NAME}. Errors name the file, the line and the
-// setting.
+// Load reads a properties file. environ is as os.Environ returns it, for ${env:NAME} and KAFKA_OPTS. Errors name the file,
+// the line and the setting.
 func Load(path string, environ []string) (*Connection, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -37,7 +39,7 @@ func Load(path string, environ []string) (*Connection, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := settings{file: path, entries: make(map[string]properties.Entry, len(entries))}
+	s := settings{file: path, entries: make(map[string]properties.Entry, len(entries)), system: properties.System(environ)}
 	for _, e := range entries {
 		s.entries[e.Key] = e
 	}
@@ -47,10 +49,13 @@ func Load(path string, environ []string) (*Connection, error) {
 	return s.connection()
 }
 
+const protocolKey, jaasKey = "security.protocol", "sasl.jaas.config"
+
 // settings are the entries of a file by key.
 type settings struct {
 	file    string
 	entries map[string]properties.Entry
+	system  map[string]properties.SystemProperty // of KAFKA_OPTS and the like
 }
 
 func (s settings) get(key string) (string, bool) {
@@ -89,7 +94,6 @@ func (s settings) expand(environ []string) error {
 }
 
 func (s settings) connection() (*Connection, error) {
-	const protocolKey, mechanismKey, jaasKey = "security.protocol", "sasl.mechanism", "sasl.jaas.config"
 	c := &Connection{}
 	for key := range s.entries {
 		if strings.HasPrefix(key, "security.") && key != protocolKey && key != "security.providers" {
@@ -112,19 +116,37 @@ func (s settings) connection() (*Connection, error) {
 		}
 	}
 	if strings.HasPrefix(protocol, "SASL") {
-		line, ok := s.get(jaasKey)
-		if !ok {
-			return nil, s.wrong(protocolKey, fmt.Errorf("%s is %s, and %s is missing", protocolKey, protocol, jaasKey))
-		}
-		jaas, err := sasl.ParseJAAS(line)
-		if err == nil {
-			c.Login, err = sasl.NewClient(s.text(mechanismKey, sasl.GSSAPI), jaas, func(key string) string { return s.text(key, "") })
-		}
-		if err != nil {
-			return nil, s.wrong(jaasKey, fmt.Errorf("%s %w", jaasKey, err))
+		if err := s.login(c); err != nil {
+			return nil, err
 		}
 	}
 	return c, nil
+}
+
+// login sets c.Login from sasl.jaas.config, or else from the section KafkaClient of the JAAS file.
+func (s settings) login(c *Connection) (err error) {
+	mechanism := s.text("sasl.mechanism", sasl.GSSAPI)
+	setting := func(key string) string { return s.text(key, s.system[key].Value) }
+	var jaas sasl.JAAS
+	key := jaasKey
+	if line, ok := s.get(jaasKey); ok {
+		jaas, err = sasl.ParseJAAS(line)
+	} else if file := setting(sasl.JAASFileKey); file != "" {
+		var section sasl.JAASSection
+		key = sasl.JAASFileKey
+		section, err = sasl.ReadJAASSection(file, "KafkaClient")
+		jaas, c.Notices = section.ClientModule(mechanism), section.Unused()
+	} else {
+		return s.wrong(protocolKey, fmt.Errorf("%s is %s, and %s is missing", protocolKey, s.text(protocolKey, ""), jaasKey))
+	}
+	if err == nil {
+		c.Login, err = sasl.NewClient(mechanism, jaas, setting)
+	}
+	if err != nil {
+		return s.wrong(key, fmt.Errorf("%s %w", key, err))
+	}
+	c.Notices = append(c.Notices, jaas.Unused()...)
+	return nil
 }
 
 // Encrypted reports whether the client speaks TLS.

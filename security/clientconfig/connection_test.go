@@ -74,3 +74,20 @@ func TestLoad(t *testing.T) {
 		}
 	}
 }
+
+func TestSectionKafkaClient(t *testing.T) {
+	dir := t.TempDir()
+	jaas := certificatestest.File(t, dir, "jaas.conf",
+		"KafkaClient { org.apache.kafka.common.security.plain.PlainLoginModule required username=u password=p debug=true; };")
+	file := certificatestest.File(t, dir, "c.properties", "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN")
+	c, err := Load(file, []string{"KAFKA_OPTS=-Djava.security.auth.login.config=" + jaas})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, message, _ := c.Login.Authenticate(t.Context(), ""); string(message) != "\x00u\x00p" {
+		t.Errorf("the client sends %q", message)
+	}
+	if len(c.Notices) != 1 || !strings.Contains(c.Notices[0], "option debug") {
+		t.Errorf("notices: %q", c.Notices)
+	}
+}

@@ -15,11 +15,11 @@ type Client = sasl.Mechanism
 // Session is one login of a Client.
 type Session = sasl.Session
 
-// clients make the client's side of a mechanism for a user with a password.
-var clients = map[string]func(user, password string) Client{
-	Plain:       func(u, p string) Client { return plain.Auth{User: u, Pass: p}.AsMechanism() },
-	ScramSHA256: func(u, p string) Client { return scram.Auth{User: u, Pass: p}.AsSha256Mechanism() },
-	ScramSHA512: func(u, p string) Client { return scram.Auth{User: u, Pass: p}.AsSha512Mechanism() },
+// clients make the client's side of a mechanism for a user with a password, or for a delegation token.
+var clients = map[string]func(scram.Auth) Client{
+	Plain:       func(a scram.Auth) Client { return plain.Auth{User: a.User, Pass: a.Pass}.AsMechanism() },
+	ScramSHA256: scram.Auth.AsSha256Mechanism,
+	ScramSHA512: scram.Auth.AsSha512Mechanism,
 }
 
 // NewClient makes the client's side of a mechanism from the options username and password of a JAAS line, which is one for
@@ -28,15 +28,21 @@ var clients = map[string]func(user, password string) Client{
 func NewClient(mechanism string, j JAAS, setting func(key string) string) (Client, error) {
 	if mechanism == OAuthBearer {
 		const credentials = "sasl.oauthbearer.client.credentials."
+		secured, err := j.ProviderTLS()
+		if err != nil {
+			return nil, err
+		}
 		return NewTokenClient(TokenSource{
 			URL:          setting("sasl.oauthbearer.token.endpoint.url"),
 			ClientID:     cmp.Or(setting(credentials+"client.id"), j.Options["clientId"]),
 			ClientSecret: cmp.Or(setting(credentials+"client.secret"), j.Options["clientSecret"]),
 			Scope:        cmp.Or(setting("sasl.oauthbearer.scope"), j.Options["scope"]),
+			Extensions:   j.withPrefix(extensionPrefix),
+			TLS:          secured,
 		})
 	}
 	if mechanism == GSSAPI {
-		return newTicketClient(j, setting("sasl.kerberos.service.name"))
+		return newTicketClient(j, setting("sasl.kerberos.service.name"), setting(Krb5ConfKey))
 	}
 	newClient, known := clients[mechanism]
 	user, password := j.Options["username"], j.Options["password"]
@@ -46,5 +52,5 @@ func NewClient(mechanism string, j JAAS, setting func(key string) string) (Clien
 	case user == "" || password == "":
 		return nil, fmt.Errorf("there are no name and password for %s", mechanism)
 	}
-	return newClient(user, password), nil
+	return newClient(scram.Auth{User: user, Pass: password, IsToken: j.DelegationToken()}), nil
 }

@@ -21,6 +21,12 @@ type Exchange interface {
 	Next(message []byte) (answer []byte, who *Identity, err error)
 }
 
+// Refuser is an Exchange that sends a refusal as an answer, and fails only when the client confirms it.
+type Refuser interface {
+	// Refusal is nil until such an answer was returned.
+	Refusal() *Refusal
+}
+
 // Identity is who has logged in.
 type Identity struct {
 	User string

@@ -153,7 +153,7 @@ func (c *kerberosClient) login(t testing.TB, cfg KerberosConfig) (*Identity, err
 
 func newKerberosConfig(t testing.TB, path string) KerberosConfig {
 	t.Helper()
-	k, err := OpenKeytab(writeKeytab(t, path, service, "s"), service)
+	k, err := OpenKeytab(writeKeytab(t, path, service, "s"), service, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -283,11 +283,11 @@ func TestNewKeys(t *testing.T) {
 		t.Error(err)
 	}
 	for principal, want := range map[string]string{"kafka/other@R": "has no key of kafka/other@R", "kafka/@R": "is not of the form"} {
-		if _, err := OpenKeytab(path, principal); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := OpenKeytab(path, principal, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", principal, err)
 		}
 	}
-	if _, err := OpenKeytab(path+"-none", service); !errors.Is(err, os.ErrNotExist) {
+	if _, err := OpenKeytab(path+"-none", service, ""); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
 }

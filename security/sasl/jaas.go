@@ -31,50 +31,53 @@ var modules = map[string]string{
 // ParseJAAS reads the value of sasl.jaas.config, with the comments and quotes that Kafka allows. No error has text of
 // the value besides names of options: it may be a password.
 func ParseJAAS(text string) (JAAS, error) {
-	tokens, err := jaasTokens(text)
+	tokens, err := jaasTokens(text, "=;")
 	if err != nil {
 		return JAAS{}, err
 	}
 	if len(tokens) == 0 {
 		return JAAS{}, errors.New("names no login module")
 	}
-	mechanism, known := modules[tokens[0].text]
-	if !known {
+	if _, known := modules[tokens[0].text]; !known {
 		return JAAS{}, fmt.Errorf("begins with none of the login modules %s", strings.Join(slices.Sorted(maps.Keys(modules)), ", "))
 	}
-	out := JAAS{Mechanism: mechanism, Options: map[string]string{}}
+	j, rest, err := parseModule(tokens)
+	if len(rest) > 0 {
+		return JAAS{}, errors.New("has more than one login module")
+	}
+	return j, err
+}
+
+// parseModule reads a class, its flag and its options, up to the semicolon.
+func parseModule(tokens []jaasToken) (j JAAS, rest []jaasToken, err error) {
+	j = JAAS{Mechanism: modules[tokens[0].text], Options: map[string]string{}}
 	tokens = tokens[1:]
 	if len(tokens) == 0 || !slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, strings.ToLower(tokens[0].text)) {
-		return JAAS{}, errors.New(`has no "required" after the login module`)
+		return JAAS{}, nil, errors.New(`has no "required" after the login module`)
 	}
 	for tokens = tokens[1:]; len(tokens) > 0 && !tokens[0].is(";"); tokens = tokens[3:] {
 		key := tokens[0]
-		if key.quoted || key.is("=") {
-			return JAAS{}, errors.New("has a value without the name of its option")
+		if key.quoted && !isOptionName(key.text) || key.is("=") {
+			return JAAS{}, nil, errors.New("has a value without the name of its option")
 		}
 		if len(tokens) < 3 || !tokens[1].is("=") || tokens[2].is(";") || tokens[2].is("=") {
-			return JAAS{}, fmt.Errorf("has no value for the option %s", key.text)
+			return JAAS{}, nil, fmt.Errorf("has no value for the option %s", key.text)
 		}
-		out.Options[key.text] = tokens[2].text
+		j.Options[key.text] = tokens[2].text
 	}
-	switch {
-	case len(tokens) == 0:
-		return JAAS{}, errors.New("does not end with a semicolon")
-	case len(tokens) > 1:
-		return JAAS{}, errors.New("has more than one login module")
+	if len(tokens) == 0 {
+		return JAAS{}, nil, errors.New("does not end with a semicolon")
 	}
-	return out, nil
+	return j, tokens[1:], nil
 }
 
-// Users are the users of a line for PLAIN with their passwords: its options user_NAME.
-func (j JAAS) Users() map[string]string {
-	users := make(map[string]string)
-	for option, value := range j.Options {
-		if name, ok := strings.CutPrefix(option, "user_"); ok {
-			users[name] = value
-		}
-	}
-	return users
+// isOptionName reports whether a quoted text is the name of an option. Java needs the quotes for
+// users such as "user_alice@example.org". Any other text may be a misplaced password.
+func isOptionName(quoted string) bool { return strings.HasPrefix(quoted, "user_") }
+
+// Serves reports whether the module is the one for a mechanism.
+func (j JAAS) Serves(mechanism string) bool {
+	return j.Mechanism == mechanism || j.Mechanism == Scram && strings.HasPrefix(mechanism, Scram)
 }
 
 type jaasToken struct {
@@ -85,8 +88,8 @@ type jaasToken struct {
 // is reports whether the token is that sign.
 func (t jaasToken) is(sign string) bool { return !t.quoted && t.text == sign }
 
-// jaasTokens splits a line into words, quoted texts, and the signs = and ;.
-func jaasTokens(text string) ([]jaasToken, error) {
+// jaasTokens splits a text into words, quoted texts, and signs.
+func jaasTokens(text, signs string) ([]jaasToken, error) {
 	var out []jaasToken
 	for {
 		text = strings.TrimLeft(text, " \t\r\n\f")
@@ -100,7 +103,7 @@ func jaasTokens(text string) ([]jaasToken, error) {
 			if _, text, closed = strings.Cut(text[2:], "*/"); !closed {
 				return nil, errors.New("has a comment without an end")
 			}
-		case text[0] == '=' || text[0] == ';':
+		case strings.IndexByte(signs, text[0]) >= 0:
 			out, text = append(out, jaasToken{text: text[:1]}), text[1:]
 		case text[0] == '"' || text[0] == '\'':
 			value, rest, ok := unquote(text)
@@ -109,7 +112,7 @@ func jaasTokens(text string) ([]jaasToken, error) {
 			}
 			out, text = append(out, jaasToken{value, true}), rest
 		default:
-			end := strings.IndexAny(text, " \t\r\n\f=;\"'")
+			end := strings.IndexAny(text, " \t\r\n\f\"'"+signs)
 			if end < 0 {
 				end = len(text)
 			}

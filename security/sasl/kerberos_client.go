@@ -18,6 +18,7 @@ import (
 type ticketOwner struct {
 	path, principal string
 	service         string // of those that it logs in at, as in kafka of kafka/host
+	conf            string // the path of krb5.conf, "" for the default
 
 	mu     sync.Mutex
 	keytab *Keytab
@@ -26,8 +27,8 @@ type ticketOwner struct {
 }
 
 // newTicketClient makes the client's side of GSSAPI.
-func newTicketClient(j JAAS, service string) (Client, error) {
-	o := &ticketOwner{path: j.Options["keyTab"], principal: j.Options["principal"], service: cmp.Or(service, j.Options["serviceName"])}
+func newTicketClient(j JAAS, service, conf string) (Client, error) {
+	o := &ticketOwner{path: j.Options["keyTab"], principal: j.Options["principal"], service: cmp.Or(service, j.Options["serviceName"]), conf: conf}
 	switch {
 	case o.path == "" || o.principal == "":
 		return nil, errors.New("there are no keyTab and principal for GSSAPI")
@@ -41,14 +42,14 @@ func (o *ticketOwner) auth(context.Context) (kerberos.Auth, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.keytab == nil {
-		k, err := OpenKeytab(o.path, o.principal)
+		k, err := OpenKeytab(o.path, o.principal, o.conf)
 		if err != nil {
 			return kerberos.Auth{}, err
 		}
 		o.keytab = k
 	}
 	if keys, _ := o.keytab.read(); keys != o.keys {
-		path := krb5Conf()
+		path := krb5Conf(o.conf)
 		realms, err := config.Load(path)
 		if realms == nil {
 			return kerberos.Auth{}, fmt.Errorf("%s: %w", path, err)
@@ -62,4 +63,4 @@ func (o *ticketOwner) auth(context.Context) (kerberos.Auth, error) {
 }
 
 // krb5Conf is the path of the file that says where the key distribution centers are.
-func krb5Conf() string { return cmp.Or(os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf") }
+func krb5Conf(given string) string { return cmp.Or(given, os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf") }

@@ -29,11 +29,11 @@ type Keytab struct {
 }
 
 // OpenKeytab reads a file, which must have a key of the principal, as in kafka/host.example.org@EXAMPLE.ORG. A principal without
-// a realm is of the default one.
-func OpenKeytab(path, principal string) (*Keytab, error) {
+// a realm is of the DefaultRealm of conf.
+func OpenKeytab(path, principal, conf string) (*Keytab, error) {
 	k := &Keytab{path: strings.TrimPrefix(path, "FILE:")}
 	k.name, k.realm = types.ParseSPNString(principal)
-	k.realm = cmp.Or(k.realm, DefaultRealm())
+	k.realm = cmp.Or(k.realm, DefaultRealm(conf))
 	if k.realm == "" || slices.Contains(k.name.NameString, "") {
 		return nil, fmt.Errorf("the principal %q is not of the form service/host@REALM", principal)
 	}
@@ -112,9 +112,10 @@ func (r *Replays) add(authenticator []byte, now time.Time) bool {
 	return !old && !recent
 }
 
-// DefaultRealm returns the default_realm of krb5.conf, "" without one.
-func DefaultRealm() string {
-	c, _ := config.Load(krb5Conf()) // an error may be only about a line that has no use here
+// DefaultRealm returns the default_realm of krb5.conf, "" without one. conf is the path of that
+// file, or "" for KRB5_CONFIG or /etc/krb5.conf.
+func DefaultRealm(conf string) string {
+	c, _ := config.Load(krb5Conf(conf)) // an error may be only about a line that has no use here
 	if c == nil {
 		return ""
 	}

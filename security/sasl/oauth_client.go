@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -15,6 +16,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
+
+	"kserver/security/certificates"
 )
 
 // TokenSource says where a node gets the tokens that it logs in with at others.
@@ -23,6 +26,10 @@ type TokenSource struct {
 	URL string
 	// ClientID, ClientSecret and Scope are for the provider (RFC 6749, section 4.4).
 	ClientID, ClientSecret, Scope string
+	// Extensions are sent to the broker with each token (KIP-342).
+	Extensions map[string]string
+	// TLS is for connections to the provider; nil trusts the system's authorities.
+	TLS *certificates.Config
 	// Now is the time; default time.Now.
 	Now func() time.Time
 }
@@ -41,7 +48,7 @@ func NewTokenClient(from TokenSource) (Client, error) {
 	if path, isFile := filePath(from.URL); isFile {
 		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
 			text, err := os.ReadFile(path)
-			return oauth.Auth{Token: strings.TrimSpace(string(text))}, err
+			return oauth.Auth{Token: strings.TrimSpace(string(text)), Extensions: from.Extensions}, err
 		}), nil
 	}
 	if from.ClientID == "" || from.ClientSecret == "" {
@@ -56,7 +63,7 @@ func filePath(address string) (path string, isFile bool) {
 	if err != nil || u.Scheme != "file" {
 		return "", false
 	}
-	return u.Path, true
+	return cmp.Or(u.Path, u.Opaque), true
 }
 
 // provided is the token of a provider, which is good for several logins.
@@ -74,7 +81,7 @@ func (p *provided) get(ctx context.Context) (oauth.Auth, error) {
 	defer p.mu.Unlock()
 	now := p.from.Now()
 	if now.Before(p.renew) {
-		return oauth.Auth{Token: p.token}, nil
+		return oauth.Auth{Token: p.token, Extensions: p.from.Extensions}, nil
 	}
 	token, life, err := p.from.ask(ctx)
 	switch {
@@ -83,7 +90,7 @@ func (p *provided) get(ctx context.Context) (oauth.Auth, error) {
 	case !now.Before(p.expire):
 		return oauth.Auth{}, err
 	}
-	return oauth.Auth{Token: p.token}, nil
+	return oauth.Auth{Token: p.token, Extensions: p.from.Extensions}, nil
 }
 
 // ask gets a token by the grant for clients. life is how long it is good, 0 when the provider does not say.
@@ -101,7 +108,7 @@ func (s *TokenSource) ask(ctx context.Context) (token string, life time.Duration
 	req.SetBasicAuth(s.ClientID, s.ClientSecret)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Header.Set("Accept", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := providerClient(s.TLS).Do(req)
 	if err != nil {
 		return "", 0, err
 	}

@@ -14,12 +14,16 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"kserver/security/certificates"
 )
 
 // KeysConfig says where the keys are that sign tokens.
 type KeysConfig struct {
 	// URL is the address of a set of keys in JSON (RFC 7517): http, https or file.
 	URL string
+	// TLS is for connections to that address; nil trusts the system's authorities.
+	TLS *certificates.Config
 	// Refresh is the time between two readings. A file is read every 10 s, at least.
 	Refresh time.Duration
 	// Backoff is the pause after a reading that failed. It doubles with each failure up to BackoffMax.
@@ -143,7 +147,7 @@ func wait(ctx context.Context, d time.Duration, value <-chan struct{}) bool {
 func (k *Keys) read(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
-	body, err := fetch(ctx, k.cfg.URL)
+	body, err := fetch(ctx, providerClient(k.cfg.TLS), k.cfg.URL)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +184,7 @@ func parseKeys(text []byte) (*jose.JSONWebKeySet, error) {
 	return set, nil
 }
 
-func fetch(ctx context.Context, address string) (io.ReadCloser, error) {
+func fetch(ctx context.Context, client *http.Client, address string) (io.ReadCloser, error) {
 	u, err := url.Parse(address)
 	if err != nil {
 		return nil, err
@@ -192,7 +196,7 @@ func fetch(ctx context.Context, address string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err
 	}

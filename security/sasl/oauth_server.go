@@ -14,8 +14,7 @@ type TokenVerifier interface {
 // the login fails when the client has confirmed that.
 type oauthServer struct {
 	verifier TokenVerifier
-	refusal  string // the answer in JSON, once there is one
-	reason   string
+	refusal  *Refusal // nil until a token is refused
 }
 
 // NewOAuth begins a login with a token.
@@ -27,10 +26,13 @@ var (
 	oauthToken = regexp.MustCompile(`^(?i:bearer) +([-_~+/.a-zA-Z0-9]+=*)$`)
 )
 
+// Refusal implements Refuser.
+func (s *oauthServer) Refusal() *Refusal { return s.refusal }
+
 // Next implements Exchange.
 func (s *oauthServer) Next(message []byte) ([]byte, *Identity, error) {
-	if s.refusal != "" {
-		return nil, nil, &Refusal{Public: s.refusal, Reason: s.reason}
+	if s.refusal != nil {
+		return nil, nil, s.refusal
 	}
 	m := oauthFirst.FindStringSubmatch(string(message))
 	if m == nil {
@@ -47,8 +49,8 @@ func (s *oauthServer) Next(message []byte) ([]byte, *Identity, error) {
 	}
 	who, err := s.verifier.Verify(token[1])
 	if err != nil {
-		s.refusal, s.reason = `{"status":"invalid_token"}`, err.Error()
-		return []byte(s.refusal), nil, nil
+		s.refusal = &Refusal{Public: `{"status":"invalid_token"}`, Reason: err.Error()}
+		return []byte(s.refusal.Public), nil, nil
 	}
 	if id, ok := plainName(m[1]); !ok || id != "" && id != who.User {
 		return nil, nil, tell("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", id, who.User)

@@ -183,7 +183,7 @@ func (k *Keys) open(token string) ([]byte, error) {
 	id := signed.Signatures[0].Header.KeyID
 	candidates := k.find(id)
 	if len(candidates) == 0 {
-		return nil, fmt.Errorf("no key %q at %s", id, k.cfg.URL)
+		return nil, fmt.Errorf("no key %.100q at %s", id, k.cfg.URL)
 	}
 	for _, key := range candidates {
 		if payload, err := signed.Verify(key); err == nil {

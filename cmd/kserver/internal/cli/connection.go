@@ -6,6 +6,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"os"
 	"strconv"
@@ -67,11 +69,12 @@ type connection struct {
 	envUser, password       string // of the environment
 	file                    string // --command-config
 	environ                 []string
+	stderr                  func() io.Writer
 }
 
 // newConnection adds the flags of the connection to a command and all below it.
 func newConnection(cmd *cobra.Command, environ []string) *connection {
-	c := &connection{environ: environ}
+	c := &connection{environ: environ, stderr: cmd.ErrOrStderr}
 	bootstrap := DefaultBootstrap
 	for _, variable := range environ {
 		switch name, value, _ := strings.Cut(variable, "="); {
@@ -169,6 +172,10 @@ func (c *connection) configured(dialer *net.Dialer) ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, usagef("--command-config: %w", err)
 	}
+	for _, notice := range file.Notices {
+		fmt.Fprintf(c.stderr(), "warning: %s\n", notice)
+	}
+	c.stderr = func() io.Writer { return io.Discard } // a command may open several clients
 	opts := []kgo.Opt{kgo.Dialer(file.Dial(dialer))}
 	if file.Login != nil {
 		opts = append(opts, kgo.SASL(file.Login))

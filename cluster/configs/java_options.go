@@ -1,0 +1,52 @@
+package configs
+
+import (
+	"fmt"
+	"strings"
+
+	"kserver/internal/properties"
+	"kserver/security/sasl"
+)
+
+// unusedProperties are the prefixes of the JVM's system properties that matter for security and
+// have no effect here, each with what to do instead. The first that matches counts.
+var unusedProperties = []struct{ prefix, hint string }{
+	{"javax.net.ssl.trustStore", "set ssl.truststore.* for listeners, and as options of OAuthBearerLoginModule for the provider of tokens"},
+	{"javax.net.ssl.keyStore", "set ssl.keystore.*"},
+	{"jdk.tls.", "set ssl.enabled.protocols and ssl.cipher.suites"},
+	{"java.security.krb5.", "name realms and their servers in krb5.conf"},
+	{"http.proxy", "set HTTP_PROXY"},
+	{"https.proxy", "set HTTPS_PROXY"},
+	{"org.apache.kafka.sasl.oauthbearer.allowed.", "only the node's own settings can name these addresses"},
+	{"java.security.", noJVM},
+	{"javax.net.", noJVM},
+	{"javax.security.", noJVM},
+	{"jdk.certpath.", noJVM},
+	{"jdk.security.", noJVM},
+	{"sun.security.", noJVM},
+	{"com.sun.net.ssl.", noJVM},
+	{"com.sun.security.", noJVM},
+	{"org.apache.kafka.", noJVM},
+}
+
+const noJVM = "kserver does not run on a JVM"
+
+// javaSettings returns the settings that Kafka takes as system properties, from KAFKA_OPTS and the
+// like. Notices name the other properties that matter for security, without their values.
+func javaSettings(environ []string) (settings []Setting, notices []string) {
+	system := properties.System(environ)
+	for _, name := range sortedKeys(system) {
+		property := system[name]
+		if name == sasl.JAASFileKey || name == sasl.Krb5ConfKey {
+			settings = append(settings, Setting{Key: name, Value: property.Value, Layer: FromEnvironment, Where: property.Variable})
+			continue
+		}
+		for _, unused := range unusedProperties {
+			if strings.HasPrefix(name, unused.prefix) {
+				notices = append(notices, fmt.Sprintf("%s: -D%s has no effect: %s", property.Variable, name, unused.hint))
+				break
+			}
+		}
+	}
+	return settings, notices
+}

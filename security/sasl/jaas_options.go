@@ -1,0 +1,84 @@
+package sasl
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+const extensionPrefix = "extension_"
+
+// obeyedOptions are the options that have an effect, by module. A name that ends with _ is a prefix.
+var obeyedOptions = map[string][]string{
+	Plain:  {"username", "password", "user_"},
+	Scram:  {"username", "password", "tokenauth"},
+	GSSAPI: {"keyTab", "principal", "serviceName"},
+	OAuthBearer: {
+		"clientId", "clientSecret", "scope", extensionPrefix,
+		"unsecuredValidatorAllowableClockSkewMs", "unsecuredValidatorPrincipalClaimName", "unsecuredValidatorRequiredScope",
+		"unsecuredValidatorScopeClaimName",
+		"ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
+		"ssl.keystore.type", "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
+		"ssl.key.password", "ssl.protocol", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.endpoint.identification.algorithm",
+	},
+}
+
+// kerberosFixed are options of Krb5LoginModule with the value that describes what kserver does.
+var kerberosFixed = map[string]string{
+	"useKeyTab": "true", "storeKey": "true", "doNotPrompt": "true", "isInitiator": "true",
+	"useTicketCache": "false", "renewTGT": "false", "debug": "false", "refreshKrb5Config": "false",
+}
+
+// Unused has a sentence for each option without effect. It names the option and never its value.
+func (j JAAS) Unused() (notices []string) {
+	for _, option := range slices.Sorted(maps.Keys(j.Options)) {
+		if reason := j.whyUnused(option); reason != "" {
+			notices = append(notices, fmt.Sprintf("the option %s of the login module for %s has no effect: %s", option, j.Mechanism, reason))
+		}
+	}
+	return notices
+}
+
+// whyUnused returns "" for an option that is obeyed.
+func (j JAAS) whyUnused(option string) string {
+	reason := "kserver does not know it"
+	for _, known := range obeyedOptions[j.Mechanism] {
+		if option == known || strings.HasSuffix(known, "_") && strings.HasPrefix(option, known) {
+			return ""
+		}
+		if strings.EqualFold(option, known) {
+			reason = "did you mean " + known + "?"
+		}
+	}
+	switch fixed, isFixed := kerberosFixed[option]; {
+	case j.Mechanism == GSSAPI && isFixed && strings.EqualFold(j.Options[option], fixed):
+		return ""
+	case j.Mechanism == GSSAPI && isFixed:
+		return "it is always " + fixed
+	case j.Mechanism == Scram && strings.HasPrefix(option, "user_"):
+		return "add users of SCRAM with kserver user add"
+	case j.Mechanism == OAuthBearer && strings.HasPrefix(option, "unsecuredLogin"):
+		return "kserver does not log in with unsigned tokens, though a listener without keys accepts them"
+	case j.Mechanism == OAuthBearer && strings.HasPrefix(option, "oauth."):
+		return "it belongs to Strimzi's library; set sasl.oauthbearer.*"
+	}
+	return reason
+}
+
+// withPrefix returns the options that begin with a prefix, by the rest of their names.
+func (j JAAS) withPrefix(prefix string) map[string]string {
+	found := make(map[string]string)
+	for option, value := range j.Options {
+		if name, ok := strings.CutPrefix(option, prefix); ok {
+			found[name] = value
+		}
+	}
+	return found
+}
+
+// Users are the users of a module for PLAIN with their passwords: its options user_NAME.
+func (j JAAS) Users() map[string]string { return j.withPrefix("user_") }
+
+// DelegationToken reports whether username and password are the id and the HMAC of a delegation token.
+func (j JAAS) DelegationToken() bool { return strings.EqualFold(j.Options["tokenauth"], "true") }

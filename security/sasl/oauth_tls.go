@@ -1,0 +1,60 @@
+package sasl
+
+import (
+	"fmt"
+	"net/http"
+
+	"kserver/security/certificates"
+)
+
+// ProviderTLS returns what the ssl.* options of a module for OAUTHBEARER say about connections to
+// the provider, nil without such options. It opens no file.
+func (j JAAS) ProviderTLS() (*certificates.Config, error) {
+	if len(j.withPrefix("ssl.")) == 0 {
+		return nil, nil
+	}
+	cfg, err := certificates.Read(func(key string) (string, bool) {
+		value, ok := j.Options[key]
+		return value, ok
+	})
+	if err != nil {
+		return nil, optionError(err)
+	}
+	return cfg, nil
+}
+
+func optionError(err error) error { return fmt.Errorf("the JAAS option %w", err) }
+
+// CheckProviderTLS reads the stores of a result of ProviderTLS, so that a mistake shows at the start.
+func CheckProviderTLS(cfg *certificates.Config) error {
+	if cfg == nil {
+		return nil
+	}
+	if _, err := certificates.Open(cfg, certificates.Options{}); err != nil {
+		return optionError(err)
+	}
+	return nil
+}
+
+// providerClient returns the client for requests to a provider. With nil it trusts the system's authorities.
+func providerClient(cfg *certificates.Config) *http.Client {
+	if cfg == nil {
+		return http.DefaultClient
+	}
+	return &http.Client{Transport: providerTransport{cfg}}
+}
+
+// providerTransport reads the stores for each request. Requests are rare, and renewed files need no restart.
+type providerTransport struct{ cfg *certificates.Config }
+
+func (p providerTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	store, err := certificates.Open(p.cfg, certificates.Options{})
+	if err != nil {
+		if req.Body != nil {
+			_ = req.Body.Close()
+		}
+		return nil, optionError(err)
+	}
+	once := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: store.Client(req.URL.Hostname()), DisableKeepAlives: true}
+	return once.RoundTrip(req)
+}
