@@ -11,6 +11,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cmd/kserver/internal/cli"
+	"kserver/cmd/kserver/internal/images"
 )
 
 // commonKeys are the configuration keys that --help shows as flags.
@@ -23,6 +24,7 @@ type configFlags struct {
 	overrides []string
 	flags     *pflag.FlagSet
 	values    map[string]*string // of the configuration keys, by name
+	root      string             // images.Input.Root
 }
 
 // addConfigFlags adds those that are no configuration keys.
@@ -104,20 +106,19 @@ func (f *configFlags) read(environ []string) (*configs.Broker, error) {
 	return b, nil
 }
 
-// gather reads every layer. notices tell of environment variables that are not used. Where only a variable in a value has no value,
-// the settings come with the error, as they were written.
+// gather reads every layer. notices tell of environment variables that are not used. If only the environment or a variable in a
+// value is at fault, the settings come with the error, as they were written.
 func (f *configFlags) gather(environ []string) (settings []configs.Setting, notices []string, err error) {
+	in := images.Input{Environ: settingsOf(environ), Root: f.root}
 	if f.file != "" {
 		text, err := os.ReadFile(f.file)
 		if err != nil {
 			return nil, nil, fmt.Errorf("cannot read the configuration file of --config or KSERVER_CONFIG: %w", err)
 		}
-		if settings, err = configs.ParseProperties(f.file, string(text)); err != nil {
+		if in.File, err = configs.ParseProperties(f.file, string(text)); err != nil {
 			return nil, nil, err
 		}
 	}
-	fromEnv, notices := configs.ParseEnvironment(settingsOf(environ))
-	settings = append(settings, fromEnv...)
 	for _, override := range f.overrides {
 		key, value, ok := strings.Cut(override, "=")
 		if !ok {
@@ -125,9 +126,12 @@ func (f *configFlags) gather(environ []string) (settings []configs.Setting, noti
 		}
 		s := configs.FlagSetting(strings.TrimSpace(key), strings.TrimSpace(value))
 		s.Where = "--override"
-		settings = append(settings, s)
+		in.Flags = append(in.Flags, s)
 	}
-	settings = append(settings, f.keys()...)
+	in.Flags = append(in.Flags, f.keys()...)
+	if settings, notices, err = images.Read(in); err != nil {
+		return settings, nil, err
+	}
 	expanded, more, err := expand(settings, environ)
 	if err != nil {
 		return settings, nil, err

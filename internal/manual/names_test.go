@@ -1,6 +1,8 @@
 package manual
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -74,18 +76,33 @@ func TestKeys(t *testing.T) {
 
 var variable = regexp.MustCompile(`\b(KSERVER|KAFKA)_[A-Z0-9_]*[A-Z0-9]\b`)
 
-// Environment variables that the documentation names exist: they set a key, or a command's help names them.
+// Environment variables that the documentation names exist: they set a key, a command's help names them, or another image has them.
 func TestVariables(t *testing.T) {
 	known := commands{}
 	help := known.find(t, []string{"kserver"}).help + known.find(t, []string{"kserver", "topic"}).help
+	images := imageSources(t)
 	for _, p := range manual(t) {
 		for _, name := range variable.FindAllString(p.text, -1) {
-			_, notices := configs.ParseEnvironment([]string{name + "="})
-			if len(notices) > 0 && !strings.Contains(help, name) && !isErrorCode(name) {
+			_, notices := configs.ParseEnvironment([]string{strings.Replace(name, "KAFKA_CFG_", "KAFKA_", 1) + "="})
+			ofImage := strings.Contains(images, `"`+strings.TrimSuffix(name, "_FILE")+`"`)
+			if len(notices) > 0 && !strings.Contains(help, name) && !ofImage && !isErrorCode(name) {
 				t.Errorf("%s: there is no variable %s", p.path, name)
 			}
 		}
 	}
+}
+
+// imageSources returns the code that reads the variables of other container images.
+func imageSources(t *testing.T) (text string) {
+	paths, _ := filepath.Glob("../../cmd/kserver/internal/images/*.go")
+	for _, path := range paths {
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text += string(source)
+	}
+	return text
 }
 
 // isErrorCode tells variables from the protocol's error codes, such as KAFKA_STORAGE_ERROR.

@@ -33,6 +33,13 @@ const (
 	configFile = "/etc/kserver/server.properties"
 )
 
+// otherDataDirs are where compose files for other Kafka images mount their volumes, parents first; see package
+// cmd/kserver/internal/images. A new volume takes its owner and mode from the image. Group 0 is that of any user
+// that a compose file gives by number.
+var otherDataDirs = []string{
+	"/bitnami", "/bitnami/kafka", "/bitnami/kafka/data", "/var/lib/kafka", "/var/lib/kafka/data", "/tmp/kafka-logs", "/tmp/kraft-combined-logs",
+}
+
 func main() {
 	if len(os.Args) < 6 {
 		fmt.Fprintln(os.Stderr, "usage: image VERSION CREATED PROPERTIES OUT.tar ARCH=BINARY...")
@@ -122,12 +129,12 @@ func image(version, arch string, at time.Time, program, settings []byte) (v1.Ima
 	return mutate.ConfigFile(img, cfg)
 }
 
-// layer is the archive of all files. The user may write to the data only.
+// layer is the archive of all files. The user may write only to the data directories and to /tmp.
 func layer(at time.Time, program, settings []byte) ([]byte, error) {
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
-	add := func(name string, mode int64, owner int, content []byte) error {
-		h := &tar.Header{Name: strings.TrimPrefix(name, "/"), Mode: mode, Uid: owner, Gid: owner, ModTime: at, Size: int64(len(content)), Typeflag: tar.TypeReg}
+	add := func(name string, mode int64, owner, group int, content []byte) error {
+		h := &tar.Header{Name: strings.TrimPrefix(name, "/"), Mode: mode, Uid: owner, Gid: group, ModTime: at, Size: int64(len(content)), Typeflag: tar.TypeReg}
 		if content == nil {
 			h.Typeflag = tar.TypeDir
 		}
@@ -138,21 +145,29 @@ func layer(at time.Time, program, settings []byte) ([]byte, error) {
 		return err
 	}
 	for _, dir := range []string{"etc/", "etc/kserver/", "usr/", "usr/bin/", "var/", "var/lib/"} {
-		if err := add(dir, 0o755, 0, nil); err != nil {
+		if err := add(dir, 0o755, 0, 0, nil); err != nil {
 			return nil, err
 		}
 	}
-	if err := add(dataDir+"/", 0o750, user, nil); err != nil {
+	if err := add(dataDir+"/", 0o770, user, 0, nil); err != nil {
 		return nil, err
 	}
-	if err := add(configFile, 0o644, 0, settings); err != nil {
+	if err := add("/tmp/", 0o1777, 0, 0, nil); err != nil {
+		return nil, err
+	}
+	for _, dir := range otherDataDirs {
+		if err := add(dir+"/", 0o775, user, 0, nil); err != nil {
+			return nil, err
+		}
+	}
+	if err := add(configFile, 0o644, 0, 0, settings); err != nil {
 		return nil, err
 	}
 	// Not every runtime brings this file, without which nobody finds localhost.
-	if err := add("/etc/hosts", 0o644, 0, []byte("127.0.0.1 localhost\n::1 localhost\n")); err != nil {
+	if err := add("/etc/hosts", 0o644, 0, 0, []byte("127.0.0.1 localhost\n::1 localhost\n")); err != nil {
 		return nil, err
 	}
-	if err := add("/usr/bin/kserver", 0o755, 0, program); err != nil {
+	if err := add("/usr/bin/kserver", 0o755, 0, 0, program); err != nil {
 		return nil, err
 	}
 	err := w.Close()
