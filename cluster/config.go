@@ -84,7 +84,7 @@ func (c *Config) controllerConfig() controller.Config {
 	cfg := controller.Config{
 		NodeID: b.NodeID, NumPartitions: b.Topics.NumPartitions, ReplicationFactor: b.Topics.ReplicationFactor,
 		DisableDelete: !b.Topics.Delete, ValidateTopic: configs.ValidateTopic, SessionTimeout: b.Session.Timeout, Logger: c.Logger,
-		Tokens: controller.TokenConfig(b.Tokens), Dedicated: !b.Roles.Broker,
+		Tokens: controller.TokenConfig(b.Tokens), Dedicated: !b.Roles.Broker, ExtendSessions: !b.Session.TimeoutSet,
 	}
 	if b.Replication.RebalanceLeaders {
 		cfg.RebalanceInterval = b.Replication.RebalanceCheckInterval

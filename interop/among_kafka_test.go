@@ -155,6 +155,8 @@ func TestKafkaBrokerUnderKserver(t *testing.T) {
 	c.awaitPartitions(topic, "Kafka leads", func(p kadm.PartitionDetail) bool { return p.Leader == 2 && len(p.ISR) == 2 })
 	w := newWriter(t, c.ctx, c.nodes[1].Addr(), topic, kgo.ProducerLinger(20*time.Millisecond))
 	c.awaitRecords(w, 500)
+	time.Sleep(5 * time.Second) // two of Kafka's default heartbeat intervals
+	c.awaitPartitions(topic, "Kafka was never fenced", func(p kadm.PartitionDetail) bool { return p.Leader == 2 && p.LeaderEpoch == 0 })
 	stop(t, c.nodes[2])
 	c.awaitPartitions(topic, "kserver leads", func(p kadm.PartitionDetail) bool { return p.Leader == 1 })
 	c.awaitRecords(w, 500)

@@ -86,6 +86,7 @@ type Replication struct {
 type Session struct {
 	HeartbeatInterval   time.Duration // broker.heartbeat.interval.ms
 	Timeout             time.Duration // broker.session.timeout.ms
+	TimeoutSet          bool          // Timeout is not the default
 	RegistrationTimeout time.Duration // initial.broker.registration.timeout.ms
 	ControlledShutdown  bool          // controlled.shutdown.enable
 }
@@ -165,6 +166,7 @@ func (p *parser) buildCluster(b *Broker) {
 	b.Session = Session{
 		HeartbeatInterval:   p.duration("broker.heartbeat.interval.ms"),
 		Timeout:             max(leastTimeout, p.duration("broker.session.timeout.ms")),
+		TimeoutSet:          p.isSet("broker.session.timeout.ms"),
 		RegistrationTimeout: p.duration("initial.broker.registration.timeout.ms"),
 		ControlledShutdown:  p.boolean("controlled.shutdown.enable"),
 	}

@@ -44,7 +44,7 @@ var deviations = []Deviation{
 	{Key: "socket.receive.buffer.bytes", Ours: "-1", Kafka: "102400",
 		Reason: "the system's own sizing is better, near and far"},
 	{Key: "broker.session.timeout.ms", Ours: "1200", Kafka: "9000",
-		Reason: "partitions of a broker that was cut off get another leader sooner"},
+		Reason: "partitions of a broker that was cut off get another leader sooner; unless it is set, brokers with rarer heartbeats get longer, Kafka's 9000"},
 	{Key: "broker.heartbeat.interval.ms", Ours: "400", Kafka: "2000",
 		Reason: "broker.session.timeout.ms needs it"},
 	{Key: "controller.quorum.election.timeout.ms", Ours: "600", Kafka: "1000",

@@ -58,6 +58,9 @@ type Config struct {
 	// SessionTimeout is how long a broker may be silent before others lead its partitions
 	// (broker.session.timeout.ms). Default 1.5 s.
 	SessionTimeout time.Duration
+	// ExtendSessions says that SessionTimeout is a default: brokers whose heartbeats are too rare for it get
+	// a longer session.
+	ExtendSessions bool
 
 	// RebalanceInterval is the time between two looks for partitions that their preferred replica could
 	// lead (leader.imbalance.check.interval.seconds); 0 never looks (auto.leader.rebalance.enable=false).

@@ -24,7 +24,8 @@
 //
 // Brokers register, send heartbeats, and tell which replicas are in sync, all by Kafka's own requests. One
 // that is silent, or whose port takes no connections any more, is fenced: others lead its partitions.
-// Time in which this process was frozen is not silence. An election follows every change that allows one.
+// session_timeout.go says how long a broker may be silent; time in which this process was frozen does not
+// count. An election follows every change that allows one.
 // leadership.go says who may lead, eligible.go who may when nobody is in sync, and leaders_balance.go
 // brings the lead back to the preferred replicas.
 //

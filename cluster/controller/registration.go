@@ -44,7 +44,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	old, known := c.draft.Broker(b.ID)
 	if known && !old.Fenced && !old.InControlledShutdown && old.Incarnation != b.Incarnation {
 		heard, ok := c.sessions.heard[b.ID]
-		if ok && b.ID != c.localBroker() && c.awake.Now().Sub(heard) < c.cfg.SessionTimeout/2 && !c.restarted(old, &b) {
+		if ok && b.ID != c.localBroker() && c.awake.Now().Sub(heard) < c.sessionTimeout(old)/2 && !c.restarted(old, &b) {
 			c.log.Warn("another node with the id of this broker wants to register: it may when this one is silent", "broker", b.ID)
 			refuse(protocol.DuplicateBrokerRegistration)
 			return

@@ -11,9 +11,10 @@ import (
 )
 
 // sessions are the brokers that send heartbeats to this controller. A broker that is silent for
-// Config.SessionTimeout is fenced: others lead what it led.
+// its sessionTimeout is fenced: others lead what it led.
 type sessions struct {
 	heard map[int32]time.Time // the last heartbeat, by broker, on Controller.awake
+	paces map[int32]pace
 	// unanswered counts the heartbeats of a broker whose answers wait for a commit.
 	unanswered map[int32]int
 	// published is the offset of the metadata that a broker's requests see, as it said last.
@@ -32,7 +33,7 @@ type sessions struct {
 func (c *Controller) startSessions() {
 	c.sessions = sessions{
 		balanced: c.cfg.Clock.Now(), heard: map[int32]time.Time{}, unanswered: map[int32]int{},
-		published: map[int32]int64{}, left: map[int32]int64{}, replaced: map[int32]metadata.UUID{},
+		published: map[int32]int64{}, left: map[int32]int64{}, replaced: map[int32]metadata.UUID{}, paces: map[int32]pace{},
 	}
 	for _, b := range c.draft.Brokers() {
 		if !b.Fenced {
@@ -59,7 +60,11 @@ func (c *Controller) Heard(id int32, at time.Time) {
 		if !ok || c.epoch == 0 || id == c.localBroker() || !at.Before(last) {
 			return
 		}
-		if earliest := last.Add(-c.cfg.SessionTimeout / 2); at.Before(earliest) {
+		b, ok := c.draft.Broker(id)
+		if !ok {
+			return
+		}
+		if earliest := last.Add(-c.sessionTimeout(b) / 2); at.Before(earliest) {
 			at = earliest
 		}
 		c.sessions.heard[id] = at
@@ -81,7 +86,7 @@ func (c *Controller) nextSessionCheck() {
 	now, next := c.awake.Now(), c.cfg.SessionTimeout
 	for _, b := range c.draft.Brokers() {
 		if !b.Fenced && b.ID != c.localBroker() {
-			next = min(next, c.sessions.heard[b.ID].Add(c.cfg.SessionTimeout).Sub(now))
+			next = min(next, c.sessions.heard[b.ID].Add(c.sessionTimeout(b)).Sub(now))
 		}
 	}
 	epoch := c.epoch
@@ -105,7 +110,7 @@ func (c *Controller) fenceSilent() {
 		if c.sessions.unanswered[b.ID] > 0 {
 			c.sessions.heard[b.ID] = now
 		}
-		if heard, ok := c.sessions.heard[b.ID]; !b.Fenced && b.ID != c.localBroker() && (!ok || now.Sub(heard) >= c.cfg.SessionTimeout) {
+		if heard, ok := c.sessions.heard[b.ID]; !b.Fenced && b.ID != c.localBroker() && (!ok || now.Sub(heard) >= c.sessionTimeout(b)) {
 			c.log.Warn("a broker is silent: others take over its partitions", "broker", b.ID, "for", now.Sub(heard))
 			c.fence(b.ID, b.Epoch, c.logFailure("fence a broker"))
 		}
@@ -185,6 +190,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		done(resp)
 		return
 	}
+	c.notePace(b)
 	c.sessions.heard[b.ID], c.sessions.published[b.ID] = c.awake.Now(), req.CurrentMetadataOffset
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= b.Epoch
 	resp.IsFenced = b.Fenced

@@ -146,7 +146,7 @@ func (m *Member) Start() {
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, e.Port, e.SecurityProtocol
 		req.Listeners = append(req.Listeners, l)
 	}
-	for _, f := range metadata.BrokerFeatures() {
+	for _, f := range append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval)) {
 		one := kmsg.NewBrokerRegistrationRequestFeature()
 		one.Name, one.MinSupportedVersion, one.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, one)

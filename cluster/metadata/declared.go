@@ -1,0 +1,60 @@
+package metadata
+
+import (
+	"math"
+	"time"
+)
+
+// A broker declares in its registration the settings that the controller needs to know of it. Each is a
+// feature range from 0 to the value, named after the key. Every controller, Kafka's included, accepts and
+// stores such a range, so the next active controller knows the value before it hears from the broker.
+
+const (
+	declaredPrefix = "kserver."
+	// heartbeatKey is declared in units of heartbeatUnit, rounded up.
+	heartbeatKey  = "broker.heartbeat.interval"
+	heartbeatUnit = 100 * time.Millisecond
+)
+
+// Declare returns the feature range that declares a setting. Values above math.MaxInt16 are cut to it.
+func Declare(key string, value int) FeatureRange {
+	return FeatureRange{Name: declaredPrefix + key, Max: int16(min(value, math.MaxInt16))}
+}
+
+// Declared returns a setting that the broker has declared. Kafka's brokers and early releases declare none.
+func (b *Broker) Declared(key string) (value int, ok bool) {
+	f, ok := b.feature(declaredPrefix + key)
+	return int(f.Max), ok && f.Max > 0
+}
+
+// DeclareHeartbeat returns the feature range that declares broker.heartbeat.interval.ms.
+func DeclareHeartbeat(interval time.Duration) FeatureRange {
+	return Declare(heartbeatKey, int((interval+heartbeatUnit-1)/heartbeatUnit))
+}
+
+// DeclaredHeartbeat returns the longest time between two heartbeats, if the broker has declared it.
+func (b *Broker) DeclaredHeartbeat() (interval time.Duration, ok bool) {
+	units, ok := b.Declared(heartbeatKey)
+	if units == math.MaxInt16 {
+		return math.MaxInt32 * time.Millisecond, true // the largest value of the setting
+	}
+	return time.Duration(units) * heartbeatUnit, ok
+}
+
+// EarlyRelease reports whether the broker is a kserver that declares no settings yet. Those support a
+// single metadata.version, where Kafka supports a range.
+func (b *Broker) EarlyRelease() bool {
+	_, declares := b.Declared(heartbeatKey)
+	_, followsQuorum := b.feature("kraft.version")
+	versions, ok := b.feature(MetadataVersionFeature)
+	return !declares && followsQuorum && ok && versions.Min == versions.Max
+}
+
+func (b *Broker) feature(name string) (FeatureRange, bool) {
+	for _, f := range b.Features {
+		if f.Name == name {
+			return f, true
+		}
+	}
+	return FeatureRange{}, false
+}
