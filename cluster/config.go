@@ -3,15 +3,11 @@ package cluster
 import (
 	"context"
 	"log/slog"
-	"strconv"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/controller"
 	"kserver/cluster/coordinator"
 	"kserver/cluster/group"
-	"kserver/cluster/membership"
-	"kserver/cluster/share/state"
-	"kserver/cluster/txn"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/netio"
@@ -90,36 +86,4 @@ func (c *Config) controllerConfig() controller.Config {
 		cfg.RebalanceInterval = b.Replication.RebalanceCheckInterval
 	}
 	return cfg
-}
-
-// internalTopic says how an internal topic is made. A cluster of one broker gives it one replica: with Kafka's
-// default of 3 it would never get one.
-func (b *Node) internalTopic(name string) membership.Topic {
-	brokers := 0
-	for _, other := range b.image().Brokers() {
-		if len(other.Endpoints) > 0 { // not a dedicated controller that an earlier release registered
-			brokers++
-		}
-	}
-	if name == txn.TopicName {
-		t := &b.cfg.Broker.Txns
-		replicas := b.cfg.Broker.ReplicationFactor(t.ReplicationFactor, brokers)
-		return membership.Topic{
-			Name: name, Partitions: t.Partitions, ReplicationFactor: replicas,
-			Configs: map[string]string{
-				"cleanup.policy": "compact", "compression.type": "uncompressed", "unclean.leader.election.enable": "false",
-				"min.insync.replicas": strconv.Itoa(min(t.MinInsyncReplicas, int(replicas))), "segment.bytes": strconv.Itoa(t.SegmentBytes),
-			},
-		}
-	}
-	if name == state.TopicName {
-		return b.shareStateTopic(brokers)
-	}
-	o := &b.cfg.Broker.Offsets
-	return membership.Topic{
-		Name: name, Partitions: o.Partitions, ReplicationFactor: b.cfg.Broker.ReplicationFactor(o.ReplicationFactor, brokers),
-		Configs: map[string]string{
-			"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": strconv.Itoa(o.SegmentBytes),
-		},
-	}
 }

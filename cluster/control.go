@@ -232,6 +232,7 @@ func (b *Node) newMember() (*membership.Member, error) {
 		NodeID: b.cfg.Broker.NodeID, Incarnation: incarnation, Endpoints: b.advertised(), ClusterID: b.logs.ClusterID,
 		Losses: b.publisher.foundLosses, TrackedEpoch: b.logs.TrackedBrokerEpoch(), LossesReported: b.logs.SetBrokerEpoch,
 		OfflineDirs: b.offlineDirs, WantFence: b.withoutRoom,
+		Declared:   declaredReplication(b.cfg.Broker),
 		Controller: b.toController,
 		Published:  func() int64 { return c.follower.Image().Version },
 		AwaitTopic: c.follower.AwaitTopic,
@@ -361,7 +362,11 @@ func (b *Node) ensureTopic(name string, done func(error)) {
 	defaults := &b.cfg.Broker.Topics
 	t := membership.Topic{Name: name, Partitions: defaults.AutoPartitions, ReplicationFactor: defaults.AutoReplicationFactor}
 	if protocol.IsInternalTopic(name) {
-		t = b.internalTopic(name)
+		var err error
+		if t, err = b.internalTopic(name); err != nil {
+			done(err)
+			return
+		}
 	}
 	b.control.member.Load().EnsureTopic(t, done)
 }

@@ -105,6 +105,7 @@ type Node struct {
 	publisher       *publisher
 	peers           peer.Client
 	absences        absences
+	tooFewBrokers   topicWarnings
 	// toController reaches the active controller, here or elsewhere.
 	toController *membership.ToController
 	requests     *handlers.Broker // what handlers reach

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,7 +8,6 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/group"
 	"kserver/cluster/group/assign"
-	"kserver/cluster/membership"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
@@ -114,19 +112,6 @@ func (b *Node) endOffset(p assign.Partition, done func(int64)) {
 		}
 		done(end)
 	})
-}
-
-// shareStateTopic says how __share_group_state is made. Its coordinator deletes what is not needed any more.
-func (b *Node) shareStateTopic(brokers int) membership.Topic {
-	s := &b.cfg.Broker.Shares
-	replicas := b.cfg.Broker.ReplicationFactor(s.StateReplicas, brokers)
-	return membership.Topic{
-		Name: state.TopicName, Partitions: s.StatePartitions, ReplicationFactor: replicas,
-		Configs: map[string]string{
-			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "compression.type": "producer",
-			"segment.bytes": strconv.Itoa(s.StateSegmentBytes), "min.insync.replicas": strconv.Itoa(int(min(s.StateMinISR, replicas))),
-		},
-	}
 }
 
 // pruneShareState deletes records that the share coordinator does not need.

@@ -1,7 +1,6 @@
 package configs
 
 import (
-	"math"
 	"time"
 
 	"kserver/engine"
@@ -138,9 +137,11 @@ type Scrub struct {
 type Topics struct {
 	NumPartitions     int32 // num.partitions
 	ReplicationFactor int16 // default.replication.factor
-	AutoCreate        bool  // auto.create.topics.enable
-	Delete            bool  // delete.topic.enable
-	MinInsyncReplicas int   // min.insync.replicas
+	// Internal has the replication of each of InternalTopics, by name.
+	Internal          map[string]InternalReplication
+	AutoCreate        bool // auto.create.topics.enable
+	Delete            bool // delete.topic.enable
+	MinInsyncReplicas int  // min.insync.replicas
 
 	// AutoPartitions and AutoReplicationFactor are what this broker asks for when it creates a topic on first use: the
 	// two values above where its own configuration sets them, else -1 for those of the active controller.
@@ -167,7 +168,6 @@ type Groups struct {
 // Offsets holds what __consumer_offsets and committed offsets need.
 type Offsets struct {
 	Partitions             int32         // offsets.topic.num.partitions
-	ReplicationFactor      int16         // offsets.topic.replication.factor; see Broker.ReplicationFactor
 	SegmentBytes           int           // offsets.topic.segment.bytes
 	CommitTimeout          time.Duration // offsets.commit.timeout.ms
 	Retention              time.Duration // offsets.retention.minutes
@@ -177,16 +177,14 @@ type Offsets struct {
 
 // Transactions holds what __transaction_state and transactional ids need.
 type Transactions struct {
-	Partitions        int32         // transaction.state.log.num.partitions
-	ReplicationFactor int16         // transaction.state.log.replication.factor; see Broker.ReplicationFactor
-	MinInsyncReplicas int           // transaction.state.log.min.isr; the same
-	SegmentBytes      int           // transaction.state.log.segment.bytes
-	MaxTimeout        time.Duration // transaction.max.timeout.ms
-	IDExpiration      time.Duration // transactional.id.expiration.ms
-	AbortInterval     time.Duration // transaction.abort.timed.out.transaction.cleanup.interval.ms
-	ExpiryInterval    time.Duration // transaction.remove.expired.transaction.cleanup.interval.ms
-	Verify            bool          // transaction.partition.verification.enable
-	AddWait           time.Duration // add.partitions.to.txn.retry.backoff.max.ms; negative is not at all
+	Partitions     int32         // transaction.state.log.num.partitions
+	SegmentBytes   int           // transaction.state.log.segment.bytes
+	MaxTimeout     time.Duration // transaction.max.timeout.ms
+	IDExpiration   time.Duration // transactional.id.expiration.ms
+	AbortInterval  time.Duration // transaction.abort.timed.out.transaction.cleanup.interval.ms
+	ExpiryInterval time.Duration // transaction.remove.expired.transaction.cleanup.interval.ms
+	Verify         bool          // transaction.partition.verification.enable
+	AddWait        time.Duration // add.partitions.to.txn.retry.backoff.max.ms; negative is not at all
 }
 
 // Tokens holds what delegation tokens need.
@@ -207,12 +205,6 @@ type Metrics struct {
 type Console struct {
 	Listeners []Listener // console.listeners; none, when there is no console
 	Hosts     []string   // console.hosts
-}
-
-// ReplicationFactor returns the replication factor an internal topic gets: the configured one, but no more than
-// there are brokers. The same holds for its minimum of in-sync replicas.
-func (b *Broker) ReplicationFactor(configured int16, brokers int) int16 {
-	return max(1, min(configured, int16(min(brokers, math.MaxInt16))))
 }
 
 // Value returns the effective value of a broker key as text; ok is false for null and for a key nobody set that

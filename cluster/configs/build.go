@@ -148,6 +148,8 @@ func (p *parser) buildTopics(b *Broker) {
 		Delete:            p.boolean("delete.topic.enable"),
 		MinInsyncReplicas: p.integer("min.insync.replicas"),
 
+		Internal: p.internalReplication(),
+
 		AutoPartitions: -1, AutoReplicationFactor: -1,
 	}
 	if p.isSet("num.partitions") {
@@ -173,7 +175,6 @@ func (p *parser) buildTopics(b *Broker) {
 	}
 	b.Offsets = Offsets{
 		Partitions:             int32(p.long("offsets.topic.num.partitions")),
-		ReplicationFactor:      int16(p.long("offsets.topic.replication.factor")),
 		SegmentBytes:           p.integer("offsets.topic.segment.bytes"),
 		CommitTimeout:          p.duration("offsets.commit.timeout.ms"),
 		Retention:              millis(scale(p.long("offsets.retention.minutes"), minute)),
@@ -181,16 +182,14 @@ func (p *parser) buildTopics(b *Broker) {
 		MaxMetadataBytes:       p.integer("offset.metadata.max.bytes"),
 	}
 	b.Txns = Transactions{
-		Partitions:        int32(p.long("transaction.state.log.num.partitions")),
-		ReplicationFactor: int16(p.long("transaction.state.log.replication.factor")),
-		MinInsyncReplicas: p.integer("transaction.state.log.min.isr"),
-		SegmentBytes:      p.integer("transaction.state.log.segment.bytes"),
-		MaxTimeout:        p.duration("transaction.max.timeout.ms"),
-		IDExpiration:      p.duration("transactional.id.expiration.ms"),
-		AbortInterval:     p.duration("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
-		ExpiryInterval:    p.duration("transaction.remove.expired.transaction.cleanup.interval.ms"),
-		Verify:            p.boolean("transaction.partition.verification.enable"),
-		AddWait:           cmp.Or(p.duration("add.partitions.to.txn.retry.backoff.max.ms"), -1),
+		Partitions:     int32(p.long("transaction.state.log.num.partitions")),
+		SegmentBytes:   p.integer("transaction.state.log.segment.bytes"),
+		MaxTimeout:     p.duration("transaction.max.timeout.ms"),
+		IDExpiration:   p.duration("transactional.id.expiration.ms"),
+		AbortInterval:  p.duration("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
+		ExpiryInterval: p.duration("transaction.remove.expired.transaction.cleanup.interval.ms"),
+		Verify:         p.boolean("transaction.partition.verification.enable"),
+		AddWait:        cmp.Or(p.duration("add.partitions.to.txn.retry.backoff.max.ms"), -1),
 	}
 	p.checkInternalTopic("offsets.topic")
 	p.checkInternalTopic("transaction.state.log")

@@ -16,9 +16,8 @@ type Deviation struct {
 }
 
 // Deviations returns every default of ours that differs from Kafka's, with the reason. Besides these, the
-// replication factors and minimum in-sync replicas of internal topics keep Kafka's defaults but take effect only
-// up to the number of brokers there are (see Broker.ReplicationFactor), so that a single node works without them
-// being set.
+// replication factors of internal topics keep Kafka's defaults but take effect only up to the number of brokers
+// there are (see InternalReplication.InitialFactor), so that a single node works without them being set.
 func Deviations() []Deviation { return deviations }
 
 var deviations = []Deviation{

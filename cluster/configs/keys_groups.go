@@ -23,7 +23,7 @@ var groupsKeys = []*Def{
 	obeyed(Int, "offsets.topic.num.partitions", "50", atLeast(1), ReadOnly,
 		"Partitions of __consumer_offsets. Fixed once the topic exists."),
 	obeyed(Short, "offsets.topic.replication.factor", "3", atLeast(1), ReadOnly,
-		"Replicas of __consumer_offsets, at most as many as there are brokers."),
+		"Replicas of __consumer_offsets; unless it is set, fewer until enough brokers have joined."),
 	obeyed(Int, "offsets.topic.segment.bytes", "104857600", atLeast(1), ReadOnly,
 		"Segment size of __consumer_offsets, in bytes."),
 	inert(Int, "offsets.topic.compression.codec", "0", nil, ReadOnly, noteOffsetCodec,

@@ -113,15 +113,17 @@ func TestGzipLevel(t *testing.T) {
 	}
 }
 
-func TestReplicationFactor(t *testing.T) {
-	b := mustParse(t)
-	for _, c := range []struct {
-		configured int16
-		brokers    int
-		want       int16
-	}{{3, 1, 1}, {3, 5, 3}, {1, 3, 1}, {3, 0, 1}} {
-		if got := b.ReplicationFactor(c.configured, c.brokers); got != c.want {
-			t.Errorf("%d configured, %d brokers: %d, want %d", c.configured, c.brokers, got, c.want)
+func TestInitialFactor(t *testing.T) {
+	for _, topic := range InternalTopics {
+		byDefault := mustParse(t).Topics.Internal[topic.Name]
+		b, err := ParseBroker(FlagSetting(topic.FactorKey, "3"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for brokers, want := range map[int]int16{0: 1, 1: 1, 2: 2, 5: 3} {
+			if got, set := byDefault.InitialFactor(brokers), b.Topics.Internal[topic.Name].InitialFactor(brokers); got != want || set != 3 {
+				t.Errorf("%s on %d brokers: %d by default and %d if set, want %d and 3", topic.Name, brokers, got, set, want)
+			}
 		}
 	}
 }

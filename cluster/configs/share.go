@@ -11,8 +11,6 @@ type Shares struct {
 	GroupSize          int           // group.share.max.size
 	Sessions           int           // group.share.max.share.sessions
 	StatePartitions    int32         // share.coordinator.state.topic.num.partitions
-	StateReplicas      int16         // share.coordinator.state.topic.replication.factor; see Broker.ReplicationFactor
-	StateMinISR        int16         // share.coordinator.state.topic.min.isr; the same
 	StateSegmentBytes  int           // share.coordinator.state.topic.segment.bytes
 	UpdatesPerSnapshot int           // share.coordinator.snapshot.update.records.per.snapshot
 	PruneInterval      time.Duration // share.coordinator.state.topic.prune.interval.ms
@@ -27,8 +25,6 @@ func (p *parser) buildShares() Shares {
 		GroupSize:          p.integer("group.share.max.size"),
 		Sessions:           p.integer("group.share.max.share.sessions"),
 		StatePartitions:    int32(p.long("share.coordinator.state.topic.num.partitions")),
-		StateReplicas:      int16(p.long("share.coordinator.state.topic.replication.factor")),
-		StateMinISR:        int16(p.long("share.coordinator.state.topic.min.isr")),
 		StateSegmentBytes:  p.integer("share.coordinator.state.topic.segment.bytes"),
 		UpdatesPerSnapshot: p.integer("share.coordinator.snapshot.update.records.per.snapshot"),
 		PruneInterval:      p.duration("share.coordinator.state.topic.prune.interval.ms"),

@@ -21,7 +21,7 @@ func (c *Controller) UnregisterBroker(timeout time.Duration, id int32, done func
 			refused = protocol.Errorf(protocol.InvalidRequest, "Broker ID %d is the broker that runs here: without it the cluster would have none.", id)
 			return nil
 		}
-		return []metadata.Record{&metadata.UnregisterBrokerRecord{ID: id, Epoch: b.Epoch}}
+		return append(forgetDeclined(image, id), &metadata.UnregisterBrokerRecord{ID: id, Epoch: b.Epoch})
 	}, func(err error) {
 		if err != nil {
 			done(asError(err))

@@ -93,7 +93,7 @@ func (c *Controller) planSettings(image *metadata.MetadataImage, a *ConfigAltera
 	if err := c.cfg.Settings.Check(image, a.Resource, after); err != nil {
 		return nil, asError(err)
 	}
-	var records []metadata.Record
+	records := noteChosenMinISR(image, a)
 	for _, name := range sortedKeys(after) {
 		value := after[name]
 		if old, ok := before[name]; !ok || old != value {

@@ -48,6 +48,7 @@
 //   - A broker that crashed stays an eligible leader replica unless it reports a loss (losses.go): what it
 //     has synced is on its disk. A replica that may be short stays only as the last candidate; Kafka elects
 //     the last known leader then. An empty one is elected only uncleanly.
+//   - Internal topics with fewer replicas than the brokers' settings ask for grow by themselves (topics_grow.go).
 //   - The leader of an unclean election has nothing to recover, so no recovery state is written for it.
 //   - A setting of a broker that is set to what it is writes no record; Kafka writes it again, to have
 //     certificates read anew.

@@ -88,7 +88,7 @@ func (c *Controller) dropOutdatedELR(image *metadata.MetadataImage, t *metadata.
 func forgetEligible(image *metadata.MetadataImage, settings []metadata.Record) (changes []metadata.Record) {
 	all, topics := false, map[string]bool{}
 	for _, r := range settings {
-		if c, ok := r.(*metadata.ConfigRecord); ok && c.Name == "min.insync.replicas" {
+		if c, ok := r.(*metadata.ConfigRecord); ok && c.Name == minISRKey {
 			all = all || c.Resource.Type == metadata.ResourceBroker
 			topics[c.Resource.Name] = true
 		}

@@ -45,7 +45,7 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 			}
 			outcomes = append(outcomes, o)
 		}
-		return records
+		return append(records, noteFewerReplicas(image, records)...)
 	}, func(err error) {
 		if err != nil {
 			done(Outcomes{Err: asError(err)})

@@ -23,6 +23,7 @@ type sessions struct {
 	left     map[int32]int64
 	stop     func()    // ends the next look at them
 	balanced time.Time // the last look at who leads
+	changed  time.Time // when a broker was last fenced or unfenced, on Controller.awake
 	// repaired: repairInherited has run.
 	repaired bool
 	// replaced is the start of a broker that another start took the place of.
@@ -32,7 +33,7 @@ type sessions struct {
 // startSessions gives every broker that serves a new session: it has until its end to find this controller.
 func (c *Controller) startSessions() {
 	c.sessions = sessions{
-		balanced: c.cfg.Clock.Now(), heard: map[int32]time.Time{}, unanswered: map[int32]int{},
+		balanced: c.cfg.Clock.Now(), changed: c.awake.Now(), heard: map[int32]time.Time{}, unanswered: map[int32]int{},
 		published: map[int32]int64{}, left: map[int32]int64{}, replaced: map[int32]metadata.UUID{}, paces: map[int32]pace{},
 	}
 	for _, b := range c.draft.Brokers() {
@@ -167,6 +168,7 @@ func (c *Controller) fence(id int32, epoch int64, done func(error)) {
 
 // changeFence fences a broker or lifts its fence, unless it has registered anew meanwhile.
 func (c *Controller) changeFence(id int32, epoch int64, fenced bool, done func(error)) {
+	c.sessions.changed = c.awake.Now()
 	c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
 		if b, ok := image.Broker(id); !ok || b.Epoch != epoch || b.Fenced == fenced {
 			return nil

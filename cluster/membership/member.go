@@ -24,6 +24,8 @@ type Config struct {
 	Rack        *string
 	LogDirs     []metadata.UUID
 	ClusterID   func() string
+	// Declared are further settings for the registration; see metadata.Declare.
+	Declared []metadata.FeatureRange
 	// MissingDirs are those of LogDirs that are not there. BeginAnew says that partitions begin without
 	// their records, or may have lost some: they get another leader epoch, by a fence that is lifted again.
 	MissingDirs []metadata.UUID
@@ -146,7 +148,8 @@ func (m *Member) Start() {
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, e.Port, e.SecurityProtocol
 		req.Listeners = append(req.Listeners, l)
 	}
-	for _, f := range append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval)) {
+	features := append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval))
+	for _, f := range append(features, m.cfg.Declared...) {
 		one := kmsg.NewBrokerRegistrationRequestFeature()
 		one.Name, one.MinSupportedVersion, one.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, one)

@@ -178,6 +178,9 @@ const (
 	ResourceBrokerLogger  ResourceType = 8
 	ResourceClientMetrics ResourceType = 16
 	ResourceGroup         ResourceType = 32
+	// ResourceNotes is kserver's own: state of the controller that no request reads or changes. Kafka's
+	// brokers ignore it.
+	ResourceNotes ResourceType = 127
 )
 
 // Topic returns the topic of that name.

@@ -1,0 +1,48 @@
+package configs
+
+import "kserver/protocol"
+
+// InternalTopic names the keys that say how an internal topic is replicated.
+type InternalTopic struct {
+	Name      string
+	FactorKey string
+	// MinISRKey gives the topic its own min.insync.replicas. It is "" if the topic uses the brokers' default.
+	MinISRKey string
+}
+
+// InternalTopics lists the topics that brokers create for their coordinators.
+var InternalTopics = []InternalTopic{
+	{protocol.ConsumerOffsetsTopic, "offsets.topic.replication.factor", ""},
+	{protocol.TransactionStateTopic, "transaction.state.log.replication.factor", "transaction.state.log.min.isr"},
+	{protocol.ShareGroupStateTopic, "share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"},
+}
+
+// InternalReplication is how this broker wants an internal topic to be replicated.
+type InternalReplication struct {
+	InternalTopic
+	Factor int16
+	// FactorSet says that Factor is not the default, so the topic must not be created with fewer replicas.
+	FactorSet bool
+	MinISR    int // 0 without a MinISRKey
+}
+
+// InitialFactor is the replication factor with which the topic is created in a cluster of so many brokers.
+// The default is lowered to their number, so that a single node works without settings.
+func (r InternalReplication) InitialFactor(brokers int) int16 {
+	if r.FactorSet {
+		return r.Factor
+	}
+	return int16(max(1, min(int(r.Factor), brokers)))
+}
+
+func (p *parser) internalReplication() map[string]InternalReplication {
+	byName := map[string]InternalReplication{}
+	for _, t := range InternalTopics {
+		r := InternalReplication{InternalTopic: t, Factor: int16(p.long(t.FactorKey)), FactorSet: p.isSet(t.FactorKey)}
+		if t.MinISRKey != "" {
+			r.MinISR = p.integer(t.MinISRKey)
+		}
+		byName[t.Name] = r
+	}
+	return byName
+}

@@ -1,0 +1,193 @@
+package controller
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/internal/placement"
+)
+
+// An internal topic that has fewer replicas than the brokers' settings ask for grows in these steps:
+//
+//  1. addReplicas begins ordinary reassignments. New replicas count towards min.insync.replicas at once,
+//     so it first lowers that setting to the old number of replicas, if it is higher.
+//  2. restoreMinISR takes that back when enough of the new replicas are in sync.
+//  3. raiseMinISR raises a min.insync.replicas that was cut to the number of replicas at creation.
+//
+// Each step follows from the metadata alone, so the next active controller continues the work.
+
+const (
+	// growthDelay is how long no broker must have come or gone before replicas are added, so that the
+	// brokers that start together are all considered.
+	growthDelay = 2 * time.Second
+	// growthDelayFenced replaces it while a broker is down. It may be the only one in its rack.
+	growthDelayFenced = 30 * time.Second
+	// maxGrownPartitions bounds the reassignments of one step.
+	maxGrownPartitions = 1000
+)
+
+// growInternalTopics takes the next step for each internal topic. It runs after every heartbeat.
+func (c *Controller) growInternalTopics() {
+	for _, keys := range configs.InternalTopics {
+		if c.epoch == 0 {
+			return
+		}
+		t, ok := c.draft.Topic(keys.Name)
+		if !ok {
+			continue
+		}
+		if records := c.planGrowth(c.draft, t, keys); len(records) > 0 {
+			// Every prefix of the records is safe, so they may take several batches.
+			c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: c.logFailure("grow " + t.Name)})
+		}
+	}
+}
+
+func (c *Controller) planGrowth(image *metadata.MetadataImage, t *metadata.Topic, keys configs.InternalTopic) []metadata.Record {
+	notes := notesOf(image, t)
+	if before, lowered := notes.values[noteMinISRBefore]; lowered {
+		return c.restoreMinISR(image, t, notes, before)
+	}
+	if records := c.addReplicas(image, t, notes, wanted(image, keys.FactorKey)); len(records) > 0 || keys.MinISRKey == "" {
+		return records
+	}
+	return c.raiseMinISR(t, notes, wanted(image, keys.MinISRKey))
+}
+
+// wanted is the lowest value that a broker has declared for key. The brokers create the internal topics, so
+// as in Kafka the settings of a dedicated controller do not count. It is 0 while an early release serves,
+// whose settings may be lower than all others.
+func wanted(image *metadata.MetadataImage, key string) (lowest int) {
+	for _, b := range image.Brokers() {
+		n, ok := b.Declared(key)
+		if !ok && !b.Fenced && b.EarlyRelease() {
+			return 0
+		}
+		if ok && (lowest == 0 || n < lowest) {
+			lowest = n
+		}
+	}
+	return lowest
+}
+
+// addReplicas begins to move the partitions that have fewer than factor replicas, and are not being moved, to more brokers.
+func (c *Controller) addReplicas(image *metadata.MetadataImage, t *metadata.Topic, notes topicNotes, factor int) []metadata.Record {
+	if !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) < factor }) {
+		return nil
+	}
+	open, minISR := c.growthTargets(image, notes), c.strictestMinISR(image, t)
+	grows := func(p *metadata.Partition) bool {
+		return len(p.Replicas) < factor && !p.Reassigning() && p.Leader != metadata.NoLeader &&
+			slices.ContainsFunc(open, func(id int32) bool { return !slices.Contains(p.Replicas, id) })
+	}
+	if !slices.ContainsFunc(t.Partitions, grows) {
+		return nil
+	}
+	pl := c.newPlacer(image)
+	for i, b := range pl.brokers {
+		if !slices.Contains(open, b.ID) {
+			pl.brokers[i].State = placement.Closed
+		}
+	}
+	var moves []metadata.Record
+	fewest, leaders := factor, map[int32]int{}
+	for i, p := range t.Partitions {
+		if !grows(p) || len(moves) == maxGrownPartitions {
+			continue
+		}
+		// The preferred leaders are spread too, or the first broker would coordinate everything for good.
+		target := slices.Clone(pl.extend(p.Replicas, factor))
+		first := slices.Index(target, slices.MinFunc(target, func(a, b int32) int { return leaders[a] - leaders[b] }))
+		target[0], target[first] = target[first], target[0]
+		leaders[target[0]]++
+		fewest = min(fewest, len(p.Replicas))
+		moves = append(moves, beginReassignment(image, t, int32(i), p, target))
+	}
+	c.log.Info("adding replicas to an internal topic", "topic", t.Name, "partitions", len(moves), "replication.factor", factor)
+	if minISR <= fewest {
+		return moves
+	}
+	return append([]metadata.Record{notes.set(noteMinISRBefore, t.Configs[minISRKey]), setMinISR(t, strconv.Itoa(fewest))}, moves...)
+}
+
+// growthTargets returns the brokers that may get more replicas of a topic now.
+func (c *Controller) growthTargets(image *metadata.MetadataImage, notes topicNotes) (ids []int32) {
+	delay := growthDelay
+	for _, b := range image.Brokers() {
+		switch {
+		case !c.takesReplicas(b) || notes.declined(b.ID):
+		case b.Active():
+			ids = append(ids, b.ID)
+		default:
+			delay = growthDelayFenced
+		}
+	}
+	if c.awake.Now().Sub(c.sessions.changed) < delay {
+		return nil
+	}
+	return ids
+}
+
+// strictestMinISR is the highest min.insync.replicas that the controller or a broker applies to a topic.
+func (c *Controller) strictestMinISR(image *metadata.MetadataImage, t *metadata.Topic) int {
+	if own, err := strconv.Atoi(t.Configs[minISRKey]); err == nil {
+		return own
+	}
+	n := c.cfg.MinISR(image, t)
+	if _, shared := image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})[minISRKey]; shared {
+		return n
+	}
+	for _, b := range image.Brokers() {
+		declared, _ := b.Declared(minISRKey)
+		n = max(n, declared)
+	}
+	return n
+}
+
+// restoreMinISR gives the topic the min.insync.replicas that it had before addReplicas, "" for none of its own.
+func (c *Controller) restoreMinISR(image *metadata.MetadataImage, t *metadata.Topic, notes topicNotes, before string) []metadata.Record {
+	restored := *t
+	if restored.Configs = nil; before != "" {
+		restored.Configs = map[string]string{minISRKey: before}
+	}
+	minISR := c.strictestMinISR(image, &restored)
+	for _, p := range t.Partitions {
+		if p.Reassigning() && len(p.ISR) < min(minISR, len(p.Replicas)) {
+			return nil
+		}
+	}
+	return []metadata.Record{setMinISR(t, before), notes.remove(noteMinISRBefore)}
+}
+
+// raiseMinISR raises the topic's own min.insync.replicas towards goal, when all partitions have enough replicas in sync.
+func (c *Controller) raiseMinISR(t *metadata.Topic, notes topicNotes, goal int) []metadata.Record {
+	now, err := strconv.Atoi(t.Configs[minISRKey])
+	if _, chosen := notes.values[noteMinISRChosen]; chosen || err != nil || now >= goal {
+		return nil
+	}
+	for _, p := range t.Partitions {
+		if p.Reassigning() {
+			return nil
+		}
+		goal = min(goal, len(p.ISR))
+	}
+	if goal <= now {
+		return nil
+	}
+	c.log.Info("raising min.insync.replicas of an internal topic", "topic", t.Name, "from", now, "to", goal)
+	return []metadata.Record{setMinISR(t, strconv.Itoa(goal))}
+}
+
+const minISRKey = "min.insync.replicas"
+
+// setMinISR sets the topic's own min.insync.replicas, or removes it if value is "".
+func setMinISR(t *metadata.Topic, value string) metadata.Record {
+	r := &metadata.ConfigRecord{Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}, Name: minISRKey}
+	if value != "" {
+		r.Value = &value
+	}
+	return r
+}

@@ -1,0 +1,168 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/internal/clock"
+	"kserver/protocol"
+)
+
+// growing is a controller in virtual time, and an internal topic whose six partitions are on broker 1.
+type growing struct {
+	*stepped
+	t    *testing.T
+	now  *clock.Manual
+	keys configs.InternalTopic
+	// minISR is the brokers' default, and factor the replication factor that the next broker declares.
+	minISR, factor int
+}
+
+var offsetsTopic, transactionTopic = configs.InternalTopics[0], configs.InternalTopics[1]
+
+func newGrowing(t *testing.T, keys configs.InternalTopic, minISR int) *growing {
+	g := &growing{t: t, now: clock.NewManual(time.Unix(1_000_000, 0)), keys: keys, minISR: minISR, factor: 3}
+	cfg := testConfig()
+	cfg.Clock, cfg.Dedicated = g.now, true
+	topic := &metadata.Topic{Name: keys.Name, ID: metadata.UUID{9}}
+	if keys.MinISRKey != "" {
+		topic.Configs = map[string]string{minISRKey: "1"}
+	}
+	for range 6 {
+		topic.Partitions = append(topic.Partitions, new(placed(1, []int32{1}, []int32{1})))
+	}
+	g.stepped = newStepped(t, cfg, appendTopic([]metadata.Record{g.broker(1, "a")}, topic)...)
+	return g
+}
+
+func (g *growing) broker(id int32, rack string) *metadata.RegisterBrokerRecord {
+	return &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id, Rack: &rack, Features: []metadata.FeatureRange{
+		metadata.Declare(g.keys.FactorKey, g.factor), metadata.Declare(g.keys.MinISRKey, 2), metadata.Declare(minISRKey, g.minISR),
+	}}}
+}
+
+func (g *growing) apply(records ...metadata.Record) {
+	g.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: func(error) {}})
+	g.decide(nil)
+}
+
+func (g *growing) topic() *metadata.Topic {
+	t, _ := g.draft.Topic(g.keys.Name)
+	return t
+}
+
+// expect lets a new controller take over and work, and checks the first partition and the topic's own min.insync.replicas.
+func (g *growing) expect(replicas, isr int, minISR string) {
+	g.t.Helper()
+	g.decide(nil)
+	image, epoch := g.draft, g.epoch
+	g.Follow()
+	g.Lead(epoch+1, image)
+	for range 4 {
+		g.now.Advance(growthDelay)
+		g.Serve(&kmsg.BrokerHeartbeatRequest{BrokerID: 1}, func(kmsg.Response) {})
+		g.decide(nil)
+		for i, p := range g.topic().Partitions {
+			if len(p.ISR) < min(g.strictestMinISR(g.draft, g.topic()), len(p.Replicas)) {
+				g.t.Fatalf("partition %d takes no writes: %+v", i, p)
+			}
+		}
+	}
+	p := g.topic().Partitions[0]
+	if got := g.topic().Configs[minISRKey]; len(p.Replicas) != replicas || len(p.ISR) != isr || got != minISR {
+		g.t.Fatalf("replicas %v, ISR %v, min.insync.replicas %q; want %d, %d, %q", p.Replicas, p.ISR, got, replicas, isr, minISR)
+	}
+}
+
+// catchUp puts all replicas into the ISR.
+func (g *growing) catchUp() {
+	for i, p := range g.topic().Partitions {
+		after := *p
+		after.ISR = p.Replicas
+		change := &metadata.PartitionChangeRecord{TopicID: g.topic().ID, Index: int32(i), ISR: p.Replicas}
+		finishReassignment(g.draft, &after, change)
+		g.apply(change)
+	}
+}
+
+func (g *growing) reassign(replicas []int32) {
+	r := Reassignment{Topic: g.keys.Name}
+	for i := range g.topic().Partitions {
+		r.Partitions = append(r.Partitions, PartitionReassignment{int32(i), replicas})
+	}
+	g.AlterReassignments(time.Hour, []Reassignment{r}, func(Outcomes) {})
+}
+
+func TestInternalTopicGrows(t *testing.T) {
+	for _, test := range []struct {
+		keys                 configs.InternalTopic
+		minISR               int
+		first, second, final string // the topic's min.insync.replicas during each growth, and after them
+	}{
+		{offsetsTopic, 1, "", "", ""},
+		{offsetsTopic, 2, "1", "", ""},
+		{offsetsTopic, 3, "1", "2", ""},
+		{transactionTopic, 1, "1", "2", "2"},
+	} {
+		t.Run(fmt.Sprint(test.keys.Name, test.minISR), func(t *testing.T) {
+			g := newGrowing(t, test.keys, test.minISR)
+			g.apply(g.broker(2, "b"))
+			g.expect(2, 1, test.first)
+			g.catchUp()
+			g.expect(2, 2, test.final)
+			g.apply(g.broker(3, "a"), g.broker(4, "b"), g.broker(5, "c"))
+			g.expect(3, 2, test.second)
+			g.catchUp()
+			g.expect(3, 3, test.final)
+			preferred := map[int32]int{}
+			for _, p := range g.topic().Partitions {
+				if preferred[p.Replicas[0]]++; !slices.Contains(p.Replicas, 5) || preferred[p.Replicas[0]] > 2 {
+					t.Errorf("replicas %v, preferred leaders %v", p.Replicas, preferred)
+				}
+			}
+		})
+	}
+}
+
+func TestGrowthObeysBrokers(t *testing.T) {
+	g := newGrowing(t, offsetsTopic, 1)
+	early := g.broker(2, "b")
+	early.Features = metadata.BrokerFeatures()
+	g.apply(early, g.broker(3, "c"))
+	g.expect(1, 1, "")
+	g.factor = 2
+	g.apply(g.broker(2, "b"))
+	g.expect(2, 1, "")
+}
+
+func TestGrowthObeysOperator(t *testing.T) {
+	g := newGrowing(t, transactionTopic, 1)
+	g.apply(g.broker(2, "b"), g.broker(3, "c"))
+	g.reassign([]int32{2})
+	g.expect(2, 1, "1") // the move is left alone
+	g.catchUp()
+	g.expect(3, 1, "1")
+	g.reassign(nil)
+	g.expect(1, 1, "1") // a cancelled growth does not begin again
+	g.reassign([]int32{1, 2, 3})
+	g.catchUp()
+	g.expect(3, 3, "2")
+
+	g.reassign([]int32{1, 2})
+	g.expect(2, 2, "2") // a drained broker stays empty
+	g.AlterConfigs(time.Hour, []ConfigAlteration{{
+		Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: g.keys.Name},
+		Changes:  []ConfigChange{{Name: minISRKey, Value: "1"}},
+	}}, false, func([]*protocol.Error) {})
+	g.UnregisterBroker(time.Hour, 3, func(*protocol.Error) {})
+	g.apply(g.broker(3, "c"))
+	g.expect(3, 2, "1")
+	g.catchUp()
+	g.expect(3, 3, "1")
+}

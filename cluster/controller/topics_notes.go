@@ -1,0 +1,93 @@
+package controller
+
+import (
+	"slices"
+	"strconv"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+)
+
+// topicNotes are what the growth of an internal topic must remember: its own progress, and the decisions
+// of operators that it must not undo. They are stored as settings of a metadata.ResourceNotes.
+type topicNotes struct {
+	resource metadata.ConfigResource
+	values   map[string]string
+}
+
+const (
+	// noteMinISRBefore exists while addReplicas keeps min.insync.replicas low. It holds the value before.
+	noteMinISRBefore = "min.insync.replicas.before"
+	// noteMinISRChosen says that an operator has set or removed the topic's min.insync.replicas.
+	noteMinISRChosen = "min.insync.replicas.chosen"
+	// noteDeclined, followed by an id, says that the broker was registered when an operator took replicas away.
+	noteDeclined = "declined."
+)
+
+func notesOf(image *metadata.MetadataImage, t *metadata.Topic) topicNotes {
+	r := metadata.ConfigResource{Type: metadata.ResourceNotes, Name: t.ID.String()}
+	return topicNotes{r, image.Configs(r)}
+}
+
+func (n topicNotes) set(name, value string) metadata.Record {
+	return &metadata.ConfigRecord{Resource: n.resource, Name: name, Value: &value}
+}
+
+func (n topicNotes) remove(name string) metadata.Record {
+	return &metadata.ConfigRecord{Resource: n.resource, Name: name}
+}
+
+func declinedNote(broker int32) string { return noteDeclined + strconv.Itoa(int(broker)) }
+
+func (n topicNotes) declined(broker int32) bool {
+	_, ok := n.values[declinedNote(broker)]
+	return ok
+}
+
+// noteFewerReplicas goes with an operator's reassignments. If they take replicas from an internal topic or
+// cancel its growth, it grows again only onto brokers that join later. A drained broker thus stays empty.
+func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record) (records []metadata.Record) {
+	noted := map[metadata.UUID]bool{}
+	for _, r := range changes {
+		change := r.(*metadata.PartitionChangeRecord)
+		t, _ := image.TopicByID(change.TopicID)
+		p := t.Partitions[change.Index]
+		if !t.Internal || noted[t.ID] || len(change.Replicas)-len(change.Removing) >= len(p.Replicas)-len(p.Removing) {
+			continue
+		}
+		noted[t.ID] = true
+		notes := notesOf(image, t)
+		for _, b := range image.Brokers() {
+			if !notes.declined(b.ID) {
+				records = append(records, notes.set(declinedNote(b.ID), ""))
+			}
+		}
+	}
+	return records
+}
+
+// forgetDeclined goes with the removal of a broker: the next one with its id is a new broker.
+func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []metadata.Record) {
+	for _, keys := range configs.InternalTopics {
+		if t, ok := image.Topic(keys.Name); ok {
+			if notes := notesOf(image, t); notes.declined(broker) {
+				records = append(records, notes.remove(declinedNote(broker)))
+			}
+		}
+	}
+	return records
+}
+
+// noteChosenMinISR goes with an operator's change of settings. If it names min.insync.replicas of an
+// internal topic, that value stays.
+func noteChosenMinISR(image *metadata.MetadataImage, a *ConfigAlteration) []metadata.Record {
+	t, ok := image.Topic(a.Resource.Name)
+	if a.Resource.Type != metadata.ResourceTopic || !ok || !t.Internal {
+		return nil
+	}
+	if !a.Replace && !slices.ContainsFunc(a.Changes, func(c ConfigChange) bool { return c.Name == minISRKey }) {
+		return nil
+	}
+	notes := notesOf(image, t)
+	return []metadata.Record{notes.set(noteMinISRChosen, ""), notes.remove(noteMinISRBefore)}
+}

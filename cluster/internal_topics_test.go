@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"fmt"
+	"testing"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+)
+
+// TestInternalTopicsReachTheirFactor: a configured factor waits for brokers, and a default one grows when they come.
+func TestInternalTopicsReachTheirFactor(t *testing.T) {
+	controller := freeAddresses(t, 1)[0]
+	common := []string{
+		"controller.quorum.voters", "1@" + controller, "min.insync.replicas", "2",
+		"offsets.topic.num.partitions", "2", "transaction.state.log.num.partitions", "2",
+		"share.coordinator.state.topic.num.partitions", "2", "share.coordinator.state.topic.replication.factor", "3",
+	}
+	first, _ := startNode(t, 1, append(common, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller)...)
+	ensure := func(name string) error {
+		done := make(chan error, 1)
+		first.ensureTopic(name, func(err error) { done <- err })
+		return <-done
+	}
+	for _, topic := range configs.InternalTopics {
+		if err := ensure(topic.Name); (err != nil) != (topic.Name == protocol.ShareGroupStateTopic) {
+			t.Fatalf("%s on one broker: %v", topic.Name, err)
+		}
+	}
+	for id := 2; id <= 3; id++ {
+		startNode(t, id, append(common, "process.roles", "broker")...)
+	}
+	for _, topic := range configs.InternalTopics {
+		eventually(t, fmt.Sprint("three replicas of ", topic.Name), func() bool {
+			if ensure(topic.Name) != nil {
+				return false
+			}
+			image := first.image()
+			created, _ := image.Topic(topic.Name)
+			whole := func(p *metadata.Partition) bool { return len(p.ISR) == 3 && !p.Reassigning() }
+			return whole(created.Partitions[0]) && whole(created.Partitions[1]) && first.minISR(image, created) == 2
+		})
+	}
+}
