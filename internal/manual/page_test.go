@@ -37,7 +37,7 @@ type block struct {
 }
 
 var (
-	comment   = regexp.MustCompile(`(?s)^\s*<!--\s*(serves beside|serves|fails|checkout|built checkout|stop|(?:file|not run|before):)\s*(.*?)\s*-->\s*$`)
+	comment   = regexp.MustCompile(`(?s)^\s*<!--\s*(serves beside|serves|fails|checkout|built checkout|stop:?|(?:file|not run|before):)\s*(.*?)\s*-->\s*$`)
 	markdown  = goldmark.New(goldmark.WithExtensions(extension.GFM), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
 	languages = []string{"", "sh", "properties"}
 )
