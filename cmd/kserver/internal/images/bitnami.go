@@ -144,7 +144,7 @@ func (c *container) deriveBitnami(v bitnamiVariables) {
 	if v.initialControllers.value != "" {
 		c.derive("cluster.initial.controllers", v.initialControllers.value, v.initialControllers.name)
 	}
-	if path, found := c.bitnamiFile("kafka_jaas.conf"); found {
+	if path, found := c.bitnamiFile(bitnamiJAASFile); found {
 		c.derive(sasl.JAASFileKey, path, path)
 	}
 	if !c.mountedFile {

@@ -13,6 +13,8 @@ const (
 	jaasKey       = "sasl.jaas.config"
 	mechanismsKey = "sasl.enabled.mechanisms"
 
+	bitnamiJAASFile = "kafka_jaas.conf"
+
 	plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
 	scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 )
@@ -65,14 +67,14 @@ func (c *container) deriveBitnamiSASL(v bitnamiVariables) {
 	}
 }
 
-// deriveJAAS sets the JAAS lines of a listener, unless a JAAS file has them. own is the login of the nodes there; without a user,
-// they do not log in, and its where names the variable of the clients' passwords.
+// deriveJAAS sets the JAAS lines of a listener, unless bitnamiJAASFile is mounted. own is the login of the nodes there; without
+// a user, they do not log in, and its where names the variable of the clients' passwords.
 func (c *container) deriveJAAS(listener string, clients []login, own login) {
-	if c.isSet(sasl.JAASFileKey) {
+	if _, mounted := c.bitnamiFile(bitnamiJAASFile); mounted {
 		return
 	}
 	mechanisms := split(cmp.Or(c.value(listenerKey(listener, mechanismsKey)), c.value(mechanismsKey)), ",")
-	given := c.isSet(jaasKey) || c.isSet(listenerKey(listener, jaasKey)) ||
+	given := c.isSet(sasl.JAASFileKey) || c.isSet(jaasKey) || c.isSet(listenerKey(listener, jaasKey)) ||
 		slices.ContainsFunc(mechanisms, func(m string) bool { return c.isSet(listenerKey(listener, m, jaasKey)) })
 	usesPasswords := slices.ContainsFunc(mechanisms, func(m string) bool { return m == "PLAIN" || isScram(m) })
 	if own.password == "" && (own.user != "" || len(clients) == 0) {
