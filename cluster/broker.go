@@ -62,9 +62,7 @@ func New(cfg Config) (_ *Broker, err error) {
 	}
 	b.Node, err = NewNode(cfg, Environment{
 		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Connections: b.front.ClientConnections(), Configure: b.configureNetwork, CheckSecurity: b.security.check, Warm: b.warm,
-		Peers: func(disconnected func(peer.Node, string)) peer.Client {
-			return newPeers(&cfg, b.security, disconnected)
-		},
+		Peers: func(hooks PeerHooks) peer.Client { return newPeers(cfg.Broker, b.security, hooks) },
 		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
 	})
 	if err != nil {

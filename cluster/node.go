@@ -43,9 +43,8 @@ type Environment struct {
 	Controller handlers.Endpoint
 	// Do runs a function that may block, soon. bytes is the memory it is expected to take.
 	Do func(bytes int64, run func())
-	// Peers makes the client that calls other nodes. disconnected is to hear of connections that
-	// close.
-	Peers func(disconnected func(to peer.Node, class string)) peer.Client
+	// Peers makes the client that calls other nodes.
+	Peers func(PeerHooks) peer.Client
 	// Connections get the limits that administrators set for addresses, and Configure all other
 	// settings of the network that can change while the node runs.
 	Connections *quota.Connections
@@ -258,7 +257,7 @@ func (b *Node) Failed() <-chan error { return b.failed }
 // compose makes the data plane, the coordinators and the node's part in the cluster.
 func (b *Node) compose() error {
 	b.absences = absences{clock: b.env.Clock, image: b.image, await: func(offset int64, done func(error)) { b.control.follower.Await(offset, done) }}
-	b.peers = b.env.Peers(b.peerDisconnected)
+	b.peers = b.env.Peers(PeerHooks{ClusterID: b.logs.ClusterID, Disconnected: b.peerDisconnected, OtherCluster: b.reachedOtherCluster})
 	b.toController = &membership.ToController{
 		Local: b.serveHere, Active: b.activeController, Peers: b.peers, Clock: b.env.Clock, RetryPause: b.cfg.Broker.Quorum.RetryBackoff,
 	}

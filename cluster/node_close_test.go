@@ -28,7 +28,7 @@ func TestCloseIsLast(t *testing.T) {
 	n, err := NewNode(Config{Broker: cfg, Logger: slog.New(log)}, Environment{
 		Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: "node", Port: 9092}},
 		Do:        func(_ int64, f func()) { go f() },
-		Peers: func(func(peer.Node, string)) peer.Client {
+		Peers: func(PeerHooks) peer.Client {
 			return peertest.NewNetwork(clock.System, 1).Join(1, func(kmsg.Request, func(kmsg.Response)) {})
 		},
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},

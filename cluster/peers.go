@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/quorum"
@@ -15,15 +17,33 @@ import (
 // raftClass is the class of connections between voters.
 const raftClass = "raft"
 
+// PeerHooks connect a peer.Client to its node.
+type PeerHooks struct {
+	// ClusterID and Disconnected are as in peer.Config.
+	ClusterID    func() string
+	Disconnected func(to peer.Node, class string)
+	// OtherCluster is told when a connection was dropped because it led to another cluster.
+	OtherCluster func(to peer.Node, clusterID string)
+}
+
 // newPeers makes the client that calls other nodes.
-func newPeers(cfg *Config, s *security, disconnected func(to peer.Node, class string)) peer.Client {
-	n := &cfg.Broker.Network
+func newPeers(b *configs.Broker, s *security, hooks PeerHooks) peer.Client {
+	n := &b.Network
+	logMistake := s.logMistakes(n)
 	return peer.New(peer.Config{
-		ClientID: fmt.Sprintf("node-%d", cfg.Broker.NodeID), Logger: cfg.Logger, Disconnected: disconnected,
+		ClientID: fmt.Sprintf("node-%d", b.NodeID), NodeID: b.NodeID, Logger: s.logger,
+		ClusterID: hooks.ClusterID, Disconnected: hooks.Disconnected,
+		CarriesClusterID: func(class string) bool { return class == raftClass },
+		Failed: func(to peer.Node, err error) bool {
+			if wrong, ok := errors.AsType[*peer.WrongNodeError](err); ok && wrong.OtherCluster != "" && hooks.OtherCluster != nil {
+				hooks.OtherCluster(to, wrong.OtherCluster)
+			}
+			return logMistake(to, err)
+		},
 		Protect: s.protect, Login: func(to peer.Node) sasl.Client { return n.Security[to.Listener].Login },
 		ConnectTimeout: n.ConnectTimeout, ConnectTimeoutMax: n.ConnectTimeoutMax,
 		// One batch, of a topic or of the metadata log, may exceed the bound of a fetch.
-		MaxResponseBytes: cfg.Broker.Replication.FetchResponseMaxBytes + max(n.MaxRequestBytes, 2*metadata.MaxBatchBytes),
+		MaxResponseBytes: b.Replication.FetchResponseMaxBytes + max(n.MaxRequestBytes, 2*metadata.MaxBatchBytes),
 	})
 }
 
@@ -76,7 +96,7 @@ func (b *Node) sendToController(to quorum.Member, m quorum.Message) {
 		}
 		b.control.quorum.SetLimit(to.ID, int(answer.MaxRequestBytes))
 		b.refusedBy(to, protocol.ErrorCode(answer.ErrorCode))
-		if len(answer.Messages) > 0 {
+		if answer.ErrorCode == 0 && len(answer.Messages) > 0 { // an earlier release echoes what it refuses
 			b.control.quorum.Receive(quorum.Message{From: to.ID, Holds: answer.Holds, Raft: answer.Messages}, nil)
 		}
 	})

@@ -99,7 +99,7 @@ func (s *security) protect(ctx context.Context, conn net.Conn, to peer.Node) (ne
 	secured := tls.Client(conn, s.stores[to.Listener].Client(to.Host))
 	if err := secured.HandshakeContext(ctx); err != nil {
 		if _, other := errors.AsType[tls.RecordHeaderError](err); other || errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%w: the listener may have another protocol in listener.security.protocol.map of that node than of this one", err)
+			err = fmt.Errorf("%w: %w", err, peer.ErrSecurityProtocol)
 		}
 		return nil, fmt.Errorf("TLS handshake for listener %s: %w", to.Listener, err)
 	}

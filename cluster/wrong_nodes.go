@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/peer"
 	"kserver/cluster/quorum"
 	"kserver/protocol"
 )
@@ -19,6 +20,8 @@ type wrongNodes struct {
 	// refused is why others did not take the last message of this controller.
 	refused map[int32]protocol.ErrorCode
 	called  time.Time // when the log last spoke of a call from another cluster
+	// otherCluster is when this broker first reached a controller of another cluster.
+	otherCluster time.Time
 	// listenerless are the brokers without the listener that this one calls others by.
 	listenerless map[int32]bool
 	incarnation  metadata.UUID // of this start
@@ -49,6 +52,7 @@ func (b *Node) refusedBy(to quorum.Member, code protocol.ErrorCode) {
 	case code == protocol.InconsistentClusterID:
 		b.logger.Error("another controller is of another cluster: its log.dirs have the data of one, or this node names the wrong address",
 			"node", to.ID, "host", to.Host, "port", to.Port, "cluster", b.logs.ClusterID())
+	case code == protocol.ClusterAuthorizationFailed: // logMistakes names the principal
 	default:
 		b.logger.Warn("another controller does not take messages of this one", "node", to.ID, "err", code)
 	}
@@ -79,6 +83,26 @@ func (b *Node) calledFromElsewhere(m *protocol.RaftMessagesRequest) {
 	if due {
 		b.logger.Error("nodes of another cluster take this one for theirs: if it is, stop it, and start it with log.dirs that are empty",
 			"node", m.From, "their_cluster", m.ClusterID, "this_cluster", b.logs.ClusterID())
+	}
+}
+
+// otherClusterGrace is how long a starting broker puts controllers of another cluster down to DNS that lags.
+const otherClusterGrace = 10 * time.Second
+
+// reachedOtherCluster ends the start of a broker that keeps finding another cluster than its own.
+func (b *Node) reachedOtherCluster(to peer.Node, clusterID string) {
+	if b.cfg.Broker.Roles.Controller || b.control.member.Load() != nil || b.control.observer.Status().Known {
+		return
+	}
+	now := b.env.Clock.Now()
+	b.wrong.mu.Lock()
+	if b.wrong.otherCluster.IsZero() {
+		b.wrong.otherCluster = now
+	}
+	lasted := now.Sub(b.wrong.otherCluster)
+	b.wrong.mu.Unlock()
+	if lasted >= min(otherClusterGrace, b.cfg.Broker.Session.RegistrationTimeout/2) {
+		b.fail(fmt.Errorf("controller at %s: %w", to.Addr(), b.checkClusterID(clusterID)))
 	}
 }
 
@@ -157,6 +181,16 @@ func (b *Node) withoutListener(id int32) {
 	}
 }
 
+// checkListenersOf warns of a listener that only another broker has: it may call this one by that name.
+func (b *Node) checkListenersOf(other *metadata.Broker) {
+	for _, e := range other.Endpoints {
+		if _, ok := b.env.Endpoints[e.Name]; !ok && other.ID != b.cfg.Broker.NodeID {
+			b.logger.Warn("another broker has a listener that this one lacks", "broker", other.ID, "listener", e.Name,
+				"fix", "if it is inter.broker.listener.name there, add it to listeners and advertised.listeners here")
+		}
+	}
+}
+
 // ownAddressTimeout bounds the look whether a broker is reached where it says that it is.
 const ownAddressTimeout = 10 * time.Second
 
@@ -168,21 +202,21 @@ func (b *Broker) checkAddresses() {
 	}
 	for _, other := range b.image().Brokers() {
 		b.brokerNode(other.ID)
+		b.checkListenersOf(other)
 	}
 	self, ok := b.brokerNode(b.cfg.Broker.NodeID)
 	if !ok || !b.joins() {
 		return
 	}
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 5, "kserver", "unknown"
-	req.ClusterID, req.NodeID = &b.image().ClusterID, self.ID
-	b.peers.Send(self, probeClass, req, ownAddressTimeout, func(resp kmsg.Response, err error) {
+	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", "unknown"
+	b.peers.Send(self, probeClass, req, ownAddressTimeout, func(_ kmsg.Response, err error) {
 		switch {
+		case isError[*peer.WrongNodeError](err):
+			b.logger.Error("another broker answers at the advertised address of this one: correct advertised.listeners", "address", self.Addr())
 		case err != nil:
 			b.logger.Error("this broker does not reach itself at its advertised address, and others may not either: correct advertised.listeners",
 				"address", self.Addr(), "err", err)
-		case protocol.ErrorCode(resp.(*kmsg.ApiVersionsResponse).ErrorCode) == protocol.RebootstrapRequired:
-			b.logger.Error("another broker answers at the advertised address of this one: correct advertised.listeners", "address", self.Addr())
 		}
 	})
 }

@@ -61,6 +61,9 @@ type Config struct {
 	// HandshakeTimeout is how long a TLS handshake may take. Default 10 seconds.
 	HandshakeTimeout time.Duration
 
+	// HandshakeAdvice is what the log suggests for a failed handshake, by the causes of Server.HandshakeFailures.
+	HandshakeAdvice map[string]string
+
 	// MaxHandshakes is the most TLS handshakes at a time. Then listeners with TLS
 	// accept nothing, and a client that was waited for for a second is closed to make
 	// room. Default 1024.

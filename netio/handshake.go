@@ -243,7 +243,14 @@ func handshakeFailure(err error) int {
 func (s *Server) handshakeFailed(ln *listener, a arrival, err error) {
 	cause := handshakeFailure(err)
 	s.handshakes.failed[cause].Add(1)
-	s.warnTLS.log(s.cfg.Logger, time.Now(), handshakeFailures[cause].message, "listener", ln.name, "remote", a.remote, "err", err)
+	attrs := []any{"listener", ln.name, "remote", a.remote, "err", err}
+	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(refused.UnverifiedCertificates) > 0 {
+		attrs = append(attrs, "certificate", refused.UnverifiedCertificates[0].Subject.String())
+	}
+	if advice := s.cfg.HandshakeAdvice[handshakeFailures[cause].name]; advice != "" {
+		attrs = append(attrs, "fix", advice)
+	}
+	s.warnTLS[cause].log(s.cfg.Logger, time.Now(), handshakeFailures[cause].message, attrs...)
 }
 
 // HandshakeFailures counts the TLS handshakes that failed, by cause. Any goroutine may call it.

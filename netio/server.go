@@ -24,7 +24,7 @@ type Server struct {
 	budget  inputBudget
 	nextID  atomic.Uint64
 	warn    throttle
-	warnTLS throttle // failed handshakes
+	warnTLS [len(handshakeFailures)]throttle // failed handshakes, by cause
 
 	handshakes handshakes
 	kernelTLS  func() error // nil: the kernel can encrypt

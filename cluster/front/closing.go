@@ -3,6 +3,7 @@ package front
 import (
 	"errors"
 	"runtime/debug"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -87,6 +88,10 @@ func (f *connHandler) closed(c *netio.Conn, k *conn, err error) {
 		f.logger.Debug("connection closed", "peer", c.RemoteAddr(), "err", err)
 		return
 	}
+	if k.client.IsNode && errors.Is(err, login.ErrRefused) {
+		f.logNodeLogin(k, err)
+		return
+	}
 	if n, ok := f.limit.Allow(time.Now()); ok {
 		attrs := []any{"peer", c.RemoteAddr(), "reason", closeReasons[reason].name, "err", err}
 		if k.header.Key != noRequest {
@@ -96,6 +101,27 @@ func (f *connHandler) closed(c *netio.Conn, k *conn, err error) {
 		}
 		f.logger.Warn("connection closed", append(attrs, "dropped_lines", n)...)
 	}
+}
+
+// nodeLogin is the subject of a log line about a failed login of another node.
+type nodeLogin struct {
+	host, listener string
+	node           int32
+}
+
+// logNodeLogin logs the failed login of another node, which tries again several times a second.
+func (f *connHandler) logNodeLogin(k *conn, err error) {
+	c := &k.client
+	if !f.nodeLogins.Allow(nodeLogin{c.Host, c.Listener, c.NodeID}, time.Now()) {
+		return
+	}
+	fix := "add the mechanism to sasl.enabled.mechanisms here, or change sasl.mechanism.inter.broker.protocol or " +
+		"sasl.mechanism.controller.protocol there"
+	if mechanism := c.Login.Mechanism(); mechanism != "" {
+		fix = "correct the credentials in listener.name." + strings.ToLower(c.Listener+"."+mechanism) + ".sasl.jaas.config there, or the user here"
+	}
+	f.logger.Warn("login of another node failed", "peer", c.Addr, "listener", c.Listener, "node", c.NodeID, "reason", "failed_login",
+		"err", err, "fix", fix)
 }
 
 // recover turns a handler's panic, which is a bug of ours, into the end of one

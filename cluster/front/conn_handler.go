@@ -12,6 +12,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/handlers"
+	"kserver/internal/loglimit"
 	"kserver/netio"
 	"kserver/protocol"
 )
@@ -26,6 +27,8 @@ type connHandler struct {
 	limit   logLimit
 	closes  closeCounts
 	watch   *watch
+	// nodeLogins limits the lines about failed logins of other nodes.
+	nodeLogins loglimit.Limiter[nodeLogin]
 	// throttled counts requests that wait for the end of a pause.
 	throttled atomic.Int64
 

@@ -69,7 +69,7 @@ func New(cfg Config) (*Front, error) {
 		InputBudgetBytes: n.RequestMemoryBytes, MaxPendingRequests: n.MaxPending, MaxQueuedOutputBytes: n.MaxQueuedOutput,
 		FrameTimeout: n.RequestTimeout, FrameBytesPerSecond: n.RequestMinRate,
 		SendBufferBytes: n.SendBufferBytes, ReceiveBufferBytes: n.ReceiveBufferBytes, ListenBacklog: n.ListenBacklog,
-		NoSendfile: !n.Sendfile, Logger: cfg.Logger,
+		NoSendfile: !n.Sendfile, HandshakeAdvice: handshakeAdvice, Logger: cfg.Logger,
 	}, f.handler)
 	return f, err
 }

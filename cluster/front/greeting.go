@@ -11,15 +11,27 @@ import (
 // greetings are the first bytes of other protocols that clients speak to a listener by mistake. The broker reads them
 // as the length of a frame.
 var greetings = []struct{ begin, hint string }{
-	{"\x16\x03", "the client speaks TLS, and this listener is PLAINTEXT: set security.protocol=PLAINTEXT in the client"},
+	{"\x16\x03", "the client speaks TLS, and this listener is PLAINTEXT: set security.protocol=PLAINTEXT in the client; " +
+		sameProtocol},
 	{"GET ", speaksHTTP}, {"HEAD", speaksHTTP}, {"POST", speaksHTTP}, {"PUT ", speaksHTTP}, {"OPTI", speaksHTTP}, {"PRI ", speaksHTTP},
 	{"PROX", speaksProxy}, {"\r\n\r\n", speaksProxy},
 }
 
 const (
-	speaksHTTP  = "the client speaks HTTP, and this listener is for Kafka clients: metrics.listeners serves HTTP"
-	speaksProxy = "a proxy in front of the broker sends the PROXY protocol: switch that off in the proxy"
+	sameProtocol = "if the client is another node, give the listener the same protocol in listener.security.protocol.map of all nodes"
+	speaksHTTP   = "the client speaks HTTP, and this listener is for Kafka clients: metrics.listeners serves HTTP"
+	speaksProxy  = "a proxy in front of the broker sends the PROXY protocol: switch that off in the proxy"
 )
+
+// handshakeAdvice names the settings behind a failed TLS handshake, by its cause.
+var handshakeAdvice = map[string]string{
+	"plaintext": sameProtocol,
+	"refused_by_client": "the certificate in ssl.keystore.location must name the host that the client connects to, " +
+		"and come from a CA in the client's ssl.truststore.location",
+	"client_certificate": "the client needs a certificate in its ssl.keystore.location from a CA in ssl.truststore.location here; " +
+		"ssl.client.auth asks for it",
+	"negotiation": "ssl.enabled.protocols and ssl.cipher.suites must overlap with those of the client",
+}
 
 // greetingHint says what to do about a connection that ended with err because its first bytes are a greeting of
 // another protocol. It is empty for other ends.

@@ -1,6 +1,11 @@
 package handlers
 
-import "kserver/protocol"
+import (
+	"fmt"
+
+	"kserver/cluster/quorum"
+	"kserver/protocol"
+)
 
 // RaftMessages (key 127), version 0. Kafka has no such request.
 //
@@ -11,7 +16,17 @@ func handle127RaftMessages(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
+	if to, ok := quorum.Addressee(req.Messages); ok && to != b.NodeID {
+		// Earlier releases do not check whom they have reached. A closed connection makes them resolve the name again.
+		r.Close(fmt.Errorf("node %d sends messages of the quorum for node %d to this one", req.From, to))
+		return
+	}
 	r.Client.broker.Store(req.From + 1)
 	r.Async()
-	b.Control.Receive(&req, func(resp *protocol.RaftMessagesResponse) { r.Reply(resp) })
+	b.Control.Receive(&req, func(resp *protocol.RaftMessagesResponse) {
+		if resp.ErrorCode != 0 {
+			r.Client.broker.Store(0) // the end of this connection says nothing about our node with that id
+		}
+		r.Reply(resp)
+	})
 }

@@ -15,6 +15,7 @@ import (
 // UNSUPPORTED_VERSION and this API's own range, its body unread; the client asks
 // again (KIP-511). v3 flexible, client software, features (KIP-584) · v4 shows
 // features whose minimum is 0 · v5 expected cluster and node (KIP-1242).
+// Another kserver node gets a protocol.NodeIdentity in return for its own.
 func handle18APIVersions(b *Broker, r *Request) {
 	resp := protocol.ApiVersionsResponse(r.Version, b.advertised(r.Client.From), b.features())
 	if protocol.ErrorCode(resp.ErrorCode) == protocol.UnsupportedVersion {
@@ -32,5 +33,6 @@ func handle18APIVersions(b *Broker, r *Request) {
 	}
 	r.Client.SoftwareName = strings.Clone(req.ClientSoftwareName)
 	r.Client.SoftwareVersion = strings.Clone(req.ClientSoftwareVersion)
+	b.introduce(r, &req, resp)
 	r.Reply(resp)
 }

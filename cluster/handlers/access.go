@@ -101,6 +101,7 @@ func (r *Request) may(op acl.Operation, kind acl.Resource, name string) bool {
 		return true
 	}
 	r.auditRefusal(op, kind, name)
+	r.logRefusedNode(op)
 	return false
 }
 

@@ -21,6 +21,7 @@ import (
 	"kserver/cluster/share/state"
 	"kserver/cluster/telemetry"
 	"kserver/cluster/txn"
+	"kserver/internal/loglimit"
 	"kserver/protocol"
 	"kserver/security/acl"
 	"kserver/security/audit"
@@ -93,6 +94,8 @@ type Broker struct {
 	Stopping atomic.Bool
 	// FetchMaxBytes bounds a fetch answer (fetch.max.bytes).
 	FetchMaxBytes int
+
+	mistakes loglimit.Limiter[nodeMistake]
 }
 
 // Endpoint is where clients reach a broker.

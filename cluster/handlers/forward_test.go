@@ -84,7 +84,10 @@ func (c *fakeControl) ChangeControllers(change quorum.Change, done func(refused,
 func (*fakeControl) MetadataState(string) *protocol.MetadataState { return nil }
 
 func (c *fakeControl) Receive(req *protocol.RaftMessagesRequest, done func(*protocol.RaftMessagesResponse)) {
-	c.received = req
+	if c.received = req; req.ClusterID == "" {
+		done(&protocol.RaftMessagesResponse{})
+		return
+	}
 	done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.InconsistentClusterID)})
 }
 
@@ -210,6 +213,8 @@ func TestBetweenNodes(t *testing.T) {
 	if got := run(t, b, from, messages).(*protocol.RaftMessagesResponse); got.ErrorCode != int16(protocol.InconsistentClusterID) {
 		t.Errorf("%+v", got)
 	}
+	from.Disconnected(b, false) // node 3 of another cluster says nothing about ours
+	run(t, b, from, &protocol.RaftMessagesRequest{From: 3, Messages: messages.Messages})
 	if from.Disconnected(b, false); !slices.Equal(control.gone, []int32{4, 3}) {
 		t.Errorf("told that nodes %v are gone", control.gone)
 	}

@@ -69,6 +69,9 @@ type Client struct {
 	// ApiVersions v3+ (KIP-511); empty until then.
 	SoftwareName    string
 	SoftwareVersion string
+	// IsNode says that the client has introduced itself as the kserver node NodeID. That is only for the log.
+	IsNode bool
+	NodeID int32
 	// Telemetry says that telemetry has to know when the connection ends.
 	Telemetry atomic.Bool
 	// Shares says that share groups have to know, too.

@@ -11,6 +11,7 @@ import (
 
 // Node is where another broker or controller is reached.
 type Node struct {
+	// ID is negative where any node of the cluster will do.
 	ID   int32
 	Host string
 	Port int32

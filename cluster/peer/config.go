@@ -16,9 +16,19 @@ type Config struct {
 	// SoftwareVersion is this release, as ApiVersions shows it to the other node; default
 	// "unknown".
 	SoftwareVersion string
-	// Logger gets a line when a node cannot be reached, and when it is reached again; default
-	// discards.
+	// NodeID is this node's id. ClusterID returns its cluster id, "" while that is unknown; default "".
+	NodeID    int32
+	ClusterID func() string
+	// CarriesClusterID reports whether all requests of a class name their cluster. They are then sent to
+	// the wanted node id of another cluster, too, so that both ends learn of the mistake; default none.
+	CarriesClusterID func(class string) bool
+
+	// Logger gets a line when a node is reached again, and when it cannot be reached unless Failed has
+	// handled that; default discards.
 	Logger *slog.Logger
+	// Failed is told, if it is not nil, of each failed attempt to connect and of each request that is
+	// not authorized. It reports whether it has handled the error, and must not block.
+	Failed func(to Node, err error) bool
 
 	// Disconnected is told, if it is not nil, when a connection of this class has closed without a word
 	// from this side: the node may be gone. It must not block.
@@ -53,6 +63,15 @@ func (c *Config) ensureDefaults() {
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.ClusterID == nil {
+		c.ClusterID = func() string { return "" }
+	}
+	if c.CarriesClusterID == nil {
+		c.CarriesClusterID = func(string) bool { return false }
+	}
+	if c.Failed == nil {
+		c.Failed = func(Node, error) bool { return false }
 	}
 	if c.Login == nil {
 		c.Login = func(Node) sasl.Client { return nil }

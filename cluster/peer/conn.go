@@ -49,10 +49,7 @@ func (l *link) connect(timeout time.Duration) (net.Conn, versions, error) {
 	conn, err := l.p.cfg.Protect(ctx, bare, l.to)
 	var known versions
 	if err == nil {
-		known, err = l.askVersions(conn)
-	}
-	if err == nil {
-		err = l.loginFirst(ctx, conn, known)
+		known, err = l.greet(ctx, conn)
 	}
 	if !stop() {
 		err = fmt.Errorf("no answer to ApiVersions in %v: %w", timeout, ctx.Err())
@@ -64,23 +61,15 @@ func (l *link) connect(timeout time.Duration) (net.Conn, versions, error) {
 	return conn, known, nil
 }
 
-func (l *link) askVersions(conn net.Conn) (versions, error) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version = apiVersionsVersion
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "kserver", l.p.cfg.SoftwareVersion
-	if _, err := conn.Write(l.p.formatter.AppendRequest(nil, req, 0)); err != nil {
-		return nil, err
-	}
-	frame, err := readFrame(conn, l.p.cfg.MaxResponseBytes)
-	if errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w after the first request: %s", err, otherProtocol)
-	}
+// greet exchanges versions, checks who the other end is, and logs in.
+func (l *link) greet(ctx context.Context, conn net.Conn) (versions, error) {
+	ask := l.askDirectly(conn)
+	l.client, l.renewal, l.inquireAgain = l.p.cfg.Login(l.to), time.Time{}, false
+	req := l.versionsRequest(apiVersionsVersion)
+	protocol.NodeIdentity{NodeID: l.p.cfg.NodeID, ClusterID: l.p.cfg.ClusterID(), SASL: l.client != nil}.AddTo(&req.UnknownTags)
+	answer, err := ask(req)
 	if err != nil {
-		return nil, err
-	}
-	answer, err := parse(frame, req, 0)
-	if err != nil {
-		return nil, err
+		return nil, closedForProtocol(err)
 	}
 	resp := answer.(*kmsg.ApiVersionsResponse)
 	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None {
@@ -90,14 +79,85 @@ func (l *link) askVersions(conn net.Conn) (versions, error) {
 	for _, k := range resp.ApiKeys {
 		known[k.ApiKey] = protocol.VersionRange{Key: k.ApiKey, Min: k.MinVersion, Max: k.MaxVersion}
 	}
-	return known, nil
+	other, introduced := protocol.NodeIdentityIn(&resp.UnknownTags)
+	if introduced {
+		if err := l.checkIdentity(other); err != nil {
+			return nil, err
+		}
+		if other.SASL != (l.client != nil) {
+			return nil, fmt.Errorf("only one of the two nodes uses SASL: %w", ErrSecurityProtocol)
+		}
+	}
+	if l.client != nil {
+		err = l.login(ctx, known, ask)
+	}
+	if err == nil && !introduced {
+		err = closedForProtocol(l.inquire(known, ask))
+	}
+	return known, err
+}
+
+// closedForProtocol adds the likely cause to the error of a connection that closed at its first requests.
+func closedForProtocol(err error) error {
+	if errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w after the first request: %w", err, ErrSecurityProtocol)
+	}
+	return err
+}
+
+func (l *link) versionsRequest(version int16) *kmsg.ApiVersionsRequest {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, "kserver", l.p.cfg.SoftwareVersion
+	return req
+}
+
+// askDirectly asks on a connection that has no reader yet.
+func (l *link) askDirectly(conn net.Conn) asker {
+	correlation := int32(-1)
+	return func(req kmsg.Request) (kmsg.Response, error) {
+		correlation++
+		if _, err := conn.Write(l.p.formatter.AppendRequest(nil, req, correlation)); err != nil {
+			return nil, err
+		}
+		frame, err := readFrame(conn, l.p.cfg.MaxResponseBytes)
+		if err != nil {
+			return nil, err
+		}
+		return parse(frame, req, correlation)
+	}
+}
+
+// askBetween asks between the requests of a connection. Only the goroutine that writes may use it.
+func (l *link) askBetween(conn net.Conn, correlation *int32, lost <-chan struct{}) asker {
+	return func(req kmsg.Request) (kmsg.Response, error) {
+		type result struct {
+			resp kmsg.Response
+			err  error
+		}
+		answer := make(chan result, 1)
+		c := &call{req: req, own: true, correlation: *correlation, done: func(resp kmsg.Response, err error) { answer <- result{resp, err} }}
+		*correlation++
+		l.p.mu.Lock()
+		c.timer = time.AfterFunc(l.p.cfg.ConnectTimeoutMax, func() { l.expire(c) })
+		l.inFlight = append(l.inFlight, c)
+		l.p.mu.Unlock()
+		if _, err := conn.Write(l.p.formatter.AppendRequest(nil, req, c.correlation)); err != nil {
+			return nil, err
+		}
+		select {
+		case r := <-answer:
+			return r.resp, r.err
+		case <-lost:
+			return nil, ErrDisconnected
+		}
+	}
 }
 
 // readBufferBytes is how much is read ahead; the rest of a long answer goes straight to its place.
 const readBufferBytes = 16 << 10
 
-// read hands answers to their calls until the connection is lost; it reports whether there were
-// any.
+// read hands answers to their calls until the connection is lost; it reports whether the wanted
+// node sent any.
 func (l *link) read(conn net.Conn) (answered bool, err error) {
 	r := bufio.NewReaderSize(conn, readBufferBytes)
 	for ; ; answered = true {
@@ -113,6 +173,15 @@ func (l *link) read(conn net.Conn) (answered bool, err error) {
 		if err != nil {
 			return answered, err
 		}
+		code := firstError(resp)
+		if !c.own && (code == protocol.ClusterAuthorizationFailed || code == protocol.TopicAuthorizationFailed) {
+			l.p.cfg.Failed(l.to, fmt.Errorf("%w: the answer to %s is %s", ErrNotAuthorized, protocol.APIName(c.req.Key()), code))
+		}
+		if code == protocol.InconsistentClusterID {
+			l.setConn(nil) // dropped by this side, which says nothing about the wanted node
+			l.finish(c, resp, nil)
+			return false, &WrongNodeError{NodeID: -1}
+		}
 		l.finish(c, resp, nil)
 	}
 }
@@ -127,8 +196,6 @@ func (l *link) next() *call {
 	return l.inFlight[0]
 }
 
-const otherProtocol = "the listener may have another protocol in listener.security.protocol.map of that node than of this one"
-
 // The first bytes of what a listener with TLS answers to a client without.
 const tlsAlert, tlsMajor = 0x15, 0x03
 
@@ -139,7 +206,7 @@ func readFrame(r io.Reader, most int) ([]byte, error) {
 		return nil, err
 	}
 	if length[0] == tlsAlert && length[1] == tlsMajor {
-		return nil, errors.New("the answer is one of TLS: " + otherProtocol)
+		return nil, fmt.Errorf("the answer is one of TLS: %w", ErrSecurityProtocol)
 	}
 	n := binary.BigEndian.Uint32(length[:])
 	if int64(n) > int64(most) {

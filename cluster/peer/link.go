@@ -22,6 +22,8 @@ type link struct {
 	// Of the goroutine that connects and writes: how it logged in, nil without, and when it has to again.
 	client  sasl.Client
 	renewal time.Time
+	// inquireAgain says that the other end is to be checked again once this node knows its cluster id.
+	inquireAgain bool
 
 	// Guarded by pool.mu.
 	queue    []*call  // not written
@@ -37,8 +39,7 @@ func (l *link) run() {
 		if l.p.closing.Err() != nil {
 			continue // needed fails the calls
 		}
-		l.p.reached(l.to, err)
-		if err != nil {
+		if err = l.p.reached(l.to, err); err != nil {
 			l.fail(fmt.Errorf("%w: node %d at %s: %w", ErrUnreachable, l.to.ID, l.to.Addr(), err))
 		} else if l.serve(conn, versions) {
 			timeout, backoff = l.p.cfg.ConnectTimeout, l.p.cfg.Backoff
@@ -101,10 +102,18 @@ const keptBufferBytes = 64 << 10
 // write sends what is queued until the connection is lost.
 func (l *link) write(conn net.Conn, versions versions, lost <-chan struct{}) {
 	var buf []byte
-	for correlation := int32(1); ; {
+	correlation := int32(1)
+	ask := l.askBetween(conn, &correlation, lost)
+	for {
 		if !l.renewal.IsZero() && !time.Now().Before(l.renewal) {
-			if err := l.loginAgain(conn, versions, &correlation, lost); err != nil {
+			if err := l.login(l.p.closing, versions, ask); err != nil {
 				l.p.cfg.Logger.Warn("cannot renew the login at a node", "node", l.to.ID, "address", l.to.Addr(), "err", err)
+				return
+			}
+		}
+		if l.inquireAgain && l.p.cfg.ClusterID() != "" {
+			if err := l.inquire(versions, ask); err != nil {
+				l.setConn(nil) // the next attempt to connect reports a wrong node
 				return
 			}
 		}

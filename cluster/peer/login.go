@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +20,7 @@ const maxLifetimeMillis = 365 * 24 * 60 * 60 * 1000
 
 // login logs in at the other node, and says how long the session lasts: 0 is without end. ask sends a request and returns
 // the answer.
-func login(ctx context.Context, client sasl.Client, address string, known versions, ask func(kmsg.Request) (kmsg.Response, error)) (lifetime time.Duration, err error) {
+func login(ctx context.Context, client sasl.Client, address string, known versions, ask asker) (lifetime time.Duration, err error) {
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
 	handshake.Version, handshake.Mechanism = 1, client.Name()
 	answer, err := ask(handshake)
@@ -30,7 +29,12 @@ func login(ctx context.Context, client sasl.Client, address string, known versio
 	}
 	chosen := answer.(*kmsg.SASLHandshakeResponse)
 	if code := protocol.ErrorCode(chosen.ErrorCode); code != protocol.None {
-		return 0, fmt.Errorf("%w: the answer to mechanism %s is %s; the node has %q", ErrLogin, client.Name(), code, chosen.SupportedMechanisms)
+		cause := ErrMechanism
+		if code == protocol.IllegalSASLState { // a listener without SASL
+			cause = ErrSecurityProtocol
+		}
+		return 0, fmt.Errorf("%w: %w: the answer to mechanism %s is %s; the node has %q",
+			ErrLogin, cause, client.Name(), code, chosen.SupportedMechanisms)
 	}
 	session, message, err := client.Authenticate(ctx, address)
 	for done := false; err == nil; {
@@ -61,59 +65,11 @@ func login(ctx context.Context, client sasl.Client, address string, known versio
 	return 0, fmt.Errorf("%w: %s: %w", ErrLogin, client.Name(), err)
 }
 
-// loginFirst logs in at a new connection, if the node asks for it.
-func (l *link) loginFirst(ctx context.Context, conn net.Conn, known versions) error {
-	if l.client = l.p.cfg.Login(l.to); l.client == nil {
-		l.renewal = time.Time{}
-		return nil
-	}
-	correlation := int32(0)
-	lifetime, err := login(ctx, l.client, l.to.Addr(), known, func(req kmsg.Request) (kmsg.Response, error) {
-		correlation++
-		if _, err := conn.Write(l.p.formatter.AppendRequest(nil, req, correlation)); err != nil {
-			return nil, err
-		}
-		frame, err := readFrame(conn, l.p.cfg.MaxResponseBytes)
-		if err != nil {
-			return nil, err
-		}
-		return parse(frame, req, correlation)
-	})
-	l.renewAfter(lifetime)
-	return err
-}
-
-// renewAfter has the session renewed before most of its life is over (KIP-368).
-func (l *link) renewAfter(lifetime time.Duration) {
+// login logs in, and schedules the renewal of the session before most of its life is over (KIP-368).
+func (l *link) login(ctx context.Context, known versions, ask asker) error {
+	lifetime, err := login(ctx, l.client, l.to.Addr(), known, ask)
 	if l.renewal = (time.Time{}); lifetime > 0 {
 		l.renewal = time.Now().Add(lifetime * 8 / 10)
 	}
-}
-
-// loginAgain renews the session of a connection between its requests.
-func (l *link) loginAgain(conn net.Conn, known versions, correlation *int32, lost <-chan struct{}) error {
-	lifetime, err := login(l.p.closing, l.client, l.to.Addr(), known, func(req kmsg.Request) (kmsg.Response, error) {
-		type result struct {
-			resp kmsg.Response
-			err  error
-		}
-		answer := make(chan result, 1)
-		c := &call{req: req, correlation: *correlation, done: func(resp kmsg.Response, err error) { answer <- result{resp, err} }}
-		*correlation++
-		l.p.mu.Lock()
-		c.timer = time.AfterFunc(l.p.cfg.ConnectTimeoutMax, func() { l.expire(c) })
-		l.inFlight = append(l.inFlight, c)
-		l.p.mu.Unlock()
-		if _, err := conn.Write(l.p.formatter.AppendRequest(nil, req, c.correlation)); err != nil {
-			return nil, err
-		}
-		select {
-		case r := <-answer:
-			return r.resp, r.err
-		case <-lost:
-			return nil, ErrDisconnected
-		}
-	})
-	l.renewAfter(lifetime)
 	return err
 }

@@ -2,8 +2,10 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +23,13 @@ type pool struct {
 	closed bool
 	links  map[linkKey]*link // each has a goroutine in run
 	// unreachable are the nodes whose last attempt to connect failed.
-	unreachable map[Node]bool
+	unreachable map[Node]outage
+}
+
+// outage is what has happened since a node was last reached.
+type outage struct {
+	logged      bool
+	misdirected bool // another node has answered at its address
 }
 
 type linkKey struct {
@@ -34,7 +42,7 @@ func New(cfg Config) Client {
 	cfg.ensureDefaults()
 	p := &pool{
 		cfg: cfg, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID)),
-		links: map[linkKey]*link{}, unreachable: map[Node]bool{},
+		links: map[linkKey]*link{}, unreachable: map[Node]outage{},
 	}
 	p.closing, p.close = context.WithCancel(context.Background())
 	return p
@@ -46,6 +54,7 @@ type call struct {
 	done        func(kmsg.Response, error)
 	timer       *time.Timer
 	correlation int32
+	own         bool // the link asks, not a caller
 }
 
 // Send implements Client.
@@ -85,22 +94,29 @@ func (p *pool) Close() {
 	p.running.Wait()
 }
 
-// reached notes whether a node could be connected to, and logs when that changes.
-func (p *pool) reached(to Node, err error) {
+// reached notes the result of an attempt to connect, logs a change, and returns the error for the callers.
+func (p *pool) reached(to Node, err error) error {
+	_, wrong := errors.AsType[*WrongNodeError](err)
+	handled := err != nil && p.cfg.Failed(to, err)
 	p.mu.Lock()
-	was := p.unreachable[to]
+	before, failed := p.unreachable[to]
 	if err != nil {
-		p.unreachable[to] = true
+		p.unreachable[to] = outage{logged: before.logged || !handled, misdirected: before.misdirected || wrong}
 	} else {
 		delete(p.unreachable, to)
 	}
 	p.mu.Unlock()
 	switch {
-	case err != nil && !was:
+	case err != nil && !handled && !before.logged:
 		p.cfg.Logger.Warn("cannot connect to a node: trying again until it answers", "node", to.ID, "address", to.Addr(), "err", err)
-	case err == nil && was:
+	case err == nil && failed:
 		p.cfg.Logger.Info("connected to the node again", "node", to.ID, "address", to.Addr())
 	}
+	if before.misdirected && errors.Is(err, syscall.ECONNREFUSED) {
+		// Callers take a closed port as proof that the node is gone, so the cause is not wrapped.
+		return errors.New(err.Error() + ", where another node answered before")
+	}
+	return err
 }
 
 // end tells the outcome. The call must have been taken from its link.

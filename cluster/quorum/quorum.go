@@ -323,8 +323,12 @@ func (q *Quorum) receive(m Message) {
 			continue
 		}
 		var r pb.Message
-		if err := proto.Unmarshal(b, &r); err != nil || r.GetFrom() != raftID(m.From) {
+		if err := proto.Unmarshal(b, &r); err != nil {
 			q.cfg.Logger.Warn("message between controllers cannot be read", "from", m.From, "err", err)
+			return
+		}
+		if r.GetFrom() != raftID(m.From) {
+			q.cfg.Logger.Warn("another controller answers at the address of a controller", "node", m.From, "answered", nodeID(r.GetFrom()))
 			return
 		}
 		q.step(&r)

@@ -69,12 +69,12 @@ func (m *machine) start() {
 		Endpoints:  map[string]handlers.Endpoint{clientListener: {Host: m.host(), Port: clientPort}},
 		Controller: handlers.Endpoint{Host: m.host(), Port: controllerPort},
 		Do:         func(_ int64, f func()) { r.AfterFunc(w.upTo(time.Millisecond), f) },
-		Peers: func(disconnected func(peer.Node, string)) peer.Client {
+		Peers: func(hooks cluster.PeerHooks) peer.Client {
 			return peers{w.net.Add(m.id, peertest.Machine{
 				Accept: r.accept,
 				Disconnected: func(to peer.Node, class string) {
 					if to.Host != "" { // see peers.Send
-						r.run(func() { disconnected(to, class) })
+						r.run(func() { hooks.Disconnected(to, class) })
 					}
 				},
 			}), r.life}

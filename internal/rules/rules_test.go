@@ -63,6 +63,7 @@ var allowed = []rule{
 	{"internal/lag", nil},
 	{"internal/lag/remote", []string{"internal/lag", "protocol/recordbatch"}},
 	{"cmd/kserver/internal/clientlag", []string{"internal/lag/..."}},
+	{"internal/loglimit", nil},
 	{"internal/manual", nil},
 	{"security/sasl", []string{"security/certificates/..."}},
 	{"internal/planted", nil},
@@ -124,7 +125,7 @@ var allowed = []rule{
 }
 
 // open are the rooms that every other may import.
-var open = []string{"internal/clock", "internal/history", "internal/lag", "internal/placement", "internal/planted", "internal/properties", "internal/serial"}
+var open = []string{"internal/clock", "internal/history", "internal/lag", "internal/loglimit", "internal/placement", "internal/planted", "internal/properties", "internal/serial"}
 
 // clients are the rooms that may use the Kafka client library outside tests.
 var clients = []string{"cmd/kbench/...", "cmd/kserver/internal/...", "bench/..."}

@@ -52,5 +52,16 @@ func NewClient(mechanism string, j JAAS, setting func(key string) string) (Clien
 	case user == "" || password == "":
 		return nil, fmt.Errorf("there are no name and password for %s", mechanism)
 	}
-	return newClient(scram.Auth{User: user, Pass: password, IsToken: j.DelegationToken()}), nil
+	return passwordClient{newClient(scram.Auth{User: user, Pass: password, IsToken: j.DelegationToken()}), user}, nil
+}
+
+type passwordClient struct {
+	Client
+	user string
+}
+
+// User returns the name that a client of NewClient logs in with, "" if a token or a ticket has it.
+func User(c Client) string {
+	p, _ := c.(passwordClient)
+	return p.user
 }

@@ -1,0 +1,58 @@
+package handlers
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol"
+	"kserver/security/acl"
+)
+
+// nodeMistake is the subject of a log line about a node that calls this one.
+type nodeMistake struct {
+	host, principal string
+	node            int32
+}
+
+// introduce answers another node's introduction in ApiVersions with that of this one.
+func (b *Broker) introduce(r *Request, req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse) {
+	other, ok := protocol.NodeIdentityIn(&req.UnknownTags)
+	if !ok {
+		return
+	}
+	r.Client.IsNode, r.Client.NodeID = true, other.NodeID
+	own := protocol.NodeIdentity{NodeID: b.NodeID, ClusterID: b.ClusterID(), SASL: r.Client.Login != nil}
+	own.AddTo(&resp.UnknownTags)
+	if own.SASL != other.SASL && b.mistakes.Allow(nodeMistake{host: r.Client.Host, node: other.NodeID}, time.Now()) {
+		r.Logger.Warn("another node uses another security protocol for this listener", append(r.Client.logAttrs(),
+			"sasl_here", own.SASL, "sasl_there", other.SASL,
+			"fix", "give the listener the same protocol in listener.security.protocol.map of all nodes")...)
+	}
+}
+
+// logAttrs names the client in a log line.
+func (c *Client) logAttrs() []any {
+	attrs := []any{"peer", c.Addr, "listener", c.Listener, "principal", c.Principal.String()}
+	if c.IsNode {
+		attrs = append(attrs, "node", c.NodeID)
+	}
+	return attrs
+}
+
+// logRefusedNode logs a refusal if the client is another node, or asks for what only nodes need.
+func (r *Request) logRefusedNode(op acl.Operation) {
+	b, c := r.access.broker, r.Client
+	if op != acl.ClusterAction && !c.IsNode {
+		return
+	}
+	principal := c.Principal.String()
+	if !b.mistakes.Allow(nodeMistake{c.Host, principal, c.NodeID}, time.Now()) {
+		return
+	}
+	fix := "if it is a node of this cluster, add " + principal + " to super.users on all nodes, or allow it ClusterAction on the cluster"
+	if b.ACLs(r.Key) == nil {
+		fix += "; ACLs apply only once this node has caught up with the quorum"
+	}
+	r.Logger.Warn("request of another node is not authorized", append(c.logAttrs(), "request", protocol.APIName(r.Key), "fix", fix)...)
+}

@@ -1,0 +1,131 @@
+package peer
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol"
+)
+
+// A name may lead to the wrong node, as when pods swap addresses and DNS lags. So each new connection
+// is checked before it carries a request, in the best way that the other end supports:
+//
+//	kserver                      protocol.NodeIdentity in ApiVersions, before the login
+//	earlier kserver, Kafka 4.4   ApiVersions version 5 (KIP-1242)
+//	earlier Kafka                DescribeCluster and DescribeConfigs, as far as ACLs allow them
+//
+// An id that either end does not know is not compared.
+
+// WrongNodeError says that another node than the wanted one answers at an address.
+type WrongNodeError struct {
+	// NodeID is the id of the node that answers, -1 if it does not say.
+	NodeID int32
+	// OtherCluster is its cluster id, if that is known to differ from this node's.
+	OtherCluster string
+}
+
+func (e *WrongNodeError) Error() string {
+	switch {
+	case e.OtherCluster != "":
+		return fmt.Sprintf("a node of another cluster (%s) answers at this address", e.OtherCluster)
+	case e.NodeID >= 0:
+		return fmt.Sprintf("node %d answers at this address", e.NodeID)
+	}
+	return "a node with another node id or cluster id answers at this address"
+}
+
+// asker sends a request on a connection and returns the response.
+type asker func(kmsg.Request) (kmsg.Response, error)
+
+// checkIdentity compares what a node says about itself with the wanted node.
+func (l *link) checkIdentity(other protocol.NodeIdentity) error {
+	own := l.p.cfg.ClusterID()
+	otherNode := l.to.ID >= 0 && other.NodeID >= 0 && other.NodeID != l.to.ID
+	otherCluster := own != "" && other.ClusterID != "" && other.ClusterID != own
+	switch {
+	case otherCluster && (otherNode || !l.p.cfg.CarriesClusterID(l.class)):
+		return &WrongNodeError{NodeID: other.NodeID, OtherCluster: other.ClusterID}
+	case otherNode:
+		return &WrongNodeError{NodeID: other.NodeID}
+	}
+	return nil
+}
+
+// inquire checks a node that has not introduced itself. It follows the login, because Kafka allows one
+// request before that.
+func (l *link) inquire(known versions, ask asker) error {
+	own := l.p.cfg.ClusterID()
+	l.inquireAgain = own == ""
+	if l.to.ID >= 0 && known[protocol.KeyApiVersions].Max >= expectingVersion {
+		if own == "" {
+			return nil // the node id cannot be checked without the cluster id
+		}
+		// A node with a new disk has no cluster id either, and must be reached to get one.
+		for _, clusterID := range []string{own, ""} {
+			if is, err := l.isNodeOf(clusterID, ask); is || err != nil {
+				return err
+			}
+		}
+		wrong := &WrongNodeError{NodeID: -1}
+		if other, _ := describeCluster(known, ask); other != own { // only for the message
+			wrong.OtherCluster = other
+		}
+		return wrong
+	}
+	if own != "" {
+		other, err := describeCluster(known, ask)
+		if err = cmp.Or(err, l.checkIdentity(protocol.NodeIdentity{NodeID: -1, ClusterID: other})); err != nil {
+			return err
+		}
+	}
+	return l.checkByConfigs(known, ask)
+}
+
+// expectingVersion is the first version of ApiVersions that names the expected node and cluster.
+const expectingVersion = 5
+
+// isNodeOf asks whether the other end is the wanted node of a cluster.
+func (l *link) isNodeOf(clusterID string, ask asker) (bool, error) {
+	req := l.versionsRequest(expectingVersion)
+	req.ClusterID, req.NodeID = &clusterID, l.to.ID
+	resp, err := ask(req)
+	return err == nil && firstError(resp) != protocol.RebootstrapRequired, err
+}
+
+// describeCluster returns the cluster id of the other end, "" if it does not say.
+func describeCluster(known versions, ask asker) (string, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.Version = 1
+	if _, broker := known[int16(kmsg.Metadata)]; !broker {
+		req.EndpointType = 2 // controllers (KIP-919)
+	}
+	if known.choose(req) != nil {
+		return "", nil
+	}
+	resp, err := ask(req)
+	if err != nil {
+		return "", err
+	}
+	return resp.(*kmsg.DescribeClusterResponse).ClusterID, nil
+}
+
+// checkByConfigs uses that a Kafka node describes only its own settings, and calls a request for those
+// of another node invalid.
+func (l *link) checkByConfigs(known versions, ask asker) error {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Version = 4
+	req.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(l.to.ID)), ConfigNames: []string{"node.id"}},
+	}
+	if l.to.ID < 0 || known.choose(req) != nil {
+		return nil
+	}
+	resp, err := ask(req)
+	if err == nil && firstError(resp) == protocol.InvalidRequest {
+		return &WrongNodeError{NodeID: -1}
+	}
+	return err
+}

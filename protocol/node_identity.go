@@ -1,0 +1,39 @@
+package protocol
+
+import (
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// NodeIdentity is how kserver nodes introduce themselves: a tagged field of the ApiVersions request,
+// and of the response to a request that has it. Kafka ignores the field. Unlike KIP-1242 it works
+// while a node does not know its cluster id yet, and it says who has answered.
+//
+// It is sent before the login, so it reveals mistakes and proves nothing.
+type NodeIdentity struct {
+	NodeID int32
+	// ClusterID is "" until the node has joined a cluster.
+	ClusterID string
+	// SASL says that the node expects a SASL login on this connection.
+	SASL bool
+}
+
+// tagNodeIdentity is far above the tags that Kafka assigns, which count from 0.
+const tagNodeIdentity = 10_242
+
+// AddTo sets the field in the tags of a request or response.
+func (n NodeIdentity) AddTo(tags *kmsg.Tags) {
+	tags.Set(tagNodeIdentity, kbin.AppendBool(kbin.AppendCompactString(kbin.AppendInt32(nil, n.NodeID), n.ClusterID), n.SASL))
+}
+
+// NodeIdentityIn returns the field, if the tags have a valid one. The result does not refer to the tags.
+func NodeIdentityIn(tags *kmsg.Tags) (n NodeIdentity, ok bool) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == tagNodeIdentity {
+			b := kbin.Reader{Src: value}
+			n = NodeIdentity{NodeID: b.Int32(), ClusterID: b.CompactString(), SASL: b.Bool()}
+			ok = b.Ok()
+		}
+	})
+	return n, ok
+}
