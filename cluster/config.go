@@ -34,7 +34,7 @@ type Config struct {
 func (c *Config) engineConfig(warm *pagecache.Warmer) engine.Config {
 	b, s := c.Broker, &c.Broker.Storage
 	return engine.Config{
-		Dirs: s.Dirs, FS: c.FS, Logger: c.Logger, NodeID: b.NodeID, ClusterID: b.ClusterID,
+		Dirs: s.Dirs, MetadataDir: s.MetadataDir, FS: c.FS, Logger: c.Logger, NodeID: b.NodeID, ClusterID: b.ClusterID,
 		RecoveryThreads: s.RecoveryThreads, CheckpointInterval: s.RecoveryPointInterval,
 		RetentionCheckInterval: s.RetentionCheckInterval, ProducerIDExpiration: s.ProducerIDExpiration,
 		ProducerIDExpirationCheckInterval: s.ProducerIDCheckInterval, MaxOpenFiles: s.MaxOpenFiles,

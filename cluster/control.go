@@ -284,7 +284,7 @@ func (b *Node) activeController() (node peer.Node, here, ok bool) {
 
 // offlineDirs are the log directories that failed since the start.
 func (b *Node) offlineDirs() (out []metadata.UUID) {
-	for _, d := range b.logs.Dirs() {
+	for _, d := range b.logs.PartitionDirs() {
 		if d.Err != nil {
 			out = append(out, metadata.UUID(d.ID))
 		}

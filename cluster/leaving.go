@@ -43,7 +43,7 @@ func (b *Node) replaceable() bool {
 // withoutRoom reports whether clients' appends find no room on any disk here while another broker serves: that one is to
 // lead until there is room again.
 func (b *Node) withoutRoom() bool {
-	for _, d := range b.logs.Dirs() {
+	for _, d := range b.logs.PartitionDirs() {
 		if d.Err == nil && !d.Full {
 			return false
 		}

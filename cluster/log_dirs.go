@@ -2,12 +2,48 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"kserver/cluster/disks"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 )
+
+// checkMetadataDir refuses a start that would begin an empty metadata log in metadata.log.dir although the
+// node has one. It runs before the directories are opened, so a refused start changes nothing.
+func (b *Node) checkMetadataDir() error {
+	s := &b.cfg.Broker.Storage
+	if s.MetadataDir == "" {
+		return nil
+	}
+	stat := func(dir, name string) error {
+		_, err := b.cfg.fs().Stat(filepath.Join(dir, name))
+		return err
+	}
+	const log, identity = metadataTopic + "-0", "meta.properties"
+	others := s.AllDirs()[1:]
+	for _, dir := range others {
+		if stat(dir, log) == nil {
+			return fmt.Errorf("metadata.log.dir is %s, but the metadata log is in %s: set metadata.log.dir=%[2]s, or move %s there after a clean stop",
+				s.MetadataDir, dir, filepath.Join(dir, log))
+		}
+	}
+	// A separate directory gets its meta.properties first, so an interrupted first start does not look like this.
+	unused := errors.Is(stat(s.MetadataDir, identity), fs.ErrNotExist) && errors.Is(stat(s.MetadataDir, log), fs.ErrNotExist)
+	if !unused || b.joins() || slices.Contains(s.Dirs, s.MetadataDir) {
+		return nil
+	}
+	for _, dir := range others {
+		if stat(dir, identity) == nil {
+			return fmt.Errorf("metadata.log.dir %s is empty, but this node has used %s before: is its disk mounted? "+
+				"If the metadata is gone for good, a new cluster can begin in empty directories", s.MetadataDir, dir)
+		}
+	}
+	return nil
+}
 
 // metadataGone is an error when there are partitions, and no metadata log. Alone, such a node must not begin a new
 // cluster; with other controllers it gets the metadata from them.
@@ -24,7 +60,7 @@ func (b *Node) metadataGone() error {
 func holding(logs *engine.LogManager) disks.Holding {
 	h := disks.Holding{Logs: make(map[engine.TopicPartition]metadata.UUID)}
 	at := make(map[string]int)
-	for i, d := range logs.Dirs() {
+	for i, d := range logs.PartitionDirs() {
 		h.Dirs = append(h.Dirs, disks.Dir{Path: d.Path, ID: d.ID, Offline: d.Err != nil, New: d.New})
 		at[d.Path] = i
 	}

@@ -198,9 +198,12 @@ func (b *Node) closeLogs() error {
 func (b *Node) openLogs() (err error) {
 	cfg := b.cfg.engineConfig(b.env.Warm)
 	if b.cfg.Broker.Roles.Controller { // any other node keeps the controllers' log as a broker of Kafka does
-		if err := adopt.CheckStart(b.cfg.fs(), cfg.Dirs); err != nil {
+		if err := adopt.CheckStart(b.cfg.fs(), b.cfg.Broker.Storage.AllDirs()); err != nil {
 			return err
 		}
+	}
+	if err := b.checkMetadataDir(); err != nil {
+		return err
 	}
 	// One pass after another if the interval is 0, which is the default to the engine.
 	cfg.ScrubInterval = b.cfg.Broker.Scrub.Interval
@@ -228,7 +231,7 @@ func (b *Node) dirFailed(dir string, err error) {
 	log, ok := b.logs.Log(engine.TopicPartition{Topic: metadataTopic})
 	fatal := ok && log.Dir() == dir
 	online := 0
-	for _, d := range b.logs.Dirs() {
+	for _, d := range b.logs.PartitionDirs() {
 		if d.Err == nil {
 			online++
 		}

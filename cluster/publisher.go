@@ -155,7 +155,7 @@ func (p *publisher) apply(before, t *metadata.Topic, known bool) error {
 // assignDirs tells the controller where the replicas of this broker are, if it knows something else, or nothing. Of a
 // broker with one log directory it need not know, but it must not look for the replicas on a disk that was replaced.
 func (p *publisher) assignDirs(t *metadata.Topic) {
-	dirs := p.logs.Dirs()
+	dirs := p.logs.PartitionDirs()
 	ids := make(map[string]metadata.UUID, len(dirs))
 	for _, d := range dirs {
 		if d.Err == nil {

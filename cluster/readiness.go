@@ -46,7 +46,7 @@ func (r *readiness) conditions() []metrics.Condition {
 // is offline are led by other brokers.
 func (b *Node) unreadyDirs() string {
 	var offline []string
-	dirs := b.logs.Dirs()
+	dirs := b.logs.PartitionDirs()
 	for _, d := range dirs {
 		if d.Err != nil {
 			offline = append(offline, fmt.Sprintf("%s is offline: %v", d.Path, d.Err))

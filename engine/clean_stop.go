@@ -52,8 +52,8 @@ func (m *LogManager) SetBrokerEpoch(epoch int64) {
 // PreviousBrokerEpoch is that of the last registration before this start, -1 if a directory was not stopped
 // cleanly or a log was given up since.
 func (m *LogManager) PreviousBrokerEpoch() int64 {
-	epoch := m.dirs[0].previousEpoch
-	for _, d := range m.dirs {
+	epoch := m.partitionDirs()[0].previousEpoch
+	for _, d := range m.partitionDirs() {
 		if d.previousEpoch != epoch || d.unclean || len(d.givenUpLogs()) > 0 {
 			return -1
 		}

@@ -23,6 +23,9 @@ type Clock = clock.Clock
 type Config struct {
 	// Dirs are the log directories (log.dirs), each with its own lock, committer and checkpoints. Required.
 	Dirs []string
+	// MetadataDir is where CreateFirst puts its log (metadata.log.dir); default the first of Dirs. If it is not one
+	// of Dirs, it is opened like them and gets no other log.
+	MetadataDir string
 	// FS is the file system; default vfs.OS.
 	FS vfs.FS
 	// Clock is the source of time; default the system's.

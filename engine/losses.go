@@ -162,8 +162,8 @@ func (d *logDir) givenUpLogs() []TopicPartition {
 // TrackedBrokerEpoch is the epoch of the last registration for which all directories know what was
 // written without syncing, -1 if there is none. MayBeShort is complete only if that was the broker's last one.
 func (m *LogManager) TrackedBrokerEpoch() int64 {
-	epoch := m.dirs[0].losses.previous.BrokerEpoch
-	for _, d := range m.dirs {
+	epoch := m.partitionDirs()[0].losses.previous.BrokerEpoch
+	for _, d := range m.partitionDirs() {
 		if d.losses.previous.BrokerEpoch != epoch {
 			return -1
 		}
@@ -173,7 +173,7 @@ func (m *LogManager) TrackedBrokerEpoch() int64 {
 
 // CrashedUnsynced reports whether the last run crashed, and may have acknowledged records without syncing them.
 func (m *LogManager) CrashedUnsynced() bool {
-	return slices.ContainsFunc(m.dirs, func(d *logDir) bool {
+	return slices.ContainsFunc(m.partitionDirs(), func(d *logDir) bool {
 		return d.unclean && (d.losses.previous.BrokerEpoch < 0 || len(d.losses.previous.Topics) > 0)
 	})
 }

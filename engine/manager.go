@@ -20,8 +20,8 @@ import (
 type LogManager struct {
 	cfg     Config
 	logger  *slog.Logger
-	dirs    []*logDir
-	away    *logDir // of logs that Reopen does not find, see AssumeAway; nil if there is none
+	dirs    []*logDir // a separate Config.MetadataDir, then Config.Dirs
+	away    *logDir   // of logs that Reopen does not find, see AssumeAway; nil if there is none
 	pool    *handlePool
 	janitor *janitor
 	remover remover
@@ -105,8 +105,11 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 
 func (m *LogManager) openDirs() error {
 	var errs []error
-	online := 0
-	for _, path := range m.cfg.Dirs {
+	paths := m.cfg.Dirs
+	if dir := m.cfg.MetadataDir; dir != "" && !slices.Contains(paths, dir) {
+		paths = append([]string{dir}, paths...)
+	}
+	for _, path := range paths {
 		d := newLogDir(m, path)
 		m.dirs = append(m.dirs, d)
 		err := d.open()
@@ -115,11 +118,9 @@ func (m *LogManager) openDirs() error {
 		}
 		if err != nil {
 			errs = append(errs, d.fail(err))
-			continue
 		}
-		online++
 	}
-	if online == 0 {
+	if !m.usable() {
 		return errors.Join(errs...)
 	}
 	if err := m.settleClusterID(); err != nil {
@@ -134,7 +135,6 @@ func (m *LogManager) openDirs() error {
 				return err
 			}
 			errs = append(errs, err)
-			online--
 		}
 	}
 	for _, d := range m.dirs {
@@ -142,10 +142,24 @@ func (m *LogManager) openDirs() error {
 			m.logCheckpointError(d.findMissing()) // no room, or the directory has failed
 		}
 	}
-	if online == 0 {
+	if !m.usable() {
 		return errors.Join(errs...)
 	}
 	return nil
+}
+
+// usable reports whether a directory for partitions is online, and Config.MetadataDir if that is set.
+func (m *LogManager) usable() bool {
+	online := slices.ContainsFunc(m.partitionDirs(), func(d *logDir) bool { return d.offline() == nil })
+	return online && (m.cfg.MetadataDir == "" || m.metadataDir().offline() == nil)
+}
+
+// partitionDirs are the directories of Config.Dirs.
+func (m *LogManager) partitionDirs() []*logDir { return m.dirs[len(m.dirs)-len(m.cfg.Dirs):] }
+
+// metadataDir is the directory in which CreateFirst makes its log.
+func (m *LogManager) metadataDir() *logDir {
+	return m.dirs[max(0, slices.IndexFunc(m.dirs, func(d *logDir) bool { return d.path == m.cfg.MetadataDir }))]
 }
 
 // errWrongOwner: a log directory belongs to another node or cluster.
@@ -391,7 +405,10 @@ type DirInfo struct {
 	RefusedAppends uint64
 }
 
-// Dirs describes the log directories, in configured order.
+// PartitionDirs is Dirs without a separate Config.MetadataDir.
+func (m *LogManager) PartitionDirs() []DirInfo { return m.Dirs()[len(m.dirs)-len(m.cfg.Dirs):] }
+
+// Dirs describes all directories: a separate Config.MetadataDir, then Config.Dirs in configured order.
 func (m *LogManager) Dirs() []DirInfo {
 	infos := make([]DirInfo, len(m.dirs))
 	for i, d := range m.dirs {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 )
 
 // Create makes the log of a new partition, in the online directory with the fewest logs, or returns the
@@ -56,7 +57,7 @@ func (m *LogManager) unusable(tp TopicPartition, cfg LogConfig, err error) *Log 
 	defer m.createMu.Unlock()
 	l, ok := m.Log(tp)
 	if !ok {
-		d := m.dirs[0]
+		d := m.partitionDirs()[0]
 		l = d.newLog(tp, filepath.Join(d.path, tp.String()), cfg)
 		l.missing = true
 		m.mu.Lock()
@@ -94,21 +95,30 @@ func (m *LogManager) AllFound() {
 	}
 }
 
-// CreateFirst is Create for the log on which all others depend, the cluster's metadata: it lives in the first
-// directory. If it is not found while a directory that may hold it is offline, that is an error.
+// CreateFirst is Create for the log on which all others depend, the cluster's metadata: it lives in
+// Config.MetadataDir. If it is not found while a directory that may hold it is offline, that is an error. So is any
+// other log in a directory that is for the metadata only.
 //
 // Errors: as Create's.
 func (m *LogManager) CreateFirst(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
+	home := m.metadataDir()
+	if !slices.Contains(m.partitionDirs(), home) {
+		for _, l := range sortedLogs(home.logs()) {
+			if l.tp != tp {
+				return nil, fmt.Errorf("metadata.log.dir %s holds partitions, such as %s: add it to log.dirs", home.path, l.tp)
+			}
+		}
+	}
 	if _, found := m.Log(tp); !found {
 		used := false
 		for _, d := range m.dirs {
 			used = used || d.offline() == nil && !d.fresh
 		}
-		if d := m.offlineDir(); d != nil && (used || d == m.dirs[0]) {
+		if d := m.offlineDir(); d != nil && (used || d == home) {
 			return nil, fmt.Errorf("%s is not in the directories that work: %w", tp, d.offline())
 		}
 	}
-	return m.create(tp, topicID, cfg, func() *logDir { return m.dirs[0] })
+	return m.create(tp, topicID, cfg, func() *logDir { return home })
 }
 
 func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, place func() *logDir) (*Log, error) {
@@ -128,7 +138,7 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 	}
 	d := place()
 	if d == nil {
-		return nil, m.dirs[0].offline()
+		return nil, m.partitionDirs()[0].offline()
 	}
 	l := d.newLog(tp, filepath.Join(d.path, tp.String()), cfg)
 	d.noteFlushPolicy(tp.Topic, &cfg)
@@ -240,12 +250,13 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 
 // emptiestDir is the online directory with the fewest logs, nil if all are offline.
 func (m *LogManager) emptiestDir() *logDir {
-	if d := m.dirs[0]; len(m.dirs) == 1 && d.offline() == nil {
+	dirs := m.partitionDirs()
+	if d := dirs[0]; len(dirs) == 1 && d.offline() == nil {
 		return d
 	}
 	var best *logDir
 	fewest := 0
-	for _, d := range m.dirs {
+	for _, d := range dirs {
 		if d.offline() != nil {
 			continue
 		}

@@ -62,6 +62,8 @@ type Dir struct {
 	DirectoryID string `json:"directory_id"`
 	Partitions  int    `json:"partitions"`
 	Bytes       int64  `json:"bytes"` // of segments
+	// MetadataOnly says that the directory has the metadata log and no partitions, like a separate metadata.log.dir.
+	MetadataOnly bool `json:"metadata_only,omitempty"`
 }
 
 // Topic is a topic of the metadata.
@@ -150,6 +152,7 @@ type foundPartition struct {
 // dir takes what one directory says of itself into the plan.
 func (p *Plan) dir(i int, d *engine.DirInspection) {
 	out := Dir{Path: d.Path, DirectoryID: d.DirectoryID, Partitions: len(d.Partitions)}
+	out.MetadataOnly = p.o.Dirs[i] == p.metaDir && len(d.Partitions) == 0 && len(p.o.Dirs) > 1
 	for j := range d.Partitions {
 		out.Bytes += d.Partitions[j].Size
 	}
@@ -185,9 +188,12 @@ func (p *Plan) dir(i int, d *engine.DirInspection) {
 	}
 }
 
-// clean demands that the last stop was a clean one.
+// clean demands that the last stop was a clean one. Kafka leaves no mark of that in a separate metadata.log.dir.
 func (p *Plan) clean(how string) error {
-	for _, path := range p.o.Dirs {
+	for i, path := range p.o.Dirs {
+		if p.Dirs[i].MetadataOnly {
+			continue
+		}
 		ok, err := exists(p.o.FS, filepath.Join(path, cleanShutdownFile))
 		if err != nil {
 			return err

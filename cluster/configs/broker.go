@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"slices"
 	"time"
 
 	"kserver/engine"
@@ -115,6 +116,7 @@ type Network struct {
 // Storage holds what the log needs besides the configuration of each topic (see Broker.TopicDefaults).
 type Storage struct {
 	Dirs                    []string             // log.dirs, or log.dir; at least one
+	MetadataDir             string               // metadata.log.dir, spelled as in Dirs if it is one of them; "" if not set
 	LostDirs                []string             // lost.log.dirs
 	RecoveryThreads         int                  // num.recovery.threads.per.data.dir
 	MaxOpenFiles            int                  // log.max.open.files
@@ -125,6 +127,15 @@ type Storage struct {
 	Cleaner                 engine.CleanerConfig // log.cleaner.*
 	ProducerIDExpiration    time.Duration        // producer.id.expiration.ms
 	ProducerIDCheckInterval time.Duration        // producer.id.expiration.check.interval.ms
+}
+
+// AllDirs returns every directory that the node uses. The first is the one for the metadata log.
+func (s *Storage) AllDirs() []string {
+	if s.MetadataDir == "" {
+		return s.Dirs
+	}
+	others := slices.DeleteFunc(slices.Clone(s.Dirs), func(dir string) bool { return dir == s.MetadataDir })
+	return append([]string{s.MetadataDir}, others...)
 }
 
 // Scrub is how the checksums of all records are compared in the background.

@@ -3,6 +3,7 @@ package configs
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ func (p *parser) build() *Broker {
 	p.buildCluster(b)
 	p.buildListeners(b)
 	p.buildStorage(&b.Storage)
+	p.placeMetadata(&b.Storage, b.Roles)
 	p.buildTopics(b)
 	p.buildMetrics(&b.Metrics, &b.Network)
 	p.buildConsole(&b.Console, &b.Network, &b.Metrics)
@@ -138,6 +140,38 @@ func (p *parser) buildStorage(s *Storage) {
 	if s.Dirs == nil {
 		s.Dirs = p.list("log.dir")
 	}
+}
+
+// placeMetadata reads metadata.log.dir. A dedicated controller that sets it needs no other directory.
+func (p *parser) placeMetadata(s *Storage, roles Roles) {
+	dir := p.text("metadata.log.dir")
+	if dir == "" {
+		return
+	}
+	if !roles.Broker && !p.isSet("log.dirs") && !p.isSet("log.dir") {
+		s.Dirs = []string{dir}
+	}
+	if i := slices.IndexFunc(s.Dirs, func(other string) bool { return sameDir(dir, other) }); i >= 0 {
+		dir = s.Dirs[i]
+	}
+	s.MetadataDir = dir
+}
+
+// sameDir reports whether two paths name one directory, which need not exist yet.
+func sameDir(a, b string) bool { return resolve(a) == resolve(b) }
+
+// resolve makes a path absolute, and follows the symbolic links in the part of it that exists.
+func resolve(path string) string {
+	if whole, err := filepath.Abs(path); err == nil {
+		path = whole
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolve(parent), filepath.Base(path))
+	}
+	return path
 }
 
 func (p *parser) buildTopics(b *Broker) {

@@ -30,7 +30,6 @@ const (
 	noteMetrics        = "metrics are not published through Kafka's Java reporters but at metrics.listeners"
 	noteMetadataLog    = "kserver has a limit of its own for this"
 	noteIdle           = "a controller shows by heartbeats that it is there, and writes no empty records"
-	noteMetadataDir    = "the metadata log lives in the first directory of log.dirs; delete the key or name that directory first in log.dirs"
 	noteStable         = "only stable versions of Kafka's APIs and features exist here; delete the key"
 	noteTokenSweep     = "expired tokens are good for nothing, and go when the next one is made"
 	noteKerberos       = "kserver gets and renews tickets by itself, with the keys of the keytab"

@@ -17,7 +17,7 @@ func noMetadata(dirs []Dir, partitions []engine.TopicPartition) error {
 			empty = append(empty, d.Path)
 		}
 	}
-	hint := "Does log.dirs name all directories?"
+	hint := "Do log.dirs and metadata.log.dir name all directories?"
 	if len(empty) > 0 {
 		hint = fmt.Sprintf("%s is empty: is its disk mounted? %s", strings.Join(empty, ", "), hint)
 	}

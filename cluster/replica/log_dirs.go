@@ -37,7 +37,7 @@ func (m *Manager) LogDirs(wanted func(engine.TopicPartition) bool) []LogDir {
 		byDir[dir] = append(byDir[dir], ReplicaSize{p.TopicPartition(), p.log.Size()})
 	}
 	var out []LogDir
-	for _, d := range m.cfg.Logs.Dirs() {
+	for _, d := range m.cfg.Logs.PartitionDirs() {
 		dir := LogDir{Path: absolute(d.Path), Free: -1, Total: -1}
 		err := d.Err
 		if err == nil && m.cfg.Space != nil {
@@ -90,7 +90,7 @@ func (m *Manager) CheckMove(tp engine.TopicPartition, path string) *protocol.Err
 	if len(tp.String())+futureSuffix > maxDirName {
 		return protocol.Errorf(protocol.InvalidTopicException, "The topic name is too long.")
 	}
-	dirs := m.cfg.Logs.Dirs()
+	dirs := m.cfg.Logs.PartitionDirs()
 	at := slices.IndexFunc(dirs, func(d engine.DirInfo) bool { return absolute(d.Path) == path })
 	switch {
 	case at < 0:

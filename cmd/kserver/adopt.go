@@ -23,7 +23,7 @@ With --back it returns the directories to Kafka, after kserver was stopped clean
 everything that was created, changed and deleted in the meantime.
 
 Both only show the plan, and what prevents it, until you add --yes. Give all directories of log.dirs,
-and metadata.log.dir if that is another one. Then start kserver with the same log.dirs and node.id.
+and metadata.log.dir if that is another one. Then start kserver with the same directories and node.id.
 
 The exit code is 0 if nothing prevents the plan (with --yes: if it was carried out), 1 if it was
 refused or failed, and 2 if the command line is wrong.`
@@ -126,16 +126,22 @@ func printPlan(w io.Writer, p *adopt.Plan, o adoptOptions) error {
 // verdict says what was done, and what to do now.
 func verdict(p *adopt.Plan, o adoptOptions) string {
 	var dirs []string
+	metadata := ""
 	for _, d := range p.Dirs {
-		dirs = append(dirs, d.Path)
+		if d.MetadataOnly {
+			metadata = ", metadata.log.dir=" + d.Path
+		} else {
+			dirs = append(dirs, d.Path)
+		}
 	}
+	keys := fmt.Sprintf("log.dirs=%s%s and node.id=%d", strings.Join(dirs, ","), metadata, p.NodeID)
 	switch {
 	case p.Refused():
 		return "Refused; nothing was changed."
 	case !p.Done:
 		return "Nothing was changed; --yes carries this out."
 	case o.back:
-		return fmt.Sprintf("Done. Kafka can start again, with log.dirs=%s and node.id=%d.", strings.Join(dirs, ","), p.NodeID)
+		return "Done. Kafka can start again, with " + keys + "."
 	}
-	return fmt.Sprintf("Done. Start kserver with log.dirs=%s and node.id=%d, and the settings of Kafka's server.properties.", strings.Join(dirs, ","), p.NodeID)
+	return "Done. Start kserver with " + keys + ", and the settings of Kafka's server.properties."
 }

@@ -21,12 +21,15 @@ func facts(b *configs.Broker, n node, web *console.Console, fresh []string) []fa
 	if why != "" {
 		backend += " (" + why + ")"
 	}
+	shown := func(dir string) string {
+		if slices.Contains(fresh, dir) {
+			return absolute(dir) + " (new, empty)"
+		}
+		return absolute(dir)
+	}
 	dirs := make([]string, len(b.Storage.Dirs))
 	for i, dir := range b.Storage.Dirs {
-		dirs[i] = absolute(dir)
-		if slices.Contains(fresh, dir) {
-			dirs[i] += " (new, empty)"
-		}
+		dirs[i] = shown(dir)
 	}
 	list := []fact{{"listening", strings.Join(n.Listening(), ", ")}}
 	if b.Roles.Broker {
@@ -39,6 +42,9 @@ func facts(b *configs.Broker, n node, web *console.Console, fresh []string) []fa
 	}
 	if urls := web.URLs(); len(urls) > 0 {
 		list = append(list, fact{"console", strings.Join(urls, ", ")})
+	}
+	if dir := b.Storage.MetadataDir; dir != "" {
+		list = append(list, fact{"metadata", shown(dir)})
 	}
 	list = append(list, fact{"data", strings.Join(dirs, ", ")}, fact{"I/O", backend + ", " + count(b.Network.EventLoops, "event loop")})
 	if b.Roles.Broker {

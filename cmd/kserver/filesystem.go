@@ -53,7 +53,7 @@ func emptyDirs(dirs []string) (empty []string) {
 
 // dirsAreDefault reports whether nobody said where the data is.
 func dirsAreDefault(b *configs.Broker) bool {
-	return !slices.ContainsFunc(b.Effective(), func(e configs.Effective) bool {
+	return b.Storage.Dirs[0] != b.Storage.MetadataDir && !slices.ContainsFunc(b.Effective(), func(e configs.Effective) bool {
 		return (e.Def.Name == "log.dirs" || e.Def.Name == "log.dir") && e.Layer != configs.FromDefault
 	})
 }
@@ -62,14 +62,14 @@ func dirsAreDefault(b *configs.Broker) bool {
 func prepareDir(dir string) error {
 	shown := absolute(dir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("cannot make the data directory %s: %w; choose another with --log.dirs", shown, reason(err))
+		return fmt.Errorf("cannot make the data directory %s: %w; choose another", shown, reason(err))
 	}
 	probe, err := os.CreateTemp(dir, ".kserver-write-check-")
 	if err != nil {
-		return fmt.Errorf("cannot write to the data directory %s: %w; give this user the right to, or choose another with --log.dirs", shown, reason(err))
+		return fmt.Errorf("cannot write to the data directory %s: %w; give this user the right to, or choose another", shown, reason(err))
 	}
 	if err := errors.Join(probe.Close(), os.Remove(probe.Name())); err != nil {
-		return fmt.Errorf("cannot write to the data directory %s: %w", shown, reason(err))
+		return fmt.Errorf("cannot write to the data directory %s: %w; choose another", shown, reason(err))
 	}
 	return nil
 }

@@ -54,9 +54,12 @@ func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, a
 	for _, notice := range b.Notices {
 		logger.Warn(notice)
 	}
-	fresh := emptyDirs(b.Storage.Dirs)
-	if err := prepareDirs(b.Storage.Dirs, logger); err != nil {
-		return err
+	fresh := emptyDirs(b.Storage.AllDirs())
+	if err := prepareDirs(b.Storage.AllDirs(), logger); err != nil {
+		if b.Storage.MetadataDir != "" {
+			return fmt.Errorf("metadata.log.dir: %w", err)
+		}
+		return fmt.Errorf("%w with --log.dirs", err)
 	}
 	if len(fresh) > 0 && dirsAreDefault(b) {
 		logger.Info("no data here, a new broker begins; log.dirs is not set, so kserver looks for its data where it is started", "dir", absolute(b.Storage.Dirs[0]))

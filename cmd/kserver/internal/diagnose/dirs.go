@@ -25,10 +25,10 @@ const (
 	maxFiles      = 50    // files of one directory
 )
 
-// writeDirs describes the disks of log.dirs and lists files there. It opens none of them.
+// writeDirs describes the disks of log.dirs and metadata.log.dir, and lists files there. It opens none of them.
 func writeDirs(ctx context.Context, w io.Writer, b *configs.Broker) error {
 	var errs []error
-	for _, dir := range b.Storage.Dirs {
+	for _, dir := range b.Storage.AllDirs() {
 		fmt.Fprintf(w, "== %s\n", dir)
 		if err := writeDir(ctx, w, dir); err != nil {
 			fmt.Fprintf(w, "%v\n", err)

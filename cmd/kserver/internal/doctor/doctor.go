@@ -42,7 +42,7 @@ func Examine(ctx context.Context, b *configs.Broker) []Finding {
 		findings = append(findings, kernelTLS())
 	}
 	findings = append(findings, replicas(ctx, b)...)
-	for _, dir := range b.Storage.Dirs {
+	for _, dir := range b.Storage.AllDirs() {
 		findings = append(findings, logDir(b, dir)...)
 	}
 	return append(findings, network(ctx, b)...)
