@@ -203,7 +203,7 @@ func (p *parser) buildTopics(b *Broker) {
 
 		ConsumerMaxSize:         p.integer("group.consumer.max.size"),
 		StreamsMaxSize:          p.integer("group.streams.max.size"),
-		ConsumerAssignors:       p.list("group.consumer.assignors"),
+		ConsumerAssignors:       p.consumerAssignors(),
 		ConsumerPatternInterval: p.duration("group.consumer.regex.refresh.interval.ms"),
 		ConsumerMigration:       strings.ToLower(p.text("group.consumer.migration.policy")),
 	}
@@ -228,6 +228,22 @@ func (p *parser) buildTopics(b *Broker) {
 	p.checkInternalTopic("offsets.topic")
 	p.checkInternalTopic("transaction.state.log")
 	b.Shares = p.buildShares()
+}
+
+// consumerAssignors returns the short names of group.consumer.assignors, which may also name Kafka's classes.
+func (p *parser) consumerAssignors() (names []string) {
+	const key, classes = "group.consumer.assignors", "org.apache.kafka.coordinator.group.assignor."
+	for _, name := range p.list(key) {
+		switch name {
+		case "uniform", classes + "UniformAssignor":
+			names = append(names, "uniform")
+		case "range", classes + "RangeAssignor":
+			names = append(names, "range")
+		default:
+			p.fail(key, fmt.Sprintf("names %q, and there are only uniform and range", name), "delete it; kserver cannot load Java classes")
+		}
+	}
+	return once(names)
 }
 
 // checkInternalTopic refuses settings with which an internal topic cannot be made.
@@ -262,11 +278,6 @@ func (p *parser) checkRelations() {
 	for _, key := range []string{"default.replication.factor", "group.min.session.timeout.ms", "log.flush.offset.checkpoint.interval.ms"} {
 		if p.long(key) < 1 {
 			p.fail(key, "must be at least 1", "correct it")
-		}
-	}
-	for _, name := range p.list("group.consumer.assignors") {
-		if name != "uniform" && name != "range" {
-			p.fail("group.consumer.assignors", fmt.Sprintf("names %q, and there are only uniform and range", name), "delete it; kserver cannot load Java classes")
 		}
 	}
 	for _, key := range []string{"group.initial.rebalance.delay.ms", "offset.metadata.max.bytes"} {

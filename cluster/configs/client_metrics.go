@@ -73,7 +73,7 @@ func ParseClientMetrics(name string, overrides map[string]string) (ClientMetrics
 	for _, key := range keys {
 		parsed, err := clientMetricsTable.byName[key].Parse(overrides[key])
 		if invalid, ok := errors.AsType[*ValueError](err); ok {
-			return m, protocol.Errorf(protocol.InvalidConfig, "%s", invalid.Message)
+			return m, protocol.Errorf(protocol.InvalidConfig, "%s", invalid.Error())
 		}
 		switch key {
 		case keyPushInterval:

@@ -100,6 +100,11 @@ type Def struct {
 	Ours bool
 }
 
+// refuses reports whether a value of a Refused key asks for something that kserver does not do. An empty one does not.
+func (d *Def) refuses(text string) bool {
+	return d.Support == Refused && text != "" && (d.Default == nil || text != *d.Default)
+}
+
 // Sensitive reports whether the value must never be shown: DescribeConfigs answers null and the printed
 // configuration hides it.
 func (d *Def) Sensitive() bool { return d.Type == Password }

@@ -5,7 +5,8 @@
 // written for Kafka starts kserver and a topic configured by Kafka's tools means the same here. For each key the
 // table says one of three things (Support): kserver obeys it; kserver accepts it although it means nothing here,
 // and says so at start; or kserver refuses any value but the default, because ignoring it would break a promise
-// (security, tiered storage, clustering). A key that is in no table is an error that names the nearest known key.
+// (security, tiered storage, clustering). A key that is in no table is an error that names the nearest known key,
+// unless it belongs to another distribution of Kafka (vendors.go).
 //
 // # Layers
 //

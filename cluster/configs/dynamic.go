@@ -139,10 +139,13 @@ func checkDynamicValues(before, after map[string]string) error {
 		if err != nil {
 			return protocol.Errorf(protocol.InvalidRequest, "%s", err.Error())
 		}
+		if cause, inUse := d.misread(after[key]); cause != "" && !inUse && d.Support == Obeyed {
+			return protocol.Errorf(protocol.InvalidRequest, "%s", invalidValue(key, after[key], cause))
+		}
 		switch text := format(d.Type, parsed); {
 		case parsed == int64(0) && (strings.HasSuffix(key, maxConnections) || strings.HasSuffix(key, maxCreationRate)):
 			return protocol.Errorf(protocol.InvalidRequest, "Invalid %s 0", key)
-		case d.Support == Refused && (d.Default == nil || text != *d.Default):
+		case d.refuses(text):
 			return protocol.Errorf(protocol.InvalidConfig, "%s=%s is not served: %s", key, text, d.Note)
 		case !d.changeable():
 			return needsRestart(key)

@@ -21,7 +21,7 @@ func ValidateGroup(b *Broker, overrides map[string]string) error {
 	for _, key := range keys {
 		v, err := groupTable.byName[key].Parse(overrides[key])
 		if invalid, ok := errors.AsType[*ValueError](err); ok {
-			return protocol.Errorf(protocol.InvalidConfig, "%s", invalid.Message)
+			return protocol.Errorf(protocol.InvalidConfig, "%s", invalid.Error())
 		}
 		parsed[key] = v
 	}

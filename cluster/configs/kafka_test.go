@@ -122,7 +122,7 @@ func TestValuesAreKafkas(t *testing.T) {
 			}
 		case err == nil:
 			t.Errorf("%s %s=%q is taken, but Kafka says %q", kind, key, value, want)
-		case err.Error() != want:
+		case err.(*ValueError).Message != want:
 			t.Errorf("%s %s=%q:\n got %s\nwant %s", kind, key, value, err, want)
 		}
 	}

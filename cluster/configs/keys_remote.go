@@ -4,7 +4,7 @@ package configs
 var remoteKeys = []*Def{
 	refused(Boolean, "remote.log.storage.system.enable", "false", nil, ReadOnly, noteRemoteOn,
 		"Whether old segments are moved to remote storage (KIP-405)."),
-	refused(String, "remote.log.storage.manager.class.name", null, notEmpty{}, ReadOnly, noteRemoteOn,
+	inert(String, "remote.log.storage.manager.class.name", null, notEmpty{}, ReadOnly, noteRemote,
 		"Java class that talks to the remote storage."),
 	inert(String, "remote.log.storage.manager.class.path", null, nil, ReadOnly, noteRemote,
 		"Where that class is found."),

@@ -38,6 +38,9 @@ func findDef(key string) (*Def, bool) {
 	if d, ok := authorizerTable.byName[key]; ok {
 		return d, true
 	}
+	if d, ok := vendorKey(key); ok {
+		return d, true
+	}
 	for _, f := range families {
 		rest, ok := strings.CutPrefix(key, f.prefix)
 		if !ok || rest == "" {
@@ -73,6 +76,7 @@ var families = []family{
 	{prefix: "rsm.config.", note: noteRemote},
 	{prefix: "rlmm.config.", note: noteRemote},
 	{prefix: "metrics.context.", note: noteMetrics},
+	{prefix: "zookeeper.", note: noteRemoved + "; ZooKeeper is gone; delete the key"},
 }
 
 // providerKey defines config.providers.NAME.class and config.providers.NAME.param.PARAMETER. Others of that prefix may be secrets.
@@ -97,6 +101,8 @@ var removedKeys = map[string]string{
 	"delegation.token.master.key":             "use delegation.token.secret.key",
 	"eligible.leader.replicas.enable":         "delete the key",
 	"group.coordinator.new.enable":            "delete the key",
+	"group.share.enable":                      "delete the key",
+	"group.share.max.groups":                  "delete the key",
 	"host.name":                               "use listeners",
 	"inter.broker.protocol.version":           "delete the key",
 	"leader.imbalance.per.broker.percentage":  "delete the key",
@@ -115,6 +121,7 @@ var removedKeys = map[string]string{
 	"quota.producer.default":                  "delete the key",
 	"replica.lag.max.messages":                "use replica.lag.time.max.ms",
 	"reserved.broker.max.id":                  "set node.id",
+	"share.fetch.max.fetch.records":           "delete the key",
 	"zookeeper.clientCnxnSocket":              "ZooKeeper is gone; delete the key",
 	"zookeeper.connect":                       "ZooKeeper is gone; delete the key",
 	"zookeeper.connection.timeout.ms":         "ZooKeeper is gone; delete the key",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,6 +37,7 @@ func ParseBroker(settings ...Setting) (*Broker, error) {
 	p.take(settings)
 	p.joinNodeID()
 	p.fillDefaults()
+	p.checkListenerCopies()
 	b := p.build()
 	if len(p.problems) > 0 {
 		slices.SortStableFunc(p.problems, func(a, b Problem) int { return comparePlace(a.Setting, b.Setting) })
@@ -68,7 +70,7 @@ func (p *parser) take(settings []Setting) {
 	slices.SortFunc(ordered, func(a, b Setting) int {
 		return cmp.Or(comparePlace(a, b), strings.Compare(a.Key, b.Key))
 	})
-	for _, s := range ordered {
+	for _, s := range p.takeVendorKeys(ordered) {
 		p.takeOne(s)
 	}
 }
@@ -90,16 +92,25 @@ func place(where string) (file string, line int) {
 	return where, 0
 }
 
+// unknownKey is the problem of a key that is in no table.
+func unknownKey(s Setting) Problem {
+	hint := "correct or delete it; kserver keys lists all of them"
+	if i := strings.IndexFunc(s.Key, invisible); i >= 0 {
+		hint = fmt.Sprintf("it has the invisible character %U; remove it", []rune(s.Key[i:])[0])
+	} else if near := brokerTable.nearest(s.Key); near != "" {
+		hint = "did you mean " + near + "? Else delete it"
+	} else if d, topic := topicTable.byName[s.Key]; topic {
+		hint = "this is a key of topics; the broker's default for it is " + d.brokerKey()
+	} else if strings.HasPrefix(s.Key, "//") || strings.HasPrefix(s.Key, ";") {
+		hint = "a comment begins with #"
+	}
+	return Problem{Setting: s, Message: "unknown configuration key", Hint: hint, unknown: true}
+}
+
 func (p *parser) takeOne(s Setting) {
 	d, ok := findDef(s.Key)
 	if !ok {
-		hint := "correct or delete it; kserver keys lists all of them"
-		if near := brokerTable.nearest(s.Key); near != "" {
-			hint = "did you mean " + near + "? Else delete it"
-		} else if _, topic := topicTable.byName[s.Key]; topic {
-			hint = "this is a key of topics; the broker's default for it is " + topicTable.byName[s.Key].brokerKey()
-		}
-		p.problems = append(p.problems, Problem{Setting: s, Message: "unknown configuration key", Hint: hint, unknown: true})
+		p.problems = append(p.problems, unknownKey(s))
 		return
 	}
 	parsed, err := d.Parse(s.Value)
@@ -109,21 +120,35 @@ func (p *parser) takeOne(s Setting) {
 	var invalid *ValueError
 	if errors.As(err, &invalid) {
 		message := strings.TrimPrefix(invalid.Message, invalidValue(s.Key, s.Value, ""))
+		hint := cmp.Or(invalid.Hint, d.hint())
 		if d.Sensitive() || s.Written != "" {
-			message = "is no value for this key"
+			message, hint = "is no value for this key", cmp.Or(d.foreignSyntax(s.Value), d.hint())
 		}
-		p.problems = append(p.problems, Problem{Setting: s, Message: message, Hint: d.hint(), sensitive: d.Sensitive()})
+		p.problems = append(p.problems, Problem{Setting: s, Message: message, Hint: hint, sensitive: d.Sensitive()})
+		return
+	}
+	if !p.checkLiteral(d, s) {
 		return
 	}
 	text := format(d.Type, parsed)
-	if d.Support != Obeyed && (d.Default == nil || text != *d.Default) {
-		if d.Support == Refused {
-			p.problems = append(p.problems, Problem{Setting: s, Message: "is not served", Hint: d.Note, sensitive: d.Sensitive()})
-			return
-		}
+	if d.refuses(text) && !strings.HasPrefix(s.Key, listenerPrefix) { // see checkListenerCopies
+		p.problem(s, "is not served", d.Note)
+		return
+	}
+	if d.Support == Inert && (d.Default == nil || text != *d.Default) {
 		p.notices = append(p.notices, fmt.Sprintf("%s: %s has no effect: %s", s.Where, s.shown(d.Sensitive()), d.Note))
 	}
 	p.values[s.Key] = value{def: d, setting: s, text: &text, parsed: parsed}
+}
+
+// checkListenerCopies refuses a listener's own value of a key that has one value for all listeners, unless it is that value.
+func (p *parser) checkListenerCopies() {
+	for _, key := range sortedKeys(p.values) {
+		v := p.values[key]
+		if _, base, own := splitListenerKey(key); own && v.def.Support == Refused && !reflect.DeepEqual(v.parsed, p.values[base].parsed) {
+			p.problem(v.setting, "is not served", v.def.Note)
+		}
+	}
 }
 
 // hint says which values the key takes.

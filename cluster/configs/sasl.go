@@ -120,11 +120,18 @@ const (
 	tokenHandler = ".OAuthBearerValidatorCallbackHandler"
 )
 
+// defaultHandlers are the classes that Kafka uses if handlerKey is not set.
+var defaultHandlers = []string{
+	"org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler",
+	"org.apache.kafka.common.security.scram.internals.ScramServerCallbackHandler",
+	"org.apache.kafka.common.security.authenticator.SaslServerCallbackHandler",
+}
+
 func (p *parser) buildMechanism(listener, name string) Mechanism {
 	s := forListener(p.values, listener).forMechanism(name)
 	m := Mechanism{Name: name, MaxSession: max(0, millis(s.long("connections.max.reauth.ms")))}
 	before := len(p.problems)
-	if class := s.text(handlerKey); class != "" && !strings.HasSuffix(class, tokenHandler) {
+	if class := s.text(handlerKey); class != "" && !strings.HasSuffix(class, tokenHandler) && !slices.Contains(defaultHandlers, class) {
 		p.problem(s.value(handlerKey).setting, "names a Java class, and kserver cannot load one", "delete the key if users are to log in without it")
 	}
 	jaas, err := p.jaas(listener, name)

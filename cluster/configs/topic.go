@@ -60,7 +60,7 @@ func parseTopic(overrides map[string]string) (map[string]any, error) {
 	for _, key := range keys {
 		v, err := topicTable.byName[key].Parse(overrides[key])
 		if invalid, ok := errors.AsType[*ValueError](err); ok {
-			return nil, protocol.Errorf(protocol.InvalidConfig, "%s", invalid.Message)
+			return nil, protocol.Errorf(protocol.InvalidConfig, "%s", invalid.Error())
 		}
 		parsed[key] = v
 	}

@@ -9,13 +9,21 @@ import (
 
 // ValueError says why a value does not suit its key.
 type ValueError struct {
-	Key     string
-	Value   string
+	Key   string
+	Value string
+	// Message is the one that Kafka's ConfigException has for the same mistake.
 	Message string
+	// Hint names the likely cause, such as a comment or a unit; "" if none is known.
+	Hint string
 }
 
-// Error returns the message Kafka's ConfigException has for the same mistake.
-func (e *ValueError) Error() string { return e.Message }
+// Error returns the message, followed by the hint.
+func (e *ValueError) Error() string {
+	if e.Hint == "" {
+		return e.Message
+	}
+	return e.Message + "; " + e.Hint
+}
 
 // invalidValue is the usual form of Kafka's messages about a value.
 func invalidValue(key, shown, problem string) string {
@@ -27,11 +35,11 @@ func invalidValue(key, shown, problem string) string {
 func (d *Def) Parse(text string) (any, error) {
 	v, problem := d.read(text)
 	if problem != "" {
-		return nil, &ValueError{Key: d.Name, Value: text, Message: invalidValue(d.Name, text, problem)}
+		return nil, &ValueError{Key: d.Name, Value: text, Message: invalidValue(d.Name, text, problem), Hint: d.explain(text)}
 	}
 	if d.Valid != nil {
 		if message := d.Valid.check(d.Name, v); message != "" {
-			return nil, &ValueError{Key: d.Name, Value: text, Message: message}
+			return nil, &ValueError{Key: d.Name, Value: text, Message: message, Hint: d.explain(text)}
 		}
 	}
 	return v, nil

@@ -19,15 +19,18 @@ type Entry struct {
 // the next one, and \t \n \r \f \uXXXX mean what they mean in Java. One difference: the text is UTF-8, with or without
 // a byte order mark, where Java takes it as Latin-1.
 //
-// A key that comes twice is returned twice, in order. Errors name the file and the line: text in UTF-16 and malformed \u
-// escapes.
+// A key that comes twice is returned twice, in order. Errors name the file and the line: text in UTF-16, malformed \u
+// escapes, and a continuation that a trailing blank breaks.
 func Parse(file, text string) ([]Entry, error) {
 	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") || strings.Contains(text, "\x00") {
 		return nil, fmt.Errorf("%s: the file is written in UTF-16, as some editors on Windows do, or it is no text; save it as UTF-8", file)
 	}
-	text = strings.TrimPrefix(text, "\ufeff")
+	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\n\ufeff", "\n") // files may be concatenated
 	var entries []Entry
 	for line := range logicalLines(text) {
+		if line.broken > 0 {
+			return nil, fmt.Errorf("%s:%d: a blank follows the backslash, so the next line does not continue this one; remove the trailing blank", file, line.broken)
+		}
 		rawKey, rawValue := cutKey(line.text)
 		key, err := unescape(rawKey)
 		if err == nil {
@@ -46,6 +49,8 @@ func Parse(file, text string) ([]Entry, error) {
 type logicalLine struct {
 	number int
 	text   string
+	// broken is the number of its last line if that was meant to be continued, but has blanks after the backslash; else 0.
+	broken int
 }
 
 // logicalLines yields the lines that hold a key.
@@ -64,11 +69,21 @@ func logicalLines(text string) func(yield func(logicalLine) bool) {
 				}
 				line += trimBlank(lines[i])
 			}
-			if !yield(logicalLine{number, line}) {
+			broken := 0
+			if i+1 < len(lines) && endsInEscape(strings.TrimRight(line, " \t")) && continues(line, lines[i+1]) {
+				broken = i + 1
+			}
+			if !yield(logicalLine{number, line, broken}) {
 				return
 			}
 		}
 	}
+}
+
+// continues reports whether next looks like the rest of line: it is indented, or line ends in a comma and a backslash.
+func continues(line, next string) bool {
+	rest := trimBlank(next)
+	return rest != "" && rest[0] != '#' && (rest != next || strings.HasSuffix(strings.TrimRight(line, " \t\\"), ","))
 }
 
 func trimBlank(s string) string { return strings.TrimLeft(s, " \t\f") }
