@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"kserver/cluster/configs"
@@ -32,7 +33,7 @@ func openSecurity(b *configs.Broker, logger *slog.Logger) (*security, error) {
 			continue
 		}
 		store, err := certificates.Open(l.TLS.Certificates, certificates.Options{
-			Name: "listener " + name, Clock: clock.System, Logger: logger, AmongNodes: joins(b) && (name == n.InterBroker || name == n.ToController),
+			Name: "listener " + name, Clock: clock.System, Logger: logger, Uses: certificateUses(b, name),
 		})
 		if err != nil {
 			s.close()
@@ -42,6 +43,21 @@ func openSecurity(b *configs.Broker, logger *slog.Logger) (*security, error) {
 		s.stores[name] = store
 	}
 	return s, nil
+}
+
+// certificateUses says what this node does with the certificates of a listener.
+func certificateUses(b *configs.Broker, listener string) certificates.Uses {
+	n := &b.Network
+	named := func(l configs.Listener) bool { return l.Name == listener }
+	uses := certificates.Uses{
+		Server:       slices.ContainsFunc(slices.Concat(n.Listeners, n.Controller), named),
+		BetweenNodes: listener == n.InterBroker || listener == n.ToController, HasPeers: joins(b),
+	}
+	advertised := append(slices.Clone(n.Advertised), n.ControllerAddress)
+	if at := slices.IndexFunc(advertised, named); at >= 0 {
+		uses.Host = advertised[at].Host
+	}
+	return uses
 }
 
 // configure puts settings of certificates in force that were changed while the node runs.

@@ -149,8 +149,11 @@ func TestAlterCertificate(t *testing.T) {
 		"ssl.truststore.type", "PEM", "ssl.truststore.location", certificatestest.File(t, dir, "ca.pem", authority.Certificate))
 	b := nodes[slices.IndexFunc(nodes, func(b *Broker) bool { return !controlPlane{b.Node}.Leads() })] // it passes the request on
 	admin := kadm.NewClient(client(t, b, certified(t, authority, authority.Issue(t, "client", nil))))
+	renewed := file("2.pem", "broker")
+	clientOnly := authority.Issue(t, "broker", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} }, "127.0.0.1")
 	for _, c := range []struct{ location, want string }{
-		{file("2.pem", "broker"), ""}, {dir + "/missing.pem", "no such file"}, {file("3.pem", "other"), "ssl.allow.dn.changes=true"},
+		{renewed, ""}, {dir + "/missing.pem", "no such file"}, {file("3.pem", "other"), "ssl.allow.dn.changes=true"},
+		{certificatestest.File(t, dir, "4.pem", clientOnly.Key, clientOnly.Certificate), "serverAuth"},
 	} {
 		set := []kadm.AlterConfig{{Name: "listener.name.ssl.ssl.keystore.location", Value: &c.location}}
 		resp, err := admin.AlterBrokerConfigs(testContext(t), set, b.cfg.Broker.NodeID)

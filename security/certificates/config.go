@@ -93,7 +93,13 @@ func Read(get func(key string) (text string, ok bool)) (*Config, error) {
 	case algorithm != "":
 		return nil, wrong("ssl.endpoint.identification.algorithm", "is %q; give https, or nothing to accept a certificate of any host", algorithm)
 	}
-	return c, c.check()
+	if err := c.check(); err != nil {
+		return nil, err
+	}
+	if _, set := get("ssl.keystore.password"); !set && c.Keys.Location != "" && c.Keys.Type != typePEM {
+		return nil, wrong("ssl.keystore.password", "is missing: a key store of type %s needs it, even if it is empty", c.Keys.Type)
+	}
+	return c, nil
 }
 
 func list(text string) (items []string) {
@@ -150,8 +156,6 @@ func (k *Keys) check() error {
 		return wrong("ssl.keystore.password", "is not for PEM files; the password of an encrypted key is ssl.key.password")
 	case k.Location == "" && k.Password != "":
 		return wrong("ssl.keystore.location", "is missing, and ssl.keystore.password is set")
-	case k.Location != "" && !pem && k.Password == "":
-		return wrong("ssl.keystore.password", "is missing: a key store of type %s has one", k.Type)
 	}
 	return nil
 }

@@ -4,16 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"crypto"
+	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
+	"encoding/asn1"
 	"errors"
 	"fmt"
-	"regexp"
-	"strings"
+	"slices"
 
-	"github.com/pavlo-v-chernykh/keystore-go/v4"
-	"github.com/youmark/pkcs8"
-	"software.sslmate.com/src/go-pkcs12"
+	"kserver/security/certificates/pkcs"
 )
 
 // The types of stores.
@@ -23,188 +21,161 @@ const (
 	typeJKS    = "JKS"
 )
 
-// jksMagic begins a file of type JKS. As in Java, what else is called JKS is PKCS12: keytool has written that for years,
-// whatever the name of the file.
+// jksMagic begins a file of type JKS. As in Java, the contents decide between JKS and PKCS12, and
+// not the declared type: keytool has written PKCS12 for years, whatever the name of the file.
 var jksMagic = []byte{0xfe, 0xed, 0xfe, 0xed}
 
-// entry is a private key with its certificates in any order.
+var errNoKey = errors.New("there is no private key in it")
+
+// entry is a private key with certificates in any order, in DER. Some may belong to other keys.
 type entry struct {
 	key          crypto.PrivateKey
-	certificates []*x509.Certificate
+	certificates [][]byte
+	err          error // why the key cannot be read
 }
 
-// read returns the private key of the store.
-func (k *Keys) read() (e entry, err error) {
-	data, err := load(k.Location, k.Certificates+"\n"+k.Key)
+// read returns the key of the store with its chain, and all certificates beside it. Of several
+// keys it takes the first that can be read, and one of an authority only if there is no other.
+func (k *Keys) read() (own *tls.Certificate, certificates []*x509.Certificate, err error) {
+	entries, err := k.entries()
 	if err != nil {
-		return e, err
+		return nil, nil, err
 	}
-	switch {
-	case k.Type == typePEM:
-		data = lines(data)
-		if e.certificates, err = pemCertificates(data); err == nil {
-			e.key, err = pemKey(data, k.KeyPassword)
+	for _, e := range entries {
+		parsed, skipped, damaged := parseCertificates(e.certificates)
+		pair, unpaired := chain(e.key, parsed)
+		if unpaired != nil && len(skipped) > 0 {
+			unpaired = skipped[0]
 		}
-		return e, err
-	case bytes.HasPrefix(data, jksMagic):
-		return jksKeys(data, k.Password, cmp.Or(k.KeyPassword, k.Password))
+		if problem := cmp.Or(e.err, damaged, unpaired); problem != nil {
+			err = cmp.Or(err, problem)
+		} else if own == nil || own.Leaf.IsCA && !pair.Leaf.IsCA {
+			own, certificates = pair, parsed
+		}
 	}
-	key, first, others, err := pkcs12.DecodeChain(data, k.Password)
-	return entry{key, append([]*x509.Certificate{first}, others...)}, explain(err)
+	if own == nil || own.Leaf.IsCA && err != nil {
+		return nil, nil, cmp.Or(err, errNoKey)
+	}
+	return own, certificates, nil
 }
 
-// read returns the trusted certificates of the store.
-func (t *Trust) read() (trusted []*x509.Certificate, err error) {
-	data, err := load(t.Location, t.Certificates)
+func (k *Keys) entries() ([]entry, error) {
+	data, err := load(k.Location, k.Certificates+"\n"+k.Key)
 	switch {
 	case err != nil:
 		return nil, err
-	case t.Type == typePEM:
-		return pemCertificates(lines(data))
+	case k.Type == typePEM:
+		return pemEntries(data, k.KeyPassword)
 	case bytes.HasPrefix(data, jksMagic):
-		trusted, err = jksTrust(data, t.Password)
-	default:
-		trusted, err = pkcs12.DecodeTrustStore(data, t.Password)
+		return jksEntries(data, k.Password, cmp.Or(k.KeyPassword, k.Password))
 	}
-	if err == nil && len(trusted) == 0 {
-		err = errors.New("there is no trusted certificate in it")
-	}
-	return trusted, explain(err)
+	return pkcs12Entries(data, k.Password, cmp.Or(k.KeyPassword, k.Password))
 }
 
-// explain says what to do about errors that the libraries word for programmers.
-func explain(err error) error {
+// read returns the trusted certificates of the store. skipped says which others it has, and why they are not trusted.
+func (t *Trust) read() (trusted []*x509.Certificate, skipped []error, err error) {
+	data, err := load(t.Location, t.Certificates)
+	var found [][]byte
 	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, pkcs12.ErrIncorrectPassword), strings.Contains(err.Error(), "invalid digest"), strings.Contains(err.Error(), "incorrect password"):
-		return errors.New("the password is wrong, or the file is damaged")
-	case strings.Contains(err.Error(), "not marked as trusted"):
-		return errors.New("it has a certificate that is not marked as trusted; make the file with keytool -importcert, or give the certificates in PEM form")
-	case strings.Contains(err.Error(), "expected only certificate bags"), strings.Contains(err.Error(), "items in the authenticated safe"):
-		return errors.New("a trust store of type PKCS12 holds trusted certificates only; make one with keytool -importcert, or give the certificates in PEM form")
+	case err != nil:
+	case t.Type == typePEM:
+		found, err = pemCertificates(data)
+	case bytes.HasPrefix(data, jksMagic):
+		found, err = jksTrust(data, t.Password)
+	default:
+		found, skipped, err = pkcs12Trust(data, t.Password)
 	}
-	return errors.New(strings.TrimPrefix(err.Error(), "pkcs12: "))
+	if err != nil {
+		return nil, nil, err
+	}
+	trusted, unsupported, err := parseCertificates(found)
+	if skipped = append(skipped, unsupported...); err == nil && len(trusted) == 0 {
+		err = cmp.Or(cmp.Or(skipped...), errors.New("there is no trusted certificate in it"))
+	}
+	return trusted, skipped, err
 }
 
-// pemBlock finds one block of a text in PEM form.
-var pemBlock = regexp.MustCompile(`(-----BEGIN [A-Z0-9 ]+-----)([^-]*)(-----END [A-Z0-9 ]+-----)`)
-
-// lines puts the lines of PEM form back that a text from a properties file may lack.
-func lines(data []byte) []byte {
-	return pemBlock.ReplaceAllFunc(data, func(block []byte) []byte {
-		part := pemBlock.FindSubmatch(block)
-		return bytes.Join([][]byte{part[1], bytes.Join(bytes.Fields(part[2]), []byte("\n")), part[3], nil}, []byte("\n"))
-	})
-}
-
-func pemCertificates(data []byte) (certificates []*x509.Certificate, err error) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
+// parseCertificates skips those that crypto/x509 does not support, such as one with a Brainpool key
+// in a bundle of authorities. Data without the outer structure of a certificate is an error.
+func parseCertificates(found [][]byte) (parsed []*x509.Certificate, skipped []error, err error) {
+	for i, der := range found {
+		var outer struct{ Contents, Algorithm, Signature asn1.RawValue }
+		rest, err := asn1.Unmarshal(der, &outer) // OpenSSL's TRUSTED CERTIFICATE has more after it
 		if err != nil {
-			return nil, fmt.Errorf("certificate %d: %w", len(certificates)+1, err)
+			return nil, nil, fmt.Errorf("certificate %d is damaged", i+1)
 		}
-		certificates = append(certificates, c)
-	}
-	if len(certificates) == 0 {
-		return nil, errors.New("there is no certificate in PEM form in it")
-	}
-	return certificates, nil
-}
-
-func pemKey(data []byte, password string) (crypto.PrivateKey, error) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		switch block.Type {
-		case "PRIVATE KEY":
-			return x509.ParsePKCS8PrivateKey(block.Bytes)
-		case "RSA PRIVATE KEY":
-			if block.Headers["DEK-Info"] != "" {
-				return nil, errors.New("the key is encrypted in an old way; write it anew with openssl pkcs8 -topk8")
-			}
-			return x509.ParsePKCS1PrivateKey(block.Bytes)
-		case "EC PRIVATE KEY":
-			return x509.ParseECPrivateKey(block.Bytes)
-		case "ENCRYPTED PRIVATE KEY":
-			if password == "" {
-				return nil, errors.New("the key is encrypted, and ssl.key.password is not set")
-			}
-			key, _, err := pkcs8.ParsePrivateKey(block.Bytes, []byte(password))
-			if err != nil {
-				return nil, fmt.Errorf("the encrypted key: %w", err)
-			}
-			return key, nil
+		if c, err := x509.ParseCertificate(der[:len(der)-len(rest)]); err != nil {
+			skipped = append(skipped, fmt.Errorf("certificate %d: %w", i+1, err))
+		} else {
+			parsed = append(parsed, c)
 		}
 	}
-	return nil, errors.New("there is no private key in PEM form in it")
+	return parsed, skipped, nil
 }
 
-// openJKS reads a store. Like Java, it does not look at its integrity without a password.
-func openJKS(data []byte, password string) (keystore.KeyStore, error) {
-	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
-	err := store.Load(bytes.NewReader(data), []byte(password))
-	if err != nil && password == "" && strings.Contains(err.Error(), "invalid digest") {
-		err = nil // the digest is the last of the file: all entries are there
+func openPKCS12(data []byte, password string) (*pkcs.Store, error) {
+	store, err := pkcs.ReadStore(data, password)
+	switch {
+	case errors.Is(err, pkcs.ErrNotPKCS12) && pemBlock.Match(data):
+		return nil, errors.New("it is in PEM form; set the type of the store to PEM")
+	case errors.Is(err, pkcs.ErrNotPKCS12):
+		return nil, errors.New("it is neither JKS nor PKCS12 in DER encoding, or it is damaged")
+	case errors.Is(err, pkcs.ErrPassword) && password == "":
+		return nil, errors.New("its certificates are encrypted, and the password of the store is not set")
 	}
 	return store, err
 }
 
-func jksKeys(data []byte, password, keyPassword string) (e entry, err error) {
-	store, err := openJKS(data, password)
-	if err != nil {
-		return e, explain(err)
-	}
-	for _, alias := range store.Aliases() {
-		if !store.IsPrivateKeyEntry(alias) {
-			continue
-		}
-		found, err := store.GetPrivateKeyEntry(alias, []byte(keyPassword))
-		if err != nil {
-			return e, fmt.Errorf("the key %s: %w", alias, explain(err))
-		}
-		if e.key, err = x509.ParsePKCS8PrivateKey(found.PrivateKey); err != nil {
-			return e, fmt.Errorf("the key %s: %w", alias, err)
-		}
-		e.certificates, err = jksCertificates(found.CertificateChain)
-		return e, err
-	}
-	return e, errors.New("there is no private key in it")
-}
-
-func jksTrust(data []byte, password string) (trusted []*x509.Certificate, err error) {
-	store, err := openJKS(data, password)
+func pkcs12Entries(data []byte, password, keyPassword string) (entries []entry, err error) {
+	store, err := openPKCS12(data, password)
 	if err != nil {
 		return nil, err
 	}
-	for _, alias := range store.Aliases() {
-		var found []keystore.Certificate
-		if store.IsTrustedCertificateEntry(alias) {
-			e, err := store.GetTrustedCertificateEntry(alias)
-			if err != nil {
-				return nil, err
-			}
-			found = append(found, e.Certificate)
-		} else if chain, err := store.GetPrivateKeyEntryCertificateChain(alias); err == nil && len(chain) > 0 {
-			found = chain[:1] // as Java does
-		}
-		certificates, err := jksCertificates(found)
-		if err != nil {
-			return nil, fmt.Errorf("the certificate %s: %w", alias, err)
-		}
-		trusted = append(trusted, certificates...)
+	var certificates [][]byte
+	for _, c := range store.Certificates {
+		certificates = append(certificates, c.DER)
 	}
-	return trusted, nil
+	for i, key := range store.Keys {
+		der, err := key.Decrypt(keyPassword)
+		if errors.Is(err, pkcs.ErrPassword) {
+			der, err = key.Decrypt(password) // keytool ignores -keypass for this type
+		}
+		entries = append(entries, newEntry(fmt.Sprint(i+1), der, err, certificates))
+	}
+	return entries, nil
 }
 
-func jksCertificates(chain []keystore.Certificate) (out []*x509.Certificate, err error) {
-	for _, c := range chain {
-		parsed, err := x509.ParseCertificate(c.Content)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, parsed)
+// newEntry parses a key in the form of PKCS #8, unless decrypting it has failed with err.
+func newEntry(name string, der []byte, err error, certificates [][]byte) entry {
+	e := entry{certificates: certificates}
+	if err == nil {
+		e.key, err = x509.ParsePKCS8PrivateKey(der)
 	}
-	return out, nil
+	if err != nil {
+		e.err = fmt.Errorf("the key %s: %w", name, err)
+	}
+	return e
+}
+
+// pkcs12Trust returns what Java trusts: marked certificates and those of keys, but not the rest of their chains.
+func pkcs12Trust(data []byte, password string) (trusted [][]byte, skipped []error, err error) {
+	store, err := openPKCS12(data, password)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, c := range store.Certificates {
+		if c.Trusted || c.OfKey {
+			trusted = append(trusted, c.DER)
+		}
+	}
+	for _, c := range store.Certificates {
+		if slices.ContainsFunc(trusted, func(der []byte) bool { return bytes.Equal(der, c.DER) }) {
+			continue
+		}
+		if parsed, err := x509.ParseCertificate(c.DER); err == nil {
+			skipped = append(skipped, fmt.Errorf("the certificate of %s is not marked as trusted; "+
+				"to trust it, add it with keytool -importcert, or give the certificates in PEM form", Name(parsed.RawSubject)))
+		}
+	}
+	return trusted, skipped, nil
 }

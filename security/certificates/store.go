@@ -18,8 +18,8 @@ import (
 type Options struct {
 	// Name says in the log whose certificates these are, such as the name of a listener.
 	Name string
-	// AmongNodes: the nodes of a cluster show each other such certificates, so this one's must come from those that it trusts.
-	AmongNodes bool
+	// Uses decides what a certificate is checked for, at the start and before it replaces another.
+	Uses Uses
 	// Clock; default the system's.
 	Clock clock.Clock
 	// Logger; default discards.
@@ -31,17 +31,20 @@ type Store struct {
 	options Options
 	current atomic.Pointer[contents]
 
-	mu     sync.Mutex
-	files  []file // as they were when they were read last, be it in vain
-	warned map[string]bool
-	stop   func() // the next look at the files
+	mu      sync.Mutex
+	files   []file // as they were when they were read last, be it in vain
+	refused bool   // those files are not in use
+	warned  map[string]bool
+	stop    func() // the next look at the files
 }
 
 // contents is what the files hold.
 type contents struct {
 	cfg     *Config
-	own     *tls.Certificate // nil without
+	own     *tls.Certificate    // nil without
+	issuers []*x509.Certificate // all that came with the key, own.Certificate among them
 	trusted []*x509.Certificate
+	skipped []error        // why other certificates of the trust store are not trusted
 	roots   *x509.CertPool // of trusted; nil for those of the system
 	server  *tls.Config
 }
@@ -56,10 +59,13 @@ func Open(cfg *Config, options Options) (*Store, error) {
 	}
 	s := &Store{options: options, warned: make(map[string]bool), files: cfg.look()}
 	now, err := s.read(cfg)
+	if err == nil {
+		err = now.checkStart(options.Uses, options.Clock.Now())
+	}
 	if err != nil {
 		return nil, err
 	}
-	s.current.Store(now)
+	s.use(now)
 	if _, unknown := cfg.suites(); len(unknown) > 0 {
 		s.options.Logger.Warn("cipher suites left out: they do not exist here", "for", options.Name, "suites", unknown)
 	}
@@ -70,30 +76,19 @@ func Open(cfg *Config, options Options) (*Store, error) {
 // read makes contents of what the files hold now.
 func (s *Store) read(cfg *Config) (*contents, error) {
 	c := &contents{cfg: cfg}
-	var issuers []*x509.Certificate
+	var err error
 	if setting := cfg.Keys.setting(); setting != "" {
-		e, err := cfg.Keys.read()
-		issuers = e.certificates
-		if err == nil {
-			c.own, err = e.pair()
-		}
-		if err != nil {
+		if c.own, c.issuers, err = cfg.Keys.read(); err != nil {
 			return nil, wrong(setting, "cannot be used: %v", err)
 		}
 	}
 	if setting := cfg.Trust.setting(); setting != "" {
-		var err error
-		if c.trusted, err = cfg.Trust.read(); err != nil {
+		if c.trusted, c.skipped, err = cfg.Trust.read(); err != nil {
 			return nil, wrong(setting, "cannot be used: %v", err)
 		}
 		c.roots = x509.NewCertPool()
 		for _, t := range c.trusted {
 			c.roots.AddCert(t)
-		}
-	}
-	if s.options.AmongNodes && c.own != nil {
-		if err := c.verify(c.own.Leaf, issuers, s.options.Clock.Now()); err != nil {
-			return nil, wrong(cmp.Or(cfg.Trust.setting(), "ssl.truststore.location"), "does not fit ssl.keystore.*, and other nodes could not connect: %v", err)
 		}
 	}
 	c.server = s.serverConfig(c)
@@ -194,18 +189,21 @@ func (s *Store) Close() {
 	}
 }
 
-// Refresh reads the files anew if they have changed.
+// Refresh reads the files again if they have changed. It also retries files that it has refused: a
+// certificate may have become valid, or the one in use may have expired.
 func (s *Store) Refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.warnOfDates()
 	cfg := s.current.Load().cfg
 	files := cfg.look()
-	if same(files, s.files) {
+	changed := !same(files, s.files)
+	if !changed && !s.refused {
 		return
 	}
 	s.files = files
-	if err := s.replace(cfg); err != nil {
+	err := s.replace(cfg)
+	if s.refused = err != nil; s.refused && changed {
 		s.options.Logger.Warn("a changed file is not used, and the certificates from before stay", "for", s.options.Name, "err", err)
 	}
 }
@@ -235,11 +233,12 @@ func (s *Store) Check(cfg *Config) error {
 
 // next reads what the settings name, and compares it with what is in use.
 func (s *Store) next(cfg *Config) (*contents, error) {
-	c, err := s.read(cfg)
-	if err == nil {
-		err = cfg.checkChange(s.current.Load().own, c.own)
+	next, err := s.read(cfg)
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+	c := s.current.Load()
+	return next, cmp.Or(c.checkReplacement(next, s.options.Uses, s.options.Clock.Now()), cfg.checkChange(c.own, next.own))
 }
 
 // replace uses what the settings name from now on. The caller holds s.mu.
@@ -248,10 +247,18 @@ func (s *Store) replace(cfg *Config) error {
 	if err != nil {
 		return err
 	}
-	s.current.Store(next)
-	clear(s.warned)
+	s.use(next)
 	s.options.Logger.Info("certificates read anew", "for", s.options.Name, "own", next.describe())
 	return nil
+}
+
+func (s *Store) use(c *contents) {
+	s.current.Store(c)
+	s.refused = false
+	clear(s.warned)
+	for _, err := range c.skipped {
+		s.options.Logger.Warn("a certificate of the trust store is not trusted", "for", s.options.Name, "reason", err)
+	}
 }
 
 func (c *contents) describe() string {

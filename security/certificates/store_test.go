@@ -147,7 +147,8 @@ func TestWrongSettings(t *testing.T) {
 		{settings{"keystore.location", filepath.Join("testdata", "trust.jks"), "keystore.password", "store secret"}, "there is no private key in it"},
 		{settings{"keystore.location", "missing.jks", "keystore.password", "x"}, "no such file"},
 		{settings{"truststore.location", trust, "truststore.password", "wrong"}, "ssl.truststore.location cannot be used: the password is wrong"},
-		{settings{"truststore.location", filepath.Join("testdata", "keys.p12"), "truststore.password", "store secret"}, "holds trusted certificates only"},
+		{settings{"truststore.location", trust}, "the password of the store is not set"},
+		{settings{"truststore.location", filepath.Join("testdata", "ca.pem")}, "set the type of the store to PEM"},
 		{settings{"truststore.type", "PEM", "truststore.location", filepath.Join("testdata", "make.sh")}, "no certificate in PEM form"},
 		{settings{"keystore.type", "PEM", "keystore.location", filepath.Join("testdata", "encrypted.pem")}, "ssl.key.password is not set"},
 		{settings{"keystore.type", "PEM", "keystore.location", filepath.Join("testdata", "encrypted.pem"), "key.password", "x"}, "the encrypted key"},
@@ -221,7 +222,7 @@ func TestAmongNodes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err = Open(cfg, Options{AmongNodes: true}); (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
+		if _, err = Open(cfg, Options{Uses: Uses{BetweenNodes: true, HasPeers: true}}); (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

@@ -12,23 +12,23 @@ import (
 	"time"
 )
 
-// pair puts the certificates in order: that of the key, then who issued it, and so on.
-func (e entry) pair() (*tls.Certificate, error) {
-	signer, ok := e.key.(crypto.Signer)
+// chain puts certificates in order: that of the key, then its issuer, and so on. It leaves out the others.
+func chain(key crypto.PrivateKey, certificates []*x509.Certificate) (*tls.Certificate, error) {
+	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("a private key of type %T cannot sign", e.key)
+		return nil, fmt.Errorf("a private key of type %T cannot sign", key)
 	}
 	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
 	if !ok {
 		return nil, fmt.Errorf("a public key of type %T cannot be compared", signer.Public())
 	}
-	at := slices.IndexFunc(e.certificates, func(c *x509.Certificate) bool { return public.Equal(c.PublicKey) })
+	at := slices.IndexFunc(certificates, func(c *x509.Certificate) bool { return public.Equal(c.PublicKey) })
 	if at < 0 {
 		return nil, errors.New("no certificate belongs to the private key")
 	}
-	out := &tls.Certificate{PrivateKey: e.key, Leaf: e.certificates[at]}
-	left := slices.Clone(e.certificates)
-	for last := e.certificates[at]; ; last = left[at] {
+	out := &tls.Certificate{PrivateKey: key, Leaf: certificates[at]}
+	left := slices.Clone(certificates)
+	for last := certificates[at]; ; last = left[at] {
 		out.Certificate = append(out.Certificate, last.Raw)
 		left = slices.DeleteFunc(left, last.Equal)
 		if at = slices.IndexFunc(left, func(c *x509.Certificate) bool { return last.CheckSignatureFrom(c) == nil }); at < 0 {
@@ -37,19 +37,23 @@ func (e entry) pair() (*tls.Certificate, error) {
 	}
 }
 
-// verifyServer checks the certificates that a server shows, as Java does: without an alternative name of a host, the common
-// name counts.
+// verifyServer checks the certificates that a server shows.
 func (c *contents) verifyServer(host string, shown []*x509.Certificate, now time.Time) error {
 	if len(shown) == 0 {
 		return errors.New("the server shows no certificate")
 	}
 	leaf := shown[0]
-	if err := c.verify(leaf, shown[1:], now); err != nil {
+	if err := c.verify(leaf, shown[1:], x509.ExtKeyUsageServerAuth, now); err != nil {
 		return err
 	}
 	if !c.cfg.CheckHost {
 		return nil
 	}
+	return verifyHost(leaf, host)
+}
+
+// verifyHost works as in Java: without an alternative name of a host, the common name counts.
+func verifyHost(leaf *x509.Certificate, host string) error {
 	if len(leaf.DNSNames) == 0 && net.ParseIP(host) == nil {
 		leaf = &x509.Certificate{Raw: leaf.Raw, DNSNames: []string{leaf.Subject.CommonName}}
 	}
@@ -57,12 +61,13 @@ func (c *contents) verifyServer(host string, shown []*x509.Certificate, now time
 }
 
 // verify checks that a certificate comes from those that are trusted.
-func (c *contents) verify(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time) error {
+func (c *contents) verify(leaf *x509.Certificate, issuers []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) error {
 	between := x509.NewCertPool()
 	for _, issuer := range issuers {
 		between.AddCert(issuer)
 	}
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: c.roots, Intermediates: between, CurrentTime: now}); err != nil {
+	options := x509.VerifyOptions{Roots: c.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
+	if _, err := leaf.Verify(options); err != nil {
 		return fmt.Errorf("the certificate of %s: %w", Name(leaf.RawSubject), err)
 	}
 	return nil

@@ -1,0 +1,77 @@
+package certificates
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/pavlo-v-chernykh/keystore-go/v4"
+
+	"kserver/security/certificates/pkcs"
+)
+
+// jksPassword encodes a password for the library, which takes each byte for one of Java's characters.
+func jksPassword(password string) []byte {
+	var latin1 []byte
+	for _, r := range password {
+		if r > 0xff {
+			return []byte(password)
+		}
+		latin1 = append(latin1, byte(r))
+	}
+	return latin1
+}
+
+func isWrongDigest(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "invalid digest")
+}
+
+// openJKS reads a store. Like Java, it does not check the integrity without a password.
+func openJKS(data []byte, password string) (keystore.KeyStore, error) {
+	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
+	err := store.Load(bytes.NewReader(data), jksPassword(password))
+	switch {
+	case !isWrongDigest(err):
+		return store, err
+	case password == "":
+		return store, nil // the digest is the last of the file: all entries are there
+	}
+	return store, pkcs.ErrPassword
+}
+
+func jksEntries(data []byte, password, keyPassword string) (entries []entry, err error) {
+	store, err := openJKS(data, password)
+	if err != nil {
+		return nil, err
+	}
+	for _, alias := range store.Aliases() {
+		if !store.IsPrivateKeyEntry(alias) {
+			continue
+		}
+		found, err := store.GetPrivateKeyEntry(alias, jksPassword(keyPassword))
+		if isWrongDigest(err) {
+			err = pkcs.ErrPassword
+		}
+		var certificates [][]byte
+		for _, c := range found.CertificateChain {
+			certificates = append(certificates, c.Content)
+		}
+		entries = append(entries, newEntry(alias, found.PrivateKey, err, certificates))
+	}
+	return entries, nil
+}
+
+// jksTrust returns what Java trusts: trusted entries and the certificates of keys, but not the rest of their chains.
+func jksTrust(data []byte, password string) (trusted [][]byte, err error) {
+	store, err := openJKS(data, password)
+	if err != nil {
+		return nil, err
+	}
+	for _, alias := range store.Aliases() {
+		if e, err := store.GetTrustedCertificateEntry(alias); err == nil {
+			trusted = append(trusted, e.Certificate.Content)
+		} else if chain, err := store.GetPrivateKeyEntryCertificateChain(alias); err == nil && len(chain) > 0 {
+			trusted = append(trusted, chain[0].Content)
+		}
+	}
+	return trusted, nil
+}

@@ -1,0 +1,131 @@
+package certificates
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"slices"
+	"time"
+)
+
+// Uses says what a node does with the certificates of a listener. The zero value is for a client program.
+type Uses struct {
+	// Server means that the node opens the listener.
+	Server bool
+	// Host is the advertised host of the listener, "" without one.
+	Host string
+	// BetweenNodes means that nodes connect to each other by this listener. They are assumed to
+	// trust the same authorities, so a node's certificate must pass its own trust store.
+	BetweenNodes bool
+	// HasPeers means that the node's settings name other nodes. It adds to BetweenNodes.
+	HasPeers bool
+}
+
+// useCheck says why a key store and a trust store are not fit for one use. c.own is not nil.
+type useCheck func(c *contents, u Uses, now time.Time) error
+
+// useChecks are separate so that a fault of the certificate in use excuses only the same fault in its replacement.
+var useChecks = []useCheck{checkDates, checkSigning, checkServerUse, checkClientUse, checkHostName, checkTrusted}
+
+// checkStart refuses certificates with which the node could not be part of its cluster.
+func (c *contents) checkStart(u Uses, now time.Time) error {
+	if c.own == nil || !u.BetweenNodes || !u.HasPeers {
+		return nil
+	}
+	err := cmp.Or(checkTrusted(c, u, now), checkServerUse(c, u, now))
+	if c.cfg.ClientAuth != "none" {
+		err = cmp.Or(err, checkClientUse(c, u, now))
+	}
+	return err
+}
+
+// checkReplacement refuses next if it fails a check that c passes.
+func (c *contents) checkReplacement(next *contents, u Uses, now time.Time) error {
+	switch {
+	case c.own == nil:
+		return nil
+	case next.own == nil:
+		return wrong("ssl.keystore.location", "is missing, and a certificate is in use")
+	}
+	for _, check := range useChecks {
+		if err := check(next, u, now); err != nil && check(c, u, now) == nil {
+			return err
+		}
+	}
+	// The other nodes may still have certificates like the one in use.
+	mixed := &contents{cfg: next.cfg, own: c.own, issuers: c.issuers, roots: next.roots}
+	if u.HasPeers && checkTrusted(c, u, now) == nil && checkTrusted(mixed, u, now) != nil {
+		return wrong(next.trustSetting(), "does not trust the certificate in use, and other nodes may have such certificates; "+
+			"trust the old and the new authority until every node has its new certificate")
+	}
+	return nil
+}
+
+func checkDates(c *contents, _ Uses, now time.Time) error {
+	for _, der := range c.own.Certificate {
+		of := c.issuers[slices.IndexFunc(c.issuers, func(i *x509.Certificate) bool { return slices.Equal(i.Raw, der) })]
+		if now.Before(of.NotBefore) || now.After(of.NotAfter) {
+			return wrong(c.cfg.Keys.setting(), "has a certificate of %s that is valid only from %s until %s",
+				Name(of.RawSubject), of.NotBefore.Format(time.RFC3339), of.NotAfter.Format(time.RFC3339))
+		}
+	}
+	return nil
+}
+
+// checkSigning is for peers in Java, which check the key usage.
+func checkSigning(c *contents, _ Uses, _ time.Time) error {
+	if usage := c.own.Leaf.KeyUsage; usage != 0 && usage&x509.KeyUsageDigitalSignature == 0 {
+		return wrong(c.cfg.Keys.setting(), "has a certificate without the key usage digitalSignature, which TLS needs")
+	}
+	return nil
+}
+
+func checkServerUse(c *contents, u Uses, now time.Time) error {
+	if u.Server && !c.allows(x509.ExtKeyUsageServerAuth, now) {
+		return wrong(c.cfg.Keys.setting(), "has a certificate without the extended key usage serverAuth, which a listener needs")
+	}
+	return nil
+}
+
+// checkClientUse assumes that a listener asks for certificates if only other nodes open it.
+func checkClientUse(c *contents, u Uses, now time.Time) error {
+	if u.BetweenNodes && (c.cfg.ClientAuth != "none" || !u.Server) && !c.allows(x509.ExtKeyUsageClientAuth, now) {
+		return wrong(c.cfg.Keys.setting(), "has a certificate without the extended key usage clientAuth, which this node needs to connect to others")
+	}
+	return nil
+}
+
+func checkHostName(c *contents, u Uses, _ time.Time) error {
+	if u.Host == "" || !c.cfg.CheckHost {
+		return nil
+	}
+	if err := verifyHost(c.own.Leaf, u.Host); err != nil {
+		return wrong(c.cfg.Keys.setting(), "has a certificate that does not name the advertised host %s: %v", u.Host, err)
+	}
+	return nil
+}
+
+func checkTrusted(c *contents, u Uses, now time.Time) error {
+	if !u.BetweenNodes {
+		return nil
+	}
+	if err := c.verify(c.own.Leaf, c.issuers, x509.ExtKeyUsageAny, now); err != nil {
+		return wrong(c.trustSetting(), "does not fit ssl.keystore.*, and other nodes could not connect: %v", err)
+	}
+	return nil
+}
+
+// allows reports whether the own certificate has an extended key usage. Its issuers can restrict that, too.
+func (c *contents) allows(usage x509.ExtKeyUsage, now time.Time) bool {
+	leaf := c.own.Leaf
+	restricted := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)
+	if restricted && !slices.Contains(leaf.ExtKeyUsage, usage) {
+		return false
+	}
+	invalid, ok := errors.AsType[x509.CertificateInvalidError](c.verify(leaf, c.issuers, usage, now))
+	return !ok || invalid.Reason != x509.IncompatibleUsage
+}
+
+func (c *contents) trustSetting() string {
+	return cmp.Or(c.cfg.Trust.setting(), "ssl.truststore.location")
+}
