@@ -86,7 +86,8 @@ func (c *container) storedClusterID() string {
 }
 
 func (c *container) takeClusterID() variable {
-	return cmp.Or(c.take("CLUSTER_ID"), c.takeOrFile("KAFKA_CLUSTER_ID"), c.takeOrFile("KAFKA_KRAFT_CLUSTER_ID"), c.take("KAFKA_CFG_CLUSTER_ID"))
+	return cmp.Or(c.take("CLUSTER_ID"), c.takeOrFile("KAFKA_CLUSTER_ID"),
+		c.takeOrFile("KAFKA_KRAFT_CLUSTER_ID"), c.take("KAFKA_CFG_CLUSTER_ID"))
 }
 
 // deriveClusterID gives a new data directory the cluster id of the format step.
@@ -98,7 +99,8 @@ func (c *container) deriveClusterID(id variable) {
 	_, invalid := def.Parse(id.value)
 	switch stored := c.storedClusterID(); {
 	case stored != "" && stored != id.value:
-		c.notice("%s=%s is not used: the data in %s belongs to cluster %s; set it to that id on all nodes", id.name, id.value, c.dataDir(), stored)
+		c.notice("%s=%s is not used: the data in %s belongs to cluster %s; set it to that id on all nodes",
+			id.name, id.value, c.dataDir(), stored)
 	case invalid == nil:
 		c.derive("cluster.id", id.value, id.name)
 	case c.foreign && stored == "": // else the name may belong to another program
