@@ -1,0 +1,29 @@
+package login
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"kserver/cluster/configs"
+	"kserver/security/sasl"
+)
+
+// TestKrb5Conf: the file that the settings name gives a principal its realm, and has to exist.
+func TestKrb5Conf(t *testing.T) {
+	dir := t.TempDir()
+	conf, keytab := filepath.Join(dir, "krb5.conf"), filepath.Join(dir, "empty.keytab")
+	for path, text := range map[string]string{conf: "[libdefaults]\ndefault_realm = OURS.EXAMPLE\n", keytab: "\x05\x02\x00\x00\x00\x00"} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for path, want := range map[string]string{conf: "no key of kafka/h@OURS.EXAMPLE", conf + ".missing": "java.security.krb5.conf"} {
+		mechanism := configs.Mechanism{Name: sasl.GSSAPI, Kerberos: &configs.Kerberos{Keytab: keytab, Principal: "kafka/h", Conf: path}}
+		_, err := New(Config{Security: map[string]configs.Security{"A": {SASL: &configs.SASL{Mechanisms: []configs.Mechanism{mechanism}}}}})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %s", path, err, want)
+		}
+	}
+}
