@@ -156,6 +156,13 @@ func (d *DirInspection) inspectJournal(fsys vfs.FS) {
 	}
 }
 
+// ClusterIDOf returns the cluster id in a log directory's meta.properties, "" if there is none that can be read.
+func ClusterIDOf(fsys vfs.FS, path string) string {
+	d := &DirInspection{Path: path}
+	d.identify(fsys)
+	return d.ClusterID
+}
+
 // identify reads meta.properties.
 func (d *DirInspection) identify(fsys vfs.FS) {
 	meta, found, err := readMetaProperties(fsys, d.Path)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kserver/cluster/configs"
 	"kserver/cmd/kserver/internal/diagnose"
 )
 
@@ -21,7 +22,8 @@ disks, settings, metrics, the state of the cluster, names and sizes of files in 
 of the log. It holds no record. The broker need not run, and nothing else is changed.
 
 Give the settings that the broker is started with: the same --config, the same environment and the
-same keys as flags. What cannot be had is left out, and the file says why.`,
+same keys as flags, or none for those of the installed service. What cannot be had is left out, and
+the file says why.`,
 		Example: "  kserver diagnose --config /etc/kserver/server.properties\n  kserver diagnose --log kserver.log -f report.tar.gz",
 		Args:    cobra.NoArgs,
 	}
@@ -41,9 +43,13 @@ same keys as flags. What cannot be had is left out, and the file says why.`,
 				return usageError{errors.New("--override: give it as key=value")}
 			}
 		}
-		settings, _, err := config.gather(environ) // an error has its place in the file
+		var settings []configs.Setting
+		m, err := config.orInstalled(environ, cmd.ErrOrStderr())
+		if err == nil { // an error has its place in the file
+			settings, _, err = m.config.gather(m.environ)
+		}
 		return diagnose.Write(cmd.Context(), stdout, file, force, diagnose.Config{
-			Version: versionLine(), Settings: settings, SettingsErr: err, Environ: environ, Log: log, Client: client,
+			Version: versionLine(), Settings: settings, SettingsErr: err, Environ: m.environ, Log: log, Client: client,
 		})
 	}
 	return cmd

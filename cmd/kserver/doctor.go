@@ -17,11 +17,12 @@ func newDoctorCommand(environ []string, stdout io.Writer) *cobra.Command {
 		Use:   "doctor",
 		Short: "Look what this machine lacks to run the broker well",
 		Long: `Look what this machine lacks to run the broker well, and what to do about it: limits, memory,
-kernel, clock, disks, ports, advertised addresses and controllers. It writes nothing, and may run
-beside the broker.
+kernel, clock, disks, file permissions, ports, advertised addresses, certificates, and whether the
+controllers accept this node. It writes nothing, and may run beside the broker.
 
-Run it as the user of the broker, with the same --config, environment and flags. The exit code is
-1 when there is a problem.`,
+Without settings it uses those of the installed service, and checks files for the service's user.
+Otherwise run it as the user of the broker, with the same --config, environment and flags. The exit
+code is 1 when there is a problem.`,
 		Example: "  kserver doctor --config /etc/kserver/server.properties\n  kserver doctor --log.dirs /data1,/data2",
 		Args:    cobra.NoArgs,
 	}
@@ -35,11 +36,19 @@ Run it as the user of the broker, with the same --config, environment and flags.
 		if err := flagsFromEnvironment(cmd.Flags(), environ); err != nil {
 			return usageError{err}
 		}
-		broker, err := config.read(environ)
+		m, err := config.orInstalled(environ, cmd.ErrOrStderr())
 		if err != nil {
 			return usageError{err}
 		}
-		findings := doctor.Examine(cmd.Context(), broker)
+		broker, err := m.read()
+		if err != nil {
+			return usageError{err}
+		}
+		var service doctor.Service
+		if s := m.service; s != nil {
+			service = doctor.Service{User: s.User, Group: s.Group, StateDirs: s.StateDirs}
+		}
+		findings := append(doctor.Examine(cmd.Context(), broker), doctor.Permissions(broker, service)...)
 		if err := printFindings(stdout, findings, output == "json"); err != nil {
 			return err
 		}

@@ -20,8 +20,8 @@ func newHealthCommand(environ []string, stdout io.Writer) *cobra.Command {
 		Long: `Ask the broker of this machine whether it serves clients. The exit code is 0 if it does, else 1.
 
 It is found by the configuration that it was started with: give the same --config, the same
-environment and the same keys as flags. It is asked at metrics.listeners, or else at
-listeners.`,
+environment and the same keys as flags, or none for those of the installed service. It is asked
+at metrics.listeners, or else at listeners.`,
 		Example: "  kserver health --config /etc/kserver/server.properties\n  kserver health --live --metrics.listeners http://127.0.0.1:9404",
 		Args:    cobra.NoArgs,
 	}
@@ -33,7 +33,11 @@ listeners.`,
 		if err := flagsFromEnvironment(cmd.Flags(), environ); err != nil {
 			return usageError{err}
 		}
-		broker, err := config.read(environ)
+		m, err := config.orInstalled(environ, cmd.ErrOrStderr())
+		if err != nil { // a user who cannot read them may still find the broker by the defaults
+			fmt.Fprintf(cmd.ErrOrStderr(), "kserver: using the defaults: %v\n", err)
+		}
+		broker, err := m.read()
 		if err != nil {
 			return usageError{err}
 		}

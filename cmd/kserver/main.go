@@ -154,7 +154,13 @@ func (o *options) run(config *configFlags, style logStyle, environ []string, std
 	if err != nil {
 		return usageError{err}
 	}
-	broker, err := config.read(environ)
+	m := machine{config: config, environ: environ}
+	if o.printConfig != "" && o.printConfig != "false" {
+		if m, err = config.orInstalled(environ, stderr); err != nil {
+			return usageError{err}
+		}
+	}
+	broker, err := m.read()
 	if err != nil {
 		return usageError{err}
 	}

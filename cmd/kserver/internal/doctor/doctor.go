@@ -5,7 +5,9 @@
 //	machine.go   limits, memory, kernel, clock
 //	disks.go     log.dirs
 //	replicas.go  partitions with a single replica
-//	network.go   listeners, advertised addresses, controllers
+//	network.go   listeners, advertised addresses
+//	nodes.go     certificates, logins and ACLs between nodes; the controllers
+//	owners.go    whether the broker's user can use its files
 package doctor
 
 import (
@@ -45,7 +47,8 @@ func Examine(ctx context.Context, b *configs.Broker) []Finding {
 	for _, dir := range b.Storage.AllDirs() {
 		findings = append(findings, logDir(b, dir)...)
 	}
-	return append(findings, network(ctx, b)...)
+	findings = append(findings, network(ctx, b)...)
+	return append(findings, nodes(ctx, b)...)
 }
 
 // Healthy reports whether no finding is a problem.

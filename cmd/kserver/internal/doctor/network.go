@@ -18,7 +18,7 @@ import (
 // dialTimeout bounds the wait for one address.
 const dialTimeout = 3 * time.Second
 
-// network looks at the addresses of this broker and of its controllers.
+// network looks at the addresses of this broker.
 func network(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	running := runs(ctx, b)
 	for _, l := range slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners, b.Console.Listeners) {
@@ -26,14 +26,6 @@ func network(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	}
 	for _, l := range b.Network.Advertised {
 		findings = append(findings, advertised(ctx, l, running))
-	}
-	for _, v := range b.Quorum.Voters {
-		if v.ID != b.NodeID {
-			findings = append(findings, controller(ctx, net.JoinHostPort(v.Host, strconv.Itoa(int(v.Port)))))
-		}
-	}
-	for _, a := range b.Quorum.Others {
-		findings = append(findings, controller(ctx, a.String()))
 	}
 	return findings
 }
@@ -87,16 +79,6 @@ func advertised(ctx context.Context, l configs.Listener, running bool) Finding {
 		return Finding{Problem, check, err.Error(), advice}
 	}
 	return ok(check, l.Addr()+" is reached from here")
-}
-
-func controller(ctx context.Context, address string) Finding {
-	check := "controller " + address
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	if err := dial(ctx, address); err != nil {
-		return Finding{Warning, check, err.Error(), "start that node, open its port in firewalls, or correct the address; most of the controllers have to be reached"}
-	}
-	return ok(check, "reached")
 }
 
 func dial(ctx context.Context, address string) error {

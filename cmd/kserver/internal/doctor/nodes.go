@@ -1,0 +1,175 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kserver/cluster"
+	"kserver/cluster/configs"
+	"kserver/cluster/peer"
+	"kserver/engine"
+	"kserver/engine/vfs"
+	"kserver/security/sasl"
+)
+
+// nodes looks for what would keep this node and the others from accepting each other. It calls the
+// controllers that run, and otherwise assumes that the others have the same settings.
+func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
+	stored := storedClusterID(b)
+	r, err := cluster.NewRehearsal(b, cmp.Or(stored, b.ClusterID))
+	if err != nil {
+		return []Finding{{Problem, "certificates", err.Error(), "correct ssl.keystore.* and ssl.truststore.*"}}
+	}
+	defer r.Close()
+
+	var called []Finding
+	for _, v := range b.Quorum.Voters {
+		if v.ID != b.NodeID {
+			called = append(called, controller(b, r, v.ID, v.Host, v.Port))
+		}
+	}
+	for _, a := range b.Quorum.Others {
+		called = append(called, controller(b, r, -1, a.Host, a.Port))
+	}
+	var between []string // the listeners that other nodes call
+	if len(called) > 0 {
+		between = append(between, b.Network.ToController)
+		if b.Roles.Broker {
+			between = append(between, b.Network.InterBroker)
+		}
+	}
+	for _, l := range reachedAt(b) {
+		if b.Network.Security[l.Name].TLS != nil && l.Host != "" {
+			findings = append(findings, certificate(r, l, slices.Contains(between, l.Name)))
+		}
+	}
+	accepted := slices.ContainsFunc(called, func(f Finding) bool { return f.Level == OK })
+	for _, listener := range between {
+		findings = append(findings, ownLogin(ctx, listener, b.Network.Security[listener])...)
+		if principal, known := r.Principal(listener); known && b.Authorizer != nil && !b.Authorizer.Open {
+			findings = append(findings, superUser(b, listener, principal, stored == "", accepted))
+		}
+	}
+	return append(findings, called...)
+}
+
+// storedClusterID is the cluster id of the log directories, "" if they have none.
+func storedClusterID(b *configs.Broker) string {
+	for _, dir := range b.Storage.AllDirs() {
+		if id := engine.ClusterIDOf(vfs.OS, dir); id != "" {
+			return id
+		}
+	}
+	return ""
+}
+
+// reachedAt lists the listeners of this node with the hosts that others call them by.
+func reachedAt(b *configs.Broker) []configs.Listener {
+	all := slices.Clone(b.Network.Advertised)
+	if len(b.Network.Controller) > 0 {
+		own := b.Network.ControllerAddress
+		own.Name = b.Network.ToController
+		for _, v := range b.Quorum.Voters {
+			if v.ID == b.NodeID {
+				own.Host = v.Host
+			}
+		}
+		all = append(all, own)
+	}
+	return all
+}
+
+// controller calls a controller as this node would.
+func controller(b *configs.Broker, r *cluster.Rehearsal, id int32, host string, port int32) Finding {
+	check := "controller " + net.JoinHostPort(host, strconv.Itoa(int(port)))
+	mistake, err := r.CallController(id, host, port, dialTimeout)
+	switch {
+	case err == nil:
+		return ok(check, "reached")
+	case mistake == nil:
+		return Finding{Warning, check, err.Error(),
+			"start that node, open its port in firewalls, or correct the address; most of the controllers have to be reached"}
+	case errors.Is(err, io.EOF): // also from a proxy whose node is down
+		return Finding{Warning, check, "it closes the connection: " + mistake.What, mistake.Fix}
+	case errors.Is(err, peer.ErrNotAuthorized) && b.Authorizer != nil && b.Authorizer.Open: // it may be starting
+		return Finding{Warning, check, mistake.What, mistake.Fix}
+	}
+	return Finding{Problem, check, mistake.What + ": " + err.Error(), mistake.Fix}
+}
+
+// certificate compares the certificate of a listener with its host. Clients have their own trust
+// stores and may skip the check of the host, so only other nodes make a mismatch a problem.
+func certificate(r *cluster.Rehearsal, l configs.Listener, betweenNodes bool) Finding {
+	check := "certificate " + l.Name
+	err := r.CheckCertificate(l.Name, l.Host)
+	_, otherHost := errors.AsType[x509.HostnameError](err)
+	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
+	level := Warning
+	if betweenNodes {
+		level = Problem
+	}
+	switch {
+	case err == nil:
+		return ok(check, "accepted for "+l.Host)
+	case otherHost:
+		return Finding{level, check, err.Error(), "put a certificate for " + l.Host +
+			" into ssl.keystore.location, or correct the host in advertised.listeners or controller.quorum.voters"}
+	case untrusted && !betweenNodes:
+		return ok(check, "clients have to trust its CA")
+	}
+	return Finding{level, check, err.Error(), "replace the certificate in ssl.keystore.location, or add its CA to ssl.truststore.location"}
+}
+
+// ownLogin checks that the listener of this node would accept the login that this node uses at the others.
+func ownLogin(ctx context.Context, listener string, s configs.Security) []Finding {
+	if s.Login == nil || s.SASL == nil {
+		return nil
+	}
+	check, name := "login "+listener, s.Login.Name()
+	at := slices.IndexFunc(s.SASL.Mechanisms, func(m configs.Mechanism) bool { return m.Name == name })
+	if at < 0 {
+		return []Finding{{Warning, check, "this node logs in by " + name + ", and does not accept that from others",
+			"add it to sasl.enabled.mechanisms, or change sasl.mechanism.inter.broker.protocol or sasl.mechanism.controller.protocol"}}
+	}
+	if name != sasl.Plain {
+		return nil
+	}
+	user := sasl.User(s.Login)
+	advice := fmt.Sprintf("give user_%s the value of password in listener.name.%s.plain.sasl.jaas.config", user, strings.ToLower(listener))
+	password, listed := s.SASL.Mechanisms[at].Passwords[user]
+	if !listed {
+		return []Finding{{Warning, check, "this node logs in as " + user + ", and does not accept that user from others", advice}}
+	}
+	if _, message, err := s.Login.Authenticate(ctx, ""); err == nil && !strings.HasSuffix(string(message), "\x00"+password) {
+		return []Finding{{Problem, check, "this node logs in as " + user + " with another password than it accepts for that user", advice}}
+	}
+	return nil
+}
+
+// superUser checks the principal of this node against super.users. An ACL will do too, but a new cluster has none.
+func superUser(b *configs.Broker, listener, principal string, newDisk, accepted bool) Finding {
+	check := "principal " + listener
+	for _, s := range b.Authorizer.SuperUsers {
+		if s.Type+":"+s.Name == principal {
+			return ok(check, principal+" is in super.users")
+		}
+	}
+	f := Finding{Warning, check, "this node calls others as " + principal + ", which is not in super.users",
+		"add " + principal + " to super.users on all nodes, unless an ACL allows it ClusterAction on the cluster"}
+	switch {
+	case accepted && listener == b.Network.ToController:
+		return ok(check, principal+" is authorized by the controllers")
+	case accepted:
+	case len(b.Authorizer.SuperUsers) == 0, newDisk && b.Roles.Controller && listener == b.Network.ToController:
+		f.Level, f.Advice = Problem, "add "+principal+" to super.users on all nodes: a new cluster has no ACLs, and cannot form without that"
+	}
+	return f
+}

@@ -1,0 +1,165 @@
+package doctor
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"kserver/cluster/configs"
+)
+
+// Service is how the broker is run. The zero value says that nothing is known of that.
+type Service struct {
+	// User and Group are names or numbers, "" where they are not set.
+	User, Group string
+	// StateDirs are created for the user before each start.
+	StateDirs []string
+}
+
+// account is a user whose permissions are checked.
+type account struct {
+	name   string
+	uid    string
+	groups []string
+}
+
+// Permissions checks that the broker's user can write all data files and read the certificates. That user is
+// the service's or, for root, which may do everything, the owner of each log directory.
+func Permissions(b *configs.Broker, service Service) (findings []Finding) {
+	var who account
+	for _, dir := range b.Storage.AllDirs() {
+		dir, _ = filepath.Abs(dir) // logDir reports an error
+		name := cmp.Or(service.User, strconv.Itoa(os.Getuid()))
+		if info, err := os.Stat(dir); err == nil && service.User == "" && os.Getuid() == 0 {
+			name = strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid))
+		}
+		var err error
+		if who, err = findAccount(name, service.Group); err != nil {
+			return []Finding{{Problem, "user", err.Error(), "create the user, or change User= of the service"}}
+		}
+		findings = append(findings, who.dataFiles(dir, service.StateDirs)...)
+	}
+	var stores []string
+	for _, s := range b.Network.Security {
+		if s.TLS != nil {
+			stores = append(stores, s.TLS.Certificates.Keys.Location, s.TLS.Certificates.Trust.Location)
+		}
+	}
+	slices.Sort(stores)
+	for _, path := range slices.Compact(stores) {
+		if path, err := filepath.Abs(path); err == nil && service.User != "" && isFile(path) {
+			if at := who.obstacle(path, unix.R_OK); at != "" {
+				findings = append(findings, Finding{Problem, "file " + path, "user " + who.name + " cannot read " + at,
+					"give that user or its group permission to"})
+			}
+		}
+	}
+	return findings
+}
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir()
+}
+
+// findAccount looks a user up by name or number. A number need not have an entry, as in containers.
+func findAccount(name, group string) (account, error) {
+	lookup := user.Lookup
+	_, notNumber := strconv.Atoi(name)
+	if notNumber == nil {
+		lookup = user.LookupId
+	}
+	a := account{name: name, uid: name}
+	if u, err := lookup(name); err == nil {
+		groups, _ := u.GroupIds() // the primary group will do
+		a = account{u.Username, u.Uid, append(groups, u.Gid)}
+	} else if notNumber != nil {
+		return a, err
+	}
+	if g, err := user.LookupGroup(group); err == nil {
+		group = g.Gid
+	}
+	a.groups = append(a.groups, group)
+	return a, nil
+}
+
+// may reports whether the account has permissions (R_OK, W_OK, X_OK) on a file. For another user than
+// the one who asks, it goes by the mode and ignores POSIX ACLs. A file that has gone is no obstacle.
+func (a account) may(path string, want uint32) bool {
+	if a.uid == strconv.Itoa(os.Getuid()) {
+		return !errors.Is(unix.Access(path, want), unix.EACCES)
+	}
+	var s unix.Stat_t
+	switch {
+	case a.uid == "0" || unix.Stat(path, &s) != nil:
+		return true
+	case a.uid == strconv.Itoa(int(s.Uid)):
+		want <<= 6
+	case slices.Contains(a.groups, strconv.Itoa(int(s.Gid))):
+		want <<= 3
+	}
+	return uint32(s.Mode)&want == want
+}
+
+// obstacle returns the file or the directory above it that keeps the account from using it, "" if none does.
+func (a account) obstacle(path string, want uint32) string {
+	for ; ; path, want = filepath.Dir(path), unix.X_OK {
+		if !a.may(path, want) {
+			return path
+		}
+		if path == "/" {
+			return ""
+		}
+	}
+}
+
+// dataFiles checks everything in a log directory, or the place where the directory would be created.
+func (a account) dataFiles(dir string, stateDirs []string) []Finding {
+	check := "files in " + dir
+	at, want := dir, uint32(unix.R_OK|unix.W_OK|unix.X_OK)
+	for _, err := os.Stat(at); errors.Is(err, fs.ErrNotExist); _, err = os.Stat(at) {
+		if slices.Contains(stateDirs, at) {
+			return nil
+		}
+		at, want = filepath.Dir(at), unix.W_OK|unix.X_OK
+	}
+	if blocked := a.obstacle(at, want); blocked != "" {
+		return []Finding{{Problem, check, "user " + a.name + " lacks permissions on " + blocked,
+			fmt.Sprintf("mkdir -p %s && chown -R %s %[1]s, and let that user enter the directories above it", dir, a.name)}}
+	}
+	if at != dir {
+		return nil
+	}
+	var first string
+	count := 0
+	_ = filepath.WalkDir(dir+"/", func(path string, entry fs.DirEntry, err error) error { // the slash follows a link
+		if err != nil {
+			return nil // counted already, or deleted by the running broker
+		}
+		want := uint32(unix.R_OK | unix.W_OK)
+		if entry.IsDir() {
+			if entry.Name() == "lost+found" {
+				return fs.SkipDir
+			}
+			want |= unix.X_OK
+		}
+		if !a.may(path, want) {
+			first, count = cmp.Or(first, path), count+1
+		}
+		return nil
+	})
+	if count > 0 {
+		return []Finding{{Problem, check, fmt.Sprintf("user %s cannot write %d of them, such as %s", a.name, count, first),
+			fmt.Sprintf("chown -R %s %s && chmod -R u+rwX %[2]s", a.name, dir)}}
+	}
+	return []Finding{ok(check, "user "+a.name+" can write them")}
+}

@@ -1,0 +1,133 @@
+// Package installed finds how the service of this machine is started, by reading its systemd unit and
+// the drop-ins of that (systemd.unit(5), systemd.exec(5)). systemd need not run. Specifiers such as %i
+// are not expanded.
+package installed
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+)
+
+const (
+	unitName = "kserver.service"
+	// defaultConfig is the package's settings file. It also counts without a unit.
+	defaultConfig = "/etc/kserver/server.properties"
+)
+
+// unitDirs are where units are, from the highest priority.
+var unitDirs = []string{
+	"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system",
+}
+
+// Service is what the broker of this machine is started with.
+type Service struct {
+	// Args are the arguments of ExecStart=, without the program.
+	Args []string
+	// Environ has the variables of Environment= and EnvironmentFile= as NAME=value, each name once.
+	Environ []string
+	// User, Group and WorkingDir are "" where the unit does not set them.
+	User, Group, WorkingDir string
+	// StateDirs are the directories that systemd creates for the user.
+	StateDirs []string
+	// Sources are the files that all this was read from.
+	Sources []string
+}
+
+// Find returns the service below root, which is "/" outside of tests, or nil if none is installed.
+func Find(root string) (*Service, error) {
+	files := unitFiles(root)
+	if len(files) == 0 {
+		if _, err := os.Stat(path.Join(root, defaultConfig)); errors.Is(err, fs.ErrNotExist) {
+			return nil, nil
+		}
+		return &Service{Args: []string{"--config", defaultConfig}}, nil
+	}
+	keys := map[string][]string{}
+	for _, file := range files {
+		text, err := os.ReadFile(path.Join(root, file))
+		if err != nil {
+			return nil, err
+		}
+		parseUnit(string(text), keys)
+	}
+	last := func(key string) string {
+		if values := keys[key]; len(values) > 0 {
+			return values[len(values)-1]
+		}
+		return ""
+	}
+	command := words(last("ExecStart"))
+	if len(command) == 0 {
+		return nil, nil // masked
+	}
+	s := &Service{User: last("User"), Group: last("Group"), WorkingDir: strings.TrimPrefix(last("WorkingDirectory"), "-"), Sources: files}
+	for _, name := range words(strings.Join(keys["StateDirectory"], " ")) {
+		s.StateDirs = append(s.StateDirs, path.Join("/var/lib", name))
+	}
+	variables := map[string]string{}
+	for _, assignment := range words(strings.Join(keys["Environment"], " ")) {
+		name, value, _ := strings.Cut(assignment, "=")
+		variables[name] = value
+	}
+	for _, file := range keys["EnvironmentFile"] {
+		file, optional := strings.CutPrefix(file, "-")
+		text, err := os.ReadFile(path.Join(root, file))
+		if optional && errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		parseEnvironment(string(text), variables)
+		s.Sources = append(s.Sources, file)
+	}
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		s.Environ = append(s.Environ, name+"="+variables[name])
+	}
+	s.Args = expand(command[1:], variables)
+	return s, nil
+}
+
+// unitFiles returns the unit and then its drop-ins, in the order in which they apply.
+func unitFiles(root string) []string {
+	unit, dropIns := "", map[string]string{}
+	for _, dir := range slices.Backward(unitDirs) {
+		if _, err := os.Stat(path.Join(root, dir, unitName)); err == nil {
+			unit = path.Join(dir, unitName)
+		}
+		entries, _ := os.ReadDir(path.Join(root, dir, unitName+".d")) // most do not exist
+		for _, e := range entries {
+			if strings.HasSuffix(e.Name(), ".conf") {
+				dropIns[e.Name()] = path.Join(dir, unitName+".d", e.Name())
+			}
+		}
+	}
+	if unit == "" {
+		return nil
+	}
+	files := []string{unit}
+	for _, name := range slices.Sorted(maps.Keys(dropIns)) {
+		files = append(files, dropIns[name])
+	}
+	return files
+}
+
+// expand replaces the variables of a command line: ${NAME} within a word, and the word $NAME by several.
+func expand(args []string, variables map[string]string) (out []string) {
+	for _, arg := range args {
+		if name, ok := strings.CutPrefix(arg, "$"); ok && !strings.ContainsAny(name, "{$") {
+			out = append(out, words(variables[name])...)
+			continue
+		}
+		pairs := []string{"$$", "$"}
+		for name, value := range variables {
+			pairs = append(pairs, "${"+name+"}", value)
+		}
+		out = append(out, strings.NewReplacer(pairs...).Replace(arg))
+	}
+	return out
+}
