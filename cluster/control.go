@@ -46,12 +46,10 @@ type control struct {
 	stored atomic.Pointer[metadata.MetadataImage]
 	// learned is what other controllers have answered while this one was not current.
 	learned learnedACLs
+	forming forming
 	// loggedIn says that another controller has answered this one, and so has accepted its credentials.
 	loggedIn atomic.Bool
 }
-
-// quorumFile keeps this node's vote, beside the metadata log.
-const quorumFile = "kserver-quorum"
 
 // openControl composes the node's part; nothing moves before start.
 func (b *Node) openControl() (*control, error) {
@@ -109,6 +107,9 @@ func refuse(_ recordbatch.Batch, done func(error)) { done(quorum.ErrNotCommitted
 
 // openQuorum composes a controller.
 func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
+	if err := b.openForming(&c.forming, log); err != nil {
+		return err
+	}
 	c.source = &observer.Source{
 		Log: observedLog{metadataLog{log}}, Dir: metadataLogDir(log), FS: b.cfg.fs(), Leadership: b.leadership, Node: b.voter, ClusterID: b.logs.ClusterID, Clock: b.env.Clock,
 		Damaged: func(id metadata.SnapshotID, err error) { c.quorum.ReplaceSnapshot(id, err) },
@@ -124,6 +125,7 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 		Send: b.sendToController, Suggest: b.suggestChange, Changed: b.membersChanged,
 		Committed: func(batch metadata.Committed) {
 			b.checkClock(batch)
+			c.forming.noteFounding(batch)
 			c.follower.Committed(batch)
 			c.source.Committed(batch.LastOffset + 1)
 		},
@@ -197,6 +199,7 @@ func (b *Node) newClusterID() string {
 func (b *Node) register() {
 	b.control.stored.Store(nil)
 	b.checkVoters()
+	b.warnIfUnnamed()
 	if !b.cfg.Broker.Roles.Broker {
 		b.startDedicated()
 		return
@@ -294,7 +297,8 @@ func (b *Node) offlineDirs() (out []metadata.UUID) {
 
 // errNoQuorum ends a start without a cluster.
 var errNoQuorum = errors.New("less than half of the cluster's controllers were found within " +
-	"initial.broker.registration.timeout.ms: start them, or correct their addresses in controller.quorum.voters or controller.quorum.bootstrap.servers")
+	"initial.broker.registration.timeout.ms: start them, or correct their addresses in controller.quorum.voters or controller.quorum.bootstrap.servers; " +
+	"a new cluster needs all of its controllers, named in one of these keys or in cluster.initial.controllers")
 
 // Start takes part in the cluster, and does not wait.
 func (b *Node) Start() { b.control.metadata().Start() }

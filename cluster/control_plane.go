@@ -84,12 +84,18 @@ func (p controlPlane) Receive(m *protocol.RaftMessagesRequest, done func(*protoc
 		done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.NotController)})
 		return
 	}
+	if p.b.isSecondCluster(m) {
+		p.b.stopSecondCluster(m)
+		done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.InconsistentClusterID)})
+		return
+	}
 	if known := p.b.logs.ClusterID(); known != "" && m.ClusterID != "" && m.ClusterID != known {
 		p.b.calledFromElsewhere(m)
 		done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.InconsistentClusterID)})
 		return
 	}
 	message := quorum.Message{From: m.From, Empty: m.Empty, Holds: !m.Empty, Ask: m.Ask, Forgot: m.Forgot, Raft: m.Messages, Index: uint64(m.Index)}
+	message.Claim = quorum.Claim{Servers: m.ClaimedServers, Address: m.ClaimedAddress}
 	for _, one := range m.Members {
 		message.Members = append(message.Members, quorum.Member{ID: one.ID, Directory: one.Directory, Host: one.Host, Port: one.Port, Votes: one.Votes})
 	}
@@ -99,6 +105,10 @@ func (p controlPlane) Receive(m *protocol.RaftMessagesRequest, done func(*protoc
 			return
 		}
 		message.Sender, message.Members = message.Members[0], nil
+		if p.b.askedItself(message.Sender) {
+			done(nil) // the next connection to that address may reach another node
+			return
+		}
 		if p.b.control.quorum.IsImpostor(message.Sender) {
 			p.b.control.quorum.Receive(message, nil) // it may be the only one by now
 			done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.DuplicateBrokerRegistration)})

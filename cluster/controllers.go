@@ -37,7 +37,8 @@ func (b *Node) findControllers(cfg *quorum.Config) {
 	for i, a := range q.Others {
 		cfg.Addresses = append(cfg.Addresses, quorum.Member{ID: int32(-1 - i), Host: a.Host, Port: a.Port})
 	}
-	if len(cfg.Voters)+len(cfg.Addresses) == 0 {
+	cfg.InitialVoters, cfg.JoinOnly, cfg.Founder = q.InitialVoters, q.JoinOnly, quorum.Member{Host: q.Own.Host, Port: q.Own.Port}
+	if len(cfg.Voters) == 0 && (len(cfg.Addresses) == 0 || q.Standalone) {
 		cfg.Voters = []quorum.Member{cfg.Self}
 	}
 }
@@ -61,6 +62,18 @@ func (b *Node) controllers() (out []peer.Node) {
 		out = append(out, b.controllerNode(v.ID, v.Host, v.Port))
 	}
 	return out
+}
+
+// expectedVoters are the voters, or those that this node would form a cluster with while it knows none.
+func (b *Node) expectedVoters() []peer.Node {
+	voters, q := b.controllers(), &b.cfg.Broker.Quorum
+	if len(voters) > 0 || q.Own.Host == "" {
+		return voters
+	}
+	for i := range q.Others {
+		voters = append(voters, peer.Node{ID: int32(-1 - i)})
+	}
+	return append(voters, peer.Node{ID: b.cfg.Broker.NodeID})
 }
 
 // controllerNode is a controller at an address.
@@ -115,10 +128,13 @@ func (b *Node) suggestChange(c quorum.Change) {
 
 // membersChanged has this broker send heartbeats again: alone it needs none.
 func (b *Node) membersChanged() {
+	if closed(b.control.current) { // not for the changes that a start replays
+		b.warnIfUnnamed()
+	}
 	if m := b.control.member.Load(); m != nil {
 		m.Beat()
 	}
 }
 
 // quorumPath is the file that keeps this node's vote, beside the metadata log.
-func quorumPath(log *engine.Log) string { return filepath.Join(log.Dir(), quorumFile) }
+func quorumPath(log *engine.Log) string { return filepath.Join(log.Dir(), quorum.StateFile) }

@@ -76,6 +76,7 @@ func (b *Node) brokerEpoch() int64 {
 func (b *Node) sendToController(to quorum.Member, m quorum.Message) {
 	req := &protocol.RaftMessagesRequest{
 		ClusterID: b.logs.ClusterID(), From: m.From, Empty: m.Empty, Ask: m.Ask, Forgot: m.Forgot, Messages: m.Raft, Index: int64(m.Index),
+		ClaimedServers: m.Claim.Servers, ClaimedAddress: m.Claim.Address,
 	}
 	if m.Ask {
 		m.Members = []quorum.Member{m.Sender}

@@ -66,7 +66,7 @@ func (b *Node) acls(key int16) *acl.Set {
 	if key != protocol.KeyRaftMessages {
 		return nil
 	}
-	return b.control.learned.newest(image, b.cfg.Broker.NodeID, b.controllers())
+	return b.control.learned.newest(image, b.cfg.Broker.NodeID, b.expectedVoters())
 }
 
 // learnedACLs is what a starting controller knows about the ACLs of the other controllers.

@@ -81,7 +81,8 @@ func (b *Node) calledFromElsewhere(m *protocol.RaftMessagesRequest) {
 	}
 	b.wrong.mu.Unlock()
 	if due {
-		b.logger.Error("nodes of another cluster take this one for theirs: if it is, stop it, and start it with log.dirs that are empty",
+		b.logger.Error("nodes of another cluster take this one for theirs: if it is, stop it, list their controllers in "+
+			"controller.quorum.bootstrap.servers, and start it with empty log.dirs",
 			"node", m.From, "their_cluster", m.ClusterID, "this_cluster", b.logs.ClusterID())
 	}
 }
@@ -148,7 +149,7 @@ func (b *Node) checkClock(batch metadata.Committed) {
 // checkVoters compares the controllers that the configuration names with those of the cluster, which count.
 func (b *Node) checkVoters() {
 	q := b.control.quorum
-	if q == nil || len(b.cfg.Broker.Quorum.Voters) == 0 {
+	if q == nil || len(b.cfg.Broker.Quorum.Voters) == 0 || b.cfg.Broker.Quorum.InitialVoters {
 		return
 	}
 	var configured, voters []int32

@@ -27,9 +27,15 @@ type RaftMessagesRequest struct {
 	// change in the entry Index of the metadata log. Index is 0 if the sender does not lead.
 	Index   int64
 	Members []RaftMember
+	// ClaimedServers are the addresses of the controllers that the sender offers to form a new cluster with,
+	// and ClaimedAddress is its own among them. Tagged, and "" without an offer.
+	ClaimedServers, ClaimedAddress string
 
 	UnknownTags kmsg.Tags
 }
+
+// tagClaim is the tagged field of RaftMessagesRequest.
+const tagClaim = 0
 
 // RaftMember is a controller, with the log directory of its metadata and its address.
 type RaftMember struct {
@@ -75,7 +81,12 @@ func (r *RaftMessagesRequest) AppendTo(dst []byte) []byte {
 		dst = kbin.AppendInt32(dst, m.Port)
 		dst = append(kbin.AppendBool(dst, m.Votes), 0)
 	}
-	return appendTags(dst, &r.UnknownTags)
+	var tags kmsg.Tags
+	r.UnknownTags.Each(tags.Set)
+	if r.ClaimedServers != "" {
+		tags.Set(tagClaim, kbin.AppendCompactString(kbin.AppendCompactString(nil, r.ClaimedServers), r.ClaimedAddress))
+	}
+	return appendTags(dst, &tags)
 }
 
 // ReadFrom implements kmsg.Request. Messages refer to src.
@@ -91,7 +102,17 @@ func (r *RaftMessagesRequest) ReadFrom(src []byte) error {
 			kmsg.SkipTags(&b)
 		}
 	}
-	r.UnknownTags = kmsg.ReadTags(&b)
+	tags := kmsg.ReadTags(&b)
+	tags.Each(func(tag uint32, value []byte) {
+		if tag != tagClaim {
+			r.UnknownTags.Set(tag, value)
+			return
+		}
+		field := kbin.Reader{Src: value}
+		if servers, address := field.CompactString(), field.CompactString(); field.Ok() && servers != "" {
+			r.ClaimedServers, r.ClaimedAddress = servers, address
+		}
+	})
 	return b.Complete()
 }
 

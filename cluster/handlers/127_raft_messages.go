@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"errors"
 	"fmt"
 
 	"kserver/cluster/quorum"
@@ -24,9 +25,15 @@ func handle127RaftMessages(b *Broker, r *Request) {
 	r.Client.broker.Store(req.From + 1)
 	r.Async()
 	b.Control.Receive(&req, func(resp *protocol.RaftMessagesResponse) {
-		if resp.ErrorCode != 0 {
+		if resp == nil || resp.ErrorCode != 0 {
 			r.Client.broker.Store(0) // the end of this connection says nothing about our node with that id
+		}
+		if resp == nil {
+			r.Close(errOwnRequest)
+			return
 		}
 		r.Reply(resp)
 	})
 }
+
+var errOwnRequest = errors.New("the request comes from this node itself")

@@ -41,7 +41,8 @@ type ControlPlane interface {
 	// ChangeControllers adds, removes or changes a controller, if this node has the active one. done hears
 	// why that was refused, or that it is not known to be committed.
 	ChangeControllers(c quorum.Change, done func(refused, err error))
-	// Receive takes messages of another controller. done gets the answer, on any goroutine.
+	// Receive takes messages of another controller. done gets the answer, on any goroutine, or nil
+	// for a request that this node has sent to itself.
 	Receive(req *protocol.RaftMessagesRequest, done func(*protocol.RaftMessagesResponse))
 	// MetadataState is what this controller tells a node of a cluster about its metadata; nil for nothing.
 	MetadataState(clusterID string) *protocol.MetadataState

@@ -169,17 +169,15 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 	if err != nil {
 		return fail(err)
 	}
+	if confVoters(list) == 0 {
+		return fail(errors.New("no voter is left"))
+	}
 	at := position(list, q.cfg.Self.ID)
 	leads := q.role.leader == q.cfg.Self.ID
 	if leads && (at < 0 || !list[at].Votes) {
 		q.transfer(q.cfg.Self.ID) // or the others would wait for a sign of this one first
 	}
-	conf, want := q.node.ApplyConfChange(&change), confState(list)
-	slices.Sort(conf.Voters)
-	slices.Sort(conf.Learners)
-	if !slices.Equal(conf.Voters, want.Voters) || !slices.Equal(conf.Learners, want.Learners) {
-		return fail(fmt.Errorf("voters %v and followers %v, the list has %v", conf.Voters, conf.Learners, list))
-	}
+	q.reconfigure(list)
 	before, solitary := q.state.Members, q.solitary()
 	q.setMembers(list)
 	q.state.Applied = e.GetIndex()
@@ -200,4 +198,28 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 		}
 	}
 	return nil
+}
+
+// reconfigure brings raft from the present members to a list. That is one step, except on a controller with a
+// new disk: it replays the changes on top of the voters in its configuration, which need not be the first ones.
+func (q *Quorum) reconfigure(list []Member) {
+	apply := func(kind pb.ConfChangeType, id int32) {
+		q.node.ApplyConfChange(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: kind.Enum(), NodeId: new(raftID(id))}}})
+	}
+	before := q.state.Members
+	for _, m := range list { // first, because raft always needs a voter
+		if at := position(before, m.ID); m.Votes && (at < 0 || !before[at].Votes) {
+			apply(pb.ConfChangeAddNode, m.ID)
+		}
+	}
+	for _, m := range list {
+		if at := position(before, m.ID); !m.Votes && (at < 0 || before[at].Votes) {
+			apply(pb.ConfChangeAddLearnerNode, m.ID)
+		}
+	}
+	for _, m := range before {
+		if position(list, m.ID) < 0 {
+			apply(pb.ConfChangeRemoveNode, m.ID)
+		}
+	}
 }

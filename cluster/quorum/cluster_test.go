@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -95,6 +96,7 @@ type testNode struct {
 	w          *world
 	id         int32
 	voters     []quorum.Member
+	servers    []int32 // the nodes that are its bootstrap servers, if not the first two
 	autoJoin   bool
 	dedicated  bool
 	partitions bool // it has partitions at its start
@@ -240,7 +242,7 @@ func (n *testNode) open() (err error) {
 		return err
 	}
 	n.q, err = quorum.Open(quorum.Config{
-		Self: quorum.Member{ID: n.id, Directory: n.directory, Host: fmt.Sprint("c", n.id), Port: 9093}, Voters: n.voters, Addresses: n.addresses(),
+		Self: quorum.Member{ID: n.id, Directory: n.directory, Host: fmt.Sprint("c", n.id), Port: 9093}, Voters: n.voters, Addresses: n.addresses(), Founder: n.founder(),
 		Log: slowLog{n.log, n}, FS: n.fs, StatePath: "/d/quorum", Dir: "/d", Clock: n, Executor: n, Background: n, Random: n,
 		Image: func() *metadata.MetadataImage { return n.image }, Restored: n.restored,
 		Snapshots:  snapshots.Policy{Bytes: n.snapshots, RetentionBytes: 2 * n.snapshots},
@@ -309,12 +311,24 @@ func (n *testNode) kill() {
 
 // addresses are those of the first nodes, for a node that has no list of the voters.
 func (n *testNode) addresses() (out []quorum.Member) {
-	for id := range int32(2) {
-		if n.voters == nil && id != n.id {
+	servers := n.servers
+	if servers == nil && n.voters == nil {
+		servers = []int32{0, 1}
+	}
+	for _, id := range servers {
+		if id != n.id {
 			out = append(out, quorum.Member{ID: -1 - id, Host: fmt.Sprint("c", id), Port: 9093})
 		}
 	}
 	return out
+}
+
+// founder is the node's own entry among its bootstrap servers.
+func (n *testNode) founder() quorum.Member {
+	if !slices.Contains(n.servers, n.id) {
+		return quorum.Member{}
+	}
+	return quorum.Member{Host: fmt.Sprint("c", n.id), Port: 9093}
 }
 
 func (n *testNode) send(to quorum.Member, m quorum.Message) {

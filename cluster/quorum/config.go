@@ -52,9 +52,15 @@ type Config struct {
 	Self Member
 	// Voters are all voters of a new cluster, this one included; a cluster that exists knows its own, and
 	// takes only addresses from here. Without any, a controller with an empty log asks at Addresses for the
-	// cluster to follow; their ids are below 0.
+	// cluster to follow; their ids are below 0. A sole voter asks there before it forms a cluster.
 	Voters    []Member
 	Addresses []Member
+	// InitialVoters says that the addresses in Voters count only until the log has a list of the controllers.
+	InitialVoters bool
+	// Founder, unless zero, has the address under which this controller may form a cluster with those at Addresses.
+	Founder Member
+	// JoinOnly says that this controller is meant to wait until others have formed a cluster.
+	JoinOnly bool
 	// AutoJoin has this controller ask for a vote by itself.
 	AutoJoin bool
 	// Dedicated says that this node does not register as a broker.

@@ -25,6 +25,10 @@
 // nobody has anything: then all voters have to see each other once. So two nodes with new disks
 // never elect a leader beside a third one that holds the data.
 //
+// Its configuration may name other voters than the cluster has by now. It takes the leader's list, which the
+// leader also sends unasked to a member that does not answer. Controllers that have only addresses, and no
+// list of voters, can form a cluster too: founding.go says when that is safe.
+//
 // A voter whose log was cut by recovery cannot tell a torn write from damage to entries that it had
 // confirmed. It leaves elections to the others until it has caught up, or until they have held none
 // for a few timeouts: after a power loss all voters may have a torn write, and must still elect a leader.

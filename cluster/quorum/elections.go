@@ -57,6 +57,7 @@ func (q *Quorum) turn() {
 		if q.solitary() {
 			return
 		}
+		q.remind(slices.Concat(q.voters, q.followers))
 		q.node.Tick()
 		if q.timing.waited >= q.cfg.LeaderTimeout-q.cfg.heartbeatInterval()/2 {
 			q.timing.waited = 0
@@ -70,6 +71,8 @@ func (q *Quorum) turn() {
 	case q.alone():
 		q.campaign()
 		return
+	case q.foundAlone():
+		return
 	case !q.state.Remembers:
 		q.join()
 		q.after(q.cfg.heartbeatInterval())
@@ -77,6 +80,9 @@ func (q *Quorum) turn() {
 	}
 	spread := q.cfg.LeaderTimeout / 4 // two may ask at the same time: they wait differently long
 	wait, heard := q.cfg.LeaderTimeout, q.heardFromLeader()
+	if !heard {
+		q.remind(q.voters)
+	}
 	switch {
 	case heard:
 		wait = q.timing.heard.Add(q.cfg.LeaderTimeout).Sub(q.cfg.Clock.Now())

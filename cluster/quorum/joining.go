@@ -88,17 +88,37 @@ func (q *Quorum) forgot(term uint64) {
 // join asks the others whether there is a cluster, and tells them where this controller is.
 func (q *Quorum) join() {
 	self := q.self()
-	self.Votes = self.Votes || q.cfg.AutoJoin // as it should be
+	self.Votes = self.Votes || q.cfg.AutoJoin && q.takesPart() // as it should be
 	m := Message{
-		From: q.cfg.Self.ID, Empty: q.empty(), Ask: true, Sender: self,
+		From: q.cfg.Self.ID, Empty: q.empty(), Ask: true, Sender: self, Claim: q.claim(),
 		Forgot: !q.state.Remembers && (q.store.last() == 0 || q.joining.forgot == q.state.Term),
 	}
 	for _, id := range q.voters {
 		q.cfg.Send(q.member(id), m)
 	}
-	if !q.takesPart() {
-		for _, to := range q.cfg.Addresses {
+	if q.takesPart() && (q.isFounder() || !q.assumesVoters()) {
+		return
+	}
+	for _, to := range slices.Concat(q.cfg.Voters, q.cfg.Addresses) {
+		if to.ID != q.cfg.Self.ID && !slices.Contains(q.voters, to.ID) {
 			q.cfg.Send(to, m)
+		}
+	}
+}
+
+// assumesVoters reports whether this controller has its voters only from the configuration. The cluster
+// may have others by now.
+func (q *Quorum) assumesVoters() bool { return q.takesPart() && !q.changed() && !q.state.Remembers }
+
+// remind sends the list of the controllers to those that do not answer. One that has lost its disk may not
+// know any of the present controllers, or may take itself for the only one.
+func (q *Quorum) remind(ids []int32) {
+	if !q.changed() || !q.takesPart() {
+		return
+	}
+	for _, id := range ids {
+		if !q.answers(id) {
+			q.cfg.Send(q.member(id), q.membership())
 		}
 	}
 }
@@ -112,16 +132,11 @@ func (q *Quorum) asked(m Message) {
 			return
 		}
 	}
-	answer := q.membership()
-	answer.Empty = q.empty()
-	if !leads {
-		answer.Index = 0
-	}
 	to := q.member(m.From)
 	if m.Sender.Host != "" {
 		to = m.Sender
 	}
-	q.cfg.Send(to, answer)
+	q.cfg.Send(to, q.membership())
 	q.startOver(m)
 	wantsVote := m.Sender.Votes
 	m.Sender.Votes = at >= 0 && q.state.Members[at].Votes
@@ -133,7 +148,7 @@ func (q *Quorum) asked(m Message) {
 	unaware := m.Sender.Votes && !wantsVote
 	switch {
 	case !leads:
-	case at < 0 || (q.changed() || unaware) && q.state.Members[at] != m.Sender:
+	case at < 0 || (q.recordsMembers() || unaware) && q.state.Members[at] != m.Sender:
 		q.suggest(Change{Follow, m.Sender})
 	case wantsVote && !m.Sender.Votes && q.caughtUpNow(m.From):
 		q.suggest(Change{AddVoter, m.Sender})
@@ -172,22 +187,31 @@ func (q *Quorum) IsImpostor(sender Member) bool {
 
 // membership tells another controller who takes part.
 func (q *Quorum) membership() Message {
-	return Message{From: q.cfg.Self.ID, Members: q.state.Members, Index: max(q.state.Applied, q.state.Since)}
+	m := Message{From: q.cfg.Self.ID, Empty: q.empty(), Claim: q.claim(), Members: q.state.Members}
+	if q.role.leading {
+		m.Index = max(q.state.Applied, q.state.Since)
+	}
+	return m
 }
 
 // learn takes over the list of the controllers from a leader: when this one has come into it, or was
 // taken out while it was away. Until it is in the list, it knows whom to ask by it.
 func (q *Quorum) learn(m Message) {
 	in := position(m.Members, q.cfg.Self.ID) >= 0
+	others := slices.DeleteFunc(slices.Clone(m.Members), func(o Member) bool { return o.ID == q.cfg.Self.ID })
 	switch part := q.takesPart(); {
-	case part && !in && !m.Empty && q.empty() && !q.changed():
+	case m.Empty: // it has its list from its configuration
+		return
+	case part && !in && q.empty() && !q.changed():
 		q.cfg.Logger.Warn("the cluster has other controllers than this node's configuration names: this one follows them without a vote", "told_by", m.From)
-		q.setMembers(slices.Clone(m.Members))
+		q.setMembers(others)
 		return
-	case !part && (!in || m.Index == 0):
-		q.setMembers(slices.DeleteFunc(slices.Clone(m.Members), func(o Member) bool { return o.ID == q.cfg.Self.ID }))
+	case !part && (!in || m.Index == 0), q.assumesVoters() && m.Index == 0 && !sameVoters(m.Members, q.state.Members):
+		q.setMembers(others)
 		return
-	case !part:
+	case !part && m.Index < max(q.state.Applied, q.state.Since): // from a deposed leader
+		return
+	case !part, q.assumesVoters() && in && m.Index > 0:
 		q.cfg.Logger.Info("found the other controllers", "leader", m.From, "controllers", len(m.Members))
 	case part && !in && m.Index > max(q.state.Applied, q.state.Since):
 		q.cfg.Logger.Info("the other controllers have forgotten this one: it asks them anew")

@@ -101,10 +101,16 @@ func (q *Quorum) alone() bool { return q.votes && len(q.voters) == 0 }
 // solitary reports whether no other controller takes part, with or without a vote.
 func (q *Quorum) solitary() bool { return q.alone() && len(q.followers) == 0 }
 
+// alwaysAlone reports whether no other controller has ever taken part.
+func (q *Quorum) alwaysAlone() bool { return q.solitary() && !q.changed() }
+
+// sameVoters reports whether the same nodes vote in two lists.
+func sameVoters(a, b []Member) bool { return slices.Equal(confState(a).Voters, confState(b).Voters) }
+
 // configured gives a member the address that the configuration has for it: who names the voters there
 // changes their addresses there.
 func (q *Quorum) configured(m Member) Member {
-	if at := position(q.cfg.Voters, m.ID); at >= 0 {
+	if at := position(q.cfg.Voters, m.ID); at >= 0 && !(q.cfg.InitialVoters && q.changed()) {
 		m.Host, m.Port = q.cfg.Voters[at].Host, q.cfg.Voters[at].Port
 	}
 	return m
@@ -129,8 +135,11 @@ func (q *Quorum) self() Member {
 // configuration says who they are.
 func (q *Quorum) changed() bool { return max(q.state.Applied, q.state.Since) > 0 }
 
+// recordsMembers reports whether the log, and not the configuration, is to have the addresses of the controllers.
+func (q *Quorum) recordsMembers() bool { return q.changed() || q.isFounder() || q.cfg.InitialVoters }
+
 // outdated reports whether the others know this controller by another address or directory.
 func (q *Quorum) outdated() bool {
 	at := position(q.state.Members, q.cfg.Self.ID)
-	return q.changed() && at >= 0 && q.state.Members[at] != q.self()
+	return q.recordsMembers() && at >= 0 && q.state.Members[at] != q.self()
 }

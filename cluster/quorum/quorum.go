@@ -39,6 +39,8 @@ type Message struct {
 	// which is 0 when the sender does not lead.
 	Members []Member
 	Index   uint64
+	// Claim is the sender's offer to form a cluster, in messages that ask and in their answers.
+	Claim Claim
 	// Raft are encoded messages of the raft library, or fragments of one.
 	Raft [][]byte
 }
@@ -67,6 +69,7 @@ type Quorum struct {
 	role              role
 	timing            timing
 	joining           joining
+	founding          founding
 	// matchedIn is the latest term whose leader has sent an append that fitted this log; see mayCommit.
 	matchedIn     uint64
 	abstainsUntil time.Time // zero unless the log was cut
@@ -174,6 +177,9 @@ func (q *Quorum) takeState(s state, found bool) error {
 		s.Members[0].Votes = true
 		if last == 0 || others {
 			s.Members = q.cfg.Voters
+		}
+		if last == 0 && len(q.cfg.Voters) == 1 && len(q.cfg.Addresses) > 0 { // it may have lost its disk
+			s.Members, q.founding.aloneAt = nil, q.cfg.Clock.Now().Add(askTimeouts*q.cfg.LeaderTimeout)
 		}
 		s.Remembers = len(s.Members) == 1 && s.Members[0].ID == q.cfg.Self.ID
 	} else if len(s.Members) == 0 {
@@ -299,6 +305,10 @@ func (q *Quorum) receive(m Message) {
 	if q.stopped() || m.From == q.cfg.Self.ID {
 		return
 	}
+	if len(m.Raft) > 0 && q.alwaysAlone() {
+		return // from another cluster with the same id, whose log must not mix with this one
+	}
+	q.noteClaim(m)
 	if m.Ask {
 		q.asked(m)
 	}
@@ -308,7 +318,7 @@ func (q *Quorum) receive(m Message) {
 	if !q.takesPart() {
 		return // raft needs to know who votes
 	}
-	if !q.state.Remembers && m.Empty {
+	if !q.state.Remembers && m.Empty && q.agrees(m) {
 		q.met(m.From)
 	}
 	if len(m.Raft) > 0 && position(q.state.Members, m.From) >= 0 {

@@ -34,6 +34,9 @@ type stateFile struct {
 	Checksum uint32          `json:"checksum"`
 }
 
+// StateFile is the name of the file with the state, in the log directory of the metadata log.
+const StateFile = "kserver-quorum"
+
 // maxStateBytes bounds the file of the state.
 const maxStateBytes = 64 << 10
 
@@ -79,4 +82,10 @@ func (s *state) write(fsys vfs.FS, path string) error {
 		return err
 	}
 	return vfs.ReplaceFileDurably(fsys, filepath.Dir(path), path, append(b, '\n'))
+}
+
+// StoredMembers returns the controllers in a state file: none if there is no file.
+func StoredMembers(fsys vfs.FS, path string) ([]Member, error) {
+	s, _, err := readState(fsys, path)
+	return s.Members, err
 }

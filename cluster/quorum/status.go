@@ -18,6 +18,8 @@ type Status struct {
 	Voters, Followers []MemberStatus
 	// Voting says that this node may vote: it has what it once promised to keep.
 	Voting bool
+	// AlwaysAlone says that this node is the only voter, and that no other controller has ever taken part.
+	AlwaysAlone bool
 }
 
 // MemberStatus is one controller as the leader sees it; elsewhere LogEnd is -1 for all others.
@@ -34,7 +36,7 @@ func (q *Quorum) Status() Status { return *q.status.Load() }
 
 func (q *Quorum) publishStatus() {
 	s := &Status{Leader: q.role.leader, Epoch: q.role.epoch, LogEnd: q.store.log.End(), Voting: q.state.Remembers && q.votes && !q.abstains()}
-	s.Active = q.role.leading
+	s.Active, s.AlwaysAlone = q.role.leading, q.alwaysAlone()
 	if q.applied > 0 {
 		s.Committed = q.store.end(q.applied)
 	}

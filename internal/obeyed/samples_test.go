@@ -13,6 +13,8 @@ var samples = map[string][]string{
 	"advertised.listeners":                    {"PLAINTEXT://127.0.0.2:9092"},
 	"authorizer.class.name":                   {""},
 	"cluster.id":                              {"AAAAAAAAAAAAAAAAAAAAAg"},
+	"cluster.initial.controllers":             {"1@127.0.0.1:9093"},
+	"cluster.initial.scram.users":             {"SCRAM-SHA-512=[name=a,password=b]"},
 	"console.listeners":                       {"http://127.0.0.1:9080"},
 	"controller.quorum.bootstrap.servers":     {"127.0.0.1:9093"},
 	"controller.quorum.voters":                {"1@127.0.0.1:9093"},

@@ -107,7 +107,7 @@ var allowed = []rule{
 	{"cmd/kserver/internal/cli/...", []string{"cmd/kserver/internal/...", "security/acl", "security/clientconfig"}},
 	{"cmd/kserver/internal/diagnose", []string{"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "security/clientconfig"}},
 	{"cmd/kserver/internal/installed", nil},
-	{"cmd/kserver/internal/doctor", []string{"cluster", "cluster/peer", "engine/vfs", "security/sasl", "cluster/configs", "cmd/kserver/internal/probe", "engine", "netio", "netio/uring"}},
+	{"cmd/kserver/internal/doctor", []string{"cluster", "cluster/peer", "engine/vfs", "security/sasl", "cluster/configs", "cluster/quorum", "cmd/kserver/internal/probe", "engine", "netio", "netio/uring"}},
 	{"cmd/kserver/internal/images", []string{"cluster/configs", "security/sasl"}},
 	{"cmd/kserver/internal/probe", []string{"cluster/configs", "cluster/metrics"}},
 	{"cmd/kserver/internal/interrupt", nil},

@@ -138,6 +138,7 @@ func newAddCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		s.warnOfLoneControllers(ctx)
 		if *dryRun {
 			return s.planAdd(ctx, at)
 		}

@@ -44,6 +44,7 @@ func Examine(ctx context.Context, b *configs.Broker) []Finding {
 		findings = append(findings, kernelTLS())
 	}
 	findings = append(findings, replicas(ctx, b)...)
+	findings = append(findings, rejoin(b)...)
 	for _, dir := range b.Storage.AllDirs() {
 		findings = append(findings, logDir(b, dir)...)
 	}

@@ -1,0 +1,139 @@
+package cluster
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"kserver/protocol"
+)
+
+// withoutVoters is a cluster of combined nodes that are told nothing of each other. It returns their
+// controller addresses too.
+func withoutVoters(t *testing.T, n int, shared ...string) (c *restartable, servers []string) {
+	roles := make([]string, n)
+	for i := range roles {
+		roles[i] = "broker,controller"
+	}
+	c = newRestartable(t, "PLAINTEXT", roles, shared...)
+	for _, v := range c.config(1).Broker.Quorum.Voters {
+		servers = append(servers, v.Address().String())
+	}
+	c.setAll("controller.quorum.voters", "")
+	return c, servers
+}
+
+// Each controller logs in as a user of its own, which only the first users make known to the others.
+func TestFormWithInitialSettings(t *testing.T) {
+	const users = `SCRAM-SHA-512=[name=n1,password=p1],SCRAM-SHA-512=[name=n2,password="p2"],SCRAM-SHA-512=[name=n3,password=p3]`
+	for _, way := range []string{"bootstrap servers", "initial controllers", "standalone"} {
+		t.Run(way, func(t *testing.T) {
+			c, servers := withoutVoters(t, 3, openACLs...)
+			c.setAll("controller.quorum.bootstrap.servers", strings.Join(servers, ","), "cluster.initial.scram.users", users,
+				"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+				"sasl.enabled.mechanisms", "SCRAM-SHA-512", "sasl.mechanism.controller.protocol", "SCRAM-SHA-512",
+				"listener.name.controller.scram-sha-512.sasl.jaas.config",
+				`org.apache.kafka.common.security.scram.ScramLoginModule required username="n%d" password="p%d";`)
+			voters := 3
+			switch way {
+			case "initial controllers":
+				c.setAll("cluster.initial.controllers", "1@"+servers[0]+":AAAAAAAAAAAAAAAAAAAAAg,2@"+servers[1]+",3@"+servers[2])
+			case "standalone":
+				c.setAll("cluster.initial.controllers", "none")
+				c.set(1, "cluster.initial.controllers", "standalone", "controller.quorum.election.timeout.ms", "200")
+				voters = 1
+			}
+			c.start(1, 2, 3)
+			for i, b := range c.nodes {
+				if got, users := len(b.control.quorum.Status().Voters), len(b.image().ScramCredentials()); got != voters || users != 3 {
+					t.Errorf("node %d has %d voters and %d users", i+1, got, users)
+				}
+			}
+		})
+	}
+}
+
+func TestBootstrapServerThatLeadsBack(t *testing.T) {
+	c, servers := withoutVoters(t, 1)
+	c.set(1, "controller.quorum.bootstrap.servers", servers[0])
+	cfg, log := c.config(1), &logText{}
+	cfg.Broker.Quorum.Others = cfg.Broker.Quorum.Bootstrap // as with a Service, which the settings do not give away
+	until, giveUp := context.WithCancel(t.Context())
+	cfg.Until, cfg.Logger = until, slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil))
+	ended := make(chan error)
+	go func() {
+		_, err := New(cfg)
+		ended <- err
+	}()
+	waitFor(t, "the advice", func() bool { return log.has("leads to this node") })
+	giveUp()
+	if err := <-ended; err == nil || log.has("has the node.id of this one") {
+		t.Errorf("the start ended with %v, or the log blames the node id", err)
+	}
+}
+
+func TestFirstNodeLosesItsDisk(t *testing.T) {
+	for name, clusterID := range map[string][]string{"new id": nil, "same id": {"cluster.id", "AAAAAAAAAAAAAAAAAAAAAg"}} {
+		t.Run(name, func(t *testing.T) {
+			c, servers := withoutVoters(t, 3, clusterID...)
+			c.start(1)
+			for id := 2; id <= 3; id++ {
+				c.set(id, "controller.quorum.bootstrap.servers", servers[0])
+				c.start(id)
+				addVoter(t, c.nodes[0], c.nodes[id-1])
+			}
+			createOnNodes(t, c.nodes, client(t, c.nodes[1]), "t", 1, 2, nil)
+			lost := c.nodes[0].control.forming.self.Directory.String()
+			c.stop(1)
+			c.set(1, "log.dirs", t.TempDir())
+
+			advice := "controller.quorum.bootstrap.servers=" + strings.Join(slices.Sorted(slices.Values(servers)), ",") +
+				" and lost.log.dirs=" + lost
+			b, err := newBroker(c.config(1))
+			if err == nil {
+				waitFor(t, "the end of the second cluster", func() bool { return len(b.Failed()) > 0 })
+				err = <-b.Failed()
+				_ = b.Close()
+			}
+			if !strings.Contains(err.Error(), advice) {
+				t.Fatal(err)
+			}
+			if _, err := newBroker(c.config(1)); err == nil || !strings.Contains(err.Error(), advice) {
+				t.Fatalf("a restart on the same directory: %v", err)
+			}
+
+			c.set(1, "log.dirs", t.TempDir(), "controller.quorum.bootstrap.servers", strings.Join(servers, ","), "lost.log.dirs", lost)
+			c.start(1)
+			if _, ok := c.nodes[0].image().Topic("t"); !ok {
+				t.Error("the advice does not lead back into the cluster")
+			}
+		})
+	}
+}
+
+func TestOnlyProofStopsASingleNode(t *testing.T) {
+	b := startBroker(t, "auto", t.TempDir(), growable...)
+	defer stopBroker(t, b)
+	self := b.control.forming.self
+	stops := func(edit func(*protocol.RaftMember)) bool {
+		listed := protocol.RaftMember{ID: self.ID, Directory: [16]byte{1}, Host: self.Host, Port: self.Port, Votes: true}
+		edit(&listed)
+		return b.isSecondCluster(&protocol.RaftMessagesRequest{From: 9, Members: []protocol.RaftMember{listed, {ID: 9}}})
+	}
+	check := func(what string, want bool, edit func(*protocol.RaftMember)) {
+		if got := stops(edit); got != want {
+			t.Errorf("%s: stops the node: %t", what, got)
+		}
+	}
+	check("a list with this node", true, func(*protocol.RaftMember) {})
+	check("another id", false, func(m *protocol.RaftMember) { m.ID++ })
+	check("another address", false, func(m *protocol.RaftMember) { m.Host = "other" })
+	check("a list from settings", false, func(m *protocol.RaftMember) { m.Directory = [16]byte{} })
+	b.control.forming.founded.Store(time.Now().Add(-newClusterAge).UnixMilli())
+	check("an established node", false, func(*protocol.RaftMember) {})
+	check("a restored disk", true, func(m *protocol.RaftMember) { m.Directory = self.Directory })
+}

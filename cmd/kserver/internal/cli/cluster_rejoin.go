@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// settingsTimeout bounds the look at the settings of one controller, which may be down.
+const settingsTimeout = 2 * time.Second
+
+// warnOfLoneControllers names the voters that would start a second cluster after the loss of their disk.
+// It is advice, so a failed request is no error.
+func (s *session) warnOfLoneControllers(ctx context.Context) {
+	list, err := s.controllers(ctx)
+	if err != nil {
+		return
+	}
+	var servers []string
+	for _, c := range list {
+		if c.Role != roleBroker {
+			servers = append(servers, c.address())
+		}
+	}
+	for _, c := range list {
+		if !c.votes() || len(servers) < 2 {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, settingsTimeout)
+		described, err := s.adm.DescribeBrokerConfigs(asking, c.ID)
+		cancel()
+		switch known := err == nil && len(described) == 1 && described[0].Err == nil; {
+		case known && !c.namesOthers(described[0].Configs):
+			s.note("warning: node %d names no other controller, and would start a second cluster if it lost its disk: "+
+				"set controller.quorum.bootstrap.servers=%s there", c.ID, strings.Join(servers, ","))
+		case !known && len(voters(list)) == 1: // a dedicated controller, say
+			s.note("warning: node %d starts a second cluster if it loses its disk, unless it names the other controllers: "+
+				"set controller.quorum.bootstrap.servers=%s there", c.ID, strings.Join(servers, ","))
+		}
+	}
+}
+
+func (c controllerLine) address() string { return net.JoinHostPort(c.Host, fmt.Sprint(c.Port)) }
+
+// namesOthers reports whether the settings of a controller have the address of another one.
+func (c controllerLine) namesOthers(settings []kadm.Config) bool {
+	for _, setting := range settings {
+		switch value := setting.MaybeValue(); setting.Key {
+		case "controller.quorum.voters", "cluster.initial.controllers":
+			if strings.Contains(value, ",") {
+				return true
+			}
+		case "controller.quorum.bootstrap.servers":
+			own := value == c.address() || value == fmt.Sprint("localhost:", c.Port) || value == fmt.Sprint("127.0.0.1:", c.Port)
+			if value != "" && !own {
+				return true
+			}
+		}
+	}
+	return false
+}
