@@ -92,6 +92,7 @@ func (b *Node) openControl() (*control, error) {
 		cfg.Propose, cfg.Resign = refuse, func(int32) {}
 	}
 	cfg.Await = c.follower.Await
+	cfg.Blocked, cfg.HandOver = b.appendsBlocked, b.leaveControllerRole
 	cfg.ClusterID, cfg.InitialUsers = b.newClusterID, b.initialUsers
 	cfg.MaxPending, cfg.FirstLeaderEpoch = b.env.Limits.ControllerQueue, b.env.Limits.FirstLeaderEpoch
 	cfg.Settings, cfg.Unclean, cfg.MinISR = settingRules{b.live}, b.uncleanElection, b.minISR
@@ -231,12 +232,14 @@ func (b *Node) newMember() (*membership.Member, error) {
 		return nil, err
 	}
 	b.wrong.setIncarnation(incarnation)
+	toController := *b.toController
+	toController.Active = b.heartbeatController
 	cfg := membership.Config{
 		NodeID: b.cfg.Broker.NodeID, Incarnation: incarnation, Endpoints: b.advertised(), ClusterID: b.logs.ClusterID,
 		Losses: b.publisher.foundLosses, TrackedEpoch: b.logs.TrackedBrokerEpoch(), LossesReported: b.logs.SetBrokerEpoch,
-		OfflineDirs: b.offlineDirs, WantFence: b.withoutRoom,
+		OfflineDirs: b.offlineDirs, WantFence: b.withoutRoom, Stalled: b.givesWay,
 		Declared:   declaredReplication(b.cfg.Broker),
-		Controller: b.toController,
+		Controller: &toController,
 		Published:  func() int64 { return c.follower.Image().Version },
 		AwaitTopic: c.follower.AwaitTopic,
 		// With its own registration the image is as new as the cluster's was when this node came.

@@ -105,6 +105,7 @@ type Node struct {
 	peers           peer.Client
 	absences        absences
 	tooFewBrokers   topicWarnings
+	stall           stalledDisk
 	// toController reaches the active controller, here or elsewhere.
 	toController *membership.ToController
 	requests     *handlers.Broker // what handlers reach
@@ -142,6 +143,7 @@ func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 		return nil, err
 	}
 	b.requests = b.handlers()
+	b.stall.started.Store(true)
 	return b, nil
 }
 
@@ -217,6 +219,12 @@ func (b *Node) openLogs() (err error) {
 	cfg.OnOffline = func(dir string, err error) {
 		<-opened
 		b.dirFailed(dir, err)
+	}
+	cfg.StallTimeout = b.cfg.Broker.Storage.StallTimeout
+	cfg.OnStalled = func() {
+		if b.stall.started.Load() {
+			b.leaveControllerRole()
+		}
 	}
 	cfg.JoinsCluster = b.joins()
 	b.failed = make(chan error, 1)

@@ -42,12 +42,15 @@ func (r *readiness) conditions() []metrics.Condition {
 	return []metrics.Condition{{Name: "log-dirs", Problem: dirs}, {Name: "cluster", Problem: membership}, {Name: "listeners", Problem: listeners}}
 }
 
-// unreadyDirs names the log directories when none of them can be used any more. Partitions in a single one that
-// is offline are led by other brokers.
+// unreadyDirs names a log directory that is stalled, or all when none of them can be used any more. Partitions in a
+// single one that is offline are led by other brokers.
 func (b *Node) unreadyDirs() string {
 	var offline []string
 	dirs := b.logs.PartitionDirs()
 	for _, d := range dirs {
+		if d.Stalled {
+			return d.Path + " is stalled: its disk did not finish a write within log.dir.stall.timeout.ms"
+		}
 		if d.Err != nil {
 			offline = append(offline, fmt.Sprintf("%s is offline: %v", d.Path, d.Err))
 		}

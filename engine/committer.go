@@ -62,6 +62,7 @@ func (c *committer) request(l *Log) {
 func (c *committer) enqueueLocked(l *Log) {
 	if len(c.queue) == 0 {
 		c.asked = c.dir.m.cfg.Clock.Now()
+		c.dir.watch.commits.begin(c.dir.m)
 	}
 	l.commitQueued = true
 	c.queue = append(c.queue, l)
@@ -118,6 +119,9 @@ func (c *committer) turn() (more, end bool) {
 		return false, false
 	}
 	c.round(c.taken, leaving, asked)
+	if len(c.taken) > 0 {
+		c.dir.watch.commits.end(c.dir.m)
+	}
 	clear(c.taken)
 	return true, false
 }

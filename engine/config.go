@@ -37,6 +37,13 @@ type Config struct {
 	// heard of it; nil means nobody is. It is called on a goroutine of the engine and must not block.
 	OnOffline func(dir string, err error)
 
+	// StallTimeout is how long a disk may take to write and sync one block before its directory counts as stalled
+	// (log.dir.stall.timeout.ms); default never. A directory is probed while appends or commits are pending, and with
+	// JoinsCluster also when it is idle.
+	StallTimeout time.Duration
+	// OnStalled is called several times in each StallTimeout while a directory is stalled, on any goroutine. It must not block.
+	OnStalled func()
+
 	// ScrubInterval is the time from the end of one pass of the scrub over a directory to the begin of the next
 	// (log.scrub.interval.ms); default 7 days, negative never. ScrubBytesPerSecond bounds what it reads
 	// (log.scrub.io.max.bytes.per.second); default 8 MiB.

@@ -62,6 +62,8 @@ type AppendInfo struct {
 // Errors: ErrCostly, ErrFencedEpoch, *recordbatch.InvalidError, ErrOutOfOrderSequence, ErrInvalidProducerEpoch, ErrInvalidTxnState,
 // ErrTxnNotVerified, ErrTransactionCoordinatorFenced, ErrStorage (with ErrDiskFull when there was no space), ErrLogClosed.
 func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
+	l.dir.watch.appends.begin(l.m)
+	defer l.dir.watch.appends.end(l.m)
 	if err := l.ensureLoaded(); err != nil {
 		return AppendInfo{}, err
 	}
@@ -229,6 +231,8 @@ func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producerBa
 // Errors: ErrFencedEpoch, ErrUnexpectedOffset, *recordbatch.InvalidError, ErrStorage, ErrLogClosed. On an error nothing of b
 // is in the log.
 func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) {
+	l.dir.watch.appends.begin(l.m)
+	defer l.dir.watch.appends.end(l.m)
 	if err := l.ensureLoaded(); err != nil {
 		return AppendInfo{}, err
 	}

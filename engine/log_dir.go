@@ -34,6 +34,7 @@ type logDir struct {
 	// written counts appended bytes; checkpointAt is what it was at the last checkpoint.
 	written, checkpointAt atomic.Int64
 	space                 diskSpace
+	watch                 stallWatch
 
 	recoverer *recoverer
 	recovered atomic.Int64 // logs, since the start
@@ -52,7 +53,7 @@ type logDir struct {
 func newLogDir(m *LogManager, path string) *logDir {
 	d := &logDir{m: m, path: path, previousEpoch: -1}
 	d.losses.previous.BrokerEpoch, d.losses.current.BrokerEpoch = -1, -1
-	d.recoverer = &recoverer{d: d}
+	d.recoverer, d.watch.d = &recoverer{d: d}, d
 	d.committer = newCommitter(d, newRoundSyncer(&m.cfg))
 	d.journal, d.keeper = newCommitJournal(d), newJournalKeeper(d)
 	return d

@@ -22,6 +22,7 @@ type LogManager struct {
 	logger  *slog.Logger
 	dirs    []*logDir // a separate Config.MetadataDir, then Config.Dirs
 	away    *logDir   // of logs that Reopen does not find, see AssumeAway; nil if there is none
+	opened  time.Time
 	pool    *handlePool
 	janitor *janitor
 	remover remover
@@ -52,7 +53,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 		return nil, err
 	}
 	m := &LogManager{
-		cfg: cfg, logger: cfg.Logger, logs: make(map[TopicPartition]*Log),
+		cfg: cfg, logger: cfg.Logger, opened: cfg.Clock.Now(), logs: make(map[TopicPartition]*Log),
 		pool: &handlePool{fs: cfg.FS, limit: cfg.MaxOpenFiles},
 	}
 	m.brokerEpoch.Store(-1)
@@ -74,6 +75,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 				go d.keeper.run()
 			}
 			d.recoverer.start()
+			d.watch.start()
 			continue
 		}
 		close(d.committer.done)
@@ -403,6 +405,8 @@ type DirInfo struct {
 	// those that were, for that reason or because a write found no space.
 	Full           bool
 	RefusedAppends uint64
+	// Stalled says that the disk hangs, or did a moment ago; see Config.StallTimeout.
+	Stalled bool
 }
 
 // PartitionDirs is Dirs without a separate Config.MetadataDir.
@@ -416,7 +420,7 @@ func (m *LogManager) Dirs() []DirInfo {
 			Path: d.path, ID: d.meta.directoryID, New: d.fresh, Err: d.offline(), FailedAt: d.failureTime(), Commits: d.committer.stats(),
 			AppendedBytes: d.written.Load(), RecoveredLogs: int(d.recovered.Load()),
 			UnrecoveredLogs: d.stillUnrecovered(), RecoveryTime: d.recoverer.recoveryTime(),
-			Full: d.space.full.Load(), RefusedAppends: d.space.refused.Load(),
+			Full: d.space.full.Load(), RefusedAppends: d.space.refused.Load(), Stalled: d.watch.stalled.Load(),
 		}
 	}
 	return infos
@@ -584,6 +588,7 @@ func (m *LogManager) Close() error {
 	m.closed = true
 	m.createMu.Unlock()
 	for _, d := range m.dirs {
+		d.watch.stop()
 		d.recoverer.stop()
 	}
 	m.scrub.stop()

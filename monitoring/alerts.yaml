@@ -62,6 +62,16 @@ groups:
             A write or sync failed, and the broker does not use the directory until it starts again. The log of the broker
             and that of the kernel say why. Replace the disk, or start the broker again if the cause is gone.
 
+      # The broker has waited for log.dir.stall.timeout.ms already.
+      - alert: KserverDiskStalled
+        expr: kserver_log_dir_stalled == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} hangs"
+          description: >-
+            Writes do not finish. Other brokers lead its partitions, except those that have no other in-sync replica. Look at
+            the kernel's log, the volume and frozen file systems. The broker comes back by itself when the disk does.
+
       - alert: KserverDiskFull
         expr: kserver_log_dir_full == 1
         for: 1m

@@ -20,6 +20,7 @@ tests:
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="not_preferred_leader"}', values: '0x400 7x10 0x70'}
       - {series: 'kserver_log_dir_online{job="kserver", instance="a", dir="/d"}', values: '1x480'}
       - {series: 'kserver_log_dir_full{job="kserver", instance="a", dir="/d"}', values: '0x480'}
+      - {series: 'kserver_log_dir_stalled{job="kserver", instance="a", dir="/d"}', values: '0x480'}
       # It fills quickly, but is nearly empty.
       - {series: 'kserver_log_dir_free_bytes{job="kserver", instance="a", dir="/d"}', values: '900-1x480'}
       - {series: 'kserver_log_dir_total_bytes{job="kserver", instance="a", dir="/d"}', values: '1000x480'}
@@ -53,6 +54,7 @@ tests:
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="not_preferred_leader"}', values: '1x480'}
       - {series: 'kserver_log_dir_online{job="kserver", instance="a", dir="/d"}', values: '0x480'}
       - {series: 'kserver_log_dir_full{job="kserver", instance="a", dir="/d"}', values: '1x480'}
+      - {series: 'kserver_log_dir_stalled{job="kserver", instance="a", dir="/d"}', values: '1x480'}
       - {series: 'kserver_log_dir_free_bytes{job="kserver", instance="a", dir="/d"}', values: '600-1x480'}
       - {series: 'kserver_log_dir_total_bytes{job="kserver", instance="a", dir="/d"}', values: '1000x480'}
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="g", topic="t"}', values: '0+60x480'}
@@ -72,6 +74,7 @@ tests:
         eval_time: 5m
         exp_samples:
           - {labels: '{alertname="KserverDiskFull"}', value: 1}
+          - {labels: '{alertname="KserverDiskStalled"}', value: 1}
           - {labels: '{alertname="KserverDown"}', value: 1}
           - {labels: '{alertname="KserverLogDirFailed"}', value: 1}
           - {labels: '{alertname="KserverNoController"}', value: 1}

@@ -12,6 +12,8 @@ const (
 	TagTrackedEpoch = 10_001
 	// TagLosses is in a BrokerHeartbeat request: the replicas that may have lost records (metadata.Loss).
 	TagLosses = 10_002
+	// TagStalled is in a BrokerHeartbeat request, and is empty: the broker wants to be fenced because a disk hangs.
+	TagStalled = 10_003
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

@@ -121,6 +121,7 @@ type Storage struct {
 	RecoveryThreads         int                  // num.recovery.threads.per.data.dir
 	MaxOpenFiles            int                  // log.max.open.files
 	JournalBytes            int64                // log.journal.max.bytes; negative is no journal
+	StallTimeout            time.Duration        // log.dir.stall.timeout.ms
 	ReserveBytes            int64                // log.dir.reserve.bytes; 0 is the default, negative no reserve
 	RetentionCheckInterval  time.Duration        // log.retention.check.interval.ms
 	RecoveryPointInterval   time.Duration        // log.flush.offset.checkpoint.interval.ms

@@ -127,6 +127,7 @@ func (p *parser) buildStorage(s *Storage) {
 	if s.Cleaner, key, err = cleanerConfig(p.values); err != nil {
 		p.fail(key, err.Error(), "choose another value, or delete the key")
 	}
+	s.StallTimeout = p.duration("log.dir.stall.timeout.ms")
 	if s.JournalBytes = p.long("log.journal.max.bytes"); s.JournalBytes == 0 {
 		s.JournalBytes = -1
 	}

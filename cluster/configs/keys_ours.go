@@ -22,6 +22,8 @@ var ourKeys = []*Def{
 		"Time between two passes of the scrub over a data directory, in milliseconds: it reads all records and compares their checksums. -1 switches it off."),
 	own(Long, "log.scrub.io.max.bytes.per.second", "8388608", atLeast(1),
 		"Bytes the scrub reads in a second at most."),
+	own(Int, "log.dir.stall.timeout.ms", "10000", atLeast(500),
+		"Time in which a disk must write and sync one block, in milliseconds. After it, other in-sync replicas take over until the disk is back."),
 	own(Long, "log.dir.reserve.bytes", "-1", atLeast(-1),
 		"Space kept free on the file system of each data directory, in bytes: below it records of clients are refused with KAFKA_STORAGE_ERROR, which clients retry, while reads, commits, deletions and retention go on. -1 is the larger of 256 MiB and 2 % of the file system, at most 10 %; 0 keeps nothing."),
 	own(Long, "connection.input.stall.timeout.ms", "10000", atLeast(1),

@@ -97,6 +97,9 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 		if !eligible(image, p, at) || m.BrokerEpoch >= 0 && m.BrokerEpoch != b.Epoch {
 			return refuse(protocol.IneligibleReplica)
 		}
+		if c.sessions.stalled[m.BrokerID] && !slices.Contains(p.ISR, m.BrokerID) {
+			return refuse(protocol.IneligibleReplica)
+		}
 	}
 	change := &metadata.PartitionChangeRecord{TopicID: topic, Index: req.Partition}
 	if !sameMembers(isr, p.ISR) {

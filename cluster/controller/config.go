@@ -61,6 +61,10 @@ type Config struct {
 	// ExtendSessions says that SessionTimeout is a default: brokers whose heartbeats are too rare for it get
 	// a longer session.
 	ExtendSessions bool
+	// Blocked reports whether this node may be unable to read heartbeats, because it waits for a disk. The controller then
+	// fences no silent broker, and calls HandOver to make another voter active. Neither may block. Default never.
+	Blocked  func() bool
+	HandOver func()
 
 	// RebalanceInterval is the time between two looks for partitions that their preferred replica could
 	// lead (leader.imbalance.check.interval.seconds); 0 never looks (auto.leader.rebalance.enable=false).
@@ -107,6 +111,9 @@ func (c *Config) EnsureDefaults() {
 	}
 	if c.SessionTimeout == 0 {
 		c.SessionTimeout = 1500 * time.Millisecond
+	}
+	if c.Blocked == nil {
+		c.Blocked = func() bool { return false }
 	}
 	if c.Unclean == nil {
 		c.Unclean = func(*metadata.MetadataImage, *metadata.Topic) bool { return false }

@@ -28,6 +28,8 @@ type sessions struct {
 	repaired bool
 	// replaced is the start of a broker that another start took the place of.
 	replaced map[int32]metadata.UUID
+	// stalled is true for a broker whose last heartbeat reported a hung disk. It joins no ISR.
+	stalled map[int32]bool
 }
 
 // startSessions gives every broker that serves a new session: it has until its end to find this controller.
@@ -35,6 +37,7 @@ func (c *Controller) startSessions() {
 	c.sessions = sessions{
 		balanced: c.cfg.Clock.Now(), changed: c.awake.Now(), heard: map[int32]time.Time{}, unanswered: map[int32]int{},
 		published: map[int32]int64{}, left: map[int32]int64{}, replaced: map[int32]metadata.UUID{}, paces: map[int32]pace{},
+		stalled: map[int32]bool{},
 	}
 	for _, b := range c.draft.Brokers() {
 		if !b.Fenced {
@@ -112,6 +115,11 @@ func (c *Controller) fenceSilent() {
 			c.sessions.heard[b.ID] = now
 		}
 		if heard, ok := c.sessions.heard[b.ID]; !b.Fenced && b.ID != c.localBroker() && (!ok || now.Sub(heard) >= c.sessionTimeout(b)) {
+			if c.cfg.Blocked() { // the heartbeat may be waiting here, unread
+				c.sessions.heard[b.ID] = now
+				c.cfg.HandOver()
+				continue
+			}
 			c.log.Warn("a broker is silent: others take over its partitions", "broker", b.ID, "for", now.Sub(heard))
 			c.fence(b.ID, b.Epoch, c.logFailure("fence a broker"))
 		}
@@ -207,6 +215,12 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		}
 	}
 	dirs := onlineDirs(b, req.OfflineLogDirs)
+	demoted := c.demoteStalled(b, req)
+	if c.epoch == 0 { // the lead was lost with the proposal
+		resp.ErrorCode = int16(protocol.NotController)
+		done(resp)
+		return
+	}
 	switch {
 	case req.WantShutdown && (b.Fenced || b.InControlledShutdown && c.replaced(b.ID)):
 		resp.ShouldShutdown = true
@@ -227,7 +241,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 			c.sessions.left[b.ID] = c.draft.Version
 		}
 		return
-	case req.WantFence && !b.Fenced:
+	case req.WantFence && !b.Fenced && !demoted:
 		c.log.Warn("a broker asks others to take over its partitions for a while", "broker", b.ID)
 		c.fence(b.ID, b.Epoch, after(true))
 		return

@@ -45,6 +45,8 @@ type Config struct {
 
 	// WantFence reports whether others should take over for a while what this broker leads.
 	WantFence func() bool
+	// Stalled is WantFence because a disk hangs: our controller then leaves the broker what nobody else can lead. nil is never.
+	Stalled func() bool
 
 	// Controller reaches the active controller.
 	Controller *ToController
@@ -79,7 +81,8 @@ type Member struct {
 	refusal  string // why the controller has not registered it, as it was logged last
 	fenced   bool
 	heard    time.Time // when the controller answered a heartbeat last
-	yields   bool      // WantFence said so last
+	yields   bool      // WantFence or Stalled said so last
+	stalled  bool      // Stalled said so last
 	serving  bool      // Serving was called
 	begun    bool      // the first heartbeat was answered
 	leaving  func()
@@ -116,6 +119,8 @@ func (m *Member) Unready(sessionTimeout time.Duration) string {
 		return "the controller has not registered this broker: " + m.refusal
 	case m.epoch < 0:
 		return "the controller has not registered this broker yet"
+	case m.fenced && m.stalled:
+		return "a disk is stalled, other brokers lead meanwhile"
 	case m.fenced && m.yields:
 		return "no disk has room, other brokers lead meanwhile"
 	case m.fenced && !m.serving:
@@ -220,7 +225,10 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 		}
 	}
 	req.WantShutdown = m.leaving != nil
-	m.yields = m.serving && m.cfg.WantFence()
+	if m.stalled = m.serving && m.cfg.Stalled != nil && m.cfg.Stalled(); m.stalled {
+		req.UnknownTags.Set(protocol.TagStalled, []byte{})
+	}
+	m.yields = m.stalled || m.serving && m.cfg.WantFence()
 	req.WantFence = m.yields || m.cfg.BeginAnew && !m.begun
 	if !m.cfg.Alone() { // else nobody could take over what is in them, and the next start is to know of them
 		for _, d := range append(m.cfg.OfflineDirs(), m.cfg.MissingDirs...) {

@@ -11,6 +11,7 @@ func (c *catalogue) storage(src *Sources) {
 	free := c.gauge("log_dir_free_bytes", "Free bytes of the file system that holds a log directory.", "dir")
 	total := c.gauge("log_dir_total_bytes", "Size of the file system that holds a log directory, in bytes.", "dir")
 	full := c.gauge("log_dir_full", "1 while less than log.dir.reserve.bytes is free, so that records of clients are refused; else 0.", "dir")
+	stalled := c.gauge("log_dir_stalled", "1 from when the disk of a log directory has not finished a write within log.dir.stall.timeout.ms until it works again; else 0.", "dir")
 	refused := c.counter("log_dir_refused_appends_total", "Writes of clients that were refused because a log directory had no space.", "dir")
 	failedAt := c.gauge("log_dir_failure_time_seconds", "When a write or sync of a log directory failed, in seconds since 1970; 0 if none failed since the start. Its partitions are offline until the broker starts again.", "dir")
 	appended := c.counter("log_appended_bytes_total", "Bytes of records written to a log directory, for clients and as a follower, internal topics included.", "dir")
@@ -59,6 +60,7 @@ func (c *catalogue) storage(src *Sources) {
 				s.count(total, size, d.Path)
 			}
 			s.flag(full, d.Full, d.Path)
+			s.flag(stalled, d.Stalled, d.Path)
 			s.count(refused, int64(d.RefusedAppends), d.Path)
 			failed := 0.0
 			if !d.FailedAt.IsZero() {

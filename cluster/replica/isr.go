@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -61,6 +62,19 @@ func (o *others) review(end, now int64, eligible eligibility) (awaits bool) {
 		awaits = awaits || f.awaited
 	}
 	return awaits
+}
+
+// nextExpiry reports whether an in-sync follower reaches maxLag (ms) before the next periodic review.
+// wait is the time until it does, and awaitFollower at most.
+func (o *others) nextExpiry(now, maxLag int64) (wait time.Duration, expires bool) {
+	ms := awaitFollower.Milliseconds()
+	for i := range o.followers {
+		f := &o.followers[i]
+		if lag := now - f.caughtUp; f.inSync && lag > maxLag/2 && lag <= maxLag {
+			ms, expires = min(ms, maxLag-lag+1), true
+		}
+	}
+	return time.Duration(ms) * time.Millisecond, expires
 }
 
 // eligibility reports whether a broker of that epoch may be in an ISR (KIP-841, KIP-903).
@@ -136,11 +150,13 @@ func (p *Partition) reviewISRBy(image *metadata.MetadataImage) {
 		return
 	}
 	end := p.log.LogEndOffset()
-	if p.state.others.review(end, now, eligible(image)) && !p.state.others.reviewDue {
+	maxLag := p.m.maxLag()
+	awaits := p.state.others.review(end, now, eligible(image))
+	if wait, expires := p.state.others.nextExpiry(now, maxLag); (awaits || expires) && !p.state.others.reviewDue {
 		p.state.others.reviewDue = true
-		cfg.Clock.AfterFunc(awaitFollower, p.reviewAgain)
+		cfg.Clock.AfterFunc(wait, p.reviewAgain)
 	}
-	isr := p.state.nextISR(end, now, cfg.Replication.LagTimeMax.Milliseconds(), eligible(image))
+	isr := p.state.nextISR(end, now, maxLag, eligible(image))
 	if isr != nil {
 		p.state.asked(isr)
 	}
@@ -156,7 +172,17 @@ func (p *Partition) reviewISRBy(image *metadata.MetadataImage) {
 	}
 }
 
-// reviewAgain follows a review after which the high watermark waited for a follower.
+// maxLag is replica.lag.time.max.ms. There is no limit while this broker's own disk may keep it from
+// answering fetches: it would remove the very followers that are to take over.
+func (m *Manager) maxLag() int64 {
+	limit := m.cfg.Replication.LagTimeMax
+	if appends, _ := m.cfg.Logs.DiskWait(); appends > limit/4 || m.cfg.Logs.Stalled() {
+		return math.MaxInt64
+	}
+	return limit.Milliseconds()
+}
+
+// reviewAgain follows a review after which the high watermark waited for a follower, or one was close to its lag limit.
 func (p *Partition) reviewAgain() {
 	p.mu.Lock()
 	if p.state.others != nil {

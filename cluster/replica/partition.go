@@ -294,6 +294,9 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		return engine.AppendInfo{}, protocol.Errorf(protocol.NotEnoughReplicas,
 			"%s has %d in-sync replicas, min.insync.replicas is %d", p.TopicPartition(), l.ISR, l.MinISR)
 	}
+	if p.mayBeDeposed(l, &o) {
+		return engine.AppendInfo{}, errNotLeader
+	}
 	o.LeaderEpoch = l.LeaderEpoch
 	info, err := p.log.AppendAsLeader(batch, o)
 	if errors.Is(err, engine.ErrFencedEpoch) && leaderEpoch == AnyEpoch && p.leadership.Load() != l {
@@ -305,8 +308,17 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		if l.Replicas > 1 {
 			p.followers.Signal()
 		}
+		if !allAcks && p.mayBeDeposed(l, &o) { // the write itself has hung
+			return engine.AppendInfo{}, errNotLeader
+		}
 	}
 	return info, err
+}
+
+// mayBeDeposed reports whether a client is to look for another leader. A broker with a stalled disk has
+// asked to be replaced, and may be unable to store the metadata that would tell it the outcome.
+func (p *Partition) mayBeDeposed(l *Leadership, o *engine.AppendOptions) bool {
+	return l.ISR > 1 && o.Origin == engine.OriginClient && p.m.cfg.Logs.Stalled()
 }
 
 // WaitAppended registers w to be told when what an append wrote is acknowledged: when this replica

@@ -46,7 +46,8 @@
 //
 // Some time after the last fault (liveness.go), the operator has finished, the controller accepts a
 // change, each partition has a leader and a full ISR, each group has its assignment, each transaction
-// has ended, and each node has trimmed its metadata log.
+// has ended, and each node has trimmed its metadata log. While a hung disk is the only fault, its broker
+// leaves every ISR that has another member within a bounded time (hung_disk.go).
 //
 // # Running it
 //

@@ -123,6 +123,7 @@ func (w *world) fail(f fault) {
 func (w *world) watchAlone(f fault, m *machine) {
 	elections := w.counts.Elections
 	w.checks.onlyFault = m
+	w.watchHungDisk(m)
 	w.run(time.Second, nil)
 	w.await(maxStall, func() bool { return !m.troubled() })
 	w.run(time.Second, nil)

@@ -1,0 +1,64 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+)
+
+// A broker whose disk hangs asks to be fenced, and gives the reason in protocol.TagStalled. If it is
+// the only in-sync replica of a partition, a fence would take that partition offline, or lose records
+// in an unclean election. Then the broker stays unfenced, and only leaves the ISRs that have other members.
+
+// demoteStalled notes whether a heartbeat reports a stalled disk. It returns true if the broker is
+// not to be fenced for it. Each heartbeat demotes the broker again, because it may have got new partitions.
+func (c *Controller) demoteStalled(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
+	_, stalled := protocol.Tag(&req.UnknownTags, protocol.TagStalled)
+	known := c.sessions.stalled[b.ID]
+	c.sessions.stalled[b.ID] = stalled
+	if !stalled || !b.Active() {
+		return false
+	}
+	changes, kept := demotions(c.draft, b.ID)
+	if kept == 0 {
+		return false
+	}
+	if !known {
+		c.log.Warn("the disk of a broker is stalled: it keeps only the partitions that have no other in-sync replica", "broker", b.ID, "kept", kept)
+	}
+	if len(changes) > 0 {
+		c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return changes }, done: c.logFailure("demote a broker")})
+	}
+	return true
+}
+
+// demotions are the changes that take a broker out of every ISR in which another replica can lead.
+// kept counts the ISRs in which none can.
+func demotions(image *metadata.MetadataImage, broker int32) (changes []metadata.Record, kept int) {
+	for t := range image.Topics() {
+		for i, p := range t.Partitions {
+			if !slices.Contains(p.ISR, broker) {
+				continue
+			}
+			var isr []int32
+			for at, id := range p.Replicas {
+				if id != broker && slices.Contains(p.ISR, id) && eligible(image, p, at) {
+					isr = append(isr, id)
+				}
+			}
+			if len(isr) == 0 {
+				kept++
+				continue
+			}
+			change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(i), ISR: isr}
+			if p.Leader == broker {
+				change.Leader = new(isr[0])
+			}
+			changes = append(changes, change)
+		}
+	}
+	return changes, kept
+}

@@ -1,0 +1,80 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"kserver/cluster/metadata"
+)
+
+// busyCluster is whole, and producers write to it with acks=all.
+func busyCluster(s shape) *world {
+	w := newWorld(Config{Seed: 1})
+	w.pace = 50 * time.Millisecond
+	w.begin(s)
+	for i := range int32(partitions) {
+		w.produce(partition{topicName, i}, true)
+		w.consume(partition{topicName, i})
+	}
+	w.await(30*time.Second, func() bool { return w.checks.logNamed(partition{topicName, 0}) != nil && w.whole() })
+	w.run(time.Second, nil)
+	return w
+}
+
+// TestHungDisk hangs the disk of each broker in turn: leaders, followers and the active controller.
+func TestHungDisk(t *testing.T) {
+	const hang = 30 * time.Second
+	for _, roles := range [][]role{layout(0, 3, 0), layout(1, 0, 3)} {
+		for _, single := range []bool{false, true} {
+			for i := range 3 {
+				t.Run(fmt.Sprint(len(roles), " nodes, broker ", i, ", single replicas ", single), func(t *testing.T) {
+					s := plainShape(3)
+					s.Roles, s.Timeouts = roles, []timeouts{defaultTimeouts}
+					w := busyCluster(s)
+					if single {
+						w.createTopic(newTopic("single", 3, 1))
+						w.run(time.Second, nil)
+					}
+					m := w.withRole(brokerRole)[i]
+					w.checks.onlyFault = m
+					m.hangDisk(hang)
+					w.watchHungDisk(m)
+					w.run(5*time.Second, nil) // for requests that wait on the old leader
+					for i, gap := range w.gaps(5 * time.Second) {
+						if gap > time.Second {
+							t.Errorf("partition %d takes no writes for %v", i, gap)
+						}
+					}
+					if b, _ := w.checks.newest.Broker(m.id); b.Fenced == single || w.controller() == m || w.sharesISR(m.id) {
+						t.Errorf("fenced %t, active controller %t, in an ISR with others %t", b.Fenced, w.controller() == m, w.sharesISR(m.id))
+					}
+					for name, p := range partitionsOf(w.checks.newest) {
+						if p.Leader == metadata.NoLeader {
+							t.Errorf("%s has no leader", name)
+						}
+					}
+					w.expect("the broker does not come back", w.degraded)
+					w.checks.onlyFault = nil
+					w.end()
+				})
+			}
+		}
+	}
+}
+
+// TestSlowDiskKeepsLeading: a disk that stops again and again, each time for less than the timeout, changes nothing.
+func TestSlowDiskKeepsLeading(t *testing.T) {
+	s := plainShape(3)
+	s.Roles, s.Timeouts = layout(1, 0, 3), []timeouts{defaultTimeouts}
+	w := busyCluster(s)
+	before := w.checks.newest
+	topic, _ := before.Topic(topicName)
+	for range 20 {
+		w.machine(topic.Partitions[0].Leader).hangDisk(stallTimeout * 3 / 4)
+		w.run(stallTimeout*3/4+20*time.Millisecond, nil)
+	}
+	if changes := differences(before, w.checks.newest); len(changes) > 0 {
+		t.Errorf("the metadata has changed: %+v", changes[0])
+	}
+}

@@ -1,0 +1,210 @@
+package engine
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kserver/engine/vfs"
+)
+
+// probeFile is the file in each log directory that stallWatch writes. Its contents mean nothing.
+const probeFile = "kserver-probe"
+
+// stallWatch counts time in ticks, so that a pause of the whole process is no stall of the disk.
+const (
+	// stallTicks make one Config.StallTimeout. A probe that takes slowTicks is too slow for a recovery.
+	stallTicks, slowTicks = 5, 3
+	// A stalled directory recovers after leastHoldTicks without a slow probe. The time doubles, up to
+	// mostHoldTicks, with each stall that comes within forgetTicks of the last recovery.
+	leastHoldTicks, mostHoldTicks, forgetTicks = 2, 128, 300
+)
+
+// stallWatch finds out whether the disk of a log directory hangs. A long write or sync does not prove
+// that, because a slow disk may have much to write. So the watch probes: it writes and syncs one block.
+// It takes no lock that is held during I/O, and runs on timers, which a hung disk cannot block.
+//
+// States: healthy -> stalled (a probe took Config.StallTimeout) -> healthy (probes were quick for hold ticks).
+type stallWatch struct {
+	d *logDir
+	// appends are calls that write to a log, and commits are rounds that were asked for.
+	appends, commits pendingIO
+	stalled          atomic.Bool
+	probes           sync.WaitGroup // the goroutine of a probe
+
+	mu      sync.Mutex
+	cancel  func() // of the timer
+	stopped bool
+	probing bool
+	age     int // ticks since the last probe began
+	quick   int // ticks since the last slow probe or the last recovery
+	hold    int // 0 before the first stall
+}
+
+// pendingIO tracks operations of one kind that may wait for the disk. Times are since LogManager.opened.
+type pendingIO struct {
+	count atomic.Int32
+	moved atomic.Int64 // when an operation ended last, or one began while there was none
+}
+
+func (p *pendingIO) begin(m *LogManager) {
+	if p.count.Load() == 0 {
+		p.moved.Store(int64(m.uptime()))
+	}
+	p.count.Add(1)
+}
+
+func (p *pendingIO) end(m *LogManager) {
+	if p.count.Load() > 1 {
+		p.moved.Store(int64(m.uptime()))
+	}
+	p.count.Add(-1)
+}
+
+// wait is how long operations have been pending without any of them ending.
+func (p *pendingIO) wait(m *LogManager) time.Duration {
+	if p.count.Load() == 0 {
+		return 0
+	}
+	return m.uptime() - time.Duration(p.moved.Load())
+}
+
+func (m *LogManager) uptime() time.Duration { return m.cfg.Clock.Now().Sub(m.opened) }
+
+// DiskWait reports how long appends and commits have made no progress, in the log directory where
+// that is longest. Blocked appends also block their callers, which may be event loops. It never blocks.
+func (m *LogManager) DiskWait() (appends, commits time.Duration) {
+	for _, d := range m.dirs {
+		if d.offline() == nil {
+			appends, commits = max(appends, d.watch.appends.wait(m)), max(commits, d.watch.commits.wait(m))
+		}
+	}
+	return appends, commits
+}
+
+// Stalled reports whether the disk of any log directory hangs, or did a moment ago. It never blocks.
+func (m *LogManager) Stalled() bool {
+	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return d.watch.stalled.Load() })
+}
+
+// start begins the ticks, if Config.StallTimeout is set.
+func (w *stallWatch) start() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.d.m.cfg.StallTimeout > 0 {
+		w.nextTick()
+	}
+}
+
+// nextTick sets the timer. mu is held.
+func (w *stallWatch) nextTick() {
+	cfg := &w.d.m.cfg
+	w.cancel = cfg.Clock.AfterFunc(cfg.StallTimeout/stallTicks, w.tick)
+}
+
+func (w *stallWatch) tick() {
+	m := w.d.m
+	w.mu.Lock()
+	if w.stopped {
+		w.mu.Unlock()
+		return
+	}
+	if w.d.offline() != nil { // that is final, and reported in another way
+		w.stalled.Store(false)
+		w.mu.Unlock()
+		return
+	}
+	was := w.stalled.Load()
+	is := w.judge(was)
+	w.stalled.Store(is)
+	busy := w.appends.count.Load() > 0 || w.commits.count.Load() > 0
+	if !w.probing && (is || busy || m.cfg.JoinsCluster && w.age >= stallTicks) {
+		w.beginProbe()
+	}
+	w.nextTick()
+	w.mu.Unlock()
+
+	if is && m.cfg.OnStalled != nil {
+		m.cfg.OnStalled()
+	}
+	// Logging comes last: the log of the process may be on the same disk.
+	switch {
+	case is && !was:
+		m.logger.Error("log directory is stalled: its disk does not finish writes. Other in-sync replicas take over, where there are any",
+			"dir", w.d.path, "log.dir.stall.timeout.ms", m.cfg.StallTimeout.Milliseconds())
+	case was && !is:
+		m.logger.Info("log directory is no longer stalled", "dir", w.d.path)
+	}
+}
+
+// judge counts a tick, and reports whether the directory is stalled after it. mu is held.
+func (w *stallWatch) judge(stalled bool) bool {
+	w.age++
+	w.quick++
+	switch {
+	case stalled && w.probing && w.age >= slowTicks:
+		w.quick = 0
+	case stalled && !w.probing && w.quick > w.hold:
+		w.quick = 0
+		return false
+	case !stalled && w.probing && w.age >= stallTicks:
+		if w.quick > forgetTicks {
+			w.hold = 0
+		}
+		w.hold, w.quick = min(max(2*w.hold, leastHoldTicks), mostHoldTicks), 0
+		return true
+	}
+	return stalled
+}
+
+// beginProbe starts a probe in the background. mu is held.
+func (w *stallWatch) beginProbe() {
+	w.probing, w.age = true, 0
+	if x := w.d.m.cfg.Background; x != nil {
+		x.Post(w.probe)
+		return
+	}
+	w.probes.Go(w.probe)
+}
+
+func (w *stallWatch) probe() {
+	w.mu.Lock()
+	stopped := w.stopped
+	w.mu.Unlock()
+	if stopped {
+		return
+	}
+	// An error is an answer, too. Appends and commits find a full or broken disk themselves.
+	if err := writeProbe(w.d.m.cfg.FS, filepath.Join(w.d.path, probeFile)); err != nil {
+		w.d.m.logger.Debug("probe of a log directory failed", "dir", w.d.path, "err", err)
+	}
+	w.mu.Lock()
+	w.probing = false
+	w.mu.Unlock()
+}
+
+// writeProbe overwrites its block in place, so that the sync need not wait for the journal of the file system.
+func writeProbe(fsys vfs.FS, path string) error {
+	f, err := fsys.OpenReadWrite(path, true)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(make([]byte, vfs.BlockBytes), 0); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// stop ends the ticks and waits for a probe that is under way.
+func (w *stallWatch) stop() {
+	w.mu.Lock()
+	w.stopped = true
+	if w.cancel != nil {
+		w.cancel()
+	}
+	w.mu.Unlock()
+	w.probes.Wait()
+}

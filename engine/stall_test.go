@@ -1,0 +1,95 @@
+package engine
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"kserver/engine/vfs"
+)
+
+// slowFS delays the writes of files, as a frozen or slow file system does.
+type slowFS struct {
+	vfs.FS
+	mu    sync.Mutex
+	until time.Time     // no write ends before
+	each  time.Duration // every write takes so long
+}
+
+func (s *slowFS) set(frozen, each time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.until, s.each = time.Now().Add(frozen), each
+}
+
+func (s *slowFS) Create(path string) (vfs.File, error) {
+	f, err := s.FS.Create(path)
+	return slowWrites{f, s}, err
+}
+
+func (s *slowFS) OpenReadWrite(path string, create bool) (vfs.File, error) {
+	f, err := s.FS.OpenReadWrite(path, create)
+	return slowWrites{f, s}, err
+}
+
+type slowWrites struct {
+	vfs.File
+	fs *slowFS
+}
+
+func (f slowWrites) WriteAt(p []byte, off int64) (int, error) {
+	f.fs.mu.Lock()
+	wait := max(time.Until(f.fs.until), f.fs.each)
+	f.fs.mu.Unlock()
+	time.Sleep(wait)
+	return f.File.WriteAt(p, off)
+}
+
+func TestStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 10 * time.Second
+		fsys := &slowFS{FS: vfs.NewMem()}
+		// No checkpoint may wait for the lock of a blocked append: that would stop the virtual clock.
+		m, err := OpenLogManager(Config{
+			Dirs: []string{"/d"}, FS: fsys, StallTimeout: timeout, ScrubInterval: -1, Cleaner: CleanerConfig{Disabled: true},
+			CheckpointInterval: time.Hour, RetentionCheckInterval: time.Hour, ProducerIDExpirationCheckInterval: time.Hour,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer m.Close()
+		l := create(t, m, TopicPartition{Topic: "t"}, DefaultLogConfig())
+		waitDurable(t, l, appendBatch(t, l, batchSpec{ts: 1}).LastOffset+1)
+		// stalledFor makes one append, and measures how long the directory is stalled within the next minute.
+		stalledFor := func(frozen, each time.Duration) (from, to time.Duration) {
+			fsys.set(frozen, each)
+			go appendBatch(t, l, batchSpec{ts: 1})
+			for at := time.Second; at <= time.Minute; at += time.Second {
+				time.Sleep(time.Second)
+				synctest.Wait()
+				if appends, _ := m.DiskWait(); at < frozen && appends != at {
+					t.Errorf("an append has waited for %v, not %v", at, appends)
+				}
+				if m.Stalled() && from == 0 {
+					from = at
+				}
+				if m.Dirs()[0].Stalled {
+					to = at
+				}
+			}
+			return from, to
+		}
+		if from, _ := stalledFor(0, timeout*9/10); from != 0 {
+			t.Errorf("a slow disk is stalled after %v", from)
+		}
+		const frozen = 21 * time.Second
+		from, first := stalledFor(frozen, 0)
+		if from < timeout || from > timeout*6/5 || first < frozen || first > frozen+timeout {
+			t.Errorf("frozen for %v: stalled from %v to %v", frozen, from, first)
+		}
+		if _, second := stalledFor(frozen, 0); second <= first || second >= time.Minute {
+			t.Errorf("the first stall ended after %v, the second after %v", first, second)
+		}
+	})
+}
