@@ -209,6 +209,11 @@ func (c *checks) logOf(t *metadata.Topic, index int) *committedLog {
 			leaders: map[int32]*running{}, latest: -1, compacted: t.Configs["cleanup.policy"] == "compact",
 			state: t.Partitions[index], suspects: map[int32]suspicion{}, deposed: map[int32]time.Duration{},
 		}
+		for _, replica := range t.Partitions[index].ISR {
+			if !c.w.machine(replica).up() { // it crashed before the partition was made, and is not fenced yet
+				c.logs[id].suspects[replica] = suspicion{crashed, c.newest.Version, true}
+			}
+		}
 	}
 	return c.logs[id]
 }
