@@ -35,12 +35,14 @@ func (b *Node) appendsBlocked() bool {
 }
 
 // heartbeatController finds the controller for the requests of this broker's membership. A node that
-// cannot write does not learn of an election, so it asks the other voters in turn. It starts early if it
-// takes itself for the active controller, because a successor would fence it for its silence.
+// cannot write does not learn of an election, so it asks the other voters in turn. It would be fenced for
+// its silence before the stall is certain, so it starts early if it takes itself for the active controller,
+// or knows of none because its blocked event loops read no messages of the quorum.
 func (b *Node) heartbeatController() (node peer.Node, here, ok bool) {
 	node, here, ok = b.activeController()
 	appends, commits := b.logs.DiskWait()
-	if !b.logs.Stalled() && !(here && max(appends, commits) >= b.longDiskWait()) {
+	doubtful := (here || !ok) && max(appends, commits) >= b.longDiskWait()
+	if !doubtful && !b.logs.Stalled() {
 		return node, here, ok
 	}
 	others := slices.DeleteFunc(b.controllers(), func(n peer.Node) bool { return n.ID == b.cfg.Broker.NodeID })
