@@ -70,6 +70,8 @@ func (d *logDir) refuse(tp TopicPartition, cause error) error {
 	d.space.mu.Unlock()
 	if cause == nil {
 		cause = fmt.Errorf("less than the reserve is free in %s", d.path)
+	} else {
+		d.checkSpace() // another program may have filled the disk since the last check
 	}
 	if say {
 		d.m.logger.Warn("appends refused, no space left", "dir", d.path, "topic", tp.Topic, "partition", tp.Partition,

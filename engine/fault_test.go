@@ -391,3 +391,19 @@ func TestF3TornTailIsCutAndKeptAside(t *testing.T) {
 	}
 	t.Fatal("the torn tail was thrown away")
 }
+
+// A directory counts as full from the first write that fails, also if another program has filled the disk.
+func TestDiskFilledByOthersIsReported(t *testing.T) {
+	mem := vfs.NewMem()
+	mem.SetCapacity(1_000_000)
+	m := openManager(t, Config{FS: mem, DiskReserveBytes: 200_000})
+	l := create(t, m, testTP, testLogConfig())
+	mem.SetCapacity(1)
+	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) || !m.Dirs()[0].Full {
+		t.Errorf("the append returns %v, and the directory is %+v", err, m.Dirs()[0])
+	}
+	mem.SetCapacity(1_000_000)
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

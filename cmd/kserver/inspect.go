@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -23,12 +25,13 @@ partitions with their offsets, segments, leader epochs and producer snapshots. I
 are damaged, and what the next start would do about them. It never writes. It takes no lock either:
 what a running broker is just writing may look incomplete.
 
-Without a selection it prints one line for each partition. Name a TOPIC or a TOPIC-PARTITION to see
-segments. --verify reads every batch, checks its checksum, and compares all index entries with it.
+Without a selection it prints one line for each partition. Name a TOPIC or a TOPIC-PARTITION, or give
+a partition's directory, to see segments. --verify reads every batch, checks its checksum, and
+compares all index entries with it.
 
 The exit code is 0 if nothing is damaged. Files that a start repairs by itself do not count, such as
 an index, or an incomplete end behind the recovery point. The exit code is 1 if acknowledged records
-are damaged or missing, or if the directory cannot be read.`
+are damaged or missing, or if DIR is not a log directory or cannot be read.`
 
 type inspectOptions struct {
 	verify bool
@@ -59,6 +62,9 @@ func inspect(w io.Writer, dir string, names []string, o inspectOptions) error {
 	if o.output != "table" && o.output != "json" {
 		return usageError{fmt.Errorf("--output %s: give table or json", o.output)}
 	}
+	if path, err := filepath.Abs(dir); err == nil && len(names) == 0 && isPartitionDir(path) {
+		dir, names = filepath.Dir(path), []string{filepath.Base(path)}
+	}
 	d, err := engine.InspectDir(vfs.OS, dir, engine.InspectOptions{
 		Verify:  o.verify,
 		Threads: runtime.GOMAXPROCS(0),
@@ -68,6 +74,9 @@ func inspect(w io.Writer, dir string, names []string, o inspectOptions) error {
 	})
 	if err != nil {
 		return fmt.Errorf("inspect: %w", err)
+	}
+	if !isLogDir(d) {
+		return fmt.Errorf("inspect: %s is not a log directory: it has no meta.properties and no partition%s", dir, nearbyLogDir(dir))
 	}
 	if len(names) > 0 && len(d.Partitions) == 0 {
 		return fmt.Errorf("inspect: %s holds no partition %s", dir, strings.Join(names, ", "))
@@ -86,6 +95,33 @@ func inspect(w io.Writer, dir string, names []string, o inspectOptions) error {
 		err = exitError(exitFailed)
 	}
 	return err
+}
+
+// isLogDir reports whether anything shows that a broker has used the directory.
+func isLogDir(d *engine.DirInspection) bool {
+	return hasMetaProperties(d.Path) || len(d.Missing) > 0 ||
+		slices.ContainsFunc(d.Partitions, func(p engine.PartitionInspection) bool { return len(p.Segments) > 0 })
+}
+
+func isPartitionDir(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil && !hasMetaProperties(path) && hasMetaProperties(filepath.Dir(path))
+}
+
+func hasMetaProperties(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "meta.properties"))
+	return err == nil
+}
+
+// nearbyLogDir suggests a log directory one level below dir, "" if there is none.
+func nearbyLogDir(dir string) string {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if child := filepath.Join(dir, e.Name()); hasMetaProperties(child) {
+			return "; try kserver inspect " + child
+		}
+	}
+	return ""
 }
 
 // printInspection prints the directory, then its partitions: one a line, or each with its segments.

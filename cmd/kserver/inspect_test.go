@@ -52,6 +52,9 @@ func TestInspectCommand(t *testing.T) {
 		{[]string{dir, "orders-3", "-o", "json"}, exitOK, `"log_end_offset": 2`},
 		{[]string{dir, "orders-4"}, exitFailed, "holds no partition orders-4"},
 		{[]string{filepath.Join(dir, "nowhere")}, exitFailed, "no such file or directory"},
+		{[]string{t.TempDir()}, exitFailed, "is not a log directory"},
+		{[]string{filepath.Dir(dir), "-o", "json"}, exitFailed, "try kserver inspect " + dir},
+		{[]string{filepath.Join(dir, "orders-3")}, exitOK, "offsets         0 to 2"},
 		{nil, exitUsage, "give the log directory"},
 		{[]string{dir, "-o", "xml"}, exitUsage, "give table or json"},
 	} {

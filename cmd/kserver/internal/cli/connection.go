@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -140,47 +141,43 @@ func (c *connection) options() ([]kgo.Opt, error) {
 		kgo.SeedBrokers(seeds...), kgo.ClientID(clientID), kgo.SoftwareNameAndVersion(clientID, softwareVersion), kgo.DisableClientMetrics(),
 		kgo.RetryTimeout(c.timeout), kgo.RequestTimeoutOverhead(max(min(c.timeout, requestTimeout), leastTimeout)), kgo.MetadataMinAge(metadataMinAge),
 	}
-	dialer := &net.Dialer{Timeout: min(c.timeout, dialTimeout)}
-	opts = append(opts, kgo.Dialer(dialer.DialContext))
-	if c.file != "" {
-		own, err := c.configured(dialer)
-		return append(opts, own...), err
-	}
-	if c.usesTLS() {
-		config, err := c.tlsConfig()
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, kgo.Dialer((&tls.Dialer{NetDialer: dialer, Config: config}).DialContext))
-	}
-	mechanism, err := c.mechanism()
+	dial, mechanism, err := c.security(&net.Dialer{Timeout: min(c.timeout, dialTimeout)})
 	if err != nil {
 		return nil, err
 	}
+	opts = append(opts, kgo.Dialer(newFailFastDialer(dial, c.timeout, seeds).DialContext))
 	if mechanism != nil {
 		opts = append(opts, kgo.SASL(mechanism))
 	}
 	return opts, nil
 }
 
-// configured are the client's options for --command-config.
-func (c *connection) configured(dialer *net.Dialer) ([]kgo.Opt, error) {
-	if c.usesTLS() || c.saslMechanism != "" || c.saslUser != "" {
-		return nil, usagef("--command-config says how to connect: give no other flag for TLS or SASL")
+// security returns how to connect and how to log in, from --command-config or the flags for TLS and SASL.
+func (c *connection) security(dialer *net.Dialer) (dialFunc, sasl.Mechanism, error) {
+	if c.file != "" {
+		if c.usesTLS() || c.saslMechanism != "" || c.saslUser != "" {
+			return nil, nil, usagef("--command-config says how to connect: give no other flag for TLS or SASL")
+		}
+		file, err := clientconfig.Load(c.file, c.environ)
+		if err != nil {
+			return nil, nil, usagef("--command-config: %w", err)
+		}
+		for _, notice := range file.Notices {
+			fmt.Fprintf(c.stderr(), "warning: %s\n", notice)
+		}
+		c.stderr = func() io.Writer { return io.Discard } // a command may open several clients
+		return file.Dial(dialer), file.Login, nil
 	}
-	file, err := clientconfig.Load(c.file, c.environ)
-	if err != nil {
-		return nil, usagef("--command-config: %w", err)
+	dial := dialer.DialContext
+	if c.usesTLS() {
+		config, err := c.tlsConfig()
+		if err != nil {
+			return nil, nil, err
+		}
+		dial = (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext
 	}
-	for _, notice := range file.Notices {
-		fmt.Fprintf(c.stderr(), "warning: %s\n", notice)
-	}
-	c.stderr = func() io.Writer { return io.Discard } // a command may open several clients
-	opts := []kgo.Opt{kgo.Dialer(file.Dial(dialer))}
-	if file.Login != nil {
-		opts = append(opts, kgo.SASL(file.Login))
-	}
-	return opts, nil
+	mechanism, err := c.mechanism()
+	return dial, mechanism, err
 }
 
 // seedAddress completes a broker's address by the default port.
@@ -317,7 +314,13 @@ func (s *session) open(ctx context.Context, extra ...kgo.Opt) error {
 		}
 		return err
 	}
-	return nil
+	// The client tries only a few brokers for some requests, and a node that is down would count twice.
+	up := slices.DeleteFunc(slices.Clone(s.conn.bootstrap), s.watch.isDown)
+	if len(up) == 0 || len(up) == len(s.conn.bootstrap) {
+		return nil
+	}
+	s.conn.bootstrap = up
+	return cl.UpdateSeedBrokers(up...)
 }
 
 // client makes a client after closing the one before. Inside of another program it is the one of that program,
@@ -340,12 +343,18 @@ func (s *session) client(extra []kgo.Opt) (*kgo.Client, error) {
 // answers waits until a broker answers, or ctx ends: Ping itself looks at ctx only once it is connected.
 func answers(ctx context.Context, cl *kgo.Client) error {
 	answered := make(chan error, 1)
-	go func() { answered <- cl.Ping(ctx) }()
-	select {
-	case err := <-answered:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
+	ping := func() { answered <- cl.Ping(ctx) }
+	go ping()
+	for {
+		select {
+		case err := <-answered:
+			if !errors.Is(err, errSilent) {
+				return err
+			}
+			time.AfterFunc(leastTimeout, ping) // brokers that are starting accept connections and answer later
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 
@@ -364,6 +373,11 @@ func (s *session) close() {
 	case <-closed:
 	case <-time.After(closeTimeout):
 	}
+}
+
+// optional limits the wait for something that a command can do without, so that the rest has time left.
+func (s *session) optional(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, max(s.conn.timeout/3, minSilence))
 }
 
 // need fails when the broker does not serve an API; doing says what for.

@@ -104,10 +104,15 @@ func (s *session) explain(err error) error {
 		}
 		return failf(ExitUnreachable, "%s did not answer within %s (--timeout)", s.conn.where(), s.conn.timeout)
 	}
-	if _, ok := errors.AsType[*net.OpError](err); ok || errors.Is(err, io.EOF) {
+	if isNetworkError(err) {
 		return failf(ExitUnreachable, "lost the connection: %s", networkReason(err))
 	}
 	return err
+}
+
+func isNetworkError(err error) bool {
+	_, ok := errors.AsType[*net.OpError](err)
+	return ok || errors.Is(err, io.EOF)
 }
 
 // networkReason strips a network error down to address and cause.

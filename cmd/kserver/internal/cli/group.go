@@ -283,6 +283,8 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 
 // ages are how far a group is behind in time, where that is known.
 func (s *session) ages(ctx context.Context, group string) map[partitionID]time.Duration {
+	ctx, cancel := s.optional(ctx)
+	defer cancel()
 	report, _ := lag.NewTracker(clientlag.New(s.cl), lag.Config{}).Read(ctx, []lag.Group{{Name: group}}) // with an error, what is known
 	ages := make(map[partitionID]time.Duration)
 	for _, l := range report.Groups[group] {

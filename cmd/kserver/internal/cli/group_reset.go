@@ -264,7 +264,7 @@ func (s *session) planReset(ctx context.Context, group string, t resetTarget, sc
 	if _, err := s.topics(ctx, topics...); err != nil {
 		return nil, err
 	}
-	e, err := s.extent(ctx, false, nil, topics...)
+	e, err := s.extent(ctx, false, namedPartitions(scopes), topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -275,6 +275,17 @@ func (s *session) planReset(ctx context.Context, group string, t resetTarget, sc
 		}
 	}
 	return planReset(t, scopes, commits, e, timed)
+}
+
+// namedPartitions returns the partition numbers of all scopes, or nil if one of them is a whole topic.
+func namedPartitions(scopes []resetScope) (partitions []int32) {
+	for _, scope := range scopes {
+		if len(scope.partitions) == 0 {
+			return nil
+		}
+		partitions = append(partitions, scope.partitions...)
+	}
+	return partitions
 }
 
 // movable fails when a group has members.

@@ -114,7 +114,9 @@ func (s *session) logDirs(ctx context.Context, partitions kadm.TopicsSet) []kadm
 // onFullDisks counts the partitions of each topic that have a replica on a full disk.
 func (s *session) onFullDisks(ctx context.Context) map[string]int {
 	noPartitions := kadm.TopicsSet{"": nil} // an empty set asks for all, which takes long where there are many
-	if !slices.ContainsFunc(s.logDirs(ctx, noPartitions), isFull) {
+	brief, cancel := s.optional(ctx)
+	defer cancel()
+	if !slices.ContainsFunc(s.logDirs(brief, noPartitions), isFull) {
 		return nil
 	}
 	found := make(map[partitionID]bool)
@@ -131,39 +133,4 @@ func (s *session) onFullDisks(ctx context.Context) map[string]int {
 		})
 	}
 	return count
-}
-
-// noRoom says why the cluster takes no records for a topic, if a disk is the reason: partitions are
-// offline, or on a full disk. partition is the one asked for, or anyPartition. It returns nil if
-// there is no such trouble.
-func (s *session) noRoom(topic string, partition int32) error {
-	ctx, cancel := context.WithTimeout(s.signals, requestTimeout)
-	defer cancel()
-	details, err := s.adm.ListTopicsWithInternal(ctx, topic)
-	if err != nil {
-		return nil
-	}
-	var trouble []string
-	wanted := make(kadm.TopicsSet)
-	for _, p := range details[topic].Partitions.Sorted() {
-		if partition != anyPartition && partition != p.Partition {
-			continue
-		}
-		wanted.Add(topic, p.Partition)
-		if p.Leader < 0 {
-			trouble = append(trouble, fmt.Sprintf("%s/%d has no leader", topic, p.Partition))
-		}
-	}
-	for _, d := range s.logDirs(ctx, wanted) {
-		switch {
-		case d.Err != nil && len(trouble) > 0:
-			trouble = append(trouble, fmt.Sprintf("%s of broker %d is offline", d.Dir, d.Broker))
-		case isFull(d) && len(d.Topics) > 0:
-			trouble = append(trouble, fmt.Sprintf("the disk of %s of broker %d is full", d.Dir, d.Broker))
-		}
-	}
-	if len(trouble) == 0 {
-		return nil
-	}
-	return failf(ExitFailed, "topic %s has taken no record for %s: %s", topic, s.conn.timeout, strings.Join(trouble, ", "))
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cmd/kserver/internal/cli/record"
 )
 
 // positionHelp says how to write a position.
@@ -76,7 +78,7 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 		}
 	}
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
-		return time.UnixMilli(ms), nil
+		return time.UnixMilli(ms), record.CheckMillis(ms)
 	}
 	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
@@ -134,7 +136,7 @@ func (o offsets) get(topic string, partition int32) (int64, bool) {
 }
 
 // listOffsets asks for an offset of each partition by one of the client's functions. A partition
-// without a leader has an error in the list; to the client it is one of the request.
+// whose leader is missing or unreachable has an error in the list; to the client it is one of the request.
 func listOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := list(ctx, topics...)
 	shards, ok := errors.AsType[*kadm.ShardErrors](err)
@@ -143,7 +145,7 @@ func listOffsets(ctx context.Context, list func(context.Context, ...string) (kad
 	}
 	for _, e := range shards.Errs {
 		req, ok := e.Req.(*kmsg.ListOffsetsRequest)
-		if !ok || !errors.Is(e.Err, kerr.LeaderNotAvailable) {
+		if !ok || !errors.Is(e.Err, kerr.LeaderNotAvailable) && !isNetworkError(e.Err) {
 			return listed, err
 		}
 		for _, t := range req.Topics {
@@ -177,6 +179,9 @@ func known(listed kadm.ListedOffsets, partitions []int32) (offsets, error) {
 		return o, nil
 	case errors.Is(failed.Err, kerr.LeaderNotAvailable):
 		return o, failf(ExitFailed, "%s/%d has no leader: its broker or its disk is down; --partition reads others", failed.Topic, failed.Partition)
+	case isNetworkError(failed.Err):
+		return o, failf(ExitUnreachable, "the leader of %s/%d cannot be reached: %s; --partition reads others",
+			failed.Topic, failed.Partition, networkReason(failed.Err))
 	}
 	return o, topicError(failed.Topic, failed.Err, "")
 }

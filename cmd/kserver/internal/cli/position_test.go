@@ -22,7 +22,7 @@ func TestParsePosition(t *testing.T) {
 			t.Errorf("%s: %+v, %v, want %+v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "begin", "1.5", "@", "@yesterday", "@-5m", "99999999999999999999"} {
+	for _, text := range []string{"", "begin", "1.5", "@", "@yesterday", "@-5m", "@1717149600", "@1717149600000000", "99999999999999999999"} {
 		if got, err := parsePosition(text, noon); err == nil {
 			t.Errorf("%q: %+v", text, got)
 		}

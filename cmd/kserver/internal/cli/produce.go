@@ -43,7 +43,8 @@ With --input json a record is an object {"key":..., "value":..., "headers":..., 
 Every field may be left out. A string stands for its bytes, null for null, and any other JSON for
 its own text. Use key_base64 and value_base64 for bytes that are not text. Headers are an object, or
 a list of {"key":..., "value":...}. The objects may have a line each, span several lines, or stand
-in an array. consume --output json prints records in the same form.
+in an array. A timestamp is a date or milliseconds since 1970; one that looks like seconds is
+refused. consume --output json prints records in the same form.
 
 Brokers with auto.create.topics.enable create a topic that does not exist.`
 
@@ -235,7 +236,11 @@ func (s *session) produce(topic string, o produceOptions) error {
 	defer cancel()
 	sent := newSender(s, cancel)
 	defer sent.alarm.Stop()
+	oldest := time.Now()
 	send := func(r *kgo.Record) {
+		if !r.Timestamp.IsZero() && r.Timestamp.Before(oldest) {
+			oldest = r.Timestamp
+		}
 		o.finish(r, topic, headers)
 		sent.send(ctx, r)
 	}
@@ -253,7 +258,10 @@ func (s *session) produce(topic string, o produceOptions) error {
 		failed = s.notCreated(topic)
 	}
 	if errors.Is(failed, context.DeadlineExceeded) { // the client tries again as long as it may, and forgets why it has to
-		failed = cmp.Or(s.noRoom(topic, o.partition), failed)
+		failed = cmp.Or(s.notAccepted(topic, o.partition), failed)
+	}
+	if failed == nil {
+		s.noteExpired(topic, oldest)
 	}
 	if failed != nil || err == nil {
 		return errors.Join(failed, err)
@@ -262,17 +270,6 @@ func (s *session) produce(topic string, o produceOptions) error {
 		return failf(ExitFailed, "%w; sent before it: %s", err, count(sent.sent, "record"))
 	}
 	return err
-}
-
-// notCreated says why the broker has not created a topic that it was asked for: it may not be able to.
-func (s *session) notCreated(topic string) error {
-	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
-	defer cancel()
-	answers, err := s.adm.ValidateCreateTopics(ctx, -1, -1, nil, topic)
-	if a := answers[topic]; err == nil && a.Err != nil && !errors.Is(a.Err, kerr.TopicAlreadyExists) {
-		return failf(ExitNotFound, "there is no such topic, and the broker cannot create it: %w", createError(topic, -1, a.Err, a.ErrMessage))
-	}
-	return failf(ExitNotFound, "there is no topic %s, and the broker does not create topics by itself; kserver topic create %s does", topic, topic)
 }
 
 // checkPartition refuses a partition that an existing topic does not have.

@@ -21,14 +21,22 @@ type watcher struct {
 	mu   sync.Mutex
 	loud bool   // tell at once
 	last string // the trouble nothing has cured yet
+	// downSeeds are the bootstrap servers whose last connection failed.
+	downSeeds map[string]bool
 }
 
-func newWatcher(errout io.Writer) *watcher { return &watcher{errout: errout} }
+func newWatcher(errout io.Writer) *watcher {
+	return &watcher{errout: errout, downSeeds: make(map[string]bool)}
+}
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (w *watcher) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	address := net.JoinHostPort(meta.Host, fmt.Sprint(meta.Port))
+	if meta.NodeID < 0 {
+		w.downSeeds[address] = err != nil
+	}
 	if err == nil {
 		if w.loud && w.last != "" {
 			fmt.Fprintf(w.errout, "kserver: connected again\n")
@@ -40,7 +48,6 @@ func (w *watcher) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ ne
 		return // we gave up ourselves
 	}
 	before := w.last
-	address := net.JoinHostPort(meta.Host, fmt.Sprint(meta.Port))
 	w.last = "cannot connect to " + address + ": " + strings.TrimPrefix(networkReason(err), address+": ")
 	if meta.NodeID >= 0 {
 		w.last += fmt.Sprintf(" (the address that broker %d advertises)", meta.NodeID)
@@ -48,6 +55,13 @@ func (w *watcher) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ ne
 	if w.loud && before == "" {
 		fmt.Fprintf(w.errout, "kserver: %s; trying again\n", w.last)
 	}
+}
+
+// isDown reports whether the last connection to a bootstrap server failed.
+func (w *watcher) isDown(seed string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.downSeeds[seed]
 }
 
 // tell makes the watcher tell of trouble and its end as they happen, from now on.

@@ -18,7 +18,7 @@ import (
 type jsonRecord struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Offset    int64  `json:"offset"`
+	Offset    *int64 `json:"offset"`
 	// Timestamp is in milliseconds since 1970, or a date by RFC 3339.
 	Timestamp   json.RawMessage `json:"timestamp"`
 	Key         json.RawMessage `json:"key"`
@@ -131,7 +131,7 @@ func ParseJSON(text []byte) (*kgo.Record, error) {
 	if r.Value, err = decodeBytes(j.Value, j.ValueBase64); err != nil {
 		return nil, fmt.Errorf("value: %w", err)
 	}
-	if r.Timestamp, err = decodeTimestamp(j.Timestamp); err != nil {
+	if r.Timestamp, err = decodeTimestamp(j.Timestamp, j.Offset != nil); err != nil {
 		return nil, err
 	}
 	if r.Headers, err = decodeHeaders(j.Headers); err != nil {
@@ -160,12 +160,16 @@ func decodeBytes(text json.RawMessage, raw []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-func decodeTimestamp(text json.RawMessage) (time.Time, error) {
+// decodeTimestamp reads a timestamp. That of a stored record, as AppendJSON printed it, is taken whatever it looks like.
+func decodeTimestamp(text json.RawMessage, stored bool) (time.Time, error) {
 	if len(text) == 0 || string(text) == "null" {
 		return time.Time{}, nil
 	}
 	var ms int64
 	if err := json.Unmarshal(text, &ms); err == nil {
+		if err := CheckMillis(ms); err != nil && !stored {
+			return time.Time{}, fmt.Errorf("timestamp %w", err)
+		}
 		return time.UnixMilli(ms), nil
 	}
 	var t time.Time

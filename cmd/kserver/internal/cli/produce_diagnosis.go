@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// leastCheckedAge is the age of a record from which produce compares it with the topic's retention.
+const leastCheckedAge = time.Hour
+
+// notCreated says why the broker has not created a topic that it was asked for: it may not be able to.
+func (s *session) notCreated(topic string) error {
+	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
+	defer cancel()
+	answers, err := s.adm.ValidateCreateTopics(ctx, -1, -1, nil, topic)
+	if a := answers[topic]; err == nil && a.Err != nil && !errors.Is(a.Err, kerr.TopicAlreadyExists) {
+		return failf(ExitNotFound, "there is no such topic, and the broker cannot create it: %w", createError(topic, -1, a.Err, a.ErrMessage))
+	}
+	return failf(ExitNotFound, "there is no topic %s, and the broker does not create topics by itself; kserver topic create %s does", topic, topic)
+}
+
+// notAccepted says why the cluster accepts no records for a topic: partitions are offline or have too
+// few in-sync replicas, or a disk is full. partition is the one asked for, or anyPartition. It returns
+// nil if it finds no such cause.
+func (s *session) notAccepted(topic string, partition int32) error {
+	ctx, cancel := context.WithTimeout(s.signals, requestTimeout)
+	defer cancel()
+	details, err := s.adm.ListTopicsWithInternal(ctx, topic)
+	if err != nil {
+		return nil
+	}
+	minISR, _ := strconv.Atoi(s.topicConfig(ctx, topic)["min.insync.replicas"])
+	var causes, elsewhere []string
+	wanted := kadm.TopicsSet{topic: nil}
+	for _, p := range details[topic].Partitions.Sorted() {
+		if partition != anyPartition && partition != p.Partition {
+			continue
+		}
+		wanted.Add(topic, p.Partition)
+		switch {
+		case p.Leader < 0:
+			causes = append(causes, fmt.Sprintf("%s/%d has no leader", topic, p.Partition))
+		case len(p.ISR) < min(minISR, len(p.Replicas)):
+			causes = append(causes, fmt.Sprintf("%s/%d has %s and min.insync.replicas is %d",
+				topic, p.Partition, count(len(p.ISR), "in-sync replica"), minISR))
+		}
+	}
+	for _, d := range s.logDirs(ctx, wanted) {
+		full := fmt.Sprintf("the disk of %s of broker %d is full", d.Dir, d.Broker)
+		switch {
+		case d.Err != nil && len(causes) > 0:
+			causes = append(causes, fmt.Sprintf("%s of broker %d is offline", d.Dir, d.Broker))
+		case isFull(d) && len(d.Topics) > 0:
+			causes = append(causes, full)
+		case isFull(d): // it may hold the metadata, which a new topic and a new producer write to
+			elsewhere = append(elsewhere, full)
+		}
+	}
+	if len(causes) == 0 {
+		causes = elsewhere
+	}
+	if len(causes) == 0 {
+		return nil
+	}
+	return failf(ExitFailed, "topic %s has taken no record for %s: %s", topic, s.conn.timeout, strings.Join(causes, ", "))
+}
+
+// noteExpired warns if the retention of a topic deletes a record with that timestamp right away.
+func (s *session) noteExpired(topic string, timestamp time.Time) {
+	age := time.Since(timestamp)
+	if age < leastCheckedAge {
+		return
+	}
+	config := s.topicConfig(s.signals, topic)
+	retention, err := strconv.ParseInt(config["retention.ms"], 10, 64)
+	if err == nil && retention >= 0 && age.Milliseconds() > retention &&
+		strings.Contains(config["cleanup.policy"], "delete") && config["message.timestamp.type"] == "CreateTime" {
+		s.note("a record has the timestamp %s, which is older than retention.ms of topic %s: it may be deleted at once",
+			timestamp.UTC().Format(time.RFC3339), topic)
+	}
+}
+
+// topicConfig returns the settings of a topic, or none: a producer need not be allowed to read them.
+func (s *session) topicConfig(ctx context.Context, topic string) map[string]string {
+	ctx, cancel := s.optional(ctx)
+	defer cancel()
+	entries, _ := s.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
+	config := make(map[string]string, len(entries))
+	for _, e := range entries {
+		config[e.Name] = deref(e.Value)
+	}
+	return config
+}

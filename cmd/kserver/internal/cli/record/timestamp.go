@@ -1,0 +1,25 @@
+package record
+
+import (
+	"fmt"
+	"time"
+)
+
+// CheckMillis refuses a time since 1970 that is most likely not in milliseconds: it has as many digits as
+// the present has in seconds, or more than any date before the year 5000 has in milliseconds.
+func CheckMillis(n int64) error {
+	var unit string
+	var meant time.Time
+	switch {
+	case n >= 1e17:
+		unit, meant = "nanoseconds", time.Unix(0, n)
+	case n >= 1e14:
+		unit, meant = "microseconds", time.UnixMicro(n)
+	case n >= 1e9 && n < 1e10:
+		unit, meant = "seconds", time.Unix(n, 0)
+	default:
+		return nil
+	}
+	return fmt.Errorf("%d looks like %s since 1970; give milliseconds (%d) or a date (%s)",
+		n, unit, meant.UnixMilli(), meant.UTC().Format(time.RFC3339))
+}

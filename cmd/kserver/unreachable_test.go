@@ -1,0 +1,70 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"kserver/cmd/kserver/internal/cli"
+)
+
+// listen opens a port that nobody accepts on: connections succeed and get no response, as from a process that hangs.
+func listen(t *testing.T) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	return l
+}
+
+// Commands do their work while a broker that they do not need is in the metadata and cannot be reached.
+func TestCommandsWithAnUnreachableBroker(t *testing.T) {
+	for _, silent := range []bool{false, true} {
+		t.Run(fmt.Sprint("silent=", silent), func(t *testing.T) {
+			controller, unreachable := listen(t), listen(t)
+			controller.Close()
+			if !silent {
+				unreachable.Close()
+			}
+			common := []string{"controller.quorum.voters", "1@" + controller.Addr().String(), "controller.listener.names", "CONTROLLER"}
+			u, stop := serveWith(t, append(common, "log.dirs", t.TempDir(), "node.id", "1", "process.roles", "broker,controller",
+				"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller.Addr().String(), "broker.session.timeout.ms", "600000")...)
+			defer stop()
+			u.run(exitOK, "topic", "create", "t")
+			u.run(exitOK, "produce", "t", "-v", "x")
+			u.prints("x\n", "consume", "t", "-g", "g", "-e")
+			_, stopOther := serveWith(t, append(common, "log.dirs", t.TempDir(), "node.id", "2", "process.roles", "broker",
+				"advertised.listeners", "PLAINTEXT://"+unreachable.Addr().String())...)
+			defer stopOther()
+			u.run(exitOK, "topic", "alter", "t", "--partitions", "4")
+
+			_, address, _ := strings.Cut(u.environ[0], "=")
+			u.environ = []string{cli.EnvBootstrap + "=" + unreachable.Addr().String() + "," + address}
+			u.prints("x\n", "consume", "t", "-p", "0", "-e")
+			if silent {
+				return // each command waits a few seconds for the silent broker
+			}
+			u.fails(cli.ExitUnreachable, "cannot be reached: "+unreachable.Addr().String(), "consume", "t", "-e")
+			u.run(exitOK, "group", "reset-offsets", "g", "--topic", "t:0", "--to-earliest")
+			if got, _ := u.run(exitOK, "topic", "describe", "t", "-o", "json"); !strings.Contains(got, `"end_offset": 1`) ||
+				!strings.Contains(got, `"end_offset": null`) {
+				t.Errorf("describe does not show known and unknown offsets:\n%s", got)
+			}
+		})
+	}
+}
+
+func TestProduceWarnsOfExpiredRecords(t *testing.T) {
+	u, stop := serveWith(t, "log.dirs", t.TempDir())
+	defer stop()
+	u.run(exitOK, "topic", "create", "kept", "--config", "retention.ms=-1")
+	old := u.file(`{"timestamp":"2020-01-02T03:04:05Z"}`)
+	for topic, warns := range map[string]bool{"kept": false, "week": true} {
+		if _, said := u.run(exitOK, "produce", topic, "-i", "json", "-f", old); strings.Contains(said, "older than retention.ms") != warns {
+			t.Errorf("topic %s: %q", topic, said)
+		}
+	}
+}
