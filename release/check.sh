@@ -11,7 +11,7 @@ if [ "$(id -u)" != 0 ] || ! command -v dpkg >/dev/null; then
 	echo "skipped: only root can install a package, with dpkg"
 	exit 0
 fi
-for place in /etc/kserver /var/lib/kserver /usr/bin/kserver; do
+for place in /etc/kserver /var/lib/kserver /var/log/kserver /usr/bin/kserver; do
 	[ ! -e "$place" ] || { echo "skipped: $place is there, kserver is installed on this machine"; exit 0; }
 done
 if getent passwd kserver >/dev/null; then
@@ -24,7 +24,7 @@ service=
 clean() {
 	[ -z "$service" ] || kill "$service" 2>/dev/null || true
 	dpkg --purge kserver || true
-	rm -rf /var/lib/kserver # which the package leaves to its owner
+	rm -rf /var/lib/kserver /var/log/kserver # which the package leaves to their owner
 	userdel kserver || true
 	rm -rf "$work"
 }
@@ -45,6 +45,7 @@ import socket
 s = [socket.create_server(("127.0.0.1", 0)) for _ in range(2)]
 print(*(x.getsockname()[1] for x in s))')
 export KSERVER_LISTENERS=PLAINTEXT://127.0.0.1:$port KSERVER_METRICS_LISTENERS=http://127.0.0.1:$metrics KSERVER_BOOTSTRAP=127.0.0.1:$port
+export KSERVER_AUDIT_LOG=/var/log/kserver/audit.json
 read -ra command < <(sed -n 's/^ExecStart=//p' "$unit")
 setpriv --reuid kserver --regid kserver --init-groups "${command[@]}" >"$work/out" 2>"$work/log" &
 service=$!
@@ -59,6 +60,7 @@ seq 3 | kserver produce numbers
 kill "$service"
 wait "$service" || { echo "exit code $?"; cat "$work/log"; exit 1; }
 service=
+grep -q numbers "$KSERVER_AUDIT_LOG"
 
 # The package goes, records and settings stay until they are removed, too.
 dpkg --remove kserver

@@ -21,6 +21,7 @@ contents:
   - {src: server.properties, dst: /etc/kserver/server.properties, type: config|noreplace, file_info: {mode: 0640, group: kserver}}
   - {dst: /etc/kserver, type: dir, file_info: {mode: 0750, group: kserver}}
   - {dst: /var/lib/kserver, type: dir, file_info: {mode: 0750, owner: kserver, group: kserver}}
+  - {dst: /var/log/kserver, type: dir, file_info: {mode: 0750, owner: kserver, group: kserver}}
   - {src: "man/*.1.gz", dst: /usr/share/man/man1/}
   - {src: completions/kserver.bash, dst: /usr/share/bash-completion/completions/kserver}
   - {src: completions/kbench.bash, dst: /usr/share/bash-completion/completions/kbench}

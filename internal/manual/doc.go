@@ -33,15 +33,19 @@
 //	                             page, stops it by Ctrl-C, and it has to end well.
 //	<!-- serves beside -->       the same, but those before go on, too
 //	<!-- file: NAME -->          the reader puts this block into the file NAME
+//	<!-- on: HOST... -->         these settings start a node on each machine, such as kafka-1, with the directories of the
+//	                             package. Each gets its own node.id and advertises its own name; its /etc is HOST/etc
+//	<!-- added -->               those machines start a new cluster with these lines added to their settings
 //	<!-- fails -->               the example's exit code is not 0
 //	<!-- not run: REASON -->     the example is not run; its commands, flags and keys are checked nevertheless
 //	<!-- before: COMMANDS -->    not for a block: does what the page takes for granted, such as making a topic
 //	<!-- stop -->                not for a block: the reader types Ctrl-C in the terminal that was opened last
 //	<!-- stop: TEXT -->          the same, in the terminal whose example contains TEXT
+//	<!-- stop all -->            the same, in all terminals
 //	<!-- checkout -->            not for a block: the page begins in a checkout of kserver instead of an empty directory
 //	<!-- built checkout -->      the same, with ./kserver built
 //
-// Blocks in languages other than sh and properties have to be a file or say why they are not run. An example that needs a
+// Blocks in languages other than sh have to be a file, be started, or say why they are not run. An example that needs a
 // tool of others, such as kcat or kafka-topics.sh, runs where that tool is installed; later examples must not
 // depend on it.
 package manual

@@ -47,6 +47,9 @@ type reader struct {
 	state   string // a script that goes to the directory and sets the variables of the last example
 	address address
 	servers []*server
+	// machines and settings are those of the nodes that were started last.
+	machines []string
+	settings string
 }
 
 // server is an example that does not end by itself.
@@ -58,6 +61,7 @@ type server struct {
 }
 
 func newReader(t *testing.T) *reader {
+	program(t, "kserver") // the build does not count towards the time of an example
 	// A path without links, so that the processes that are left over are found by it.
 	home, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
@@ -104,6 +108,15 @@ func (r *reader) follow(p *page) {
 				r.t.Fatal(err)
 			}
 			r.write(file, r.address.toReader.Replace(b.text))
+		case b.mark == "on":
+			r.startOn(where, strings.Fields(b.argument), b.text)
+		case b.mark == "added":
+			base := r.settings
+			r.stopServers(0)
+			r.startOn(where, r.machines, base+b.text)
+			r.settings = base
+		case b.mark == "stop all":
+			r.stopServers(0)
 		case b.mark == "stop":
 			r.stop(where, strings.TrimSpace(b.text))
 		case b.mark == "checkout":
@@ -196,11 +209,6 @@ func (r *reader) run(where string, b block, shown *string) {
 // serve starts an example that goes on beside the following ones, and waits until it is ready.
 func (r *reader) serve(where, script string, shown *string) {
 	r.t.Helper()
-	out, err := os.CreateTemp(filepath.Dir(r.dir), "server-")
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	defer out.Close()
 	// A kserver that is told no address would take that of another page.
 	found, err := calls(script)
 	if err != nil {
@@ -209,23 +217,40 @@ func (r *reader) serve(where, script string, shown *string) {
 	if last := found[len(found)-1]; ours(last[0]) && !slices.ContainsFunc(last, func(w string) bool { return strings.HasPrefix(w, "--config") || strings.HasPrefix(w, "--listeners") }) {
 		script = "export KSERVER_LISTENERS=PLAINTEXT://127.0.0.1:9092\n" + script
 	}
+	want := "...\ndurability ...\n" // the last line of what a broker prints when it is ready
+	if shown != nil {
+		want = *shown
+	}
+	r.await(where, r.start(script), want)
+}
+
+// start starts an example in a terminal of its own.
+func (r *reader) start(script string) *server {
+	r.t.Helper()
+	out, err := os.CreateTemp(filepath.Dir(r.dir), "server-")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer out.Close()
 	s := &server{script: script, cmd: r.command(context.Background(), script, out), out: out.Name(), ended: make(chan error, 1)}
 	if err := s.cmd.Start(); err != nil {
 		r.t.Fatal(err)
 	}
 	r.servers = append(r.servers, s)
 	go func() { s.ended <- s.cmd.Wait() }()
-	want := "...\ndurability ...\n" // the last line of what a broker prints when it is ready
-	if shown != nil {
-		want = *shown
-	}
+	return s
+}
+
+// await waits until a server has printed what is wanted.
+func (r *reader) await(where string, s *server, want string) {
+	r.t.Helper()
 	for begin := time.Now(); ; time.Sleep(pause) {
 		printed := r.address.toPage.Replace(r.read(s.out))
 		if shows(want, printed) {
 			return
 		}
 		if len(s.ended) > 0 || time.Since(begin) > patience {
-			r.t.Fatalf("%s:\n%s\nprints\n%s\nand not\n%s", where, script, printed, want)
+			r.t.Fatalf("%s:\n%s\nprints\n%s\nand not\n%s", where, s.script, printed, want)
 		}
 	}
 }
