@@ -182,6 +182,7 @@ func (s *session) describeGroup(ctx context.Context, name string) (groupDescript
 	if err := s.need(ctx, "describing groups", kmsg.DescribeGroups); err != nil {
 		return g, err
 	}
+	s.findCoordinator(ctx, name)
 	if _, ok := s.served[int16(kmsg.ConsumerGroupDescribe)]; ok {
 		described, err := s.adm.DescribeConsumerGroups(ctx, name)
 		if err != nil {
@@ -241,6 +242,20 @@ func (g *groupDescription) addMember(m groupMember, assigned kadm.TopicsSet) {
 		}
 	}
 	g.Members = append(g.Members, m)
+}
+
+// coordinatorLookups is how many brokers are asked for the coordinator of a group.
+const coordinatorLookups = 3
+
+// findCoordinator makes the client remember the coordinator of a group. By itself the client asks one
+// broker at random, and fails if that one is down. The request that follows reports any error.
+func (s *session) findCoordinator(ctx context.Context, group string) {
+	for range coordinatorLookups {
+		_, err := s.adm.DescribeGroups(ctx, group)
+		if _, unreachable := errors.AsType[*kadm.ShardErrors](err); !unreachable {
+			return
+		}
+	}
 }
 
 // addOffsets fills in how far the group has come.

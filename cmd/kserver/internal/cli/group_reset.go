@@ -235,6 +235,7 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 
 // planReset asks for what the plan needs. Without scopes it is about everything the group has offsets of.
 func (s *session) planReset(ctx context.Context, group string, t resetTarget, scopes []resetScope) ([]resetRow, error) {
+	s.findCoordinator(ctx, group)
 	fetched, err := s.adm.FetchOffsets(ctx, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("offsets of group %s: %w", group, err)
