@@ -59,7 +59,7 @@ func TestGarbagePercent(t *testing.T) {
 
 // Every collection sets the limit anew, not only the first.
 func TestHeapWatched(t *testing.T) {
-	h := &heap{most: 1 << 40}
+	h := &heap{most: 1 << 40, collect: runtime.GC}
 	h.watch() // and it goes on: the limit of the other tests is one that follows
 	for range 3 {
 		debug.SetMemoryLimit(math.MaxInt64)
