@@ -19,10 +19,11 @@ import (
 )
 
 // A controller that knows no other forms a cluster alone when its disk is empty. If it had been the first
-// node of a grown cluster, that is a second cluster. The other controllers send their list of members to a
-// member that does not answer, and this node stops for good when such a list proves the mistake:
+// node of a grown cluster, that is a second cluster. So is one formed by bootstrap servers that have all lost
+// their disks. The other controllers send their list of members to a member that does not answer, and this
+// node stops for good when such a list proves the mistake:
 //
-//   - no other controller has ever been part of the cluster here, and
+//   - no other controller has ever been part of the cluster here, or this process has formed it, and
 //   - the list has this node's id and advertised address, with a directory id, so it comes from a metadata
 //     log and not from somebody's mistaken settings, and
 //   - the cluster here is new, or the directory is this very one, restored from before the cluster grew.
@@ -30,7 +31,7 @@ import (
 // Any other call from another cluster is refused and logged, and stops nothing.
 
 const (
-	// newClusterAge is the age up to which a cluster of one controller gives way to another that lists it.
+	// newClusterAge is the age up to which a cluster gives way to another that lists its controllers.
 	newClusterAge = time.Hour
 	// secondClusterFile, beside the metadata log, has the reason why the node must not start on these
 	// directories. Without it a restarted node would accept writes until the others call again.
@@ -92,14 +93,16 @@ func (b *Node) isSecondCluster(m *protocol.RaftMessagesRequest) bool {
 		return false
 	}
 	s, listed := b.control.quorum.Status(), m.Members[at]
-	if !s.AlwaysAlone || listed.Directory == [16]byte{} {
+	if !s.AlwaysAlone && !s.Formed || listed.Directory == [16]byte{} {
 		return false
 	}
 	if listed.Directory == f.self.Directory {
-		return true
+		return s.AlwaysAlone
 	}
 	isNew := b.env.Clock.Now().Sub(time.UnixMilli(f.founded.Load())) < newClusterAge
-	return isNew && listed.Host == s.Voters[0].Host && listed.Port == s.Voters[0].Port
+	return isNew && slices.ContainsFunc(s.Voters, func(v quorum.MemberStatus) bool {
+		return v.ID == listed.ID && v.Host == listed.Host && v.Port == listed.Port
+	})
 }
 
 // stopSecondCluster stops this node, and keeps it from starting on the same directories.

@@ -137,3 +137,23 @@ func TestOnlyProofStopsASingleNode(t *testing.T) {
 	check("an established node", false, func(*protocol.RaftMember) {})
 	check("a restored disk", true, func(m *protocol.RaftMember) { m.Directory = self.Directory })
 }
+
+// A second cluster may have several controllers by the time the first one calls.
+func TestSecondClusterOfSeveralStops(t *testing.T) {
+	for name, listed := range map[string]int{"joined by another": 1, "formed together": 2} {
+		t.Run(name, func(t *testing.T) {
+			c, servers := withoutVoters(t, 2)
+			c.setAll("controller.quorum.bootstrap.servers", strings.Join(servers[:listed], ","), "controller.quorum.election.timeout.ms", "300")
+			c.start(1, 2)
+			b := c.nodes[0]
+			self := b.control.forming.self
+			stops := func(directory [16]byte) bool {
+				member := protocol.RaftMember{ID: self.ID, Directory: directory, Host: self.Host, Port: self.Port, Votes: true}
+				return b.isSecondCluster(&protocol.RaftMessagesRequest{From: 9, Members: []protocol.RaftMember{member, {ID: 9}}})
+			}
+			if own, other := stops(self.Directory), stops([16]byte{1}); own || !other {
+				t.Errorf("a list of its own cluster stops the node: %t; one with its lost directory: %t", own, other)
+			}
+		})
+	}
+}

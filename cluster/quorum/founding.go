@@ -23,8 +23,8 @@ import (
 //   - Every entry is needed, not a majority. A member of an existing cluster makes no claim, whether it is
 //     up or down, so new nodes and nodes with lost disks wait for it.
 //
-// As with configured voters, a new cluster does form if all nodes of the list have lost their disks and no
-// other controller has called them.
+// The list may name only some controllers of a cluster, and these may all have lost their disks. So each waits
+// before step 1 for a call from the others. If none comes, a second cluster does form; see Status.Formed.
 
 // Claim is an empty controller's offer to form a new cluster. The zero value is no offer.
 type Claim struct {
@@ -37,13 +37,14 @@ type founding struct {
 	claimed map[string]int32 // node ids by address
 	// exists says that a controller with metadata has called, so this one must not form a cluster.
 	exists bool
-	// aloneAt is when a sole voter stops asking for an existing cluster; zero for other controllers.
-	aloneAt time.Time
-	warned  bool
+	// notBefore ends the wait for such a call; zero if this controller does not wait.
+	notBefore time.Time
+	formed    bool // see Status.Formed
+	warned    bool
 }
 
-// askTimeouts is for how many Config.LeaderTimeout a sole voter without data asks at Config.Addresses
-// before it forms a cluster.
+// askTimeouts is for how many Config.LeaderTimeout a controller without data asks at Config.Addresses, and
+// waits to be called, before it forms a cluster.
 const askTimeouts = 4
 
 // Address returns host:port.
@@ -82,6 +83,9 @@ func (q *Quorum) noteClaim(m Message) {
 		f.claimed = map[string]int32{}
 	}
 	f.claimed[m.Claim.Address] = m.From
+	if q.cfg.Clock.Now().Before(f.notBefore) {
+		return
+	}
 	voters := []Member{{ID: q.cfg.Self.ID, Host: q.cfg.Founder.Host, Port: q.cfg.Founder.Port, Votes: true}}
 	for _, a := range q.cfg.Addresses {
 		id, found := f.claimed[a.Address()]
@@ -128,10 +132,10 @@ func (q *Quorum) agrees(m Message) bool {
 // foundAlone makes this controller the only voter, once it has asked for an existing cluster in vain.
 func (q *Quorum) foundAlone() bool {
 	f := &q.founding
-	if f.aloneAt.IsZero() || f.exists || !q.empty() || q.cfg.Clock.Now().Before(f.aloneAt) {
+	if q.isFounder() || f.notBefore.IsZero() || f.exists || !q.empty() || q.cfg.Clock.Now().Before(f.notBefore) {
 		return false
 	}
-	f.aloneAt, q.state.Remembers = time.Time{}, true
+	f.notBefore, f.formed, q.state.Remembers = time.Time{}, true, true
 	q.setMembers(slices.Clone(q.cfg.Voters))
 	q.logMembers("new cluster")
 	if err := q.newNode(q.applied); err != nil {

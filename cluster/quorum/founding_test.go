@@ -154,3 +154,23 @@ func TestNewDiskAfterVotersChanged(t *testing.T) {
 		}
 	}
 }
+
+// The bootstrap servers may be a minority of the voters. If they all lose their disks, the others call them first.
+func TestAllBootstrapServersLoseTheirDisks(t *testing.T) {
+	for seed := range uint64(5) {
+		w := founders(t, seed, []int32{0, 1}, []int32{0, 1}, nil, nil, nil)
+		for _, n := range w.nodes {
+			n.autoJoin = true
+		}
+		if w.heal(); !w.run(30*time.Second, func() bool { return w.settled() && len(w.leader().q.Status().Voters) == 5 }) {
+			t.Fatalf("seed %d: no cluster", seed)
+		}
+		w.propose("x")
+		w.nodes[0].replaceDisk()
+		w.nodes[1].replaceDisk()
+		formed := func() bool { return w.nodes[0].q.Status().Voting && len(w.nodes[0].q.Status().Voters) == 2 }
+		if w.run(20*time.Second, formed) || w.nodes[0].value() != "x" || w.nodes[1].value() != "x" {
+			t.Fatalf("seed %d: the two do not rejoin", seed)
+		}
+	}
+}

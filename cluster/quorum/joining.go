@@ -242,6 +242,7 @@ func (q *Quorum) met(node int32) {
 	}
 	if q.empty() {
 		q.logMembers("new cluster")
+		q.founding.formed = q.isFounder()
 		q.becomeMember()
 	}
 }

@@ -178,10 +178,11 @@ func (q *Quorum) takeState(s state, found bool) error {
 		if last == 0 || others {
 			s.Members = q.cfg.Voters
 		}
-		if last == 0 && len(q.cfg.Voters) == 1 && len(q.cfg.Addresses) > 0 { // it may have lost its disk
-			s.Members, q.founding.aloneAt = nil, q.cfg.Clock.Now().Add(askTimeouts*q.cfg.LeaderTimeout)
+		if last == 0 && (q.isFounder() || len(q.cfg.Voters) == 1 && len(q.cfg.Addresses) > 0) { // it may have lost its disk
+			s.Members, q.founding.notBefore = nil, q.cfg.Clock.Now().Add(askTimeouts*q.cfg.LeaderTimeout)
 		}
 		s.Remembers = len(s.Members) == 1 && s.Members[0].ID == q.cfg.Self.ID
+		q.founding.formed = s.Remembers && last == 0
 	} else if len(s.Members) == 0 {
 		s.Members = q.cfg.Voters
 	} else if len(s.Members) == 1 && s.Members[0].ID == q.cfg.Self.ID && max(s.Applied, s.Since) == 0 {

@@ -20,6 +20,9 @@ type Status struct {
 	Voting bool
 	// AlwaysAlone says that this node is the only voter, and that no other controller has ever taken part.
 	AlwaysAlone bool
+	// Formed says that this node has formed the cluster since its start, alone or from Config.Addresses. No list of
+	// this cluster then has the node with an earlier directory.
+	Formed bool
 }
 
 // MemberStatus is one controller as the leader sees it; elsewhere LogEnd is -1 for all others.
@@ -36,7 +39,7 @@ func (q *Quorum) Status() Status { return *q.status.Load() }
 
 func (q *Quorum) publishStatus() {
 	s := &Status{Leader: q.role.leader, Epoch: q.role.epoch, LogEnd: q.store.log.End(), Voting: q.state.Remembers && q.votes && !q.abstains()}
-	s.Active, s.AlwaysAlone = q.role.leading, q.alwaysAlone()
+	s.Active, s.AlwaysAlone, s.Formed = q.role.leading, q.alwaysAlone(), q.founding.formed
 	if q.applied > 0 {
 		s.Committed = q.store.end(q.applied)
 	}
