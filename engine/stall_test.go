@@ -64,7 +64,12 @@ func TestStall(t *testing.T) {
 		// stalledFor makes one append, and measures how long the directory is stalled within the next minute.
 		stalledFor := func(frozen, each time.Duration) (from, to time.Duration) {
 			fsys.set(frozen, each)
-			go appendBatch(t, l, batchSpec{ts: 1})
+			batch := batchSpec{ts: 1}.build(t)
+			go func() {
+				if _, err := l.AppendAsLeader(batch, AppendOptions{LeaderEpoch: 1}); err != nil {
+					t.Error(err)
+				}
+			}()
 			for at := time.Second; at <= time.Minute; at += time.Second {
 				time.Sleep(time.Second)
 				synctest.Wait()
