@@ -45,12 +45,14 @@ func (r *readiness) conditions() []metrics.Condition {
 // unreadyDirs names a log directory that is stalled, or all when none of them can be used any more. Partitions in a
 // single one that is offline are led by other brokers.
 func (b *Node) unreadyDirs() string {
-	var offline []string
-	dirs := b.logs.PartitionDirs()
-	for _, d := range dirs {
+	for _, d := range b.logs.Dirs() { // with a separate metadata.log.dir
 		if d.Stalled {
 			return d.Path + " is stalled: its disk did not finish a write within log.dir.stall.timeout.ms"
 		}
+	}
+	var offline []string
+	dirs := b.logs.PartitionDirs()
+	for _, d := range dirs {
 		if d.Err != nil {
 			offline = append(offline, fmt.Sprintf("%s is offline: %v", d.Path, d.Err))
 		}

@@ -7,8 +7,11 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metrics"
@@ -133,4 +136,55 @@ func TestReadyWithOneOfTwoDirectories(t *testing.T) {
 		}
 	}
 	_ = b.Close() // reports what the dead directories say
+}
+
+// freezingFS blocks writes below /meta while frozen is locked.
+type freezingFS struct {
+	vfs.FS
+	frozen sync.RWMutex
+}
+
+func (f *freezingFS) wrap(path string, file vfs.File) vfs.File {
+	if file == nil || !strings.HasPrefix(path, "/meta/") {
+		return file
+	}
+	return freezingFile{file, &f.frozen}
+}
+
+func (f *freezingFS) Create(path string) (vfs.File, error) {
+	file, err := f.FS.Create(path)
+	return f.wrap(path, file), err
+}
+
+func (f *freezingFS) OpenReadWrite(path string, create bool) (vfs.File, error) {
+	file, err := f.FS.OpenReadWrite(path, create)
+	return f.wrap(path, file), err
+}
+
+type freezingFile struct {
+	vfs.File
+	frozen *sync.RWMutex
+}
+
+func (f freezingFile) WriteAt(p []byte, off int64) (int, error) {
+	f.frozen.RLock()
+	defer f.frozen.RUnlock()
+	return f.File.WriteAt(p, off)
+}
+
+func TestUnreadyWhileTheMetadataDirHangs(t *testing.T) {
+	fsys := &freezingFS{FS: vfs.NewMem()}
+	b := serveOn(t, fsys, "/data", "metadata.log.dir", "/meta", "log.dir.stall.timeout.ms", "500")
+	defer stopBroker(t, b)
+	admin, ctx := kadm.NewClient(client(t, b)), testContext(t)
+	var change sync.WaitGroup
+	defer change.Wait()
+
+	fsys.frozen.Lock()
+	defer fsys.frozen.Unlock()
+	change.Go(func() { _, _ = admin.CreateTopic(ctx, 1, 1, nil, "t") }) // a single node probes only while it writes
+	eventually(t, "the directory is stalled", b.logs.Stalled)
+	if got := b.readiness.conditions()[0].Problem; !strings.HasPrefix(got, "/meta is stalled") {
+		t.Errorf("readiness of the log directories: %q", got)
+	}
 }
