@@ -46,7 +46,7 @@ code is 1 when there is a problem.`,
 		}
 		var service doctor.Service
 		if s := m.service; s != nil {
-			service = doctor.Service{User: s.User, Group: s.Group, StateDirs: s.StateDirs}
+			service = doctor.Service{User: s.User, Group: s.Group, StateDirs: s.StateDirs, Config: m.config.file}
 		}
 		findings := append(doctor.Examine(cmd.Context(), broker), doctor.Permissions(broker, service)...)
 		if err := printFindings(stdout, findings, output == "json"); err != nil {

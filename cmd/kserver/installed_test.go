@@ -42,3 +42,26 @@ func TestInstalledSettings(t *testing.T) {
 		}
 	}
 }
+
+// Root can read a settings file that the service cannot.
+func TestDoctorChecksFilesForTheServiceUser(t *testing.T) {
+	t.Chdir(t.TempDir())
+	installedRoot = t.TempDir()
+	t.Cleanup(func() { installedRoot = "/" })
+	data, config := t.TempDir(), filepath.Join(installedRoot, "server.properties")
+	unit := filepath.Join(installedRoot, "etc/systemd/system/kserver.service")
+	if err := errors.Join(
+		os.WriteFile(config, []byte("listeners=PLAINTEXT://127.0.0.1:0\nlog.dirs="+data+"\n"), 0o600),
+		os.MkdirAll(filepath.Dir(unit), 0o755),
+		os.WriteFile(unit, []byte("[Service]\nUser=54321\nExecStart=kserver --config /server.properties\n"), 0o644),
+	); err != nil {
+		t.Fatal(err)
+	}
+	var stdout, stderr strings.Builder
+	run([]string{"doctor"}, nil, &stdout, &stderr)
+	for _, want := range []string{"user 54321 cannot read " + config, "user 54321 lacks permissions on " + data} {
+		if !strings.Contains(stdout.String(), want) {
+			t.Errorf("%q is missing:\n%s%s", want, &stdout, &stderr)
+		}
+	}
+}

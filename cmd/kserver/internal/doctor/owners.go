@@ -23,6 +23,8 @@ type Service struct {
 	User, Group string
 	// StateDirs are created for the user before each start.
 	StateDirs []string
+	// Config is the settings file, "" for none.
+	Config string
 }
 
 // account is a user whose permissions are checked.
@@ -32,8 +34,8 @@ type account struct {
 	groups []string
 }
 
-// Permissions checks that the broker's user can write all data files and read the certificates. That user is
-// the service's or, for root, which may do everything, the owner of each log directory.
+// Permissions checks that the broker's user can write all data files and read the settings and certificates. That
+// user is the service's or, for root, which may do everything, the owner of each log directory.
 func Permissions(b *configs.Broker, service Service) (findings []Finding) {
 	var who account
 	for _, dir := range b.Storage.AllDirs() {
@@ -48,18 +50,18 @@ func Permissions(b *configs.Broker, service Service) (findings []Finding) {
 		}
 		findings = append(findings, who.dataFiles(dir, service.StateDirs)...)
 	}
-	var stores []string
+	files := []string{service.Config}
 	for _, s := range b.Network.Security {
 		if s.TLS != nil {
-			stores = append(stores, s.TLS.Certificates.Keys.Location, s.TLS.Certificates.Trust.Location)
+			files = append(files, s.TLS.Certificates.Keys.Location, s.TLS.Certificates.Trust.Location)
 		}
 	}
-	slices.Sort(stores)
-	for _, path := range slices.Compact(stores) {
+	slices.Sort(files)
+	for _, path := range slices.Compact(files) {
 		if path, err := filepath.Abs(path); err == nil && service.User != "" && isFile(path) {
 			if at := who.obstacle(path, unix.R_OK); at != "" {
 				findings = append(findings, Finding{Problem, "file " + path, "user " + who.name + " cannot read " + at,
-					"give that user or its group permission to"})
+					"give that user or its group permission to read it"})
 			}
 		}
 	}
