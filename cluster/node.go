@@ -226,6 +226,7 @@ func (b *Node) openLogs() (err error) {
 			b.leaveControllerRole()
 		}
 	}
+	cfg.Needed = func() bool { return b.stall.started.Load() && b.needed() }
 	cfg.JoinsCluster = b.joins()
 	b.failed = make(chan error, 1)
 	b.logs, err = engine.OpenLogManager(cfg)

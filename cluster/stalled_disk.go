@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 )
 
@@ -54,3 +55,23 @@ func (b *Node) heartbeatController() (node peer.Node, here, ok bool) {
 
 // givesWay reports whether a disk hangs while another broker can take over.
 func (b *Node) givesWay() bool { return b.logs.Stalled() && b.replaceable() }
+
+// needed reports whether the others cannot replace this node, as when their disks have stalled too: the
+// controller role is still here, or a partition with a replica here takes no writes with acks=all.
+// Keeping a disk that works again out of service would then prolong the outage.
+func (b *Node) needed() bool {
+	if _, here, _ := b.activeController(); here {
+		return true
+	}
+	image := b.image()
+	for t := range image.Topics() {
+		minISR := b.minISR(image, t)
+		for _, p := range t.Partitions {
+			unwritable := p.Leader == metadata.NoLeader || len(p.ISR) < min(minISR, len(p.Replicas))
+			if unwritable && slices.Contains(p.Replicas, b.cfg.Broker.NodeID) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -43,6 +43,9 @@ type Config struct {
 	StallTimeout time.Duration
 	// OnStalled is called several times in each StallTimeout while a directory is stalled, on any goroutine. It must not block.
 	OnStalled func()
+	// Needed reports whether nothing can replace this node. A directory that has stalled repeatedly then recovers as soon as
+	// after its first stall. It is called like OnStalled; nil is never.
+	Needed func() bool
 
 	// ScrubInterval is the time from the end of one pass of the scrub over a directory to the begin of the next
 	// (log.scrub.interval.ms); default 7 days, negative never. ScrubBytesPerSecond bounds what it reads

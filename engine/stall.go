@@ -19,7 +19,8 @@ const (
 	// stallTicks make one Config.StallTimeout. A probe that takes slowTicks is too slow for a recovery.
 	stallTicks, slowTicks = 5, 3
 	// A stalled directory recovers after leastHoldTicks without a slow probe. The time doubles, up to
-	// mostHoldTicks, with each stall that comes within forgetTicks of the last recovery.
+	// mostHoldTicks, with each stall that comes within forgetTicks of the last recovery. Config.Needed
+	// cuts it back to leastHoldTicks.
 	leastHoldTicks, mostHoldTicks, forgetTicks = 2, 128, 300
 )
 
@@ -107,6 +108,7 @@ func (w *stallWatch) nextTick() {
 
 func (w *stallWatch) tick() {
 	m := w.d.m
+	needed := w.stalled.Load() && m.cfg.Needed != nil && m.cfg.Needed()
 	w.mu.Lock()
 	if w.stopped {
 		w.mu.Unlock()
@@ -118,7 +120,7 @@ func (w *stallWatch) tick() {
 		return
 	}
 	was := w.stalled.Load()
-	is := w.judge(was)
+	is := w.judge(was, needed)
 	w.stalled.Store(is)
 	busy := w.appends.count.Load() > 0 || w.commits.count.Load() > 0
 	if !w.probing && (is || busy || m.cfg.JoinsCluster && w.age >= stallTicks) {
@@ -141,13 +143,13 @@ func (w *stallWatch) tick() {
 }
 
 // judge counts a tick, and reports whether the directory is stalled after it. mu is held.
-func (w *stallWatch) judge(stalled bool) bool {
+func (w *stallWatch) judge(stalled, needed bool) bool {
 	w.age++
 	w.quick++
 	switch {
 	case stalled && w.probing && w.age >= slowTicks:
 		w.quick = 0
-	case stalled && !w.probing && w.quick > w.hold:
+	case stalled && !w.probing && (w.quick > w.hold || needed && w.quick > leastHoldTicks):
 		w.quick = 0
 		return false
 	case !stalled && w.probing && w.age >= stallTicks:

@@ -78,3 +78,30 @@ func TestSlowDiskKeepsLeading(t *testing.T) {
 		t.Errorf("the metadata has changed: %+v", changes[0])
 	}
 }
+
+// TestAllDisksHangRepeatedly: the growing wait before a disk is trusted again must not stop a cluster that has no other disks.
+func TestAllDisksHangRepeatedly(t *testing.T) {
+	const hang = 3 * stallTimeout
+	for _, roles := range [][]role{layout(0, 3, 0), layout(1, 0, 3)} {
+		s := plainShape(3)
+		s.Roles, s.Timeouts, s.MinISR = roles, []timeouts{defaultTimeouts}, 2
+		w := busyCluster(s)
+		for round := range 6 {
+			for _, m := range w.withRole(brokerRole) {
+				m.hangDisk(hang)
+			}
+			w.run(hang+3*stallTimeout, nil)
+			elections := w.counts.Elections
+			for i, gap := range w.gaps(2 * time.Second) {
+				if gap > time.Second {
+					t.Errorf("%d nodes, hang %d: partition %d takes no writes for %v", len(roles), round, i, gap)
+				}
+			}
+			if n := w.counts.Elections - elections; n > 0 {
+				t.Errorf("%d nodes, hang %d: %d elections although all disks work", len(roles), round, n)
+			}
+			w.expect("the brokers do not come back", w.degraded)
+		}
+		w.end()
+	}
+}
