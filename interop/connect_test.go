@@ -30,15 +30,19 @@ type connectWorker struct {
 // properties writes a map as Java properties.
 func properties(t *testing.T, dir, name string, settings map[string]string) string {
 	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := writeProperties(path, settings); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func writeProperties(path string, settings map[string]string) error {
 	var text strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		fmt.Fprintf(&text, "%s=%s\n", key, settings[key])
 	}
-	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path, []byte(text.String()), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return os.WriteFile(path, []byte(text.String()), 0o644)
 }
 
 // startConnect starts a worker with these settings beside the common ones, and connectors for the
@@ -58,6 +62,11 @@ func startConnect(t *testing.T, class string, settings map[string]string, connec
 		"offset.flush.interval.ms":     "200",
 		"plugin.discovery":             "service_load", // no search through the whole class path
 		"consumer.metadata.max.age.ms": "500",
+	}
+	for key, value := range javaSecurity() {
+		for _, client := range []string{"", "producer.", "consumer.", "admin."} {
+			all[client+key] = value
+		}
 	}
 	maps.Copy(all, settings)
 	args := append([]string{properties(t, t.TempDir(), "worker.properties", all)}, connectors...)

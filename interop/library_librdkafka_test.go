@@ -32,6 +32,11 @@ func rdConfig(addr string, pairs ...any) *kafka.ConfigMap {
 		"log_level":                               2, // tests that restart brokers would fill the output
 		"log.connection.close":                    false,
 	}
+	if a := accountAt(firstOf(addr, suite.endpoint)); a != nil {
+		for name, value := range rdSecurity(a, wayScram) {
+			config[name] = value
+		}
+	}
 	for i := 0; i < len(pairs); i += 2 {
 		config[pairs[i].(string)] = pairs[i+1]
 	}

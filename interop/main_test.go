@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,6 +35,8 @@ var suite struct {
 	// were pointed at a running broker.
 	spec broker.Spec
 	work string
+	// account is what clients log in with at endpoint, by SCRAM over TLS; nil where they connect in plaintext.
+	account *account
 }
 
 // suiteContext is for what outlives a single test.
@@ -82,9 +85,8 @@ func runSuite(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "interop:", err)
 		return 2
 	}
-	suite.endpoint = addresses(nodes)
 	code := m.Run()
-	for _, b := range nodes {
+	for _, b := range nodes { // brokers before dedicated controllers
 		if !b.Running() {
 			fmt.Fprintln(os.Stderr, "interop: the broker ended during the tests, see", b.LogFile())
 			code = 1
@@ -101,20 +103,29 @@ func runSuite(m *testing.M) int {
 	return code
 }
 
-// startSuite starts the broker that most tests share, or a cluster of as many as INTEROP_NODES says.
+// startSuite starts the broker that most tests share, or the cluster that INTEROP_NODES names, and sets suite.endpoint.
 func startSuite(dir string) ([]*broker.Broker, error) {
 	spec := suite.spec
 	spec.Dir = dir
+	if dedicated() {
+		return startDedicatedSuite(spec)
+	}
 	size, err := clusterSize()
 	if err != nil {
 		return nil, err
 	}
 	if size > 1 {
 		spec.Settings = replicated
-		return broker.StartCluster(suiteContext, spec, size)
+		nodes, err := broker.StartCluster(suiteContext, spec, size)
+		suite.endpoint = addresses(nodes)
+		return nodes, err
 	}
 	b, err := broker.Start(suiteContext, spec)
-	return []*broker.Broker{b}, err
+	if err != nil {
+		return nil, err
+	}
+	suite.endpoint = b.Addr()
+	return []*broker.Broker{b}, nil
 }
 
 // clusterSize is what INTEROP_NODES says, 1 without it.
@@ -125,7 +136,7 @@ func clusterSize() (int, error) {
 	}
 	size, err := strconv.Atoi(n)
 	if err != nil || size < 2 {
-		return 0, fmt.Errorf("INTEROP_NODES is %q, want the size of a cluster", n)
+		return 0, fmt.Errorf("INTEROP_NODES is %q, want the size of a cluster or dedicated", n)
 	}
 	return size, nil
 }
@@ -228,6 +239,23 @@ func eventually(t *testing.T, what string, ok func() error) {
 	}
 }
 
+// accountAt is what clients log in with at these brokers; nil for plaintext, and for the brokers of a single test.
+func accountAt(addr string) *account {
+	if addr != suite.endpoint {
+		return nil
+	}
+	return suite.account
+}
+
+// franzConnection are the options with which franz-go reaches these brokers.
+func franzConnection(addr string) []kgo.Opt {
+	options := []kgo.Opt{kgo.SeedBrokers(strings.Split(addr, ",")...)}
+	if a := accountAt(addr); a != nil {
+		options = append(options, franzSecurity(a, wayScram)...)
+	}
+	return options
+}
+
 // newKgo makes a franz-go client that is closed with the test.
 func newKgo(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
@@ -237,12 +265,11 @@ func newKgo(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 // newKgoAt is newKgo for other brokers, as "host:port,host:port".
 func newKgoAt(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(strings.Split(addr, ",")...),
+	client, err := kgo.NewClient(slices.Concat(franzConnection(addr), []kgo.Opt{
 		kgo.ClientID("interop"),
 		kgo.MetadataMinAge(50 * time.Millisecond),
 		kgo.FetchMaxWait(250 * time.Millisecond),
-	}, opts...)...)
+	}, opts)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -306,7 +333,7 @@ func newTopicAt(t *testing.T, addr, name string, partitions int, settings ...str
 func deleteTopics(addr string, names ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(addr, ",")...))
+	client, err := kgo.NewClient(franzConnection(addr)...)
 	if err != nil {
 		return
 	}

@@ -24,6 +24,9 @@ func saramaConfig() *sarama.Config {
 	config.Net.MaxOpenRequests = 1
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	config.Consumer.Group.Session.Timeout = 30 * time.Second
+	if suite.account != nil {
+		saramaSecurity(config, suite.account, wayScram)
+	}
 	return config
 }
 
@@ -97,6 +100,9 @@ func TestSarama(t *testing.T) {
 // shorter MetadataTTL would also be the time that a broker has to answer.
 func kafkaGoTransport(t *testing.T) *kafka.Transport {
 	transport := new(kafka.Transport)
+	if a := suite.account; a != nil {
+		transport.TLS, transport.SASL = a.tls(), kafkaGoMechanism(t, a, wayScram)
+	}
 	t.Cleanup(transport.CloseIdleConnections)
 	return transport
 }
@@ -124,7 +130,8 @@ func TestKafkaGo(t *testing.T) {
 		}
 	}
 	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: seeds(), GroupID: group, Topic: topic,
-		MaxWait: 250 * time.Millisecond, StartOffset: kafka.FirstOffset})
+		MaxWait: 250 * time.Millisecond, StartOffset: kafka.FirstOffset,
+		Dialer: &kafka.Dialer{Timeout: testTimeout, TLS: transport.TLS, SASLMechanism: transport.SASL}})
 	for i := range total {
 		m, err := reader.ReadMessage(ctx) // commits, too
 		if err != nil {

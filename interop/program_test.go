@@ -29,7 +29,8 @@ import (
 //
 // The verb secured takes no address but TOPIC OTHER WAY=BROKERS... For each way to connect (see ways) it does what securedClient tells,
 // and prints the way, what it read, and why it may not write to OTHER. It finds what to connect with in the environment (see
-// account.environment).
+// account.environment). The other verbs connect in the way that INTEROP_WAY names, in plaintext without it; Java programs add the
+// settings of the file INTEROP_PROPERTIES.
 //
 // and print "ok <number of records>" at the end, or exit with another status than 0. A record is a line of
 // topic, offset, time in ms, key, value, and name and value of each header, with tabs between, bytes in

@@ -32,15 +32,20 @@ func startClusterWith(t *testing.T, size int, change func(*broker.Spec)) []*brok
 	if err != nil {
 		t.Fatal(err)
 	}
+	killWithTest(t, nodes, spec.Dir)
+	return nodes
+}
+
+// killWithTest ends the nodes when the test ends, and removes their directory unless it failed.
+func killWithTest(t *testing.T, nodes []*broker.Broker, dir string) {
 	t.Cleanup(func() {
 		if err := broker.KillAll(nodes); err != nil {
 			t.Error(err)
 		}
 		if !t.Failed() {
-			os.RemoveAll(spec.Dir)
+			os.RemoveAll(dir)
 		}
 	})
-	return nodes
 }
 
 // TestRollingRestart stops the nodes of a cluster by SIGTERM and starts them again, one after the other, while an

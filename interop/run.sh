@@ -4,6 +4,7 @@
 #   interop/run.sh                          what CI runs: see the last lines
 #   interop/run.sh --backends io_uring,epoll everything on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
+#   interop/run.sh --nodes dedicated        the same on three controllers and three brokers, with TLS, SCRAM and ACLs
 #   interop/run.sh --server apache          Apache Kafka 4.3, the oracle
 #   interop/run.sh --run 'Fetch|Group'      a selection of tests, as go test -run takes it
 #
@@ -13,7 +14,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The tests of groups, transactions and logins by real clients.
-clients='^Test(CommitAndResume|Connect|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
+clients='^Test(CommitAndResume|Connect|DedicatedCluster|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
 # The tests of what does not depend on how bytes come from a socket: administration, files, and clusters with brokers of Kafka.
 once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|StreamsThroughCrashes|Tool|Upgrade)'
 backends=io_uring,epoll
@@ -30,7 +31,7 @@ while [ $# -gt 0 ]; do
 	--nodes) nodes=$2; shift 2 ;;
 	--server) server=$2; shift 2 ;;
 	--run) select=$2; shift 2 ;;
-	*) sed -n '2,8p' "$0"; exit 2 ;;
+	*) sed -n '2,9p' "$0"; exit 2 ;;
 	esac
 done
 
@@ -89,7 +90,7 @@ run() {
 if [ "$arguments" = 0 ]; then
 	run io_uring io_uring ''
 	run epoll epoll '' -test.skip "$clients|$once"
-	run three-nodes epoll 3 -test.run "$clients"
+	run dedicated epoll dedicated -test.run "$clients"
 else
 	[ -n "$select" ] || select=${nodes:+$clients}
 	for backend in ${backends//,/ }; do run "$backend" "$backend" "$nodes" -test.run "$select"; done

@@ -13,6 +13,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"maps"
 	"math/big"
@@ -32,7 +33,7 @@ import (
 
 // secured is a broker or a cluster that lets in whom it knows, and the provider of its users' tokens.
 type secured struct {
-	nodes     []*broker.Broker
+	nodes     []*broker.Broker // without dedicated controllers
 	dir       string
 	authority tls.Certificate
 	signer    *rsa.PrivateKey
@@ -63,30 +64,40 @@ func (a *account) addresses(way string) []string {
 
 // tls is the configuration of a Go client, which shows its certificate where the brokers ask for one.
 func (a *account) tls() *tls.Config {
+	config := a.trust()
+	config.Certificates = []tls.Certificate{a.pair}
+	return config
+}
+
+// trust is the configuration of a Go client without a certificate.
+func (s *secured) trust() *tls.Config {
 	roots := x509.NewCertPool()
-	roots.AddCert(a.authority.Leaf)
-	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{a.pair}}
+	roots.AddCert(s.authority.Leaf)
+	return &tls.Config{RootCAs: roots}
 }
 
 // newAccount gives a user a certificate, a password and a token. The certificate is in PEM form, and for Java as it was before 2.7.
-func (s *secured) newAccount(t *testing.T, name string) *account {
-	t.Helper()
-	a := &account{secured: s, name: name, password: "secret of " + name, token: s.sign(t, name), pair: issue(t, s.file(name+".pem"), name, &s.authority)}
+func (s *secured) newAccount(name string) (*account, error) {
+	a := &account{secured: s, name: name, password: passwordOf(name)}
+	var err error
+	if a.token, err = s.sign(name); err != nil {
+		return nil, err
+	}
+	if a.pair, err = issue(s.file(name+".pem"), name, &s.authority); err != nil {
+		return nil, err
+	}
 	store, err := pkcs12.Modern.Encode(a.pair.PrivateKey, a.pair.Leaf, nil, a.password)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	trust, err := pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{s.authority.Leaf}, a.password)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	for file, content := range map[string][]byte{name + ".p12": store, name + "-trust.p12": trust} {
-		if err := os.WriteFile(s.file(file), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return a
+	return a, errors.Join(os.WriteFile(s.file(name+".p12"), store, 0o600), os.WriteFile(s.file(name+"-trust.p12"), trust, 0o600))
 }
+
+func passwordOf(user string) string { return "secret of " + user }
 
 // environment is how the programs in other languages are told what to connect with.
 func (a *account) environment() []string {
@@ -103,35 +114,49 @@ const securityPackage = "org.apache.kafka.common.security."
 const tokenIssuer, tokenAudience = "https://issuer.example.org", "kafka"
 
 // sign makes a token that names a user.
-func (s *secured) sign(t *testing.T, user string) string {
-	t.Helper()
-	part := func(v map[string]any) string {
-		text, err := json.Marshal(v)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return base64.RawURLEncoding.EncodeToString(text)
-	}
+func (s *secured) sign(user string) (string, error) {
 	now := time.Now()
-	text := part(map[string]any{"alg": "RS256", "kid": "1"}) + "." + part(map[string]any{"sub": user, "iss": tokenIssuer, "aud": tokenAudience,
+	claims, err := json.Marshal(map[string]any{"sub": user, "iss": tokenIssuer, "aud": tokenAudience,
 		"scope": "kafka", "iat": now.Unix(), "exp": now.Add(time.Hour).Unix()})
+	if err != nil {
+		return "", err
+	}
+	encode := base64.RawURLEncoding.EncodeToString
+	text := encode([]byte(`{"alg":"RS256","kid":"1"}`)) + "." + encode(claims)
 	sum := sha256.Sum256([]byte(text))
 	signature, err := rsa.SignPKCS1v15(rand.Reader, s.signer, crypto.SHA256, sum[:])
-	if err != nil {
-		t.Fatal(err)
+	return text + "." + encode(signature), err
+}
+
+// newSecured makes a certificate authority, the nodes' certificate and the key for tokens in dir. It starts no nodes.
+func newSecured(dir string) (*secured, error) {
+	s := &secured{dir: dir}
+	var err error
+	if s.authority, err = issue(s.file("ca.pem"), "Authority", nil); err != nil {
+		return nil, err
 	}
-	return text + "." + base64.RawURLEncoding.EncodeToString(signature)
+	if _, err = issue(s.file("broker.pem"), "broker", &s.authority); err != nil {
+		return nil, err
+	}
+	s.signer, err = rsa.GenerateKey(rand.Reader, 2048)
+	return s, err
+}
+
+// nodeSettings are the certificates and the authorizer, which every node has.
+func (s *secured) nodeSettings() map[string]string {
+	return map[string]string{
+		"ssl.keystore.type": "PEM", "ssl.keystore.location": s.file("broker.pem"),
+		"ssl.truststore.type": "PEM", "ssl.truststore.location": s.file("ca.pem"),
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	}
 }
 
 // startSecured starts brokers with an SSL listener that wants a certificate and a SASL_SSL one with all mechanisms. The passwords of
 // PLAIN stand in their settings, the others are for Kafka's tools to set.
 func startSecured(t *testing.T) *secured {
 	t.Helper()
-	s := &secured{dir: t.TempDir()}
-	s.authority = issue(t, s.file("ca.pem"), "Authority", nil)
-	issue(t, s.file("broker.pem"), "broker", &s.authority)
-	var err error
-	if s.signer, err = rsa.GenerateKey(rand.Reader, 2048); err != nil {
+	s, err := newSecured(t.TempDir())
+	if err != nil {
 		t.Fatal(err)
 	}
 	number := func(n *big.Int) string { return base64.RawURLEncoding.EncodeToString(n.Bytes()) }
@@ -146,33 +171,40 @@ func startSecured(t *testing.T) *secured {
 	for _, c := range securedClients {
 		passwords += fmt.Sprintf(` user_%s="secret of %[1]s"`, c.name)
 	}
+	settings := map[string]string{
+		"listener.security.protocol.map": "CONTROLLER:SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL",
+		"security.inter.broker.protocol": "SSL",
+		"ssl.client.auth":                "required",
+		"ssl.principal.mapping.rules":    "RULE:^CN=([^,]+),.*$/$1/",
+		"super.users":                    "User:broker;User:admin",
+
+		"sasl.enabled.mechanisms":                                   strings.Join(ways[1:], ","),
+		listener + "plain.sasl.jaas.config":                         module + "plain.PlainLoginModule required " + passwords + ";",
+		listener + "scram-sha-512.sasl.jaas.config":                 module + "scram.ScramLoginModule required;",
+		listener + "oauthbearer.sasl.jaas.config":                   module + "oauthbearer.OAuthBearerLoginModule required;",
+		listener + "oauthbearer.sasl.server.callback.handler.class": module + "oauthbearer.OAuthBearerValidatorCallbackHandler",
+		"sasl.oauthbearer.jwks.endpoint.url":                        "file://" + s.file("keys.json"),
+		"sasl.oauthbearer.expected.issuer":                          tokenIssuer,
+		"sasl.oauthbearer.expected.audience":                        tokenAudience,
+	}
+	if dedicated() {
+		spec := suite.spec
+		spec.Dir, spec.Listeners, spec.Settings = filepath.Join(suite.work, uniqueName(t)), "SSL://127.0.0.1:0", settings
+		nodes, err := s.startDedicated(testContext(t), spec)
+		if err != nil {
+			t.Fatal(err)
+		}
+		killWithTest(t, nodes, spec.Dir)
+		return s
+	}
 	size, err := clusterSize()
 	if err != nil {
 		t.Fatal(err)
 	}
 	change := func(spec *broker.Spec) {
-		spec.Listeners = "SSL://127.0.0.1:0,SASL_SSL://127.0.0.1:0"
-		settings := map[string]string{
-			"listener.security.protocol.map": "CONTROLLER:SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL",
-			"security.inter.broker.protocol": "SSL",
-			"ssl.client.auth":                "required",
-			"ssl.keystore.type":              "PEM", "ssl.keystore.location": s.file("broker.pem"),
-			"ssl.truststore.type": "PEM", "ssl.truststore.location": s.file("ca.pem"),
-			"ssl.principal.mapping.rules": "RULE:^CN=([^,]+),.*$/$1/",
-
-			"sasl.enabled.mechanisms":                                   strings.Join(ways[1:], ","),
-			listener + "plain.sasl.jaas.config":                         module + "plain.PlainLoginModule required " + passwords + ";",
-			listener + "scram-sha-512.sasl.jaas.config":                 module + "scram.ScramLoginModule required;",
-			listener + "oauthbearer.sasl.jaas.config":                   module + "oauthbearer.OAuthBearerLoginModule required;",
-			listener + "oauthbearer.sasl.server.callback.handler.class": module + "oauthbearer.OAuthBearerValidatorCallbackHandler",
-			"sasl.oauthbearer.jwks.endpoint.url":                        "file://" + s.file("keys.json"),
-			"sasl.oauthbearer.expected.issuer":                          tokenIssuer,
-			"sasl.oauthbearer.expected.audience":                        tokenAudience,
-			"authorizer.class.name":                                     "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users":                                               "User:broker;User:admin",
-		}
+		maps.Copy(settings, s.nodeSettings())
 		maps.Copy(settings, spec.Settings)
-		spec.Settings = settings
+		spec.Listeners, spec.Settings = "SSL://127.0.0.1:0,SASL_SSL://127.0.0.1:0", settings
 	}
 	if size > 1 {
 		s.nodes = startClusterWith(t, size, change)
@@ -205,11 +237,10 @@ func (s *secured) properties(mechanism, module, user, password string) string {
 }
 
 // issue makes a key with a certificate for this machine, signed by itself or by an authority, and writes both into a PEM file.
-func issue(t *testing.T, file, name string, by *tls.Certificate) tls.Certificate {
-	t.Helper()
+func issue(file, name string, by *tls.Certificate) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		t.Fatal(err)
+		return tls.Certificate{}, err
 	}
 	c := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name, Organization: []string{"Example"}},
@@ -223,20 +254,16 @@ func issue(t *testing.T, file, name string, by *tls.Certificate) tls.Certificate
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, issuer, &key.PublicKey, signer)
 	if err != nil {
-		t.Fatal(err)
+		return tls.Certificate{}, err
 	}
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		t.Fatal(err)
+		return tls.Certificate{}, err
 	}
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	secret := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})
 	if err := os.WriteFile(file, append(secret, certificate...), 0o600); err != nil {
-		t.Fatal(err)
+		return tls.Certificate{}, err
 	}
-	pair, err := tls.X509KeyPair(certificate, secret)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pair
+	return tls.X509KeyPair(certificate, secret)
 }

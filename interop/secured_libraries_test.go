@@ -27,10 +27,9 @@ import (
 	"kserver/interop/tools"
 )
 
-func franzSecured(t *testing.T, a *account, way, other string) (string, error) {
-	t.Helper()
-	options := []kgo.Opt{kgo.DialTLSConfig(a.tls()), kgo.ConsumerGroup(a.name), kgo.ConsumeTopics(a.name), kgo.DisableAutoCommit(),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())}
+// franzSecurity are the options of franz-go for a way to connect.
+func franzSecurity(a *account, way string) []kgo.Opt {
+	options := []kgo.Opt{kgo.DialTLSConfig(a.tls())}
 	switch way {
 	case wayPlain:
 		options = append(options, kgo.SASL(plain.Auth{User: a.name, Pass: a.password}.AsMechanism()))
@@ -39,6 +38,13 @@ func franzSecured(t *testing.T, a *account, way, other string) (string, error) {
 	case wayToken:
 		options = append(options, kgo.SASL(oauth.Auth{Token: a.token}.AsMechanism()))
 	}
+	return options
+}
+
+func franzSecured(t *testing.T, a *account, way, other string) (string, error) {
+	t.Helper()
+	options := append(franzSecurity(a, way), kgo.ConsumerGroup(a.name), kgo.ConsumeTopics(a.name), kgo.DisableAutoCommit(),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	ctx := testContext(t)
 	client := newKgoAt(t, strings.Join(a.addresses(way), ","), options...)
 	defer client.LeaveGroup()
@@ -153,15 +159,21 @@ func (a *account) Token() (*sarama.AccessToken, error) {
 	return &sarama.AccessToken{Token: a.token}, nil
 }
 
-func saramaSecured(t *testing.T, a *account, way, other string) (string, error) {
-	t.Helper()
-	config := saramaConfig()
+// saramaSecurity sets a way to connect in sarama's configuration.
+func saramaSecurity(config *sarama.Config, a *account, way string) {
 	config.Net.TLS.Enable, config.Net.TLS.Config = true, a.tls()
+	config.Net.SASL.Enable = way != waySSL
 	if way != waySSL {
-		config.Net.SASL.Enable, config.Net.SASL.Mechanism = true, sarama.SASLMechanism(way)
+		config.Net.SASL.Mechanism = sarama.SASLMechanism(way)
 		config.Net.SASL.User, config.Net.SASL.Password, config.Net.SASL.TokenProvider = a.name, a.password, a
 		config.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return new(saramaScram) }
 	}
+}
+
+func saramaSecured(t *testing.T, a *account, way, other string) (string, error) {
+	t.Helper()
+	config := saramaConfig()
+	saramaSecurity(config, a, way)
 	producer, err := sarama.NewSyncProducer(a.addresses(way), config)
 	if err != nil {
 		t.Fatalf("%s: %v", way, err)
@@ -203,20 +215,27 @@ func (kafkaGoToken) Next(_ context.Context, challenge []byte) (done bool, respon
 	return true, nil, nil
 }
 
-func kafkaGoSecured(t *testing.T, a *account, way, other string) (string, error) {
+// kafkaGoMechanism is how kafka-go logs in for a way to connect; nil for SSL.
+func kafkaGoMechanism(t *testing.T, a *account, way string) sasl.Mechanism {
 	t.Helper()
-	var mechanism sasl.Mechanism
 	switch way {
 	case wayPlain:
-		mechanism = kafkagoplain.Mechanism{Username: a.name, Password: a.password}
+		return kafkagoplain.Mechanism{Username: a.name, Password: a.password}
 	case wayScram:
-		var err error
-		if mechanism, err = kafkagoscram.Mechanism(kafkagoscram.SHA512, a.name, a.password); err != nil {
+		mechanism, err := kafkagoscram.Mechanism(kafkagoscram.SHA512, a.name, a.password)
+		if err != nil {
 			t.Fatal(err)
 		}
+		return mechanism
 	case wayToken:
-		mechanism = kafkaGoToken(a.token)
+		return kafkaGoToken(a.token)
 	}
+	return nil
+}
+
+func kafkaGoSecured(t *testing.T, a *account, way, other string) (string, error) {
+	t.Helper()
+	mechanism := kafkaGoMechanism(t, a, way)
 	transport := kafkaGoTransport(t)
 	transport.TLS, transport.SASL = a.tls(), mechanism
 	w := &kafka.Writer{Addr: kafka.TCP(a.addresses(way)...), RequiredAcks: kafka.RequireAll, BatchTimeout: time.Millisecond, Transport: transport}

@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"crypto/tls"
 	"fmt"
 	"regexp"
 	"strings"
@@ -52,14 +51,21 @@ func TestSecuredClients(t *testing.T) {
 	t.Parallel()
 	javaTools(t)
 	s := startSecured(t)
+	newAccount := func(name string) *account {
+		a, err := s.newAccount(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	}
 	accounts := make(map[string]*account)
 	var names []string
 	for _, c := range securedClients {
-		accounts[c.name] = s.newAccount(t, c.name)
+		accounts[c.name] = newAccount(c.name)
 		names = append(names, c.name)
 	}
 	s.serveTokens(t, accounts)
-	admin := s.newAccount(t, "admin")
+	admin := newAccount("admin")
 	client := newKgoAt(t, strings.Join(admin.addresses(waySSL), ","), kgo.DialTLSConfig(admin.tls()))
 	created, err := kadm.NewClient(client).CreateTopics(testContext(t), 1, -1, nil, names...)
 	if err == nil {
@@ -88,8 +94,7 @@ func TestSecuredClients(t *testing.T) {
 	}
 	s.awaitUsers(t, client, len(accounts))
 
-	nobody := &tls.Config{RootCAs: admin.tls().RootCAs}
-	anonymous := newKgoAt(t, strings.Join(admin.addresses(waySSL), ","), kgo.DialTLSConfig(nobody), kgo.RetryTimeout(time.Second))
+	anonymous := newKgoAt(t, strings.Join(admin.addresses(waySSL), ","), kgo.DialTLSConfig(s.trust()), kgo.RetryTimeout(time.Second))
 	if err := anonymous.Ping(testContext(t)); err == nil {
 		t.Error("a client without a certificate is served")
 	}
@@ -127,6 +132,10 @@ func TestSecuredClients(t *testing.T) {
 func (s *secured) awaitUsers(t *testing.T, client *kgo.Client, users int) {
 	t.Helper()
 	ctx := testContext(t)
+	wantUsers, wantResources := users, 2*users
+	if dedicated() {
+		wantUsers, wantResources = wantUsers+len(initialUsers), wantResources+len(initialACLs)
+	}
 	eventually(t, "users on all nodes", func() error {
 		for _, b := range client.SeedBrokers() {
 			known, err := b.Request(ctx, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
@@ -141,7 +150,7 @@ func (s *secured) awaitUsers(t *testing.T, client *kgo.Client, users int) {
 				return err
 			}
 			credentials, resources := known.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results, rules.(*kmsg.DescribeACLsResponse).Resources
-			if len(credentials) != users || len(resources) != 2*users {
+			if len(credentials) != wantUsers || len(resources) != wantResources {
 				return fmt.Errorf("%d users and rules for %d topics and groups", len(credentials), len(resources))
 			}
 		}

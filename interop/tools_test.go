@@ -136,6 +136,12 @@ func writeFile(t *testing.T, name, text string) string {
 	return path
 }
 
+// commandConfig makes the file with which a tool logs in at the brokers under test.
+func commandConfig(t *testing.T) string {
+	t.Helper()
+	return properties(t, t.TempDir(), "client.properties", javaSecurity())
+}
+
 // brokerID is the node id of the broker under test, a cluster of one.
 func brokerID(t *testing.T) string {
 	t.Helper()
@@ -222,7 +228,7 @@ func TestVerifiableClients(t *testing.T) {
 
 	// It prints acknowledgements and sums up while its JVM ends.
 	out, err := java.Run(testContext(t), "", classVerifiableProducer, "--bootstrap-server", suite.endpoint, "--topic", topic,
-		"--max-messages", strconv.Itoa(total), "--throughput", "-1", "--acks", "-1")
+		"--max-messages", strconv.Itoa(total), "--throughput", "-1", "--acks", "-1", "--command-config", commandConfig(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -271,7 +277,7 @@ func verifiableConsumers(t *testing.T, java *tools.Java, topic, group string, n,
 	ended := make(chan struct{})
 	for i := range n {
 		cmd := java.Start(ctx, classVerifiableConsumer, "--bootstrap-server", suite.endpoint, "--topic", topic,
-			"--group-id", group, "--reset-policy", "earliest", "--session-timeout", "30000")
+			"--group-id", group, "--reset-policy", "earliest", "--session-timeout", "30000", "--command-config", commandConfig(t))
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 		stdout, err := cmd.StdoutPipe()
 		if err != nil {

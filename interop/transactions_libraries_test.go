@@ -19,11 +19,11 @@ const transactionSize = 20
 
 func franzCopy(t *testing.T, o copyOptions) {
 	ctx := testContext(t)
-	opts := []kgo.Opt{
-		kgo.SeedBrokers(seeds()...), kgo.TransactionalID(o.group), kgo.DefaultProduceTopic(o.to),
+	opts := append(franzConnection(suite.endpoint),
+		kgo.TransactionalID(o.group), kgo.DefaultProduceTopic(o.to),
 		kgo.ConsumerGroup(o.group), kgo.ConsumeTopics(o.from), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(250 * time.Millisecond), kgo.RequireStableFetchOffsets(),
-	}
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(250*time.Millisecond), kgo.RequireStableFetchOffsets(),
+	)
 	if served(t, 68) {
 		opts = append(opts, kgo.ServerSideBalancer())
 	}

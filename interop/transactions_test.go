@@ -85,6 +85,9 @@ func TestTransactions(t *testing.T) {
 	for name, copyAll := range copiers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			if name == "platformatic" && suite.account != nil {
+				t.Skip("it sends AddPartitionsToTxn in a version for brokers, which needs ClusterAction, in Kafka too")
+			}
 			o := copyOptions{count: records, from: from, to: newTopic(t, 3), group: uniqueName(t)}
 			copyAll(t, o)
 			committed, all := readToEnd(t, o.to, 3)

@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"crypto/tls"
 	"sync"
 	"testing"
 
@@ -11,7 +12,11 @@ import (
 
 // advertised asks the broker once what it serves.
 var advertised = sync.OnceValues(func() (map[int16]kmsg.ApiVersionsResponseApiKey, error) {
-	conn, err := wire.Dial(suiteContext, seeds()[0], "interop-raw")
+	var config *tls.Config
+	if suite.account != nil {
+		config = suite.account.trust() // ApiVersions needs no login
+	}
+	conn, err := wire.DialTLS(suiteContext, config, seeds()[0], "interop-raw")
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -50,6 +51,8 @@ type Spec struct {
 	Settings map[string]string
 	// Listeners are further ones, as in SSL://127.0.0.1:9093. A port 0 finds a free one; see Broker.Listener.
 	Listeners string
+	// TLS makes the listener at Port SASL_SSL instead of PLAINTEXT, and verifies its certificate.
+	TLS *tls.Config
 	// Features are levels that an Apache Kafka is formatted with instead of its own.
 	Features map[string]int
 	// Heap is an Apache Kafka's, 1g if empty.
@@ -60,7 +63,9 @@ type Spec struct {
 type Broker struct {
 	spec Spec
 	id   int
-	// port is for clients, controller for the other nodes. Of a kserver alone, controller is 0: it needs none.
+	role string // process.roles; empty for both
+	// port is for clients, controller for the other nodes. Of a kserver alone and of a dedicated broker, controller is 0.
+	// Of a dedicated controller both are the same.
 	port, controller int
 	voters           string // controller.quorum.voters
 	cmd              *exec.Cmd
@@ -133,9 +138,9 @@ func (b *Broker) findPorts(free func() (int, error)) error {
 	return nil
 }
 
-// Listener is the address, as host:port, of a further listener by its name, such as SSL.
+// Listener is the address, as host:port, of a listener by its name, such as SSL.
 func (b *Broker) Listener(name string) string {
-	for l := range strings.SplitSeq(b.spec.Listeners, ",") {
+	for _, l := range b.listeners() {
 		if address, found := strings.CutPrefix(l, name+"://"); found {
 			return address
 		}
@@ -220,7 +225,7 @@ func (b *Broker) awaitAnswer(ctx context.Context) error {
 
 // probe asks for the API versions.
 func (b *Broker) probe(ctx context.Context) error {
-	conn, err := wire.Dial(ctx, b.Addr(), "interop-probe")
+	conn, err := wire.DialTLS(ctx, b.spec.TLS, b.Addr(), "interop-probe")
 	if err != nil {
 		return err
 	}

@@ -10,10 +10,27 @@ import (
 	"sync"
 )
 
+// The values of process.roles for dedicated nodes.
+const roleBroker, roleController = "broker", "controller"
+
 // StartCluster starts brokers 1 to size as one cluster, each also a controller, in directories of their own
 // below spec.Dir, and returns them in that order when all answer.
 func StartCluster(ctx context.Context, spec Spec, size int) ([]*Broker, error) {
-	nodes, voters := make([]*Broker, size), make([]string, size)
+	return startNodes(ctx, spec, size, "", nil)
+}
+
+// StartControllers is StartCluster for dedicated controllers. Their Addr is that of the controller listener.
+func StartControllers(ctx context.Context, spec Spec, size int) ([]*Broker, error) {
+	return startNodes(ctx, spec, size, roleController, nil)
+}
+
+// StartBrokers starts dedicated brokers under running controllers, each in a rack of its own. Their ids follow the controllers'.
+func StartBrokers(ctx context.Context, spec Spec, size int, controllers []*Broker) ([]*Broker, error) {
+	return startNodes(ctx, spec, size, roleBroker, controllers)
+}
+
+func startNodes(ctx context.Context, spec Spec, size int, role string, controllers []*Broker) ([]*Broker, error) {
+	nodes := make([]*Broker, size)
 	taken := make(map[int]bool)
 	freePort := func() (int, error) {
 		for {
@@ -25,16 +42,29 @@ func StartCluster(ctx context.Context, spec Spec, size int) ([]*Broker, error) {
 		}
 	}
 	for i := range nodes {
-		b := &Broker{spec: spec, id: i + 1}
+		b := &Broker{spec: spec, id: len(controllers) + i + 1, role: role}
 		b.spec.Dir = filepath.Join(spec.Dir, strconv.Itoa(b.id))
 		var errs [3]error
 		b.port, errs[0] = freePort()
-		b.controller, errs[1] = freePort()
+		switch role {
+		case roleBroker:
+		case roleController:
+			b.controller = b.port
+		default:
+			b.controller, errs[1] = freePort()
+		}
 		errs[2] = b.findPorts(freePort)
 		if err := errors.Join(errs[:]...); err != nil {
 			return nil, err
 		}
-		nodes[i], voters[i] = b, fmt.Sprintf("%d@%s", b.id, loopback(b.controller))
+		nodes[i] = b
+	}
+	if role != roleBroker {
+		controllers = nodes
+	}
+	var voters []string
+	for _, c := range controllers {
+		voters = append(voters, fmt.Sprintf("%d@%s", c.id, loopback(c.controller)))
 	}
 	errs := make([]error, size)
 	var starting sync.WaitGroup

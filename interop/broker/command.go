@@ -59,19 +59,37 @@ func (b *Broker) propertiesFile() string { return filepath.Join(b.spec.Dir, "ser
 // settings are the properties of this node, whichever broker it is, and those of the spec.
 func (b *Broker) settings() map[string]string {
 	settings := maps.Clone(fewPartitions)
-	settings["listeners"] = "PLAINTEXT://" + b.Addr()
+	settings["listeners"] = strings.Join(b.listeners(), ",")
 	if b.voters != "" {
-		settings["listeners"] += ",CONTROLLER://" + loopback(b.controller)
-		settings["process.roles"] = "broker,controller"
+		settings["process.roles"] = cmp.Or(b.role, "broker,controller")
 		settings["node.id"] = strconv.Itoa(b.id)
 		settings["controller.quorum.voters"] = b.voters
 		settings["controller.listener.names"] = "CONTROLLER"
 	}
-	if b.spec.Listeners != "" {
-		settings["listeners"] += "," + b.spec.Listeners
+	if b.role == roleBroker {
+		settings["broker.rack"] = "rack-" + strconv.Itoa(b.id)
 	}
 	maps.Copy(settings, b.spec.Settings)
 	return settings
+}
+
+// listeners are those of this node, as in PLAINTEXT://127.0.0.1:9092.
+func (b *Broker) listeners() []string {
+	var all []string
+	switch {
+	case b.role == roleController:
+	case b.spec.TLS != nil:
+		all = append(all, "SASL_SSL://"+b.Addr())
+	default:
+		all = append(all, "PLAINTEXT://"+b.Addr())
+	}
+	if b.controller != 0 {
+		all = append(all, "CONTROLLER://"+loopback(b.controller))
+	}
+	if b.spec.Listeners != "" {
+		all = append(all, strings.Split(b.spec.Listeners, ",")...)
+	}
+	return all
 }
 
 // formatApache writes server.properties and formats the directory of an Apache Kafka.

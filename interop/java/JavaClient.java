@@ -1,7 +1,6 @@
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -67,8 +66,8 @@ public class JavaClient {
 
     /** Record n of the topic has offset n, key n, and BASE_TIME + n for its time. */
     private int produce(String codec, boolean idempotent, int from, int count) throws Exception {
-        Map<String, Object> config = Map.of("bootstrap.servers", broker, "compression.type", codec, "linger.ms", 5,
-            "enable.idempotence", idempotent, "acks", idempotent ? "all" : "1");
+        Map<String, Object> config = Connection.to(broker, Map.of("compression.type", codec, "linger.ms", 5,
+            "enable.idempotence", idempotent, "acks", idempotent ? "all" : "1"));
         try (var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer())) {
             var sent = new ArrayList<Future<RecordMetadata>>();
             for (int i = from; i < from + count; i++) {
@@ -82,7 +81,7 @@ public class JavaClient {
     }
 
     private KafkaConsumer<String, String> consumer() {
-        Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", broker, "group.id", group,
+        Map<String, Object> config = Connection.to(broker, Map.of("group.id", group,
             "auto.offset.reset", "earliest", "enable.auto.commit", "false", "max.poll.records", 20));
         if (!protocol.equals("classic")) {
             config.put("group.protocol", protocol);
@@ -150,7 +149,7 @@ public class JavaClient {
     private void administrate() throws Exception {
         String own = topic + "-own";
         TopicPartition first = new TopicPartition(own, 0);
-        try (AdminClient admin = AdminClient.create(Map.of("bootstrap.servers", broker))) {
+        try (AdminClient admin = AdminClient.create(Connection.to(broker, Map.of()))) {
             want("nodes", admin.describeCluster().nodes().get().size(), broker.split(",").length);
             admin.createTopics(List.of(new NewTopic(own, 1, (short) 1).configs(Map.of("retention.ms", "7654321")))).all().get();
             try {
@@ -164,14 +163,14 @@ public class JavaClient {
             want("config", admin.describeConfigs(Set.of(resource)).all().get().get(resource).get("retention.ms").value(), "7654321");
             admin.createPartitions(Map.of(own, NewPartitions.increaseTo(3))).all().get();
 
-            try (var producer = new KafkaProducer<>(Map.of("bootstrap.servers", broker), new StringSerializer(), new StringSerializer())) {
+            try (var producer = new KafkaProducer<>(Connection.to(broker, Map.of()), new StringSerializer(), new StringSerializer())) {
                 eventually("three partitions", () -> producer.partitionsFor(own).size() == 3);
                 for (int i = 0; i < 9; i++) {
                     producer.send(new ProducerRecord<>(own, 0, "k", "v")).get();
                 }
             }
             want("low watermark", admin.deleteRecords(Map.of(first, RecordsToDelete.beforeOffset(4))).lowWatermarks().get(first).get().lowWatermark(), 4L);
-            Map<String, Object> config = Map.of("bootstrap.servers", broker, "group.id", group + "-own", "enable.auto.commit", "false");
+            Map<String, Object> config = Connection.to(broker, Map.of("group.id", group + "-own", "enable.auto.commit", "false"));
             try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
                 want("beginning", consumer.beginningOffsets(Set.of(first)), Map.of(first, 4L));
                 consumer.assign(Set.of(first));

@@ -55,7 +55,7 @@ public class JavaRecords {
         List<String> lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines().collect(Collectors.toList());
         for (String pair : topics) {
             String codec = pair.substring(0, pair.indexOf('='));
-            Map<String, Object> config = Map.of("bootstrap.servers", broker, "compression.type", codec, "linger.ms", 20, "acks", "all");
+            Map<String, Object> config = Connection.to(broker, Map.of("compression.type", codec, "linger.ms", 20, "acks", "all"));
             try (var producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer())) {
                 var sent = new ArrayList<Future<RecordMetadata>>();
                 for (String line : lines) {
@@ -84,7 +84,7 @@ public class JavaRecords {
         List<TopicPartition> partitions = topics.stream().map(topic -> new TopicPartition(topic, 0)).collect(Collectors.toList());
         int total = count * topics.size();
         long deadline = System.currentTimeMillis() + 100_000;
-        Map<String, Object> config = Map.of("bootstrap.servers", broker, "enable.auto.commit", "false");
+        Map<String, Object> config = Connection.to(broker, Map.of("enable.auto.commit", "false"));
         try (var consumer = new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             consumer.assign(partitions);
             consumer.seekToBeginning(partitions);

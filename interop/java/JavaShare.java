@@ -10,7 +10,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 public class JavaShare {
     public static void main(String[] args) {
         int count = Integer.parseInt(args[2]);
-        Map<String, Object> config = Map.of("bootstrap.servers", args[1], "group.id", args[4], "share.acknowledgement.mode", "explicit");
+        Map<String, Object> config = Connection.to(args[1], Map.of("group.id", args[4], "share.acknowledgement.mode", "explicit"));
         try (var consumer = new KafkaShareConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of(args[3]));
             long deadline = System.currentTimeMillis() + 100_000;

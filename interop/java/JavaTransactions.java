@@ -20,12 +20,12 @@ public class JavaTransactions {
     public static void main(String[] args) {
         int count = Integer.parseInt(args[2]);
         String from = args[3], to = args[4], group = args[5];
-        Map<String, Object> reading = new HashMap<>(Map.of("bootstrap.servers", args[1], "group.id", group, "auto.offset.reset", "earliest",
+        Map<String, Object> reading = Connection.to(args[1], Map.of("group.id", group, "auto.offset.reset", "earliest",
             "enable.auto.commit", "false", "isolation.level", "read_committed", "max.poll.records", 20));
         for (String setting : List.of(args).subList(6, args.length)) {
             reading.put(setting.substring(0, setting.indexOf('=')), setting.substring(setting.indexOf('=') + 1));
         }
-        Map<String, Object> writing = Map.of("bootstrap.servers", args[1], "transactional.id", group);
+        Map<String, Object> writing = Connection.to(args[1], Map.of("transactional.id", group));
         try (var consumer = new KafkaConsumer<>(reading, new StringDeserializer(), new StringDeserializer());
              var producer = new KafkaProducer<>(writing, new StringSerializer(), new StringSerializer())) {
             producer.initTransactions();

@@ -37,8 +37,8 @@ CompressionCodecs[CompressionTypes.ZSTD] = () => ({
   decompress: async (data) => zlib.zstdDecompressSync(data),
 })
 
-const connect = (broker, security = {}) =>
-  new Kafka({ clientId: 'interop-node', brokers: broker.split(','), logLevel: logLevel.NOTHING, ...security })
+const connect = (broker, way = env.INTEROP_WAY) =>
+  new Kafka({ clientId: 'interop-node', brokers: broker.split(','), logLevel: logLevel.NOTHING, ...security(way) })
 
 async function write(broker, ...topics) {
   const messages = wanted().map((r) => {
@@ -57,8 +57,8 @@ async function write(broker, ...topics) {
 }
 
 // Joins a group and takes count records of topics from their beginning.
-async function take(broker, groupId, topics, count, each, security) {
-  const consumer = connect(broker, security).consumer({ groupId, sessionTimeout: 30000, maxWaitTimeInMs: 250 })
+async function take(broker, groupId, topics, count, each, way) {
+  const consumer = connect(broker, way).consumer({ groupId, sessionTimeout: 30000, maxWaitTimeInMs: 250 })
   await consumer.connect()
   await consumer.subscribe({ topics, fromBeginning: true })
   let seen = 0
@@ -123,6 +123,7 @@ async function copy(broker, count, source, target, group) {
 
 // The settings of a way to connect, with what the environment holds.
 function security(way) {
+  if (!way) return {}
   if (way === 'SSL') return { ssl: tls(way) }
   const login = { username: env.INTEROP_USER, password: env.INTEROP_PASSWORD }
   if (way === 'OAUTHBEARER') login.oauthBearerProvider = async () => ({ value: env.INTEROP_TOKEN })
@@ -131,11 +132,11 @@ function security(way) {
 
 async function secured(topic, other, ...ways) {
   for (const [way, broker] of pairs(ways)) {
-    const producer = connect(broker, security(way)).producer()
+    const producer = connect(broker, way).producer()
     await producer.connect()
     await producer.send({ topic, messages: [{ value: way }] })
     let read
-    const consumer = await take(broker, topic, [topic], 1, (_, message) => (read = message), security(way))
+    const consumer = await take(broker, topic, [topic], 1, (_, message) => (read = message), way)
     await consumer.commitOffsets([{ topic, partition: 0, offset: String(BigInt(read.offset) + 1n) }])
     await consumer.disconnect()
     const refusal = await producer.send({ topic: other, messages: [{ value: way }] }).catch((err) => err)

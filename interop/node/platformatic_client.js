@@ -3,11 +3,11 @@ const { env } = require('node:process')
 const { Admin, ConfigResourceTypes, Consumer, IncrementalAlterConfigOperationTypes, Producer } = require('@platformatic/kafka')
 const { wanted, show, pairs, turns, tls, same, until, within, dispatch } = require('./records')
 
-const connect = (broker, security = {}) => ({
+const connect = (broker, way = env.INTEROP_WAY) => ({
   clientId: 'interop-platformatic',
   bootstrapBrokers: broker.split(','),
   autocreateTopics: false,
-  ...security,
+  ...security(way),
 })
 
 async function write(broker, ...topics) {
@@ -30,8 +30,8 @@ async function write(broker, ...topics) {
 }
 
 // Joins a group and takes count records of topics from their beginning.
-async function take(broker, groupId, topics, count, each, security) {
-  const consumer = new Consumer({ ...connect(broker, security), groupId, sessionTimeout: 30000, heartbeatInterval: 500, maxWaitTime: 250 })
+async function take(broker, groupId, topics, count, each, way) {
+  const consumer = new Consumer({ ...connect(broker, way), groupId, sessionTimeout: 30000, heartbeatInterval: 500, maxWaitTime: 250 })
   const stream = await consumer.consume({ topics, mode: 'committed', fallbackMode: 'earliest', autocommit: false })
   let seen = 0
   await within(
@@ -88,6 +88,7 @@ async function copy(broker, count, source, target, group) {
 
 // The settings of a way to connect, with what the environment holds.
 function security(way) {
+  if (!way) return {}
   if (way === 'SSL') return { tls: tls(way) }
   const login = way === 'OAUTHBEARER' ? { token: env.INTEROP_TOKEN } : { username: env.INTEROP_USER, password: env.INTEROP_PASSWORD }
   return { tls: tls(way), sasl: { mechanism: way, ...login } }
@@ -95,7 +96,7 @@ function security(way) {
 
 async function secured(topic, other, ...ways) {
   for (const [way, broker] of pairs(ways)) {
-    const producer = new Producer(connect(broker, security(way)))
+    const producer = new Producer(connect(broker, way))
     const send = (topic) => producer.send({ messages: [{ topic, value: Buffer.from(way) }] })
     await send(topic)
     let read
@@ -103,7 +104,7 @@ async function secured(topic, other, ...ways) {
       read = message.value
       await message.commit()
     }
-    await take(broker, topic, [topic], 1, each, security(way))
+    await take(broker, topic, [topic], 1, each, way)
     const refusal = await send(other).catch((err) => err)
     console.log([way, read, reasons(refusal)].join('\t'))
     await producer.close()

@@ -14,7 +14,7 @@ from records import pairs, dispatch, same, show, turns, wanted
 
 async def produce(broker, codec, topic, records):
     """Writes records with idempotence and returns their offsets."""
-    producer = AIOKafkaProducer(bootstrap_servers=broker, compression_type=None if codec == "none" else codec,
+    producer = AIOKafkaProducer(**connect(broker), compression_type=None if codec == "none" else codec,
                                 enable_idempotence=True, linger_ms=20)
     await producer.start()
     sent = [
@@ -35,7 +35,7 @@ async def write(broker, *topics):
 
 async def read(broker, count, *topics):
     total = int(count) * len(topics)
-    consumer = AIOKafkaConsumer(bootstrap_servers=broker, enable_auto_commit=False, fetch_max_wait_ms=100)
+    consumer = AIOKafkaConsumer(**connect(broker), enable_auto_commit=False, fetch_max_wait_ms=100)
     await consumer.start()
     partitions = [TopicPartition(t, 0) for t in topics]
     consumer.assign(partitions)
@@ -56,7 +56,7 @@ async def group(broker, topic, name):
         ]
         same("offsets", await produce(broker, codec, topic, records), list(range(total, total + 50)))
         total += 50
-    consumer = AIOKafkaConsumer(topic, bootstrap_servers=broker, group_id=name, auto_offset_reset="earliest", enable_auto_commit=False)
+    consumer = AIOKafkaConsumer(topic, **connect(broker), group_id=name, auto_offset_reset="earliest", enable_auto_commit=False)
     await consumer.start()
     for seen in range(total):
         message = await asyncio.wait_for(consumer.getone(), 100)
@@ -67,9 +67,9 @@ async def group(broker, topic, name):
 
 
 async def copy(broker, count, source, target, name):
-    consumer = AIOKafkaConsumer(source, bootstrap_servers=broker, group_id=name, auto_offset_reset="earliest", enable_auto_commit=False,
+    consumer = AIOKafkaConsumer(source, **connect(broker), group_id=name, auto_offset_reset="earliest", enable_auto_commit=False,
                                 isolation_level="read_committed")
-    producer = AIOKafkaProducer(bootstrap_servers=broker, transactional_id=name)
+    producer = AIOKafkaProducer(**connect(broker), transactional_id=name)
     await consumer.start()
     await producer.start()
     for done in range(0, int(count), 20):
@@ -102,9 +102,13 @@ def security(way):
     return login | {"security_protocol": "SASL_SSL", "sasl_mechanism": way, "ssl_context": create_ssl_context(cafile=environ["INTEROP_CA"])}
 
 
+def connect(broker, way=environ.get("INTEROP_WAY")):
+    return {"bootstrap_servers": broker} | (security(way) if way else {})
+
+
 async def secured(topic, other, *ways):
     for way, broker in pairs(ways):
-        settings = {"bootstrap_servers": broker} | security(way)
+        settings = connect(broker, way)
         producer = AIOKafkaProducer(**settings)
         consumer = AIOKafkaConsumer(topic, group_id=topic, auto_offset_reset="earliest", enable_auto_commit=False, **settings)
         await producer.start()
@@ -122,7 +126,7 @@ async def secured(topic, other, *ways):
 
 
 async def admin(broker, topic, name):
-    client, partition = AIOKafkaAdminClient(bootstrap_servers=broker), TopicPartition(topic, 0)
+    client, partition = AIOKafkaAdminClient(**connect(broker)), TopicPartition(topic, 0)
     await client.start()
     same("brokers", len((await client.describe_cluster())["brokers"]), 1)
     same("topic listed", topic in await client.list_topics(), True)

@@ -13,7 +13,7 @@ from records import pairs, dispatch, same, show, turns, until, wanted
 
 def produce(broker, codec, topic, records):
     """Writes records with idempotence and checks that they got the offsets 0 and on."""
-    producer = Producer({"bootstrap.servers": broker, "compression.type": codec, "enable.idempotence": True, "linger.ms": 20})
+    producer = Producer(connect(broker) | {"compression.type": codec, "enable.idempotence": True, "linger.ms": 20})
     offsets, errors = [], []
 
     def delivered(error, message):
@@ -45,7 +45,7 @@ def poll(consumer, count):
 
 
 def read(broker, count, *topics):
-    consumer = Consumer({"bootstrap.servers": broker, "group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 100})
+    consumer = Consumer(connect(broker) | {"group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 100})
     consumer.assign([TopicPartition(t, 0, OFFSET_BEGINNING) for t in topics])
     for m in poll(consumer, int(count) * len(topics)):
         show(m.topic(), m.offset(), m.timestamp()[1], m.key(), m.value(), m.headers())
@@ -59,7 +59,7 @@ def group(broker, topic, name):
         records = [{"key": str(total + i), "value": f"{codec} {'x' * 200}{total + i}"} for i in range(50)]
         same("offsets", produce(broker, codec, topic, records), list(range(total, total + 50)))
         total += 50
-    consumer = Consumer({"bootstrap.servers": broker, "group.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False})
+    consumer = Consumer(connect(broker) | {"group.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False})
     consumer.subscribe([topic])
     for seen, message in enumerate(poll(consumer, total)):
         same("record", (message.offset(), message.key()), (seen, str(seen).encode()))
@@ -69,10 +69,10 @@ def group(broker, topic, name):
 
 
 def copy(broker, count, source, target, name):
-    consumer = Consumer({"bootstrap.servers": broker, "group.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False,
+    consumer = Consumer(connect(broker) | {"group.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False,
                          "isolation.level": "read_committed"})
     consumer.subscribe([source])
-    producer = Producer({"bootstrap.servers": broker, "transactional.id": name})
+    producer = Producer(connect(broker) | {"transactional.id": name})
     producer.init_transactions(100)
     for messages, offsets, commit in turns(poll(consumer, int(count))):
         producer.begin_transaction()
@@ -89,7 +89,7 @@ def copy(broker, count, source, target, name):
 def share(broker, count, topic, name):
     """Acknowledges each record by its offset and how often it came."""
     left, deadline = int(count), time.time() + 100
-    with ShareConsumer({"bootstrap.servers": broker, "group.id": name, "share.acknowledgement.mode": "explicit"}) as consumer:
+    with ShareConsumer(connect(broker) | {"group.id": name, "share.acknowledgement.mode": "explicit"}) as consumer:
         consumer.subscribe([topic])
         while left:
             if time.time() > deadline:
@@ -119,9 +119,13 @@ def security(way):
     return authority | login | {"security.protocol": "SASL_SSL", "sasl.mechanism": way}
 
 
+def connect(broker, way=environ.get("INTEROP_WAY")):
+    return {"bootstrap.servers": broker} | (security(way) if way else {})
+
+
 def secured(topic, other, *ways):
     for way, broker in pairs(ways):
-        settings = {"bootstrap.servers": broker} | security(way)
+        settings = connect(broker, way)
         producer, errors = Producer(settings), []
         consumer = Consumer(settings | {"group.id": topic, "auto.offset.reset": "earliest", "enable.auto.commit": False})
 
@@ -148,7 +152,7 @@ def each(futures):
 
 
 def admin(broker, topic, name):
-    client, partition = AdminClient({"bootstrap.servers": broker}), TopicPartition(topic, 0)
+    client, partition = AdminClient(connect(broker)), TopicPartition(topic, 0)
     same("brokers", len(client.describe_cluster().result(100).nodes), 1)
     same("partitions, asked for all topics", len(client.list_topics(timeout=100).topics[topic].partitions), 2)
     same("partitions, asked for one topic", len(client.list_topics(topic, timeout=100).topics[topic].partitions), 2)

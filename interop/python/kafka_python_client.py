@@ -12,7 +12,7 @@ from records import pairs, dispatch, same, show, turns, until, wanted
 
 def produce(broker, codec, topic, records):
     """Writes records and returns their offsets."""
-    producer = KafkaProducer(bootstrap_servers=broker, compression_type=None if codec == "none" else codec, acks="all", linger_ms=20)
+    producer = KafkaProducer(**connect(broker), compression_type=None if codec == "none" else codec, acks="all", linger_ms=20)
     sent = [
         producer.send(topic, partition=0, key=r["key"], value=r["value"], headers=r["headers"], timestamp_ms=r["timestamp"])
         for r in records
@@ -41,7 +41,7 @@ def take(consumer, count):
 
 def read(broker, count, *topics):
     total = int(count) * len(topics)
-    consumer = KafkaConsumer(bootstrap_servers=broker, consumer_timeout_ms=100_000, fetch_max_wait_ms=100, enable_auto_commit=False)
+    consumer = KafkaConsumer(**connect(broker), consumer_timeout_ms=100_000, fetch_max_wait_ms=100, enable_auto_commit=False)
     partitions = [TopicPartition(t, 0) for t in topics]
     consumer.assign(partitions)
     consumer.seek_to_beginning(*partitions)
@@ -60,7 +60,7 @@ def group(broker, topic, name):
         ]
         same("offsets", produce(broker, codec, topic, records), list(range(total, total + 50)))
         total += 50
-    consumer = KafkaConsumer(topic, bootstrap_servers=broker, group_id=name, auto_offset_reset="earliest",
+    consumer = KafkaConsumer(topic, **connect(broker), group_id=name, auto_offset_reset="earliest",
                              enable_auto_commit=False, consumer_timeout_ms=100_000)
     for seen, message in enumerate(take(consumer, total)):
         same("record", (message.offset, message.key), (seen, str(seen).encode()))
@@ -70,9 +70,9 @@ def group(broker, topic, name):
 
 
 def copy(broker, count, source, target, name):
-    consumer = KafkaConsumer(source, bootstrap_servers=broker, group_id=name, auto_offset_reset="earliest", enable_auto_commit=False,
+    consumer = KafkaConsumer(source, **connect(broker), group_id=name, auto_offset_reset="earliest", enable_auto_commit=False,
                              isolation_level="read_committed", consumer_timeout_ms=100_000)
-    producer = KafkaProducer(bootstrap_servers=broker, transactional_id=name)
+    producer = KafkaProducer(**connect(broker), transactional_id=name)
     producer.init_transactions()
     for messages, offsets, commit in turns(take(consumer, int(count))):
         producer.begin_transaction()
@@ -103,9 +103,13 @@ def security(way):
     return authority | login | {"security_protocol": "SASL_SSL", "sasl_mechanism": way}
 
 
+def connect(broker, way=environ.get("INTEROP_WAY")):
+    return {"bootstrap_servers": broker} | (security(way) if way else {})
+
+
 def secured(topic, other, *ways):
     for way, broker in pairs(ways):
-        settings = {"bootstrap_servers": broker} | security(way)
+        settings = connect(broker, way)
         producer = KafkaProducer(**settings)
         producer.send(topic, way.encode()).get(100)
         consumer = KafkaConsumer(topic, group_id=topic, auto_offset_reset="earliest", enable_auto_commit=False,
@@ -122,7 +126,7 @@ def secured(topic, other, *ways):
 
 
 def admin(broker, topic, name):
-    client, partition = KafkaAdminClient(bootstrap_servers=broker), TopicPartition(topic, 0)
+    client, partition = KafkaAdminClient(**connect(broker)), TopicPartition(topic, 0)
     same("brokers", len(client.describe_cluster()["brokers"]), 1)
     same("topic listed", topic in client.list_topics(), True)
     same("partitions, asked for all topics", [len(t["partitions"]) for t in client.describe_topics() if t["name"] == topic], [2])

@@ -34,13 +34,16 @@ type Java struct {
 // Locate finds Java, resolves the class path of pom.xml and compiles the programs that need it, once per
 // process.
 var Locate = sync.OnceValues(func() (*Java, error) {
-	return locate("pom.xml", []string{"JavaShare.java", "JavaTransactions.java", "ToolDriver.java", "TopicDump.java", "WordCount.java"})
+	return locate("pom.xml", []string{
+		"Connection.java", "JavaShare.java", "JavaTransactions.java", "ToolDriver.java", "TopicDump.java", "WordCount.java",
+	})
 })
 
 // LocateClient resolves the Java client alone in one version, with the programs that use it compiled against
 // another one, and behind them those that are compiled against the newest.
 func LocateClient(version, compiledAgainst string) (*Java, error) {
-	program, err := locate("clients.xml", []string{"JavaClient.java", "JavaRecords.java", "JavaSecured.java"}, "-Dkafka.version="+compiledAgainst)
+	sources := []string{"Connection.java", "JavaClient.java", "JavaRecords.java", "JavaSecured.java"}
+	program, err := locate("clients.xml", sources, "-Dkafka.version="+compiledAgainst)
 	if err != nil {
 		return nil, err
 	}

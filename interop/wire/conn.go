@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -59,6 +60,18 @@ func DialFrom(ctx context.Context, from net.IP, addr, clientID string) (*Conn, e
 		formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)),
 		timeout:   DefaultTimeout,
 	}, nil
+}
+
+// DialTLS is Dial for a listener with TLS, or without when config is nil. The handshake is part of the first request.
+func DialTLS(ctx context.Context, config *tls.Config, addr, clientID string) (*Conn, error) {
+	c, err := Dial(ctx, addr, clientID)
+	if err != nil || config == nil {
+		return c, err
+	}
+	config = config.Clone()
+	config.ServerName, _, _ = net.SplitHostPort(addr) // Dial has parsed it
+	c.nc = tls.Client(c.nc, config)
+	return c, nil
 }
 
 // Close closes the connection.
