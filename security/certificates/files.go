@@ -33,6 +33,16 @@ func same(a, b []file) bool {
 	})
 }
 
+// checkRegular refuses pipes and devices, which could block a running node for ever.
+func (c *Config) checkRegular() error {
+	for _, store := range [][2]string{{c.Keys.setting(), c.Keys.Location}, {c.Trust.setting(), c.Trust.Location}} {
+		if info, err := os.Stat(store[1]); err == nil && !info.Mode().IsRegular() {
+			return wrong(store[0], "cannot be used: %s is not a regular file", store[1])
+		}
+	}
+	return nil
+}
+
 // largestFile bounds the files that are read: a store of all public authorities has a few hundred KiB.
 const largestFile = 16 << 20
 

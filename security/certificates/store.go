@@ -202,13 +202,16 @@ func (s *Store) Refresh() {
 		return
 	}
 	s.files = files
-	err := s.replace(cfg)
-	if s.refused = err != nil; s.refused && changed {
+	next, err := s.nextStep(cfg)
+	if s.refused = err != nil; !s.refused {
+		s.replace(next)
+	} else if changed {
 		s.options.Logger.Warn("a changed file is not used, and the certificates from before stay", "for", s.options.Name, "err", err)
 	}
 }
 
 // Configure puts other settings in force, for connections made from now on. After an error those from before stay.
+// Unlike Check it lets the authority change in one step: after a restart, it gets the result of all earlier changes at once.
 func (s *Store) Configure(cfg *Config) error {
 	if reflect.DeepEqual(cfg, s.current.Load().cfg) {
 		s.Refresh()
@@ -217,22 +220,36 @@ func (s *Store) Configure(cfg *Config) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	files := cfg.look()
-	if err := s.replace(cfg); err != nil {
+	next, err := s.next(cfg)
+	if err != nil {
 		return err
 	}
+	s.replace(next)
 	s.files = files
 	s.warnOfDates()
 	return nil
 }
 
-// Check says why Configure would refuse other settings.
+// Check says why the settings in use must not be changed to cfg.
 func (s *Store) Check(cfg *Config) error {
-	_, err := s.next(cfg)
+	_, err := s.nextStep(cfg)
 	return err
+}
+
+// nextStep is next for a change that the other nodes may not have made yet.
+func (s *Store) nextStep(cfg *Config) (*contents, error) {
+	next, err := s.next(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return next, s.current.Load().checkPeers(next, s.options.Uses, s.options.Clock.Now())
 }
 
 // next reads what the settings name, and compares it with what is in use.
 func (s *Store) next(cfg *Config) (*contents, error) {
+	if err := cfg.checkRegular(); err != nil {
+		return nil, err
+	}
 	next, err := s.read(cfg)
 	if err != nil {
 		return nil, err
@@ -241,15 +258,10 @@ func (s *Store) next(cfg *Config) (*contents, error) {
 	return next, cmp.Or(c.checkReplacement(next, s.options.Uses, s.options.Clock.Now()), cfg.checkChange(c.own, next.own))
 }
 
-// replace uses what the settings name from now on. The caller holds s.mu.
-func (s *Store) replace(cfg *Config) error {
-	next, err := s.next(cfg)
-	if err != nil {
-		return err
-	}
+// replace uses next from now on. The caller holds s.mu.
+func (s *Store) replace(next *contents) {
 	s.use(next)
 	s.options.Logger.Info("certificates read anew", "for", s.options.Name, "own", next.describe())
-	return nil
 }
 
 func (s *Store) use(c *contents) {

@@ -52,9 +52,13 @@ func (c *contents) checkReplacement(next *contents, u Uses, now time.Time) error
 			return err
 		}
 	}
-	// The other nodes may still have certificates like the one in use.
+	return nil
+}
+
+// checkPeers refuses next if it locks out nodes that still have certificates like the one in use.
+func (c *contents) checkPeers(next *contents, u Uses, now time.Time) error {
 	mixed := &contents{cfg: next.cfg, own: c.own, issuers: c.issuers, roots: next.roots}
-	if u.HasPeers && checkTrusted(c, u, now) == nil && checkTrusted(mixed, u, now) != nil {
+	if u.HasPeers && c.own != nil && checkTrusted(c, u, now) == nil && checkTrusted(mixed, u, now) != nil {
 		return wrong(next.trustSetting(), "does not trust the certificate in use, and other nodes may have such certificates; "+
 			"trust the old and the new authority until every node has its new certificate")
 	}

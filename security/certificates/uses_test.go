@@ -5,7 +5,9 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -64,6 +66,32 @@ func TestReplacementIsCheckedForEveryUse(t *testing.T) {
 				t.Errorf("changed files: kept %t, want %q in the log: %s", kept, c.want, &log)
 			}
 		})
+	}
+}
+
+// TestConfigureAfterRestart: the authority was changed in three steps of dynamic settings. The node
+// starts with the files of its static settings, and gets only the result.
+func TestConfigureAfterRestart(t *testing.T) {
+	old, next := certificatestest.New(t, "Old"), certificatestest.New(t, "Next")
+	store := open(t, Options{Uses: Uses{Server: true, BetweenNodes: true, HasPeers: true}}, trusting(old.Issue(t, "node", nil), old))
+	cfg, _ := read(t, trusting(next.Issue(t, "node", nil), next))
+	if err := store.Configure(cfg); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestPipeIsRefused: opening a named pipe blocks until it has a writer.
+func TestPipeIsRefused(t *testing.T) {
+	ours, pipe := certificatestest.New(t, "Ours"), filepath.Join(t.TempDir(), "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	running := open(t, Options{}, trusting(ours.Issue(t, "node", nil), ours))
+	for _, store := range []string{"keystore", "truststore"} {
+		cfg, _ := read(t, settings{store + ".type", "PEM", store + ".location", pipe})
+		if err := running.Check(cfg); !strings.Contains(fmt.Sprint(err), "not a regular file") {
+			t.Errorf("%s: %v", store, err)
+		}
 	}
 }
 

@@ -24,9 +24,10 @@ const (
 
 // Bounds on the work that a damaged file can ask for.
 const (
-	maxIterations  = 5_000_000 // as in Java
-	maxScryptBytes = 256 << 20 // over all its rounds
-	maxKeyBytes    = 256
+	maxIterations   = 5_000_000 // as in Java
+	maxScryptBytes  = 256 << 20 // over all its rounds
+	maxScryptBlocks = 256       // r times p; openssl writes 8
+	maxKeyBytes     = 256
 )
 
 // hashes are by the OID of the hash, and by that of the HMAC with it.
@@ -79,7 +80,7 @@ func deriveKey(kdf pkix.AlgorithmIdentifier, password string, length int) ([]byt
 		if err := unmarshal(kdf.Parameters.FullBytes, &p); err != nil {
 			return nil, err
 		}
-		if min(p.N, p.R, p.P, length) < 1 || p.N > maxScryptBytes/128/p.R/p.P {
+		if min(p.N, p.R, p.P, length) < 1 || p.R > maxScryptBlocks/p.P || p.N > maxScryptBytes/128/p.R/p.P {
 			return nil, errMalformed
 		}
 		return scrypt.Key([]byte(password), p.Salt, p.N, p.R, p.P, length)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"os"
@@ -36,6 +38,21 @@ func TestKeySchemes(t *testing.T) {
 	}
 	if n != 13 {
 		t.Errorf("%d keys", n)
+	}
+}
+
+// TestCostlyScrypt: a small N must not buy room for r and p, which cost memory and time of their own.
+func TestCostlyScrypt(t *testing.T) {
+	type parameters struct {
+		Salt    []byte
+		N, R, P int
+	}
+	for _, p := range []parameters{{N: 1 << 22, R: 8, P: 1}, {N: 2, R: 1 << 12, P: 1}, {N: 2, R: 1, P: 1 << 12}} {
+		der, _ := asn1.Marshal(p)
+		kdf := pkix.AlgorithmIdentifier{Algorithm: []int{1, 3, 6, 1, 4, 1, 11591, 4, 11}, Parameters: asn1.RawValue{FullBytes: der}}
+		if _, err := deriveKey(kdf, "", 32); !errors.Is(err, errMalformed) {
+			t.Errorf("%+v: %v", p, err)
+		}
 	}
 }
 
