@@ -116,7 +116,10 @@ var (
 		"max.connections", "max.connections.per.ip", "max.connection.creation.rate", "socket.request.max.bytes", "message.max.bytes",
 		"connections.max.idle.ms", "connection.output.stall.timeout.ms", "connection.request.timeout.ms",
 	}
-	tooLarge = []string{"log.dir.reserve.bytes", "offsets.topic.num.partitions"}
+	tooLarge = []string{
+		"log.dir.reserve.bytes", "offsets.topic.num.partitions",
+		"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor",
+	}
 )
 
 // A broker starts with every value that its configuration accepts, serves, and starts again.
