@@ -118,6 +118,7 @@ func (p *parser) checkLiteral(d *Def, s Setting) bool {
 	cause, inUse := d.misread(s.Value)
 	switch {
 	case cause == "" || d.Support != Obeyed:
+	case s.Written != "" && !d.namesPath() && d.foreignSyntax(s.Written) == "": // the text of a provider is meant literally
 	case inUse:
 		why, _, _ := strings.Cut(cause, ";")
 		p.notices = append(p.notices, fmt.Sprintf("%s: %s: %s. The path exists under this literal name and stays in use; "+

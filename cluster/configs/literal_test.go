@@ -27,6 +27,16 @@ func TestForeignSyntaxInEveryKey(t *testing.T) {
 	}
 }
 
+// A provider is the way to give a value that only looks like a mistake.
+func TestProvidedValueIsLiteral(t *testing.T) {
+	for written, ok := range map[string]bool{"${env:RACK}": true, "${env:RACK} #1": false} {
+		_, err := ParseBroker(Setting{Key: "broker.rack", Value: "rack #1", Written: written, Layer: FromFile})
+		if (err == nil) != ok {
+			t.Errorf("%s: %v", written, err)
+		}
+	}
+}
+
 func TestLiteralDirWithDataKeepsOpening(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, dir := range []string{"x # comment", `"x"`, "~/x", "$HOME/x"} {

@@ -49,6 +49,15 @@ func (c *container) deriveBitnamiSASL(v bitnamiVariables) {
 	clients := c.clientLogins(v)
 	broker := nodeLogin(v.interBrokerUser, v.interBrokerPassword, "user", "KAFKA_INTER_BROKER_PASSWORD")
 	controller := nodeLogin(v.controllerUser, v.controllerPassword, "controller_user", "KAFKA_CONTROLLER_PASSWORD")
+	clashes := func(l login) bool { return l.user == broker.user && l.password != broker.password }
+	switch {
+	case broker.password == "" || !slices.ContainsFunc(clients, clashes):
+	case c.inCluster():
+		c.notice("%s is both a client and the brokers' user, so %s may replace its password; set KAFKA_INTER_BROKER_USER",
+			broker.user, broker.where)
+	default:
+		broker.password = "" // a single node does not log in
+	}
 	c.deriveScramUsers(clients, broker, controller)
 
 	interBroker := strings.ToUpper(cmp.Or(c.value("inter.broker.listener.name"), c.value("security.inter.broker.protocol"), "INTERNAL"))

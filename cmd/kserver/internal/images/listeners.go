@@ -7,7 +7,7 @@ import (
 	"kserver/cluster/configs"
 )
 
-// deriveListeners opens the advertised ports on all interfaces if no listeners are given, as the Apache and Confluent images do.
+// deriveListeners opens the advertised ports if no listeners are given, as the Apache and Confluent images do.
 // It also drops the advertised address of kserver's image where that does not fit.
 func (c *container) deriveListeners() {
 	if !c.foreign {
@@ -15,18 +15,51 @@ func (c *container) deriveListeners() {
 	}
 	advertised := c.find("advertised.listeners")
 	if !c.bitnami && strings.HasPrefix(advertised.Where, configs.KafkaEnvPrefix) && !strings.Contains(advertised.Value, "${") {
-		listeners := c.list(advertised.Key)
-		for i, l := range listeners {
-			if name, address, ok := strings.Cut(l, "://"); ok {
-				listeners[i] = name + "://0.0.0.0:" + address[strings.LastIndex(address, ":")+1:]
-			}
+		if listeners := c.listenersFor(c.list(advertised.Key)); len(listeners) > 0 {
+			c.derive("listeners", strings.Join(listeners, ","), advertised.Where)
 		}
-		c.derive("listeners", strings.Join(listeners, ","), advertised.Where)
 	}
-	forClients := slices.DeleteFunc(c.listeners(), c.isControllerListener)
-	if c.bitnami || c.inCluster() || c.isSet("listeners") && !slices.Equal(forClients, []string{"PLAINTEXT"}) {
+	if c.bitnami || c.inCluster() || c.isSet("listeners") && !c.listensAsOwnImage() {
 		c.dropDefault("advertised.listeners")
 	}
+}
+
+// forOtherImage reports whether one of the keys is set without which the Apache and Confluent images do not start.
+func (c *container) forOtherImage() bool {
+	return c.isSet("process.roles") || c.isSet("zookeeper.connect")
+}
+
+// listenersFor returns the listeners for the advertised ones, or none to keep the default. That stays if it can serve the
+// advertised address, behind a published port or a proxy: advertising alone must not open a private node to the network.
+func (c *container) listenersFor(advertised []string) (listeners []string) {
+	host := "0.0.0.0"
+	if len(advertised) == 1 && strings.HasPrefix(advertised[0], "PLAINTEXT://") && !c.forOtherImage() {
+		if c.defaults != nil || !hasHost(advertised[0], "localhost", "127.0.0.1") {
+			return nil
+		}
+		host = "127.0.0.1"
+	}
+	for _, l := range advertised {
+		if name, address, ok := strings.Cut(l, "://"); ok {
+			l = name + "://" + host + ":" + address[strings.LastIndex(address, ":")+1:]
+		}
+		listeners = append(listeners, l)
+	}
+	return listeners
+}
+
+// listensAsOwnImage reports whether the advertised address of kserver's image fits the listeners.
+func (c *container) listensAsOwnImage() bool {
+	if !slices.Equal(slices.DeleteFunc(c.listeners(), c.isControllerListener), []string{"PLAINTEXT"}) {
+		return false
+	}
+	return !c.forOtherImage() || slices.ContainsFunc(c.list("listeners"), func(l string) bool {
+		return hasHost(l, "", "0.0.0.0", "[::]") && strings.HasSuffix(l, ":9092")
+	})
+}
+
+func hasHost(listener string, hosts ...string) bool {
+	return slices.ContainsFunc(hosts, func(host string) bool { return strings.Contains(listener, "://"+host+":") })
 }
 
 // listeners returns the names of the listeners that the node opens, in upper case.
