@@ -10,20 +10,35 @@ import (
 	"kserver/cluster/disks"
 	"kserver/cluster/metadata"
 	"kserver/engine"
+	"kserver/engine/vfs"
 )
 
-// checkMetadataDir refuses a start that would begin an empty metadata log in metadata.log.dir although the
-// node has one. It runs before the directories are opened, so a refused start changes nothing.
+const (
+	// metadataPointer is a file in each of log.dirs with the path of a separate metadata.log.dir.
+	metadataPointer = "kserver-metadata-dir"
+	maxPointerBytes = 4096
+)
+
+// checkMetadataDir refuses a start that would begin an empty metadata log although the node has one in another
+// place. It runs before the directories are opened, so a refused start changes nothing.
 func (b *Node) checkMetadataDir() error {
 	s := &b.cfg.Broker.Storage
-	if s.MetadataDir == "" {
-		return nil
-	}
 	stat := func(dir, name string) error {
 		_, err := b.cfg.fs().Stat(filepath.Join(dir, name))
 		return err
 	}
 	const log, identity = metadataTopic + "-0", "meta.properties"
+	if b.separateMetadataDir() == "" && !slices.ContainsFunc(s.Dirs, func(dir string) bool { return stat(dir, log) == nil }) {
+		for _, dir := range s.Dirs {
+			if last := b.readMetadataPointer(dir); last != "" {
+				return fmt.Errorf("the metadata log is not in log.dirs, and was in %s at the last start: set metadata.log.dir=%[1]s. "+
+					"If it is gone for good, delete the file %s in each of log.dirs", last, metadataPointer)
+			}
+		}
+	}
+	if s.MetadataDir == "" {
+		return nil
+	}
 	others := s.AllDirs()[1:]
 	for _, dir := range others {
 		if stat(dir, log) == nil {
@@ -33,23 +48,64 @@ func (b *Node) checkMetadataDir() error {
 	}
 	// A separate directory gets its meta.properties first, so an interrupted first start does not look like this.
 	unused := errors.Is(stat(s.MetadataDir, identity), fs.ErrNotExist) && errors.Is(stat(s.MetadataDir, log), fs.ErrNotExist)
-	if !unused || b.joins() || slices.Contains(s.Dirs, s.MetadataDir) {
+	if !unused || b.separateMetadataDir() == "" {
 		return nil
 	}
 	for _, dir := range others {
-		if stat(dir, identity) == nil {
-			return fmt.Errorf("metadata.log.dir %s is empty, but this node has used %s before: is its disk mounted? "+
-				"If the metadata is gone for good, a new cluster can begin in empty directories", s.MetadataDir, dir)
+		var ifGone string
+		switch {
+		case !b.joins() && stat(dir, identity) == nil:
+			ifGone = "a new cluster can begin in empty directories"
+		case !b.cfg.Broker.Roles.Broker && b.readMetadataPointer(dir) != "":
+			// It has no partitions that keep it from founding an empty cluster under the old id.
+			ifGone = "and another controller has it, delete the file " + metadataPointer + " in each of log.dirs"
+		default:
+			continue
 		}
+		return fmt.Errorf("metadata.log.dir %s is empty, but this node has used %s before: is its disk mounted? "+
+			"If the metadata is gone for good, %s", s.MetadataDir, dir, ifGone)
 	}
 	return nil
+}
+
+// separateMetadataDir returns metadata.log.dir, or "" if that is not set or one of log.dirs.
+func (b *Node) separateMetadataDir() string {
+	if s := &b.cfg.Broker.Storage; !slices.Contains(s.Dirs, s.MetadataDir) {
+		return s.MetadataDir
+	}
+	return ""
+}
+
+// readMetadataPointer returns "" if there is no pointer. The engine reports a directory that cannot be read.
+func (b *Node) readMetadataPointer(dir string) string {
+	text, _ := vfs.ReadFile(b.cfg.fs(), filepath.Join(dir, metadataPointer), maxPointerBytes)
+	return string(text)
+}
+
+// updateMetadataPointers records where the metadata log is. A failure only weakens checkMetadataDir, so the node goes on.
+func (b *Node) updateMetadataPointers() {
+	want := b.separateMetadataDir()
+	for _, d := range b.logs.PartitionDirs() {
+		var err error
+		switch path := filepath.Join(d.Path, metadataPointer); {
+		case d.Err != nil || b.readMetadataPointer(d.Path) == want:
+		case want == "":
+			err = b.cfg.fs().Remove(path)
+		default:
+			err = vfs.ReplaceFileDurably(b.cfg.fs(), d.Path, path, []byte(want))
+		}
+		if err != nil {
+			b.logger.Warn("cannot record the place of the metadata log", "dir", d.Path, "err", err)
+		}
+	}
 }
 
 // metadataGone is an error when there are partitions, and no metadata log. Alone, such a node must not begin a new
 // cluster; with other controllers it gets the metadata from them.
 func (b *Node) metadataGone() error {
 	log, found := b.logs.Log(engine.TopicPartition{Topic: metadataTopic})
-	if found && !errors.Is(log.Err(), engine.ErrCorrupt) {
+	// In a cluster, an earlier start without the metadata leaves an empty log. openControl reports one that does not load.
+	if found && !errors.Is(log.Err(), engine.ErrCorrupt) && (!b.joins() || log.Load() != nil || log.LogEndOffset() > 0) {
 		return nil
 	}
 	_, err := disks.Compare(metadata.NewImage(""), b.cfg.Broker.NodeID, holding(b.logs), nil)

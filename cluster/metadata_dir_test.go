@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
+	"net"
 	"strings"
 	"syscall"
 	"testing"
@@ -58,6 +60,8 @@ func TestMetadataDirDoesNotBeginEmpty(t *testing.T) {
 		"left in log.dirs":       {"", "/a,/b", "/meta", "the metadata log is in /a"},
 		"another of log.dirs":    {"/b", "/a,/b", "/a", "the metadata log is in /b"},
 		"disk that is not there": {"/meta", "/a,/b", "/empty", "is its disk mounted?"},
+		"key removed":            {"/meta", "/a,/b", "", "set metadata.log.dir=/meta"},
+		"key set to log.dirs":    {"/meta", "/a,/b", "/b", "set metadata.log.dir=/meta"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
@@ -85,5 +89,57 @@ func TestMetadataLogMovesToItsOwnDir(t *testing.T) {
 			t.Errorf("partition %d: %v", i, err)
 		}
 		stopBroker(t, b)
+	}
+}
+
+func TestMetadataLogMovesBackToLogDirs(t *testing.T) {
+	mem := vfs.NewMem()
+	stopBroker(t, serveOn(t, mem, "/a,/b", "metadata.log.dir", "/meta"))
+	if err := mem.Rename("/meta/__cluster_metadata-0", "/a/__cluster_metadata-0"); err != nil {
+		t.Fatal(err)
+	}
+	stopBroker(t, serveOn(t, mem, "/a,/b"))
+	if _, err := mem.Stat("/b/kserver-metadata-dir"); err == nil {
+		t.Error("/b still points to /meta")
+	}
+}
+
+// amongSilentVoters returns the settings of a voter whose peers never answer, and which soon gives up.
+func amongSilentVoters(t *testing.T, settings ...string) []string {
+	var voters []string
+	for id := 1; id <= 3; id++ {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+		voters = append(voters, fmt.Sprintf("%d@%s", id, l.Addr()))
+	}
+	return append([]string{
+		"controller.quorum.voters", strings.Join(voters, ","), "initial.broker.registration.timeout.ms", "1",
+		"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
+	}, settings...)
+}
+
+// The first start leaves an empty metadata log. A restart must not take that for the log of a new cluster.
+func TestMetadataLogStaysMissingAfterRestart(t *testing.T) {
+	mem := vfs.NewMem()
+	b := serveOn(t, mem, "/data", "metadata.log.dir", "/meta")
+	createTopic(t, client(t, b), "t", 1, nil)
+	stopBroker(t, b)
+	for start := range 2 {
+		_, err := newOn(t, mem, "/data", amongSilentVoters(t, "metadata.log.dir", "/unmounted")...)
+		if err == nil || !strings.Contains(err.Error(), "is missing in /data") {
+			t.Errorf("start %d: %v", start, err)
+		}
+	}
+}
+
+func TestMetadataDirOfControllerIsNotMounted(t *testing.T) {
+	mem := vfs.NewMem()
+	stopBroker(t, serveOn(t, mem, "/data", "metadata.log.dir", "/meta"))
+	settings := amongSilentVoters(t, "process.roles", "controller", "listeners", "CONTROLLER://127.0.0.1:0", "metadata.log.dir", "/unmounted")
+	if _, err := newOn(t, mem, "/data", settings...); err == nil || !strings.Contains(err.Error(), "is its disk mounted?") {
+		t.Fatalf("got %v", err)
 	}
 }

@@ -297,6 +297,11 @@ func (b *Node) compose() error {
 	if b.withoutMetadata = b.metadataGone(); b.withoutMetadata != nil && !b.joins() {
 		return b.withoutMetadata
 	}
+	if b.withoutMetadata != nil {
+		b.logger.Warn("this node has partitions and no metadata log: it waits for a controller that has one; is a disk not mounted?",
+			"dir", b.cfg.Broker.Storage.AllDirs()[0])
+	}
+	b.updateMetadataPointers()
 	b.control, err = b.openControl()
 	return err
 }
