@@ -170,7 +170,7 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 	f.SortFlags = false
 	f.IntVarP(&partitions, "partitions", "p", 0, "new total `number` of partitions; it can only grow")
 	f.Int16VarP(&replicas.factor, "replicas", "r", 0, "new `number` of replicas of each partition")
-	f.BoolVar(&replicas.all, "all", false, "with --replicas: alter all topics, including internal ones")
+	f.BoolVar(&replicas.all, "all", false, "with --replicas: alter all topics, including internal ones, except those that have more")
 	f.BoolVar(&replicas.noWait, "no-wait", false, "with --replicas: return as soon as the copying has started")
 	f.StringArrayVarP(&configs, "config", "c", nil, "change this setting, as `key=value`; may be repeated")
 	f.StringArrayVar(&del, "unset", nil, "return the setting with this `key` to its default; may be repeated")

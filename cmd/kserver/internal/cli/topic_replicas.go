@@ -28,11 +28,11 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 	if err != nil {
 		return err
 	}
+	factor := int(c.factor)
 	if c.all {
-		names = l.topics.Names()
+		names = s.topicsUpTo(l, factor)
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	factor := int(c.factor)
 	moves := l.place(names, factor)
 	if slices.ContainsFunc(names, func(name string) bool { return l.fallsShort(name, factor) }) {
 		return failf(ExitFailed, "%s need as many brokers, but the cluster has %s running; nothing was changed",
@@ -101,6 +101,19 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 		return errors.Join(failures.err(), err)
 	}
 	return errors.Join(s.showTopicResults(done("altered")), failures.err())
+}
+
+// topicsUpTo returns the topics that --all alters. It never removes replicas, because the warnings about single
+// replicas recommend it whatever the other topics have.
+func (s *session) topicsUpTo(l *layout, factor int) (names []string) {
+	for _, t := range l.topics.Sorted() {
+		if slices.ContainsFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(l.target(p)) > factor }) {
+			s.note("topic %s has more than %s and is left as it is; to alter it, give its name", t.Topic, count(factor, "replica"))
+		} else {
+			names = append(names, t.Topic)
+		}
+	}
+	return names
 }
 
 // fallsShort reports whether a partition of a topic cannot get factor replicas from the brokers that run.
