@@ -47,7 +47,7 @@ func (r *reader) startOn(where string, machines []string, settings string) {
 		started = append(started, r.start(fmt.Sprintf("kserver --config %s/etc/kserver/server.properties", host)))
 	}
 	for _, s := range started {
-		r.await(where, s, "kserver development build ...\n...\n")
+		r.await(where, s, "...\nI/O ...\n...\n")
 	}
 	r.machines, r.settings = machines, settings
 }

@@ -46,15 +46,33 @@ func NewTokenClient(from TokenSource) (Client, error) {
 		from.Now = time.Now
 	}
 	if path, isFile := filePath(from.URL); isFile {
-		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+		return tokenClient{oauth.Oauth(func(context.Context) (oauth.Auth, error) {
 			text, err := os.ReadFile(path)
 			return oauth.Auth{Token: strings.TrimSpace(string(text)), Extensions: from.Extensions}, err
-		}), nil
+		})}, nil
 	}
 	if from.ClientID == "" || from.ClientSecret == "" {
 		return nil, errors.New("there are no sasl.oauthbearer.client.credentials.client.id and client.secret to get tokens with")
 	}
-	return oauth.Oauth((&provided{from: from}).get), nil
+	return tokenClient{oauth.Oauth((&provided{from: from}).get)}, nil
+}
+
+// tokenClient reports the server's reason for refusing a token, which the library drops.
+type tokenClient struct{ Client }
+
+func (c tokenClient) Authenticate(ctx context.Context, host string) (Session, []byte, error) {
+	_, message, err := c.Client.Authenticate(ctx, host)
+	return tokenSession{}, message, err
+}
+
+type tokenSession struct{}
+
+// Challenge ends the login. The server's response is empty unless it refuses the token (RFC 7628, 3.2.2).
+func (tokenSession) Challenge(response []byte) (done bool, next []byte, err error) {
+	if len(response) > 0 {
+		return false, nil, fmt.Errorf("the broker refused the token, and its log says why: %.200q", response)
+	}
+	return true, nil, nil
 }
 
 // filePath returns the path of a file:// address.

@@ -90,3 +90,21 @@ func TestTokensOfAFile(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedTokenIsNamed(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("old"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := NewTokenClient(TokenSource{URL: "file://" + file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	session, _, err := c.Authenticate(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := session.Challenge([]byte(`{"status":"invalid_token"}`)); !strings.Contains(fmt.Sprint(err), "invalid_token") {
+		t.Errorf("the error is %v", err)
+	}
+}

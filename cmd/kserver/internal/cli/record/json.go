@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -160,21 +161,24 @@ func decodeBytes(text json.RawMessage, raw []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// decodeTimestamp reads a timestamp. That of a stored record, as AppendJSON printed it, is taken whatever it looks like.
+// decodeTimestamp reads a timestamp. That of a stored record, as AppendJSON printed it, may look like seconds.
 func decodeTimestamp(text json.RawMessage, stored bool) (time.Time, error) {
 	if len(text) == 0 || string(text) == "null" {
 		return time.Time{}, nil
 	}
 	var ms int64
-	if err := json.Unmarshal(text, &ms); err == nil {
+	var t time.Time
+	if json.Unmarshal(text, &ms) == nil {
 		if err := CheckMillis(ms); err != nil && !stored {
 			return time.Time{}, fmt.Errorf("timestamp %w", err)
 		}
-		return time.UnixMilli(ms), nil
-	}
-	var t time.Time
-	if err := json.Unmarshal(text, &t); err != nil {
+		t = time.UnixMilli(ms)
+	} else if json.Unmarshal(text, &t) != nil {
 		return time.Time{}, fmt.Errorf("timestamp %s is neither milliseconds since 1970 nor a date such as \"2006-01-02T15:04:05Z\"", text)
+	}
+	// Kafka's -1 means no timestamp. The client library counts nanoseconds in 64 bits.
+	if t.UnixMilli() < -1 && !t.IsZero() || t.After(time.Unix(0, math.MaxInt64)) {
+		return time.Time{}, fmt.Errorf("timestamp %s is not between the years 1970 and 2262", text)
 	}
 	return t, nil
 }

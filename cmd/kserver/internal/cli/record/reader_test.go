@@ -130,6 +130,8 @@ func TestReadJSON(t *testing.T) {
 		`{"keys":"k"}`:                                                            `input: record 1: json: unknown field "keys"; a record has key, value, headers and timestamp`,
 		`{"timestamp":1700000000}`:                                                `input: record 1: timestamp 1700000000 looks like seconds since 1970; give milliseconds (1700000000000) or a date (2023-11-14T22:13:20Z)`,
 		`{"timestamp":1700000000123456789}`:                                       `input: record 1: timestamp 1700000000123456789 looks like nanoseconds since 1970; give milliseconds (1700000000123) or a date (2023-11-14T22:13:20Z)`,
+		`{"timestamp":-5}`:                                                        `input: record 1: timestamp -5 is not between the years 1970 and 2262`,
+		`{"timestamp":"2300-01-01T00:00:00Z"}`:                                    `input: record 1: timestamp "2300-01-01T00:00:00Z" is not between the years 1970 and 2262`,
 		`{"timestamp":"today"}`:                                                   `input: record 1: timestamp "today" is neither milliseconds since 1970 nor a date such as "2006-01-02T15:04:05Z"`,
 	} {
 		if got := strings.Join(read(text, Input{JSON: true}), "; "); got != want {
