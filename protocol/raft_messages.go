@@ -84,7 +84,8 @@ func (r *RaftMessagesRequest) AppendTo(dst []byte) []byte {
 	var tags kmsg.Tags
 	r.UnknownTags.Each(tags.Set)
 	if r.ClaimedServers != "" {
-		tags.Set(tagClaim, kbin.AppendCompactString(kbin.AppendCompactString(nil, r.ClaimedServers), r.ClaimedAddress))
+		claim := kbin.AppendCompactString(kbin.AppendCompactString(nil, r.ClaimedServers), r.ClaimedAddress)
+		tags.Set(tagClaim, append(claim, 0)) // a structure ends with its own tagged fields
 	}
 	return appendTags(dst, &tags)
 }
@@ -102,17 +103,17 @@ func (r *RaftMessagesRequest) ReadFrom(src []byte) error {
 			kmsg.SkipTags(&b)
 		}
 	}
-	tags := kmsg.ReadTags(&b)
-	tags.Each(func(tag uint32, value []byte) {
+	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
+		tag, value := b.Uvarint(), b.Span(int(b.Uvarint()))
 		if tag != tagClaim {
 			r.UnknownTags.Set(tag, value)
-			return
+			continue
 		}
 		field := kbin.Reader{Src: value}
 		if servers, address := field.CompactString(), field.CompactString(); field.Ok() && servers != "" {
 			r.ClaimedServers, r.ClaimedAddress = servers, address
 		}
-	})
+	}
 	return b.Complete()
 }
 

@@ -113,5 +113,5 @@ var shapes = [...]shape{
 	{92, 0, 0, 0, `s [{s}]`},         // DeleteShareGroupOffsets
 	{93, 0, 0, 0, `s s i {[{s [{s b [s] s [s] [s]}]}] [{{s b [s] s [s] [s]} {s b [s] s [s] [s]}}]}`}, // StreamsGroupTopologyDescriptionUpdate
 	{94, 0, 0, 0, `i`}, // UnregisterController
-	{KeyRaftMessages, 0, 0, 0, `s i b b b [y] l [{i u s i b}]`},
+	{KeyRaftMessages, 0, 0, 0, `s i b b b [y] l [{i u s i b}] #0{s s}`},
 }
