@@ -40,7 +40,8 @@ func (b *Node) openObserver(c *control, log *engine.Log) (err error) {
 	q := &b.cfg.Broker.Quorum
 	cfg := observer.Config{
 		NodeID: b.cfg.Broker.NodeID, Log: observedLog{metadataLog{log}}, Dir: metadataLogDir(log), FS: b.cfg.fs(),
-		Found: func(clusterID string) error { return b.foundCluster(c, clusterID) },
+		KnownCommitted: min(b.logs.TrackedBrokerEpoch()+1, log.LogEndOffset()), // a broker epoch is the offset of its registration
+		Found:          func(clusterID string) error { return b.foundCluster(c, clusterID) },
 		Committed: func(batch metadata.Committed) {
 			b.checkClock(batch)
 			c.follower.Committed(batch)

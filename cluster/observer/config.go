@@ -52,6 +52,9 @@ type Config struct {
 	// Snapshots says when snapshots are taken and how much of the log is kept.
 	Snapshots snapshots.Policy
 
+	// KnownCommitted is an offset below which Log was committed before this start, 0 if none is known.
+	KnownCommitted int64
+
 	// Found gets the id of the controllers' cluster before anything else. An error, when this node
 	// belongs to another cluster, ends the observer.
 	Found func(clusterID string) error

@@ -145,8 +145,9 @@ func (o *Observer) truncate(epoch int32, end int64) error {
 		end = min(end, own)
 	}
 	o.cfg.Logger.Info("truncating the metadata log to what the active controller has", "from", o.cfg.Log.End(), "to", end, "epoch", epoch)
-	if end < o.applied {
-		return fmt.Errorf("%w: its log ends at offset %d, %d are committed", ErrOtherLog, end, o.applied)
+	if committed := max(o.applied, o.cfg.KnownCommitted); end < committed {
+		return fmt.Errorf("%w: its log ends at offset %d, %d are committed. Restore the controllers' disks. To join their "+
+			"cluster as it is, add -delete to the name of %s: partitions that it does not know are then set aside", ErrOtherLog, end, committed, o.cfg.Dir)
 	}
 	return o.cfg.Log.Truncate(end)
 }

@@ -134,6 +134,8 @@ type world struct {
 	current  int
 	failed   error
 	wrong    bool // the observer is of another cluster
+
+	knownCommitted int64 // at the next start
 }
 
 func (w *world) Post(f func()) { w.clock.AfterFunc(0, f) }
@@ -189,7 +191,7 @@ func (w *world) start() {
 	client := w.network.Join(9, nil)
 	var err error
 	w.observer, err = Open(Config{
-		NodeID: 9, Voters: []peer.Node{controller(1), controller(2)}, Log: w.log, Dir: "/d", FS: w.fs,
+		NodeID: 9, Voters: []peer.Node{controller(1), controller(2)}, Log: w.log, Dir: "/d", FS: w.fs, KnownCommitted: w.knownCommitted,
 		Found: func(id string) error {
 			if w.wrong {
 				return errors.New("another cluster")
@@ -416,6 +418,13 @@ func TestLostDisk(t *testing.T) {
 	w.clock.Advance(time.Second)
 	if !errors.Is(w.failed, ErrOtherLog) || w.log.End() != 6 {
 		t.Errorf("failed: %v; the log ends at %d", w.failed, w.log.End())
+	}
+	w.stop()
+	w.knownCommitted = 4
+	w.start()
+	w.clock.Advance(5 * time.Second)
+	if !errors.Is(w.failed, ErrOtherLog) || w.log.End() != 6 {
+		t.Errorf("after a restart, failed: %v; the log ends at %d", w.failed, w.log.End())
 	}
 }
 
