@@ -147,7 +147,7 @@ func (g *consumerGroup) assignorName(def string) string {
 	votes := make(map[string]int)
 	best := ""
 	for _, m := range g.members {
-		if m.assignor != "" {
+		if assignors[m.assignor] != nil { // records that Kafka wrote can name others
 			votes[m.assignor]++
 		}
 	}

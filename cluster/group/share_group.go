@@ -103,7 +103,9 @@ func (g *shareGroup) assignable(topics Topics) *assign.Group {
 
 // listed implements group.
 func (g *shareGroup) listed() kmsg.ListGroupsResponseGroup {
-	return g.listedAs(KindShare, shareProtocol)
+	out := g.listedAs(KindShare, shareProtocol)
+	out.GroupState = g.state()
+	return out
 }
 
 // shareProtocol is the protocol type of share groups in ListGroups.
