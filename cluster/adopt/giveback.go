@@ -116,18 +116,24 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 		p.brokerEpoch = b.Epoch
 	}
 	p.records = nil
+	kept := 0
 	for _, r := range metadata.Difference(theirs.draft.Image(), left) {
 		switch r := r.(type) {
 		case *metadata.FeatureLevelRecord:
 			continue // Kafka keeps its own
 		case *metadata.RemoveAccessControlEntryRecord, *metadata.RemoveUserScramCredentialRecord, *metadata.RemoveDelegationTokenRecord:
 			if leftBehind(r, ours.draft.Image()) {
+				kept++
 				continue
 			}
 		case *metadata.ProducerIDsRecord:
 			r.BrokerID, r.BrokerEpoch = p.NodeID, p.brokerEpoch
 		}
 		p.records = append(p.records, r)
+	}
+	if kept > 0 {
+		p.find(Warning, p.metaDir, "Kafka keeps %d ACLs, SCRAM credentials or delegation tokens of a kind of which kserver has none: "+
+			"if you deleted them here, delete them in Kafka again", kept)
 	}
 	return nil
 }

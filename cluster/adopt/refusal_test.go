@@ -284,7 +284,9 @@ func TestACLsGoAlong(t *testing.T) {
 	}
 	carry(t, Adopt, fsys)
 	appendKafka(t, fsys, &metadata.RemoveAccessControlEntryRecord{ID: metadata.UUID{1}}, &metadata.RemoveAccessControlEntryRecord{ID: metadata.UUID{3}})
-	carry(t, GiveBack, fsys)
+	if p := carry(t, GiveBack, fsys); !slices.ContainsFunc(p.Findings, func(f Finding) bool { return strings.Contains(f.Text, "Kafka keeps 2 ACLs") }) {
+		t.Errorf("no warning among %+v", p.Findings)
+	}
 	if got := names(readLog(t, fsys, metadataDir).draft.Image()); !slices.Equal(got, []string{"kept", "new"}) {
 		t.Fatalf("given back without any: %q", got)
 	}

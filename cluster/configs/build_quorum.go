@@ -161,7 +161,7 @@ func (p *parser) buildCluster(b *Broker) {
 		RackAware:              p.rackAware(),
 		UncleanElection:        p.boolean("unclean.leader.election.enable"),
 		RebalanceLeaders:       p.boolean("auto.leader.rebalance.enable"),
-		RebalanceCheckInterval: millis(p.long("leader.imbalance.check.interval.seconds") * 1000),
+		RebalanceCheckInterval: millis(min(p.long("leader.imbalance.check.interval.seconds"), int64(longest/time.Second)) * 1000),
 	}
 	b.Session = Session{
 		HeartbeatInterval:   p.duration("broker.heartbeat.interval.ms"),

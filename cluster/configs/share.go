@@ -84,7 +84,7 @@ func readISODuration(text string) (sum time.Duration) {
 		switch {
 		case ends:
 			n, _ := strconv.ParseFloat(number, 64)
-			sum, number = sum+time.Duration(n*float64(unit)), ""
+			sum, number = time.Duration(min(float64(sum)+n*float64(unit), float64(longest))), ""
 		case c != 'P' && c != 'T':
 			number += string(c)
 		}

@@ -20,6 +20,9 @@ func TestShareGroup(t *testing.T) {
 	)); got != own {
 		t.Errorf("with settings of its own a group has %+v", got)
 	}
+	if got := b.ShareGroup(pairs("share.auto.offset.reset", "by_duration:P999999D")).Since; got != longest {
+		t.Errorf("a duration that does not fit is %v", got)
+	}
 	if !b.ShareGroup(pairs("share.auto.offset.reset", "earliest")).Earliest {
 		t.Error("earliest is not")
 	}
