@@ -27,10 +27,16 @@ func (s *session) send(c *client, groupID string) {
 // loaded the group, so such a heartbeat counts as sent when the old coordinator lost the partition.
 func (s *session) renew(w *world, groupID string) {
 	began := s.sent
-	if log := w.checks.logNamed(partition{group.TopicName, protocol.CoordinatorPartition(groupID, partitions)}); log != nil {
-		if at, ok := log.deposed[s.node]; ok {
-			began = min(began, at)
-		}
+	if at, ok := w.deposed(s.node, groupID); ok {
+		began = min(began, at)
 	}
 	s.until = max(s.until, began+sessionTimeout)
+}
+
+// deposed returns when a node stopped being the coordinator of a group, if it was that and is not now.
+func (w *world) deposed(node int32, groupID string) (at time.Duration, ok bool) {
+	if log := w.checks.logNamed(partition{group.TopicName, protocol.CoordinatorPartition(groupID, partitions)}); log != nil {
+		at, ok = log.deposed[node]
+	}
+	return at, ok
 }

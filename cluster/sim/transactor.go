@@ -418,7 +418,14 @@ func (t *transactor) checkOffset() {
 			t.again(t.checkOffset) // UNSTABLE_OFFSET_COMMIT, too: the markers are on their way
 			return
 		}
-		if got := max(0, r.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset); got != t.offset && !t.maybe[got] {
+		got := max(0, r.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset)
+		if _, deposed := t.w.deposed(t.coordinators[coordinated{coordinator.KeyGroup, t.id}], t.id); deposed && got < t.offset {
+			// As in Kafka, a coordinator that has not learned of its successor returns the offsets that it has.
+			t.lose(coordinator.KeyGroup, t.id)
+			t.again(t.checkOffset)
+			return
+		}
+		if got != t.offset && !t.maybe[got] {
 			t.w.failf("%s: its group has offset %d, and %d was committed last", t.id, got, t.offset)
 		}
 		t.idle = true
