@@ -5,21 +5,23 @@ import (
 	"sync/atomic"
 )
 
-// appendLock is a mutex at which event loops meet.
+// appendLock is a mutex that spins before it blocks, for contention between event loops.
 //
-// A loop is locked to its thread. Go puts it to sleep and wakes it by way of other threads, which takes longer than the write
-// that it waits for, and all its connections wait with it. Go's own spinning is over long before such a write is.
+// An event loop is locked to its OS thread. Go parks and wakes such a goroutine through other threads,
+// which takes longer than the write it waits for and delays all its connections. sync.Mutex spins far
+// too briefly to outlast a write.
 type appendLock struct {
 	sync.Mutex
 	spinning atomic.Bool
 }
 
-// appendSpins is how often a taken lock is tried: for tens of microseconds, as long as a write of 16 KiB takes. With two
-// loops that write such batches to the page cache, that gave 1.0 to 1.2 times the rate at half the p99.
+// appendSpins is how often spin retries the lock: for tens of microseconds, about the duration of a 16
+// KiB write. With two loops writing such batches to the page cache, spinning gave 1.0 to 1.2 times the
+// throughput at half the p99 latency.
 const appendSpins = 50_000
 
-// lockSoon is Lock for those who expect the holder to be another append. One of them spins for a while; more would burn
-// processors in a queue.
+// lockSoon is Lock for callers that expect the holder to be another append. Only one waiter spins at a
+// time; more would waste CPU.
 func (l *appendLock) lockSoon() {
 	if !l.TryLock() && !l.spin() {
 		l.Lock()

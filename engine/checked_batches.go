@@ -8,12 +8,12 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// checkedBatches are the bytes of one append: whole batches whose framing and checksums were found
-// good. Later steps of the append find each batch by its length alone.
+// checkedBatches holds the bytes of one append: whole batches with verified framing and checksums.
+// Later steps of the append iterate over them by length alone.
 type checkedBatches []byte
 
-// checkBatches checks the batches at the start of b. If b ends with a part of a batch, that part is
-// left out of the result, as a fetch response may end so.
+// checkBatches verifies the batches in b. It omits a trailing partial batch from the result, because a
+// fetch response may end with one.
 func checkBatches(b []byte) (checkedBatches, error) {
 	n := 0
 	for n < len(b) {

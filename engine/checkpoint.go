@@ -40,9 +40,9 @@ func checkpointLines(b []byte) ([]string, error) {
 	return lines[2:], nil
 }
 
-// checksumLine is the topic of the line, of partition -1, whose offset is the CRC-32C of the lines above it. The
-// format has no checksum, and a flipped bit makes another good number; to Kafka the line is a partition that does
-// not exist, and it writes none.
+// checksumLine is the topic name of a checkpoint's last line, which has partition -1 and the CRC-32C
+// of the preceding entries as its offset. Kafka's format has no checksum, so a flipped bit could yield
+// another valid number. Kafka treats the line as an unknown partition and does not write it.
 const checksumLine = "__kserver_checksum"
 
 // checksumOf covers the lines of a checkpoint in their order.

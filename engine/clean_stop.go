@@ -8,8 +8,9 @@ import (
 	"kserver/engine/vfs"
 )
 
-// cleanStop is what the file says that marks a clean stop (Kafka's CleanShutdownFileHandler). A controller that knows
-// the same epoch as this broker's last one can tell that the broker has lost nothing since (KIP-966).
+// cleanStop is the content of the clean shutdown file (Kafka's CleanShutdownFileHandler). If the epoch
+// matches the broker's last registration, the controller knows that the broker has lost no data
+// (KIP-966).
 type cleanStop struct {
 	Version     int   `json:"version"`
 	BrokerEpoch int64 `json:"brokerEpoch"`
@@ -18,14 +19,15 @@ type cleanStop struct {
 // maxCleanStopBytes bounds the file read.
 const maxCleanStopBytes = 1 << 10
 
-// readCleanStop reads the file of a directory. found is false after anything but a clean stop, and when nobody can tell.
+// readCleanStop reads a directory's clean shutdown file. found is false if the file is missing or
+// unreadable.
 func readCleanStop(fsys vfs.FS, dir string) (epoch int64, found bool) {
 	b, err := vfs.ReadFile(fsys, filepath.Join(dir, cleanShutdownFile), maxCleanStopBytes)
 	if err != nil && !errors.Is(err, vfs.ErrTooLarge) {
 		return -1, false
 	}
 	s := cleanStop{BrokerEpoch: -1}
-	if json.Unmarshal(b, &s) != nil || s.Version != 0 { // Kafka left it empty before it had epochs
+	if json.Unmarshal(b, &s) != nil || s.Version != 0 { // older Kafka versions leave the file empty
 		return -1, true
 	}
 	return s.BrokerEpoch, true
@@ -40,8 +42,9 @@ func writeCleanStop(fsys vfs.FS, dir string, epoch int64) error {
 	return vfs.ReplaceFileDurably(fsys, dir, filepath.Join(dir, cleanShutdownFile), b)
 }
 
-// SetBrokerEpoch notes the epoch of this broker's registration for the next start. Call it when the
-// controller knows which logs have lost records: that evidence is dropped. It does not wait for the disk.
+// SetBrokerEpoch records the epoch of this broker's registration for the next startup. Call it only
+// after the controller knows which logs have lost records, because it discards that evidence. It does
+// not wait for the disk.
 func (m *LogManager) SetBrokerEpoch(epoch int64) {
 	m.brokerEpoch.Store(epoch)
 	for _, d := range m.dirs {
@@ -49,8 +52,8 @@ func (m *LogManager) SetBrokerEpoch(epoch int64) {
 	}
 }
 
-// PreviousBrokerEpoch is that of the last registration before this start, -1 if a directory was not stopped
-// cleanly or a log was given up since.
+// PreviousBrokerEpoch returns the broker epoch of the last registration before this startup. It
+// returns -1 if a directory was not shut down cleanly or the operator has since given up a log.
 func (m *LogManager) PreviousBrokerEpoch() int64 {
 	epoch := m.partitionDirs()[0].previousEpoch
 	for _, d := range m.partitionDirs() {

@@ -9,28 +9,28 @@ import (
 	"time"
 )
 
-// logCleaner compacts the logs whose cleanup.policy says so. Kafka's LogCleaner and LogCleanerManager.
+// logCleaner compacts the logs whose cleanup.policy includes compact. It corresponds to Kafka's
+// LogCleaner and LogCleanerManager.
 //
-// Each of its threads takes the log with the largest share of bytes not compacted yet, compacts it (see
-// cleaning), and waits for Backoff when there is none. A log is compacted by one thread at a time. Nothing
-// here is ever called by an event loop, an append or a committer, and no lock of a log is held while records
-// are read or written.
+// Each thread picks the log with the highest dirty ratio and compacts it (see cleaning), or waits for
+// Backoff if no log is due. Only one thread compacts a given log at a time. Event loops, appends and
+// committers never call the cleaner, and it holds no log lock while it reads or writes records.
 //
-// What changes a log under a cleaning (truncation, deletion, cleanup.policy without compact) does not wait for
-// it: it counts Log.cleanAborts, and the cleaning gives up at its next step, at the latest when it would put
-// its result in place.
+// Truncation, deletion and removing compact from cleanup.policy do not wait for a running cleaning.
+// They increment Log.cleanAborts, and the cleaning aborts at its next step, at the latest before it
+// swaps in its result.
 //
-// States of a log: idle -> in progress (grab) -> idle (done), or uncleanable (done: a batch does not check, or
-// the disk could not read it) until the broker is started again.
+// States of a log: idle -> in progress (grab) -> idle (done), or uncleanable until the broker restarts
+// (done, after a corrupt or unreadable batch).
 type logCleaner struct {
 	m        *LogManager
 	throttle throttle
 
 	grabMu sync.Mutex // held while the next log is chosen; before a directory's checkpointMu
 
-	mu          sync.Mutex // a leaf
+	mu          sync.Mutex // leaf lock
 	cfg         CleanerConfig
-	wakers      map[int]chan struct{} // of the threads; those numbered from cfg.Threads up end
+	wakers      map[int]chan struct{} // by thread id; threads with id >= cfg.Threads exit
 	inProgress  map[*Log]bool
 	uncleanable map[*Log]error
 	held        map[*Log]bool // logs whose last cleaning kept expired tombstones or markers
@@ -52,7 +52,7 @@ type cleanerCounters struct {
 // CleanerStats counts compactions since the start.
 type CleanerStats struct {
 	Cleanings    uint64 // logs compacted
-	Aborted      uint64 // given up because the log changed under them
+	Aborted      uint64 // aborted because the log changed meanwhile
 	Failed       uint64 // ended by an error, a full disk included
 	BytesRead    uint64
 	BytesWritten uint64
@@ -60,10 +60,11 @@ type CleanerStats struct {
 	RecordsKept  uint64
 	// InvalidRecords had no key and were dropped.
 	InvalidRecords uint64
-	// InProgress and Uncleanable are logs now. An uncleanable one holds a batch that does not check; nothing of
-	// it is dropped, and it is not compacted again before the next start.
+	// InProgress and Uncleanable are current numbers of logs. An uncleanable log has a corrupt batch;
+	// its data is kept, and it is not compacted again until a restart.
 	InProgress, Uncleanable int
-	// Held are the logs whose last compaction kept expired tombstones or markers for a replica that is not in sync.
+	// Held counts the logs whose last compaction kept expired tombstones or markers for an out-of-sync
+	// replica.
 	Held int
 }
 
@@ -92,7 +93,8 @@ func (c *logCleaner) start() {
 	}
 }
 
-// configure puts other settings in force: at once for pauses, with its next log for a thread's memory.
+// configure applies new settings. It wakes waiting threads at once; buffer sizes change with a
+// thread's next log.
 func (c *logCleaner) configure(cfg CleanerConfig) {
 	c.mu.Lock()
 	cfg.Disabled = c.cfg.Disabled
@@ -110,7 +112,7 @@ func (c *logCleaner) config() CleanerConfig {
 	return c.cfg
 }
 
-// stop ends the threads, giving up what they are at.
+// stop aborts running cleanings and waits for the threads to exit.
 func (c *logCleaner) stop() {
 	c.mu.Lock()
 	if !c.stopped {
@@ -128,7 +130,7 @@ func poke(wake chan struct{}) {
 	}
 }
 
-// run is a thread.
+// run is the main loop of a cleaner thread.
 func (c *logCleaner) run(id int, wake chan struct{}) {
 	var w cleaner
 	for c.wanted(id) {
@@ -141,7 +143,7 @@ func (c *logCleaner) run(id int, wake chan struct{}) {
 	}
 }
 
-// wanted says whether thread id goes on; if not, its place is free.
+// wanted reports whether thread id should keep running. If not, it frees the id.
 func (c *logCleaner) wanted(id int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,13 +171,13 @@ func (c *logCleaner) cleanNext(w *cleaner) (found bool, err error) {
 		return false, nil
 	}
 	if err = w.clean(c, t); err != nil && t.log.cleanAborts.Load() != t.aborts && !errors.Is(err, errCleaningAborted) {
-		err = fmt.Errorf("%w: %w", errCleaningAborted, err) // it saw the log while that was cut back
+		err = fmt.Errorf("%w: %w", errCleaningAborted, err) // the error came from a concurrent truncation
 	}
 	c.done(t, err)
 	return true, err
 }
 
-// done takes a log back, and decides about the error its cleaning ended with.
+// done marks a log as no longer in progress and handles the result of its cleaning.
 func (c *logCleaner) done(t logToClean, err error) {
 	l := t.log
 	c.mu.Lock()
@@ -221,7 +223,7 @@ func (c *logCleaner) noteHeld(l *Log, records int) {
 // errCleaningAborted: the log changed, or the cleaner was stopped.
 var errCleaningAborted = errors.New("cleaning aborted")
 
-// checkDone is called between the steps of a cleaning: it says whether to go on.
+// checkDone returns an error if the cleaning must stop. It is called between the cleaning's steps.
 func (c *logCleaner) checkDone(t *logToClean) error {
 	select {
 	case <-c.stopping:
@@ -244,8 +246,8 @@ func (m *LogManager) SetCleanerConfig(cfg CleanerConfig) error {
 	return nil
 }
 
-// RunCompaction compacts all logs that are due, on the caller's goroutine, and returns the first error; logs
-// compacted by a thread at the moment are left to it.
+// RunCompaction compacts all logs that are due, on the caller's goroutine, and returns the first
+// error. It skips logs that a cleaner thread is compacting.
 //
 // Errors: ErrStorage (with ErrDiskFull when there was no space), ErrCorrupt.
 func (m *LogManager) RunCompaction() error {

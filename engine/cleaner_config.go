@@ -6,23 +6,24 @@ import (
 	"time"
 )
 
-// CleanerConfig is how logs are compacted, by Kafka's names. The zero value of a field means its default.
+// CleanerConfig configures log compaction. The zero value of a field selects its default.
 type CleanerConfig struct {
-	// Disabled: nothing is compacted but by RunCompaction (log.cleaner.enable=false).
+	// Disabled turns the cleaner threads off (log.cleaner.enable=false); RunCompaction still works.
 	Disabled bool
 	// Threads is how many logs are compacted at a time (log.cleaner.threads); default 1, range 1..64.
 	Threads int
-	// DedupeBufferBytes is the memory for the key maps of all threads (log.cleaner.dedupe.buffer.size), 24
-	// bytes a key; default 128 MiB. A map takes as much of its share as the keys at hand need, and only while
-	// a log is compacted. More distinct keys than fit take several rounds.
+	// DedupeBufferBytes is the memory for the offset maps of all threads
+	// (log.cleaner.dedupe.buffer.size), at 24 bytes per key; default 128 MiB. A thread allocates only
+	// as much of its share as it needs, and only while compacting. A log with more distinct keys than
+	// fit takes several passes.
 	DedupeBufferBytes int64
 	// LoadFactor is how full a key map may get (log.cleaner.io.buffer.load.factor); default 0.9, range 0..1.
 	LoadFactor float64
-	// IOBufferBytes is the memory for the reads and writes of all threads (log.cleaner.io.buffer.size);
-	// default 512 KiB. A larger batch gets a larger buffer while it is looked at.
+	// IOBufferBytes is the memory for the read and write buffers of all threads
+	// (log.cleaner.io.buffer.size); default 512 KiB. A buffer grows temporarily for a larger batch.
 	IOBufferBytes int
-	// MaxBytesPerSecond bounds what all threads read and write together
-	// (log.cleaner.io.max.bytes.per.second); default without bound.
+	// MaxBytesPerSecond limits the combined read and write rate of all threads
+	// (log.cleaner.io.max.bytes.per.second); default unlimited.
 	MaxBytesPerSecond float64
 	// Backoff is how long a thread that finds nothing to do waits (log.cleaner.backoff.ms); default 15 s.
 	Backoff time.Duration
@@ -59,7 +60,8 @@ func (c *CleanerConfig) Validate() error {
 
 const maxCleanerThreads = 64
 
-// leastCleanerBuffer is what a thread gets for reading and for writing at least, whatever IOBufferBytes says.
+// leastCleanerBuffer is the minimum size of a thread's read and write buffers, regardless of
+// IOBufferBytes.
 const leastCleanerBuffer = 4096
 
 // bufferBytes is one thread's share for reading, and as much for writing.

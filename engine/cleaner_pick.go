@@ -9,12 +9,12 @@ import (
 	"kserver/engine/vfs"
 )
 
-// logToClean is a log with what there is to compact in it. Kafka's LogToClean.
+// logToClean is a log and its cleanable range, like Kafka's LogToClean.
 type logToClean struct {
 	log    *Log
-	aborts int64 // Log.cleanAborts when it was looked at
-	// firstDirty is where the part that was not compacted yet begins, upTo (a segment's base) where the part
-	// that may not be compacted begins.
+	aborts int64 // Log.cleanAborts when the range was computed
+	// firstDirty is the first offset that is not compacted yet. upTo, a segment's base offset, is the
+	// first offset that must not be compacted.
 	firstDirty, upTo int64
 	clean, cleanable int64 // bytes of segments below firstDirty, and from there to upTo
 	overdue          bool  // a record has waited for max.compaction.lag.ms
@@ -59,7 +59,8 @@ func (c *logCleaner) grab() (best logToClean, found bool) {
 	return best, found
 }
 
-// candidate says whether a log may be compacted at all. It may load so many more.
+// candidate reports whether a log is eligible for compaction. loads is the remaining budget of logs to
+// load.
 func (c *logCleaner) candidate(l *Log, loads *int) bool {
 	if !l.cfg.Load().Compact || l.dir.offline() != nil {
 		return false
@@ -73,8 +74,8 @@ func (c *logCleaner) candidate(l *Log, loads *int) bool {
 // toClean finds what there is to compact at the time now (ms). Kafka's LogCleanerManager.cleanableOffsets and
 // maxCompactionDelay.
 //
-// Nothing at or behind the last stable offset, and nothing of the active segment or one that holds a record
-// younger than min.compaction.lag.ms, is compacted; what is compacted ends with a segment.
+// The range ends at a segment boundary. It excludes offsets from the last stable offset on, the active
+// segment, and segments with a record newer than min.compaction.lag.ms.
 func (l *Log) toClean(now int64) (t logToClean, err error) {
 	t = logToClean{log: l, aborts: l.cleanAborts.Load()}
 	cfg := l.cfg.Load()
@@ -150,7 +151,8 @@ func (l *Log) firstBatchTimestamp(s *LogSegment) (int64, error) {
 // cleanerCheckpointFile says up to where each log has been compacted.
 const cleanerCheckpointFile = "cleaner-offset-checkpoint"
 
-// readCleanedOffsets reads it. One without a byte is Kafka's, from before its first cleaning.
+// readCleanedOffsets reads the cleaner checkpoint. An empty file is valid: Kafka leaves one until its
+// first cleaning.
 func readCleanedOffsets(fsys vfs.FS, dir string) (map[TopicPartition]int64, error) {
 	path := filepath.Join(dir, cleanerCheckpointFile)
 	if info, err := fsys.Stat(path); err == nil && info.Size == 0 {
@@ -159,8 +161,8 @@ func readCleanedOffsets(fsys vfs.FS, dir string) (map[TopicPartition]int64, erro
 	return readOffsetCheckpoint(fsys, path)
 }
 
-// readCleanerCheckpoint reads it for the directory; a damaged one counts as empty: the logs are compacted from their
-// start. checkpointMu is held.
+// readCleanerCheckpoint loads the directory's cleaner checkpoint. A damaged file counts as empty, so
+// the logs are compacted from their start. checkpointMu is held.
 func (d *logDir) readCleanerCheckpoint() error {
 	offsets, err := readCleanedOffsets(d.m.cfg.FS, d.path)
 	if errIsFinal(err) {
@@ -174,15 +176,15 @@ func (d *logDir) readCleanerCheckpoint() error {
 	return nil
 }
 
-// cleanedTo is where the part of a log begins that was not compacted yet.
+// cleanedTo returns the log's first dirty offset according to the cleaner checkpoint.
 func (d *logDir) cleanedTo(tp TopicPartition) int64 {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	return d.cleaned[tp]
 }
 
-// setCleaned notes that a log has been compacted up to offset, unless the log changed since. A cleaning that
-// is not noted is repeated.
+// setCleaned checkpoints that a log is compacted up to offset, unless the cleaning was aborted. A
+// cleaning that is not checkpointed is repeated.
 func (d *logDir) setCleaned(t *logToClean, offset int64) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
@@ -192,7 +194,7 @@ func (d *logDir) setCleaned(t *logToClean, offset int64) error {
 	return d.writeCleaned(func(cleaned map[TopicPartition]int64) { cleaned[t.log.tp] = offset })
 }
 
-// lowerCleaned notes, durably, that logs are cleaned up to these offsets at most. checkpointMu is held.
+// lowerCleaned durably caps the logs' cleaner checkpoints at these offsets. checkpointMu is held.
 func (d *logDir) lowerCleaned(most map[TopicPartition]int64) error {
 	if !lower(maps.Clone(d.cleaned), most) {
 		return nil
@@ -200,7 +202,7 @@ func (d *logDir) lowerCleaned(most map[TopicPartition]int64) error {
 	return d.writeCleaned(func(cleaned map[TopicPartition]int64) { lower(cleaned, most) })
 }
 
-// forgetCleaned removes what the checkpoint says of a log. checkpointMu is held.
+// forgetCleaned removes a log's entry from the cleaner checkpoint. checkpointMu is held.
 func (d *logDir) forgetCleaned(tp TopicPartition) error {
 	if _, ok := d.cleaned[tp]; !ok {
 		return nil
@@ -208,7 +210,8 @@ func (d *logDir) forgetCleaned(tp TopicPartition) error {
 	return d.writeCleaned(func(cleaned map[TopicPartition]int64) { delete(cleaned, tp) })
 }
 
-// writeCleaned replaces the file, in which logs that are gone have no line. checkpointMu is held.
+// writeCleaned applies change and rewrites the cleaner checkpoint, omitting deleted logs. checkpointMu
+// is held.
 func (d *logDir) writeCleaned(change func(map[TopicPartition]int64)) error {
 	cleaned := maps.Clone(d.cleaned)
 	maps.DeleteFunc(cleaned, func(tp TopicPartition, _ int64) bool {

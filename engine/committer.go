@@ -9,33 +9,34 @@ import (
 	"kserver/pagecache"
 )
 
-// committer makes the logs of one directory durable, in rounds. A round takes every log that asked, makes what
-// they have written durable together, in their segments or by the commit journal, and advances their durable ends; what
-// is appended meanwhile waits for the next round, which begins at once. So rounds follow each other as fast as the disk
-// allows when there is load, a lone append is synced immediately, and no timer is involved.
+// committer does group commit for the logs of one directory. A round takes all queued logs, makes
+// their writes durable together, in their segments or in the commit journal, and advances their
+// durable end offsets. Appends during a round wait for the next round, which starts immediately. There
+// is no timer: under load, rounds run back to back, and a single append is synced at once.
 //
-// One goroutine, run, owns the rounds; request and leave only queue. The committer's lock is a leaf.
+// One goroutine, run, executes the rounds; request and leave only enqueue. The committer's lock is a
+// leaf lock.
 type committer struct {
 	dir    *logDir
 	syncer roundSyncer
-	device *pagecache.Commits // where reads make way for syncs; nil when there are none
+	device *pagecache.Commits // makes disk reads yield to syncs; may be nil
 
 	mu      sync.Mutex
 	queue   []*Log
-	asked   time.Time // when the first of the queue came
+	asked   time.Time // when the oldest queued log was enqueued
 	leaving []departure
 	stopped bool
 	wake    chan struct{} // capacity 1
 	done    chan struct{}
 
-	// Owned by the goroutine that takes turns; all but gaveUp are scratch.
+	// Owned by the goroutine that calls turn. All fields except gaveUp are scratch space.
 	taken   []*Log
 	commits []commit
 	targets []syncTarget
 	gaveUp  bool
 
 	rounds, logs, files, failures atomic.Uint64
-	began                         atomic.Int64        // when the round under way has, in ns of 1970; 0: none is
+	began                         atomic.Int64        // start of the current round in Unix ns; 0 if none
 	took                          histogram.Histogram // of rounds
 }
 
@@ -76,8 +77,8 @@ func (c *committer) poke() {
 	c.dir.m.background.stepLater()
 }
 
-// run is the committer's goroutine. It ends after stop, when the queue is empty, or when the directory fails,
-// after telling every log of it.
+// run is the committer's goroutine. It exits once stop was called and the queue is empty, or after the
+// directory has failed and all its logs were notified.
 func (c *committer) run() {
 	defer close(c.done)
 	defer c.syncer.close()
@@ -92,7 +93,8 @@ func (c *committer) run() {
 	}
 }
 
-// turn does what is queued. more is false when there was nothing to do, end when there never will be.
+// turn runs one round for the queued work. more is false if the queue was empty; end is true if the
+// committer has stopped or failed.
 func (c *committer) turn() (more, end bool) {
 	c.mu.Lock()
 	c.taken, c.queue = c.queue, c.taken[:0]
@@ -126,8 +128,8 @@ func (c *committer) turn() (more, end bool) {
 	return true, false
 }
 
-// round makes durable what the logs have written, and voids what the journal holds of those that leave it. The first of the
-// logs has waited since asked.
+// round makes the logs' writes durable and invalidates the journal entries of the logs in leaving.
+// asked is when the first log was enqueued.
 func (c *committer) round(logs []*Log, leaving []departure, asked time.Time) {
 	began := c.dir.m.cfg.Clock.Now()
 	c.began.Store(began.UnixNano())
@@ -175,7 +177,7 @@ func (c *committer) round(logs []*Log, leaving []departure, asked time.Time) {
 	c.began.Store(0)
 }
 
-// giveUp tells all logs of the directory that nothing more becomes durable.
+// giveUp stops the committer, fails all logs of the directory and calls Config.OnOffline.
 func (c *committer) giveUp(err error) {
 	c.mu.Lock()
 	c.stopped = true
@@ -191,7 +193,7 @@ func (c *committer) giveUp(err error) {
 	}
 }
 
-// stop runs the rounds still asked for and ends the goroutine. Calls after the first do nothing.
+// stop runs the pending rounds and waits for the goroutine to exit. Later calls do nothing.
 func (c *committer) stop() {
 	c.mu.Lock()
 	c.stopped = true

@@ -9,7 +9,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// cleaner is the memory one thread compacts with. It belongs to that thread.
+// cleaner holds the buffers of one cleaner thread, which owns it.
 type cleaner struct {
 	offsets  offsetMap
 	reader   batchReader
@@ -22,11 +22,11 @@ func (w *cleaner) release() { *w = cleaner{} }
 
 // cleaning compacts one log once. Kafka's Cleaner.
 //
-// First the keys of the part that was not compacted yet go into the key map, as many as fit: from there on the
-// map's end is the end of what this cleaning covers. Then all segments that begin below that end are written
-// anew, several small ones into one, without the records that have a newer one of the same key, the records of
-// aborted transactions, and expired tombstones and markers that all replicas have. Each new segment takes the
-// place of the old ones as soon as it is durable (see swapIn).
+// First it fills the offset map with as many keys of the dirty range as fit; the cleaning covers the
+// log up to the last mapped offset. Then it rewrites all segments that begin below that offset,
+// merging small ones. It drops records that have a newer record with the same key, records of aborted
+// transactions, and expired tombstones and markers that all replicas have. Each new segment replaces
+// the old ones as soon as it is durable (see swapIn).
 type cleaning struct {
 	*cleaner
 	logToClean
@@ -46,15 +46,15 @@ type cleaning struct {
 	bytesWritten, recordsRead, recordsKept, invalid uint64
 }
 
-// lastOfProducer tells a producer's last batch: by its last offset, or, of one known by a marker alone, by the
-// epoch.
+// lastOfProducer identifies a producer's last batch by its last offset, or by the epoch if the
+// producer is known only from a marker.
 type lastOfProducer struct {
 	offset int64 // -1 none
 	epoch  int16
 }
 
-// clean compacts a log that was grabbed. Errors: errCleaningAborted, ErrCorrupt, ErrStorage and others of the
-// disk.
+// clean compacts a log returned by grab. Errors: errCleaningAborted, ErrCorrupt, ErrStorage and other
+// I/O errors.
 func (w *cleaner) clean(c *logCleaner, t logToClean) error {
 	l := t.log
 	g := &cleaning{cleaner: w, logToClean: t, c: c, cfg: l.Config(), settings: c.config(), now: l.nowMs()}
@@ -97,7 +97,7 @@ func (g *cleaning) count() {
 	s.invalidRecords.Add(g.invalid)
 }
 
-// step is called around every read and write of n bytes: it keeps the rate and notices an abort.
+// step is called for every read or write of n bytes. It throttles I/O and checks for an abort.
 func (g *cleaning) step(n int) error {
 	if n > 0 {
 		g.c.throttle.use(n, g.c.config().MaxBytesPerSecond, g.c.stopping)
@@ -154,7 +154,7 @@ func (g *cleaning) mapSegment(s *LogSegment) (full bool, err error) {
 			continue
 		}
 		if g.txns.batchRead(b) {
-			continue // aborted: it replaces nothing
+			continue // aborted records supersede nothing
 		}
 		for r, err := range b.Records(0) {
 			if err != nil {
@@ -172,7 +172,7 @@ func (g *cleaning) mapSegment(s *LogSegment) (full bool, err error) {
 	}
 }
 
-// rewrite writes the segments anew, group after group.
+// rewrite compacts the segments, one group at a time.
 func (g *cleaning) rewrite() error {
 	if g.end == g.firstDirty {
 		return nil
@@ -196,8 +196,9 @@ func (g *cleaning) rewrite() error {
 	return nil
 }
 
-// groupSegments puts neighbours together whose batches and indexes fit into one segment, offsets included.
-// Kafka's Cleaner.groupSegmentsBySize. upTo is where the last one ends at the latest.
+// groupSegments groups consecutive segments whose batches, indexes and relative offsets fit in one
+// segment, like Kafka's Cleaner.groupSegmentsBySize. upTo is an upper bound for the last segment's
+// end.
 func groupSegments(segments []*LogSegment, upTo int64, cfg *LogConfig) (groups [][]*LogSegment, err error) {
 	var bytes, offsetBytes, timeBytes int64
 	for i, s := range segments {
@@ -311,8 +312,9 @@ func (g *cleaning) rewriteSegment(s *LogSegment, out *cleanedSegment) error {
 	}
 }
 
-// retain says what is left of a batch, nil if nothing is; aborted is the transaction a kept marker ends. Kafka's
-// LogCleanerFilter, and KIP-534 for tombstones and markers.
+// retain returns what remains of a batch after compaction, or nil. aborted is the transaction that a
+// retained abort marker ends. It follows Kafka's LogCleanerFilter, and KIP-534 for tombstones and
+// markers.
 func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted *AbortedTxn, err error) {
 	g.recordsRead += uint64(b.Count())
 	o := recordbatch.RetainOptions{DeleteHorizon: g.horizon()}
@@ -340,7 +342,8 @@ func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted 
 	return left, aborted, nil
 }
 
-// horizon is the time, in ms, from which tombstones that are compacted first now may go.
+// horizon returns the delete horizon, in ms, for tombstones that this cleaning sees for the first
+// time.
 func (g *cleaning) horizon() int64 {
 	if g.cfg.DeleteRetentionMs > math.MaxInt64-g.now {
 		return math.MaxInt64
@@ -374,7 +377,8 @@ func (g *cleaning) keep(b recordbatch.Batch, r *recordbatch.Record) bool {
 	return r.Value != nil || !b.HasDeleteHorizon() || g.now < b.BaseTimestamp() || !g.mayRemove()
 }
 
-// mayRemove reports whether an expired tombstone or marker may go. Once one has stayed, all later ones do.
+// mayRemove reports whether an expired tombstone or marker may be removed. Once one is kept, all later
+// ones are kept too.
 func (g *cleaning) mayRemove() bool {
 	if g.held == 0 && g.log.fullyReplicated() {
 		return true
@@ -383,8 +387,8 @@ func (g *cleaning) mayRemove() bool {
 	return false
 }
 
-// cleanedWriteError decides about a failed write of a cleaning: a full disk costs this cleaning, anything else the
-// directory.
+// cleanedWriteError handles a write error during compaction. A full disk fails only this cleaning; any
+// other error takes the directory offline.
 func (l *Log) cleanedWriteError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, errCleaningAborted), errors.Is(err, ErrStorage):

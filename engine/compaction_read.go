@@ -10,19 +10,19 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// batchReader reads the batches of sealed segments one after another through one buffer, and checks each. What
-// it brought into the page cache it takes out again, so that compaction does not push out what consumers read.
-// It belongs to one goroutine.
+// batchReader reads and validates the batches of sealed segments sequentially through one buffer. It
+// evicts the pages that it brought into the page cache, so that compaction does not displace data that
+// consumers read. It is not safe for concurrent use.
 type batchReader struct {
 	step  func(n int) error // called before n bytes are read
-	bytes int               // of the buffer; a larger batch gets a larger one for its time
+	bytes int               // buffer size; the buffer grows temporarily for a larger batch
 	buf   []byte
 
 	s         *LogSegment
 	f         vfs.File
 	pos, size int64 // of the next batch; end of the segment
 	at        int64 // position of the batch read last
-	expect    int64 // offset no batch may lie below
+	expect    int64 // minimum base offset of the next batch
 	chunkAt   int64
 	chunk     []byte
 	cold      bool // the chunk was not in the page cache
@@ -51,8 +51,8 @@ func (r *batchReader) close() {
 	r.s, r.f = nil, nil
 }
 
-// next returns the next batch, valid until the next call. io.EOF at the end of the segment, ErrCorrupt for what
-// does not check.
+// next returns the next batch, valid until the next call. It returns io.EOF at the end of the segment
+// and ErrCorrupt for an invalid batch.
 func (r *batchReader) next() (recordbatch.Batch, error) {
 	left := r.size - r.pos
 	if left == 0 {
@@ -91,7 +91,7 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 	return b, nil
 }
 
-// corrupt says where the batch read last lies.
+// corrupt wraps err as ErrCorrupt with the position of the last batch read.
 func (r *batchReader) corrupt(err error) error {
 	return fmt.Errorf("%w: %s.log: position %d: %w", ErrCorrupt, r.s.prefix(), r.at, err)
 }
@@ -144,5 +144,6 @@ func (r *batchReader) drop() {
 	r.cold, r.chunk = false, nil
 }
 
-// mostlyCold says whether nobody seems to read what was read since begin.
+// mostlyCold reports whether most bytes read since begin were not cached, which suggests that no
+// consumer reads them.
 func (r *batchReader) mostlyCold() bool { return r.coldBytes > r.allBytes/2 }

@@ -11,17 +11,17 @@ import (
 	"kserver/engine/vfs"
 )
 
-// swapSuffix ends the names of the files of a compacted segment that takes the place of others: from the
-// moment its log file durably has this name, recovery completes the exchange.
+// swapSuffix marks the files of a compacted segment that is replacing other segments. Once the log
+// file durably has this suffix, recovery completes the swap.
 const swapSuffix = ".swap"
 
 // cleanedFiles are the files a compacted segment may have, its log last: it is renamed last.
 var cleanedFiles = []string{".index", ".timeindex", txnIndexSuffix, ".log"}
 
-// swapIn puts a compacted segment in the place of old ones, neighbours, durably. Readers that hold a Range of
-// those read on, everybody else finds the new one. The segment must be durable under its temporary names; it
-// is discarded if the exchange is refused: errCleaningAborted if the log was truncated or deleted since aborts
-// were counted, or has lost one of the old segments; ErrStorage.
+// swapIn durably replaces the consecutive segments in old with a compacted segment, which must be
+// durable under its temporary names. Existing Ranges keep reading the old segments; new reads find the
+// new one. If the swap is refused, the segment is discarded. The error is then ErrStorage, or
+// errCleaningAborted if Log.cleanAborts no longer equals aborts or one of the old segments is gone.
 //
 // Names change in this order, each step durable before the next, so that a crash at any point leaves either
 // all of the old or all of the new (see completeSwaps):
@@ -48,14 +48,14 @@ func (l *Log) swapIn(out *cleanedSegment, old []*LogSegment, aborts int64) error
 	}
 	defer out.release()
 	s := out.LogSegment
-	s.txns.mu.Lock() // its file has no final name yet
+	s.txns.mu.Lock() // its file does not have the final name yet
 	defer s.txns.mu.Unlock()
 	l.viewMu.Lock()
 	l.segments = slices.Concat(l.segments[:at], []*LogSegment{s}, l.segments[at+len(old):])
-	l.recent.clear() // they may lie in the old ones
+	l.recent.clear() // the cached positions may refer to the old segments
 	l.viewMu.Unlock()
 	for _, o := range old {
-		o.abandon() // nobody looks for files of these names any more
+		o.abandon() // so that no reader reopens them by name
 	}
 	gone, err := l.renameSwapped(s, old)
 	if err != nil {
@@ -78,8 +78,8 @@ func (l *Log) swappable(old []*LogSegment, aborts int64) (at int, err error) {
 	return at, nil
 }
 
-// decideSwap renames the files of a compacted segment so that recovery takes it. If the disk is full that is
-// undone; any other error is final for the directory.
+// decideSwap commits the swap by renaming the .cleaned files to .swap. A full disk rolls the swap
+// back; any other error takes the directory offline.
 func (l *Log) decideSwap(out *cleanedSegment) error {
 	fsys := l.m.cfg.FS
 	var err error
@@ -110,14 +110,15 @@ func (l *Log) decideSwap(out *cleanedSegment) error {
 	return l.cleanedWriteError(err)
 }
 
-// renameSwapped makes the old names go and the new ones final. It returns the files to remove later.
+// renameSwapped renames the old segments' files to .deleted and gives the new files their final names.
+// It returns the files to remove later.
 func (l *Log) renameSwapped(s *LogSegment, old []*LogSegment) (gone []string, err error) {
 	fsys := l.m.cfg.FS
 	for _, o := range old {
 		for _, suffix := range cleanedFiles {
 			path := o.prefix() + suffix
 			err := fsys.Rename(path, path+deletedFileSuffix)
-			if isDiskFull(err) { // the longer name found no place: no delay then
+			if isDiskFull(err) { // no space for the longer name: remove the file now
 				err = fsys.Remove(path)
 			}
 			if err != nil && !isNotExist(err) {
@@ -145,12 +146,14 @@ func finishSwap(fsys vfs.FS, dir, prefix string) error {
 	return fsys.SyncDir(dir)
 }
 
-// completeSwaps finishes or undoes the exchanges a crash has interrupted. names are the files of the
-// partition's directory; changed says that they are not the same any more. The log is being loaded.
+// completeSwaps finishes or rolls back the swaps that a crash interrupted, while the log is being
+// loaded. names are files in the partition's directory; changed reports whether the directory was
+// modified.
 //
-// Renames that were not synced may have happened in any selection. A log file that still is .cleaned says that
-// nothing was decided, and its siblings go; else everything under a temporary name belongs to a decided
-// exchange. Then the segments that begin inside the range of the new one are old ones and go first.
+// Any subset of the unsynced renames may have survived. If the log file is still .cleaned, the swap
+// was not committed and the segment's temporary files are removed. Otherwise they belong to a
+// committed swap, which first deletes the old segments that begin within the new segment's offset
+// range.
 func (l *Log) completeSwaps(names []string) (changed bool, err error) {
 	fsys := l.m.cfg.FS
 	found := make(map[int64]map[string]bool) // by base offset, the temporary files
@@ -194,7 +197,7 @@ func anySwap(files map[string]bool) bool {
 	return false
 }
 
-// completeSwap finishes a decided exchange.
+// completeSwap finishes a committed swap.
 func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) error {
 	fsys := l.m.cfg.FS
 	l.m.logger.Info("completing an interrupted compaction", "topic", l.tp.Topic, "partition", l.tp.Partition, "baseOffset", base)
@@ -205,7 +208,7 @@ func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) err
 			}
 		}
 	}
-	if !files[".log"+swapSuffix] { // that was the last step
+	if !files[".log"+swapSuffix] { // the log file, which is renamed last, has its final name
 		return finishSwap(fsys, l.path, prefix)
 	}
 	end, err := endOfBatches(fsys, prefix+".log"+swapSuffix, base)
@@ -232,7 +235,7 @@ func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) err
 	return finishSwap(fsys, l.path, prefix)
 }
 
-// endOfBatches is the offset behind the last batch of a log file, base if it has none.
+// endOfBatches returns the offset after the last batch of a log file, or base if the file is empty.
 func endOfBatches(fsys vfs.FS, path string, base int64) (int64, error) {
 	f, err := fsys.Open(path)
 	if err != nil {

@@ -7,14 +7,15 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// cleanedTxns follows transactions through a cleaning, whose batches pass by in the order of their offsets.
-// Kafka's CleanedTransactionMetadata. Only decided transactions pass: nothing at or behind the last stable
-// offset is compacted.
+// cleanedTxns tracks transactions while a cleaning reads batches in offset order, like Kafka's
+// CleanedTransactionMetadata. All these transactions are complete, because compaction stops at the
+// last stable offset.
 type cleanedTxns struct {
 	aborted []AbortedTxn // not begun yet, by first offset
-	// running holds the aborted transactions that have begun, by producer; true once a batch of it was seen.
+	// running holds the aborted transactions that have begun, by producer id.
 	running map[int64]*runningAbort
-	// committed holds the producers of which batches of a committed transaction were seen.
+	// committed holds the producers that have batches of a committed transaction since their last
+	// marker.
 	committed map[int64]bool
 }
 
@@ -40,7 +41,7 @@ func (c *cleanedTxns) advance(offset int64) {
 	}
 }
 
-// batchRead takes a batch of records and says whether it belongs to an aborted transaction.
+// batchRead processes a data batch and reports whether it belongs to an aborted transaction.
 func (c *cleanedTxns) batchRead(b recordbatch.Batch) (aborted bool) {
 	c.advance(b.LastOffset())
 	if !b.IsTransactional() {
@@ -54,12 +55,13 @@ func (c *cleanedTxns) batchRead(b recordbatch.Batch) (aborted bool) {
 	return false
 }
 
-// markerRead takes a control batch. alone says that no batch of its transaction is left, so that the marker may
-// go in time; else, of an abort, txn is the transaction that still needs its entry in the index.
+// markerRead processes a control batch. alone means that no batch of its transaction remains, so the
+// marker may expire. Otherwise, for an abort marker, txn is the transaction that must stay in the
+// transaction index.
 func (c *cleanedTxns) markerRead(b recordbatch.Batch) (txn *AbortedTxn, alone bool) {
 	c.advance(b.LastOffset())
 	if b.Count() == 0 {
-		return nil, true // its marker went before
+		return nil, true // an earlier cleaning removed the marker record
 	}
 	m, ok := b.TxnMarker()
 	if !ok {

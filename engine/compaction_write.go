@@ -10,12 +10,12 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// cleanedSuffix ends the names of the files of a segment that compaction is writing; they are worth nothing
-// before they are renamed, and removed at the next start.
+// cleanedSuffix marks the files of a segment that compaction is still writing. If a crash leaves them
+// behind before the swap is committed, the next load removes them.
 const cleanedSuffix = ".cleaned"
 
-// cleanedSegment is a segment that compaction is writing, under names of its own. It is nobody else's until
-// swapIn.
+// cleanedSegment is a segment that compaction is writing under temporary names. It is private to the
+// cleaning until swapIn.
 type cleanedSegment struct {
 	*LogSegment
 	g       *cleaning
@@ -23,8 +23,8 @@ type cleanedSegment struct {
 	ix      indexer
 	pos     int64        // where the next batch goes; what lies before is in the file or in g.out
 	aborted []AbortedTxn // entries of the transaction index
-	// tail is the header of the newest batch of which nothing was kept, if nothing was kept of what follows. It
-	// is written last without records, so that the segment ends at the offset at which the old ones ended.
+	// tail is the header of the last batch read, if that batch was dropped. It is written last as an
+	// empty batch, so that the new segment ends at the same offset as the old ones.
 	tail []byte
 	// same is true as long as every batch was kept as it was.
 	same bool
@@ -106,8 +106,9 @@ func (out *cleanedSegment) flush() error {
 	return nil
 }
 
-// finish makes the segment complete and durable under its temporary names. last is the newest of those it
-// takes the place of, whose last write stays the new one's; cold says that its pages need not stay in the page cache.
+// finish completes the segment and makes it durable under its temporary names. last is the newest
+// segment that it replaces; its modification time is preserved. With cold, the new segment is evicted
+// from the page cache.
 func (out *cleanedSegment) finish(last *LogSegment, cold bool) error {
 	if len(out.tail) > 0 {
 		if err := out.add(recordbatch.Batch(out.tail).Empty()); err != nil {
@@ -169,7 +170,7 @@ func (out *cleanedSegment) discard() {
 	out.removeFiles()
 }
 
-// removeFiles removes the temporary files. What cannot be removed is at the next start.
+// removeFiles removes the temporary files. The next load removes any that remain.
 func (out *cleanedSegment) removeFiles() {
 	fsys := out.g.log.m.cfg.FS
 	for _, suffix := range cleanedFiles {

@@ -19,12 +19,12 @@ import (
 // Clock is the engine's only source of time.
 type Clock = clock.Clock
 
-// Config is what a LogManager is made from. The zero value of a field means its default.
+// Config configures a LogManager. The zero value of a field selects its default.
 type Config struct {
 	// Dirs are the log directories (log.dirs), each with its own lock, committer and checkpoints. Required.
 	Dirs []string
-	// MetadataDir is where CreateFirst puts its log (metadata.log.dir); default the first of Dirs. If it is not one
-	// of Dirs, it is opened like them and gets no other log.
+	// MetadataDir is where CreateFirst puts the metadata log (metadata.log.dir); default the first of
+	// Dirs. If it is not in Dirs, it is opened like a log directory but holds no other log.
 	MetadataDir string
 	// FS is the file system; default vfs.OS.
 	FS vfs.FS
@@ -33,8 +33,9 @@ type Config struct {
 	// Logger gets lifecycle and damage reports; default discards.
 	Logger *slog.Logger
 
-	// OnOffline is told, once for each directory that fails after the manager was opened, when all its logs have
-	// heard of it; nil means nobody is. It is called on a goroutine of the engine and must not block.
+	// OnOffline, if not nil, is called once for each directory that fails after the manager was
+	// opened, after all its logs have been marked as failed. It runs on an engine goroutine and must
+	// not block.
 	OnOffline func(dir string, err error)
 
 	// StallTimeout is how long a disk may take to write and sync one block before its directory counts as stalled
@@ -43,19 +44,20 @@ type Config struct {
 	StallTimeout time.Duration
 	// OnStalled is called several times in each StallTimeout while a directory is stalled, on any goroutine. It must not block.
 	OnStalled func()
-	// Needed reports whether nothing can replace this node. A directory that has stalled repeatedly then recovers as soon as
-	// after its first stall. It is called like OnStalled; nil is never.
+	// Needed reports whether no other node can replace this one. If so, a directory that has stalled
+	// repeatedly recovers as quickly as after its first stall. It is called like OnStalled; nil means
+	// false.
 	Needed func() bool
 
-	// ScrubInterval is the time from the end of one pass of the scrub over a directory to the begin of the next
-	// (log.scrub.interval.ms); default 7 days, negative never. ScrubBytesPerSecond bounds what it reads
+	// ScrubInterval is the pause between two scrub passes over a directory (log.scrub.interval.ms);
+	// default 7 days, negative disables scrubbing. ScrubBytesPerSecond limits the scrubber's read rate
 	// (log.scrub.io.max.bytes.per.second); default 8 MiB.
 	ScrubInterval       time.Duration
 	ScrubBytesPerSecond float64
 
-	// NodeID (node.id) and ClusterID (cluster.id) go into meta.properties; an existing file must agree.
-	// An empty ClusterID takes the one found on disk. If there is none, it is a new one; with JoinsCluster
-	// it stays empty until SetClusterID: the other nodes of the cluster know it, or make it.
+	// NodeID (node.id) and ClusterID (cluster.id) are stored in meta.properties; an existing file must
+	// match. An empty ClusterID is read from disk. If the disk has none, a new id is generated, unless
+	// JoinsCluster is set: then it stays empty until SetClusterID supplies the cluster's id.
 	NodeID       int32
 	ClusterID    string
 	JoinsCluster bool
@@ -64,47 +66,50 @@ type Config struct {
 	// (num.recovery.threads.per.data.dir); default 2, range 1..64.
 	RecoveryThreads int
 	// CheckpointInterval is how often recovery points are written
-	// (log.flush.offset.checkpoint.interval.ms); default 60 s. CheckpointBytes of appends bring it forward.
+	// (log.flush.offset.checkpoint.interval.ms); default 60 s. Appending CheckpointBytes triggers an
+	// earlier checkpoint.
 	CheckpointInterval time.Duration
 	// CheckpointBytes bounds what an unclean start re-reads per directory; default 256 MiB.
 	CheckpointBytes int64
-	// RetentionCheckInterval is how often old segments are looked for (log.retention.check.interval.ms);
-	// default 5 min.
+	// RetentionCheckInterval is how often retention runs (log.retention.check.interval.ms); default 5
+	// min.
 	RetentionCheckInterval time.Duration
 	// ProducerIDExpiration is how long an idle producer's sequence state is kept
 	// (producer.id.expiration.ms); default 24 h.
 	ProducerIDExpiration time.Duration
 	// ProducerIDExpirationCheckInterval (producer.id.expiration.check.interval.ms); default 10 min.
 	ProducerIDExpirationCheckInterval time.Duration
-	// JournalBytes bounds the commit journal of each directory (log.journal.max.bytes); default 256 MiB, negative is
-	// no journal, and so is less than 128 KiB. See commitJournal.
+	// JournalBytes limits the size of each directory's commit journal (log.journal.max.bytes); default
+	// 256 MiB. A negative value, or one below 128 KiB, disables the journal. See commitJournal.
 	JournalBytes int64
-	// MaxOpenFiles bounds the descriptors kept open for segments that nobody is using; default 4096.
-	// Segments in use, and segments with unsynced bytes, are never closed to stay below it.
+	// MaxOpenFiles limits the file descriptors kept open for idle segments; default 4096. Segments
+	// that are in use or have unsynced bytes are never closed to meet the limit.
 	MaxOpenFiles int
-	// DiskReserveBytes is how much stays free for everything but clients' appends, which are refused with
-	// ErrDiskFull below it; default the larger of 256 MiB and 2 %, at most 10 % of the file system; negative
-	// is no reserve.
+	// DiskReserveBytes is the free space reserved for writes other than client appends. With less free
+	// space, client appends fail with ErrDiskFull. The default is the larger of 256 MiB and 2 % of the
+	// file system, but at most 10 %; negative disables the reserve.
 	DiskReserveBytes int64
 
-	// Cleaner is how logs are compacted; LogManager.SetCleanerConfig changes it.
+	// Cleaner configures log compaction; LogManager.SetCleanerConfig changes it at run time.
 	Cleaner CleanerConfig
 
 	// Warm brings cold ranges into the page cache; nil means ranges are never probed and always ready.
 	Warm *pagecache.Warmer
-	// DisableUring keeps the committer on goroutines although the kernel has io_uring.
+	// DisableUring makes the committer sync with goroutines even if the kernel supports io_uring.
 	DisableUring bool
-	// Stepped starts no goroutines: whoever set it calls LogManager.Step. For tests and simulations that must run
-	// the same way twice.
+	// Stepped disables background goroutines: the caller runs their work with LogManager.Step. It is
+	// for deterministic tests and simulations.
 	Stepped bool
-	// Background, when set, makes the manager Stepped and calls Step whenever there is something to do. So a
-	// simulation decides when syncs end.
+	// Background, if set, implies Stepped and is the executor that runs Step whenever work is pending.
+	// This lets a simulation decide when syncs complete.
 	Background serial.Executor
-	// Random makes the ids of directories; default crypto/rand.Reader. Reads never fail.
+	// Random is the source of directory ids; default crypto/rand.Reader. Reads must not fail.
 	Random io.Reader
-	// journalAfter is how many rounds have to gain by a journal before there is one; default 64.
+	// journalAfter is how many commit rounds must benefit from a journal before one is created;
+	// default 64.
 	journalAfter int
-	// maxProducers is how many producers of a partition are remembered; the default is the constant of that name.
+	// maxProducers limits the producers tracked per partition; the default is the constant
+	// maxProducers.
 	maxProducers int
 	// SyncThreads is how many files the goroutine committer syncs at a time; default 4, range 1..64.
 	SyncThreads int
@@ -202,10 +207,10 @@ type LogConfig struct {
 	MinCleanableRatio  float64
 	MinCompactionLagMs int64 // min.compaction.lag.ms; default 0
 	MaxCompactionLagMs int64 // max.compaction.lag.ms; default never; it also bounds segment.ms of a compacted log
-	DeleteRetentionMs  int64 // delete.retention.ms, of tombstones and markers; default 24 h
+	DeleteRetentionMs  int64 // delete.retention.ms, for tombstones and markers; default 24 h
 
 	MaxMessageBytes int   // max.message.bytes, of a whole batch; default 1048588
-	FlushMessages   int64 // flush.messages; 1 (our default): durable before acknowledged; more: written is enough
+	FlushMessages   int64 // flush.messages; 1 (our default) syncs before the ack; above 1 the log is "relaxed" and does not
 	FlushMs         int64 // flush.ms; syncs a relaxed log at least this often; default never
 
 	LogAppendTime bool  // message.timestamp.type is LogAppendTime
@@ -229,8 +234,8 @@ func DefaultLogConfig() LogConfig {
 	}
 }
 
-// foundLogConfig is the configuration of a log on disk until somebody who knows its topic sets another one. It removes
-// no records: what the topic wants may be to keep them.
+// foundLogConfig is the configuration of a log found on disk, until the caller sets the topic's own.
+// It deletes no records, because the topic may be configured to keep them.
 func foundLogConfig() LogConfig {
 	cfg := DefaultLogConfig()
 	cfg.Delete = false

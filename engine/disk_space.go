@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// diskSpace is what a directory knows of the room on its file system: whether clients' appends may go on, how
-// many were refused, and when that was last said.
+// diskSpace tracks a directory's free space: whether client appends are allowed, how many were
+// rejected, and when that was last logged.
 //
-// Below the reserve only appends of clients are refused. Coordinators, the controller, checkpoints and deletes
-// live from the reserve, so that a full disk can be cleared without the operator.
+// Below the reserve, only client appends are rejected. Coordinators, the controller, checkpoints and
+// deletions may use the reserve, so that a full disk can be cleared without an operator.
 type diskSpace struct {
-	// checkedAt is what the directory had written when the free space was last looked at.
+	// checkedAt is logDir.written at the last free space check.
 	checkedAt atomic.Int64
 	full      atomic.Bool
 	refused   atomic.Uint64
@@ -26,16 +26,16 @@ type diskSpace struct {
 }
 
 const (
-	// spaceCheckBytes and spaceCheckInterval bound what is appended, and how long others may fill the disk,
-	// between two looks at the free space.
+	// spaceCheckBytes and spaceCheckInterval are the most appended bytes and the longest time between
+	// two free space checks. The interval catches other programs that fill the disk.
 	spaceCheckBytes    = 16 << 20
 	spaceCheckInterval = 5 * time.Second
 	// refusalLogInterval is the least time between two log lines about refused appends of one directory.
 	refusalLogInterval = 10 * time.Second
 )
 
-// checkSpace compares the free space with the reserve. Not being able to tell counts as enough: a write that
-// finds no space says so.
+// checkSpace compares the free space with the reserve. If the query fails, it assumes enough space: a
+// write will report a full disk.
 func (d *logDir) checkSpace() {
 	d.space.checkedAt.Store(d.written.Load())
 	free, total, err := d.m.cfg.FS.FreeBytes(d.path)
@@ -46,8 +46,8 @@ func (d *logDir) checkSpace() {
 	}
 }
 
-// belowReserve says whether clients' appends must be refused to leave space for everything else. While it is
-// so, every call looks again, so that appends go on with the first one after space has come back.
+// belowReserve reports whether client appends must be rejected to protect the reserve. While they are,
+// every call checks again, so that appends resume as soon as there is space.
 func (d *logDir) belowReserve() bool {
 	if d.space.full.Load() {
 		d.checkSpace()
@@ -55,8 +55,9 @@ func (d *logDir) belowReserve() bool {
 	return d.space.full.Load()
 }
 
-// refuse counts an append that finds no room and makes the error for it; cause is nil when the reserve is what
-// refuses it. Of many refusals one in refusalLogInterval is logged, with the number of the others.
+// refuse counts an append rejected for lack of space and returns its error. cause is nil if the
+// reserve is the reason. It logs at most once per refusalLogInterval, with the number of rejections
+// since the last message.
 func (d *logDir) refuse(tp TopicPartition, cause error) error {
 	d.space.refused.Add(1)
 	d.space.mu.Lock()

@@ -1,30 +1,35 @@
-// Package engine stores partitions: a Log is a sequence of record batches in segment files of Kafka's format,
-// with its indexes, producer state, leader epochs, recovery, retention and checkpoints; a LogManager owns the
-// logs of the log directories and makes what is appended durable.
+// Package engine stores partitions on disk. A Log is a sequence of record batches in segment files of
+// Kafka's format, with indexes, producer state and leader epochs. A LogManager owns the logs of all
+// log directories. It makes appends durable and runs recovery, retention, compaction, scrubbing and
+// checkpoints.
 //
-// It knows record batches (protocol/recordbatch), files (engine/vfs) and page cache hints (pagecache). It does
-// not know requests, connections, topics' metadata, replicas or groups; who may append or read, and what the
-// high watermark is, others decide.
+// The package depends on record batches (protocol/recordbatch), files (engine/vfs) and page cache
+// hints (pagecache). It knows nothing about requests, connections, topic metadata, replication or
+// groups. Callers authorize appends and reads, and set the high watermark.
 //
 //	append:  bytes -> ValidateProduce -> [append lock] producer rules, offsets, one write, indexes
 //	                                  -> committer round -> DurableListener
 //	read:    offset -> memory of the newest batches, or offset index and batch headers -> Range (file, position, size)
 //
-// A Range pins its segment: roll, retention and delete never take the bytes away from under it. No record byte
-// is read on the way to one.
+// A Range pins its segment, so its bytes stay readable after a roll, retention or deletion. Finding a
+// Range reads no record data.
 //
 // # Durability
 //
-// With flush.messages=1, the default, DurableEndOffset and the DurableListener speak only of bytes that were
-// synced. Each directory has one committer that works in rounds: all logs that were written to since the last
-// round began are synced together, then all their durable ends move. A failed write or sync is final for the
-// directory: everything in it fails with ErrStorage until the broker is started again. A full disk fails the
-// one append and nothing else. A file that cannot be read stops its own log at most.
+// With flush.messages=1, the default, DurableEndOffset and the DurableListener report only synced
+// bytes. Each directory has one committer, which does group commit in rounds: it syncs all logs
+// written since the previous round began, then advances their durable end offsets. A round that covers
+// many logs may sync one commit journal instead of each segment (see commitJournal).
+//
+// A failed write or sync takes the directory offline: all its logs fail with ErrStorage until the
+// broker restarts. A full disk fails only the affected append. An unreadable file affects only its own
+// log.
 //
 // # Concurrency
 //
-// Everything exported is safe for concurrent use. There is one goroutine per directory (its committer) and one
-// per manager (its janitor: checkpoints, retention, delayed removal), the threads that compact
-// (log.cleaner.threads), some that recover logs after a crash and then end
-// (num.recovery.threads.per.data.dir), none per log. DESIGN.md has the lock order, FORMAT.md every file on disk.
+// Everything exported is safe for concurrent use. Each directory has a committer goroutine and a
+// journal keeper goroutine. Each manager has a janitor (checkpoints, retention, delayed file removal),
+// a scrubber and the cleaner threads (log.cleaner.threads). After a crash, temporary goroutines
+// recover the logs (num.recovery.threads.per.data.dir). There is no goroutine per log. DESIGN.md gives
+// the lock order, and FORMAT.md describes every file on disk.
 package engine

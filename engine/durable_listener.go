@@ -1,24 +1,24 @@
 package engine
 
-// DurableListener hears about the durable end of one log. See Log.SetDurableListener.
+// DurableListener is notified about the durable end offset of one log. See Log.SetDurableListener.
 type DurableListener interface {
-	// Durable: the log's durable end has moved, look again at DurableEndOffset. The signal has no
-	// value of its own, because a truncation may have overtaken it.
+	// Durable signals that the durable end offset has advanced; read it with DurableEndOffset. The
+	// offset is not passed, because a truncation may already have lowered it.
 	Durable()
 	// Failed: nothing more becomes durable, because the log's directory is offline (ErrStorage), or the log
 	// was deleted or closed (ErrLogClosed).
 	Failed(err error)
 }
 
-// LogStartListener is a DurableListener that hears of the log start as well.
+// LogStartListener is a DurableListener that is also notified about the log start offset.
 type LogStartListener interface {
 	DurableListener
-	// LogStartMoved: the log start offset is start now. It may be called with the log's appends held up, so what holds
-	// for Durable holds for it.
+	// LogStartMoved reports the new log start offset. It may be called with the log's append lock
+	// held, so it has the same restrictions as Durable.
 	LogStartMoved(start int64)
 }
 
-// logStartMoved tells the listener. viewMu must not be held.
+// logStartMoved notifies the listener. viewMu must not be held.
 func (l *Log) logStartMoved(start int64) {
 	l.viewMu.Lock()
 	listener, ok := l.listener.(LogStartListener)

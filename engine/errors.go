@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Errors of this package. Test for them with errors.Is; the error at hand usually wraps one of these with
-// the partition, the offset or the path.
+// Errors of this package. Test for them with errors.Is: they are usually wrapped with the partition,
+// offset or path.
 var (
 	// ErrOffsetOutOfRange: the offset is below the log start or above the log end. Kafka code 1.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
@@ -17,26 +17,28 @@ var (
 	// ErrInvalidProducerEpoch: the producer's epoch is older than the one known here. Kafka code 47.
 	ErrInvalidProducerEpoch = errors.New("producer epoch is fenced")
 
-	// ErrInvalidTxnState: a batch outside a transaction from a producer that has one open. Kafka code 48.
+	// ErrInvalidTxnState: a producer with an open transaction sent a non-transactional batch. Kafka
+	// code 48.
 	ErrInvalidTxnState = errors.New("invalid transaction state")
 
-	// ErrTxnNotVerified: the batch would begin a transaction, and its coordinator has not been asked about the
-	// partition, or a marker came since (see TxnGuard).
+	// ErrTxnNotVerified: the batch would begin a transaction, but the partition was not verified with
+	// the transaction coordinator, or a marker was written after the verification (see TxnGuard).
 	ErrTxnNotVerified = errors.New("the partition is not known to belong to the transaction")
 
-	// ErrTransactionCoordinatorFenced: a marker from a coordinator older than the one known. Kafka code 52.
+	// ErrTransactionCoordinatorFenced: the marker has an outdated coordinator epoch. Kafka code 52.
 	ErrTransactionCoordinatorFenced = errors.New("transaction coordinator is fenced")
 
-	// ErrStorage: the log directory is offline, or the write was refused by a full disk. Kafka code 56,
-	// which clients retry. What the failed request wrote is not in the log when the disk was full
-	// (errors.Is(err, ErrDiskFull)), and unknown otherwise.
+	// ErrStorage: the log directory is offline or the disk is full. Kafka code 56, which clients
+	// retry. If the disk was full (errors.Is(err, ErrDiskFull)), the failed append is not in the log;
+	// otherwise its outcome is unknown.
 	ErrStorage = errors.New("storage error")
 
 	// ErrDiskFull: no space was left for an append; always together with ErrStorage. The directory stays
 	// online and appends work again as soon as there is space.
 	ErrDiskFull = errors.New("no space left for the append")
 
-	// ErrLogClosed: the log was deleted, or the manager closed. Kafka code 3 or 6, as the caller knows.
+	// ErrLogClosed: the log was deleted or the manager was closed. The caller maps it to Kafka code 3
+	// or 6.
 	ErrLogClosed = errors.New("log is closed")
 
 	// ErrLocked: another process uses the log directory.
@@ -45,11 +47,12 @@ var (
 	// ErrTopicIDMismatch: Create found the partition's directory owned by another topic id.
 	ErrTopicIDMismatch = errors.New("partition directory belongs to another topic id")
 
-	// ErrCorrupt: bytes below the durable end do not check; the message says where. Kafka code 2.
+	// ErrCorrupt: data below the durable end offset is invalid; the message gives the location. Kafka
+	// code 2.
 	ErrCorrupt = errors.New("corrupt log")
 
-	// ErrFencedEpoch: the append belongs to another leader epoch than the current one, or to a leader
-	// where this broker follows. Nothing was appended. Kafka code 6.
+	// ErrFencedEpoch: the append is not for the current leader epoch, or it is a leader append while
+	// this broker is a follower. Nothing was appended. Kafka code 6.
 	ErrFencedEpoch = errors.New("leader epoch is fenced")
 
 	// ErrUnexpectedOffset: AppendAsFollower got batches that do not continue the log.
@@ -63,7 +66,7 @@ var (
 	ErrWouldBlock = errors.New("read would wait for the disk")
 )
 
-// storageError marks err as final for the directory at path.
+// storageError wraps err as the ErrStorage of the log directory at path.
 func storageError(path string, err error) error {
 	return fmt.Errorf("%w: log directory %s: %w", ErrStorage, path, err)
 }

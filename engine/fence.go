@@ -5,12 +5,12 @@ import (
 	"sync/atomic"
 )
 
-// fence says who may append to a replicated log: this broker as the leader, or the fetcher that
-// copies from another leader, and only in the current leader epoch. An append that was prepared
-// before the leadership changed comes too late and is refused, so no race outside the log can put a
-// record into it that the partition's leader does not know.
+// fence restricts appends to a replicated log to one role (leader or follower) in the current leader
+// epoch. An append prepared before a leadership change is rejected, so no race in the caller can add a
+// record that the partition's leader does not have.
 //
-// It is the epoch plus 1, negative for a follower; 0 is unfenced. (There may be many thousand logs.)
+// The value is the epoch plus 1, negated for a follower; 0 is unfenced. One word keeps thousands of
+// logs small.
 type fence struct{ value atomic.Int32 }
 
 type fenceRole int8
@@ -33,20 +33,20 @@ func (f *fence) get() (role fenceRole, epoch int32) {
 	return unfenced, -1
 }
 
-// Lead has the log take appends of the leader of that epoch only. An append that is under way has
-// ended when Lead returns. It does not load the log.
+// Lead makes the log accept only leader appends in the given epoch. Any append in progress has
+// finished when Lead returns. It does not load the log.
 func (l *Log) Lead(epoch int32) { l.setFence(epoch + 1) }
 
-// Follow has the log take only what a follower copies from the leader of that epoch. An append that
-// is under way has ended when Follow returns. It does not load the log.
+// Follow makes the log accept only follower appends from the leader of the given epoch. Any append in
+// progress has finished when Follow returns. It does not load the log.
 func (l *Log) Follow(epoch int32) { l.setFence(-epoch - 1) }
 
 func (l *Log) setFence(value int32) {
 	l.fence.value.Store(value)
-	if !l.loaded.Load() { // nothing is being appended, and a load would hold the lock for long
+	if !l.loaded.Load() { // no append is running, and a load could hold the lock for a long time
 		return
 	}
-	l.appendMu.Lock() // whoever has it may have looked at the fence before
+	l.appendMu.Lock() // wait for an append that may have seen the old fence
 	defer l.appendMu.Unlock()
 }
 

@@ -18,9 +18,9 @@ const (
 	timeEntryBytes   = 12
 )
 
-// indexBlockEntries is how many entries are read and cached at a time: those of 2 MiB of the log, so that they tell where
-// a fetch of 1 MiB ends. indexTailEntries is how many are kept unwritten at most, since every log that is written to has
-// some.
+// indexBlockEntries is how many entries are read and cached at a time. They cover 2 MiB of log, enough
+// to find the end of a 1 MiB fetch. indexTailEntries is how many entries are buffered before a write;
+// it is small because every active log has such a buffer.
 const (
 	indexBlockEntries = 512
 	indexTailEntries  = 64
@@ -32,20 +32,21 @@ type offsetEntry struct {
 	position  int32
 }
 
-// timeEntry says that no record up to and including relOffset is younger than timestamp. Kafka's TimeIndex.
+// timeEntry means that no record up to and including relOffset is newer than timestamp. Kafka's
+// TimeIndex.
 type timeEntry struct {
 	timestamp int64 // ms
 	relOffset int32
 }
 
-// entryCodec is how one kind of entry lies in its file, and its order.
+// entryCodec defines the encoding and the order of one kind of index entry.
 type entryCodec[E any] struct {
 	file   segmentFile
 	suffix string
 	size   int
 	append func(dst []byte, e E) []byte
 	get    func(src []byte) E
-	// follows reports whether next may stand behind prev.
+	// follows reports whether next may come after prev.
 	follows func(prev, next E) bool
 }
 
@@ -83,21 +84,22 @@ type indexOwner interface {
 	file(which segmentFile, create bool) (vfs.File, error)
 }
 
-// indexFile is a sorted file of fixed-size entries: a part on disk, which never changes but by truncation,
-// and a tail in memory that is written once it is long enough. One goroutine appends (the holder of the log's
-// append lock); lookups may run beside it. Every method that may touch the file needs its segment pinned.
+// indexFile is a sorted file of fixed-size entries. The part on disk changes only by truncation; new
+// entries are buffered in memory and written in groups. Only the holder of the log's append lock
+// appends, and lookups may run concurrently. Methods that may access the file require the segment to
+// be pinned.
 type indexFile[E any] struct {
 	codec *entryCodec[E]
 	owner indexOwner
 
 	mu        sync.Mutex
 	persisted int         // entries in the file
-	tail      []byte      // entries behind those, as they will be in the file
+	tail      []byte      // the following entries, encoded but not written yet
 	last      E           // newest entry, if count > 0
-	block     *indexBlock // what a lookup has read, or nil
+	block     *indexBlock // the block cached by the last lookup, or nil
 }
 
-// indexBlock is a copy of an index file from the first-th entry on, at least one. It is not changed.
+// indexBlock is an immutable copy of one or more index entries, starting at entry number first.
 type indexBlock struct {
 	first   int
 	entries []byte
@@ -152,7 +154,8 @@ func (x *indexFile[E]) append(e E) error {
 	return nil
 }
 
-// flush writes the tail to the file, which exists afterwards even if it has no entry, and keeps no memory for another.
+// flush writes the buffered entries and frees the buffer. It creates the file even if there are no
+// entries.
 func (x *indexFile[E]) flush() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -241,7 +244,7 @@ func (x *indexFile[E]) reset(n int) {
 	x.persisted, x.tail, x.last, x.block = n, nil, zero, nil
 }
 
-// clear forgets all entries; the file is somebody else's business.
+// clear drops all entries from memory; it does not change the file.
 func (x *indexFile[E]) clear() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -295,7 +298,7 @@ func (x *indexFile[E]) readEntries(f vfs.File, first, n int, noWait bool) ([]E, 
 	return entries, nil
 }
 
-// read is readEntries without looking into them.
+// read is readEntries without decoding.
 func (x *indexFile[E]) read(f vfs.File, first, n int, noWait bool) ([]byte, error) {
 	b := make([]byte, n*x.codec.size)
 	if err := readFull(f, b, int64(first)*int64(x.codec.size), noWait); err != nil {
@@ -336,14 +339,14 @@ func (x *indexFile[E]) find(before func(E) bool, noWait bool) (e E, found bool, 
 	return e, found, err
 }
 
-// trim keeps no more memory than the entries take that are not in the file.
+// trim drops the cached block and shrinks the buffer to the unwritten entries.
 func (x *indexFile[E]) trim() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.tail, x.block = append([]byte(nil), x.tail...), nil
 }
 
-// forget drops what lookups have left behind, unless somebody is at it. Its segment's mu may be held.
+// forget drops the cached block, unless the index is locked. The segment's mu may be held.
 func (x *indexFile[E]) forget() {
 	if x.mu.TryLock() {
 		x.block = nil
@@ -386,10 +389,10 @@ func (x *indexFile[E]) searchFile(f vfs.File, n int, before func(E) bool, noWait
 		return 0, zero, false, err
 	}
 	i := sort.Search(x.in(entries), func(i int) bool { return !before(x.entry(entries, i)) }) - 1
-	if i < 0 { // the file changed under us, or is not sorted
+	if i < 0 { // the file changed concurrently, or is not sorted
 		return 0, zero, false, errBadIndex
 	}
-	if x.mu.TryLock() { // keep the block for the next reader of this stretch; never needed
+	if x.mu.TryLock() { // cache the block for the next lookup; best effort
 		if x.persisted >= first+x.in(entries) {
 			x.block = &indexBlock{first, entries}
 		}
@@ -404,7 +407,7 @@ func readFull(f vfs.File, p []byte, off int64, noWait bool) error {
 	if fd := f.Fd(); noWait && fd >= 0 {
 		n, ok, err := pagecache.ReadNoWait(fd, p, off)
 		switch {
-		case errors.Is(err, pagecache.ErrUnsupported): // this file system cannot say: read and maybe wait
+		case errors.Is(err, pagecache.ErrUnsupported): // no non-blocking reads on this file system: block
 		case err != nil:
 			return err
 		case !ok:

@@ -9,50 +9,52 @@ import (
 	"kserver/engine/vfs"
 )
 
-// InspectOptions say how closely InspectDir looks.
+// InspectOptions select what InspectDir checks.
 type InspectOptions struct {
-	// Verify reads every batch, compares its checksum, and compares every index entry with the batch it names.
-	// Without it only what a start would read is read: the indexes, and the batches behind the recovery point.
+	// Verify checks every batch's checksum and compares every index entry with its batch. Otherwise
+	// only the data that startup would read is checked: the indexes and the batches after the recovery
+	// point.
 	Verify bool
-	// Wants selects the partitions to look at; nil wants all.
+	// Wants selects the partitions to inspect; nil selects all.
 	Wants func(TopicPartition) bool
-	// Threads reading partitions at the same time; 0 is 1.
+	// Threads is how many partitions are read concurrently; 0 means 1.
 	Threads int
 }
 
-// Severity says what becomes of a Problem.
+// Severity classifies a Problem by its consequence.
 type Severity string
 
 const (
-	// Repairable: the next start or the first use puts it right and nothing acknowledged is missing.
+	// Repairable means that the next startup or first use fixes the problem and no acknowledged record
+	// is lost.
 	Repairable Severity = "repairable"
 	// Damage: acknowledged records cannot be read, or the directory cannot be opened.
 	Damage Severity = "damage"
 )
 
-// Problem is something found in a file that should not be so.
+// Problem is an inconsistency found in a file.
 type Problem struct {
-	File     string   `json:"file"`     // its name, below the directory or partition it was found in
+	File     string   `json:"file"`     // relative to the log or partition directory
 	Position int64    `json:"position"` // in bytes, -1 for the file as a whole
 	Severity Severity `json:"severity"`
 	Text     string   `json:"text"`
 }
 
-// DirInspection describes a log directory as it lies on disk.
+// DirInspection describes the on-disk state of a log directory.
 type DirInspection struct {
 	Path        string `json:"path"`
 	NodeID      int32  `json:"node_id"` // -1 if meta.properties does not say
 	ClusterID   string `json:"cluster_id"`
 	DirectoryID string `json:"directory_id"`
-	// Clean: the last stop was, and the next start recovers nothing.
+	// Clean means that the last shutdown was clean, so the next startup needs no recovery.
 	Clean      bool                  `json:"clean"`
 	Problems   []Problem             `json:"problems"`
 	Partitions []PartitionInspection `json:"partitions"`
-	// Journal is what a crash has left of the commit journal: the next start writes it to the segments before anything
-	// else, so until then they may lack records. nil if there is none.
+	// Journal describes the commit journal left by a crash, or is nil. The next startup replays it
+	// first; until then the segments may lack records.
 	Journal *JournalInspection `json:"journal,omitempty"`
-	// Missing are directories of partitions that are gone, although records in them were durable:
-	// unless another log directory has them, these partitions are offline until they are back.
+	// Missing lists the partitions that had durable records but whose directories are gone. Unless
+	// another log directory has them, they are offline until the directories are restored.
 	Missing []string `json:"missing"`
 	// SetAside are directories of deleted and stray partitions and unfinished moves.
 	SetAside []string `json:"set_aside"`
@@ -80,8 +82,8 @@ func damaged(problems []Problem) bool {
 	return false
 }
 
-// InspectDir describes the log directory at path, which may be Kafka's. It opens files for reading only and takes
-// no lock: while a broker uses the directory, what it is writing may look torn.
+// InspectDir describes the log directory at path, which may also be one written by Kafka. It opens
+// files read-only and takes no lock, so the writes of a running broker may look torn.
 //
 // An error means that the directory cannot be read at all; whatever is wrong inside is a Problem.
 func InspectDir(fsys vfs.FS, path string, o InspectOptions) (*DirInspection, error) {

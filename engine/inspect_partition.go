@@ -7,14 +7,14 @@ import (
 	"kserver/engine/vfs"
 )
 
-// PartitionInspection describes one partition as it lies on disk.
+// PartitionInspection describes the on-disk state of one partition.
 type PartitionInspection struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	TopicID   string `json:"topic_id"` // empty if partition.metadata does not say
 
 	LogStartOffset int64 `json:"log_start_offset"`
-	LogEndOffset   int64 `json:"log_end_offset"` // behind the last good batch
+	LogEndOffset   int64 `json:"log_end_offset"` // offset after the last valid batch
 	// RecoveryPoint and HighWatermark are those of the checkpoint files.
 	RecoveryPoint int64 `json:"recovery_point"`
 	HighWatermark int64 `json:"high_watermark"`
@@ -38,7 +38,7 @@ type LeaderEpochStart struct {
 
 // SnapshotInspection describes a producer snapshot.
 type SnapshotInspection struct {
-	Offset           int64 `json:"offset"` // it tells everything below
+	Offset           int64 `json:"offset"` // the snapshot covers all lower offsets
 	Producers        int   `json:"producers"`
 	OpenTransactions int   `json:"open_transactions"`
 }
@@ -49,7 +49,8 @@ type RecoveryPlan struct {
 	FromSegment  int64 `json:"from_segment"`
 	FromPosition int64 `json:"from_position"`
 	ScanBytes    int64 `json:"scan_bytes"`
-	// CutBytes of the end are no whole batch and are cut off; DropSegments lie behind that.
+	// CutBytes is the size of the torn tail to truncate. DropSegments counts the later segments to
+	// delete.
 	CutBytes     int64 `json:"cut_bytes"`
 	DropSegments int   `json:"drop_segments"`
 }
@@ -143,7 +144,7 @@ func (in inspector) segments(bases []int64) {
 	p.LogEndOffset = end
 }
 
-// txnSums reads the checksums of transaction indexes that are about the segments as they are.
+// txnSums reads the transaction index checksums that still apply to the current segments.
 func (in inspector) txnSums() map[int64]txnSum {
 	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, txnSumsFile), maxCheckpointBytes)
 	if isNotExist(err) {

@@ -10,11 +10,12 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// SegmentInspection describes a segment as it lies on disk.
+// SegmentInspection describes the on-disk state of a segment.
 type SegmentInspection struct {
 	BaseOffset int64 `json:"base_offset"`
 	Size       int64 `json:"size"` // bytes of the .log file
-	// Batches, Records and LastOffset are of the batches that were read: all of them when verifying; -1 if none was.
+	// Batches, Records and LastOffset cover the batches that were read, which with Verify is all of
+	// them. LastOffset is -1 if none was read.
 	Batches      int   `json:"batches"`
 	Records      int64 `json:"records"`
 	LastOffset   int64 `json:"last_offset"`
@@ -25,7 +26,7 @@ type SegmentInspection struct {
 	// AbortedTransactions counts the entries of the transaction index.
 	AbortedTransactions int `json:"aborted_transactions"`
 
-	endOffset int64 // behind the last good batch read, or as far as the next segment says
+	endOffset int64 // after the last valid batch read, or else the next segment's base offset
 }
 
 // segmentInspector looks at one segment.
@@ -34,8 +35,8 @@ type segmentInspector struct {
 	active    bool // the last one
 	recovered bool // an unclean start checks it
 	minOffset int64
-	nextBase  int64  // base offset of the segment behind; 0 if active
-	txnSum    txnSum // what the transaction index begins with
+	nextBase  int64  // base offset of the next segment; 0 if active
+	txnSum    txnSum // checksum of a prefix of the transaction index
 }
 
 // inspect returns what it found; torn is set when the segment's end is no whole batch.
@@ -94,8 +95,8 @@ func (in segmentInspector) abortedTransactions(name string, base, size int64) in
 	return len(txns)
 }
 
-// scanStart is the position to read batches from, the one a start would begin at; ok is false when it would not
-// read the segment.
+// scanStart returns the position at which startup would begin to read batches. ok is false if it would
+// not read the segment.
 func (in segmentInspector) scanStart(f vfs.File, base, size int64, offsets []offsetEntry) (from int64, ok bool) {
 	limit := len(offsets)
 	switch {
@@ -129,7 +130,7 @@ func (in segmentInspector) scanStart(f vfs.File, base, size int64, offsets []off
 	return from, true
 }
 
-// walk reads the batches from the position of c on. It reports whether it met bytes that are no good batch.
+// walk reads the batches from position c.from and reports whether it found an invalid batch.
 func (in segmentInspector) walk(f vfs.File, s *SegmentInspection, c *batchCheck) (torn bool) {
 	var w headerWalk
 	w.open(f, s.Size, false)
@@ -160,7 +161,7 @@ func (in segmentInspector) walk(f vfs.File, s *SegmentInspection, c *batchCheck)
 		if at.base < next {
 			return bad(pos, errors.New("offsets go back"))
 		}
-		count := h.Count() // before the next read takes the header's place
+		count := h.Count() // read now: the next read overwrites the header
 		if in.verify || in.recovered {
 			if int64(cap(buf)) < at.size {
 				buf = make([]byte, at.size)
@@ -184,14 +185,15 @@ func (in segmentInspector) walk(f vfs.File, s *SegmentInspection, c *batchCheck)
 	}
 }
 
-// readIndex reads an index file and checks its order. Entries behind a damaged one are not returned.
+// readIndex reads an index file and checks its order. It returns the entries before the first damaged
+// one.
 func readIndex[E any](in segmentInspector, codec *entryCodec[E], name string, logSize int64) []E {
 	file := name + codec.suffix
 	// An index has at most one entry for each batch.
 	limit := (logSize/recordbatch.HeaderSize + 2) * int64(codec.size)
 	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, file), max(limit, 16<<20))
 	if isNotExist(err) && (logSize == 0 || in.recovered) {
-		return nil // entries are written in blocks; a recovery makes what is missing
+		return nil // entries are written in blocks; recovery adds the missing ones
 	}
 	if err != nil {
 		in.problem(file, -1, Repairable, "%v: made anew from the log", err)
@@ -203,7 +205,7 @@ func readIndex[E any](in segmentInspector, codec *entryCodec[E], name string, lo
 	entries := make([]E, 0, len(b)/codec.size)
 	for i := 0; i+codec.size <= len(b); i += codec.size {
 		if allZero(b[i:i+codec.size]) && allZero(b[i:]) {
-			return entries // room that Kafka sets aside in the indexes of the active segment
+			return entries // space that Kafka preallocates in the active segment's indexes
 		}
 		e := codec.get(b[i:])
 		if n := len(entries); n > 0 && !codec.follows(entries[n-1], e) {
@@ -215,7 +217,7 @@ func readIndex[E any](in segmentInspector, codec *entryCodec[E], name string, lo
 	return entries
 }
 
-// batchCheck compares index entries with batches as these pass by.
+// batchCheck compares index entries with the batches during a scan.
 type batchCheck struct {
 	name         string
 	base         int64
@@ -243,7 +245,7 @@ func (c *batchCheck) batch(in inspector, at batchAt) {
 	}
 }
 
-// finish is called behind the last batch: no entry may be left.
+// finish is called after the last batch and reports any remaining entries.
 func (c *batchCheck) finish(in inspector) {
 	if len(c.offsets) > 0 {
 		c.badOffset(in)

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// janitor runs what the engine does now and then (checkpoints, retention, delayed removal of files), one task
-// at a time on one goroutine, with one timer. Its lock is a leaf.
+// janitor runs the engine's periodic and delayed tasks (checkpoints, retention, file removal), one at
+// a time on one goroutine with one timer. Its lock is a leaf lock.
 type janitor struct {
 	clock Clock
 	due   func() // called when a task may be due
 
 	mu      sync.Mutex
 	tasks   taskHeap
-	sorted  uint64 // numbers tasks, to keep those of one moment in order
+	sorted  uint64 // sequence number, to order tasks with the same due time
 	cancel  func() // of the timer
 	stopped bool
 	wake    chan struct{} // capacity 1
@@ -51,7 +51,8 @@ func newJanitor(clock Clock, due func()) *janitor {
 	return &janitor{clock: clock, due: due, wake: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
-// after runs f once, d from now. After stop it does nothing: what is due after a restart is found then.
+// after runs f once after delay d. It does nothing after stop: the next startup finds any work left
+// over.
 func (j *janitor) after(d time.Duration, f func()) {
 	now := j.clock.Now()
 	at := now.Add(d)
@@ -70,7 +71,7 @@ func (j *janitor) after(d time.Duration, f func()) {
 	}
 }
 
-// every runs f again and again, d after the end of the run before.
+// every runs f repeatedly, waiting d before each run.
 func (j *janitor) every(d time.Duration, f func()) {
 	j.after(d, func() {
 		f()
@@ -125,7 +126,7 @@ func (j *janitor) setTimer(d time.Duration) {
 	j.cancel = j.clock.AfterFunc(d, j.poke)
 }
 
-// stop ends the goroutine after the task it is in.
+// stop waits for the current task to finish and the goroutine to exit.
 func (j *janitor) stop() {
 	j.mu.Lock()
 	j.stopped = true

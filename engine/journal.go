@@ -11,16 +11,16 @@ import (
 	"kserver/engine/vfs"
 )
 
-// commitJournal is a log directory's write-ahead file for rounds with many dirty files or little to write: a round
-// appends the new bytes of all files as one frame and syncs that, instead of each segment. The segments are synced
-// later, many rounds at once, by the keeper; after a crash what the journal holds is written to them again (see
-// replayJournal). So a partition's record is acknowledged after one sync whatever the number of partitions, and new
-// partitions and segments need no sync of their names before it.
+// commitJournal is a log directory's write-ahead log, used for commit rounds with many dirty files or
+// few bytes. Such a round appends the new bytes of all files as one frame and syncs only the journal.
+// The keeper syncs the segments later, for many rounds at once, and after a crash the journal is
+// replayed into them (see replayJournal). So an acknowledgement needs one sync regardless of the
+// number of partitions, and new partitions and segments need no directory sync first.
 //
-// The bytes of the journal are preallocated in files of equal size, which are used in turn, so that a sync writes data
-// and no metadata of the file system. A file is used again when every frame in it lies below the tail that a durable
-// frame tells. A start makes new files when it has something to gain from them (Config.journalAfter), and a clean stop
-// removes them, so that a plain Kafka directory stays behind.
+// The journal is a ring of preallocated files of equal size, so that a sync writes only data and no
+// file system metadata. A file is reused once all its frames are below the tail recorded in a durable
+// frame. The files are created only after enough rounds would have benefited (Config.journalAfter). A
+// clean shutdown removes them, which leaves a plain Kafka log directory.
 //
 // The committer appends; the keeper makes files, syncs segments and moves the tail. mu guards what both use.
 type commitJournal struct {
@@ -28,11 +28,11 @@ type commitJournal struct {
 	id        [16]byte
 	fileBytes int64
 
-	// ready: there are files, rounds may be appended. Only the committer makes it false.
+	// ready is set while the files exist and frames may be appended. Only the committer clears it.
 	ready atomic.Bool
 
 	// Owned by the committer.
-	worth   int    // rounds so far that would have gained by a journal
+	worth   int    // rounds so far that would have benefited from a journal
 	current int    // the file that is written
 	buffer  []byte // of whole blocks: the frame that is written
 	table   []journalEntry
@@ -41,17 +41,17 @@ type commitJournal struct {
 
 	mu          sync.Mutex // a leaf
 	files       []*journalFile
-	wanted      int    // files to be made
+	wanted      int    // target number of files
 	seq         uint64 // of the newest durable frame
 	tail        uint64 // the oldest frame that is needed
-	durableTail uint64 // the tail told by a durable frame
+	durableTail uint64 // the tail recorded in the newest durable frame
 	unsynced    []*Log // with bytes in frames from tail on that are not synced in their segments
 	deleted     map[TopicPartition]uint64
-	full        bool // a round found no room since the last flush
+	full        bool // a round found no space since the last flush
 	dirMade     bool // there is a directory, perhaps without files
-	released    bool // it is gone
+	released    bool // the files are closed
 
-	kept atomic.Int64 // segments that keep their descriptors for the flush
+	kept atomic.Int64 // segments whose files stay open until the flush
 
 	rounds, bytes, refused, flushes atomic.Uint64
 }
@@ -59,15 +59,16 @@ type commitJournal struct {
 // journalFile is one preallocated file.
 type journalFile struct {
 	f      vfs.File
-	used   int64  // bytes written since it was begun anew
+	used   int64  // bytes written since the file was last reused
 	newest uint64 // the newest frame in it; 0 none
 }
 
-// maxJournalFrame bounds a frame, which is gathered in memory: one more large is no cheaper than syncing segments.
+// maxJournalFrame limits the size of a frame, which is built in memory. A larger frame would be no
+// cheaper than syncing the segments.
 const maxJournalFrame = 4 << 20
 
-// journalZeros is how much of a new file is written at a time, while rounds go on: one that comes meanwhile waits for
-// that much at most.
+// journalZeros is the write size used to zero a new file. A concurrent round waits for at most one
+// such write.
 const journalZeros = 256 << 10
 
 func newCommitJournal(d *logDir) *commitJournal {
@@ -80,8 +81,9 @@ func newCommitJournal(d *logDir) *commitJournal {
 // enabled says that the directory may have a journal.
 func (j *commitJournal) enabled() bool { return j.fileBytes >= 4*journalBlock }
 
-// room finds the place for a frame of n bytes: in the current file or at the begin of the next one. ok is false when
-// there is none before the next flush. A block at the end of each file stays free for moveTail. Committer only.
+// room finds space for a frame of n bytes, in the current file or at the start of the next. ok is
+// false if there is none until the next flush. The last block of each file is reserved for moveTail.
+// Committer only.
 func (j *commitJournal) room(n int64) (file *journalFile, off int64, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -109,14 +111,14 @@ func (j *commitJournal) room(n int64) (file *journalFile, off int64, ok bool) {
 // begin empties the table of the frame that is to be appended next. Committer only.
 func (j *commitJournal) begin() { j.table, j.sources = j.table[:0], j.sources[:0] }
 
-// add puts the bytes of a segment from position from to to into that frame. The segment is pinned until append is
-// over.
+// add adds a segment's bytes in [from, to) to the next frame. The segment must stay pinned until the
+// frame is written.
 func (j *commitJournal) add(name string, topicID [16]byte, base int64, f vfs.File, from, to int64) {
 	j.table = append(j.table, journalEntry{kind: journalWrite, name: name, topicID: topicID, base: base, position: from, length: to - from})
 	j.sources = append(j.sources, f)
 }
 
-// forget puts into that frame that the partition's entries before it are void.
+// forget adds an entry to the next frame that invalidates the partition's earlier entries.
 func (j *commitJournal) forget(name string) {
 	j.table = append(j.table, journalEntry{kind: journalForget, name: name})
 	j.sources = append(j.sources, nil)
@@ -133,7 +135,8 @@ func (j *commitJournal) frame() (frame *journalFrame, ok bool) {
 	return frame, frame.table <= maxJournalTable && frame.size() <= min(maxJournalFrame, j.fileBytes-journalBlock)
 }
 
-// write numbers the frame and puts it into the file, durably, in one write. It counts when written was called.
+// write assigns the frame's sequence number and stores the frame with one durable write. The caller
+// must then call written.
 func (j *commitJournal) write(frame *journalFrame, file *journalFile, off int64) error {
 	j.mu.Lock()
 	frame.id, frame.seq, frame.tail = j.id, j.seq+1, j.tail
@@ -161,7 +164,7 @@ func (j *commitJournal) write(frame *journalFrame, file *journalFile, off int64)
 	return err
 }
 
-// written takes a durable frame into account. Committer only.
+// written updates the journal's state after a frame became durable. Committer only.
 func (j *commitJournal) written(frame *journalFrame, file *journalFile) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -175,8 +178,8 @@ func (j *commitJournal) written(frame *journalFrame, file *journalFile) {
 	j.bytes.Add(uint64(frame.size()))
 }
 
-// moveTail makes the tail durable by an empty frame in the block that each file keeps for it, so that the next file
-// can be used again. It does nothing if that would not give room. Committer only.
+// moveTail persists the tail in an empty frame, using the file's reserved block, so that the next file
+// can be reused. It does nothing if that would free no space. Committer only.
 func (j *commitJournal) moveTail() error {
 	var frame journalFrame
 	j.mu.Lock()
@@ -193,7 +196,7 @@ func (j *commitJournal) moveTail() error {
 	return err
 }
 
-// mayHold says that a replay could find entries of the partition that leaves.
+// mayHold reports whether a replay could find entries of the departing partition.
 func (j *commitJournal) mayHold(d departure) bool {
 	if d.log == nil {
 		return j.holdsDeleted(d.tp)
@@ -206,15 +209,15 @@ func (j *commitJournal) mayHold(d departure) bool {
 	return newest >= j.durableTail
 }
 
-// noteUnsynced has the next flush sync the log's segments.
+// noteUnsynced adds the log to the next flush.
 func (j *commitJournal) noteUnsynced(l *Log) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.unsynced = append(j.unsynced, l)
 }
 
-// noteDeleted remembers that the journal may hold frames of a log whose name may be used again. The round under way
-// may be one.
+// noteDeleted records that the journal may hold frames of a deleted log, whose name may be reused.
+// This includes the frame of the current round.
 func (j *commitJournal) noteDeleted(tp TopicPartition) {
 	if !j.ready.Load() {
 		return
@@ -235,7 +238,7 @@ func (j *commitJournal) holdsDeleted(tp TopicPartition) bool {
 	return found && seq >= j.durableTail
 }
 
-// used is what the frames that are needed take, in bytes, and of how many.
+// used returns the bytes in files that still hold needed frames, and the journal's total size.
 func (j *commitJournal) used() (used, size int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -247,8 +250,8 @@ func (j *commitJournal) used() (used, size int64) {
 	return used, int64(len(j.files)) * j.fileBytes
 }
 
-// makeFile preallocates one more file: zeros that are durable, because a write to blocks that were never written would
-// also have to make durable where they are.
+// makeFile preallocates file i by writing durable zeros. Otherwise the first write to each block would
+// also have to sync the block allocation.
 func (j *commitJournal) makeFile(i int) (err error) {
 	fsys := j.d.m.cfg.FS
 	dir := filepath.Join(j.d.path, journalDirName)
@@ -279,7 +282,8 @@ func (j *commitJournal) makeFile(i int) (err error) {
 	return nil
 }
 
-// remove is release while the log directory stays in use. There may be a new journal later. Committer only.
+// remove deletes the journal while the log directory stays in use. A new journal may be created later.
+// Committer only.
 func (j *commitJournal) remove() error {
 	j.ready.Store(false)
 	if err := j.release(); err != nil {
@@ -293,7 +297,7 @@ func (j *commitJournal) remove() error {
 	return nil
 }
 
-// release closes and removes the files. Nothing in them is needed any more, and nobody appends.
+// release closes and removes the files. No frame may still be needed, and no append may be running.
 func (j *commitJournal) release() error {
 	j.mu.Lock()
 	files, made := j.files, j.dirMade
@@ -308,7 +312,7 @@ func (j *commitJournal) release() error {
 	return removeJournal(j.d.m.cfg.FS, j.d.path)
 }
 
-// abandon closes the files and leaves them to the next start.
+// abandon closes the files and leaves them for the next startup to replay.
 func (j *commitJournal) abandon() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -321,10 +325,10 @@ func (j *commitJournal) abandon() {
 // JournalStats counts what the commit journal of a log directory did.
 type JournalStats struct {
 	Rounds uint64 // rounds made durable by it
-	Bytes  uint64 // written to it, frames whole
-	// Refused are rounds that it was too full for; their segments were synced instead.
+	Bytes  uint64 // bytes written, including frame headers and padding
+	// Refused counts the rounds that did not fit in the journal and synced their segments instead.
 	Refused uint64
-	Flushes uint64 // times that the segments behind it were synced
+	Flushes uint64 // times that the journaled segments were synced
 	Size    int64  // bytes of its files
 }
 

@@ -5,17 +5,18 @@ import (
 	"path/filepath"
 )
 
-// journalBytesPerSync is how many bytes a round writes twice, to the journal and later to their segment, rather than
-// sync that segment now. A sync of a grown file costs the file system a write of metadata and the device a flush, as
-// much as writing this: of 32, 128 and 512 KiB, 4 partitions fed by 16 KiB batches took 228, 315 and 305 MB/s, 100
-// partitions 257, 382 and 342 MB/s.
+// journalBytesPerSync is how many bytes a round will write twice, to the journal and to the segment,
+// to save one sync. Syncing a grown file costs a metadata write and a device flush, about as much as
+// writing this many bytes. Measured with 16 KiB batches and values of 32, 128 and 512 KiB: 228, 315
+// and 305 MB/s for 4 partitions; 257, 382 and 342 MB/s for 100 partitions.
 const journalBytesPerSync = 128 << 10
 
-// journalLoneBytes is up to how many bytes of one file go to the journal although no sync is saved. A sync of blocks that
-// were written before changes no metadata: of 4 KiB it took 0.19 ms where that of a growing file took 0.29 ms.
+// journalLoneBytes is the largest write to a single file that goes to the journal even though no sync
+// is saved. Overwriting allocated blocks changes no metadata: a 4 KiB sync took 0.19 ms, compared with
+// 0.29 ms for a growing file.
 const journalLoneBytes = 32 << 10
 
-// departure is a log, or a deleted log's name, that leaves the commit journal.
+// departure is a request to remove a log, or a deleted log's name, from the commit journal.
 type departure struct {
 	log  *Log // nil: it was deleted
 	tp   TopicPartition
@@ -28,8 +29,8 @@ func tell(leaving []departure, err error) {
 	}
 }
 
-// leave waits for a round that makes the logs durable in their segments, and voids their entries in the journal.
-// Errors: ErrStorage, ErrLogClosed.
+// leave waits for a round that syncs the logs' segments and invalidates their journal entries. Errors:
+// ErrStorage, ErrLogClosed.
 func (c *committer) leave(logs []*Log) error {
 	leaving := make([]departure, len(logs))
 	for i, l := range logs {
@@ -38,7 +39,8 @@ func (c *committer) leave(logs []*Log) error {
 	return c.depart(leaving)
 }
 
-// forgetDeleted waits for a round that voids the journal's entries of a partition that was deleted. Errors as for leave.
+// forgetDeleted waits for a round that invalidates a deleted partition's journal entries. Errors are
+// as for leave.
 func (c *committer) forgetDeleted(tp TopicPartition) error {
 	return c.depart([]departure{{nil, tp, make(chan error, 1)}})
 }
@@ -52,7 +54,7 @@ func (c *committer) depart(leaving []departure) error {
 		}
 		return fmt.Errorf("%w: %s", ErrLogClosed, leaving[0].tp)
 	}
-	for _, d := range leaving { // in the same round: what the journal holds is void only when the segments are durable
+	for _, d := range leaving { // commit in the same round: the segments must be durable before the entries are invalidated
 		if d.log != nil && !d.log.commitQueued {
 			c.enqueueLocked(d.log)
 		}
@@ -100,22 +102,23 @@ func (c *committer) makeDurable(commits []commit) (files int, err error) {
 	return files, err
 }
 
-// writeJournal makes those commits of a round durable that the journal takes. files is 1 if it takes any.
+// writeJournal writes the commits that chooseJournal selects to the journal. files is 1 if there are
+// any, otherwise 0.
 func (c *committer) writeJournal(commits []commit) (files int, err error) {
 	j := c.dir.journal
 	frame, file, off := c.chooseJournal(commits)
 	if file == nil {
 		return 0, nil
 	}
-	if err := j.write(frame, file, off); isDiskFull(err) { // where written blocks get a new place
+	if err := j.write(frame, file, off); isDiskFull(err) { // possible on copy-on-write file systems
 		for i := range commits {
-			commits[i].journaled = false // what was written is over with the next frame
+			commits[i].journaled = false // the next frame overwrites the partial write
 		}
 		return 0, nil
 	} else if err != nil {
 		return 0, fmt.Errorf("commit journal: %w", err)
 	}
-	// Before the frame counts: a flush that finds it counted must find these logs.
+	// Do this before j.written: a flush that sees the frame must also see these logs.
 	for i := range commits {
 		if commits[i].journaled {
 			commits[i].noteJournaled(frame.seq)
@@ -128,7 +131,7 @@ func (c *committer) writeJournal(commits []commit) (files int, err error) {
 	return 1, nil
 }
 
-// sync makes the targets of a round durable, among them the names in so many directories.
+// sync syncs a round's targets. names is how many of them are partition directories.
 func (c *committer) sync(targets []syncTarget, names int) error {
 	if len(targets) == 0 {
 		return nil
@@ -143,8 +146,8 @@ func (c *committer) sync(targets []syncTarget, names int) error {
 	return err
 }
 
-// syncsSaved is how many syncs the round is spared if the commit goes to the journal, 0 if it should not go there, and
-// the bytes that it has then.
+// syncsSaved returns how many syncs the round saves by journaling the commit, and the commit's size in
+// bytes. It returns zeros if the commit should not be journaled.
 func (c *commit) syncsSaved() (syncs int, bytes int64) {
 	if c.err != nil || len(c.ranges) == 0 || c.log.outside.Load() > 0 || len(filepath.Base(c.dir)) > maxJournalName {
 		return 0, 0
@@ -162,22 +165,22 @@ func (c *commit) syncsSaved() (syncs int, bytes int64) {
 	return syncs, bytes
 }
 
-// chooseJournal decides which commits of a round the journal takes, and prepares the frame for them. file is nil when
-// it takes none: because no sync would be saved, because it has no room, or because there is no journal yet, for which
-// such rounds are counted.
+// chooseJournal selects the commits of a round that go to the journal and prepares their frame. file
+// is nil if it selects none: no sync would be saved, the journal is full, or it does not exist yet. In
+// the last case the round counts toward Config.journalAfter.
 func (c *committer) chooseJournal(commits []commit) (frame *journalFrame, file *journalFile, off int64) {
 	j := c.dir.journal
 	if !j.enabled() {
 		return nil, nil, 0
 	}
-	ready := j.ready.Load() // before a log says whether it may go there: see leaveJournal
+	ready := j.ready.Load() // load before reading Log.outside; see leaveJournal
 	saved, bytes := 0, int64(0)
 	for i := range commits {
 		var n int64
 		commits[i].saves, n = commits[i].syncsSaved()
 		saved, bytes = saved+commits[i].saves, bytes+n
 	}
-	if saved == 0 || saved == 1 && bytes > journalLoneBytes { // one is the journal's own
+	if saved == 0 || saved == 1 && bytes > journalLoneBytes { // the journal itself costs one sync
 		return nil, nil, 0
 	}
 	if !ready {
@@ -190,7 +193,7 @@ func (c *committer) chooseJournal(commits []commit) (frame *journalFrame, file *
 	j.begin()
 	for i := range commits {
 		if m := &commits[i]; m.saves > 0 && !m.addTo(j) {
-			return nil, nil, 0 // the descriptors are short: makeDurable will say so
+			return nil, nil, 0 // a file could not be opened: makeDurable reports it
 		}
 	}
 	frame, ok := j.frame()
@@ -207,7 +210,7 @@ func (c *committer) chooseJournal(commits []commit) (frame *journalFrame, file *
 	return frame, file, off
 }
 
-// placeInJournal finds room for a frame of n bytes, moving the tail if that gives some.
+// placeInJournal finds space for a frame of n bytes, moving the tail if that frees some.
 func (c *committer) placeInJournal(n int64) (file *journalFile, off int64, ok bool) {
 	j := c.dir.journal
 	if file, off, ok = j.room(n); ok {
@@ -222,7 +225,8 @@ func (c *committer) placeInJournal(n int64) (file *journalFile, off int64, ok bo
 	return j.room(n)
 }
 
-// addTo adds what was captured to the journal's next frame; false if a file cannot be had.
+// addTo adds the captured ranges to the journal's next frame. It returns false if a file cannot be
+// opened.
 func (c *commit) addTo(j *commitJournal) bool {
 	id, _ := c.log.TopicID() // zeros if it is not known
 	for _, r := range c.ranges {
@@ -238,8 +242,8 @@ func (c *commit) addTo(j *commitJournal) bool {
 	return true
 }
 
-// forget voids what the journal may hold of those who leave it. Their segments are durable, and the round holds none of
-// their locks any more.
+// forget invalidates the journal entries of the departing logs. Their segments are durable, and the
+// round no longer holds their locks.
 func (c *committer) forget(leaving []departure) error {
 	j := c.dir.journal
 	if len(leaving) == 0 || !j.ready.Load() {
@@ -273,8 +277,8 @@ func (c *committer) forget(leaving []departure) error {
 	return nil
 }
 
-// orWithout goes on without a journal after an error of it that means that the disk is full. Retention must go on then,
-// and it could not.
+// orWithout handles a journal error. On a full disk it flushes and removes the journal, which would
+// otherwise block the retention that frees space.
 func (c *committer) orWithout(err error) error {
 	if isDiskFull(err) {
 		if err = c.dir.flushJournal(true); err == nil {

@@ -52,8 +52,8 @@ const (
 const (
 	// journalWrite: the payload belongs at a position of a segment.
 	journalWrite = 1
-	// journalForget: earlier entries of the partition are void, because its log has been truncated, had segments
-	// deleted or replaced, or was deleted itself since.
+	// journalForget invalidates the partition's earlier entries, because its log was truncated or
+	// deleted, or segments were deleted or replaced.
 	journalForget = 2
 )
 
@@ -115,8 +115,8 @@ func (f *journalFrame) encode(b []byte) {
 // errNoFrame: there is no frame here, or what is there is not whole.
 var errNoFrame = errors.New("engine: no whole journal frame")
 
-// readJournalFrame reads the header and the table of the frame at off of a file of size bytes. The payload is not
-// looked at. errNoFrame if there is none; other errors are the disk's.
+// readJournalFrame reads the header and table, but not the payload, of the frame at off in a file of
+// size bytes. It returns errNoFrame if there is no valid frame; other errors are I/O errors.
 func readJournalFrame(f vfs.File, off, size int64) (frame journalFrame, err error) {
 	var head [journalHeaderBytes]byte
 	if off+journalBlock > size {
@@ -150,7 +150,7 @@ func readJournalFrame(f vfs.File, off, size int64) (frame journalFrame, err erro
 	return frame, nil
 }
 
-// parseJournalTable reads a table whose checksum is right; it is held against its own numbers all the same.
+// parseJournalTable parses a table. It validates the sizes even though the checksum matched.
 func parseJournalTable(b []byte, count int, payload int64) ([]journalEntry, error) {
 	entries := make([]journalEntry, 0, count)
 	for range count {
@@ -178,10 +178,11 @@ func parseJournalTable(b []byte, count int, payload int64) ([]journalEntry, erro
 }
 
 const (
-	// journalDirName is the journal's directory in the log directory. Kafka takes it for a partition's directory with a
-	// bad name and does not start: it would lose what the journal holds.
+	// journalDirName is the journal's subdirectory of the log directory. Kafka sees it as a badly
+	// named partition directory and refuses to start, which is intended: Kafka would lose the
+	// journal's records.
 	journalDirName = "commit-journal"
-	// journalGoneName is the directory's name once nothing in it is needed; the start removes what it finds of it.
+	// journalGoneName is the directory's name while it is being deleted. Startup removes any remains.
 	journalGoneName = journalDirName + deleteDirSuffix
 	// journalFiles is how many files a journal has at most, each of 1/journalFiles of its bytes.
 	journalFiles = 8
@@ -189,7 +190,8 @@ const (
 
 func journalFileName(i int) string { return "journal-" + strconv.Itoa(i) }
 
-// removeJournal takes the journal of a log directory away, in one step for whoever comes after a crash.
+// removeJournal deletes a log directory's journal. It renames the directory first, so that the
+// deletion is atomic across a crash.
 func removeJournal(fsys vfs.FS, dir string) error {
 	gone := filepath.Join(dir, journalGoneName)
 	if err := fsys.RemoveAll(gone); err != nil {

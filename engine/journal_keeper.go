@@ -6,8 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// journalKeeper does for a directory what no round shall wait for: it begins the writeback of segments, makes the files
-// of the commit journal, and syncs the segments behind it before it is full. One goroutine, run.
+// journalKeeper does the work of a directory that commit rounds must not wait for: it starts segment
+// writeback, creates the journal's files, and syncs the journaled segments before the journal fills
+// up. It has one goroutine, run.
 type journalKeeper struct {
 	d       *logDir
 	flushMu sync.Mutex    // one flush at a time; before any lock of a log
@@ -15,8 +16,8 @@ type journalKeeper struct {
 	done    chan struct{}
 	stopped atomic.Bool
 
-	mu      sync.Mutex    // a leaf
-	lagging []*LogSegment // whose writeback is to begin
+	mu      sync.Mutex    // leaf lock
+	lagging []*LogSegment // segments queued for writeback
 }
 
 func newJournalKeeper(d *logDir) *journalKeeper {
@@ -41,7 +42,7 @@ func (k *journalKeeper) run() {
 	}
 }
 
-// stop ends the goroutine after what it is at. Calls after the first do nothing.
+// stop waits for the current task to finish and the goroutine to exit. Later calls do nothing.
 func (k *journalKeeper) stop() {
 	k.stopped.Store(true)
 	k.poke()
@@ -59,7 +60,7 @@ func (k *journalKeeper) turn() bool {
 	case make:
 		k.makeFile(i)
 	case flush:
-		_ = k.d.flushJournal(false) // the directory has failed
+		_ = k.d.flushJournal(false) // an error has already taken the directory offline
 	default:
 		return k.startWriteback()
 	}
@@ -80,8 +81,8 @@ func (j *commitJournal) due() (i int, make, flush bool) {
 	return 0, false, j.full || used > size/2 || j.kept.Load() > int64(j.d.m.cfg.MaxOpenFiles/2)
 }
 
-// makeFile makes one more file for the journal. It takes nothing from the reserve, and without room there is no more
-// of a journal than there is, until rounds ask again.
+// makeFile adds a file to the journal, without using the disk reserve. If space is short, the journal
+// keeps its size until rounds request more.
 func (k *journalKeeper) makeFile(i int) {
 	d, j := k.d, k.d.journal
 	free, total, err := d.m.cfg.FS.FreeBytes(d.path)
@@ -96,12 +97,12 @@ func (k *journalKeeper) makeFile(i int) {
 	case err != nil:
 		j.wantNoMore()
 		d.fail(fmt.Errorf("make %s: %w", journalFileName(i), err))
-	case i > 0: // with one file there would be no place for the tail
+	case i > 0: // the tail can advance only with at least two files
 		j.ready.Store(true)
 	}
 }
 
-// want asks for a journal of at least so many files.
+// want requests a journal of at least n files.
 func (j *commitJournal) want(n int) {
 	j.mu.Lock()
 	j.wanted = max(j.wanted, n)
@@ -116,8 +117,9 @@ func (j *commitJournal) wantNoMore() {
 	j.full = false
 }
 
-// flushJournal syncs in their segments all bytes that are durable by the journal so far, and frees what it holds of
-// them. Rounds go on meanwhile, unless alone says that there are none until it is over. An error is the directory's end.
+// flushJournal syncs the segments of all data journaled so far and frees those frames. Rounds may run
+// concurrently; alone means that the caller guarantees that none does. An error takes the directory
+// offline.
 func (d *logDir) flushJournal(alone bool) error {
 	j := d.journal
 	if !j.ready.Load() {
@@ -163,8 +165,9 @@ func (j *commitJournal) freed(seq uint64) {
 	}
 }
 
-// syncFlushes makes the captured segments and names durable: one by one, so that a round that comes meanwhile waits for
-// one small sync at most, or with one sync of the file system if they are many and there are no rounds.
+// syncFlushes syncs the captured segments and directories one by one, so that a concurrent round waits
+// for at most one small sync. If there are many and alone is set, it syncs the whole file system
+// instead.
 func (d *logDir) syncFlushes(flushes []flush, alone bool) error {
 	if planted(bugJournalFreedEarly) {
 		return nil

@@ -26,13 +26,14 @@ type foundJournal struct {
 	dir    string // of the files
 	found  bool
 	frames []foundFrame // those that are needed, by sequence number, none missing
-	// torn is the number of the newest frame if that is not whole: its round never ended, unless the file was damaged.
+	// torn is the sequence number of the newest frame if it is incomplete, otherwise 0. Its round
+	// never finished, unless the file was damaged.
 	torn uint64
 }
 
-// readJournal reads the journal of a log directory; there may be none. A round is written when the one before it is durable, so only the
-// newest frame can be torn by a crash. If another one that is needed is not there or does not check, that is ErrCorrupt.
-// Payloads are read once, to check them.
+// readJournal reads a log directory's journal, if there is one. A frame is written only after the
+// previous frame is durable, so a crash can tear only the newest. Any other needed frame that is
+// missing or invalid causes ErrCorrupt. Payloads are read once, to verify their checksums.
 func readJournal(fsys vfs.FS, logDir string) (j foundJournal, err error) {
 	dir := filepath.Join(logDir, journalDirName)
 	j.dir = dir
@@ -114,8 +115,8 @@ func neededFrames(fsys vfs.FS, dir string, all []foundFrame, newest *foundFrame)
 	return frames, nil
 }
 
-// scanJournalFile finds the frames of one file: the new ones from its begin on, and behind them what is left of older
-// ones, which begin at some block.
+// scanJournalFile finds the frames in one file: the newest ones at its start, followed by any
+// remaining older ones, which may begin at any block.
 func scanJournalFile(f vfs.File, name string) (frames []foundFrame, err error) {
 	size, err := f.Size()
 	if err != nil {
@@ -176,12 +177,13 @@ func (f *foundFrame) eachWrite(fsys vfs.FS, dir string, visit func(e *journalEnt
 	return errors.Join(err, file.Close())
 }
 
-// replayJournal writes what the directory's commit journal holds to the segments it belongs to, durably, and removes
-// the journal. Everything it holds was acknowledged, or is of a round that had nothing to fear, so a journal that is
-// damaged is an error: the directory stays offline rather than lose records silently. A crash on the way begins anew.
+// replayJournal durably writes the journal's contents to their segments and removes the journal. Any
+// record in the journal may have been acknowledged, so a damaged journal is an error: the directory
+// stays offline instead of losing records silently. After a crash during the replay, the next startup
+// replays again.
 //
-// After a clean stop there is no journal. If there is one, somebody else has served the directory since, and its replay
-// would write over what they wrote: that is an error too.
+// A clean shutdown leaves no journal. If one exists anyway, another program has served the directory
+// since the crash, and a replay would overwrite its data. That is also an error.
 func (d *logDir) replayJournal() error {
 	fsys := d.m.cfg.FS
 	j, err := readJournal(fsys, d.path)
@@ -213,11 +215,11 @@ func (d *logDir) replayJournal() error {
 type journalReplay struct {
 	d       *logDir
 	from    string                 // the journal's directory
-	forgets map[string]uint64      // by directory name, the newest frame that voids those before it
+	forgets map[string]uint64      // by directory name, the newest frame that invalidates earlier ones
 	durable map[string]logPosition // by directory name, the end of the newest bytes
 	dirs    map[string]bool        // by directory name: false if its log was deleted
 	files   map[string]vfs.File    // written and not synced yet
-	made    bool                   // names are not synced yet
+	made    bool                   // directory entries need a sync
 	writes  int
 	bytes   int64
 }
@@ -281,10 +283,13 @@ func (r *journalReplay) write(e *journalEntry, b []byte) error {
 	return nil
 }
 
-// partition makes sure that the entry's partition has its directory; false if it was deleted. A log has its first bytes
-// in the journal, or its names were synced before the journal got any. So without a directory, what begins at a later
-// position is of a log that was deleted. And a directory of another topic is the older one: before a name is used again
-// the journal forgets it, so its entries are those of the newer.
+// partition ensures that the entry's partition directory exists, and returns false if the partition
+// was deleted.
+//
+// Either a log's first bytes are in the journal, or its directory was synced before it was journaled.
+// So if the directory is missing and the entry starts after position 0, the log was deleted. If the
+// directory has another topic id, it is the older of the two, because a name's journal entries are
+// invalidated before the name is reused.
 func (r *journalReplay) partition(e *journalEntry) (there bool, err error) {
 	if there, known := r.dirs[e.name]; known {
 		return there, nil
@@ -317,7 +322,7 @@ func (r *journalReplay) partition(e *journalEntry) (there bool, err error) {
 	if err := fsys.MkdirAll(path); err != nil {
 		return false, err
 	}
-	if e.topicID != [16]byte{} { // even if it is there: after a failed sync that may be in memory only
+	if e.topicID != [16]byte{} { // even if the file exists: after a failed sync it may be only in the page cache
 		if err := writeTopicID(fsys, path, e.topicID); err != nil {
 			return false, err
 		}

@@ -79,10 +79,10 @@ func (c *leaderEpochs) latest() int32 {
 	return -1
 }
 
-// endOffset answers OffsetForLeaderEpoch: the largest epoch not above the asked one, and where it ends. leading is the
-// epoch this broker leads in, -1 if it does not lead: it begins at the log end as long as it has no batch. So an epoch
-// whose batches are all gone, or that never had any, ends where the next one begins. (-1, -1) when the asked epoch is
-// newer than all.
+// endOffset implements OffsetForLeaderEpoch: it returns the largest epoch that is at most epoch, and
+// its end offset. leading is the epoch in which this broker leads, or -1; until that epoch has a
+// batch, it starts at the log end. An epoch without batches ends where the next one begins. The result
+// is (-1, -1) if epoch is newer than all known epochs.
 func (c *leaderEpochs) endOffset(epoch, leading int32, logEnd int64) (found int32, end int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,7 +118,7 @@ func (c *leaderEpochs) at(offset int64) int32 {
 	return c.entries[i-1].epoch
 }
 
-// truncateFromEnd drops the epochs that began at or behind end.
+// truncateFromEnd drops the epochs that start at or after end.
 func (c *leaderEpochs) truncateFromEnd(end int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,7 +140,8 @@ func (c *leaderEpochs) truncateFromStart(start int64) {
 	c.entries[0].start, c.changed = start, true
 }
 
-// take returns the file's contents if they changed since the last call, else nil. failed puts the mark back.
+// take returns the file's contents if the epochs changed since the last call, otherwise nil. If
+// writing them fails, call failed to mark them as changed again.
 func (c *leaderEpochs) take() []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,9 +14,8 @@ import (
 
 // Log is one partition's sequence of batches. All methods are safe for concurrent use.
 //
-// Locks, in the order they may be taken: appendMu, then viewMu or the leader epochs' lock or a segment's.
-// viewMu is never held during I/O, so readers do not wait behind an append's write. The four offsets are
-// read without a lock.
+// Lock order: appendMu, then viewMu, the leader epoch lock or a segment's lock. viewMu is never held
+// during I/O, so readers do not wait for an append's write. The four offsets are read without a lock.
 //
 // States: unloaded -> open (load, on first use) -> closed (Delete, LogManager.Close); a log whose load
 // failed stays unloaded and reports why.
@@ -31,17 +30,19 @@ type Log struct {
 	// logStart <= lastStable <= highWatermark <= logEnd, set by publishOffsets alone.
 	logStart, lastStable, highWatermark, logEnd atomic.Int64
 	durable                                     atomic.Int64
-	// unread is the size of the files of a log that is not loaded, plus 1, once somebody has asked for it. It changes by no other
-	// hand until the log is loaded.
+	// unread caches the size on disk of an unloaded log, plus 1; 0 means not computed yet. The files
+	// do not change until the log is loaded.
 	unread atomic.Int64
-	// lastAborted is at or behind the marker of the newest aborted transaction, -1 while there is none. It never falls.
+	// lastAborted is at least the offset of the newest abort marker, or -1 if there is none. It never
+	// decreases.
 	lastAborted atomic.Int64
 
 	loaded  atomic.Bool
 	fence   fence
 	loadMu  sync.Mutex
 	loadErr error // guarded by loadMu; a failed load is not tried again
-	// readings counts how often the files were read, the background's recovery included. Guarded by loadMu.
+	// readings counts how often the log's files were read, including by background recovery. Guarded
+	// by loadMu.
 	readings int32
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
@@ -49,10 +50,10 @@ type Log struct {
 	path           string // guarded by appendMu after the log was published; changes when the log is deleted
 	producers      *producerState
 	closed         bool    // no more appends
-	deleted        bool    // and the directory has another name
+	deleted        bool    // the directory is being renamed, or has been
 	flushScheduled bool    // a relaxed log has a flush.ms timer running
-	changed        bool    // since it was loaded: a clean stop has something to write
-	txnSumsLost    bool    // the checksums of the transaction indexes are to be written again
+	changed        bool    // modified since load: a clean shutdown has files to write
+	txnSumsLost    bool    // the transaction index checksums must be rewritten
 	tailCut        bool    // recovery has cut off what looked like a torn write
 	unsnapshotted  int64   // bytes appended since the newest producer snapshot
 	snapshots      []int64 // offsets of the producer snapshots on disk, sorted
@@ -65,36 +66,37 @@ type Log struct {
 	segments   []*LogSegment // by base offset, never empty once loaded; replaced, not changed, on delete
 	recent     recentBatches
 	openTxn    int64         // first offset of the oldest open transaction, MaxInt64 none
-	endedTxns  []endedTxn    // whose marker is not below the high watermark yet
+	endedTxns  []endedTxn    // transactions whose marker is not yet below the high watermark
 	dirty      []*LogSegment // with bytes written since they were last captured by a commit round
 	dirtyNames bool          // segments were created since the partition's directory was last synced
-	freshDir   bool          // the partition's own name and partition.metadata are not durable yet
-	committed  int64         // end of what commit rounds have made durable, and so the recovery point
-	behind     behindJournal // what of that only the commit journal has
-	roundFloor int64         // where a truncation cut the log since the running commit round began
+	freshDir   bool          // the directory's entry and partition.metadata are not durable yet
+	committed  int64         // end offset that commit rounds have made durable: the recovery point
+	behind     behindJournal // the committed data that is durable only in the commit journal
+	roundFloor int64         // lowest truncation offset since the current commit round began
 	listener   DurableListener
 	failure    error
 	waiters    []durableWaiter
 
-	// Guarded by the committer's lock: waiting for a round.
+	// commitQueued is set while the log waits for a commit round. Guarded by the committer's lock.
 	commitQueued bool
 
-	// missing: the log's directory was gone at the start, with records in it; see findMissing.
+	// missing is set if the log had records but its directory was gone at startup; see findMissing.
 	missing bool
 
-	// outside counts those who keep the log out of the commit journal, see leaveJournal.
+	// outside counts the callers that currently exclude the log from the commit journal; see
+	// leaveJournal.
 	outside atomic.Int32
 
 	topicIDRead atomic.Bool
-	// unborn: a full disk has kept the log from making its directory so far.
+	// unborn is set until the log's directory is created, which a full disk can delay.
 	unborn atomic.Bool
 	// firstCopy is the leader epoch in firstCopyFile, or noFirstCopy, once loaded. Changed under appendMu.
 	firstCopy atomic.Int32
-	// unrecovered: the last stop was unclean and the log has not been checked yet. Cleared under loadMu.
+	// unrecovered is set after an unclean shutdown until the log is recovered. Cleared under loadMu.
 	unrecovered atomic.Bool
 
-	// cleanAborts counts what makes a compaction that is under way invalid: truncation, deletion, a
-	// cleanup.policy without compact. Changed under appendMu, or by SetConfig.
+	// cleanAborts counts the events that invalidate a running compaction: truncation, deletion, and
+	// removing compact from cleanup.policy. Changed under appendMu, or by SetConfig.
 	cleanAborts atomic.Int64
 }
 
@@ -103,15 +105,15 @@ type durableWaiter struct {
 	done chan error
 }
 
-// recentBatchCount is how many of the newest batches have their place kept in memory, so that readers at the
-// tail find it without looking at the disk.
+// recentBatchCount is how many of the newest batches have their position cached, so that tail reads
+// need no disk access to find them.
 const recentBatchCount = 32
 
 // recentBatch is where one of the newest batches begins.
 type recentBatch struct {
 	base     int64
 	position int32 // as in an index
-	delta    int32 // last offset less base; its complement if consumers get no record of the batch
+	delta    int32 // last offset minus base; bitwise complement if the batch is empty
 }
 
 func newRecentBatch(b recordbatch.Batch, position int64) recentBatch {
@@ -122,13 +124,13 @@ func newRecentBatch(b recordbatch.Batch, position int64) recentBatch {
 	return r
 }
 
-// empty reports whether consumers get no record of the batch.
+// empty reports whether the batch has no records for consumers.
 func (b recentBatch) empty() bool { return b.delta < 0 }
 
 func (b recentBatch) last() int64 { return b.base + int64(max(b.delta, ^b.delta)) }
 
-// recentBatches is a ring of the newest batches, none left out up to the log end. They lie in the segments of their
-// offsets, which nobody has replaced since.
+// recentBatches is a ring buffer of the newest batches, contiguous up to the log end. Each position
+// refers to the segment that holds the batch's offsets; that segment has not been replaced.
 type recentBatches struct {
 	ring []recentBatch
 	next int
@@ -150,7 +152,7 @@ func (r *recentBatches) at(i int) recentBatch {
 	return r.ring[(r.next+len(r.ring)-1-i)%len(r.ring)]
 }
 
-// containing finds the batch that holds offset: it is the i-th newest.
+// containing returns the batch that contains offset and its index i, counted from the newest.
 func (r *recentBatches) containing(offset int64) (b recentBatch, i int, ok bool) {
 	for i = range r.ring {
 		if b = r.at(i); b.base <= offset {
@@ -175,8 +177,9 @@ func (l *Log) TopicID() (id [16]byte, ok bool) {
 	return id, false
 }
 
-// readTopicID looks at the file; an unreadable one counts as missing, and so does that of a deleted log. It takes no
-// lock, because a start asks for all ids while the background recovers logs.
+// readTopicID reads partition.metadata. The file counts as missing if it is unreadable or the log was
+// deleted. It takes no lock, because startup reads all topic ids while recovery runs in the
+// background.
 func (l *Log) readTopicID() {
 	id, ok, err := readTopicID(l.m.cfg.FS, filepath.Join(l.dir.path, l.tp.String()))
 	if err != nil {
@@ -220,12 +223,12 @@ func (l *Log) HighWatermark() int64 { l.ensureLoaded(); return l.highWatermark.L
 // the first offset of the oldest undecided transaction.
 func (l *Log) LastStableOffset() int64 { l.ensureLoaded(); return l.lastStable.Load() }
 
-// DurableEndOffset is the end (exclusive) of the prefix that meets the topic's promise: synced to the disk
-// when flush.messages is 1, written otherwise. It never falls, except by TruncateTo.
+// DurableEndOffset is the end (exclusive) of the records that meet the topic's flush policy: synced to
+// disk if flush.messages is 1, otherwise written. Only truncation lowers it.
 func (l *Log) DurableEndOffset() int64 { l.ensureLoaded(); return l.durable.Load() }
 
-// UpdateHighWatermark raises the high watermark to hw, bounded by the log end, and returns the one in force.
-// A smaller hw changes nothing: the watermark falls only by TruncateTo.
+// UpdateHighWatermark raises the high watermark to hw, capped at the log end offset, and returns the
+// resulting value. A smaller hw is ignored: only truncation lowers the high watermark.
 func (l *Log) UpdateHighWatermark(hw int64) int64 {
 	if l.ensureLoaded() != nil {
 		return l.highWatermark.Load()
@@ -239,8 +242,9 @@ func (l *Log) UpdateHighWatermark(hw int64) int64 {
 	return l.highWatermark.Load()
 }
 
-// publishOffsets is the only place that changes the four offsets. viewMu is held. Each of them may be read
-// alone at any time, so growing and falling ones are stored in the order that keeps them sorted meanwhile.
+// publishOffsets is the only function that changes the four offsets. viewMu is held. Readers load them
+// without a lock, so the order of the stores depends on whether the log grows or shrinks, to keep the
+// offsets ordered in between.
 func (l *Log) publishOffsets(start, highWatermark, end int64) {
 	stable := max(start, min(highWatermark, l.firstUnstable(highWatermark)))
 	if start < 0 || start > stable || stable > highWatermark || highWatermark > end {
@@ -261,10 +265,11 @@ func (l *Log) publishOffsets(start, highWatermark, end int64) {
 	l.logStart.Store(start)
 }
 
-// SetDurableListener names who hears that the durable end moved, or that the log's directory failed. Durable
-// is called on the committer's goroutine after a round, and on the appender's for relaxed logs; calls for one
-// log may overlap, and come after a truncation. Failed is called at most once per listener, also when the
-// directory failed before it was set. Neither may block or call back into the log's appends.
+// SetDurableListener sets the listener that is notified when the durable end offset advances or the
+// log fails. Durable is called on the committer's goroutine after a round, and on the appender's
+// goroutine for relaxed logs. Calls for one log may overlap and may arrive after a truncation. Failed
+// is called at most once per listener, even if the failure happened before the listener was set.
+// Neither may block or append to the log.
 func (l *Log) SetDurableListener(d DurableListener) {
 	l.viewMu.Lock()
 	l.listener = d
@@ -305,7 +310,8 @@ func (l *Log) WaitDurable(ctx context.Context, end int64) error {
 	}
 }
 
-// advanceDurable moves the durable end and tells who waits for it. No lock is held.
+// advanceDurable raises the durable end offset and notifies the waiters and the listener. No lock is
+// held.
 func (l *Log) advanceDurable(end int64) {
 	l.viewMu.Lock()
 	if end <= l.durable.Load() {
@@ -333,7 +339,8 @@ func (l *Log) advanceDurable(end int64) {
 	}
 }
 
-// fail ends the waits for durability with err, once. No lock is held.
+// fail marks the log as failed and passes err to the waiters and the listener. Only the first call has
+// an effect. No lock is held.
 func (l *Log) fail(err error) {
 	l.viewMu.Lock()
 	if l.failure != nil {
@@ -360,9 +367,10 @@ func (l *Log) Err() error {
 	return l.failure
 }
 
-// EndOffsetForEpoch answers OffsetForLeaderEpoch: the largest epoch not above the asked one, and the offset (exclusive)
-// where it ends; (-1, -1) when the asked epoch is newer than all (KIP-101, KIP-279). leading is the epoch this broker
-// leads the partition in, which may have no batch yet, or -1.
+// EndOffsetForEpoch implements OffsetForLeaderEpoch (KIP-101, KIP-279). It returns the largest epoch
+// that is at most epoch and its end offset (exclusive), or (-1, -1) if epoch is newer than all known
+// epochs. leading is the epoch in which this broker leads the partition, or -1; that epoch may have no
+// batch yet.
 func (l *Log) EndOffsetForEpoch(epoch, leading int32) (foundEpoch int32, endOffset int64) {
 	if l.ensureLoaded() != nil {
 		return -1, -1
@@ -387,8 +395,8 @@ func (l *Log) EpochForOffset(offset int64) int32 {
 	return l.epochs.at(offset)
 }
 
-// Size is the number of bytes of all segments' batches. Of a log that is not loaded it is asked of the file system,
-// a torn tail included; 0 if that cannot tell.
+// Size returns the total size of all segments in bytes. For an unloaded log it uses the file sizes,
+// which include any torn tail, and returns 0 if the directory cannot be listed.
 func (l *Log) Size() int64 {
 	if !l.loaded.Load() {
 		return l.sizeOnDisk()
@@ -472,8 +480,8 @@ func (l *Log) expireProducers(before int64) {
 	l.producers.expire(before)
 }
 
-// noteTransactions takes over what the producer state knows of undecided transactions. appendMu and viewMu
-// are held; publishOffsets follows.
+// noteTransactions copies the open and newly ended transactions from the producer state. appendMu and
+// viewMu are held; the caller then calls publishOffsets.
 func (l *Log) noteTransactions() {
 	l.endedTxns = append(l.endedTxns, l.producers.ended...)
 	l.producers.ended = l.producers.ended[:0]

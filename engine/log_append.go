@@ -9,7 +9,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Origin says who made a batch; it decides what AppendAsLeader checks.
+// Origin identifies the source of a batch and determines what AppendAsLeader checks.
 type Origin int8
 
 const (
@@ -21,24 +21,23 @@ const (
 	OriginController
 )
 
-// AppendOptions accompany an append.
+// AppendOptions are the parameters of a leader append.
 type AppendOptions struct {
 	LeaderEpoch    int32 // stamped on the batches
 	Origin         Origin
 	ProduceVersion int16 // of the Produce request; 0 if there was none
-	// MaxDecompressed, unless 0, has a client's batch refused with ErrCostly when its records are more
-	// than this many bytes decompressed, or when they have to be compressed anew: for callers that must
-	// not take long.
+	// MaxDecompressed, if not 0, rejects a client batch with ErrCostly if its records decompress to
+	// more than this many bytes or need recompression. It is for callers that must return quickly.
 	MaxDecompressed int64
-	// CheckTxn has a batch refused with ErrTxnNotVerified that would begin a transaction, unless TxnGuard
-	// stands.
+	// CheckTxn rejects a batch that would begin a transaction with ErrTxnNotVerified, unless TxnGuard
+	// is still valid.
 	CheckTxn bool
 	TxnGuard *TxnGuard
-	// MarkerVersion is the version of transactions by which the end was decided that a marker tells.
+	// MarkerVersion is the transaction version under which a marker's commit or abort was decided.
 	MarkerVersion int16
 }
 
-// AppendInfo tells what an append did.
+// AppendInfo is the result of an append.
 type AppendInfo struct {
 	FirstOffset, LastOffset int64 // inclusive
 	// LogAppendTime in ms; -1 unless the topic stamps it. For a duplicate it is the stored batch's largest
@@ -46,14 +45,14 @@ type AppendInfo struct {
 	LogAppendTime  int64
 	LogStartOffset int64
 	LeaderEpoch    int32 // in which the append was made
-	// Duplicate: the batch was in the log already, at these offsets. It may still be on its way to the disk:
-	// wait for LastOffset+1 like after any append.
+	// Duplicate means that the batch was already in the log at these offsets. It may not be durable
+	// yet, so wait for LastOffset+1 as after any append.
 	Duplicate bool
 }
 
-// AppendAsLeader validates b, assigns offsets and leader epoch in place and writes it with one write; the
-// records are durable once DurableEndOffset passes LastOffset. b is the caller's again when it returns, with
-// its contents changed. On an error nothing of b is in the log.
+// AppendAsLeader validates b, assigns offsets and the leader epoch in place, and appends it with one
+// write. The records are durable once DurableEndOffset exceeds LastOffset. b is modified but not
+// retained. On error, no part of b is in the log.
 //
 // A batch of OriginClient goes through recordbatch.ValidateProduce and the rules of the idempotent producer;
 // batches of the other origins (one or more in b) are only checked for integrity and fencing. Validation and
@@ -99,13 +98,13 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 	return info, nil
 }
 
-// validateOptions are reused, because they would otherwise be the one allocation of an append.
+// validateOptions pools the options, which would otherwise be the only allocation of an append.
 var validateOptions = sync.Pool{New: func() any { return new(recordbatch.ValidateOptions) }}
 
-// A batch may decompress to leastDecompressed bytes, to some times the largest batch, or to maxRatio times what
-// it has, whichever is most: far more than producers pack, and a bound on what a few hostile bytes can cost. The
-// least is generous because Java's producer fills a batch by its estimate of the compressed size: of records that
-// are all alike it packs tens of MiB into a few KiB.
+// A batch may decompress to the largest of leastDecompressed bytes, decompressedFactor times
+// max.message.bytes, and maxRatio times its own size. This is far more than real producers need, and
+// it limits the cost of a decompression bomb. The minimum is high because the Java producer fills
+// batches by estimated compressed size, and can pack tens of MiB of identical records into a few KiB.
 const (
 	leastDecompressed  = 64 << 20
 	decompressedFactor = 4
@@ -117,8 +116,8 @@ func maxDecompressed(batch int, cfg *LogConfig) int64 {
 	return min(most, recordbatch.DefaultMaxDecompressed)
 }
 
-// costly reports that validating b as a client's batch may take long: its records are to be compressed anew, or
-// there are more of them than fit limit bytes. What their size is shows only in decompressing.
+// costly reports whether validating the client batch b may be slow: it needs recompression, or its
+// record count is too high to fit in limit bytes. The real size is known only after decompression.
 func costly(b []byte, cfg *LogConfig, limit int64) bool {
 	batch, _, err := recordbatch.Next(b)
 	if err != nil {
@@ -130,7 +129,7 @@ func costly(b []byte, cfg *LogConfig, limit int64) bool {
 	return batch.Codec() != recordbatch.CodecNone && int64(batch.Count()) > limit/recordbatch.MinRecordSize
 }
 
-// validate checks a client's batch; the result may lie in memory of its own.
+// validate checks a client batch. The result may be a new buffer instead of b.
 func (l *Log) validate(b []byte, cfg *LogConfig, now int64, a *AppendOptions) (checkedBatches, error) {
 	limit := maxDecompressed(len(b), cfg)
 	quick := a.MaxDecompressed > 0 && a.MaxDecompressed < limit
@@ -197,8 +196,8 @@ func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (
 	return info, l.afterWrite(cfg, next), nil
 }
 
-// checkProducers applies the idempotent producer's rules to the batches of an append. For a client's batch
-// seen before, it returns where it is.
+// checkProducers checks the producer epochs, sequences and transaction state of the batches. If a
+// client batch is a duplicate, it returns the original's offsets.
 func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producerBatch, found bool, err error) {
 	for _, batch := range b.all() {
 		switch {
@@ -224,9 +223,10 @@ func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producerBa
 	return dup, false, nil
 }
 
-// AppendAsFollower appends batches exactly as the leader wrote them, offsets and epochs included. b holds one
-// or more batches; a part of a batch at its end is ignored. Offsets may leave gaps, but never fall below the
-// log end. leaderEpoch is the epoch of the leader that b was fetched from: it knows no newer batch.
+// AppendAsFollower appends batches exactly as the leader wrote them, including offsets and epochs. b
+// holds one or more batches; a trailing partial batch is ignored. Offsets may have gaps but must not
+// be below the log end offset. leaderEpoch is the epoch of the leader that b was fetched from; no
+// batch may have a newer one.
 //
 // Errors: ErrFencedEpoch, ErrUnexpectedOffset, *recordbatch.InvalidError, ErrStorage, ErrLogClosed. On an error nothing of b
 // is in the log.
@@ -284,8 +284,8 @@ func (l *Log) appendFollowerLocked(b checkedBatches, leaderEpoch int32, cfg *Log
 	return info, l.afterWrite(cfg, next), nil
 }
 
-// write rolls if need be and appends b, whose offsets are final, to the active segment. Only when the bytes
-// are in the file does it change indexes, producer state, epochs and offsets. appendMu is held.
+// write appends b, whose offsets are final, to the active segment, rolling first if needed. It updates
+// indexes, producer state, epochs and offsets only after the bytes are in the file. appendMu is held.
 func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	sum := b.summary()
 	if err := l.maybeRoll(cfg, sum, int64(len(b))); err != nil {
@@ -305,7 +305,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		s.firstTimestamp = sum.maxTimestamp
 	}
 	if err := l.noteBatches(s, b, start, cfg); err != nil {
-		// The bytes are written and the state is theirs, but an index could not be: the disk is failing.
+		// The batches are written and applied, but an index write failed: the disk is failing.
 		return l.writeFailed(nil, 0, err)
 	}
 	l.changed = true
@@ -317,7 +317,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	return nil
 }
 
-// noteBatches takes written batches into indexes, producer state and epochs. appendMu is held.
+// noteBatches adds written batches to the indexes, producer state and leader epochs. appendMu is held.
 func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *LogConfig) error {
 	ix := indexer{
 		interval: cfg.IndexIntervalBytes, sinceEntry: s.bytesSinceIndex,
@@ -359,9 +359,9 @@ func (l *Log) publishAppend(s *LogSegment, b checkedBatches, position int64, sum
 	l.publishOffsets(l.logStart.Load(), l.highWatermark.Load(), sum.last+1)
 }
 
-// writeFailed decides the fate of a failed append. A full disk costs the request: the file is cut back to
-// its last good byte at position good of s (s is nil when nothing was written). Anything else is final for
-// the directory. appendMu is held.
+// writeFailed handles a failed append. A full disk fails only this request: s is truncated back to
+// position good (s is nil if nothing was written). Any other error takes the directory offline.
+// appendMu is held.
 func (l *Log) writeFailed(s *LogSegment, good int64, err error) error {
 	if isDiskFull(err) {
 		if s == nil || l.cutBack(s, good) == nil {
@@ -380,15 +380,15 @@ func (l *Log) cutBack(s *LogSegment, good int64) error {
 	return f.Truncate(good)
 }
 
-// afterWrite asks for a commit round, or returns the new durable end when the topic's promise is met by the
-// write. appendMu is held.
+// afterWrite applies the topic's flush policy and requests a commit round if needed. It returns the
+// new durable end offset for a relaxed log, otherwise -1. appendMu is held.
 func (l *Log) afterWrite(cfg *LogConfig, end int64) (relaxedEnd int64) {
 	if cfg.FlushMessages == 1 {
 		l.dir.committer.request(l)
 		return -1
 	}
 	if cfg.FlushMessages == math.MaxInt64 && cfg.FlushMs == math.MaxInt64 {
-		return end // no sync is to come that would be shorter if writeback began early: the kernel decides when to write
+		return end // no sync is planned, so early writeback gains nothing: leave it to the kernel
 	}
 	l.viewMu.Lock()
 	unflushed := end - l.committed
@@ -402,7 +402,7 @@ func (l *Log) afterWrite(cfg *LogConfig, end int64) (relaxedEnd int64) {
 	return end
 }
 
-// scheduleFlush keeps flush.ms: one timer per log at a time, and only while there is something to flush.
+// scheduleFlush enforces flush.ms. A log has at most one timer, and only while it has unflushed data.
 func (l *Log) scheduleFlush(cfg *LogConfig) {
 	if cfg.FlushMs == math.MaxInt64 || l.flushScheduled {
 		return

@@ -6,8 +6,9 @@ import (
 	"path/filepath"
 )
 
-// BeginAnew removes all records, durably, and has the log go on at offset: for a follower whose leader does not have the
-// records any more that would come next. A crash on the way leaves records from the log start on, without a hole.
+// BeginAnew durably removes all records and restarts the log at offset. A follower calls it when the
+// leader no longer has the next records that the follower needs. A crash during the call leaves a
+// prefix of the old log, without gaps.
 //
 // Errors: ErrStorage, ErrLogClosed.
 func (l *Log) BeginAnew(offset int64) error {
@@ -37,7 +38,8 @@ func (l *Log) BeginAnew(offset int64) error {
 func (l *Log) beginAnewLocked(offset int64) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
-	// As for a truncation: the new file first, then the readers, then the old files from the end on.
+	// Same order as in a truncation: create the new file, hide the old segments from readers, then
+	// delete them, newest first.
 	next, tmp, err := l.prepareSegment(offset)
 	if isDiskFull(err) {
 		return l.dir.refuse(l.tp, err)
@@ -69,7 +71,8 @@ func (l *Log) beginAnewLocked(offset int64) error {
 	return l.m.cfg.FS.SyncDir(l.path)
 }
 
-// forgetProducers begins the producer state anew at an offset. appendMu is held.
+// forgetProducers deletes the producer snapshots and resets the producer state to offset. appendMu is
+// held.
 func (l *Log) forgetProducers(offset int64) error {
 	for _, at := range l.snapshots {
 		if err := l.m.cfg.FS.Remove(filepath.Join(l.path, offsetFileName(at)+snapshotSuffix)); err != nil && !isNotExist(err) {

@@ -13,28 +13,29 @@ type commit struct {
 	end        int64         // the log end when the round began: what it makes durable
 	ranges     []dirtyRange  // what was written since the last round
 	dir        string        // the partition's directory
-	syncNames  bool          // names of segments in dir are not durable
-	syncParent bool          // nor are partition.metadata and the name of dir
+	syncNames  bool          // the segments' directory entries are not durable
+	syncParent bool          // partition.metadata and the entry of dir are not durable
 	saves      int           // syncs saved if it goes to the journal
-	journaled  bool          // it does, or it is empty: what only the journal has stays there
+	journaled  bool          // written to the journal, or empty: the segments are not synced
 	segments   []*LogSegment // to be synced: pinned, with syncMu held; only if not journaled
 	err        error
 }
 
-// dirtyRange is a stretch of a segment, which is pinned.
+// dirtyRange is a byte range of a pinned segment.
 type dirtyRange struct {
 	s        *LogSegment
 	from, to int64 // positions
 }
 
-// behindJournal is what of a log is durable by the commit journal only. Log.viewMu guards it.
+// behindJournal tracks the parts of a log that are durable only in the commit journal. Guarded by
+// Log.viewMu.
 type behindJournal struct {
-	segments []*LogSegment // each once; they keep their descriptors
-	// names and parent are the newest frames that took the place of a sync of the partition's directory, and of
-	// partition.metadata with the name of the directory; 0 if both are synced.
+	segments []*LogSegment // no duplicates; their files stay open
+	// names is the newest frame that replaced a sync of the partition directory. parent is the same
+	// for partition.metadata and the directory's own entry. Each is 0 once the real sync is done.
 	names, parent uint64
-	newest        uint64 // the newest frame with something of the log
-	listed        bool   // the next flush knows of the log
+	newest        uint64 // the newest frame with data of this log
+	listed        bool   // the log is listed for the next journal flush
 	kept          *atomic.Int64
 }
 
@@ -79,7 +80,7 @@ func (l *Log) beginCommit(c *commit) {
 	l.roundFloor = noOffset
 	l.viewMu.Unlock()
 	l.appendMu.Unlock()
-	if gone { // nobody waits, and the names may be gone
+	if gone { // no waiters remain, and the files may be gone
 		c.syncNames, c.syncParent = false, false
 		c.err = ErrLogClosed
 	}
@@ -93,14 +94,16 @@ func (c *commit) bytes() (n int64) {
 	return n
 }
 
-// empty says that the round before has taken all: an append between its begin and beginCommit asks for one more. The
-// segments need no sync then, unless the log leaves the journal.
+// empty reports whether the previous round already covered everything. This happens when an append
+// between the start of a round and beginCommit requests another round. The segments then need no sync,
+// unless the log is leaving the journal.
 func (c *commit) empty() bool {
 	return len(c.ranges) == 0 && !c.syncNames && !c.syncParent && c.log.outside.Load() == 0
 }
 
-// direct decides that the commit goes to the segments, and takes those along that only the journal has made durable so
-// far: then all of the log is durable in its place. The segments are closed to other syncs until endCommit.
+// direct makes the commit sync the segments instead of using the journal. It includes the segments
+// that were durable only in the journal, so that the whole log becomes durable in its own files. It
+// holds each segment's syncMu until endCommit.
 func (c *commit) direct() {
 	for _, r := range c.ranges {
 		c.segments = append(c.segments, r.s)
@@ -143,8 +146,9 @@ func (c *commit) targets(t []syncTarget) []syncTarget {
 	return namesTargets(t, c.dir, c.syncNames, c.syncParent)
 }
 
-// endCommit releases what was captured and, after a good round, advances the durable end. The names captured count as
-// synced only then; after a failure the directory is offline and nothing matters.
+// endCommit releases the captured segments and, if the round succeeded, advances the durable end
+// offset. Only then do the captured directory entries count as synced. A failure needs no rollback,
+// because the directory goes offline.
 func (c *commit) endCommit(err error) error {
 	c.release()
 	switch {
@@ -173,7 +177,7 @@ func (c *commit) endCommit(err error) error {
 	l.committed = max(l.committed, end)
 	l.viewMu.Unlock()
 	l.advanceDurable(end)
-	if c.journaled { // between rounds, when the device has time
+	if c.journaled { // start writeback between rounds, while the device is idle
 		for _, r := range c.ranges {
 			l.dir.keeper.behind(r.s, max(journaledWriteback, writebackRounds*(r.to-r.from)))
 		}
@@ -194,7 +198,7 @@ func (c *commit) release() {
 	}
 }
 
-// noteJournaled has the next flush sync what frame seq holds.
+// noteJournaled records that the next journal flush must sync the data in frame seq.
 func (c *commit) noteJournaled(seq uint64) {
 	l := c.log
 	l.viewMu.Lock()
@@ -215,10 +219,10 @@ func (c *commit) noteJournaled(seq uint64) {
 	}
 }
 
-// leaveJournal makes everything the log has committed durable in its segments, voids what the journal holds of it, and
-// keeps it out of the journal until back is called. Whoever cuts off, deletes or replaces bytes of segments does it
-// inside, because a replay of the journal would write the old ones again. It waits for a commit round, so no lock of a
-// log may be held.
+// leaveJournal syncs the log's committed data to its segments, invalidates its journal entries, and
+// keeps the log out of the journal until back is called. Callers must truncate, delete or replace
+// segment data only in that interval, or a journal replay would restore the old bytes. It waits for a
+// commit round, so the caller must hold no log lock.
 //
 // Errors: ErrStorage, ErrLogClosed.
 func (l *Log) leaveJournal() (back func(), err error) { return l.dir.suspendJournal([]*Log{l}) }
@@ -234,7 +238,7 @@ func (d *logDir) suspendJournal(logs []*Log) (resume func(), err error) {
 		}
 	}
 	if !d.journal.ready.Load() || planted(bugJournalNotLeft) {
-		return resume, nil // and a round that begins from here on sees outside
+		return resume, nil // any later round sees the raised outside count
 	}
 	if err := d.committer.leave(logs); err != nil {
 		resume()

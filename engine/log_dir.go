@@ -20,10 +20,10 @@ type logDir struct {
 	committer *committer
 	journal   *commitJournal
 	keeper    *journalKeeper
-	unclean   bool // the last stop was
-	// previousEpoch is the broker's at the last stop, -1 if that was unclean.
+	unclean   bool // the last shutdown was unclean
+	// previousEpoch is the broker epoch at the last shutdown, or -1 if the shutdown was unclean.
 	previousEpoch int64
-	fresh         bool // nothing was there
+	fresh         bool // meta.properties did not exist at startup
 	retired       retiredNames
 	losses        lossEvidence
 
@@ -37,11 +37,12 @@ type logDir struct {
 	watch                 stallWatch
 
 	recoverer *recoverer
-	recovered atomic.Int64 // logs, since the start
-	// allRecovered: no log waits for its recovery any more, see stillUnrecovered.
+	recovered atomic.Int64 // logs recovered since startup
+	// allRecovered is set once no log is waiting for recovery; see stillUnrecovered.
 	allRecovered atomic.Bool
 
-	// checkpointMu is held while checkpoint files are read or written. It comes before a log's appendMu.
+	// checkpointMu is held while checkpoint files are read or written. Take it before a log's
+	// appendMu.
 	checkpointMu sync.Mutex
 	recovery     map[TopicPartition]int64 // contents of the files on disk
 	starts       map[TopicPartition]int64
@@ -49,7 +50,7 @@ type logDir struct {
 	cleaned      map[TopicPartition]int64 // up to where each log has been compacted
 }
 
-// newLogDir makes a log directory that nobody has opened yet.
+// newLogDir returns a logDir that is not opened yet.
 func newLogDir(m *LogManager, path string) *logDir {
 	d := &logDir{m: m, path: path, previousEpoch: -1}
 	d.losses.previous.BrokerEpoch, d.losses.current.BrokerEpoch = -1, -1
@@ -59,12 +60,12 @@ func newLogDir(m *LogManager, path string) *logDir {
 	return d
 }
 
-// checkpointedOffsets are what the checkpoint files say of one log.
+// checkpointedOffsets are one log's entries in the checkpoint files.
 type checkpointedOffsets struct {
 	recoveryPoint, logStart, highWatermark int64
 }
 
-// put enters them for a log in the contents of the three files. A log start of 0 has no line.
+// put stores the offsets of tp in the three checkpoint maps. A log start offset of 0 has no entry.
 func (c *checkpointedOffsets) put(tp TopicPartition, recovery, starts, watermarks map[TopicPartition]int64) {
 	recovery[tp], watermarks[tp] = c.recoveryPoint, c.highWatermark
 	delete(starts, tp)
@@ -97,8 +98,8 @@ func (d *logDir) failureTime() time.Time {
 	return time.Time{}
 }
 
-// fail takes the directory offline for good and returns the error everybody gets from now on, which is the
-// first one. Logs hear of it on the committer's goroutine. Callable under any lock.
+// fail takes the directory offline until restart and returns its first error, which all later calls
+// also get. The logs are notified on the committer's goroutine. It may be called under any lock.
 func (d *logDir) fail(err error) error {
 	wrapped := storageError(d.path, err)
 	if d.failure.CompareAndSwap(nil, &wrapped) {
@@ -122,13 +123,13 @@ func (d *logDir) logs() []*Log {
 	return logs
 }
 
-// sortedLogs puts logs in the order of their names, so that what is done for all is done in the same order always.
+// sortedLogs sorts logs by name in place, so that work on all logs runs in a deterministic order.
 func sortedLogs(logs []*Log) []*Log {
 	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.compare(b.tp) })
 	return logs
 }
 
-// appended counts written bytes, bringing checkpoints and checks of the free space forward.
+// appended counts written bytes and triggers a checkpoint or a free space check when one is due.
 func (d *logDir) appended(n int) {
 	written := d.written.Add(int64(n))
 	if written-d.checkpointAt.Load() >= d.m.cfg.CheckpointBytes {

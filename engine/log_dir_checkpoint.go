@@ -8,12 +8,12 @@ import (
 	"kserver/engine/vfs"
 )
 
-// checkpoint writes how far each log is durable, where it starts and what its high watermark is, after making
-// durable what a recovery from there relies on. With final set it also writes what a clean start relies on;
-// appends have ended then.
+// checkpoint writes each log's recovery point, log start offset and high watermark, after syncing the
+// files that recovery depends on. With final set, appends have stopped, and it also writes the files
+// that a clean startup needs.
 //
-// A recovery relies, below the recovery point, on the indexes of sealed segments and on the leader epoch
-// file. Their syncs go one by one while they are few; many are replaced by one sync of the file system.
+// Below the recovery point, recovery trusts the indexes of sealed segments and the leader epoch file.
+// A few such files are synced individually; many are covered by one file system sync.
 func (d *logDir) checkpoint(final bool) error {
 	if err := d.offline(); err != nil {
 		return err
@@ -30,7 +30,7 @@ func (d *logDir) checkpoint(final bool) error {
 	for _, l := range sortedLogs(d.logs()) {
 		live[l.tp] = true
 		if !l.loaded.Load() {
-			continue // its lines stay as they are
+			continue // keep its existing entries
 		}
 		c, err := l.prepareCheckpoint(final, &work)
 		if err != nil {
@@ -50,8 +50,8 @@ func (d *logDir) checkpoint(final bool) error {
 	return d.writeCheckpointsLocked(recovery, starts, watermarks)
 }
 
-// checkpointFailed decides the fate of a failed checkpoint: without space it is tried again later, anything
-// else is final for the directory.
+// checkpointFailed handles a checkpoint error. After a full disk the checkpoint is retried later; any
+// other error takes the directory offline.
 func (d *logDir) checkpointFailed(err error) error {
 	if isDiskFull(err) {
 		return fmt.Errorf("%w: %w: %w", ErrStorage, ErrDiskFull, err)
@@ -74,7 +74,7 @@ func (w *checkpointWork) add(other *checkpointWork) {
 type tempFile struct {
 	path   string // the final one
 	dir    string
-	failed func() // called if it does not get that name: it has to be written again
+	failed func() // called if the rename fails: the file must be rewritten
 }
 
 // replace notes that the file at path+tmpSuffix is to replace the one at path.
@@ -86,8 +86,8 @@ func (w *checkpointWork) replace(path, dir string, failed func()) {
 // bulkSyncs is how many files are synced one by one before one sync of the whole file system is cheaper.
 const bulkSyncs = 32
 
-// finish syncs the files, then gives the temporary ones their names, then syncs those. A log deleted since
-// has taken its files away. checkpointMu is held.
+// finish syncs the files, renames the temporary files, and syncs their directories. It ignores files
+// of logs that were deleted meanwhile. checkpointMu is held.
 func (w *checkpointWork) finish(d *logDir) error {
 	if err := w.sync(d); err != nil {
 		return err
@@ -98,7 +98,8 @@ func (w *checkpointWork) finish(d *logDir) error {
 	return w.sync(d)
 }
 
-// rename gives the temporary files their names, which are to be synced then. checkpointMu is held.
+// rename gives the temporary files their final names and queues their directories for a sync.
+// checkpointMu is held.
 func (w *checkpointWork) rename(d *logDir) error {
 	for _, t := range w.renames {
 		if err := d.m.cfg.FS.Rename(t.path+tmpSuffix, t.path); err != nil && !isNotExist(err) {
@@ -131,9 +132,9 @@ func (w *checkpointWork) syncEach(d *logDir) error {
 	return nil
 }
 
-// prepareCheckpoint returns a log's lines of the checkpoint, adding to work what must be durable before they
-// are written. With final set it also writes what a clean start reads instead of the log: the active
-// segment's indexes and the producer snapshot.
+// prepareCheckpoint returns the log's checkpoint entries and adds to work the files that must be
+// durable first. With final set it also writes what a clean startup reads instead of scanning the log:
+// the active segment's indexes and the producer snapshot.
 func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c checkpointedOffsets, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -145,7 +146,8 @@ func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c checkpointe
 	return l.prepareCheckpointLocked(work)
 }
 
-// prepareCheckpointLocked is prepareCheckpoint of one that is not final. appendMu is held.
+// prepareCheckpointLocked is prepareCheckpoint without the work of a final checkpoint. appendMu is
+// held.
 func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffsets, err error) {
 	l.viewMu.Lock()
 	c = checkpointedOffsets{l.committed, l.logStart.Load(), l.highWatermark.Load()}
@@ -203,7 +205,7 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffse
 	return c, nil
 }
 
-// trim lets go of memory that only makes the next append, or a read near the end, faster. appendMu is held.
+// trim frees the caches that only speed up appends and tail reads. appendMu is held.
 func (l *Log) trim() {
 	l.viewMu.Lock()
 	l.recent = recentBatches{}
@@ -260,8 +262,8 @@ func (d *logDir) writeCheckpointsLocked(recovery, starts, watermarks map[TopicPa
 	return nil
 }
 
-// withRecoveryPoints runs f, which may cut logs back to these offsets, while the recovery points and log starts on
-// disk are not above them and no checkpoint can raise them.
+// withRecoveryPoints lowers the recovery points and log start offsets on disk to at most the given
+// offsets, then runs f, which may truncate the logs to them. No checkpoint runs until f returns.
 func (d *logDir) withRecoveryPoints(most map[TopicPartition]int64, f func() error) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
@@ -278,7 +280,7 @@ func (d *logDir) withRecoveryPoints(most map[TopicPartition]int64, f func() erro
 	return f()
 }
 
-// lower lowers offsets to at most those given, and reports whether one changed.
+// lower caps each offset at its value in most and reports whether any changed.
 func lower(offsets, most map[TopicPartition]int64) (changed bool) {
 	for tp, most := range most {
 		if offsets[tp] > most {
@@ -288,8 +290,7 @@ func lower(offsets, most map[TopicPartition]int64) (changed bool) {
 	return changed
 }
 
-// forget removes what the checkpoints say of logs whose directories were deleted, before their
-// names are used again.
+// forget removes the checkpoint entries of deleted logs, before their names are reused.
 func (d *logDir) forget(tps ...TopicPartition) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
@@ -301,7 +302,7 @@ func (d *logDir) forget(tps ...TopicPartition) error {
 		known = known || knows(d.recovery, tp) || knows(d.starts, tp) || knows(d.watermarks, tp)
 	}
 	if !known {
-		return nil // as of every new name, of which there may be thousands
+		return nil // the usual case for new partitions, of which there may be thousands
 	}
 	recovery, starts, watermarks := maps.Clone(d.recovery), maps.Clone(d.starts), maps.Clone(d.watermarks)
 	for _, m := range []map[TopicPartition]int64{recovery, starts, watermarks} {

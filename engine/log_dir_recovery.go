@@ -11,40 +11,43 @@ import (
 	"time"
 )
 
-// recoverer is how the logs of a directory are recovered after an unclean stop: each by its first use, on the
-// goroutine that asks, and all others meanwhile by Config.RecoveryThreads goroutines that go through them once. So a
-// start waits for none of it, and who asks for a log never waits behind others'.
+// recoverer recovers the logs of a directory after an unclean shutdown. A log is recovered on first
+// use, on the caller's goroutine. Meanwhile Config.RecoveryThreads background goroutines make one pass
+// over the other logs. So startup does not wait for recovery, and a caller waits only for its own log.
 //
-// The background keeps out of the way. It does not load what nobody has asked for: it leaves each log on disk as a
-// clean stop would, and takes no memory for it. It makes durable what it recovers log by log (settle), since one sync
-// of the file system for all would have everybody wait for whatever any program has written there. Most logs need
-// none of it: what is not behind its last checkpoint is unchanged (Log.openUnchanged).
+// Background recovery does not keep logs loaded: it leaves each log on disk as a clean shutdown would,
+// and frees its memory. It syncs log by log (settle), because a file system sync would also wait for
+// the writes of other programs. Most logs need no sync, because they have not changed since their last
+// checkpoint (Log.openUnchanged).
 //
-// States of a log after an unclean stop: unrecovered -> loaded (Log.load), or unrecovered -> written (writeUnused) ->
-// recovered (checkpointRecovered) -> loaded. A written log counts as unrecovered: who uses it then checks it again.
+// States of a log after an unclean shutdown: unrecovered -> loaded (Log.load), or unrecovered ->
+// written (writeUnused) -> recovered (checkpointRecovered) -> loaded. A written log still counts as
+// unrecovered, so using it checks it again.
 type recoverer struct {
 	d    *logDir
 	logs []*Log // found unrecovered, by name
 
-	// durable is how far the commit journal vouches for a log, by the name of its directory: everything up to there was
-	// durable when the newest frame with bytes of the log was written. Not changed after the replay.
+	// durable maps a log's directory name to the position up to which the commit journal proves the
+	// log durable: all earlier bytes were durable when the log's newest frame was written. It does not
+	// change after the replay.
 	durable map[string]logPosition
 
 	stopping atomic.Bool
-	over     atomic.Bool // the background has gone through all
-	// unsynced: there are logs whose side files a clean start relies on, and no sync has covered.
+	over     atomic.Bool // the background pass is complete
+	// unsynced is set if recovery wrote auxiliary files that a clean startup needs and that may not be
+	// synced.
 	unsynced atomic.Bool
 	wg       sync.WaitGroup
-	took     atomic.Int64 // ns, once all were gone through
+	took     atomic.Int64 // duration of the background pass in ns, once complete
 
-	namesMu      sync.Mutex // a leaf, held while the directory is synced
-	namesSettled bool       // the names in the log directory itself are durable
+	namesMu      sync.Mutex // leaf lock, held while the directory is synced
+	namesSettled bool       // the entries of the log directory itself are durable
 }
 
-// logPosition is a position in the segment of a base offset.
+// logPosition is a byte position in the segment with the given base offset.
 type logPosition struct{ base, position int64 }
 
-// vouched says that bytes of the log at or behind a position are known to have been durable.
+// vouched reports whether the journal proves that bytes at or after the position were durable.
 func (r *recoverer) vouched(l *Log, base, position int64) bool {
 	d, ok := r.durable[l.tp.String()]
 	return ok && (base < d.base || base == d.base && position < d.position)
@@ -53,7 +56,7 @@ func (r *recoverer) vouched(l *Log, base, position int64) bool {
 // errStopping ends a recovery that is under way when the manager is closed.
 var errStopping = errors.New("the logs are being closed")
 
-// recoveryBatch is how many logs the background recovers between two checkpoints of them.
+// recoveryBatch is how many logs are recovered in the background between two checkpoints.
 const recoveryBatch = 1024
 
 // start begins to recover all logs in the background.
@@ -69,13 +72,13 @@ func (r *recoverer) start() {
 	r.wg.Go(r.run)
 }
 
-// stop ends that after the logs it is at, and returns when it has ended.
+// stop ends background recovery after the logs in progress, and waits for it.
 func (r *recoverer) stop() {
 	r.stopping.Store(true)
 	r.wg.Wait()
 }
 
-// run recovers what nobody has asked for. The directory's failure ends it.
+// run recovers the logs that are not in use yet. It stops if the directory fails.
 func (r *recoverer) run() {
 	d := r.d
 	began := d.m.cfg.Clock.Now()
@@ -90,9 +93,9 @@ func (r *recoverer) run() {
 	took := d.m.cfg.Clock.Now().Sub(began)
 	r.took.Store(int64(took))
 	d.m.logger.Info("recovered logs after an unclean stop", "dir", d.path, "logs", d.recovered.Load(), "ms", took.Milliseconds())
-	// Those in use wait for the next checkpoint, which may sync the whole file system.
+	// Logs in use wait for the next checkpoint, which may sync the whole file system.
 	if len(logs) >= recoveryBatch {
-		debug.FreeOSMemory() // garbage of some 10 KiB for each log, and nobody may make more for long
+		debug.FreeOSMemory() // each log left about 10 KiB of garbage, and the next GC may be far off
 	}
 }
 
@@ -103,9 +106,9 @@ func (r *recoverer) threads() int {
 	return r.d.m.cfg.RecoveryThreads
 }
 
-// batch recovers some logs and then writes their lines of the checkpoints. A corrupt log is unusable alone, one that
-// lacks room is tried again when it is used, and one that was deleted meanwhile is nobody's business; the log has said
-// so, or the directory has failed.
+// batch recovers logs and then writes their checkpoint entries. It skips a log that is corrupt, was
+// deleted, or lacks disk space (that log is retried on first use). Such errors are already reported by
+// the log or by the directory's failure.
 func (r *recoverer) batch(logs []*Log) error {
 	var (
 		mu      sync.Mutex
@@ -132,23 +135,23 @@ func (r *recoverer) batch(logs []*Log) error {
 	})
 	if len(written) > 0 {
 		if cerr := r.d.checkpointRecovered(written, &work); cerr != nil && r.d.offline() == nil {
-			r.d.m.logCheckpointError(cerr) // no room: they stay unrecovered
+			r.d.m.logCheckpointError(cerr) // disk full: the logs stay unrecovered
 		}
 	}
 	return err
 }
 
-// recoveredLog is a log the background has recovered, and its lines of the checkpoints. They are true until the log is
-// read once more.
+// recoveredLog is a log recovered in the background, with its checkpoint entries. The entries are
+// valid until the log's files are read again.
 type recoveredLog struct {
 	log      *Log
 	readings int32
 	file     checkpointedOffsets
 }
 
-// checkpointRecovered makes durable what the background has written of some logs, as a checkpoint does, and then they
-// count as recovered. Those that somebody has begun to use meanwhile are as any other: even one that is only being read
-// has its side files made anew, which the lines must not vouch for.
+// checkpointRecovered syncs the files that background recovery wrote, checkpoints the logs and marks
+// them as recovered. It skips logs that came into use meanwhile: even a read rebuilds a log's
+// auxiliary files, and the checkpoint must not declare those durable.
 func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) error {
 	if err := work.syncEach(d); err != nil {
 		return d.checkpointFailed(err)
@@ -168,7 +171,7 @@ func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) 
 		if !ok || l != r.log || !l.loadMu.TryLock() {
 			continue
 		}
-		defer l.loadMu.Unlock() // nobody begins to read it before its lines are written
+		defer l.loadMu.Unlock() // block loading until the log's entries are written
 		if l.readings != r.readings {
 			continue
 		}
@@ -186,11 +189,13 @@ func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) 
 	return nil
 }
 
-// writeUnused recovers the log, unless it is in use, writes what a clean start reads, and lets go of it: it holds no
-// memory, no descriptor, and is not loaded. It returns its lines of the checkpoints, which are true when work is done.
+// writeUnused recovers a log that is not in use, writes the files that a clean startup reads, and
+// unloads the log, freeing its memory and descriptors. It returns the log's checkpoint entries, which
+// are valid once work is finished.
 //
-// It writes no producer snapshot. That holds the last batch of each producer only, and clients will send again all that
-// the crash kept from being answered: the first use has to read those batches, to know them.
+// It writes no producer snapshot. A snapshot holds only each producer's last batch, but clients retry
+// every batch that was unacknowledged at the crash. The first load must read those batches to detect
+// the duplicates.
 func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 	l.loadMu.Lock()
 	defer l.loadMu.Unlock()
@@ -207,7 +212,7 @@ func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 	if l.changed {
 		l.dir.recoverer.unsynced.Store(true)
 		if active := l.activeLocked(); active.size.Load() > 0 {
-			err = l.sealActive(active) // a clean stop syncs it
+			err = l.sealActive(active) // a clean shutdown syncs it
 			active.indexUnsynced = false
 		}
 	}
@@ -215,13 +220,14 @@ func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 		r.file, err = l.prepareCheckpointLocked(work)
 	}
 	if err != nil {
-		_ = l.dir.checkpointFailed(err) // no room: its first use tries again
+		_ = l.dir.checkpointFailed(err) // disk full: retried on first use
 	}
 	r.log, r.readings = l, l.readings
 	return r, err == nil
 }
 
-// unload forgets what was read of a log that nobody has begun to use. loadMu and appendMu are held.
+// unload drops the in-memory state of a log that was read but is not in use. loadMu and appendMu are
+// held.
 func (l *Log) unload() {
 	for _, s := range l.segments {
 		s.abandon()
@@ -243,8 +249,8 @@ func (d *logDir) unrecovered() (n int) {
 	return n
 }
 
-// stillUnrecovered is unrecovered for those who ask often: once there are none, it does not look at each log again. A
-// stray log that is taken back at that moment may be missed.
+// stillUnrecovered is unrecovered for frequent callers: once the count reaches 0, it stops scanning
+// the logs. It may miss a stray log that is restored at that moment.
 func (d *logDir) stillUnrecovered() int {
 	if d.allRecovered.Load() {
 		return 0
@@ -254,9 +260,9 @@ func (d *logDir) stillUnrecovered() int {
 	return n
 }
 
-// settle makes durable what the last process wrote to the log behind the recovery point: the segments that may have
-// bytes there and, as far as they may be new, their names and partition.metadata, which the log's first commit round
-// covered before there was a recovery point. loadMu is held.
+// settle syncs what the previous process wrote after the recovery point: the segments that may have
+// such bytes and, if they may be new, their directory entries. Without a recovery point it also syncs
+// partition.metadata, which the log's first commit round otherwise covers. loadMu is held.
 func (l *Log) settle(files *logFiles, recoveryPoint int64) error {
 	if planted(bugRecoveryNotSynced) {
 		return nil
@@ -284,7 +290,7 @@ func (l *Log) settle(files *logFiles, recoveryPoint int64) error {
 	return nil
 }
 
-// settleNames makes the names in the log directory durable, once.
+// settleNames syncs the log directory itself, once.
 func (r *recoverer) settleNames() error {
 	r.namesMu.Lock()
 	defer r.namesMu.Unlock()
@@ -326,5 +332,5 @@ func inParallel(n, threads int, f func(i int) error) error {
 	return nil
 }
 
-// recoveryTime is how long the background has taken to go through all logs, 0 while it has not.
+// recoveryTime returns the duration of the background pass, or 0 until it is complete.
 func (r *recoverer) recoveryTime() time.Duration { return time.Duration(r.took.Load()) }

@@ -9,16 +9,16 @@ import (
 type flush struct {
 	log        *Log
 	segments   []*LogSegment // pinned
-	seqs       []uint64      // when the journal last got bytes of each
+	seqs       []uint64      // the newest journal frame of each segment
 	gone       []*LogSegment // deleted, nothing to sync
 	dir        string        // the partition's directory
 	syncNames  bool          // sync dir
-	syncParent bool          // sync partition.metadata, and the log directory once for all
-	names      [2]uint64     // when the journal last covered unsynced names
+	syncParent bool          // sync partition.metadata, and the log directory once for all logs
+	names      [2]uint64     // behindJournal.names and parent when the flush began
 	err        error
 }
 
-// beginFlush captures what is durable by the journal only.
+// beginFlush captures the parts of the log that are durable only in the journal.
 func (l *Log) beginFlush() (f flush) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -49,7 +49,7 @@ func (f *flush) targets(t []syncTarget) []syncTarget {
 	return namesTargets(t, f.dir, f.syncNames, f.syncParent)
 }
 
-// namesTargets appends the syncs of a partition's names.
+// namesTargets appends the sync targets for a partition's directory and its partition.metadata.
 func namesTargets(t []syncTarget, dir string, names, parent bool) []syncTarget {
 	if names && !planted(bugNoDirSync) {
 		t = append(t, syncTarget{dir: dir, optional: true}) // a delete may have renamed it
@@ -60,8 +60,8 @@ func namesTargets(t []syncTarget, dir string, names, parent bool) []syncTarget {
 	return t
 }
 
-// end releases what was captured and, if it is durable in its place now, takes it off the log's list, unless
-// the journal has got more of it since.
+// end releases the captured segments. If the flush succeeded, it also removes what was synced from
+// Log.behind, except for parts that were journaled again meanwhile.
 func (f *flush) end(err error) {
 	l := f.log
 	if err == nil {

@@ -17,14 +17,15 @@ import (
 
 const noOffset = math.MaxInt64
 
-// Load makes the log usable, reading its directory and recovering it if nobody has done so yet: the log's other
-// methods do it first, and those without an error answer zeros when it fails. It waits for the disk.
+// Load reads the log's directory and recovers the log if needed, unless it is already loaded. It
+// blocks on disk I/O. The other methods load the log implicitly; those without an error result return
+// zero values if loading fails.
 //
-// Errors: ErrStorage, with ErrCorrupt for a damaged log, or with ErrDiskFull, EMFILE or ENFILE, which are tried again;
-// ErrLogClosed.
+// Errors: ErrLogClosed; ErrStorage, together with ErrCorrupt for a damaged log, or with ErrDiskFull,
+// EMFILE or ENFILE, after which the next use retries the load.
 func (l *Log) Load() error { return l.ensureLoaded() }
 
-// Loaded reports whether no method of the log waits for a Load any more, because it is done or has failed for good.
+// Loaded reports whether loading has completed or failed permanently, so that no method waits for it.
 func (l *Log) Loaded() bool { return l.loaded.Load() || l.Err() != nil }
 
 // ensureLoaded makes the log usable, reading its directory when it is first needed.
@@ -40,8 +41,8 @@ type logFiles struct {
 	bases     []int64 // of segments, sorted
 	snapshots []int64 // sorted
 	txnBases  []int64 // of segments with a transaction index
-	txnSums   bool    // their checksums are there
-	firstCopy bool    // firstCopyFile is there
+	txnSums   bool    // txnSumsFile exists
+	firstCopy bool    // firstCopyFile exists
 	leftovers []string
 	swaps     []string // of compactions that were interrupted
 }
@@ -73,7 +74,7 @@ func listLogFiles(fsys vfs.FS, dir string) (files logFiles, err error) {
 	return files, nil
 }
 
-// sizeOnDisk adds up the sizes of the log's segment files, the first time it is asked.
+// sizeOnDisk returns the total size of the log's segment files and caches the result.
 func (l *Log) sizeOnDisk() (n int64) {
 	if known := l.unread.Load(); known > 0 {
 		return known - 1
@@ -94,13 +95,13 @@ func (l *Log) sizeOnDisk() (n int64) {
 	return n
 }
 
-// quiet: no compaction, deletion or truncation was interrupted, and there is a segment.
+// quiet reports whether a segment exists and no compaction, deletion or truncation was interrupted.
 func (files *logFiles) quiet() bool {
 	return len(files.bases) > 0 && len(files.leftovers) == 0 && len(files.swaps) == 0
 }
 
-// checkPresent makes sure that a log of which something was durable has a segment. A truncation of everything
-// may end in a crash that leaves none, but then it leaves what it has renamed.
+// checkPresent returns ErrCorrupt if a log that had durable records has no segment. A crash during a
+// full truncation may also leave no segment, but then the renamed files remain.
 func (files *logFiles) checkPresent(dir string, recoveryPoint int64) error {
 	if len(files.bases) > 0 || recoveryPoint == 0 || slices.ContainsFunc(files.leftovers, func(name string) bool {
 		return strings.HasSuffix(name, segmentSuffix[logFile]+deletedFileSuffix)
@@ -110,9 +111,9 @@ func (files *logFiles) checkPresent(dir string, recoveryPoint int64) error {
 	return fmt.Errorf("%w: %s has no segment, and offsets below %d were durable", ErrCorrupt, dir, recoveryPoint)
 }
 
-// load reads the log's directory. After an unclean stop everything behind the recovery point is checked before
-// it counts; else the log is taken as its last clean stop left it. A load that lacks room on the disk, or another open
-// file, is tried again with the next use, every other failure is final.
+// load reads the log's directory. After an unclean shutdown it validates everything after the recovery
+// point; after a clean one it trusts the files. A load that fails for lack of disk space or file
+// descriptors is retried on the next use. Any other failure is permanent.
 func (l *Log) load() error {
 	l.loadMu.Lock()
 	defer l.loadMu.Unlock()
@@ -137,7 +138,7 @@ func (l *Log) readFiles() error {
 		return fmt.Errorf("%w: %s", ErrLogClosed, l.tp)
 	}
 	l.readings++
-	for _, s := range l.segments { // of a load that did not find room
+	for _, s := range l.segments { // left by a failed earlier load
 		s.abandon()
 	}
 	l.segments = nil
@@ -171,7 +172,7 @@ func (l *Log) recoveredLocked() {
 func (l *Log) loadLocked(unclean bool) error {
 	fsys := l.m.cfg.FS
 	var files logFiles
-	var checkpointed checkpointedOffsets // what the files say of an unborn log is of one before it
+	var checkpointed checkpointedOffsets // for an unborn log, any entries belong to an earlier log of that name
 	if !l.unborn.Load() {
 		var err error
 		if files, err = listLogFiles(fsys, l.path); err != nil {
@@ -198,7 +199,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	}
 	for _, name := range files.leftovers {
 		if len(files.bases) == 0 {
-			break // they tell why, see checkPresent
+			break // they explain why there is no segment; see checkPresent
 		}
 		if err := l.removeLeftover(filepath.Join(l.path, name)); err != nil && !isNotExist(err) {
 			return err
@@ -286,8 +287,9 @@ func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment,
 	return segments, nil
 }
 
-// removeLeftover removes a file that a stop has left. A large deleted one goes to the remover, so that
-// the load does not wait while it is freed. Temporary names may be needed again at once.
+// removeLeftover removes a file left by the previous process. A large deleted file goes to the
+// remover, so that the load does not wait while its blocks are freed. Temporary files are removed at
+// once, because their names may be reused.
 func (l *Log) removeLeftover(path string) error {
 	if info, err := l.m.cfg.FS.Stat(path); err == nil && info.Size >= shrinkStep && strings.HasSuffix(path, deletedFileSuffix) {
 		l.m.remover.after(l.dir, 0, path)
@@ -296,8 +298,8 @@ func (l *Log) removeLeftover(path string) error {
 	return l.m.cfg.FS.Remove(path)
 }
 
-// loadActive finds the log end, recovering what has to be, before which settle makes it durable. l.segments may lose
-// members.
+// loadActive finds the log end offset, recovering segments if needed. After an unclean shutdown it
+// calls settle before recovering. Recovery may remove segments from l.segments.
 func (l *Log) loadActive(unclean bool, recoveryPoint int64, settle func() error) (end int64, err error) {
 	active := l.activeLocked()
 	if unclean {
@@ -326,16 +328,17 @@ func (l *Log) loadActive(unclean bool, recoveryPoint int64, settle func() error)
 	return l.recoverSegments(recoveryPoint)
 }
 
-// wantsRecovery: the error of an opening says that the log does not check, not that the disk fails.
+// wantsRecovery reports whether an error from opening a log means invalid data, not a failing disk.
 func wantsRecovery(err error) bool {
 	return errors.Is(err, ErrCorrupt) || errors.Is(err, errBadIndex) || isNotExist(err)
 }
 
-// openUnchanged opens a log to which nothing was appended since the last checkpoint, as if the stop had been clean:
-// all of it lies below the recovery point, so it is durable, with its names, and there is nothing to check or to write.
-// false if it cannot be told to be such a log. Most logs of a large node are.
+// openUnchanged opens a log that had no appends since the last checkpoint as if the shutdown had been
+// clean. Such a log is entirely below the recovery point, so its data and directory entries are
+// durable and need no validation. It returns false if it cannot prove this. Most logs of a large node
+// qualify.
 func (l *Log) openUnchanged(active *LogSegment, recoveryPoint int64) (bool, error) {
-	if active.base >= recoveryPoint { // then its name may be newer
+	if active.base >= recoveryPoint { // its directory entry may not be durable
 		return false, nil
 	}
 	end, complete, err := l.openActive(active, true)
@@ -349,9 +352,10 @@ func (l *Log) openUnchanged(active *LogSegment, recoveryPoint int64) (bool, erro
 	return false, nil
 }
 
-// openActive readies the last segment of a cleanly closed log for appends: its headers are read from the last
-// index entry on. With all set the indexes are checked whole, as indexFile.load does. complete says that the indexes are
-// known to be what a clean stop leaves: no stretch without an entry at the end, and the largest timestamp of all.
+// openActive prepares the last segment of a cleanly closed log for appends, reading the batch headers
+// from the last index entry on. With all set it validates the whole indexes (see indexFile.load).
+// complete means that the indexes are as a clean shutdown leaves them: no entry is missing at the end,
+// and the time index has the largest timestamp.
 func (l *Log) openActive(s *LogSegment, all bool) (end int64, complete bool, err error) {
 	f, err := s.acquire()
 	if err != nil {
@@ -399,12 +403,13 @@ func (l *Log) openActive(s *LogSegment, all bool) (end int64, complete bool, err
 	return end, timesComplete && s.bytesSinceIndex-int(last) <= l.cfg.Load().IndexIntervalBytes, err
 }
 
-// maxLateBatches bounds how many headers behind the last entry of a time index are read to see that it is the last.
+// maxLateBatches limits how many batch headers checkLastTime reads after the last time index entry.
 const maxLateBatches = 64
 
-// checkLastTime takes the largest timestamp from the time index of an active segment, of whose first size bytes it
-// tells; errBadIndex if a batch contradicts it, because entries may be missing at its end. whole says that all batches behind were looked at:
-// where timestamps do not grow they may be too many.
+// checkLastTime sets an active segment's largest timestamp from its time index, which covers the first
+// size bytes. It returns errBadIndex if a batch contradicts the index, which may have lost its last
+// entries. whole reports whether all later batches were checked; if timestamps do not increase, there
+// may be too many.
 func (s *LogSegment) checkLastTime(f vfs.File, size int64) (whole bool, err error) {
 	s.maxTimestamp.Store(-1)
 	var pos int64
@@ -479,7 +484,8 @@ func (l *Log) loadEpochs() bool {
 	return l.epochs.parse(b) == nil
 }
 
-// loadEpochsFrom bounds the epochs by the log, building them from the batches if the file was of no use.
+// loadEpochsFrom trims the leader epochs to the log's offsets. It rebuilds them from the batches if
+// the file was unusable.
 func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 	if known && !planted(bugEpochsTrusted) {
 		l.epochs.truncateFromEnd(end)
@@ -505,8 +511,8 @@ func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 	return nil
 }
 
-// epochsHold compares the leader epochs with the batches where they begin, and the newest one with the last batch.
-// The file has no checksum, and a flipped bit makes another good number.
+// epochsHold checks each leader epoch against the batches at its start offset, and the newest epoch
+// against the last batch. The file has no checksum, so a flipped bit can yield another valid number.
 func (l *Log) epochsHold(start, end int64) (bool, error) {
 	for _, e := range l.epochs.list() {
 		if e.start >= end {
@@ -537,8 +543,8 @@ type epochAt struct {
 	epoch int32
 }
 
-// epochOfBatch looks at the batch that holds offset, or else the first one above it. Of a damaged stretch of the
-// log nothing is known.
+// epochOfBatch returns the epoch of the batch that contains offset, or else of the next batch. The
+// epoch is -1 if that part of the log is corrupt.
 func (l *Log) epochOfBatch(offset, end int64) (found epochAt, err error) {
 	found.epoch = -1
 	err = l.eachBatch(offset, end, func(_ vfs.File, b batchAt, h recordbatch.Batch) error {
@@ -551,8 +557,8 @@ func (l *Log) epochOfBatch(offset, end int64) (found epochAt, err error) {
 	return found, err
 }
 
-// eachBatch visits the headers of all batches that end behind from, in order. appendMu is held, or the log is
-// being loaded.
+// eachBatch visits the batch headers in order, starting with the batch that contains or follows offset
+// from. appendMu is held, or the log is being loaded.
 func (l *Log) eachBatch(from, end int64, visit func(f vfs.File, b batchAt, h recordbatch.Batch) error) error {
 	if from >= end {
 		return nil
@@ -597,7 +603,7 @@ func (s *LogSegment) eachBatch(from int64, visit func(f vfs.File, b batchAt, h r
 	}
 }
 
-// rebuildProducers makes the producer state anew for a log that ends at end. appendMu is held.
+// rebuildProducers rebuilds the producer state for a log that ends at end. appendMu is held.
 func (l *Log) rebuildProducers(end int64) error {
 	files, err := listLogFiles(l.m.cfg.FS, l.path)
 	if err != nil {
@@ -606,7 +612,7 @@ func (l *Log) rebuildProducers(end int64) error {
 	return l.rebuildProducersFrom(files.snapshots, l.logStart.Load(), end)
 }
 
-// rebuildProducersFrom takes the newest good snapshot and applies the batches behind it.
+// rebuildProducersFrom loads the newest valid snapshot and replays the batches after it.
 func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 	p := l.producers
 	left, err := p.loadSnapshot(l.m.cfg.FS, l.path, snapshots, start, end)
@@ -617,9 +623,9 @@ func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 	from := p.end
 	err = l.eachBatch(from, end, func(f vfs.File, at batchAt, h recordbatch.Batch) error {
 		if at.base < from && p.snapshotAt >= 0 {
-			return nil // the snapshot knows it
+			return nil // already in the snapshot
 		}
-		if h.IsControl() && h.HasProducerID() { // what it says is in its record
+		if h.IsControl() && h.HasProducerID() { // the marker type is in the record, not the header
 			b, err := readBatch(f, at)
 			if err != nil {
 				return err
@@ -629,12 +635,13 @@ func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 		p.apply(h)
 		return nil
 	})
-	p.end, p.aborted = end, nil // the transaction indexes know those
+	p.end, p.aborted = end, nil // the transaction indexes already list the aborted ones
 	l.reportForgotten()
 	return err
 }
 
-// reportForgotten logs that there was no room for producers that have not expired. appendMu is held.
+// reportForgotten logs a warning if unexpired producers were evicted because of the limit. appendMu is
+// held.
 func (l *Log) reportForgotten() {
 	p := l.producers
 	if p.forgotten == 0 {

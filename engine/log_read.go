@@ -21,20 +21,20 @@ type ReadInfo struct {
 	StartOffset int64
 	// Size is the range's length in bytes.
 	Size int
-	// Partial says that the range was cut by maxBytes inside a batch, which clients drop.
+	// Partial means that maxBytes cut the range inside a batch. Clients discard the partial batch.
 	Partial bool
-	// Empty says that consumers get no record of the first batch.
+	// Empty means that the first batch has no records for consumers.
 	Empty bool
 }
 
-// Read finds the bytes of whole batches from the one that holds offset up to the bound upTo (exclusive;
-// batches that hold upTo or lie behind it are left out), at most maxBytes of them and within one segment. No
-// record byte is read. When maxBytes cuts the range, the cut lies on a batch boundary if one is known from
-// memory, else anywhere. With minOneBatch the first batch is whole even if it is larger than maxBytes
-// (KIP-74); without, a first batch that does not fit gives an empty result.
+// Read returns a range that starts at the batch that contains offset and ends before the batch that
+// contains upTo. The range has at most maxBytes, lies within one segment, and is found without reading
+// record data. If maxBytes cuts the range, the cut is at a batch boundary if one is cached, and
+// otherwise anywhere. With minOneBatch the first batch is returned whole even if it exceeds maxBytes
+// (KIP-74); without it, the result is then empty.
 //
-// Finding the place may read the index or batch headers from disk when they are not in the page cache; use
-// ReadNoWait where that must not happen.
+// The lookup may read the index or batch headers from disk if they are not in the page cache. Use
+// ReadNoWait where blocking is not allowed.
 //
 // Errors: ErrOffsetOutOfRange (offset below the log start or above the log end), ErrCorrupt, ErrStorage,
 // ErrLogClosed.
@@ -57,7 +57,7 @@ func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait b
 			return ReadInfo{}, err
 		}
 	}
-	if err := l.dir.offline(); err != nil { // the log itself may hear of it a little later
+	if err := l.dir.offline(); err != nil { // the log itself is marked as failed slightly later
 		return ReadInfo{}, err
 	}
 	for {
@@ -74,15 +74,15 @@ func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait b
 	}
 }
 
-// place is where a read begins and ends, as far as memory knows: -1 is unknown.
+// place holds the positions of a read, as far as they are known without I/O; -1 means unknown.
 type place struct {
 	segment    *LogSegment
 	next       *LogSegment // the one after segment, nil if segment is active
 	size       int64       // of segment
 	start      int64       // position of the batch that holds the offset
-	startBase  int64       // and its base offset
-	firstBatch int64       // and its size
-	empty      bool        // and whether consumers get no record of it
+	startBase  int64       // base offset of that batch
+	firstBatch int64       // size of that batch
+	empty      bool        // whether that batch has no records for consumers
 	end        int64       // position of the bound
 	cut        int64       // a batch boundary at or below start+maxBytes
 }
@@ -102,7 +102,7 @@ func (l *Log) readOnce(offset int64, maxBytes int, upTo int64, minOneBatch, noWa
 	if err != nil || info.Range == nil {
 		s.release()
 	}
-	if errors.Is(err, errNextSegment) { // compaction left a gap up to the next segment's base, or should have
+	if errors.Is(err, errNextSegment) { // a gap up to the next segment: compaction or corruption
 		if err := l.checkGap(p.segment, p.next, offset, noWait); err != nil {
 			return none, l.readFailed(err)
 		}
@@ -114,8 +114,9 @@ func (l *Log) readOnce(offset int64, maxBytes int, upTo int64, minOneBatch, noWa
 // errNextSegment: no batch at or above the offset in this segment.
 var errNextSegment = errors.New("offset is in a later segment")
 
-// checkGap tells what compaction removed from a segment that is missing: between s and next there is no batch at
-// offset. In a log that is not compacted, and does not look as if it ever was, that is damage.
+// checkGap distinguishes a compaction gap from a missing segment when neither s nor next has a batch
+// at offset. If the log is not compacted and shows no sign of earlier compaction, it returns
+// ErrCorrupt.
 func (l *Log) checkGap(s, next *LogSegment, offset int64, noWait bool) error {
 	if l.cfg.Load().Compact || s.gapKnown.Load() || next.base-s.base > maxRelativeOffset {
 		return nil
@@ -146,7 +147,8 @@ func (l *Log) checkGap(s, next *LogSegment, offset int64, noWait bool) error {
 	return nil
 }
 
-// readFailed adds the log's name to an error, and turns errors of the disk into the directory's failure.
+// readFailed adds the log's name to a read error and classifies it: a short file is ErrCorrupt, and an
+// I/O error is ErrStorage. It does not take the directory offline.
 func (l *Log) readFailed(err error) error {
 	switch {
 	case err == nil, errors.Is(err, errSegmentGone), errors.Is(err, ErrWouldBlock):
@@ -160,7 +162,7 @@ func (l *Log) readFailed(err error) error {
 	}
 }
 
-// findPlace answers from memory what it can.
+// findPlace resolves as much of a read as it can from memory.
 func (l *Log) findPlace(offset, maxBytes, upTo int64) (p place, empty bool, err error) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
@@ -200,7 +202,7 @@ func (l *Log) findPlace(offset, maxBytes, upTo int64) (p place, empty bool, err 
 	return p, false, nil
 }
 
-// holds reports whether one of the newest batches is in the segment.
+// holds reports whether the recent batch b is in p's segment.
 func (p *place) holds(b recentBatch) bool {
 	return b.base >= p.segment.base && (p.next == nil || b.base < p.next.base)
 }
@@ -230,8 +232,8 @@ type readArgs struct {
 	minOneBatch, noWait    bool
 }
 
-// readPinned completes a place from the segment's index and headers and makes the range, which takes over
-// the caller's pin.
+// readPinned completes p from the segment's index and batch headers and creates the Range, which takes
+// over the caller's pin.
 func (l *Log) readPinned(p place, a readArgs) (ReadInfo, error) {
 	s := p.segment
 	f, err := s.file(logFile, false)
@@ -287,8 +289,8 @@ func (l *Log) readPinned(p place, a readArgs) (ReadInfo, error) {
 	return info, nil
 }
 
-// cutAt is a batch boundary at or below start+n that memory knows: of the newest batches, or of the block of
-// index entries that the last lookup left behind. 0 if it knows none.
+// cutAt returns a cached batch boundary at or below start+n, or 0 if there is none. It uses the recent
+// batches and the index block cached by the last lookup.
 func (l *Log) cutAt(p place, n int64) int64 {
 	if p.cut > p.start {
 		return p.cut
@@ -334,9 +336,9 @@ func (s *LogSegment) positionHint(offset int64) int64 {
 	return int64(e.position)
 }
 
-// Range is a stretch of a segment's file that stays readable until Release, whatever happens to the log:
-// roll, retention, delete. Only TruncateTo can shorten it, then reads end early. It satisfies
-// sendfile.Source. Release exactly once; the other methods must not be used afterwards.
+// Range is a byte range of a segment file. It stays readable until Release, even after a roll,
+// retention or deletion. Only TruncateTo can shorten it, in which case reads end early. It implements
+// sendfile.Source. Call Release exactly once, and no other method afterwards.
 type Range struct {
 	segment  *LogSegment
 	log      *Log
@@ -346,7 +348,7 @@ type Range struct {
 	released atomic.Bool
 }
 
-// ranges are those that were released, for the next reads.
+// ranges pools released Ranges for reuse.
 var ranges = sync.Pool{New: func() any { return new(Range) }}
 
 func newRange(s *LogSegment, l *Log, f rangeFile, offset int64, size int) *Range {
@@ -373,10 +375,11 @@ func (r *Range) Fd() int { return r.file.Fd() }
 // ReadAt reads from the file; off is a position in the file, as for sendfile, not in the range.
 func (r *Range) ReadAt(p []byte, off int64) (int, error) { return r.file.ReadAt(p, off) }
 
-// hotTailBytes: what was appended to an active segment within its last so many bytes is taken for cached.
+// hotTailBytes is the size of the active segment's tail in which new appends are assumed to be in the
+// page cache.
 const hotTailBytes = 1 << 20
 
-// keptTailBytes: readers that catch up leave so many bytes at the end of a log in the page cache.
+// keptTailBytes is the size of the log's tail that catch-up reads do not evict from the page cache.
 const keptTailBytes = 64 << 20
 
 // Ready reports whether the n bytes at position off can be sent without waiting for the disk. If not, reading
@@ -397,7 +400,7 @@ func (r *Range) Ready(off int64, n int, wake func()) bool {
 	}, wake)
 }
 
-// Missed says that sending the n bytes at off had to wait for the disk although Ready had said that it would not.
+// Missed reports that sending the n bytes at off blocked on the disk although Ready returned true.
 func (r *Range) Missed(int64, int) {
 	if warm := r.log.m.cfg.Warm; warm != nil {
 		warm.Missed(r.segment.pageID)
@@ -419,8 +422,8 @@ func (p *pagedSegment) Pin() (fd int, err error) {
 // Unpin implements pagecache.File.
 func (p *pagedSegment) Unpin() { (*LogSegment)(p).release() }
 
-// Release unpins the range's segment. The range may be another's afterwards; with the invariants on it is not, so that
-// no second release, or use, of it goes unseen.
+// Release unpins the segment and returns the Range to the pool. Builds with invariants do not reuse
+// it, so that a double release or a use after release is always detected.
 func (r *Range) Release() {
 	if r.released.Swap(true) {
 		panic(fmt.Sprintf("engine: range of %d bytes at %d released twice", r.size, r.offset))

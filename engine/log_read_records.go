@@ -6,12 +6,13 @@ import (
 	"math"
 )
 
-// ReadRecords is Read for consumers: the range begins with a batch of which they get records, or else with the last
-// one below upTo. What lies before it holds nothing for them: batches that compaction has emptied, and markers of
-// transactions. A client gives its program nothing of an answer that holds only such batches, and a program that takes
-// this for the end of the topic misses the records that follow. Followers use Read, because they copy every batch.
+// ReadRecords is Read for consumers: it skips leading batches that have no records for them (batches
+// emptied by compaction, and transaction markers). If all batches below upTo are of that kind, the
+// range starts at the last one. A response with only such batches gives the application an empty poll,
+// which it may mistake for the end of the topic. Followers use Read, because they replicate every
+// batch.
 //
-// With noWait it returns ErrWouldBlock instead of waiting for the disk or passing over many batches.
+// With noWait it returns ErrWouldBlock instead of waiting for the disk or skipping many batches.
 //
 // Errors: those of Read.
 func (l *Log) ReadRecords(offset int64, maxBytes int, upTo int64, minOneBatch, noWait bool) (ReadInfo, error) {
@@ -36,7 +37,7 @@ func (l *Log) ReadRecords(offset int64, maxBytes int, upTo int64, minOneBatch, n
 	}
 }
 
-// emptyPassedAtOnce is how many batches a read that must not wait passes over.
+// emptyPassedAtOnce is how many empty batches a non-blocking read may skip.
 const emptyPassedAtOnce = 64
 
 // recordSearch looks for a batch with records for consumers.
@@ -45,12 +46,13 @@ type recordSearch struct {
 	// below upTo.
 	at     int64
 	upTo   int64
-	most   int // batches to pass over
+	most   int // how many more batches may be skipped
 	noWait bool
 }
 
-// run searches from the batch at q.at on. Errors: ErrWouldBlock, and errSegmentGone when a compaction or a deletion was
-// faster. Damage ends the search without an error: whoever reads on from there is told.
+// run searches from the batch at q.at. It returns ErrWouldBlock, or errSegmentGone if compaction or
+// deletion removed a segment meanwhile. Corruption ends the search without an error; the read at that
+// offset reports it.
 func (q *recordSearch) run(segments []*LogSegment) error {
 	for _, s := range segments[segmentFor(segments, q.at):] {
 		if s.base >= q.upTo {

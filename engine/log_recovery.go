@@ -11,10 +11,11 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// recoverSegments checks everything behind the recovery point: what lies below was durable with its indexes
-// when the checkpoint was written. Bytes that are no whole batch with a good checksum are cut off, later
-// segments dropped, indexes and epochs brought up to date. It returns the log end. What was found is durable
-// already (Log.settle saw to that), and each cut is before it returns. The log is not published yet.
+// recoverSegments validates everything after the recovery point and returns the log end offset. Data
+// below that point was durable, with its indexes, at the checkpoint. It truncates the log at the first
+// incomplete batch or bad checksum, drops later segments, and updates the indexes and epochs. The
+// remaining data is already durable (see Log.settle), and each truncation is synced before it returns.
+// The log is not published yet.
 func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 	first := segmentFor(l.segments, recoveryPoint)
 	end = l.segments[first].base
@@ -24,8 +25,9 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 			return 0, l.endsEarly(end, recoveryPoint)
 		}
 		if i > first && s.base != end && s.base-l.segments[i-1].base <= maxRelativeOffset {
-			// A hole: the end of the segment before was never written out, so this one was never durable. (Only
-			// a segment that the one before could not have reached begins elsewhere: see maybeRoll.)
+			// A gap: the end of the previous segment never reached the disk, so this segment was never
+			// durable. (A gap is legal only if the previous segment's relative offsets cannot span it;
+			// see maybeRoll.)
 			if before := l.segments[i-1]; l.dir.recoverer.vouched(l, before.base, before.size.Load()) {
 				return 0, fmt.Errorf("%w: %s ends at offset %d, and %s.log, which was durable, begins at another", ErrCorrupt, before.prefix(), end, s.prefix())
 			}
@@ -62,8 +64,8 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 	return end, nil
 }
 
-// TailCut reports whether recovery has cut off the end of the log since this start. Mostly that was a
-// torn write, but damage to records that were synced after the last checkpoint looks the same.
+// TailCut reports whether recovery has truncated the log since startup. The cause is usually a torn
+// write, but corruption of records synced after the last checkpoint looks the same.
 func (l *Log) TailCut() bool {
 	if l.ensureLoaded() != nil {
 		return false
@@ -73,8 +75,8 @@ func (l *Log) TailCut() bool {
 	return l.tailCut
 }
 
-// endsEarly is the error of a log that has lost records which were durable. It stays closed, because going on
-// would give their offsets out a second time.
+// endsEarly returns the error for a log that has lost durable records. The log stays closed, because
+// appending would reuse their offsets.
 func (l *Log) endsEarly(end, recoveryPoint int64) error {
 	return fmt.Errorf("%w: %s ends at offset %d, and offsets below %d were durable", ErrCorrupt, l.path, end, recoveryPoint)
 }
@@ -90,8 +92,8 @@ func (l *Log) dropFrom(i int) error {
 	return nil
 }
 
-// recoverSegment checks one segment and returns the offset behind its last good batch; torn is set when
-// something was cut off.
+// recoverSegment validates one segment and returns the offset after its last valid batch. torn is set
+// if the segment was truncated.
 func (l *Log) recoverSegment(s *LogSegment, recoveryPoint int64) (end int64, torn bool, err error) {
 	f, err := s.acquire()
 	if err != nil {
@@ -138,9 +140,9 @@ func (l *Log) recoverSegment(s *LogSegment, recoveryPoint int64) (end int64, tor
 	return end, torn, nil
 }
 
-// trustedStart finds where the check of a segment begins. If the segment holds the recovery point, its indexes
-// are good below it, unless they contradict themselves or the log; then, and for every later segment, the
-// check begins at the first byte and the indexes are made anew.
+// trustedStart finds where validation of a segment begins. If the segment contains the recovery point,
+// its indexes are trusted below that point, unless they are inconsistent. In that case, and for every
+// later segment, validation begins at the first byte and the indexes are rebuilt.
 func (l *Log) trustedStart(s *LogSegment, f vfs.File, recoveryPoint int64) (ix indexer, pos, end int64, err error) {
 	ix.reset(l.cfg.Load().IndexIntervalBytes)
 	end = s.base
@@ -195,7 +197,7 @@ func (l *Log) trustedEntry(s *LogSegment, f vfs.File, recoveryPoint int64) (at b
 	if errors.Is(err, errBadIndex) {
 		return at, false, nil
 	}
-	if errors.Is(err, ErrCorrupt) { // damage of the log itself, which readers are told about
+	if errors.Is(err, ErrCorrupt) { // the log itself is corrupt; reads will report it
 		err = nil
 	}
 	return at, err == nil, err
@@ -220,11 +222,13 @@ func (s *LogSegment) dropIndexes() error {
 	return nil
 }
 
-// batchBuffers are for reading whole batches during recovery, of which thousands of logs may have one.
+// batchBuffers pools the buffers for reading whole batches, because thousands of logs may need
+// recovery.
 var batchBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// scanBatches reads batches from pos on as long as they are whole, check, and continue the offsets from end.
-// It returns the position and offset behind the last good one. An error is one of the disk.
+// scanBatches reads batches from pos while they are complete, have a valid CRC, and continue the
+// offsets from end. It returns the position and offset after the last valid batch. Only I/O errors are
+// returned.
 func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64) (int64, int64, error) {
 	var w headerWalk
 	w.open(f, s.size.Load(), false)
@@ -266,8 +270,9 @@ func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64
 // maxTornBytes bounds how much of a torn tail is kept aside.
 const maxTornBytes = 64 << 20
 
-// cutTorn cuts a segment at pos, behind its last good batch. What is cut off was never durable; if it is more
-// than zeros it is kept in a file beside, because damage to durable bytes looks the same.
+// cutTorn truncates a segment at pos, after its last valid batch. The removed bytes are assumed never
+// to have been durable. Unless they are all zero, they are saved in a .torn file, because corruption
+// of durable bytes looks the same.
 func (l *Log) cutTorn(s *LogSegment, f vfs.File, pos, end int64) error {
 	size := s.size.Load()
 	l.m.logger.Warn("cutting off a torn tail", "topic", l.tp.Topic, "partition", l.tp.Partition,

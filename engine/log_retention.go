@@ -11,10 +11,9 @@ import (
 // segmentSuffixes are all files a segment may have.
 var segmentSuffixes = []string{".log", ".index", ".timeindex", txnIndexSuffix, snapshotSuffix}
 
-// applyRetention deletes the oldest segments that retention.ms, retention.bytes or the log start allow to go.
-// The log is loaded.
-// Kafka's UnifiedLog.deleteOldSegments: only whole segments below the high watermark; if even the active one
-// has expired, the log rolls first.
+// applyRetention deletes the oldest segments according to retention.ms, retention.bytes and the log
+// start offset. Like Kafka's UnifiedLog.deleteOldSegments, it deletes only whole segments below the
+// high watermark, and rolls first if the active segment has expired too. The log must be loaded.
 func (l *Log) applyRetention() error {
 	l.appendMu.Lock()
 	n, err := l.deletable(l.cfg.Load())
@@ -33,7 +32,7 @@ func (l *Log) applyRetention() error {
 		return err
 	}
 	if err := l.deleteOldest(n); err != nil {
-		if isDiskFull(err) { // no room for the new active segment; the others go next time
+		if isDiskFull(err) { // no space for a new active segment; retry at the next check
 			return fmt.Errorf("%w: %w: %s: %w", ErrStorage, ErrDiskFull, l.tp, err)
 		}
 		return l.dir.fail(fmt.Errorf("retention of %s: %w", l.tp, err))
@@ -41,7 +40,7 @@ func (l *Log) applyRetention() error {
 	return nil
 }
 
-// deletable is how many of the oldest segments may go. appendMu is held.
+// deletable returns how many of the oldest segments may be deleted. appendMu is held.
 func (l *Log) deletable(cfg *LogConfig) (int, error) {
 	if err := l.usableLocked(); err != nil {
 		return 0, err
@@ -89,8 +88,8 @@ func (l *Log) deleteOldest(n int) error {
 			return err
 		}
 	}
-	// The names that stay must be durable before others go, or a crash could leave none; and those that went
-	// last time must be gone.
+	// Sync the directory first: the remaining segments' entries must be durable, or a crash could
+	// leave no segment, and so must the previous deletion.
 	if err := l.m.cfg.FS.SyncDir(l.path); err != nil {
 		return err
 	}
@@ -102,7 +101,7 @@ func (l *Log) deleteOldest(n int) error {
 	l.viewMu.Unlock()
 	l.epochs.truncateFromStart(start)
 	l.logStartMoved(start)
-	// Oldest first, each name durable before the next goes: a crash leaves a log without a hole.
+	// Delete oldest first and sync between deletions, so that a crash leaves no gap in the log.
 	for i, s := range gone {
 		if err := l.deleteSegment(s, i+1 < len(gone)); err != nil {
 			return err
@@ -113,12 +112,12 @@ func (l *Log) deleteOldest(n int) error {
 	return nil
 }
 
-// deleteSegment takes a segment's files away from the log: they are renamed at once, and removed when
-// file.delete.delay.ms has passed. Ranges keep reading. With sync the names are durable on return. The
-// segment is out of the readers' view already; appendMu is held.
+// deleteSegment renames a segment's files at once and removes them after file.delete.delay.ms.
+// Existing Ranges stay readable. With sync, the renames are durable on return. The segment must
+// already be hidden from readers. appendMu is held.
 func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
 	fsys := l.m.cfg.FS
-	s.abandon() // first: a reader must not look for a file of that name any more
+	s.abandon() // first, so that no reader reopens a file by its old name
 	var renamed []string
 	for _, suffix := range segmentSuffixes {
 		path := s.prefix() + suffix
@@ -140,8 +139,8 @@ func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
 	return nil
 }
 
-// errIsFinal tells errors that mean a failing disk from those that concern one log. A file that cannot be opened or read
-// says nothing of others, unless the file system has become read-only.
+// errIsFinal reports whether err means a failing disk, as opposed to a problem of one log. A file that
+// cannot be opened or read affects only its log, unless the file system has become read-only.
 func errIsFinal(err error) bool {
 	switch {
 	case err == nil, errors.Is(err, ErrCorrupt), errors.Is(err, ErrStorage), errors.Is(err, ErrLogClosed), isDiskFull(err):

@@ -4,8 +4,8 @@ import (
 	"hash/fnv"
 )
 
-// maybeRoll begins a new segment if the append of n bytes does not belong into the active one. Kafka's
-// LogSegment.shouldRoll. appendMu is held.
+// maybeRoll rolls a new segment if an append of n bytes must not go to the active one. It corresponds
+// to Kafka's LogSegment.shouldRoll. appendMu is held.
 func (l *Log) maybeRoll(cfg *LogConfig, sum batchSummary, n int64) error {
 	s := l.activeLocked()
 	size := s.size.Load()
@@ -19,8 +19,9 @@ func (l *Log) maybeRoll(cfg *LogConfig, sum batchSummary, n int64) error {
 	if !full && !l.tooOld(s, cfg, sum.maxTimestamp) {
 		return nil
 	}
-	// The new segment begins where this one ends even if the batches leave a gap: that neighbours touch is
-	// how recovery knows that nothing between them was lost. A gap too wide for that tells itself.
+	// The new segment starts where this one ends, even if the batches leave a gap: recovery relies on
+	// contiguous segments to detect loss. The exception is a gap too wide for a relative offset, which
+	// recovery recognizes by its width.
 	base := l.logEnd.Load()
 	if sum.last-base > maxRelativeOffset {
 		base = sum.first
@@ -76,7 +77,7 @@ func (l *Log) roll(base int64) error {
 	}
 	l.addSegment(next)
 	if l.producers.entries.len() > 0 || l.producers.snapshotAt >= 0 {
-		// Without it recovery reads more of the log, nothing else: a full disk is no reason to refuse.
+		// A missing snapshot only makes recovery read more, so a full disk does not fail the roll.
 		if err := l.snapshot(); err != nil && !isDiskFull(err) {
 			return err
 		}
@@ -84,8 +85,9 @@ func (l *Log) roll(base int64) error {
 	return nil
 }
 
-// settleFirstName makes the name of a log's only segment durable before it gets a second: if a crash left that alone,
-// nobody could tell that records below it are missing. (Behind a first segment it shows: neighbours touch.)
+// settleFirstName makes the directory entry of a log's only segment durable before a second segment is
+// created. If only the second survived a crash, the loss of the first could not be detected. (The loss
+// of a later segment shows as a gap.)
 func (l *Log) settleFirstName() error {
 	l.viewMu.Lock()
 	dirty := l.dirtyNames && len(l.segments) == 1
@@ -109,7 +111,7 @@ func (l *Log) createSegment(base int64) (*LogSegment, error) {
 	return s, nil
 }
 
-// prepareSegment makes a new segment whose log file has a temporary name as yet, at path tmp.
+// prepareSegment creates a segment whose log file has the temporary path tmp.
 func (l *Log) prepareSegment(base int64) (s *LogSegment, tmp string, err error) {
 	s = newSegment(l.m.pool, l.path, base)
 	tmp = s.prefix() + segmentSuffix[logFile] + tmpSuffix
@@ -143,7 +145,7 @@ func (l *Log) sealActive(s *LogSegment) error {
 	if err := ix.seal(s); err != nil {
 		return err
 	}
-	if err := s.flushIndexes(); err != nil && !isDiskFull(err) { // without room they stay in memory until the checkpoint
+	if err := s.flushIndexes(); err != nil && !isDiskFull(err) { // on a full disk they stay in memory until the checkpoint
 		return err
 	}
 	s.indexUnsynced = true

@@ -6,9 +6,9 @@ import (
 	"kserver/engine/vfs"
 )
 
-// Tail returns the log end offset and the newest leader epoch, -1 if there is none. A follower tells
-// its leaders both of each of its logs at the start, and there may be thousands: of one that was
-// closed cleanly they are known without a look at its segments. Any other is loaded.
+// Tail returns the log end offset and the latest leader epoch, or -1 if there is no epoch. At startup
+// a follower sends both values for each of possibly thousands of logs, so Tail reads no segments of a
+// cleanly closed log. Any other log is loaded.
 //
 // Errors: as Load's.
 func (l *Log) Tail() (end int64, epoch int32, err error) {
@@ -21,8 +21,8 @@ func (l *Log) Tail() (end int64, epoch int32, err error) {
 	return l.logEnd.Load(), l.epochs.latest(), nil
 }
 
-// cleanTail is the tail of a log that nobody has used since a clean stop: its recovery point is its
-// end, and the leader epochs are in their file.
+// cleanTail returns the tail of a log that has not been used since a clean shutdown: its recovery
+// point is its end offset, and the leader epoch file is current.
 func (l *Log) cleanTail() (end int64, epoch int32, ok bool) {
 	if l.loaded.Load() || l.unrecovered.Load() || l.unborn.Load() || l.Err() != nil {
 		return 0, -1, false
@@ -36,5 +36,5 @@ func (l *Log) cleanTail() (end int64, epoch int32, ok bool) {
 		return 0, -1, false
 	}
 	epochs.truncateFromEnd(end)
-	return end, epochs.latest(), !l.loaded.Load() // else what was read may be of before an append
+	return end, epochs.latest(), !l.loaded.Load() // if it was loaded meanwhile, the values may be stale
 }

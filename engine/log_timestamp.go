@@ -39,7 +39,7 @@ func (l *Log) MaxTimestampOffset(upTo int64) (offset, timestamp int64, epoch int
 		}
 		largest = max(largest, ts)
 	}
-	if largest < 0 { // records without a time: the first is as good as any
+	if largest < 0 { // no record has a timestamp: use the first
 		if start := l.logStart.Load(); start < min(upTo, l.logEnd.Load()) {
 			return start, -1, l.epochs.at(start), true, nil
 		}
@@ -48,7 +48,7 @@ func (l *Log) MaxTimestampOffset(upTo int64) (offset, timestamp int64, epoch int
 	return l.OffsetForTimestamp(largest, upTo)
 }
 
-// foundRecord is the answer of a search by time.
+// foundRecord is the result of a search by timestamp.
 type foundRecord struct {
 	offset, timestamp int64
 	epoch             int32
@@ -98,7 +98,7 @@ func (l *Log) searchSegment(s *LogSegment, ts int64) (foundRecord, error) {
 		return notFound, err
 	}
 	if indexed && err == nil {
-		// An entry that is not true is not used: the search begins earlier and finds the same.
+		// Ignore a wrong index entry: the search then starts earlier and finds the same record.
 		ok, err := s.timeEntryHolds(f, entry, size)
 		if err != nil {
 			return notFound, err

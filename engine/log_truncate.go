@@ -7,9 +7,10 @@ import (
 	"kserver/engine/vfs"
 )
 
-// TruncateTo removes every batch that ends behind offset, durably, and returns when that is done; the log
-// then ends at offset, or at the start of the batch that held it. Watermark and durable end fall with it.
-// Bytes that a Range still refers to are never written over: the log continues in a new file.
+// TruncateTo durably removes every batch that contains offset or a later one. The log then ends at
+// offset, or at the start of the batch that contained it. The high watermark and the durable end
+// offset are lowered to match. The log continues in a new file, so bytes that a Range refers to are
+// never overwritten.
 //
 // Errors: ErrOffsetOutOfRange (offset below the log start), ErrStorage, ErrLogClosed.
 func (l *Log) TruncateTo(offset int64) error { return l.m.Truncate(map[*Log]int64{l: offset})[l] }
@@ -56,7 +57,8 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]int64, failed map[*Log]error)
 		}
 		ends[l.tp], able = at.end, append(able, l)
 	}
-	// A recovery point behind the new end would make recovery trust bytes it must check, or miss them.
+	// A recovery point above the new end would make recovery skip bytes that it must validate, or
+	// report them as lost.
 	err = d.withRecoveryPoints(ends, func() error {
 		for _, l := range able {
 			if err := l.truncateTo(to[l]); err != nil {
@@ -75,7 +77,7 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]int64, failed map[*Log]error)
 // logCut is where a truncation ends a log.
 type logCut struct {
 	segment  int   // index of the segment that is shortened
-	position int64 // in it; 0: it goes as a whole
+	position int64 // position in that segment; 0 deletes the whole segment
 	end      int64 // the new log end
 }
 
@@ -148,7 +150,8 @@ func (l *Log) truncateLocked(offset int64) error {
 	}
 	gone := segments[len(left):]
 
-	// The file the log goes on in comes first, because it is all that needs room: without it nothing changes.
+	// Create the new active segment first. Only this step needs disk space, so a full disk leaves the
+	// log unchanged.
 	next, tmp, err := l.prepareSegment(end)
 	if isDiskFull(err) {
 		return l.dir.refuse(l.tp, err)
@@ -156,9 +159,9 @@ func (l *Log) truncateLocked(offset int64) error {
 	if err != nil {
 		return err
 	}
-	// Readers first: nobody may look up what is about to go.
+	// Hide the removed data from readers before deleting it.
 	l.forget(left, end)
-	// Newest first, each name durable before the next: a crash leaves a log without a hole.
+	// Delete newest first and sync after each deletion, so that a crash leaves no gap in the log.
 	for n := len(gone) - 1; n >= 0; n-- {
 		if err := l.deleteSegment(gone[n], true); err != nil {
 			return err
@@ -194,7 +197,8 @@ func (l *Log) truncateLocked(offset int64) error {
 	return l.m.cfg.FS.SyncDir(l.path)
 }
 
-// forget takes everything behind end out of the readers' view. appendMu is held.
+// forget hides all offsets from end on from readers and keeps only the segments in left. appendMu is
+// held.
 func (l *Log) forget(left []*LogSegment, end int64) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
@@ -268,9 +272,9 @@ func (s *LogSegment) rescanTimestamps(f vfs.File) error {
 	return err
 }
 
-// SetLogStartOffset raises the log start to offset (DeleteRecords): what lies below cannot be read any more,
-// and its segments go with the next retention check. It returns when the new start is durable. A smaller
-// offset changes nothing.
+// SetLogStartOffset raises the log start offset (DeleteRecords) and returns once it is durable.
+// Earlier records become unreadable, and the next retention check deletes their segments. A smaller
+// offset is ignored.
 //
 // Errors: ErrOffsetOutOfRange (offset above the high watermark), ErrStorage, ErrLogClosed.
 func (l *Log) SetLogStartOffset(offset int64) error {
@@ -306,9 +310,9 @@ func (l *Log) raiseStart(offset int64) error {
 	return nil
 }
 
-// FollowLogStart raises the log start of a follower's log to the leader's, as far as its high watermark allows. It does
-// not wait for the disk: a start that is older after a crash is raised again. It does nothing for a log that is not
-// loaded.
+// FollowLogStart raises a follower's log start offset to the leader's, capped at the high watermark.
+// It does not wait for the disk: if a crash loses the change, the follower raises the offset again. It
+// does nothing if the log is not loaded.
 //
 // Errors: ErrStorage, ErrLogClosed.
 func (l *Log) FollowLogStart(offset int64) error {

@@ -40,7 +40,7 @@ type unsyncedList struct {
 type lossEvidence struct {
 	previous unsyncedList // as found at the start; BrokerEpoch is -1 without one
 
-	mu      sync.Mutex       // a leaf, held while the files are written
+	mu      sync.Mutex       // leaf lock, held while the files are written
 	current unsyncedList     // of this run; BrokerEpoch is -1 until the losses are reported
 	onDisk  bool             // unsyncedFile may exist
 	givenUp []TopicPartition // whose -delete directories are still there
@@ -108,8 +108,8 @@ func (d *logDir) removeUnsyncedLocked() error {
 	return nil
 }
 
-// noteTailCut is called before recovery cuts the log. After the report a cut needs no evidence: MayBeShort has
-// recovered the logs for which it matters.
+// noteTailCut is called before recovery truncates the log. Once the losses are reported, a truncation
+// needs no evidence, because MayBeShort has already recovered the logs for which it matters.
 func (l *Log) noteTailCut() error {
 	l.tailCut = true
 	e := &l.dir.losses
@@ -121,8 +121,8 @@ func (l *Log) noteTailCut() error {
 	return l.dir.removeUnsyncedLocked()
 }
 
-// lossesReported drops the evidence of earlier runs and begins that of this one. Until then the file has
-// an earlier broker epoch, so a controller does not trust it.
+// lossesReported discards the evidence of earlier runs and starts recording this run's. Until then the
+// file has an older broker epoch, so the controller does not trust it.
 func (d *logDir) lossesReported() {
 	e := &d.losses
 	e.mu.Lock()
@@ -131,7 +131,7 @@ func (d *logDir) lossesReported() {
 	if epoch == e.current.BrokerEpoch || d.offline() != nil {
 		return
 	}
-	d.m.logCheckpointError(d.retireGivenUpLocked()) // without room the next start reports them again
+	d.m.logCheckpointError(d.retireGivenUpLocked()) // on a full disk, the next startup reports them again
 	e.givenUp, e.current.BrokerEpoch = nil, epoch
 	d.writeUnsyncedLocked()
 }
@@ -159,8 +159,9 @@ func (d *logDir) givenUpLogs() []TopicPartition {
 	return d.losses.givenUp
 }
 
-// TrackedBrokerEpoch is the epoch of the last registration for which all directories know what was
-// written without syncing, -1 if there is none. MayBeShort is complete only if that was the broker's last one.
+// TrackedBrokerEpoch returns the broker epoch for which all directories recorded their unsynced
+// topics, or -1 if there is none. MayBeShort detects all losses only if this is the broker's last
+// epoch.
 func (m *LogManager) TrackedBrokerEpoch() int64 {
 	epoch := m.partitionDirs()[0].losses.previous.BrokerEpoch
 	for _, d := range m.partitionDirs() {
@@ -183,9 +184,10 @@ func (m *LogManager) GivenUp(tp TopicPartition) bool {
 	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return slices.Contains(d.givenUpLogs(), tp) })
 }
 
-// MayBeShort reports whether a log may lack records that it had before this start: it is not there or
-// cannot be opened, it was not synced when the broker crashed, or recovery has cut it. It recovers the log
-// if need be, and so waits for the disk. Call it before the log is created or reopened.
+// MayBeShort reports whether a log may have lost records that it had before this startup: it is
+// missing or cannot be opened, it was unsynced when the broker crashed, or recovery truncated it. It
+// recovers the log if needed, so it may block on disk I/O. Call it before the log is created or
+// reopened.
 func (m *LogManager) MayBeShort(tp TopicPartition) bool {
 	l, found := m.Log(tp)
 	if !found || l.Err() != nil {

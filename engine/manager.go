@@ -21,7 +21,7 @@ type LogManager struct {
 	cfg     Config
 	logger  *slog.Logger
 	dirs    []*logDir // a separate Config.MetadataDir, then Config.Dirs
-	away    *logDir   // of logs that Reopen does not find, see AssumeAway; nil if there is none
+	away    *logDir   // placeholder for logs that Reopen does not find, or nil; see AssumeAway
 	opened  time.Time
 	pool    *handlePool
 	janitor *janitor
@@ -42,9 +42,9 @@ type LogManager struct {
 	brokerEpoch    atomic.Int64 // of this broker's registration, -1 before it
 }
 
-// OpenLogManager locks the directories, reads their checkpoints and finds the logs in them. Logs are read when they
-// are first used. After an unclean stop that recovers them, and the background recovers all others, see recoverer.
-// A directory that cannot be used is left offline if another one can.
+// OpenLogManager locks the directories, reads their checkpoints and lists their logs. Logs are loaded
+// on first use. After an unclean shutdown, loading a log recovers it, and unused logs are recovered in
+// the background (see recoverer). An unusable directory is left offline if another directory works.
 //
 // Errors: ErrLocked, a mismatch of node or cluster id, ErrStorage.
 func OpenLogManager(cfg Config) (*LogManager, error) {
@@ -141,7 +141,7 @@ func (m *LogManager) openDirs() error {
 	}
 	for _, d := range m.dirs {
 		if d.offline() == nil {
-			m.logCheckpointError(d.findMissing()) // no room, or the directory has failed
+			m.logCheckpointError(d.findMissing()) // the disk is full, or the directory has failed
 		}
 	}
 	if !m.usable() {
@@ -225,8 +225,9 @@ func makeDirDurably(fsys vfs.FS, path string) error {
 	return fsys.SyncDir(parent)
 }
 
-// settleClusterID completes meta.properties of directories that are new. One that holds partitions
-// has lost the file: it gets another one only if something else says what cluster it belongs to.
+// settleClusterID writes meta.properties in the directories where it is missing or incomplete. A
+// directory with partitions but without the file has lost it; the file is recreated only if the
+// cluster id is known from the configuration or another directory.
 func (m *LogManager) settleClusterID() error {
 	known := m.cfg.ClusterID != ""
 	if !known && !m.cfg.JoinsCluster {
@@ -284,8 +285,8 @@ func (m *LogManager) SetClusterID(id string) error {
 	return nil
 }
 
-// holdsPartitions reports whether the directory has that of a partition. One that cannot be read
-// fails soon after.
+// holdsPartitions reports whether the directory contains a partition directory. It returns false if
+// the directory is unreadable; a later step reports that error.
 func (d *logDir) holdsPartitions() bool {
 	entries, err := d.m.cfg.FS.List(d.path)
 	return err == nil && slices.ContainsFunc(entries, func(e vfs.Entry) bool {
@@ -294,8 +295,7 @@ func (d *logDir) holdsPartitions() bool {
 	})
 }
 
-// openLogs finds the partitions of the directory. Nothing of them is read, but what a commit journal holds for them is
-// written first.
+// openLogs replays the commit journal and then lists the directory's partitions, without loading them.
 func (d *logDir) openLogs() error {
 	if err := d.replayJournal(); err != nil {
 		return d.fail(err)
@@ -310,7 +310,7 @@ func (d *logDir) openLogs() error {
 			d.retired.note(e.Name)
 		}
 		if name, deleted := strings.CutSuffix(e.Name, deleteDirSuffix); e.Dir && deleted {
-			if tp, ok := parsePartitionDir(name); ok { // the operator's name: ours have an id
+			if tp, ok := parsePartitionDir(name); ok { // renamed by an operator: our own names include an id
 				d.losses.givenUp = append(d.losses.givenUp, tp)
 			} else {
 				d.m.remover.after(d, 0, path)
@@ -333,7 +333,7 @@ func (d *logDir) openLogs() error {
 		d.recoverer.logs = sortedLogs(d.logs())
 		return nil
 	}
-	// From here on a crash is one.
+	// Remove the clean shutdown marker, so that a crash from now on is detected.
 	if err := d.m.cfg.FS.Remove(filepath.Join(d.path, cleanShutdownFile)); err != nil {
 		return d.fail(err)
 	}
@@ -351,8 +351,8 @@ func (d *logDir) newLog(tp TopicPartition, path string, cfg LogConfig) *Log {
 	return l
 }
 
-// shareConfig returns cfg in a place that is shared with the log before, if its settings are the same: those of a topic
-// are set one after the other, and there may be thousands.
+// shareConfig returns a pointer to cfg, reusing the previous call's pointer if the settings are equal.
+// A topic's partitions are configured consecutively, and there may be thousands.
 func (m *LogManager) shareConfig(cfg LogConfig) *LogConfig {
 	if last := m.lastConfig.Load(); last != nil && *last == cfg {
 		return last
@@ -397,15 +397,16 @@ type DirInfo struct {
 	Commits  CommitStats
 	// AppendedBytes were written to logs since the start.
 	AppendedBytes int64
-	// RecoveredLogs were recovered since the start, because the stop before was unclean; UnrecoveredLogs still have
-	// to be, by their first use or in the background, which has taken RecoveryTime when it has gone through all.
+	// RecoveredLogs counts the logs recovered since startup after an unclean shutdown. UnrecoveredLogs
+	// counts those still to be recovered, on first use or in the background. RecoveryTime is the
+	// duration of the background pass, once it is complete.
 	RecoveredLogs, UnrecoveredLogs int
 	RecoveryTime                   time.Duration
-	// Full says that less than the reserve is free, so that clients' appends are refused; RefusedAppends counts
-	// those that were, for that reason or because a write found no space.
+	// Full means that free space is below the reserve, so client appends are rejected. RefusedAppends
+	// counts the appends rejected for that reason or because a write found no space.
 	Full           bool
 	RefusedAppends uint64
-	// Stalled says that the disk hangs, or did a moment ago; see Config.StallTimeout.
+	// Stalled means that the disk hangs or did so recently; see Config.StallTimeout.
 	Stalled bool
 }
 
@@ -429,26 +430,27 @@ func (m *LogManager) Dirs() []DirInfo {
 // OpenFiles is how many segment and index files are open.
 func (m *LogManager) OpenFiles() int { return m.pool.openFiles() }
 
-// Delete removes a partition's log: its directory is renamed to <topic>-<partition>.<id>-delete at once and
-// removed after file.delete.delay.ms. Ranges stay readable until released; everything else gets ErrLogClosed.
-// The rename is not synced: whoever decides about partitions deletes a directory that comes back again. A log
-// in an offline directory is only forgotten; that directory, too, may come back.
+// Delete removes a partition's log. Its directory is renamed to <topic>-<partition>.<id>-delete at
+// once and removed after file.delete.delay.ms. Ranges stay readable until released; all other
+// operations get ErrLogClosed. The rename is not synced, and a log in an offline directory is only
+// dropped from memory. In both cases the directory may reappear after a restart, and the caller must
+// delete it again.
 //
 // Errors: ErrLogClosed if there is no such log or the manager is being closed, ErrStorage.
 func (m *LogManager) Delete(tp TopicPartition) error {
 	l, dir, err := m.retire(tp, deleteDirSuffix)
 	if err == nil && dir != "" {
 		m.janitor.after(msDuration(l.cfg.Load().FileDeleteDelayMs), func() {
-			m.logCheckpointError(l.dir.checkpointDeletion(tp)) // go on: on a full disk, the removal is what makes room
+			m.logCheckpointError(l.dir.checkpointDeletion(tp)) // continue on error: on a full disk, the removal frees space
 			m.remover.begin(l.dir, dir)
 		})
 	}
 	return err
 }
 
-// SetAside takes a log that no metadata knows out of service and keeps its files: its directory is
-// renamed to <topic>-<partition>.<id>-stray, which no start looks into, and returned; "" if the log
-// has no directory.
+// SetAside closes a stray log, one that is not in the cluster metadata, and keeps its files. It
+// renames the directory to <topic>-<partition>.<id>-stray, which startup does not load, and returns
+// the new path, or "" if the log has no directory.
 //
 // Errors: as Delete's.
 func (m *LogManager) SetAside(tp TopicPartition) (dir string, err error) {
@@ -456,12 +458,12 @@ func (m *LogManager) SetAside(tp TopicPartition) (dir string, err error) {
 	return dir, err
 }
 
-// retire closes a log for good and renames its directory. gone is the new name, "" if there was
+// retire permanently closes a log and renames its directory. gone is the new path, or "" if there was
 // nothing to rename.
 func (m *LogManager) retire(tp TopicPartition, suffix string) (l *Log, gone string, err error) {
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
-	if m.closed { // the files are being written out, under their names
+	if m.closed { // Close is writing the files under their current names
 		return nil, "", fmt.Errorf("%w: %s", ErrLogClosed, tp)
 	}
 	l, ok := m.Log(tp)
@@ -472,14 +474,14 @@ func (m *LogManager) retire(tp TopicPartition, suffix string) (l *Log, gone stri
 	l.closed, l.deleted = true, true
 	l.cleanAborts.Add(1)
 	l.appendMu.Unlock()
-	// Readers and waiters first: nobody may look for the files under their old names.
+	// Fail readers and waiters first, so that they do not open files by their old names.
 	l.fail(fmt.Errorf("%w: %s was deleted", ErrLogClosed, tp))
 	m.mu.Lock()
 	delete(m.logs, tp)
 	m.mu.Unlock()
 
 	if l.unborn.Swap(false) || l.missing || l.dir.offline() != nil {
-		return l, "", nil // there is no directory, or nobody can reach it
+		return l, "", nil // the directory does not exist or is inaccessible
 	}
 	l.dir.journal.noteDeleted(tp)
 	gone = filepath.Join(l.dir.path, retiredDirName(tp, l.m.cfg.newUUID(), suffix))
@@ -519,13 +521,13 @@ func (m *LogManager) Checkpoint() error {
 	return errors.Join(errs...)
 }
 
-// backgroundLoads is how many logs that nobody has used yet one round of retention, or one look for something to
-// compact, may load: thousands at once would take the disk from those who wait for it. Such a log gets nothing
-// appended, so what it has to delete grows by time alone.
+// backgroundLoads limits how many unused logs one retention pass or one cleaner scan may load. Loading
+// thousands at once would delay client I/O. The work can wait, because an unused log gets no appends
+// and its records only age.
 const backgroundLoads = 500
 
-// loadForBackground loads a log on behalf of a round that may load so many more; false if it cannot be used now.
-// A log that is to be recovered is left to those who do that.
+// loadForBackground loads the log for a background pass and reports whether it is usable. left is the
+// pass's remaining budget of loads. An unrecovered log is left to the recoverer.
 func (l *Log) loadForBackground(left *int) bool {
 	if l.loaded.Load() {
 		return true
@@ -537,8 +539,8 @@ func (l *Log) loadForBackground(left *int) bool {
 	return true
 }
 
-// RunRetention deletes what the topics' retention settings no longer keep. Of the logs that nobody has used since the
-// start it looks at some hundreds each time.
+// RunRetention deletes the segments that exceed their topic's retention settings. Each call loads at
+// most backgroundLoads logs that have not been used since startup.
 func (m *LogManager) RunRetention() error {
 	var errs []error
 	loads := backgroundLoads
@@ -580,9 +582,9 @@ func (m *LogManager) logCheckpointError(err error) {
 	}
 }
 
-// Close syncs and closes all logs so that the next start needs no recovery, and gives the directories back.
-// Appends and deletions get ErrLogClosed from its beginning on. A directory that cannot be closed cleanly, or has logs
-// that were not recovered yet, is recovered after the next start. Call it once.
+// Close syncs and closes all logs, so that the next startup needs no recovery, and unlocks the
+// directories. Once it has begun, appends and deletions get ErrLogClosed. A directory that cannot be
+// closed cleanly, or still has unrecovered logs, is recovered after the next startup. Call it once.
 func (m *LogManager) Close() error {
 	m.createMu.Lock()
 	m.closed = true
@@ -609,9 +611,9 @@ func (m *LogManager) Close() error {
 	return errors.Join(errs...)
 }
 
-// close writes out one directory.
+// close flushes one directory and marks it as cleanly shut down.
 func (d *logDir) close() error {
-	d.lossesReported() // if the janitor has not come to it
+	d.lossesReported() // in case the janitor has not done it yet
 	for _, l := range d.logs() {
 		l.appendMu.Lock()
 		l.closed = true
@@ -631,14 +633,15 @@ func (d *logDir) close() error {
 		return d.fail(fmt.Errorf("removal of the commit journal: %w", err))
 	}
 	if n := d.unrecovered(); n > 0 {
-		// Their recovery points stand; the others' are at their ends, and cost the next start nothing.
+		// Unrecovered logs keep their recovery points. The other logs are checkpointed at their ends,
+		// so the next startup has nothing to validate for them.
 		d.m.logger.Warn("stopped before all logs were recovered: the next start counts as one after a crash", "dir", d.path, "logs", n)
 		return nil
 	}
 	return writeCleanStop(d.m.cfg.FS, d.path, d.m.brokerEpoch.Load())
 }
 
-// closeFiles ends the use of all logs; files that ranges pin are closed with the last of those.
+// closeFiles closes all logs. A file pinned by Ranges is closed when the last one is released.
 func (m *LogManager) closeFiles() {
 	for _, l := range m.Logs() {
 		l.fail(fmt.Errorf("%w: %s", ErrLogClosed, l.tp))
@@ -651,11 +654,11 @@ func (m *LogManager) closeFiles() {
 	}
 }
 
-// unlock gives the directories back.
+// unlock releases the directory locks.
 func (m *LogManager) unlock() {
 	for _, d := range m.dirs {
 		if d.lock != nil {
-			_ = d.lock.Close() // the lock goes with the descriptor, whatever close says
+			_ = d.lock.Close() // closing releases the lock even if it returns an error
 			d.lock = nil
 		}
 	}

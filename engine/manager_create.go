@@ -7,21 +7,21 @@ import (
 	"slices"
 )
 
-// Create makes the log of a new partition, in the online directory with the fewest logs, or returns the
-// existing one if it has the same topic id. Nothing is synced: the names become durable with the log's first
-// durable append, and a missing or damaged partition.metadata is written again here. On a full disk the log is
-// there all the same and makes its directory when there is room: its appends are refused until then.
+// Create creates the log of a new partition in the online directory with the fewest logs, or returns
+// the existing log if it has the same topic id. It rewrites a missing or damaged partition.metadata.
+// Nothing is synced: the directory entries become durable with the first durable append. On a full
+// disk Create still returns a log, which rejects appends until there is space for its directory.
 //
 // Errors: ErrTopicIDMismatch, ErrStorage, ErrLogClosed, an invalid name.
 func (m *LogManager) Create(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
 	return m.create(tp, topicID, cfg, m.emptiestDir)
 }
 
-// Reopen is Create for a partition that existed before this start. A log that was set aside as a
-// stray comes back, until AllFound. After AssumeAway the log of a partition that is not found answers
-// everything with ErrStorage, and so does one whose own directory is missing. (Making an empty one
-// would give its offsets out a second time.) A partition that cannot be opened gets a log that
-// answers everything with the reason, so that the others are served.
+// Reopen is Create for a partition that existed before this startup. Until AllFound is called, it
+// restores a log that was set aside as a stray. The returned log fails all operations with ErrStorage
+// if its directory is missing, or if it is not found after AssumeAway: creating an empty log would
+// reuse offsets. If the partition cannot be opened, the log fails all operations with that error, so
+// that the other partitions can still be served.
 //
 // Errors: ErrLogClosed.
 func (m *LogManager) Reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
@@ -51,7 +51,8 @@ func (m *LogManager) reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 	})
 }
 
-// unusable returns the partition's log, made if there is none, which answers everything with err.
+// unusable returns the partition's log, creating it if needed, and makes all its operations fail with
+// err.
 func (m *LogManager) unusable(tp TopicPartition, cfg LogConfig, err error) *Log {
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
@@ -71,8 +72,8 @@ func (m *LogManager) unusable(tp TopicPartition, cfg LogConfig, err error) *Log 
 	return l
 }
 
-// AssumeAway says that the logs which Reopen does not find are in a log directory that is offline
-// or not there at all. Call it before the first Reopen.
+// AssumeAway makes Reopen assume that a log it does not find is in an offline or absent log directory.
+// Call it before the first Reopen.
 func (m *LogManager) AssumeAway() {
 	if m.away = m.offlineDir(); m.away != nil {
 		return
@@ -84,8 +85,9 @@ func (m *LogManager) AssumeAway() {
 	close(m.away.keeper.done)
 }
 
-// AllFound ends what AssumeAway began, when all partitions of before the start were reopened: one that is not found
-// later is new here. It does not get a stray log back, which may have missed tombstones that are gone by now.
+// AllFound cancels AssumeAway. Call it after all existing partitions are reopened; from then on, a
+// partition that is not found is new to this broker. Stray logs are no longer restored, because they
+// may have missed tombstones that have since been removed.
 func (m *LogManager) AllFound() {
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
@@ -95,9 +97,9 @@ func (m *LogManager) AllFound() {
 	}
 }
 
-// CreateFirst is Create for the log on which all others depend, the cluster's metadata: it lives in
-// Config.MetadataDir. If it is not found while a directory that may hold it is offline, that is an error. So is any
-// other log in a directory that is for the metadata only.
+// CreateFirst is Create for the cluster metadata log, which it places in Config.MetadataDir. It fails
+// if the log is not found while a directory that may hold it is offline, or if a metadata-only
+// directory holds any other log.
 //
 // Errors: as Create's.
 func (m *LogManager) CreateFirst(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
@@ -179,7 +181,7 @@ func (l *Log) makeDirLocked() error {
 	if err := l.dir.offline(); err != nil {
 		return err
 	}
-	// What the checkpoints and the journal say of an earlier log of this name must not be believed of this one.
+	// Checkpoint and journal entries of an earlier log with this name must not apply to the new log.
 	if planted(bugOldPointsKept) {
 	} else if err := l.m.forget(l.tp, l.dir); err != nil {
 		return err
@@ -206,9 +208,9 @@ func (l *Log) makeDirLocked() error {
 	return nil
 }
 
-// forget removes what the checkpoints of all directories say of an earlier log of this name, whose
-// directory was in one of them. Only a failure in the directory of the new log is an error: the
-// others try again with their next checkpoint.
+// forget removes the checkpoint entries of an earlier log with this name from all directories. Only a
+// failure in dir, the new log's directory, is returned; the other directories retry at their next
+// checkpoint.
 func (m *LogManager) forget(tp TopicPartition, dir *logDir) error {
 	for _, d := range m.dirs {
 		if d == dir || d.offline() != nil {
@@ -234,7 +236,8 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 	if !ok {
 		l.appendMu.Lock()
 		defer l.appendMu.Unlock()
-		// Without room or permission for the file it is written again at the next start: the metadata knows the id.
+		// If space or permission is lacking, the next startup writes the file: the cluster metadata
+		// has the id.
 		err := writeTopicID(l.m.cfg.FS, l.path, topicID)
 		if errIsFinal(err) {
 			return l.writeFailed(nil, 0, err)

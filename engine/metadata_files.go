@@ -54,8 +54,8 @@ func readTopicID(fsys vfs.FS, dir string) (id [16]byte, ok bool, err error) {
 	return id, true, nil
 }
 
-// topicIDChecksum is a third line of partition.metadata, which Kafka does not read: a flipped bit would make a
-// good id of another topic.
+// topicIDChecksum returns a third line for partition.metadata, which Kafka ignores. Without it, a
+// flipped bit would yield another valid topic id.
 func topicIDChecksum(id [16]byte) string {
 	return fmt.Sprintf("checksum: %08x", crc32.Checksum(id[:], castagnoli))
 }
@@ -66,7 +66,8 @@ func writeTopicID(fsys vfs.FS, dir string, id [16]byte) error {
 		[]byte("version: 0\ntopic_id: "+uuidText(id)+"\n"+topicIDChecksum(id)+"\n"))
 }
 
-// metaProperties are the contents of meta.properties, version 1: who owns a log directory.
+// metaProperties is the content of meta.properties, version 1. It identifies a log directory and its
+// owner.
 type metaProperties struct {
 	nodeID      int32
 	clusterID   string

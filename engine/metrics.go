@@ -1,6 +1,6 @@
 package engine
 
-// Counts are how many logs and segments there are.
+// Counts holds the numbers of logs, segments and open files.
 type Counts struct {
 	Logs int
 	// Loaded logs have been used since the start; only their segments are known.
@@ -8,7 +8,7 @@ type Counts struct {
 	OpenFiles        int
 }
 
-// Counts counts what the manager holds now. It takes each log's lock for a moment, and waits for no disk.
+// Counts returns the current counts. It briefly takes each log's view lock and does no I/O.
 func (m *LogManager) Counts() Counts {
 	logs := m.Logs()
 	c := Counts{Logs: len(logs), OpenFiles: m.OpenFiles()}

@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// findMissing makes a log for each partition whose directory is gone although records in it were
-// durable, as the checkpoints know. Such a log answers everything with ErrStorage, like one whose
-// segments are gone, so that nobody gives its offsets out a second time. It keeps its lines in the
-// checkpoints, and so stays missing until its directory is back.
+// findMissing creates a placeholder log for each partition whose directory is gone although the
+// checkpoint shows durable records. Like a log whose segments are gone, it fails all operations with
+// ErrStorage, so that its offsets are not reused. It keeps its checkpoint entries, and so stays
+// missing until its directory is restored.
 //
-// The directory of a deleted partition is gone, too. Its new name, which it keeps for a while,
-// tells.
+// A deleted partition has no directory either. It is recognized by its renamed directory, which
+// remains for a while.
 func (d *logDir) findMissing() error {
 	var deleted []TopicPartition
 	var missing []*Log
@@ -38,12 +38,12 @@ func (d *logDir) findMissing() error {
 			"anew, without its records, make an empty directory of its name with "+deleteDirSuffix+" at the end and start again",
 			"dir", d.path, "partitions", len(missing), "first", missing[0].tp.String())
 	}
-	// Before the names that tell are removed.
+	// Do this before the renamed directories, which prove the deletion, are removed.
 	return d.forget(deleted...)
 }
 
-// checkpointDeletion takes a deleted partition out of the checkpoints, before the directory that
-// tells of its deletion is removed. One checkpoint does that for all partitions of a topic.
+// checkpointDeletion removes a deleted partition from the checkpoints. It must run before the renamed
+// directory, which proves the deletion, is removed. One checkpoint covers all partitions of a topic.
 func (d *logDir) checkpointDeletion(tp TopicPartition) error {
 	d.checkpointMu.Lock()
 	listed := d.recovery[tp] > 0
@@ -54,8 +54,8 @@ func (d *logDir) checkpointDeletion(tp TopicPartition) error {
 	return d.checkpoint(false)
 }
 
-// takeBack gives a stray log its name again if it is of the topic: it was set aside while the
-// metadata of the topic was missing.
+// takeBack restores a stray log with a matching topic id. Such a log was set aside while its topic was
+// missing from the metadata.
 func (m *LogManager) takeBack(tp TopicPartition, topicID [16]byte) error {
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
@@ -88,8 +88,8 @@ func (m *LogManager) takeBack(tp TopicPartition, topicID [16]byte) error {
 	return nil
 }
 
-// retiredNames are the directories of deleted and stray partitions that a start has found, by the
-// part of their name that is the partition's. See retiredDirName.
+// retiredNames lists the directories of deleted and stray partitions found at startup, keyed by the
+// partition part of their names. See retiredDirName.
 type retiredNames map[string][]string
 
 // note adds a directory if its name is that of a retired one.
@@ -109,7 +109,7 @@ func (r *retiredNames) note(dir string) {
 	(*r)[name] = append((*r)[name], dir)
 }
 
-// of lists the retired directories of a partition. Of a long name they have the beginning only.
+// of lists the retired directories of a partition. A long partition name is truncated in their names.
 func (r retiredNames) of(tp TopicPartition) []string {
 	name := tp.String()
 	const deleted, stray = maxDirName - retiredIDBytes - len(deleteDirSuffix), maxDirName - retiredIDBytes - len(strayDirSuffix)

@@ -16,15 +16,16 @@ type offsetSlot struct {
 	next int64 // the offset plus one; 0 is a free slot
 }
 
-// offsetMap says at which offset a key occurs last, in a fixed amount of memory. Kafka's SkimpyOffsetMap: keys
-// are not kept, only 16 bytes of a hash, so that a key of any length costs offsetSlotBytes.
+// offsetMap maps each key to its latest offset in a fixed amount of memory, like Kafka's
+// SkimpyOffsetMap. It stores a 16-byte hash instead of the key, so a key of any length costs
+// offsetSlotBytes.
 //
-// Two keys of one hash would make compaction drop a record. The hash is SHA-256 cut to 128 bits, over a random
-// salt and the key: n keys collide with probability n^2/2^129, which is below 10^-20 for a thousand million
-// keys, and nobody who chooses keys can do better, because finding a pair takes some 2^64 hashes with a salt
-// that leaves the process in no form. (Kafka uses MD5, for which pairs are made in seconds.)
+// A hash collision would make compaction drop a record. The hash is SHA-256 of a random salt and the
+// key, truncated to 128 bits. n keys collide with probability n^2/2^129, below 10^-20 for 10^9 keys.
+// Chosen keys do no better: finding a collision takes about 2^64 hashes and requires the salt, which
+// never leaves the process. (Kafka uses MD5, for which collisions take seconds.)
 //
-// It belongs to one goroutine.
+// An offsetMap is not safe for concurrent use.
 type offsetMap struct {
 	salt    [16]byte
 	slots   []offsetSlot // probed linearly
@@ -33,8 +34,8 @@ type offsetMap struct {
 	scratch []byte
 }
 
-// reset empties the map and gives it room for want keys, as far as memory bytes filled up to load (0 to 1)
-// allow; there is always room for one key. It keeps its memory if that is large enough.
+// reset empties the map and sizes it for want keys, limited to memory bytes at load factor load (0 to
+// 1). At least one key always fits. It reuses its allocation if the size is suitable.
 func (m *offsetMap) reset(want int64, memory int64, load float64) {
 	_, _ = rand.Read(m.salt[:]) // never fails
 	most := max(2, memory/offsetSlotBytes)

@@ -2,5 +2,5 @@
 
 package engine
 
-// planted says whether a bug is planted: never, outside of the tests that need the build tag plantedbugs.
+// planted reports whether a bug is enabled. It is always false without the build tag plantedbugs.
 func planted(plantedBug) bool { return false }

@@ -17,8 +17,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// LogSegment is one stretch of a log: a file of batches named by the first offset it may hold, and its
-// indexes. All but the last segment of a log are immutable.
+// LogSegment is one segment of a log: a file of batches, named after its base offset, and its indexes.
+// All segments of a log except the last are immutable.
 type LogSegment struct {
 	base   int64  // base offset
 	dir    string // the partition's directory, as long as the segment is not abandoned
@@ -31,26 +31,30 @@ type LogSegment struct {
 	// the time index. Written by the holder of the append lock.
 	maxTimestamp         atomic.Int64
 	offsetOfMaxTimestamp atomic.Int64
-	// bound is the base offset of the next segment, below which every offset of this one lies; 0 while there is none.
+	// bound is the next segment's base offset, an exclusive upper bound for this segment's offsets; 0
+	// if there is no next segment.
 	bound atomic.Int64
-	// dirty: bytes were written since the last sync began. Such a segment keeps its descriptor.
+	// dirty is set if bytes were written since the last sync began. A dirty segment's files stay open.
 	dirty atomic.Bool
-	// kept: bytes are durable by the commit journal only. It keeps its descriptor as well.
+	// kept is set while some bytes are durable only in the commit journal. The files then stay open
+	// too.
 	kept atomic.Bool
-	// writtenBack is the position up to which the kernel was told to write the bytes out. writebackDue: it is to be told of
-	// more soon.
+	// writtenBack is the position up to which writeback has been started. writebackDue is set while
+	// the segment is queued for more writeback.
 	writtenBack  atomic.Int64
 	writebackDue atomic.Bool
-	// sealed: the segment is immutable, nobody appends to its indexes any more.
+	// sealed is set once the segment and its indexes get no more appends.
 	sealed atomic.Bool
 	// gapKnown: the offsets missing up to the next segment were removed by compaction.
 	gapKnown    atomic.Bool
 	indexLoaded atomic.Bool
-	// committed is the position up to which the bytes are durable in one way or the other, and journalSeq the newest
-	// frame of the journal with bytes of the segment. The committer changes them, under the log's view lock.
+	// committed is the position up to which the bytes are durable, in the segment or in the journal.
+	// journalSeq is the newest journal frame with bytes of the segment. The committer changes both
+	// under the log's view lock.
 	committed  int64
 	journalSeq uint64
-	// coldBefore is the position up to which the file was there when it was opened: not appended by us.
+	// coldBefore is the file size when the segment was opened. Bytes below it may not be in the page
+	// cache.
 	coldBefore int64
 	damage     atomic.Pointer[knownDamage] // nil while there is none
 
@@ -60,7 +64,7 @@ type LogSegment struct {
 
 	// Owned by the holder of the log's append lock.
 	firstTimestamp  int64 // of the first append, for segment.ms; -1 unknown
-	createdMs       int64 // when it was made, for segment.ms without timestamps
+	createdMs       int64 // creation time, for segment.ms when records have no timestamps
 	bytesSinceIndex int
 
 	poolSlot int32 // guarded by the pool's lock
@@ -71,13 +75,13 @@ type LogSegment struct {
 	// indexMu is held while the indexes are loaded or rebuilt after the segment became immutable.
 	indexMu sync.Mutex
 
-	// syncMu is held during a sync, so that never two are in flight for one file.
+	// syncMu is held during a sync, so that a file has at most one sync in flight.
 	syncMu sync.Mutex
 
 	mu    sync.Mutex // guards what follows
 	pins  int32
 	gone  bool
-	used  bool // since the pool last looked
+	used  bool // pinned since the pool's last eviction scan
 	files [segmentFileCount]vfs.File
 }
 
@@ -114,7 +118,7 @@ func newSegment(pool *handlePool, dir string, base int64) *LogSegment {
 // prefix is the path of the segment's files without their suffixes.
 func (s *LogSegment) prefix() string { return filepath.Join(s.dir, offsetFileName(s.base)) }
 
-// batchAt is where a batch lies in a segment.
+// batchAt describes a batch and its position in a segment.
 type batchAt struct {
 	position int64
 	size     int64
@@ -122,11 +126,11 @@ type batchAt struct {
 	last     int64 // last offset
 	// maxTimestamp is the largest timestamp of its records, in ms.
 	maxTimestamp int64
-	// empty: consumers get no record of it, see withoutRecords.
+	// empty is set if the batch has no records for consumers; see withoutRecords.
 	empty bool
 }
 
-// placeOf describes a batch of size bytes at a position of a segment by its header.
+// placeOf builds a batchAt from a batch's header, position and size in bytes.
 func placeOf(h recordbatch.Batch, position, size int64) batchAt {
 	return batchAt{
 		position: position, size: size, base: h.BaseOffset(), last: h.LastOffset(),
@@ -134,8 +138,8 @@ func placeOf(h recordbatch.Batch, position, size int64) batchAt {
 	}
 }
 
-// withoutRecords reports whether consumers get no record of a batch: compaction has left its header alone, or it is a
-// marker of a transaction.
+// withoutRecords reports whether a batch has no records for consumers: compaction left only its
+// header, or it is a control batch.
 func withoutRecords(h recordbatch.Batch) bool { return h.Count() == 0 || h.IsControl() }
 
 func (b batchAt) end() int64 { return b.position + b.size }
@@ -151,7 +155,7 @@ func recordTimestamp(h recordbatch.Batch) int64 {
 // maxRelativeOffset is the largest distance of an offset from its segment's base that an index can hold.
 const maxRelativeOffset = math.MaxInt32
 
-// magicOffset is where a batch says which format it has.
+// magicOffset is the position of the magic byte (the format version) in a batch.
 const magicOffset = 16
 
 // headerChunk is how much is read at a time while walking batch headers.
@@ -182,7 +186,7 @@ func (w *headerWalk) at(pos int64) (batchAt, recordbatch.Batch, error) {
 	if pos == w.end {
 		return batchAt{}, nil, io.EOF
 	}
-	if pos < 0 || pos+recordbatch.HeaderSize > w.end { // negative: from an index that is damaged
+	if pos < 0 || pos+recordbatch.HeaderSize > w.end { // a damaged index can yield a negative position
 		return batchAt{}, nil, fmt.Errorf("%w: %d bytes at position %d are no batch", ErrCorrupt, w.end-pos, pos)
 	}
 	if pos < w.chunkAt || pos+recordbatch.HeaderSize > w.chunkAt+int64(len(w.chunk)) {
@@ -215,7 +219,7 @@ func (s *LogSegment) locate(f vfs.File, offset, size int64, noWait bool) (b batc
 	if !errors.Is(err, errBadIndex) {
 		return b, found, err
 	}
-	if s.sealed.Load() { // an appender still owns the index of the active segment; it is left alone
+	if s.sealed.Load() { // the appender owns the active segment's index, so do not rebuild that one
 		if err := s.rebuildIndexes(f); err != nil {
 			return b, false, err
 		}
@@ -230,7 +234,8 @@ func (s *LogSegment) locateOnce(f vfs.File, offset, size int64, useIndex, noWait
 	return s.walkTo(f, offset, size, useIndex, noWait)
 }
 
-// walkTo is locate with the offset index as it is. errBadIndex when the index contradicts the log.
+// walkTo is locate without loading or rebuilding the indexes. It returns errBadIndex if the offset
+// index contradicts the log.
 func (s *LogSegment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) (b batchAt, found bool, err error) {
 	var entry offsetEntry
 	var indexed bool
@@ -264,7 +269,7 @@ func (s *LogSegment) walkTo(f vfs.File, offset, size int64, useIndex, noWait boo
 		if err := s.checkOrder(b, expect); err != nil {
 			return b, false, err
 		}
-		if b.base > offset { // removed by compaction, unless this batch is not what it says
+		if b.base > offset { // a compaction gap, unless this batch's base offset is corrupt
 			if next, _, err := w.at(b.end()); err == nil && next.base <= b.last {
 				return b, false, s.disorder(next)
 			}
@@ -281,8 +286,8 @@ func (s *LogSegment) walkTo(f vfs.File, offset, size int64, useIndex, noWait boo
 	}
 }
 
-// checkGap makes sure that the index knows of nothing behind batch b that ends before it: offsets in front of b are
-// missing, and may have been moved. errBadIndex if it does.
+// checkGap verifies a gap in the offsets before batch b. It returns errBadIndex if the index places an
+// offset up to b.last after b in the file, which suggests that the batches are misplaced.
 func (s *LogSegment) checkGap(b batchAt, noWait bool) error {
 	e, found, err := s.offsets.find(func(e offsetEntry) bool { return s.base+int64(e.relOffset) <= b.last }, noWait)
 	if err == nil && found && int64(e.position) > b.position {
@@ -291,8 +296,8 @@ func (s *LogSegment) checkGap(b batchAt, noWait bool) error {
 	return err
 }
 
-// checkOrder makes sure that a batch lies behind the one before it, which ends at expect, and inside its segment:
-// its base offset is not under its checksum.
+// checkOrder verifies that a batch starts at or after offset expect and ends within its segment. The
+// check is needed because the CRC does not cover the base offset.
 func (s *LogSegment) checkOrder(b batchAt, expect int64) error {
 	bound := s.bound.Load()
 	if b.base < expect || b.last-s.base > maxRelativeOffset || bound > 0 && b.last >= bound {
@@ -328,8 +333,9 @@ func (s *LogSegment) ensureIndexes(f vfs.File) error {
 	return err
 }
 
-// checkTimes makes sure that the last entry of a sealed segment's time index is true and the largest, because
-// retention and searches by time believe it. errBadIndex if not.
+// checkTimes verifies that the last entry of a sealed segment's time index is correct and has the
+// largest timestamp, because retention and timestamp lookups rely on it. Otherwise it returns
+// errBadIndex.
 func (s *LogSegment) checkTimes(f vfs.File) error {
 	size := s.size.Load()
 	if size == 0 {
@@ -374,11 +380,11 @@ func (s *LogSegment) rebuildIndexes(f vfs.File) error {
 	return s.rebuildIndexesLocked(f)
 }
 
-// rebuildIndexesLocked makes both indexes anew from the batch headers. Only for immutable segments, whose
-// readers fall back to a longer walk meanwhile.
+// rebuildIndexesLocked rebuilds both indexes from the batch headers. The segment must be sealed.
+// Meanwhile its readers scan more headers instead.
 func (s *LogSegment) rebuildIndexesLocked(f vfs.File) error {
 	if err := s.checkOrders(f); err != nil {
-		return err // the old index is the better witness
+		return err // the log is corrupt: keep the old index
 	}
 	if err := s.dropIndexes(); err != nil {
 		return err
@@ -406,13 +412,13 @@ func (s *LogSegment) rebuildIndexesLocked(f vfs.File) error {
 	if err := ix.seal(s); err != nil {
 		return err
 	}
-	if err := s.flushIndexes(); err != nil && !isDiskFull(err) { // they serve from memory as well
+	if err := s.flushIndexes(); err != nil && !isDiskFull(err) { // on a full disk they are used from memory
 		return err
 	}
 	return nil
 }
 
-// checkOrders is checkOrder of all batches up to the first that is none.
+// checkOrders runs checkOrder on all batches up to the first unparsable one.
 func (s *LogSegment) checkOrders(f vfs.File) error {
 	var disorder error
 	expect := s.base
@@ -428,11 +434,11 @@ func (s *LogSegment) checkOrders(f vfs.File) error {
 	return disorder
 }
 
-// defaultIndexInterval is index.interval.bytes where the topic's value is not at hand.
+// defaultIndexInterval is index.interval.bytes for callers without the topic's configuration.
 const defaultIndexInterval = 4096
 
-// indexer applies Kafka's rule for index entries while batches pass by: one entry per index.interval.bytes,
-// in both indexes.
+// indexer adds index entries as batches are appended or scanned. Like Kafka, it adds one entry to both
+// indexes per index.interval.bytes.
 type indexer struct {
 	interval     int
 	sinceEntry   int
@@ -516,7 +522,7 @@ func (s *LogSegment) flushIndexes() error {
 	return errors.Join(s.offsets.flush(), s.times.flush())
 }
 
-// flushPinned is flushIndexes of a segment that is not pinned; one that is gone needs no indexes.
+// flushPinned pins the segment and calls flushIndexes. It does nothing for a deleted segment.
 func (s *LogSegment) flushPinned() error {
 	if s.offsets.flushed() && s.times.flushed() {
 		return nil

@@ -8,12 +8,12 @@ import (
 	"kserver/engine/vfs"
 )
 
-// errSegmentGone: the segment was deleted and nobody holds its file; look the offset up again.
+// errSegmentGone means that the segment was deleted and its file is closed. Look the offset up again.
 var errSegmentGone = errors.New("segment is gone")
 
-// handlePool bounds the descriptors of segments nobody is using at the moment. A segment opens its files when
-// it is first used; when more than limit files are open, the pool closes those of segments that are neither
-// pinned nor dirty, second chance first.
+// handlePool limits the file descriptors of idle segments. A segment opens its files on first use.
+// When more than limit files are open, the pool closes the files of segments that are neither pinned
+// nor dirty, using the clock (second chance) algorithm.
 //
 // Lock order: LogSegment.mu before handlePool.mu. The pool takes other segments' locks only by TryLock.
 type handlePool struct {
@@ -78,7 +78,8 @@ func (p *handlePool) evictLocked(n int) {
 // idleLocked: the segment's descriptors may be closed. Its mu is held.
 func (s *LogSegment) idleLocked() bool { return s.pins == 0 && !s.dirty.Load() && !s.kept.Load() }
 
-// openFile opens a file of a segment, making room once when the process is out of descriptors.
+// openFile opens a segment file. If the process is out of descriptors, it evicts idle files and
+// retries once.
 func (p *handlePool) openFile(path string, create bool) (vfs.File, error) {
 	f, err := p.fs.OpenReadWrite(path, create)
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
@@ -109,8 +110,8 @@ const (
 
 var segmentSuffix = [segmentFileCount]string{".log", ".index", ".timeindex"}
 
-// acquire pins the segment and returns its log file, which stays open and readable until release, whatever
-// happens to its name. errSegmentGone if it was deleted and is not open any more.
+// acquire pins the segment and returns its log file, which stays open until release even if it is
+// renamed or removed. It returns errSegmentGone if the segment was deleted and is already closed.
 func (s *LogSegment) acquire() (vfs.File, error) { return s.pin(false) }
 
 // acquireForAppend is acquire for the appender, whose first append makes the file.
@@ -174,8 +175,8 @@ func (s *LogSegment) openCountLocked() (n int) {
 	return n
 }
 
-// abandon marks the segment as deleted: its files are closed as soon as nobody has it pinned, and never
-// opened again.
+// abandon marks the segment as deleted. Its files are closed when the last pin is released and are
+// never reopened.
 func (s *LogSegment) abandon() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -191,8 +192,8 @@ func (s *LogSegment) closeAndForgetLocked() {
 	}
 }
 
-// closeFilesLocked closes what is open, and forgets what was read of indexes. Close errors say nothing here: what had to
-// be durable was synced.
+// closeFilesLocked closes the open files and drops the cached index blocks. It ignores close errors,
+// because all data that must be durable was synced.
 func (s *LogSegment) closeFilesLocked() (n int) {
 	s.offsets.forget()
 	s.times.forget()
