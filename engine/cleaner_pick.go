@@ -148,7 +148,7 @@ func (l *Log) firstBatchTimestamp(s *LogSegment) (int64, error) {
 	return s.firstTimestamp, err
 }
 
-// cleanerCheckpointFile says up to where each log has been compacted.
+// cleanerCheckpointFile holds the offset up to which each log has been compacted.
 const cleanerCheckpointFile = "cleaner-offset-checkpoint"
 
 // readCleanedOffsets reads the cleaner checkpoint. An empty file is valid: Kafka leaves one until its

@@ -362,7 +362,7 @@ func (g *cleaning) isLastOfProducer(b recordbatch.Batch) bool {
 	return ok && b.IsControl() && last.epoch == b.ProducerEpoch()
 }
 
-// keep says whether one record stays.
+// keep reports whether compaction retains a record.
 func (g *cleaning) keep(b recordbatch.Batch, r *recordbatch.Record) bool {
 	offset := b.BaseOffset() + int64(r.OffsetDelta)
 	switch {

@@ -21,7 +21,7 @@ type cleanedSegment struct {
 	g       *cleaning
 	f       vfs.File
 	ix      indexer
-	pos     int64        // where the next batch goes; what lies before is in the file or in g.out
+	pos     int64        // position of the next batch; earlier ones are in the file or in g.out
 	aborted []AbortedTxn // entries of the transaction index
 	// tail is the header of the last batch read, if that batch was dropped. It is written last as an
 	// empty batch, so that the new segment ends at the same offset as the old ones.

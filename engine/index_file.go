@@ -179,7 +179,7 @@ func (x *indexFile[E]) flushLocked() error {
 	return nil
 }
 
-// flushed says whether every entry is in the file.
+// flushed reports whether every entry is in the file.
 func (x *indexFile[E]) flushed() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()

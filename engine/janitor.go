@@ -104,7 +104,8 @@ func (j *janitor) run() {
 	}
 }
 
-// next takes the task that is due, or says how long until one is (-1: there is none).
+// next removes and returns a due task, or else returns the time until the next one (-1 if there is
+// none).
 func (j *janitor) next() (f func(), wait time.Duration, stopped bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -78,7 +78,7 @@ func newCommitJournal(d *logDir) *commitJournal {
 	}
 }
 
-// enabled says that the directory may have a journal.
+// enabled reports whether the configuration allows a journal.
 func (j *commitJournal) enabled() bool { return j.fileBytes >= 4*journalBlock }
 
 // room finds space for a frame of n bytes, in the current file or at the start of the next. ok is
@@ -227,7 +227,7 @@ func (j *commitJournal) noteDeleted(tp TopicPartition) {
 	j.deleted[tp] = j.seq + 1
 }
 
-// holdsDeleted says that the journal may hold frames of a deleted log of this name.
+// holdsDeleted reports whether the journal may hold frames of a deleted log with this name.
 func (j *commitJournal) holdsDeleted(tp TopicPartition) bool {
 	if !j.ready.Load() {
 		return false

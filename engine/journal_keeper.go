@@ -67,7 +67,7 @@ func (k *journalKeeper) turn() bool {
 	return true
 }
 
-// due says what there is to do: whether to make the i-th file, or else to flush.
+// due returns the keeper's next task: create file i, or else flush the journal.
 func (j *commitJournal) due() (i int, make, flush bool) {
 	used, size := j.used()
 	j.mu.Lock()

@@ -80,7 +80,8 @@ type Log struct {
 	// commitQueued is set while the log waits for a commit round. Guarded by the committer's lock.
 	commitQueued bool
 
-	// missing is set if the log had records but its directory was gone at startup; see findMissing.
+	// missing marks a placeholder for a log whose directory is gone or unusable; see findMissing and
+	// unusable.
 	missing bool
 
 	// outside counts the callers that currently exclude the log from the commit journal; see
@@ -506,7 +507,7 @@ func (l *Log) firstUnstable(highWatermark int64) int64 {
 	return first
 }
 
-// usableLocked says why the log cannot be changed, or nil. appendMu is held.
+// usableLocked returns why the log cannot be modified, or nil. appendMu is held.
 func (l *Log) usableLocked() error {
 	if err := l.dir.offline(); err != nil {
 		return err

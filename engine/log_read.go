@@ -303,10 +303,10 @@ func (l *Log) cutAt(p place, n int64) int64 {
 	return int64(e.position)
 }
 
-// BytesAvailable says how many bytes a Read of offset bounded by upTo could return in the segment of offset,
-// for fetch.min.bytes, without reading batch headers: near the log end it is exact, elsewhere it may be too
-// large by about one index interval. olderSegment is set when offset is not in the newest segment that upTo
-// reaches, so that waiting for more is pointless.
+// BytesAvailable estimates, for fetch.min.bytes, how many bytes a Read from offset to upTo could
+// return from the segment that contains offset. It reads no batch headers: the result is exact near
+// the log end, and elsewhere relies on cached index entries and may be too large. olderSegment is set
+// if upTo is in a later segment than offset, so that waiting for more data is pointless.
 func (l *Log) BytesAvailable(offset, upTo int64) (bytes int64, olderSegment bool) {
 	if l.ensureLoaded() != nil {
 		return 0, false

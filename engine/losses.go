@@ -28,15 +28,15 @@ const (
 	maxUnsyncedBytes = 32 << 10
 )
 
-// unsyncedList says that under the registration of BrokerEpoch all records were synced before they
-// were acknowledged, except in Topics.
+// unsyncedList records that during BrokerEpoch all records were synced before they were acknowledged,
+// except in Topics.
 type unsyncedList struct {
 	Version     int      `json:"version"`
 	BrokerEpoch int64    `json:"brokerEpoch"`
 	Topics      []string `json:"topics"`
 }
 
-// lossEvidence is what a log directory knows about lost records.
+// lossEvidence holds a log directory's evidence of lost records.
 type lossEvidence struct {
 	previous unsyncedList // as found at the start; BrokerEpoch is -1 without one
 

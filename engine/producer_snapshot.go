@@ -54,7 +54,8 @@ func (p *producerState) encode() []byte {
 	return b
 }
 
-// readSnapshot replaces the state by the snapshot in a file, which ends at end. ErrCorrupt if the file is damaged.
+// readSnapshot replaces the state with the snapshot at path, which covers the offsets below end. It
+// returns ErrCorrupt if the file is damaged.
 func (p *producerState) readSnapshot(fsys vfs.FS, path string, end int64) error {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -68,8 +69,9 @@ func (p *producerState) readSnapshot(fsys vfs.FS, path string, end int64) error 
 	return p.decode(f, size, end)
 }
 
-// decode replaces the state by a snapshot of size bytes that ends at end. Kafka has no bound on producers, so of more
-// than are remembered the longest idle are forgotten.
+// decode replaces the state with a snapshot of size bytes that covers the offsets below end. Kafka
+// does not limit the number of producers, so if its snapshot exceeds our limit, the longest idle are
+// evicted.
 func (p *producerState) decode(r io.ReaderAt, size, end int64) error {
 	n, err := checkSnapshot(r, size)
 	if err != nil {
@@ -128,7 +130,7 @@ func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 	return producers, nil
 }
 
-// decodeEntry adds the producer whose fields behind the id are b.
+// decodeEntry adds a producer. b holds the snapshot fields that follow the id.
 func (p *producerState) decodeEntry(id int64, b []byte) {
 	last := producerBatch{
 		lastSeq:     int32(binary.BigEndian.Uint32(b[2:])),
@@ -152,9 +154,10 @@ func (p *producerState) decodeEntry(id int64, b []byte) {
 	}
 }
 
-// loadSnapshot takes the newest usable snapshot among offsets (sorted), removing those that are damaged or lie behind the
-// end of the log, and returns the offsets of those left. One that cannot be read stays, because that may pass: older ones
-// and the log tell the same. The state is empty at start if there is none.
+// loadSnapshot loads the newest usable snapshot among offsets (sorted) and returns the offsets of the
+// snapshots that remain. It deletes snapshots that are damaged or past the log end. An unreadable
+// snapshot is skipped but kept, because the error may be temporary. Without a usable snapshot, the
+// state is empty at offset start.
 func (p *producerState) loadSnapshot(fsys vfs.FS, dir string, offsets []int64, start, end int64) ([]int64, error) {
 	p.clear(start)
 	p.snapshotAt = -1
@@ -180,25 +183,26 @@ func (p *producerState) loadSnapshot(fsys vfs.FS, dir string, offsets []int64, s
 	return offsets, nil
 }
 
-// snapshotBytes of appends bring a producer snapshot forward to the next checkpoint, so that opening the log
-// does not read the headers of a whole segment; or snapshotFactor times what the snapshot takes, if that is more.
+// A checkpoint writes a producer snapshot after snapshotBytes of appends, or snapshotFactor times the
+// snapshot's size if that is more. This way, loading a log does not read the headers of a whole
+// segment.
 const (
 	snapshotBytes  = 8 << 20
 	snapshotFactor = 8
 )
 
-// snapshotDue says whether the next checkpoint writes a snapshot. appendMu is held.
+// snapshotDue reports whether the next checkpoint should write a snapshot. appendMu is held.
 func (l *Log) snapshotDue() bool {
 	size := int64(l.producers.entries.len()) * snapshotEntryBytes
 	return l.unsnapshotted >= max(snapshotBytes, snapshotFactor*size)
 }
 
-// keptSnapshots: besides those at segment starts, so many of the newest snapshots stay. The one before the
-// last covers a crash that takes the log back behind the last.
+// keptSnapshots is how many of the newest snapshots are kept, in addition to those at segment base
+// offsets. The second newest is needed if a crash cuts the log back below the newest.
 const keptSnapshots = 2
 
-// snapshot stores the producer state as of the log end. It is not synced: the checksum tells a torn one, and
-// without it the log tells the rest. appendMu is held.
+// snapshot writes the producer state at the log end. It does not sync: the checksum detects a torn
+// file, and the state can be rebuilt from the log. appendMu is held.
 func (l *Log) snapshot() error {
 	fsys, at := l.m.cfg.FS, l.producers.end
 	path := filepath.Join(l.path, offsetFileName(at)+snapshotSuffix)

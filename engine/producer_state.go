@@ -13,9 +13,10 @@ import (
 // ProducerStateEntry.NUM_BATCHES_TO_RETAIN; clients keep at most as many in flight.
 const cachedBatches = 5
 
-// maxProducers is how many producers of one partition are remembered, some 100 bytes each. Beyond it the longest idle
-// ones are forgotten before they expire, and a batch that one of them sends again is stored again. A client that makes
-// a producer for each record gets there in a day with twelve records a second, and by then its retries are long over.
+// maxProducers limits the producers tracked per partition, at about 100 bytes each. Above it, the
+// longest idle producers are evicted before they expire, and their retries are no longer deduplicated.
+// A client that creates a producer per record reaches the limit in a day at twelve records per second,
+// long after its retries have ended.
 const maxProducers = 1_000_000
 
 // producerBatch is what is remembered of one appended batch.
@@ -75,29 +76,29 @@ func (e *producerEntry) setEpoch(epoch int16) {
 	}
 }
 
-// producerState is the idempotence state of one log up to lastOffset (exclusive). It belongs to the holder of
-// the log's append lock.
+// producerState is the idempotence and transaction state of one log up to offset end (exclusive). It
+// is guarded by the log's append lock.
 //
 // States of a producer: unknown -> known (first batch) -> newer epoch (batch or marker) ... -> expired.
 // Edges: update, applyMarker, expire.
 type producerState struct {
 	entries producerTable
-	// open holds the producers with an open transaction, by its first offset.
+	// open maps each producer with an open transaction to the transaction's first offset.
 	open map[int64]int64
-	// ended collects transactions whose marker was applied, until the log takes them over: they hold the last
-	// stable offset back while the marker is not below the high watermark.
+	// ended collects the transactions whose marker was applied, until Log.noteTransactions takes them.
+	// They hold back the last stable offset until the marker is below the high watermark.
 	ended []endedTxn
-	// guards are those of producers that may begin a transaction.
+	// guards holds the TxnGuards of producers that are about to begin a transaction.
 	guards map[int64]*TxnGuard
-	// aborted collects the aborted ones among them, until they are in the transaction index.
+	// aborted collects aborted transactions until they are added to the transaction index.
 	aborted    []AbortedTxn
 	end        int64 // state covers the log up to here
 	snapshotAt int64 // end of the newest snapshot on disk, -1 none
-	most       int32 // producers to remember
-	forgotten  int32 // producers for which there was no room
+	most       int32 // maximum number of producers
+	forgotten  int32 // producers evicted because of that limit
 }
 
-// endedTxn is a transaction between its marker and the high watermark.
+// endedTxn is an ended transaction whose marker is not yet below the high watermark.
 type endedTxn struct{ first, marker int64 }
 
 func newProducerState(most int) *producerState {
@@ -171,7 +172,7 @@ func nextSequence(seq int32) int32 {
 	return seq + 1
 }
 
-// apply takes a batch of the log, with its final offsets, into the state; it must continue it.
+// apply updates the state with the log's next batch, whose offsets are final.
 func (p *producerState) apply(b recordbatch.Batch) {
 	if b.HasProducerID() {
 		if b.IsControl() {
@@ -272,10 +273,10 @@ func (p *producerState) expire(before int64) {
 	}
 }
 
-// dropIdle makes room by forgetting the sixteenth of the producers that has been idle for longest.
+// dropIdle evicts the longest idle 1/16 of the producers.
 func (p *producerState) dropIdle() { p.forgetIdle(p.entries.len() / 16) }
 
-// forgetIdle forgets the n producers that have been idle for longest, as far as they have no open transaction.
+// forgetIdle evicts the n longest idle producers that have no open transaction.
 func (p *producerState) forgetIdle(n int) {
 	type producer struct{ id, lastTimestamp int64 }
 	idle := make([]producer, 0, p.entries.len())

@@ -2,9 +2,10 @@ package engine
 
 import "iter"
 
-// producerTable finds producers by id. Nearly every partition that has any has one, for which it takes no map.
+// producerTable maps producer ids to entries. Most partitions have at most one producer, which is
+// stored without a map.
 type producerTable struct {
-	id   int64          // of one
+	id   int64          // producer id of the field one
 	one  *producerEntry // the only producer, or nil
 	many map[int64]*producerEntry
 }
@@ -51,7 +52,7 @@ func (t *producerTable) len() int {
 	return len(t.many)
 }
 
-// all iterates in no order. The producer at hand may be removed.
+// all iterates in unspecified order. The current producer may be removed during iteration.
 func (t *producerTable) all() iter.Seq2[int64, *producerEntry] {
 	return func(yield func(int64, *producerEntry) bool) {
 		if t.one != nil {

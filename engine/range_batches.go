@@ -35,5 +35,5 @@ func (r *Range) Batches(f func(header recordbatch.Batch, bytes int) (more bool))
 	return nil
 }
 
-// Cut leaves n bytes of the range, after the first skip.
+// Cut narrows the range to the n bytes after the first skip bytes.
 func (r *Range) Cut(skip, n int) { r.offset, r.size = r.offset+int64(skip), n }

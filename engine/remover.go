@@ -12,12 +12,12 @@ import (
 // page cache is larger. A cut through a folio would zero bytes that a socket may still have to send.
 var shrinkStep = int64(os.Getpagesize()) << 11
 
-// remover removes deleted segments and partitions. It frees large files step by step, and pauses for
-// as long as each step took, so that commits reach the device in between. On ext4 with the option
-// discard, freeing 2 GiB held up producers for 1,300 ms at once, and for 9 ms this way.
+// remover removes deleted segments and partitions. It truncates large files in steps and pauses for as
+// long as each step took, so that commits reach the device in between. On ext4 mounted with discard,
+// freeing 2 GiB at once blocked producers for 1,300 ms; in steps, for 9 ms.
 //
-// Its fields belong to the janitor. Only large files wait in the queue, so the size of the disks
-// bounds it. What is left at a stop is found again after the start.
+// Only the janitor accesses its fields. Only removals with large files are queued, so the disk size
+// bounds the queue. The next startup finds any files left at shutdown.
 type remover struct {
 	m     *LogManager
 	queue []removal
@@ -31,7 +31,7 @@ type removal struct {
 	large []string // its files that are still to be cut
 }
 
-// after removes files or directories below d, which were renamed for that, after a delay.
+// after removes paths in d after a delay. The paths must already be renamed for deletion.
 func (r *remover) after(d *logDir, delayMs int64, paths ...string) {
 	r.m.janitor.after(msDuration(delayMs), func() {
 		for _, path := range paths {
@@ -54,7 +54,7 @@ func (r *remover) begin(d *logDir, path string) {
 	}
 }
 
-// step does the next piece of work, and has the janitor come back for more.
+// step does the next piece of work and schedules the following step on the janitor.
 func (r *remover) step() {
 	began := r.m.cfg.Clock.Now()
 	var err error
@@ -83,7 +83,8 @@ func (r *remover) step() {
 	}
 }
 
-// open takes up the next large file, unless a reader or a backup still has it.
+// open opens the next large file for truncation, unless a reader has it open or a backup has a hard
+// link to it.
 func (r *remover) open(next *removal) error {
 	f, ok := r.m.cfg.FS.(vfs.Shrinker).OpenUnshared(next.large[0])
 	if next.large = next.large[1:]; !ok {
@@ -93,7 +94,7 @@ func (r *remover) open(next *removal) error {
 	return r.m.cfg.FS.SyncDir(filepath.Dir(next.path)) // a crash must not bring a cut file back under its old name
 }
 
-// cut frees the last step of the file.
+// cut truncates the file by up to shrinkStep bytes.
 func (r *remover) cut() error {
 	size, err := r.file.Size()
 	if err != nil || size == 0 {
@@ -105,7 +106,7 @@ func (r *remover) cut() error {
 
 func (r *remover) closeFile() {
 	if r.file != nil {
-		_ = r.file.Close() // nobody needs its bytes
+		_ = r.file.Close() // the file is being deleted
 		r.file = nil
 	}
 }

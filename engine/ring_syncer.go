@@ -8,7 +8,7 @@ import (
 	"kserver/netio/uring"
 )
 
-// newRoundSyncer takes the ring when the kernel lets us have one.
+// newRoundSyncer uses io_uring if it is enabled and available, and goroutines otherwise.
 func newRoundSyncer(cfg *Config) roundSyncer {
 	threads := &threadSyncer{fs: cfg.FS, threads: cfg.SyncThreads}
 	if cfg.DisableUring || cfg.FS != vfs.OS || uring.Available() != nil {
@@ -17,13 +17,13 @@ func newRoundSyncer(cfg *Config) roundSyncer {
 	return &ringSyncer{threads: threads}
 }
 
-// ringSyncer syncs all files of a round by one submission to an io_uring. A round of one file goes by a
-// direct fdatasync, which is faster, and one with names of new files by threads: the file system commits those together
-// when they are asked for at the same time.
+// ringSyncer syncs all files of a round with one io_uring submission. It falls back to threadSyncer
+// for a single file, where a direct fdatasync is faster, and for rounds with directory syncs, which
+// the file system commits together if they are issued concurrently.
 type ringSyncer struct {
 	threads *threadSyncer
 	ring    *uring.Ring // made by the first round that needs it
-	refused bool        // the kernel gave none
+	refused bool        // the kernel refused to create a ring
 	fds     []int
 	errs    []error
 }
@@ -58,9 +58,9 @@ func (r *ringSyncer) syncRound(targets []syncTarget) error {
 	return nil
 }
 
-// open makes the ring; false when the kernel refuses, then threads do it. The ring is for any thread:
-// waking a committer that is tied to one takes two wake-ups, which cost small requests a tenth of
-// their rate.
+// open creates the ring on first use and returns false if the kernel refuses. Any thread may use the
+// ring: a committer locked to one thread needs two wake-ups, which cost small requests 10 % of their
+// throughput.
 func (r *ringSyncer) open() bool {
 	if r.ring == nil && !r.refused {
 		ring, err := uring.New(uring.Options{AnyThread: true})

@@ -17,10 +17,11 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// scrubber reads all batches of all logs now and then and compares their checksums, because nobody else does before
-// a client: fetches send bytes they never look at. One goroutine does it, with bounded I/O, and goes on after a
-// restart where it was. What it finds is logged and refused to readers (LogSegment.damage) until the next start,
-// whose pass finds it again. It changes nothing on the disk.
+// scrubber periodically reads all batches of all logs and verifies their checksums. Fetches do not
+// inspect the bytes they send, so otherwise a client would be the first to notice corruption. It runs
+// on one goroutine with throttled I/O, and resumes its pass after a restart. Corrupt ranges are
+// logged, and reads of them fail (LogSegment.damage); after a restart they must be found again. It
+// never modifies a log.
 type scrubber struct {
 	m        *LogManager
 	throttle throttle
@@ -36,7 +37,7 @@ type scrubber struct {
 type ScrubStats struct {
 	Passes  uint64 // over all logs
 	Bytes   uint64 // read
-	Damaged uint64 // batches and stretches found damaged, each once
+	Damaged uint64 // corrupt batches and ranges, each counted once
 }
 
 // ScrubStats returns the counters of the scrub.
@@ -45,14 +46,16 @@ func (m *LogManager) ScrubStats() ScrubStats {
 }
 
 const (
-	// scrubCheckpointFile holds the partition and offset a pass has come to; without a line the last one ended when
-	// the file was written.
+	// scrubCheckpointFile holds the partition and offset that the current pass has reached. If it has
+	// no entry, its modification time is when the last pass ended.
 	scrubCheckpointFile = "scrub-offset-checkpoint"
 	// scrubCheckpointInterval is how often it is written during a pass.
 	scrubCheckpointInterval = 30 * time.Second
-	// scrubLoadBytes is what the load of a log counts, which reads a few pages here and there.
+	// scrubLoadBytes is what loading a log costs against the throttle; a load reads a few scattered
+	// pages.
 	scrubLoadBytes = 64 << 10
-	// maxDamaged bounds what is remembered of one segment: behind that many stretches it counts as damaged whole.
+	// maxDamaged limits the corrupt ranges recorded per segment. At the limit, the rest of the segment
+	// counts as corrupt.
 	maxDamaged = 64
 )
 
@@ -107,7 +110,7 @@ func (s *scrubber) due(d *logDir) time.Duration {
 	switch {
 	case isNotExist(statErr): // a new directory: nothing is old enough to have decayed
 		if early := s.began.Add(scrubCheckpointInterval).Sub(s.m.cfg.Clock.Now()); early > 0 {
-			return early // the first syncs of a start are for its clients
+			return early // leave the first syncs after startup to clients
 		}
 		s.note(d, nil)
 		return s.m.cfg.ScrubInterval
@@ -117,7 +120,8 @@ func (s *scrubber) due(d *logDir) time.Duration {
 	return info.ModTime.Add(s.m.cfg.ScrubInterval).Sub(s.m.cfg.Clock.Now())
 }
 
-// note writes how far a pass has come; nil says that it is over. It is no loss if it cannot.
+// note checkpoints the progress of a pass; nil means that the pass is complete. A failure is only
+// logged.
 func (s *scrubber) note(d *logDir, at map[TopicPartition]int64) {
 	if err := writeOffsetCheckpoint(s.m.cfg.FS, d.path, scrubCheckpointFile, at); err != nil && d.offline() == nil {
 		s.m.logger.Warn("progress of the scrub not written", "dir", d.path, "err", err)
@@ -198,7 +202,8 @@ func (s *scrubber) segment(l *Log, seg *LogSegment) {
 	}
 }
 
-// batch reads and checks the batch at pos. On an error b is its header, if that much could be told.
+// batch reads and validates the batch at pos. On error, b still describes the batch if its header
+// could be parsed.
 func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *headerWalk, pos, expect int64) (b batchAt, err error) {
 	b, _, err = w.at(pos)
 	if err != nil {
@@ -212,7 +217,7 @@ func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *headerWalk, pos, expect
 	}
 	s.throttle.use(int(b.size), s.m.cfg.ScrubBytesPerSecond, s.stopping)
 	s.bytes.Add(uint64(b.size))
-	for range 2 { // a second look at what the disk, not the page cache, has
+	for range 2 { // on failure, drop the cached pages and read again from disk
 		cold := false
 		if fd := f.Fd(); fd >= 0 {
 			resident, rerr := pagecache.Resident(fd, pos, int(b.size))
@@ -222,7 +227,7 @@ func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *headerWalk, pos, expect
 		if err = readFull(f, batch, pos, false); err == nil {
 			err = batch.CheckCRC()
 		}
-		if fd := f.Fd(); fd >= 0 && (cold || err != nil) { // the scrub takes no place in the page cache
+		if fd := f.Fd(); fd >= 0 && (cold || err != nil) { // do not pollute the page cache
 			_ = pagecache.Drop(fd, pos, b.size) // a hint
 		}
 		if err == nil {
@@ -242,16 +247,16 @@ func (s *scrubber) found(l *Log, seg *LogSegment, r damagedRange, err error) {
 		"position", r.from, "bytes", r.to-r.from, "err", err)
 }
 
-// damagedRange are positions of a segment, to is exclusive.
+// damagedRange is the byte range [from, to) of a segment.
 type damagedRange struct{ from, to int64 }
 
 // knownDamage is what the scrub found in a segment, by position.
 type knownDamage struct {
-	mu     sync.Mutex // a leaf
+	mu     sync.Mutex // leaf lock
 	ranges []damagedRange
 }
 
-// addDamage notes a stretch; false if it is known.
+// addDamage records a corrupt range. It returns false if the range is already known.
 func (s *LogSegment) addDamage(r damagedRange) bool {
 	s.damage.CompareAndSwap(nil, new(knownDamage))
 	d := s.damage.Load()
@@ -270,7 +275,8 @@ func (s *LogSegment) addDamage(r damagedRange) bool {
 	return true
 }
 
-// intact cuts the stretch [start, end) before the first damage in it; ErrCorrupt if it begins with one.
+// intact returns the end of the undamaged prefix of [start, end), or ErrCorrupt if start is in a
+// corrupt range.
 func (s *LogSegment) intact(start, end int64) (int64, error) {
 	d := s.damage.Load()
 	if d == nil {
@@ -289,7 +295,7 @@ func (s *LogSegment) intact(start, end int64) (int64, error) {
 	return end, nil
 }
 
-// nextIndexed is where the first batch behind pos begins that the offset index knows, size if it knows none.
+// nextIndexed returns the position of the first indexed batch after pos, or size if there is none.
 func (s *LogSegment) nextIndexed(pos, size int64) int64 {
 	f, err := s.file(offsetIndexFile, false)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 // probeFile is the file in each log directory that stallWatch writes. Its contents mean nothing.
 const probeFile = "kserver-probe"
 
-// stallWatch counts time in ticks, so that a pause of the whole process is no stall of the disk.
+// stallWatch counts time in ticks, so that a pause of the whole process is not mistaken for a disk
+// stall.
 const (
 	// stallTicks make one Config.StallTimeout. A probe that takes slowTicks is too slow for a recovery.
 	stallTicks, slowTicks = 5, 3
@@ -31,7 +32,7 @@ const (
 // States: healthy -> stalled (a probe took Config.StallTimeout) -> healthy (probes were quick for hold ticks).
 type stallWatch struct {
 	d *logDir
-	// appends are calls that write to a log, and commits are rounds that were asked for.
+	// appends tracks calls that write to a log; commits tracks requested commit rounds.
 	appends, commits pendingIO
 	stalled          atomic.Bool
 	probes           sync.WaitGroup // the goroutine of a probe
@@ -48,7 +49,7 @@ type stallWatch struct {
 // pendingIO tracks operations of one kind that may wait for the disk. Times are since LogManager.opened.
 type pendingIO struct {
 	count atomic.Int32
-	moved atomic.Int64 // when an operation ended last, or one began while there was none
+	moved atomic.Int64 // time of the last progress: an operation ended, or the first one began
 }
 
 func (p *pendingIO) begin(m *LogManager) {
@@ -75,8 +76,9 @@ func (p *pendingIO) wait(m *LogManager) time.Duration {
 
 func (m *LogManager) uptime() time.Duration { return m.cfg.Clock.Now().Sub(m.opened) }
 
-// DiskWait reports how long appends and commits have made no progress, in the log directory where
-// that is longest. Blocked appends also block their callers, which may be event loops. It never blocks.
+// DiskWait reports how long appends and commits have made no progress, as the maximum over all log
+// directories. Blocked appends also block their callers, which may be event loops. DiskWait never
+// blocks.
 func (m *LogManager) DiskWait() (appends, commits time.Duration) {
 	for _, d := range m.dirs {
 		if d.offline() == nil {
@@ -114,7 +116,7 @@ func (w *stallWatch) tick() {
 		w.mu.Unlock()
 		return
 	}
-	if w.d.offline() != nil { // that is final, and reported in another way
+	if w.d.offline() != nil { // offline is permanent and is reported separately
 		w.stalled.Store(false)
 		w.mu.Unlock()
 		return
@@ -179,7 +181,8 @@ func (w *stallWatch) probe() {
 	if stopped {
 		return
 	}
-	// An error is an answer, too. Appends and commits find a full or broken disk themselves.
+	// An error also shows that the disk responds. Appends and commits detect a full or broken disk
+	// themselves.
 	if err := writeProbe(w.d.m.cfg.FS, filepath.Join(w.d.path, probeFile)); err != nil {
 		w.d.m.logger.Debug("probe of a log directory failed", "dir", w.d.path, "err", err)
 	}

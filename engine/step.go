@@ -2,13 +2,13 @@ package engine
 
 import "sync/atomic"
 
-// background has Step called, see Config.Background.
+// background schedules calls to Step on Config.Background.
 type background struct {
 	m      *LogManager
-	posted atomic.Bool // a step is on its way
+	posted atomic.Bool // a Step is already scheduled
 }
 
-// stepLater has the work that is due done soon, if Config.Background is to do it.
+// stepLater schedules a Step if Config.Background is set.
 func (b *background) stepLater() {
 	if x := b.m.cfg.Background; x != nil && b.posted.CompareAndSwap(false, true) {
 		x.Post(func() {
@@ -18,8 +18,8 @@ func (b *background) stepLater() {
 	}
 }
 
-// Step runs all work of the background that is due, for a manager with Config.Stepped. Nobody else may use the
-// manager meanwhile.
+// Step runs all background work that is due, for a manager with Config.Stepped. The manager must not
+// be used concurrently with it.
 func (m *LogManager) Step() {
 	for more := true; more; {
 		more = false

@@ -41,12 +41,12 @@ func (t *syncTarget) unlessMissing(err error) error {
 
 // roundSyncer syncs the segments of one commit round, and their names (here and in ring_syncer.go).
 type roundSyncer interface {
-	// syncRound returns when all targets are durable, or the first error. No target is touched any more
-	// when it returns. Called by one goroutine at a time.
+	// syncRound returns nil once all targets are durable, or else the first error. It does not access
+	// a target after it returns. Calls must not overlap.
 	syncRound(targets []syncTarget) error
-	// name says which one it is, for the log.
+	// name identifies the implementation in CommitStats.
 	name() string
-	// close gives back what it holds; called by the goroutine that called syncRound.
+	// close releases the syncer's resources. It is called by the goroutine that called syncRound.
 	close()
 }
 

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// throttle holds the sum of what several goroutines read and write below a rate. It counts over windows of at
-// least throttleWindow and lets the one that finds a window exceeded wait until the rate is met; the others
-// wait behind it.
+// throttle limits the combined I/O rate of several goroutines. It measures over windows of
+// throttleWindow. The goroutine that exceeds the rate sleeps until the average is met, and the others
+// block on the lock meanwhile.
 type throttle struct {
 	clock Clock
 
@@ -16,7 +16,7 @@ type throttle struct {
 	bytes float64   // in it
 }
 
-// throttleWindow is how long bytes are counted before anybody waits: Kafka's Throttler's 300 ms.
+// throttleWindow is the measurement window; 300 ms, as in Kafka's Throttler.
 const throttleWindow = 300 * time.Millisecond
 
 // use counts n bytes and waits as rate (bytes per second) asks, or until stop is closed.

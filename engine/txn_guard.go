@@ -6,18 +6,19 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// TxnGuard lets a producer begin a transaction on one partition. Whoever appends the records takes the guard first,
-// then asks the producer's coordinator whether the partition belongs to the transaction, then appends. A marker that
-// comes in between ends the guard: it has ended the transaction that the answer was about, and nothing would end a
-// new one (KIP-890; Kafka's VerificationGuard).
+// TxnGuard allows a producer to begin a transaction on one partition (KIP-890; Kafka's
+// VerificationGuard). The caller takes the guard, verifies with the transaction coordinator that the
+// partition is in the transaction, and then appends. A marker written in between invalidates the
+// guard: the verified transaction has ended, and the append would begin a hanging one.
 type TxnGuard struct {
 	producerID int64
-	users      int // who has taken it
+	users      int // reference count
 	ended      bool
 }
 
-// GuardTxn takes the guard of a producer that is about to begin a transaction; UnguardTxn gives it back. It is nil
-// when the producer has an open transaction in this epoch: there is nothing to ask then.
+// GuardTxn returns the guard for a producer that is about to begin a transaction; release it with
+// UnguardTxn. The guard is nil if the producer has an open transaction in this epoch, which needs no
+// verification.
 //
 // Errors: those of loading the log.
 func (l *Log) GuardTxn(producerID int64, epoch int16) (*TxnGuard, error) {
@@ -42,7 +43,7 @@ func (l *Log) GuardTxn(producerID int64, epoch int16) (*TxnGuard, error) {
 	return g, nil
 }
 
-// UnguardTxn gives back what GuardTxn gave, nil included.
+// UnguardTxn releases a guard returned by GuardTxn. g may be nil.
 func (l *Log) UnguardTxn(g *TxnGuard) {
 	if g == nil {
 		return
@@ -54,7 +55,7 @@ func (l *Log) UnguardTxn(g *TxnGuard) {
 	}
 }
 
-// endGuard follows a marker of the producer.
+// endGuard invalidates the producer's guard when its marker is applied.
 func (p *producerState) endGuard(producerID int64) {
 	if g := p.guards[producerID]; g != nil {
 		g.ended = true
@@ -68,7 +69,7 @@ func (p *producerState) inTxn(producerID int64, epoch int16) bool {
 	return e != nil && e.txnFirstOffset >= 0 && e.epoch == epoch
 }
 
-// checkBegin refuses a batch that would begin a transaction which nobody has looked up.
+// checkBegin rejects a batch that would begin an unverified transaction.
 func (p *producerState) checkBegin(b recordbatch.Batch, o *AppendOptions) error {
 	if !o.CheckTxn || !b.IsTransactional() || p.inTxn(b.ProducerID(), b.ProducerEpoch()) {
 		return nil
@@ -79,12 +80,12 @@ func (p *producerState) checkBegin(b recordbatch.Batch, o *AppendOptions) error 
 	return nil
 }
 
-// bumpingTransactions is the first version of transactions whose markers have a later epoch than their records.
+// bumpingTransactions is the first transaction version that bumps the producer epoch with each marker.
 const bumpingTransactions = 2
 
-// checkMarkerEpoch refuses the marker of an earlier transaction (KIP-1228). Since version 2 of transactions a marker
-// has a later epoch than the records it ends. One of the same epoch is the repetition of the last marker, and harmless
-// only while no transaction is open.
+// checkMarkerEpoch rejects a late marker of an earlier transaction (KIP-1228). Since transaction
+// version 2, a marker has a higher epoch than its transaction's records. A marker with the current
+// epoch is a retry of the previous marker, and is harmless only if no transaction is open.
 func (p *producerState) checkMarkerEpoch(b recordbatch.Batch, version int16) error {
 	if version < bumpingTransactions || !p.inTxn(b.ProducerID(), b.ProducerEpoch()) {
 		return nil

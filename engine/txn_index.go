@@ -20,8 +20,8 @@ const (
 	txnEntryVersion = 0
 )
 
-// maxTxnIndexSize is how large the transaction index of a segment with so many bytes can be: each entry belongs to a
-// marker, which is a batch.
+// maxTxnIndexSize returns an upper bound for the transaction index of a segment of the given size.
+// Each entry belongs to a marker, which is a batch.
 func maxTxnIndexSize(segmentBytes int64) int64 {
 	return max(1<<20, segmentBytes/recordbatch.HeaderSize*txnEntryBytes)
 }
@@ -42,7 +42,8 @@ func (t AbortedTxn) append(b []byte) []byte {
 	return b
 }
 
-// parseTxnIndex reads a file's contents; errBadIndex if it is damaged. base is its segment's.
+// parseTxnIndex parses the transaction index of the segment with the given base offset. It returns
+// errBadIndex if the index is damaged.
 func parseTxnIndex(b []byte, base int64) ([]AbortedTxn, error) {
 	if len(b)%txnEntryBytes != 0 {
 		return nil, fmt.Errorf("%w: transaction index of %d bytes", errBadIndex, len(b))
@@ -61,19 +62,20 @@ func parseTxnIndex(b []byte, base int64) ([]AbortedTxn, error) {
 	return txns, nil
 }
 
-// TransactionIndex is the file of one segment's aborted transactions. It is small and rarely needed, so it is
-// neither kept open nor cached. An entry that finds no space on the disk stays in memory until one does.
+// TransactionIndex is the file of one segment's aborted transactions. It is small and rarely needed,
+// so it is neither kept open nor cached. On a full disk, new entries stay in memory until a later
+// write succeeds.
 type TransactionIndex struct {
 	segment *LogSegment
 
 	mu       sync.Mutex
 	pending  []AbortedTxn // not in the file yet
-	sum      txnSum       // of what the file is known to begin with
+	sum      txnSum       // checksum of the file's known prefix
 	cleaned  bool         // the file has the temporary name of a compaction
 	unsynced bool         // the file has changed and is not durable
 }
 
-// path is the file's. mu or the log's appendMu is held, or the segment is not in use yet.
+// path returns the file's path. mu or the log's appendMu is held, or the segment is not in use yet.
 func (x *TransactionIndex) path() string {
 	path := x.segment.prefix() + txnIndexSuffix
 	if x.cleaned {
@@ -103,9 +105,9 @@ func (x *TransactionIndex) flushLocked(fsys vfs.FS) error {
 	}
 	size, err := f.Size()
 	if err == nil {
-		size -= size % txnEntryBytes // what a full disk left of an entry
+		size -= size % txnEntryBytes // overwrite a partial entry left by a full disk
 		if x.sum.known {
-			size = min(size, x.sum.bytes) // or of several
+			size = min(size, x.sum.bytes) // and any whole entries of that failed write
 		}
 		var b []byte
 		for _, t := range x.pending {
@@ -143,7 +145,7 @@ func (x *TransactionIndex) read(fsys vfs.FS) (b []byte, txns []AbortedTxn, err e
 	return b, txns, err
 }
 
-// entries reads all of them. errBadIndex if the file is damaged.
+// entries returns all entries, including pending ones, or errBadIndex if the file is damaged.
 func (x *TransactionIndex) entries(fsys vfs.FS) ([]AbortedTxn, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -151,7 +153,8 @@ func (x *TransactionIndex) entries(fsys vfs.FS) ([]AbortedTxn, error) {
 	return append(txns, x.pending...), err
 }
 
-// vouchedEntries is how many of the first entries the checksum covers; all, if there is none.
+// vouchedEntries returns how many leading entries the checksum covers, or MaxInt if there is no
+// checksum.
 func (x *TransactionIndex) vouchedEntries() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -161,7 +164,8 @@ func (x *TransactionIndex) vouchedEntries() int {
 	return int(x.sum.bytes / txnEntryBytes)
 }
 
-// replace gives the file other entries; with none it goes. Nothing is durable before the next checkpoint.
+// replace rewrites the file with txns, or removes it if txns is empty. The next checkpoint makes the
+// change durable.
 func (x *TransactionIndex) replace(fsys vfs.FS, txns []AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -172,11 +176,11 @@ func (x *TransactionIndex) replace(fsys vfs.FS, txns []AbortedTxn) error {
 	return x.flushLocked(fsys)
 }
 
-// truncate drops the transactions whose marker is at or behind end.
+// truncate drops the transactions whose marker is at or after end.
 func (x *TransactionIndex) truncate(fsys vfs.FS, end int64) error {
 	txns, err := x.entries(fsys)
 	if errors.Is(err, errBadIndex) {
-		return nil // found, and made anew, when it is needed
+		return nil // the next read detects this and rebuilds the index
 	}
 	if err != nil {
 		return err
@@ -189,7 +193,7 @@ func (x *TransactionIndex) truncate(fsys vfs.FS, end int64) error {
 	return nil
 }
 
-// toSync says whether the file needs a sync, which the caller then makes.
+// toSync writes the pending entries and reports whether the caller must sync the file.
 func (x *TransactionIndex) toSync(fsys vfs.FS) (bool, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -210,8 +214,9 @@ func (x *TransactionIndex) toSync(fsys vfs.FS) (bool, error) {
 	return true, nil
 }
 
-// recoverTxnIndexes makes the transaction indexes true behind the recovery point, after an unclean stop. A log
-// without transactions there costs a look at the headers recovery has just read. The log is being loaded.
+// recoverTxnIndexes repairs the transaction indexes from the recovery point on, after an unclean
+// shutdown. If the log has no transactions there, this only rescans the headers that recovery has just
+// read. The log is being loaded.
 func (l *Log) recoverTxnIndexes(recoveryPoint int64) error {
 	suspect, from := false, recoveryPoint
 	for _, s := range l.segments[segmentFor(l.segments, recoveryPoint):] {
@@ -219,11 +224,11 @@ func (l *Log) recoverTxnIndexes(recoveryPoint int64) error {
 		if err != nil && !errors.Is(err, errBadIndex) {
 			return err
 		}
-		if err != nil { // a torn write: what it held below the recovery point is in the log, too
+		if err != nil { // a torn write: also rebuild the entries below the recovery point
 			from = min(from, s.base)
 		}
 		n := s.txns.vouchedEntries()
-		if n < len(txns) { // the log tells the others
+		if n < len(txns) { // rebuild the entries without a checksum from the log
 			from = min(from, s.base)
 			if n > 0 {
 				from = min(from, txns[n-1].LastOffset+1)
@@ -243,7 +248,7 @@ func (l *Log) recoverTxnIndexes(recoveryPoint int64) error {
 	return l.rebuildTxnIndexes(from)
 }
 
-// repairTxnIndexes makes the transaction indexes anew from the segment of offset on.
+// repairTxnIndexes rebuilds the transaction indexes, starting with the segment that contains offset.
 func (l *Log) repairTxnIndexes(offset int64) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -254,8 +259,8 @@ func (l *Log) repairTxnIndexes(offset int64) error {
 	return l.rebuildTxnIndexes(l.segments[segmentFor(l.segments, offset)].base)
 }
 
-// rebuildTxnIndexes writes down again which transactions were aborted by markers at or behind from, as the
-// batches tell it. appendMu is held, or the log is being loaded.
+// rebuildTxnIndexes rebuilds the index entries for abort markers at or after from, by replaying the
+// batches. appendMu is held, or the log is being loaded.
 func (l *Log) rebuildTxnIndexes(from int64) error {
 	p := l.producersBefore(from)
 	begin := p.end

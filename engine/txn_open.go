@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// OpenTxns lists the producers with an open transaction by id. It costs next to nothing for a log without, and
-// reads nothing: a log that has not been loaded has none to show yet.
+// OpenTxns lists the producers with an open transaction, sorted by id. It is very cheap if there are
+// none. It does no I/O, and returns nil for a log that is not loaded.
 func (l *Log) OpenTxns() (out []ProducerInfo) {
 	if !l.Loaded() || l.ensureLoaded() != nil {
 		return nil

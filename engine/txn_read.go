@@ -5,9 +5,8 @@ import (
 	"io"
 )
 
-// MayHaveAborted reports whether a transaction whose marker is at or behind offset may have been aborted. It answers
-// from memory, and is false for a log without aborted transactions: AbortedTxns need not be asked then. The log must
-// be loaded.
+// MayHaveAborted reports whether the log may have an abort marker at or after offset. It does no I/O.
+// If it returns false, the caller can skip AbortedTxns. The log must be loaded.
 func (l *Log) MayHaveAborted(offset int64) bool { return l.lastAborted.Load() >= offset }
 
 // noteAborted raises lastAborted to the offset of an abort marker. appendMu is held, or the log is being loaded.
@@ -30,24 +29,24 @@ func (l *Log) noteTxnIndexes(bases []int64, end int64) {
 	}
 }
 
-// AbortedTxns lists what a read_committed reader of the range from offset on has to drop: the aborted transactions
-// with records or markers between offset (inclusive) and the end of the last batch the range has bytes of, or upTo
-// (exclusive) if that is smaller, in order of their markers. upTo is the bound the range was read with, the last
-// stable offset. Kafka takes the next entry of the offset index, not the last batch, for the range's end, and so may
-// name transactions that have nothing in it. It may wait for the disk; the range must not be released meanwhile.
+// AbortedTxns lists the aborted transactions that a read_committed consumer must filter from the
+// range, in marker order. They overlap the offsets from offset (inclusive) to the end of the range's
+// last batch, whole or partial, capped at upTo (exclusive). upTo is the bound used for the read, the
+// last stable offset. Kafka ends at the next offset index entry instead, and so may list more
+// transactions. The call may block on disk I/O, and the range must not be released meanwhile.
 //
 // Errors: those of Log.AbortedTxns.
 func (r *Range) AbortedTxns(offset, upTo int64) ([]AbortedTxn, error) {
 	if !r.log.MayHaveAborted(offset) {
 		return nil, nil
 	}
-	if end, err := r.endOffset(); err == nil { // else the damage is told by who reads the batches
+	if end, err := r.endOffset(); err == nil { // on error, the consumer of the batches sees the corruption
 		upTo = min(upTo, end)
 	}
 	return r.log.AbortedTxns(offset, upTo)
 }
 
-// endOffset is the offset behind the last batch of which the range has a byte.
+// endOffset returns the offset after the last batch that the range contains, whole or in part.
 func (r *Range) endOffset() (int64, error) {
 	s, end := r.segment, r.offset+int64(r.size)
 	e, found, err := s.offsets.find(func(e offsetEntry) bool { return int64(e.position) < end }, false)
@@ -86,9 +85,9 @@ func (r *Range) endFrom(pos, first int64) (next int64, err error) {
 	return next, nil
 }
 
-// AbortedTxns lists the aborted transactions with records or markers in the offsets from (inclusive) to upTo
-// (exclusive), what a read_committed fetch of that range needs to know, in order of their markers. Kafka's
-// UnifiedLog.collectAbortedTransactions. It may wait for the disk.
+// AbortedTxns lists the aborted transactions that overlap the offsets [from, upTo), in marker order,
+// for a read_committed fetch. It corresponds to Kafka's UnifiedLog.collectAbortedTransactions. It may
+// block on disk I/O.
 //
 // Errors: ErrCorrupt, ErrStorage, ErrLogClosed.
 func (l *Log) AbortedTxns(from, upTo int64) ([]AbortedTxn, error) {
@@ -104,7 +103,8 @@ func (l *Log) AbortedTxns(from, upTo int64) ([]AbortedTxn, error) {
 	return txns, l.readFailed(err)
 }
 
-// abortedTxns looks again if a compaction or a deletion has taken files away meanwhile.
+// abortedTxns reads the indexes, and retries if the segment list changed meanwhile, as in a compaction
+// or deletion.
 func (l *Log) abortedTxns(from, upTo int64) (found []AbortedTxn, err error) {
 	for {
 		segments := l.segmentList()
@@ -125,7 +125,7 @@ func (l *Log) abortedTxnsIn(segments []*LogSegment, from, upTo int64) (found []A
 			if t.LastOffset >= from && t.FirstOffset < upTo {
 				found = append(found, t)
 			}
-			if t.LastStableOffset >= upTo { // whatever was aborted later began later
+			if t.LastStableOffset >= upTo { // all later aborted transactions began at or after upTo
 				return found, nil
 			}
 		}

@@ -9,30 +9,31 @@ import (
 	"kserver/engine/vfs"
 )
 
-// txnSumsFile says what the transaction indexes of a partition must hold. Their format is Kafka's and has no checksum,
-// no entry says whether another one is missing, and what a reader is not told he takes for committed. The file is ours;
-// Kafka passes over it. It is written with the checkpoint, in its form of lines: base offset of the segment, bytes of
-// its log, bytes and CRC-32C of its index; the last line is that of base -1, with the CRC-32C of the lines above it.
+// txnSumsFile holds checksums for a partition's transaction indexes. Kafka's index format has no
+// checksum and cannot reveal a missing entry, which would make consumers treat aborted records as
+// committed. Kafka ignores this file. It is written at checkpoints, in the checkpoint format. Each
+// line has a segment's base offset and size, and its index's size and CRC-32C. The last line has base
+// -1 and the CRC-32C of the preceding lines.
 //
-// It vouches for a prefix of each index: entries that are newer than the last checkpoint follow from the batches behind
-// the recovery point. Without it, or without a line in it, as in a directory written by Kafka, an index is believed if
-// it does not contradict itself.
+// A checksum covers a prefix of its index; newer entries can be rebuilt from the batches after the
+// recovery point. An index without a checksum, as in a directory written by Kafka, is trusted if it is
+// self-consistent.
 const txnSumsFile = "transaction-index-checksums"
 
-// txnSum vouches for the first bytes of a transaction index.
+// txnSum is the checksum of a prefix of a transaction index.
 type txnSum struct {
 	bytes int64
 	crc   uint32
 	known bool
 }
 
-// add takes in b, which follows what the sum covers.
+// add extends the checksum with the next bytes, b.
 func (s *txnSum) add(b []byte) {
 	s.bytes += int64(len(b))
 	s.crc = crc32.Update(s.crc, castagnoli, b)
 }
 
-// check compares it with the contents of the file; errBadIndex.
+// check returns errBadIndex if the file contents b do not match the checksum.
 func (s txnSum) check(b []byte) error {
 	if !s.known || int64(len(b)) >= s.bytes && crc32.Checksum(b[:s.bytes], castagnoli) == s.crc {
 		return nil
@@ -43,7 +44,7 @@ func (s txnSum) check(b []byte) error {
 // txnSumLine is a line of the file.
 type txnSumLine struct {
 	base     int64
-	logBytes int64 // the line is about a segment of at least that size: a compaction or truncation leaves less
+	logBytes int64 // the line applies only if the segment has at least this size: compaction and truncation shrink it
 	sum      txnSum
 }
 
@@ -61,7 +62,7 @@ func encodeTxnSums(sums []txnSumLine) []byte {
 	return fmt.Appendf(nil, "0\n%d\n%s\n", len(lines), strings.Join(lines, "\n"))
 }
 
-// parseTxnSums reads the file's contents; ErrCorrupt if they do not check.
+// parseTxnSums parses the file's contents. It returns ErrCorrupt if they are invalid.
 func parseTxnSums(b []byte) ([]txnSumLine, error) {
 	lines, err := checkpointLines(b)
 	if err != nil {
@@ -88,8 +89,8 @@ func parseTxnSums(b []byte) ([]txnSumLine, error) {
 	return sums, nil
 }
 
-// loadTxnSums reads the file if there is one; a damaged one is made anew by the next checkpoint that has a reason to.
-// The log is being loaded.
+// loadTxnSums reads the checksum file, if it exists. A damaged file is ignored, and replaced by the
+// next checkpoint that syncs a transaction index. The log is being loaded.
 func (l *Log) loadTxnSums(end int64) {
 	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, txnSumsFile), maxCheckpointBytes)
 	var sums []txnSumLine
@@ -113,7 +114,7 @@ func (l *Log) loadTxnSums(end int64) {
 	l.noteTxnIndexes(bases, end) // also if the index itself is missing
 }
 
-// vouch takes over what the file says.
+// vouch stores the checksum read from txnSumsFile.
 func (x *TransactionIndex) vouch(sum txnSum) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

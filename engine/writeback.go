@@ -9,23 +9,24 @@ import (
 	"kserver/pagecache"
 )
 
-// Writeback of a segment begins when so many bytes have come to it since it last did.
+// Writeback of a segment starts once this many bytes were appended since its last writeback.
 const (
-	// journaledWriteback: so segments reach the device at the rate at which records come, and the syncs behind the commit
-	// journal find little to do. It is the most that a small round may meet: of 8 MB/s in requests of 4 KiB over 16
-	// partitions the p99 was the same with 16 to 64 KiB, and twice as much with 256 KiB.
+	// journaledWriteback is the threshold for journaled segments. It keeps writeback in step with
+	// appends, so that journal flushes have little left to sync. It also bounds the I/O that a small
+	// round may wait for: at 8 MB/s in 4 KiB requests over 16 partitions, p99 was the same for 16 to
+	// 64 KiB and doubled at 256 KiB.
 	journaledWriteback = 64 << 10
-	// writebackRounds: where rounds bring a segment more, its writeback waits for the bytes of so many.
-	// Fewer and larger writes leave the device more time for rounds. With batches of 16 KiB at full
-	// speed, 8 raised the rate by 15 % at the same p99; 32 added no rate and nearly doubled the p99.
+	// writebackRounds raises the threshold to this many rounds' worth of bytes, if that is larger.
+	// Fewer, larger writes leave the device more time for rounds. With 16 KiB batches at full speed, 8
+	// raised throughput by 15 % at the same p99; 32 added no throughput and nearly doubled p99.
 	writebackRounds = 8
-	// relaxedWriteback leaves little to the syncs of topics that have one only now and then (flush.messages, flush.ms).
-	// Those that never have one leave writeback to the kernel.
+	// relaxedWriteback is the threshold for topics that sync only occasionally (flush.messages,
+	// flush.ms), to keep those syncs short. Topics that never sync leave writeback to the kernel.
 	relaxedWriteback = 8 << 20
 )
 
-// behind has the writeback of a segment begin soon if enough has come to it. The system call can wait for the device, so
-// neither appends nor rounds make it.
+// behind queues a segment for writeback if at least enough bytes are waiting. The keeper makes the
+// system call because it can block, which appends and commit rounds must not.
 func (k *journalKeeper) behind(s *LogSegment, enough int64) {
 	if s.size.Load()-s.writtenBack.Load() < enough || s.writebackDue.Swap(true) {
 		return
@@ -36,14 +37,15 @@ func (k *journalKeeper) behind(s *LogSegment, enough int64) {
 	k.poke()
 }
 
-// startWriteback begins the writeback of the segments that have enough; false if there were none.
+// startWriteback starts writeback for the queued segments. It returns false if there were none.
 func (k *journalKeeper) startWriteback() bool {
 	k.mu.Lock()
 	segments := k.lagging
 	k.lagging = nil
 	k.mu.Unlock()
 	for _, s := range segments {
-		// The kernel may tell of a failed write only once. Other errors mean that the call is not allowed here.
+		// The kernel may report a write error only once, so act on it now. Other errors mean that the
+		// call is not supported here.
 		if err := s.startWriteback(); errors.Is(err, syscall.EIO) || isDiskFull(err) {
 			k.d.fail(fmt.Errorf("writeback of %s.log: %w", s.prefix(), err))
 		}
@@ -51,12 +53,12 @@ func (k *journalKeeper) startWriteback() bool {
 	return len(segments) > 0
 }
 
-// startWriteback has the kernel write out the whole pages that came since it last did.
+// startWriteback asks the kernel to write the full pages appended since the last call.
 func (s *LogSegment) startWriteback() error {
 	s.writebackDue.Store(false)
 	f, err := s.acquire()
 	if err != nil {
-		return nil // it is gone, or whoever needs it will meet the error
+		return nil // deleted, or the next user of the segment will get the error
 	}
 	defer s.release()
 	from, to := s.writtenBack.Load(), s.size.Load()/vfs.BlockBytes*vfs.BlockBytes

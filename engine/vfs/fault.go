@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Op names an operation to a fault rule. Reads and queries are not counted as I/O that a crash can fall
-// between, but rules can fail them.
+// Op identifies an operation in a fault rule. Reads and queries are not crash points, but rules can
+// make them fail.
 type Op string
 
 // The operations of FS and File.
@@ -34,7 +34,7 @@ const (
 	OpClose    Op = "close"
 )
 
-// changes says whether an operation can change what is on the disk: those are numbered for crashes.
+// changes reports whether an operation can modify the disk. Only those count toward CrashAfter.
 func (o Op) changes() bool {
 	switch o {
 	case OpCreate, OpMkdir, OpRemove, OpRename, OpSetTime, OpSyncDir, OpSyncAll, OpWrite, OpTruncate, OpSync:
@@ -55,20 +55,20 @@ type Rule struct {
 	Count int
 	// Err is the error; required.
 	Err error
-	// Bytes of a failing write that are written nevertheless.
+	// Bytes is how many bytes a failing write still writes.
 	Bytes int
-	// When is asked, if set, at each operation that matches, instead of Nth and Count; false lets it happen.
+	// When, if set, replaces Nth and Count: a matching operation fails if When returns true.
 	When func() bool
-	// Fired, if set, is told of each operation that fails. Both are called under a lock and must not use the file
-	// system.
+	// Fired, if set, is called for each operation that the rule fails. When and Fired run under a lock
+	// and must not use the file system.
 	Fired func(op Op, name string)
-	// After lets the operation happen and reports Err all the same.
+	// After performs the operation and then returns Err anyway.
 	After bool
 
 	seen int
 }
 
-// ErrCrashed is what every operation returns behind the crash point.
+// ErrCrashed is returned by every operation after the crash point.
 var ErrCrashed = errors.New("vfs: crashed")
 
 // Fault wraps a file system and makes chosen operations fail. Safe for concurrent use.
@@ -95,7 +95,7 @@ func NewFault(fs FS, rules ...Rule) *Fault {
 	return f
 }
 
-// AddRule adds a rule behind the others.
+// AddRule appends a rule after the existing ones.
 func (f *Fault) AddRule(r Rule) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -311,8 +311,8 @@ func (f *Fault) FreeBytes(name string) (free, total int64, err error) {
 	return free, total, err
 }
 
-// faultFile is a File whose operations follow the rules. It hides the descriptor, so that nothing goes past
-// them.
+// faultFile is a File whose operations follow the rules. It hides the descriptor, so that no I/O
+// bypasses them.
 type faultFile struct {
 	fault *Fault
 	f     File
@@ -334,7 +334,7 @@ func (f *faultFile) Truncate(n int64) error {
 	return f.fault.do(OpTruncate, f.name, func() error { return f.f.Truncate(n) }, nil)
 }
 
-// Sync, when a rule fails it before it happens, loses what was not synced, as Linux does: see Mem.
+// Sync discards the unsynced writes of a Mem file if a rule fails the sync, as Linux does.
 func (f *faultFile) Sync() error {
 	err := f.fault.do(OpSync, f.name, func() error { return f.f.Sync() }, nil)
 	if m, ok := f.f.(*memHandle); ok && err != nil && !errors.Is(err, ErrCrashed) {

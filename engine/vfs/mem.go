@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// Mem is a file system in memory that is as forgetful as POSIX allows: Crash returns what a machine would
-// find after losing power, where unsynced writes may be missing, torn or reordered, unsynced names forgotten,
-// and files longer than their data.
+// Mem is an in-memory file system that loses as much in a crash as POSIX allows. Crash returns its
+// state after a power loss: unsynced writes may be missing, torn or reordered, unsynced directory
+// changes may be lost, and files may be longer than their data.
 //
 // All methods are safe for concurrent use. Files have no descriptor (Fd is -1).
 type Mem struct {
@@ -51,7 +51,7 @@ func (m *Mem) SetClock(now func() time.Time) {
 // memNode is a *memFile or a *memDir.
 type memNode any
 
-// memDir is a directory: its names as programs see them, as they were last synced, and the changes between.
+// memDir is a directory: its current entries, its entries at the last sync, and the changes since.
 type memDir struct {
 	names   map[string]memNode
 	durable map[string]memNode
@@ -89,7 +89,7 @@ func (d *memDir) sync() {
 	d.pending = nil
 }
 
-// memFile is a file's contents now, as last synced, and the changes between.
+// memFile is a file: its current contents, its contents at the last sync, and the changes since.
 type memFile struct {
 	data    []byte
 	durable []byte
@@ -268,8 +268,8 @@ func bytesIn(n memNode) (sum int64) {
 	return sum
 }
 
-// Rename implements FS. Between two directories it counts as a removal and an addition that may be forgotten
-// apart.
+// Rename implements FS. A rename between directories is a removal and an addition, and a crash may
+// lose either one.
 func (m *Mem) Rename(oldPath, newPath string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -495,7 +495,7 @@ func (h *memHandle) WriteAt(p []byte, off int64) (int, error) {
 	return len(p), full
 }
 
-// room is how long a file of size bytes may become.
+// room returns the size to which a file of size bytes may grow.
 func (m *Mem) room(size int64) int64 {
 	if m.capacity == 0 {
 		return memUnlimited
@@ -540,7 +540,8 @@ func (h *memHandle) Sync() error {
 	return nil
 }
 
-// loseUnsynced is what a failed sync does: the cache still shows what was written, and no later sync writes it.
+// loseUnsynced simulates a failed sync: reads still see the unsynced writes, but no later sync
+// persists them.
 func (h *memHandle) loseUnsynced() {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()

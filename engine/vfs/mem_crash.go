@@ -7,19 +7,19 @@ import (
 	"sort"
 )
 
-// crashMode is how unkind a crash is to what was not synced.
+// crashMode selects which unsynced changes survive a crash.
 type crashMode int
 
 const (
 	crashDropAll  crashMode = iota // every unsynced change is gone
-	crashKeepAll                   // every change made it (kill -9, not power loss)
-	crashPrefix                    // changes up to some moment made it, the last one torn
-	crashAnyOrder                  // any sectors of any changes made it
+	crashKeepAll                   // all changes survive (kill -9, not power loss)
+	crashPrefix                    // a prefix of the changes survives, the last one torn
+	crashAnyOrder                  // any sectors of any changes survive
 	crashModes
 )
 
-// Crash returns the file system as it is found after a loss of power at this moment, decided by seed. m itself
-// is left alone, and so are its open files. What was synced is in the result; of the rest:
+// Crash returns the file system as it would be after a power loss now, chosen deterministically by
+// seed. m and its open files are not modified. Synced data always survives. For unsynced changes:
 //
 //   - sectors of 512 bytes to 4 KiB of unsynced writes are kept or lost one by one, in any order
 //   - a file may have its new size without its new data, which then reads as zeros
@@ -41,8 +41,8 @@ func (m *Mem) Crash(seed uint64) *Mem {
 	return after
 }
 
-// Kill returns the file system as it is found after the process was killed and the machine goes on: everything is
-// there, and what was not synced still is not. m itself is left alone.
+// Kill returns the file system as it would be after the process is killed but the machine keeps
+// running: all changes are visible, and unsynced ones remain unsynced. m is not modified.
 func (m *Mem) Kill() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,7 +91,7 @@ type crash struct {
 	dirs  map[*memDir]*memDir
 }
 
-// survives decides for one change of n, the i-th.
+// survives reports whether the i-th pending change survives. In crashPrefix mode, those before cut do.
 func (c *crash) survives(i, cut int) bool {
 	switch c.mode {
 	case crashDropAll:
@@ -160,7 +160,7 @@ func (c *crash) file(f *memFile) *memFile {
 		data = c.applySectors(data, change, sector, i, cut)
 	}
 	if c.mode == crashAnyOrder && len(f.pending) > 0 && c.rand.IntN(2) == 0 {
-		data = resize(data, int64(len(f.data))) // the size made it, data may not have
+		data = resize(data, int64(len(f.data))) // the size survived, but the data may not have
 	}
 	after := &memFile{data: data, durable: append([]byte(nil), data...), modTime: f.modTime}
 	c.files[f] = after

@@ -22,11 +22,11 @@ const (
 
 type osFS struct{}
 
-// osFile is a descriptor and nothing else. An os.File takes some 500 bytes more, and as many files are open as there are
-// partitions in use. It is closed only when nobody uses it any more, as File says.
+// osFile is a bare file descriptor. An os.File takes about 500 bytes more, and every partition in use
+// has open files. As File requires, Close must not run concurrently with other methods.
 type osFile struct{ fd atomic.Int32 } // -1 once it is closed
 
-// openOS opens a file; like every descriptor of Go's, a child process does not inherit it.
+// openOS opens a file with O_CLOEXEC, as package os does.
 func openOS(path string, flags int) (File, error) {
 	var fd int
 	err := retry(func() (err error) {
@@ -41,7 +41,7 @@ func openOS(path string, flags int) (File, error) {
 	return f, nil
 }
 
-// retry makes a system call until no signal interrupts it.
+// retry repeats a system call while it fails with EINTR.
 func retry(call func() error) error {
 	for {
 		if err := call(); err != unix.EINTR {
@@ -52,13 +52,14 @@ func retry(call func() error) error {
 
 func (osFS) Create(path string) (File, error) { return openOS(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC) }
 
-// CreateDurable writes past the page cache where the file system can: with O_DIRECT and O_DSYNC a write over blocks that
-// were written before is one request to the device, with a flush behind it unless the device has FUA.
+// CreateDurable bypasses the page cache if the file system allows it. With O_DIRECT and O_DSYNC,
+// overwriting allocated blocks takes one device request, followed by a flush unless the device
+// supports FUA.
 func (osFS) CreateDurable(path string) (File, error) {
 	const flags = os.O_RDWR | os.O_CREATE | os.O_TRUNC | unix.O_DSYNC
 	f, err := openOS(path, flags|unix.O_DIRECT)
 	if err == nil {
-		_, err = f.WriteAt(BlockBuffer(BlockBytes), 0) // some file systems refuse only this
+		_, err = f.WriteAt(BlockBuffer(BlockBytes), 0) // some file systems accept the open but reject the write
 		if err == nil {
 			err = f.Truncate(0)
 		}
@@ -83,7 +84,7 @@ func (osFS) OpenReadWrite(path string, create bool) (File, error) {
 	return openOS(path, flags)
 }
 
-// MkdirAll tries at once to make the directory: mostly that is all there is to do.
+// MkdirAll first tries a plain mkdir, which usually suffices.
 func (osFS) MkdirAll(path string) error {
 	if retry(func() error { return unix.Mkdir(path, dirMode) }) == nil {
 		return nil
@@ -119,7 +120,7 @@ func (osFS) Stat(path string) (FileInfo, error) {
 	return fi, nil
 }
 
-// SetModTime leaves the time of the last read as it is.
+// SetModTime leaves the access time unchanged.
 func (osFS) SetModTime(path string, t time.Time) error { return os.Chtimes(path, time.Time{}, t) }
 
 func (osFS) SyncDir(path string) error {
@@ -141,8 +142,8 @@ func (osFS) SyncAll(path string) error {
 	return errors.Join(err, d.Close())
 }
 
-// Lock takes both kinds of lock Linux has, which do not know of each other: flock, as other kservers do, and a record
-// lock of the whole file, as a JVM does (FileChannel.tryLock), so that Kafka and kserver keep off each other's
+// Lock takes both of Linux's independent lock types: flock, as other kservers do, and a whole-file
+// record lock, as the JVM's FileChannel.tryLock does. This keeps Kafka and kserver out of each other's
 // directories.
 func (osFS) Lock(path string) (io.Closer, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, fileMode)
@@ -157,7 +158,7 @@ func (osFS) Lock(path string) (io.Closer, error) {
 		err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &whole)
 	}
 	if err == nil {
-		return f, nil // closing the only descriptor gives both locks back
+		return f, nil // closing the only descriptor releases both locks
 	}
 	if errors.Is(err, unix.EWOULDBLOCK) || errors.Is(err, unix.EACCES) {
 		err = ErrLocked
@@ -173,7 +174,7 @@ func (osFS) FreeBytes(path string) (free, total int64, err error) {
 	return int64(st.Bavail) * st.Bsize, int64(st.Blocks) * st.Bsize, nil
 }
 
-// failed names the file of a failed call by what the kernel calls it now.
+// failed wraps err with the file's current path, read from /proc.
 func (f *osFile) failed(op string, err error) error {
 	path, lerr := os.Readlink("/proc/self/fd/" + strconv.Itoa(f.Fd()))
 	if lerr != nil {
@@ -205,7 +206,7 @@ func (f *osFile) WriteAt(p []byte, off int64) (n int, err error) {
 		case err == unix.EINTR:
 		case err != nil:
 			return n, f.failed("write", err)
-		case m == 0: // the kernel never does, of a regular file
+		case m == 0: // does not happen for a regular file
 			return n, f.failed("write", io.ErrUnexpectedEOF)
 		default:
 			n += m
@@ -238,8 +239,8 @@ func (f *osFile) Size() (int64, error) {
 
 func (f *osFile) Fd() int { return int(f.fd.Load()) }
 
-// Close closes the descriptor once: a second call, or any use after it, finds none (EBADF). It is not tried again when
-// a signal interrupts it, because Linux has closed the descriptor then.
+// Close closes the descriptor; a second Close or any later use gets EBADF. It does not retry on EINTR,
+// because Linux has closed the descriptor anyway.
 func (f *osFile) Close() error {
 	if err := unix.Close(int(f.fd.Swap(-1))); err != nil && err != unix.EINTR {
 		return os.NewSyscallError("close", err)

@@ -8,10 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Shrinker is an FS on which freeing a large file takes the device's time. It finds the files that
-// may be cut short step by step before they are removed. Neither method follows a symbolic link.
+// Shrinker is implemented by file systems on which freeing a large file keeps the device busy. It
+// finds the files that can be truncated in steps before removal. Neither method follows symbolic
+// links.
 type Shrinker interface {
-	// LargeFiles lists the files at or below path that have at least so many bytes.
+	// LargeFiles lists the files at or below path whose size in bytes is least or more.
 	LargeFiles(path string, least int64) []string
 	// OpenUnshared opens a file for writing if it has no other name and is open nowhere else.
 	OpenUnshared(path string) (f File, ok bool)

@@ -1,7 +1,7 @@
-// Package vfs is the engine's only door to the disk.
+// Package vfs is the file system interface through which the engine accesses the disk.
 //
-// All storage code goes through FS and File, so that tests can put a memory file system behind it that
-// forgets what was not synced (Mem), or one that fails the n-th operation (Fault). The real one is OS.
+// All storage code uses FS and File. OS is the real file system. Tests substitute Mem, an in-memory
+// file system that loses unsynced data in a crash, or Fault, which injects errors.
 //
 // The interfaces promise what Linux promises and no more: bytes written are durable after File.Sync, a
 // name (create, rename, remove) is durable after SyncDir of its directory, and a failed Sync says nothing
@@ -56,9 +56,9 @@ type Entry struct {
 type FS interface {
 	// Create makes the file, or empties the one that is there, and opens it for reading and writing.
 	Create(path string) (File, error)
-	// CreateDurable is Create of a file that is written in place again and again: what WriteAt has written is durable
-	// when it returns, without a Sync. Offsets, lengths and the addresses of buffers (see BlockBuffer) are multiples of
-	// BlockBytes, so that writes can go past the page cache.
+	// CreateDurable is Create for a file that is repeatedly overwritten in place. Each WriteAt is
+	// durable when it returns, without a Sync. Offsets, lengths and buffer addresses (see BlockBuffer)
+	// must be multiples of BlockBytes, so that writes can bypass the page cache.
 	CreateDurable(path string) (File, error)
 	// Open opens an existing file for reading.
 	Open(path string) (File, error)
@@ -77,28 +77,28 @@ type FS interface {
 	Stat(path string) (FileInfo, error)
 	// SetModTime sets the time of a file's last write. Later writes change it again.
 	SetModTime(path string, t time.Time) error
-	// SyncDir makes the names of a directory durable.
+	// SyncDir makes the entries of a directory durable.
 	SyncDir(path string) error
-	// SyncAll makes everything durable that was written so far, data and names, on the whole file system that
-	// holds path (syncfs): one flush where thousands of files would each need theirs. It also waits for what
-	// other programs have written there. It reports failures of writeback since Linux 5.8.
+	// SyncAll makes all data and directory entries durable on the file system that holds path
+	// (syncfs). It replaces thousands of per-file syncs with one flush, but also waits for the writes
+	// of other programs. It reports writeback errors since Linux 5.8.
 	SyncAll(path string) error
-	// Lock takes an exclusive advisory lock on the file, making it if absent, until the Closer is closed or
-	// the process ends. ErrLocked if somebody else holds it.
+	// Lock takes an exclusive advisory lock on the file, creating it if needed. The lock is held until
+	// the Closer is closed or the process exits. It returns ErrLocked if the lock is already held.
 	Lock(path string) (io.Closer, error)
-	// FreeBytes says how much an unprivileged process may still write on the file system of path, and how
-	// large that file system is.
+	// FreeBytes returns the space available to an unprivileged process on the file system of path, and
+	// the total size of that file system.
 	FreeBytes(path string) (free, total int64, err error)
 }
 
-// BlockBytes is what everything about a write to a file of CreateDurable is a multiple of. No block device in use has
-// larger blocks.
+// BlockBytes is the required alignment for writes to a file from CreateDurable. No common block device
+// has larger blocks.
 const BlockBytes = 4096
 
 // BlockBuffer returns n bytes that begin at a multiple of BlockBytes.
 func BlockBuffer(n int) []byte {
 	b := make([]byte, n+BlockBytes-1)
-	skip := int(-reflect.ValueOf(b).Pointer() % BlockBytes) // the heap does not move what it holds
+	skip := int(-reflect.ValueOf(b).Pointer() % BlockBytes) // Go does not move heap objects
 	return b[skip : skip+n : skip+n]
 }
 
@@ -113,17 +113,17 @@ func (f syncedFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// ErrTooLarge is what ReadFile returns for a file that is larger than it can be.
+// ErrTooLarge is returned by ReadFile for a file that exceeds the limit.
 var ErrTooLarge = errors.New("file is larger than expected")
 
-// ChangedNothing reports whether err has left the disk as it was: a file or directory could not be opened, made, read,
-// listed or asked for its size. It says nothing of other files.
+// ChangedNothing reports whether err comes from an operation that left the disk unchanged: an open,
+// create, read, list or stat. Such an error implies nothing about other files.
 func ChangedNothing(err error) bool {
 	e, ok := errors.AsType[*fs.PathError](err)
 	return ok && slices.Contains(harmlessOps, e.Op)
 }
 
-// harmlessOps are those operations as PathErrors name them, of package os and of this one.
+// harmlessOps are the PathError.Op values of those operations, in package os and in this package.
 var harmlessOps = []string{"open", "create", "read", "list", "readdirent", "stat", "lstat", "fstat"}
 
 // ReadFile reads a whole file of at most limit bytes; a larger one is ErrTooLarge.
@@ -158,8 +158,9 @@ func WriteFile(fsys FS, path string, b []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// ReplaceFileDurably gives path the contents b so that after a crash either the old or the new contents are
-// there in whole: temporary file, sync, rename, sync of dir (the directory holding path).
+// ReplaceFileDurably atomically replaces the contents of path with b: after a crash, the file has
+// either the old or the new contents. It writes and syncs a temporary file, renames it, and syncs dir,
+// the directory of path.
 func ReplaceFileDurably(fsys FS, dir, path string, b []byte) error {
 	tmp := path + ".tmp"
 	f, err := fsys.Create(tmp)
