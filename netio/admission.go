@@ -8,53 +8,53 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Admission decides which accepted sockets become connections. The server calls
-// one method at a time, on any loop, and none may block.
+// Admission decides which accepted sockets become connections; it enforces connection limits and
+// rates. The server calls one method at a time, from any goroutine, and no method may block.
 //
-//	accept --Arrive--> rest --Enter--> Entered: a connection, until Leave
-//	                    ^        |---> Full: the listener waits for a Leave
-//	                    +--------+---> TooMany, TooFast: closed
+//	accept --Arrive--> pause --Enter--> Entered: a connection, until Leave
+//	                     ^        |---> Full: the listener waits for a Leave
+//	                     +--------+---> TooMany, TooFast: closed
 type Admission interface {
-	// Arrive is told of each accepted socket and returns how long its listener
-	// rests, accepting nothing, before the socket may enter.
+	// Arrive is called for each accepted socket. It returns how long the listener must pause,
+	// accepting nothing, before Enter is called for the socket.
 	Arrive(listener string, now time.Time) (rest time.Duration)
-	// Enter takes a place for a socket that arrived, or says why not. wait is for
-	// TooFast: how long the socket is kept before it is closed.
+	// Enter reserves a connection slot for an accepted socket, or returns the reason for refusing
+	// it. With TooFast, wait is how long the socket stays open before it is closed.
 	Enter(listener string, from netip.Addr, now time.Time) (e Entrance, wait time.Duration)
-	// Leave gives back the place of a connection that had entered.
+	// Leave releases the slot of an admitted connection.
 	Leave(listener string, from netip.Addr)
 }
 
-// Entrance is what becomes of a socket.
+// Entrance is the admission decision for an accepted socket.
 type Entrance uint8
 
 const (
-	// Entered makes it a connection.
+	// Entered admits the socket as a connection.
 	Entered Entrance = iota
-	// EnteredOver makes it one too; the connection of another listener that is
-	// silent longest is closed for it.
+	// EnteredOver admits the socket above the limit. To compensate, the server closes the least
+	// recently active connection of another listener.
 	EnteredOver
-	// Full has it wait, and its listener with it, until a connection has left or
-	// Server.Readmit is called.
+	// Full makes the socket and its listener wait until a connection closes or Server.Readmit is called.
 	Full
-	// TooMany closes it: too many connections of its address are open.
+	// TooMany closes the socket: its IP address has too many open connections.
 	TooMany
-	// TooFast closes it after a while: connections of its address come too fast,
-	// and would come again at once.
+	// TooFast closes the socket after a delay: its IP address exceeds the connection rate, and
+	// without the delay the client would reconnect at once.
 	TooFast
 
-	// busyWithTLS has it wait like Full, for a handshake to end. No Admission says it.
+	// busyWithTLS is like Full, but the socket waits for a TLS handshake to end. An Admission never
+	// returns it.
 	busyWithTLS
 )
 
 // ErrCrowdedOut closes a connection in favour of one of another listener.
 var ErrCrowdedOut = errors.New("netio: too many connections, another listener needs the place")
 
-// maxLingering bounds the sockets of a listener that are kept before they are
-// closed; one more is closed at once.
+// maxLingering bounds the rejected sockets per listener that wait for a delayed close. Further
+// sockets are closed at once.
 const maxLingering = 256
 
-// everybody admits all.
+// everybody is the default Admission. It admits every socket.
 type everybody struct{}
 
 func (everybody) Arrive(string, time.Time) time.Duration { return 0 }
@@ -63,13 +63,13 @@ func (everybody) Enter(string, netip.Addr, time.Time) (Entrance, time.Duration) 
 }
 func (everybody) Leave(string, netip.Addr) {}
 
-// arrival is an accepted socket that has not entered yet.
+// arrival is an accepted socket that is not a connection yet.
 type arrival struct {
 	fd            int
 	remote, local netip.AddrPort
 }
 
-// arrive takes an accepted socket.
+// arrive starts the admission of an accepted socket.
 func (l *Loop) arrive(ln *listener, fd int) {
 	defer l.stats.accepted.Add(1)
 	remote, local, err := addrsOf(fd)
@@ -92,14 +92,14 @@ func (l *Loop) arrive(ln *listener, fd int) {
 	})
 }
 
-// hold has the listener accept nothing before a has entered: what waits besides a
-// does so in the kernel's backlog.
+// hold stops accepting on the listener until socket a is admitted or rejected. Further clients wait
+// in the kernel's backlog.
 func (l *Loop) hold(ln *listener, a arrival) {
 	ln.accepting = false
 	ln.held = &a
 }
 
-// readmit lets the socket that the listener holds try again.
+// readmit retries the admission of the socket that the listener holds.
 func (l *Loop) readmit(ln *listener) {
 	if ln.held == nil || ln.resting != nil || ln.closing {
 		return
@@ -112,7 +112,8 @@ func (l *Loop) readmit(ln *listener) {
 	}
 }
 
-// enter asks for a place and hands the socket to the loop that will serve it.
+// enter applies the admission decision to a socket. An admitted socket goes to its TLS handshake or
+// to the loop that will serve it.
 func (l *Loop) enter(ln *listener, a arrival) {
 	s := l.srv
 	e, wait := s.enter(ln, a.remote.Addr(), l.now)
@@ -163,7 +164,7 @@ func (s *Server) assign(to *Loop, ln *listener, a arrival, t *secured) {
 	}
 }
 
-// linger closes a socket after a while, if there is room to keep it.
+// linger closes a socket after wait, or at once if maxLingering sockets are already waiting.
 func (l *Loop) linger(ln *listener, fd int, wait time.Duration) {
 	if len(ln.lingering) >= maxLingering {
 		closeSocket(l, fd)
@@ -178,7 +179,7 @@ func (l *Loop) linger(ln *listener, fd int, wait time.Duration) {
 	})
 }
 
-// turnAway closes the sockets of a closing listener that have not entered.
+// turnAway closes the sockets of a closing listener that have not been admitted.
 func (l *Loop) turnAway(ln *listener) {
 	if ln.resting != nil {
 		ln.resting.Stop()
@@ -206,8 +207,8 @@ func (s *Server) arrive(ln *listener) time.Duration {
 	return s.cfg.Admission.Arrive(ln.name, ln.loop.now)
 }
 
-// enter asks for a place; a listener that is told Full is woken when there may be
-// one.
+// enter asks Admission for a connection slot, after reserving a handshake slot if the listener uses
+// TLS. A listener that has to wait is woken by Readmit.
 func (s *Server) enter(ln *listener, from netip.Addr, now time.Time) (Entrance, time.Duration) {
 	s.doorMu.Lock()
 	defer s.doorMu.Unlock()
@@ -225,7 +226,7 @@ func (s *Server) enter(ln *listener, from netip.Addr, now time.Time) (Entrance, 
 	return e, wait
 }
 
-// leave gives a place back. Any goroutine may call it.
+// leave releases a connection slot. Any goroutine may call it.
 func (s *Server) leave(ln *listener, from netip.Addr) {
 	s.doorMu.Lock()
 	s.cfg.Admission.Leave(ln.name, from)
@@ -233,20 +234,20 @@ func (s *Server) leave(ln *listener, from netip.Addr) {
 	s.Readmit()
 }
 
-// Readmit lets the listeners that wait for a place try again. Call it when the
-// Admission has become more generous. Any goroutine may call it.
+// Readmit retries admission on the listeners that wait for a free slot. Call it after raising a
+// limit of the Admission. Any goroutine may call it.
 func (s *Server) Readmit() {
 	s.doorMu.Lock()
 	full := s.full
-	s.full = nil // each comes back when there is still no place for it
+	s.full = nil // a listener adds itself again if there is still no free slot
 	s.doorMu.Unlock()
 	for _, ln := range full {
 		ln.loop.Post(func() { ln.loop.readmit(ln) })
 	}
 }
 
-// makeRoom closes one connection of another listener than ln: the one that is
-// silent longest on the first loop, from the i-th on, that has any.
+// makeRoom closes one connection that does not belong to ln. It picks the least recently active
+// such connection on the first loop, starting at index i, that has any.
 func (s *Server) makeRoom(ln *listener, i int) {
 	if i == len(s.loops) {
 		return

@@ -12,26 +12,24 @@ const (
 	minBlockBytes  = 512       // smallest block
 	slabBlockBytes = 64 << 10  // largest block cut from a slab
 	slabBytes      = 256 << 10 // address space taken for a size class at a time
-	slabClasses    = 8         // 512 B, 1 KiB, ... 64 KiB
+	slabClasses    = 8         // number of size classes: 512 B, 1 KiB, ... 64 KiB
 	bigUnitBytes   = 64 << 10  // blocks above slabBlockBytes are multiples of this
 	pageBytes      = 4 << 10
 
-	// hotClassBytes is how much free memory of one size class stays resident;
-	// blocks of a page and more that are released beyond it go back to the
-	// kernel and are faulted in anew.
+	// hotClassBytes is how much free memory of one size class stays resident. Above this amount,
+	// released blocks of a page or more are returned to the kernel and faulted in again on reuse.
 	hotClassBytes = 1 << 20
 	// keptBigBytes and keptBigCount bound the big blocks kept for reuse.
 	keptBigBytes = 8 << 20
 	keptBigCount = 16
 )
 
-// arena is the memory of one loop, outside the Go heap: the kernel reads and
-// writes it while no Go pointer to it is live, and the garbage collector need
-// not look at it. Memory is mapped without being touched, so an unused class
-// costs address space only.
+// arena is one loop's allocator for memory outside the Go heap. The kernel reads and writes this
+// memory while no Go pointer to it is live, and the garbage collector need not scan it. Memory is
+// mapped without being touched, so an unused size class costs only address space.
 //
-// A block is a slice with len == cap == the size of its class; its owner gives
-// exactly that slice back. Only the loop's thread uses an arena.
+// A block is a slice with len == cap == the size of its class. Its owner must release exactly that
+// slice. Only the loop's thread uses an arena.
 type arena struct {
 	hot   [slabClasses][][]byte // released blocks, resident
 	cold  [slabClasses][][]byte // released blocks, given back to the kernel
@@ -89,8 +87,8 @@ func (a *arena) getBig(n int) []byte {
 	return mapMemory(bigSize(n))
 }
 
-// takeKept returns a big block kept for reuse that holds n bytes and is at most twice
-// as large as they need, nil if there is none.
+// takeKept returns a cached big block that holds n bytes and is at most twice the needed size, or
+// nil if there is none.
 func (a *arena) takeKept(n int) []byte {
 	size := bigSize(n)
 	for i, b := range a.big {
@@ -106,7 +104,7 @@ func (a *arena) takeKept(n int) []byte {
 	return nil
 }
 
-// put takes a block back. nil is allowed.
+// put releases a block. b may be nil.
 func (a *arena) put(b []byte) {
 	if b == nil {
 		return
@@ -122,8 +120,8 @@ func (a *arena) put(b []byte) {
 	}
 	class := classOf(len(b))
 	if len(b) >= pageBytes && len(a.hot[class])*len(b) >= hotClassBytes {
-		// The advice can fail only for lack of kernel memory; then the block
-		// stays resident, which is no harm.
+		// madvise can fail only for lack of kernel memory. The block then stays resident, which is
+		// harmless.
 		_ = unix.Madvise(b, unix.MADV_DONTNEED)
 		a.cold[class] = append(a.cold[class], b)
 		return
@@ -140,10 +138,10 @@ func (a *arena) putBig(b []byte) {
 	unmapMemory(b)
 }
 
-// grow returns a block of at least n bytes that begins with the first used
-// bytes of b; b is given up. most, at least n, is what it will have to hold in the
-// end: a big block that is kept for reuse is taken for all of it at once, because its
-// memory is there already. Else a big block is remapped, not copied.
+// grow returns a block of at least n bytes that begins with the first used bytes of b, and releases
+// b. most (at least n) is the expected final size. A cached big block of that size is preferred,
+// because its memory is already resident. Otherwise, if b is a big block, it is remapped instead of
+// copied.
 func (a *arena) grow(b []byte, used, n, most int) []byte {
 	if most > slabBlockBytes {
 		if kept := a.takeKept(most); kept != nil {
@@ -168,7 +166,7 @@ func (a *arena) grow(b []byte, used, n, most int) []byte {
 	return nb
 }
 
-// close unmaps everything. Blocks that are still out become invalid.
+// close unmaps all slabs and cached big blocks. Slab blocks that are still in use become invalid.
 func (a *arena) close() {
 	for _, s := range a.slabs {
 		unmapMemory(s)
@@ -179,9 +177,8 @@ func (a *arena) close() {
 	*a = arena{}
 }
 
-// mapMemory maps n bytes of private memory without touching it. Failure means
-// that the process is out of address space or over its limits, as fatal as the
-// same failure is to the Go runtime.
+// mapMemory maps n bytes of private memory without touching it. It panics if the process is out of
+// address space or over its limits; the Go runtime also treats that as fatal.
 func mapMemory(n int) []byte {
 	b, err := unix.Mmap(-1, 0, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_NORESERVE)
 	if err != nil {

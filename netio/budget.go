@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// inputBudget counts the memory of received bytes, of what handlers take for their
-// requests, and of answers that have not left, over all loops. It can be exceeded by what was already in receive buffers
-// when it ran out, by one frame per loop (see Loop.pass) and by the answers to
-// what was delivered; it is a limit on growth, not a reservation. Loops settle
-// what they take and give in steps (see Loop.charge).
+// inputBudget tracks, over all loops, the memory of received bytes, of what handlers allocate for
+// requests, and of unsent responses. It limits growth and reserves nothing, so usage can exceed it:
+// by the data already in receive buffers when it ran out, by one frame per loop (see Loop.pass) and
+// by the responses to delivered requests. Loops update it in batches (see Loop.charge).
 type inputBudget struct {
 	limit int64
 	used  atomic.Int64
@@ -17,13 +16,13 @@ type inputBudget struct {
 
 func (b *inputBudget) spent() bool { return b.used.Load() >= b.limit }
 
-// begun reports that an eighth is taken: from here on answers that nobody reads, and
-// requests that wait to be served, must not add up.
+// begun reports whether an eighth of the budget is in use. Above that level, unread responses and
+// queued requests must not accumulate.
 func (b *inputBudget) begun() bool { return b.used.Load() >= b.limit/8 }
 
-// spentFor is spent for a connection that holds so many bytes: the last quarter
-// is for those that hold little, so that a few large senders do not stop all the
-// others.
+// spentFor reports whether the budget is exhausted for a connection that buffers held bytes. The
+// last quarter is reserved for connections that buffer little, so that a few large senders do not
+// block all others.
 func (b *inputBudget) spentFor(held int) bool {
 	if held <= modestBytes {
 		return b.spent()
@@ -32,16 +31,16 @@ func (b *inputBudget) spentFor(held int) bool {
 }
 
 const (
-	// modestBytes is how much a connection may hold to have the whole budget.
+	// modestBytes is how much a connection may buffer and still use the last quarter of the budget.
 	modestBytes = 1 << 20
-	// chargeStep is how far a loop's own count may be from what it has settled.
+	// chargeStep is the change in a loop's usage, in bytes, at which it updates the shared budget.
 	chargeStep = 64 << 10
-	// unreadPatience is how long output may stand still while the budget is spent
-	// half as much again; then its connection is closed.
+	// unreadPatience is how long a connection's output may stall while usage is at 150% of the
+	// budget or more. After that the connection is closed.
 	unreadPatience = time.Second
 )
 
-// charge notes n more bytes, or less, held by the loop.
+// charge adds n bytes to the loop's memory usage. A negative n releases bytes.
 func (l *Loop) charge(n int64) {
 	l.charged += n
 	if l.charged >= chargeStep || l.charged <= -chargeStep {
@@ -49,7 +48,8 @@ func (l *Loop) charge(n int64) {
 	}
 }
 
-// settleCharge brings the budget up to date, and wakes loops that wait for it.
+// settleCharge applies the loop's pending charges to the shared budget. If that frees memory, it
+// wakes the loops that wait for memory.
 func (l *Loop) settleCharge() {
 	n := l.charged
 	if n == 0 {
@@ -70,16 +70,16 @@ func (l *Loop) settleCharge() {
 	}
 }
 
-// watchBudget has the loop look after a budget that is spent, until it is not.
+// watchBudget schedules onFeedTick, which repeats until the budget is no longer exhausted.
 func (l *Loop) watchBudget() {
 	if l.feedTick == nil {
 		l.feedTick = l.After(feedRetry, l.onFeedTick)
 	}
 }
 
-// HasMemory reports whether a request may go on taking n bytes while it only waits:
-// the input budget is not spent, or n is no more than each connection's equal share
-// of it. Any goroutine may call it.
+// HasMemory reports whether a waiting request may keep n bytes: either the input budget is not
+// exhausted, or n is at most the budget divided by the number of connections. Any goroutine may
+// call it.
 func (l *Loop) HasMemory(n int64) bool {
 	b := &l.srv.budget
 	if !b.spent() {
@@ -92,18 +92,17 @@ func (l *Loop) HasMemory(n int64) bool {
 	return n <= b.limit/max(1, conns)
 }
 
-// feedRetry is how soon a loop with starved connections looks again, and how
-// often it looks for stalled frames.
+// feedRetry is how often a loop retries its starved connections and checks for stalled frames.
 const feedRetry = 100 * time.Millisecond
 
-// takeBlock takes a block for received bytes or for an answer and charges it.
+// takeBlock allocates a block for received bytes or a response and charges it to the budget.
 func (l *Loop) takeBlock(n int) []byte {
 	b := l.mem.get(n)
 	l.charge(int64(len(b)))
 	return b
 }
 
-// giveBlock gives a charged block back.
+// giveBlock releases a block and its charge.
 func (l *Loop) giveBlock(b []byte) {
 	if b == nil {
 		return
@@ -113,10 +112,9 @@ func (l *Loop) giveBlock(b []byte) {
 	l.charge(-n)
 }
 
-// starve reports that the connection must not read because it holds input
-// memory and the budget is spent. The first such connection of a loop passes:
-// without it, incomplete frames could fill the budget and none would ever
-// become whole.
+// starve reports whether the connection must stop reading because it buffers input and the budget
+// is exhausted; if so, it adds the connection to Loop.starved. One connection per loop (Loop.pass)
+// is exempt. Otherwise incomplete frames could fill the budget and none would ever complete.
 func (c *Conn) starve() bool {
 	l, in := c.loop, &c.input
 	if in.starving {
@@ -137,7 +135,8 @@ func (c *Conn) starve() bool {
 	return true
 }
 
-// leaveStarved is called when the connection holds no input memory any more.
+// leaveStarved ends the connection's starvation or exemption. It is called when the connection no
+// longer buffers any input.
 func (c *Conn) leaveStarved() {
 	l := c.loop
 	if l.pass == c {
@@ -159,7 +158,7 @@ func (c *Conn) leaveStarved() {
 	l.enqueue(c)
 }
 
-// feedOne lets the connection that starves longest read again.
+// feedOne resumes reading on the connection that has been starved longest.
 func (l *Loop) feedOne() {
 	c := l.starved[0]
 	l.starved[0] = nil
@@ -169,7 +168,7 @@ func (l *Loop) feedOne() {
 
 func (l *Loop) fed(c *Conn) {
 	c.input.starving = false
-	c.touch() // it could not send till now
+	c.touch() // the pause was not the client's fault
 	if c.links[listFrames].in {
 		c.input.window = 0
 		l.frames.touch(c, l.nowNs)
@@ -177,8 +176,8 @@ func (l *Loop) fed(c *Conn) {
 	l.enqueue(c)
 }
 
-// feed lets starved connections read again as far as the budget goes, assuming
-// that each will take one read's worth.
+// feed resumes reading on as many starved connections as the free budget allows, assuming that each
+// will use readAheadBytes.
 func (l *Loop) feed() {
 	b := &l.srv.budget
 	room := b.limit - b.used.Load()
@@ -196,8 +195,9 @@ func (l *Loop) feed() {
 	l.hungry.Store(len(l.starved) > 0)
 }
 
-// onFeedTick runs while connections starve: it passes room on that no release
-// announced, and has every loop close frames that stand still.
+// onFeedTick runs periodically while the budget is exhausted or connections are starved. It hands
+// out free memory that caused no wake-up, and tells every loop to shed memory and close stalled
+// connections.
 func (l *Loop) onFeedTick() {
 	l.feedTick = nil
 	l.feed()
@@ -219,8 +219,8 @@ func (l *Loop) onFeedTick() {
 		return
 	}
 	if l.pass == nil || l.pass.blocked() {
-		// Nobody passes, or who does waits for an answer that may itself wait
-		// for a frame of somebody here.
+		// No connection is exempt, or the exempt connection is blocked on a response that may
+		// itself depend on a frame of a starved connection.
 		l.pass = nil
 		l.feedOne()
 	}
@@ -233,8 +233,8 @@ func (l *Loop) onFeedTick() {
 	}
 }
 
-// shedMemory asks the handler for the memory of requests that only wait, as long as
-// the budget is spent.
+// shedMemory asks the handler to release the memory of waiting requests, for as long as the budget
+// is exhausted.
 func (l *Loop) shedMemory() {
 	for _, c := range l.conns {
 		if !l.srv.budget.spent() {
@@ -247,8 +247,8 @@ func (l *Loop) shedMemory() {
 	}
 }
 
-// closeInputStalled closes connections that hold an incomplete frame, could
-// send the rest and have not sent a byte for the stall timeout.
+// closeInputStalled closes connections that have an incomplete frame, are free to send the rest,
+// and have sent nothing for Config.InputStallTimeout.
 func (l *Loop) closeInputStalled() {
 	limit := int64(l.srv.cfg.InputStallTimeout)
 	for c := l.idle.head; c != nil && c.links[listIdle].at+limit <= l.nowNs; c = c.links[listIdle].next {
@@ -259,8 +259,8 @@ func (l *Loop) closeInputStalled() {
 	}
 }
 
-// closeUnread closes connections whose output has not moved for so long, the
-// longest first, as long as the budget is spent.
+// closeUnread closes connections whose output has stalled for at least limit, longest stall first,
+// for as long as the budget is exhausted.
 func (l *Loop) closeUnread(limit time.Duration) {
 	for c := l.stalled.head; c != nil && l.srv.budget.spent() && c.links[listStalled].at+int64(limit) <= l.nowNs; c = l.stalled.head {
 		l.stalled.remove(c)

@@ -10,22 +10,22 @@ import (
 	"kserver/sendfile"
 )
 
-// Backend names how a server talks to the kernel.
+// Backend names the kernel interface that a server uses for network I/O.
 type Backend string
 
 const (
-	// BackendAuto takes io_uring where the kernel allows it, else epoll.
+	// BackendAuto uses io_uring if the kernel allows it, and epoll otherwise.
 	BackendAuto Backend = "auto"
-	// BackendUring is io_uring: multishot accept and receive, batched sends.
+	// BackendUring is io_uring, with multishot receives and batched sends.
 	BackendUring Backend = "io_uring"
-	// BackendEpoll is edge-triggered epoll with direct calls.
+	// BackendEpoll is edge-triggered epoll with direct system calls.
 	BackendEpoll Backend = "epoll"
 )
 
 // Bounds of Config that are not configurable.
 const (
 	maxLoops         = 256
-	maxBytes         = math.MaxInt32 // of a frame, as its length is an int32, and of other sizes
+	maxBytes         = math.MaxInt32 // bounds frames (their length is an int32) and other sizes
 	maxPendingBound  = 1 << 16
 	minRingBuffers   = 2
 	maxRingBuffers   = 1 << 15
@@ -35,77 +35,74 @@ const (
 	defaultRingBytes = 4 << 10
 )
 
-// Config is what a Server needs to know. The zero value of a field means its
-// default; EnsureDefaults writes the defaults in. Times are added to the time
-// since the start, so a century is the most that they may be.
+// Config holds the settings of a Server. A zero field means its default, which EnsureDefaults fills
+// in. Durations are added to the server's uptime, so they must not exceed a century.
 type Config struct {
 	// Backend is auto (default), io_uring or epoll. A forced back-end that is
 	// not available makes New fail.
 	Backend Backend
 
-	// Loops is the number of event loops, each on its own thread. Default: one
-	// per usable CPU; at most 256. The caller must see to GOMAXPROCS >= 2: a
-	// loop that sleeps in the kernel holds its P for up to a scheduler tick.
+	// Loops is the number of event loops, each on its own thread. Default: one per usable CPU; at
+	// most 256. The caller must ensure GOMAXPROCS >= 2: a loop that sleeps in the kernel holds its
+	// P for up to a scheduler tick.
 	Loops int
 
-	// MaxFrameBytes is the largest length a frame may declare, in bytes, without
-	// its own four. A larger or negative one closes the connection with
-	// ErrFrameTooLarge. Kafka: socket.request.max.bytes. Default 104857600,
-	// at most 2147483647.
+	// MaxFrameBytes is the largest length a frame may declare, excluding the 4-byte length prefix.
+	// A larger or negative length closes the connection with ErrFrameTooLarge. Kafka:
+	// socket.request.max.bytes. Default 104857600, at most 2147483647.
 	MaxFrameBytes int
 
-	// Admission decides which accepted sockets become connections. Default: all
-	// that there are descriptors for.
+	// Admission decides which accepted sockets become connections. By default all are admitted, as
+	// long as file descriptors last.
 	Admission Admission
 
 	// HandshakeTimeout is how long a TLS handshake may take. Default 10 seconds.
 	HandshakeTimeout time.Duration
 
-	// HandshakeAdvice is what the log suggests for a failed handshake, by the causes of Server.HandshakeFailures.
+	// HandshakeAdvice maps the cause of a failed handshake (a key of Server.HandshakeFailures) to
+	// the fix that the log message suggests.
 	HandshakeAdvice map[string]string
 
-	// MaxHandshakes is the most TLS handshakes at a time. Then listeners with TLS
-	// accept nothing, and a client that was waited for for a second is closed to make
-	// room. Default 1024.
+	// MaxHandshakes limits concurrent TLS handshakes. At the limit, TLS listeners stop accepting,
+	// and handshakes that have waited a second for their client are aborted to free their slots.
+	// Default 1024.
 	MaxHandshakes int
 
-	// IdleTimeout closes a connection that received nothing and has nothing
-	// unanswered or unsent for this long. Kafka: connections.max.idle.ms.
-	// Default 10 minutes; negative: never.
+	// IdleTimeout closes a connection that has received nothing for this long and has no pending
+	// request or unsent output. Kafka: connections.max.idle.ms. Default 10 minutes; negative:
+	// never.
 	IdleTimeout time.Duration
 
-	// OutputStallTimeout closes a connection that has output queued and took no
-	// byte of it for this long. Default 5 minutes; negative: never.
+	// OutputStallTimeout closes a connection whose socket has accepted none of its queued output
+	// for this long. Default 5 minutes; negative: never.
 	OutputStallTimeout time.Duration
 
-	// InputStallTimeout is how long an incomplete frame may stand still while
-	// the input budget is spent; then its connection is closed so that stalled
-	// senders cannot hold the memory of the others. Default 10 seconds.
+	// InputStallTimeout is how long an incomplete frame may stall while the input budget is
+	// exhausted. After that its connection is closed, so that stalled senders cannot hold memory
+	// that others need. Default 10 seconds.
 	InputStallTimeout time.Duration
 
-	// FrameTimeout and FrameBytesPerSecond bound how slowly a frame may arrive:
-	// within each FrameTimeout it is unfinished and we read it, it must get at
-	// least so many bytes for each second, or the connection closes. Kafka has no
-	// such limit. Defaults 30 seconds (negative: never) and 1024.
+	// FrameTimeout and FrameBytesPerSecond set the minimum rate at which a frame must arrive. While
+	// a frame is incomplete and its connection is being read, the average rate over each
+	// FrameTimeout must reach FrameBytesPerSecond, or the connection is closed. Kafka has no such
+	// limit. Defaults 30 seconds (negative: never) and 1024.
 	FrameTimeout        time.Duration
 	FrameBytesPerSecond int
 
-	// InputBudgetBytes bounds the memory of received bytes that wait for the
-	// rest of their frame, for their turn or for the answer of a kept request,
-	// and of answers that have not left, over all loops. It is charged as bytes arrive: a declared length reserves
-	// nothing. When it is spent, connections that would need more stop reading;
-	// each loop lets one of them finish its frame, so the excess is at most
-	// Loops x MaxFrameBytes plus what was already in receive buffers. Kafka:
+	// InputBudgetBytes bounds, over all loops, the memory of incomplete frames, undelivered frames,
+	// kept requests and unsent responses. Bytes are charged as they arrive: a declared length
+	// reserves nothing. When the budget is exhausted, connections that need more memory stop
+	// reading. Each loop lets one of them finish its frame, so input exceeds the budget by at most
+	// Loops x MaxFrameBytes plus the data already in receive buffers. Kafka:
 	// queued.max.request.bytes. Default 128 MiB.
 	InputBudgetBytes int64
 
-	// MaxPendingRequests is the most requests of one connection whose answer
-	// has not left yet; then no further frame is delivered, and soon no byte
-	// read. Default 64.
+	// MaxPendingRequests limits the requests per connection whose response has not been sent. At
+	// the limit no further frame is delivered, and reading stops soon after. Default 64.
 	MaxPendingRequests int
 
-	// MaxQueuedOutputBytes is the queued output of one connection (memory and
-	// file ranges) above which no further frame of it is delivered. Default 8 MiB.
+	// MaxQueuedOutputBytes limits the queued output of one connection (memory and file ranges).
+	// Above the limit, none of its frames are delivered. Default 8 MiB.
 	MaxQueuedOutputBytes int
 
 	// SendBufferBytes and ReceiveBufferBytes set SO_SNDBUF and SO_RCVBUF of
@@ -118,21 +115,20 @@ type Config struct {
 	// socket.listen.backlog.size. Default 1024.
 	ListenBacklog int
 
-	// CopyThreshold is the length in bytes from which the only file range of a
-	// response goes by sendfile, and MultiCopyThreshold the same for a range of
-	// a response with several. Defaults: those of package sendfile.
+	// CopyThreshold is the minimum length in bytes at which a file range is sent with sendfile, if
+	// it is the only range of its response. MultiCopyThreshold applies to responses with several
+	// ranges. The defaults come from package sendfile.
 	CopyThreshold      int
 	MultiCopyThreshold int
 
-	// NoSendfile reads ranges from those thresholds on into memory, too, up to
-	// 256 KiB at a time, and sends them from there. This process then encrypts
-	// TLS, also where the kernel could.
+	// NoSendfile disables sendfile: large ranges are also read into memory, up to 256 KiB at a
+	// time, and sent from there. It disables kernel TLS too, so this process does the encryption.
 	NoSendfile bool
 
-	// RingBuffers and RingBufferBytes size the receive buffers a loop provides
-	// to io_uring: a power of two of them, each of so many bytes. Connections that
-	// fill them get others, a 32nd as many and 16 times as large. The memory is
-	// touched only as it is used. Defaults 512 and 4096.
+	// RingBuffers and RingBufferBytes are the number (a power of two) and size of the receive
+	// buffers that each loop provides to io_uring. Connections that fill these buffers switch to a
+	// second group, with 1/32 as many buffers of 16 times the size. The memory is touched only when
+	// it is used. Defaults 512 and 4096.
 	RingBuffers     int
 	RingBufferBytes int
 

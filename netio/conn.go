@@ -7,14 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connState is where a connection is in its life:
+// connState is the lifecycle state of a connection:
 //
-//	open     --Close-->     closing   no more requests, no more output begun
-//	closing  --teardown-->  detached  answers given back, handler told, waiting for the kernel
-//	detached --onDetached-> closed    descriptor closed, place in the table free
+//	open     --Close-->     closing   no new requests, no new output
+//	closing  --teardown-->  detached  responses released, handler notified, waiting for the kernel
+//	detached --onDetached-> closed    descriptor closed, table slot free
 //
-// Close may be called from inside any callback; teardown runs between them, at
-// the end of the same turn.
+// Close may be called from any callback. teardown runs outside the callbacks, at the end of the
+// same turn.
 type connState uint8
 
 const (
@@ -28,9 +28,9 @@ const (
 // unless a method says otherwise only that loop's thread may use it. A Conn is
 // not reused: keeping one after Closed is safe, its methods then do nothing.
 //
-// While a connection is idle it owns no buffer, only this object.
+// An idle connection owns no buffer.
 type Conn struct {
-	// Attachment belongs to the handler; netio does not look at it.
+	// Attachment is for the handler's own use; netio ignores it.
 	Attachment any
 
 	loop   *Loop
@@ -43,18 +43,18 @@ type Conn struct {
 	state  connState
 	queued bool   // in loop.ready or loop.later
 	late   bool   // in loop.later
-	lateAt uint64 // ... since this turn of the loop
-	ending bool   // Finish was called: closes once what was delivered is answered
+	lateAt uint64 // the turn in which it was added to loop.later
+	ending bool   // Finish was called: close once all delivered requests are answered
 	err    error
 
 	io    connIO
 	tls   *secured // nil: plaintext
 	links [numLists]connLink
 
-	turn      uint64        // of the loop, to which the next ones belong
-	delivered int           // requests
-	share     int           // ... of so many
-	shareEnd  time.Duration // of the loop's time
+	turn      uint64        // the loop turn to which the next three fields apply
+	delivered int           // requests delivered in that turn
+	share     int           // requests allowed in that turn
+	shareEnd  time.Duration // loop time at which the share expires
 
 	maxFrame int                   // bytes; 0 is Config.MaxFrameBytes
 	admit    func(length int) bool // see AdmitFrames
@@ -62,10 +62,10 @@ type Conn struct {
 	input  input
 	slots  slotQueue
 	output output
-	grace  *Timer // ends a half-closed connection
+	grace  *Timer // closes a half-closed or finishing connection after halfCloseGrace
 }
 
-// ID is unique within the server's life. Any goroutine may call it.
+// ID returns an identifier that is unique for the lifetime of the server. Any goroutine may call it.
 func (c *Conn) ID() uint64 { return c.id }
 
 // Loop is the loop that serves the connection. Any goroutine may call it.
@@ -80,20 +80,21 @@ func (c *Conn) LocalAddr() netip.AddrPort { return c.local }
 // Listener is the name given to Server.Listen. Any goroutine may call it.
 func (c *Conn) Listener() string { return c.ln.name }
 
-// LimitFrames sets the largest length that the connection's next frames may declare, in bytes, if that is
-// less than Config.MaxFrameBytes. 0 ends the limit.
+// LimitFrames lowers the maximum length of the connection's next frames to most bytes. It cannot
+// raise the limit above Config.MaxFrameBytes. 0 removes the connection's own limit.
 func (c *Conn) LimitFrames(most int) { c.maxFrame = most }
 
-// AdmitFrames sets a function that is asked about the declared length of each next frame, maybe several times,
-// before the rest of the frame is awaited. A frame that it refuses is too long. nil admits all.
+// AdmitFrames sets a function that checks the declared length of each following frame before the
+// server waits for its body. The function may be called several times per frame. A rejected frame
+// counts as too large. nil admits all frames.
 func (c *Conn) AdmitFrames(admit func(length int) bool) { c.admit = admit }
 
 // Closed reports whether Close was called or the connection has ended.
 func (c *Conn) Closed() bool { return c.state != connOpen }
 
-// Close closes the connection. Output that has not left is lost, requests that
-// are not answered stay unanswered. The handler's Closed is called with err
-// once the current callback has returned. Later calls do nothing.
+// Close closes the connection. Unsent output is dropped, and pending requests get no response.
+// Handler.Closed is called with err after the current callback has returned. Later calls do
+// nothing.
 func (c *Conn) Close(err error) {
 	if c.state != connOpen {
 		return
@@ -105,10 +106,9 @@ func (c *Conn) Close(err error) {
 	c.loop.dying = append(c.loop.dying, c)
 }
 
-// Finish closes the connection in order: no further frame is delivered and
-// nothing more is read, requests that were delivered are still answered, and
-// when the last answer has left, or after 30 seconds, the connection closes with
-// err. Later calls, also of Close with another error, keep the first one's.
+// Finish closes the connection gracefully. Nothing more is read or delivered, but requests already
+// delivered still get their responses. The connection closes with err when the last response has
+// been sent, or after 30 seconds. Later calls of Finish or Close do not replace err.
 func (c *Conn) Finish(err error) {
 	if c.state != connOpen || c.ending {
 		return
@@ -119,8 +119,8 @@ func (c *Conn) Finish(err error) {
 	c.loop.enqueue(c)
 }
 
-// work is the connection's part of a turn: send, deliver what had to wait, see
-// whether to read and whether all is done.
+// work serves the connection for one turn. It sends output, delivers buffered frames, then decides
+// whether to keep reading and whether to close.
 func (c *Conn) work() {
 	if c.state != connOpen {
 		return
@@ -134,16 +134,16 @@ func (c *Conn) work() {
 	c.yield()
 }
 
-// yield has the connection come again in the next turn when it has used up its
-// share of this one and there is more to deliver.
+// yield postpones the connection to a later turn if it has used up its share of this turn and has
+// more to deliver.
 func (c *Conn) yield() {
 	if c.state == connOpen && c.input.buffered() > 0 && c.shareSpent() {
 		c.loop.postpone(c)
 	}
 }
 
-// settle brings the reading state in line with what the connection may take,
-// and ends a connection that has nothing left to do.
+// settle turns reading on or off as the limits require. It closes a finishing, half-closed or
+// draining connection that has nothing left to do.
 func (c *Conn) settle() {
 	if c.state != connOpen {
 		return
@@ -170,8 +170,8 @@ func (c *Conn) settle() {
 	}
 }
 
-// teardown ends a closing connection: it gives back everything that belongs to
-// requests and responses, tells the handler, and lets the kernel go.
+// teardown releases the requests and responses of a closing connection, calls Handler.Closed and
+// detaches the connection from the driver.
 func (c *Conn) teardown() {
 	l := c.loop
 	c.state = connDetached
@@ -189,7 +189,8 @@ func (c *Conn) teardown() {
 	l.drv.detach(c)
 }
 
-// onDetached is the driver's word that no operation refers to the connection.
+// onDetached closes the socket and frees the connection's slot. The driver calls it when no kernel
+// operation refers to the connection any more.
 func (l *Loop) onDetached(c *Conn) {
 	c.state = connClosed
 	c.output.release(l)
@@ -214,8 +215,8 @@ func (l *Loop) conn(h handle) *Conn {
 	return l.conns[h.slot]
 }
 
-// adopt makes a connection of an accepted socket. Runs on the loop that will
-// serve it; the server has counted it already. t is nil for plaintext.
+// adopt creates the connection for an admitted socket. It runs on the loop that will serve the
+// connection; the caller has already counted it in Loop.open. t is nil for plaintext.
 func (l *Loop) adopt(ln *listener, a arrival, t *secured) {
 	c := &Conn{
 		loop: l, ln: ln, id: l.srv.nextID.Add(1), remote: a.remote, local: a.local, fd: a.fd, tls: t,
@@ -242,6 +243,6 @@ func (l *Loop) adopt(ln *listener, a arrival, t *secured) {
 		c.Close(ErrServerClosed)
 	}
 	if t != nil {
-		c.decrypt(t.wire.in) // what came with the end of the handshake
+		c.decrypt(t.wire.in) // bytes that arrived with the end of the handshake
 	}
 }

@@ -1,6 +1,6 @@
 package netio
 
-// Which of its loop's lists a link of a connection belongs to.
+// Indexes into Conn.links, one for each of the loop's connection lists.
 const (
 	listIdle = iota
 	listStalled
@@ -8,9 +8,8 @@ const (
 	numLists
 )
 
-// connList is a doubly linked list of connections in the order of their last
-// activity, oldest first. All its members have the same time limit, so only
-// the first one needs a timer. The links are in the connections.
+// connList is an intrusive doubly linked list of connections, ordered by last activity, oldest
+// first. All members have the same timeout, so only the first needs a timer.
 type connList struct {
 	which      int
 	len        int
@@ -24,7 +23,7 @@ type connLink struct {
 	at         int64 // loop time of the last activity
 }
 
-// touch makes c the most recently active member, adding it if it was none.
+// touch makes c the most recently active member, adding it if necessary.
 func (s *connList) touch(c *Conn, now int64) {
 	k := &c.links[s.which]
 	k.at = now
@@ -42,7 +41,7 @@ func (s *connList) touch(c *Conn, now int64) {
 	s.len++
 }
 
-// remove takes c out of the list, if it is in.
+// remove removes c from the list if it is a member.
 func (s *connList) remove(c *Conn) {
 	k := &c.links[s.which]
 	if !k.in {

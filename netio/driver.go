@@ -2,71 +2,69 @@ package netio
 
 import "time"
 
-// driver is what the two back-ends do differently. It belongs to one loop and
-// every method runs on the loop's thread. It turns what the kernel reports
-// into calls of the loop's and the connections' on... methods, from wait only.
+// driver is the interface that the io_uring and epoll back-ends implement. A driver belongs to one
+// loop, and every method runs on that loop's thread. Its wait method dispatches kernel events to
+// the on... methods of Loop and Conn.
 type driver interface {
-	// wait submits what was prepared, waits until something happens or timeout
-	// has passed (0: do not wait, negative: without limit), and dispatches all
-	// that is there.
+	// wait submits the prepared operations, blocks until there is an event or timeout has passed
+	// (0: do not block, negative: no limit), and dispatches all available events.
 	wait(timeout time.Duration) error
 
-	// listen begins to report accepted sockets with Loop.onAccept, also after
-	// onAccept was told of an error; unlisten ends that and closes the socket,
-	// at once or as soon as the kernel has let go of it.
+	// listen starts reporting accepted sockets to Loop.onAccept; it is also called to resume after
+	// a pause or an error. unlisten stops accepting and closes the listening socket as soon as the
+	// kernel no longer uses it.
 	listen(ln *listener)
 	unlisten(ln *listener)
 
-	// attach takes a new connection; reading is on.
+	// attach registers a new connection, with reading enabled.
 	attach(c *Conn) error
 
 	// setRead turns reading on or off. Bytes already on their way may still
 	// arrive after it is turned off.
 	setRead(c *Conn, on bool)
 
-	// send sends from memory. Either it reports what the socket took at once
-	// (async false; errAgain: call awaitWritable), or it has started an
-	// operation whose end comes as Conn.onSent; p must stay untouched until
-	// then. Only one operation per connection.
+	// send sends p. A synchronous driver returns the number of bytes that the socket accepted (on
+	// errAgain, call awaitWritable). An asynchronous driver returns async = true and reports the
+	// result to Conn.onSent; p must not change until then. Only one send per connection may be in
+	// flight.
 	send(c *Conn, p []byte) (n int, async bool, err error)
 
-	// awaitWritable reports once, with Conn.onWritable, that the socket takes
-	// bytes again. It follows a send or sendfile that found the socket full.
+	// awaitWritable calls Conn.onWritable once, when the socket is writable again. Call it after a
+	// send or sendfile found the socket full.
 	awaitWritable(c *Conn)
 
-	// detach ends everything under way for the connection and calls
-	// Loop.onDetached when the kernel refers to nothing of it any more.
+	// detach cancels the connection's operations in flight. It calls Loop.onDetached when the
+	// kernel no longer refers to the connection.
 	detach(c *Conn)
 
-	// idle reports that no listener is being let go.
+	// idle reports whether no listener has an accept operation in flight.
 	idle() bool
 
-	// close releases the driver. No connection and no listener is left.
+	// close releases the driver. All connections and listeners must already be closed.
 	close() error
 }
 
-// connIO is the drivers' part of a connection. Each driver uses its own fields.
+// connIO is the drivers' per-connection state. Each driver uses its own fields.
 type connIO struct {
 	// epoll
 	readable bool // the socket may have bytes: no EAGAIN since the last edge
 	queued   bool // in the driver's list of connections to read
-	ending   bool // the peer has ended its side, or the connection is broken
+	ending   bool // the peer has closed its side, or the connection is broken
 
 	// io_uring
-	ops       int  // operations that will still complete
+	ops       int  // operations in flight
 	receiving bool // a receive is armed
-	canceling bool // ... and asked to end
-	large     bool // ... and fills large buffers
-	much      bool // the connection has filled a small buffer lately
-	little    int  // receives since then that a small buffer would have held
+	canceling bool // the armed receive is being cancelled
+	large     bool // the armed receive uses large buffers
+	much      bool // a recent receive filled a small buffer
+	little    int  // receives since then that would have fit in a small buffer
 
 	reading   bool // reading is on
 	detaching bool
 }
 
-// handle names a connection towards the kernel: its place in the loop's table
-// and the generation of that place, so that a late event of an earlier
-// connection finds nothing.
+// handle identifies a connection in kernel events. It holds the connection's slot in the loop's
+// table and the slot's generation, so that a late event for an earlier connection matches nothing.
 type handle struct {
 	slot uint32
 	gen  uint32 // genMask bits

@@ -6,26 +6,25 @@ import (
 )
 
 var (
-	// ErrFrameTooLarge closes a connection whose frame declares a negative
-	// length or one above Config.MaxFrameBytes, or the connection's own limit. It comes as a FrameLengthError.
+	// ErrFrameTooLarge closes a connection whose frame declares a length that is negative, or above
+	// Config.MaxFrameBytes or the connection's own limit. It is wrapped in a FrameLengthError.
 	ErrFrameTooLarge = errors.New("netio: frame length out of range")
 	// ErrIdle closes a connection after Config.IdleTimeout.
 	ErrIdle = errors.New("netio: connection idle for too long")
 	// ErrOutputStalled closes a connection after Config.OutputStallTimeout.
 	ErrOutputStalled = errors.New("netio: peer takes no output")
-	// ErrFrameTimeout closes a connection whose unfinished frame got fewer bytes
-	// within Config.FrameTimeout than Config.FrameBytesPerSecond asks for.
+	// ErrFrameTimeout closes a connection whose incomplete frame arrived more slowly than
+	// Config.FrameBytesPerSecond, on average over Config.FrameTimeout.
 	ErrFrameTimeout = errors.New("netio: frame takes too long to arrive")
 	// ErrInputStalled closes a connection after Config.InputStallTimeout.
 	ErrInputStalled = errors.New("netio: frame stands still while input memory is short")
-	// ErrHalfClosed closes a connection whose peer has ended its side and whose
-	// unanswered requests did not finish within 30 seconds.
+	// ErrHalfClosed closes a connection whose peer has closed its side and whose pending requests
+	// did not finish within 30 seconds.
 	ErrHalfClosed = errors.New("netio: peer has closed and answers are overdue")
-	// ErrServerClosed is the reason of connections closed by Server.Close, and
-	// the error of Listen or Start on a closed server.
+	// ErrServerClosed is the close reason of connections closed by Server.Close. Listen and Start
+	// return it on a closed server.
 	ErrServerClosed = errors.New("netio: server closed")
-	// ErrDrained is the reason of connections closed by Server.Drain once all
-	// their requests were answered.
+	// ErrDrained is the close reason of connections that Server.Drain closed after their last response.
 	ErrDrained = errors.New("netio: server draining")
 )
 
@@ -37,27 +36,26 @@ func (e FrameLengthError) Error() string {
 }
 func (e FrameLengthError) Unwrap() error { return ErrFrameTooLarge }
 
-// Handler is what runs on the connections. Every method is called on the
-// connection's loop, a locked OS thread that serves many connections: it must
-// run to completion without blocking. A panic is not recovered.
+// Handler processes the requests of a server's connections. Every method is called on the
+// connection's loop, a locked OS thread that serves many connections, so it must run to completion
+// without blocking. A panic is not recovered.
 type Handler interface {
 	// Opened is called once, before any other call for c.
 	Opened(c *Conn)
 
-	// Request is called with each whole frame, in arrival order per connection.
-	// Its response slot is already reserved: answers leave in arrival order,
-	// whatever order they are given in. Every request must be answered exactly
-	// once, with Respond or NoResponse, now or later, also after Closed.
+	// Request is called with each complete frame, in arrival order per connection. The response
+	// slot is already reserved, so responses are sent in request order even if they complete out of
+	// order. Every request must be answered exactly once, with Respond or NoResponse, now or later,
+	// even after Closed.
 	Request(r *Request)
 
-	// ShedMemory is called, again and again, while the input budget is spent, for
-	// connections held by a request: one that only waits and takes more than the
-	// budget affords (Request.Charge, Loop.HasMemory) should be answered now.
+	// ShedMemory is called repeatedly while the input budget is exhausted, for each connection that
+	// a request blocks with Request.Hold. If that request is only waiting and uses more memory than
+	// the budget allows (Request.Charge, Loop.HasMemory), the handler should respond now.
 	ShedMemory(c *Conn)
 
-	// Closed is called once, after the last other call for c. err is nil when
-	// the peer closed in good order. Requests that are still unanswered must
-	// still be answered: nothing is sent then, but their memory and their
-	// sources are released.
+	// Closed is called once, after all other calls for c. err is nil if the peer closed the
+	// connection cleanly. Pending requests must still be answered: nothing is sent, but their
+	// memory and file sources are released.
 	Closed(c *Conn, err error)
 }

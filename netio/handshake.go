@@ -15,22 +15,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// silentPatience is how long a client may have the broker wait in its handshake, all in all, while others
-// wait to begin theirs.
+// silentPatience is the total time that a handshake may wait for its client while other clients
+// wait for a handshake slot.
 const silentPatience = time.Second
 
-// handshakes are the TLS handshakes under way. crypto/tls blocks in them, so each has a goroutine for
-// as long as it takes, outside the loops. Only a few compute at a time, whatever their number: a loop
-// whose thread comes back from the kernel queues behind all goroutines that want to run.
+// handshakes tracks the TLS handshakes in progress. crypto/tls blocks during a handshake, so each
+// runs on its own goroutine, outside the loops. Only a few may use the CPU at a time, because a
+// loop that returns from the kernel has to queue after all runnable goroutines.
 type handshakes struct {
 	limit    int
 	timeout  time.Duration
 	patience time.Duration // silentPatience
-	turns    chan struct{} // holds one element for each handshake that computes
+	turns    chan struct{} // semaphore: one element for each handshake that is using the CPU
 
 	mu       sync.Mutex
-	reserved int                           // guarded by mu; begun, or about to be
-	sockets  map[*handshakeSocket]struct{} // guarded by mu; of those begun
+	reserved int                           // guarded by mu; handshakes started or about to start
+	sockets  map[*handshakeSocket]struct{} // guarded by mu; sockets of the started handshakes
 	closed   bool                          // guarded by mu
 	ends     sync.WaitGroup
 
@@ -44,8 +44,9 @@ func (h *handshakes) init(cfg *Config) {
 	h.sockets = make(map[*handshakeSocket]struct{})
 }
 
-// reserve takes the place of a handshake. When there is none, those that have waited for their client for
-// silentPatience end, so that clients that only connect, or send a byte now and then, do not keep the others out.
+// reserve takes a handshake slot and reports whether one was free. If not, it aborts the handshakes
+// that have waited silentPatience for their client, so that silent or very slow clients cannot lock
+// others out.
 func (h *handshakes) reserve() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -61,7 +62,7 @@ func (h *handshakes) reserve() bool {
 	return false
 }
 
-// release gives a place back.
+// release frees a handshake slot.
 func (h *handshakes) release() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,7 +75,7 @@ func (h *handshakes) underWay() int64 {
 	return int64(h.reserved)
 }
 
-// open makes the socket of a handshake: a second descriptor for fd, which the runtime waits for.
+// open creates the socket for a handshake: a duplicate of fd, registered with Go's network poller.
 func (h *handshakes) open(fd int) (*handshakeSocket, error) {
 	own, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
@@ -93,7 +94,7 @@ func (h *handshakes) open(fd int) (*handshakeSocket, error) {
 	return s, nil
 }
 
-// forget closes the socket of a handshake that is over; the connection has another descriptor.
+// forget closes the socket of a finished handshake. The original descriptor stays open.
 func (h *handshakes) forget(s *handshakeSocket) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -101,7 +102,8 @@ func (h *handshakes) forget(s *handshakeSocket) error {
 	return s.Close()
 }
 
-// start runs a handshake on a goroutine of its own. After close it runs here: it ends without waiting for its client.
+// start runs a handshake on its own goroutine. After close it runs the handshake inline, where it
+// fails without waiting for the client.
 func (h *handshakes) start(handshake func()) {
 	h.mu.Lock()
 	closed := h.closed
@@ -114,7 +116,7 @@ func (h *handshakes) start(handshake func()) {
 	}
 }
 
-// close ends all handshakes and waits for their goroutines. Later ones end at once.
+// close aborts all handshakes and waits for their goroutines. Later handshakes fail at once.
 func (h *handshakes) close() {
 	h.mu.Lock()
 	h.closed = true
@@ -125,8 +127,8 @@ func (h *handshakes) close() {
 	h.ends.Wait()
 }
 
-// handshake makes a connection of a socket that has entered, or closes it. It runs on a goroutine of
-// its own.
+// handshake performs the TLS handshake of an admitted socket and assigns the socket to a loop, or
+// closes it on failure. It runs on its own goroutine.
 func (s *Server) handshake(ln *listener, a arrival) {
 	h := &s.handshakes
 	t, err := h.run(ln.tls, a)
@@ -162,22 +164,23 @@ func (h *handshakes) run(config *tls.Config, a arrival) (*secured, error) {
 	state := conn.ConnectionState()
 	t := &secured{conn: conn, wire: w, state: &state}
 	if w.keys {
-		_ = t.offload(a.fd) // else this process encrypts
+		_ = t.offload(a.fd) // on failure, this process encrypts
 	}
 	return t, nil
 }
 
-// handshakeSocket is a socket during its handshake. Its calls may block; meanwhile another handshake
-// computes.
+// handshakeSocket is a socket during its handshake. Read and Write may block, and meanwhile let
+// another handshake use the CPU.
 type handshakeSocket struct {
 	*os.File
 	turns  chan struct{}
-	waited time.Duration // for the client, until the last of its messages
-	// silentSince is since when the client is waited for, as if all of that were one wait; nil: it is not.
+	waited time.Duration // total time spent waiting for the client, excluding the current wait
+	// silentSince is the start of the current wait for the client, moved back by the length of all
+	// earlier waits. It is nil while the handshake is not waiting.
 	silentSince atomic.Pointer[time.Time]
 }
 
-// abort ends the calls that block, and later ones.
+// abort makes blocked and future calls fail.
 func (s *handshakeSocket) abort() {
 	_ = s.SetDeadline(time.Unix(1, 0)) // fails for a closed socket only
 }
@@ -196,7 +199,7 @@ func (s *handshakeSocket) wait(call func([]byte) (int, error), p []byte) (int, e
 	return n, err
 }
 
-// handshakeFailures are the causes that are told apart, with what the log says.
+// handshakeFailures holds the name and log message for each cause of a failed handshake.
 var handshakeFailures = [...]struct{ name, message string }{
 	failedPlaintext:    {"plaintext", "a client without TLS came to a TLS listener: set security.protocol=SSL or SASL_SSL in the client"},
 	failedTimeout:      {"timeout", "a client did not finish its TLS handshake in time"},
@@ -217,11 +220,11 @@ const (
 	numHandshakeFailed
 )
 
-// handshakeFailure is the cause of a failed handshake.
+// handshakeFailure classifies the error of a failed handshake as an index into handshakeFailures.
 func handshakeFailure(err error) int {
 	var remote *net.OpError
 	if head, ok := errors.AsType[tls.RecordHeaderError](err); ok && head.Conn != nil {
-		return failedPlaintext // the first record
+		return failedPlaintext // the first record was not TLS
 	}
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -262,9 +265,9 @@ func (s *Server) HandshakeFailures() map[string]int64 {
 	return out
 }
 
-// listenerTLS is the configuration of a listener, with records of full size from the start. Each
-// client has one of its own, made of what the listener's chooses for it, which tells its connection
-// the keys when the kernel is to have them.
+// listenerTLS wraps a listener's TLS configuration. Each client gets its own clone of the
+// configuration chosen for it. The clone uses full-size records from the start and, if kernel TLS
+// is available, captures the connection's traffic secret.
 func (s *Server) listenerTLS(config *tls.Config) (*tls.Config, error) {
 	if config == nil {
 		return nil, nil
@@ -297,7 +300,7 @@ func (s *Server) listenerTLS(config *tls.Config) (*tls.Config, error) {
 	return config, nil
 }
 
-// logTLS says who encrypts, if somebody does.
+// logTLS logs whether the kernel or this process encrypts, if any listener uses TLS.
 func (s *Server) logTLS() {
 	for _, ln := range s.listeners {
 		if ln.tls == nil {

@@ -6,39 +6,37 @@ import (
 )
 
 const (
-	// lengthBytes is the size of the length in front of every frame.
+	// lengthBytes is the size of a frame's length prefix.
 	lengthBytes = 4
-	// readAheadBytes is how much a connection may buffer while its frames are
-	// not delivered (too many pending, held, too much output) before it stops
-	// reading. Small enough to bound memory, large enough that a short pause
-	// needs no system call.
+	// readAheadBytes is how much a connection may buffer before it stops reading, while delivery is
+	// blocked (for example by Hold or by too many pending requests). It is small enough to bound
+	// memory, and large enough that a short pause needs no system call.
 	readAheadBytes = 64 << 10
-	// littleAheadBytes is the same while the peer takes no output, or too little of
-	// it: who does not read its answers is in no hurry to have more of its requests
-	// read. And it is for all while an eighth of the budget is taken.
+	// littleAheadBytes replaces readAheadBytes while the peer is slow to read its responses: such a
+	// peer gains nothing if more of its requests are read. It applies to all connections while an
+	// eighth of the budget is in use.
 	littleAheadBytes = 4 << 10
-	// directBytes is the rest of a frame from which a back-end that reads with
-	// plain calls reads straight into the frame's buffer.
+	// directBytes is the number of missing bytes of a frame at which epoll and TLS reads go
+	// straight into the frame's buffer.
 	directBytes = 16 << 10
 )
 
 // input is the receiving side of a connection.
 //
-// Frames are delivered out of the receive buffer of the back-end where they
-// lie whole; only what cannot be delivered at once is copied into buf: the
-// beginning of a frame, or frames that arrive while delivery is blocked. An
-// incomplete frame is topped up to exactly its length, so that a kept frame
-// can take the buffer over instead of copying.
+// Complete frames are delivered directly from the back-end's receive buffer. Only data that cannot
+// be delivered at once is copied into buf: the start of a frame, or frames that arrive while
+// delivery is blocked. An incomplete frame is filled to exactly its length, so that Request.Keep
+// can take over the buffer instead of copying it.
 type input struct {
 	buf        []byte // block of the arena, charged to the budget, nil when empty
 	start, end int    // bytes not delivered yet: buf[start:end]
 
-	window     int      // bytes received since the unfinished frame was last looked at
-	held       *Request // no delivery until it is answered or proceeds
+	window     int      // bytes received since the last rate check of the incomplete frame
+	held       *Request // blocks delivery until it is answered or calls Proceed
 	delivering bool     // inside Handler.Request
-	whole      bool     // ... with the frame that is all of buf
+	whole      bool     // the frame being delivered is the entire content of buf
 	starving   bool     // in loop.starved: not reading for lack of budget
-	eof        bool     // the peer has ended its side
+	eof        bool     // the peer has closed its side
 }
 
 func (in *input) buffered() int { return in.end - in.start }
@@ -49,20 +47,23 @@ func (c *Conn) blocked() bool {
 		c.slots.len >= c.loop.srv.cfg.MaxPendingRequests || c.unread()
 }
 
-// Bounds of what one connection may have delivered in one turn while others
-// wait. The time is looked at every few requests. The requests of a share are
-// divided by the connections that wait for their next one, and once a turn has
-// served a few and taken turnTime, one request is a share: however many connections
-// have much to do, one with little waits for about one request of each. One that has
-// no more than modestRequests at once is served all of them: behind those with much
-// to do, each of its requests would wait for one of every one of theirs.
+// Limits that keep a loop fair between connections. A connection's share is the number of requests
+// it may deliver in one turn: at most shareRequests, and for about shareTime, which is checked
+// every shareStep requests.
+//
+// When more than fullShares connections are postponed, shareRequests is divided among them. Once a
+// turn has served fullShares connections and lasted turnTime, a share is one request. A lightly
+// loaded connection therefore waits for about one request of each busy connection.
+//
+// A connection with at most modestRequests frames ready may deliver them all. Otherwise each of its
+// requests would have to wait for one request of every busy connection.
 const (
 	shareRequests  = 64
 	shareStep      = 4
 	shareTime      = 500 * time.Microsecond
 	fullShares     = 4
 	turnTime       = fullShares * shareTime
-	modestRequests = 5 // what clients have in flight unless told otherwise
+	modestRequests = 5 // the clients' default limit of in-flight requests
 )
 
 // shareSpent reports that no further frame may be delivered in this turn.
@@ -73,8 +74,8 @@ func (c *Conn) shareSpent() bool {
 // mayDeliver reports that a frame may be delivered now.
 func (c *Conn) mayDeliver() bool { return !c.blocked() && !c.late && !c.shareSpent() }
 
-// beginShare measures the connection's share of the turn, once in each. b begins
-// with its next frame and holds what else of it is here.
+// beginShare computes the connection's share, once per turn. b holds the connection's undelivered
+// input, starting at its next frame.
 func (c *Conn) beginShare(b []byte) {
 	l := c.loop
 	if c.turn == l.turnNo {
@@ -92,7 +93,7 @@ func (c *Conn) beginShare(b []byte) {
 	}
 }
 
-// modest reports that b begins with no more than modestRequests frames.
+// modest reports whether b holds at most modestRequests frames.
 func modest(b []byte) bool {
 	for range modestRequests {
 		if len(b) < lengthBytes {
@@ -121,8 +122,8 @@ func (c *Conn) takeShare() {
 	}
 }
 
-// frameLen reads the length at the head of b, which holds at least lengthBytes;
-// ok is false, and the connection ending, when it is out of range.
+// frameLen reads the length prefix at the start of b, which holds at least lengthBytes. If the
+// length is out of range, it calls Finish and returns ok = false.
 func (c *Conn) frameLen(b []byte) (n int, ok bool) {
 	v, most := int32(binary.BigEndian.Uint32(b)), c.loop.srv.cfg.MaxFrameBytes
 	if c.maxFrame > 0 {
@@ -138,7 +139,7 @@ func (c *Conn) frameLen(b []byte) (n int, ok bool) {
 	return int(v), true
 }
 
-// onReceived takes bytes from the back-end. p is valid during the call only.
+// onReceived processes bytes from the back-end. p is valid only during the call.
 func (c *Conn) onReceived(p []byte) {
 	c.loop.stats.bytesReceived.Add(int64(len(p)))
 	if c.state != connOpen {
@@ -153,7 +154,7 @@ func (c *Conn) onReceived(p []byte) {
 	}
 }
 
-// accept takes plaintext, which is valid during the call only.
+// accept delivers or buffers received plaintext. p is valid only during the call.
 func (c *Conn) accept(p []byte) {
 	for len(p) > 0 && c.mayDeliver() {
 		switch {
@@ -173,8 +174,8 @@ func (c *Conn) accept(p []byte) {
 	c.yield()
 }
 
-// deliverFrom delivers the frames at the head of p and buffers an incomplete
-// one. It returns what is left because delivery became blocked.
+// deliverFrom delivers the complete frames at the start of p and buffers a trailing incomplete
+// frame. If delivery becomes blocked, it returns the unprocessed bytes.
 func (c *Conn) deliverFrom(p []byte) []byte {
 	for c.mayDeliver() {
 		if len(p) < lengthBytes {
@@ -198,8 +199,8 @@ func (c *Conn) deliverFrom(p []byte) []byte {
 	return p
 }
 
-// topUp moves bytes from p to the incomplete frame in the buffer and delivers
-// it when it is whole. It returns the rest of p.
+// topUp appends bytes from p to the incomplete frame in the buffer, and delivers the frame once it
+// is complete. It returns the rest of p.
 func (c *Conn) topUp(p []byte) []byte {
 	in := &c.input
 	if have := in.buffered(); have < lengthBytes {
@@ -220,7 +221,7 @@ func (c *Conn) topUp(p []byte) []byte {
 	return p[k:]
 }
 
-// deliverBuffered delivers the whole frames in the buffer as far as it may.
+// deliverBuffered delivers the complete frames in the buffer until delivery is blocked.
 func (c *Conn) deliverBuffered() {
 	in := &c.input
 	for in.buffered() >= lengthBytes && c.mayDeliver() {
@@ -242,7 +243,7 @@ func (c *Conn) deliverBuffered() {
 	}
 }
 
-// frameWaiting reports that the buffer holds a whole frame.
+// frameWaiting reports whether the buffer holds a complete frame.
 func (c *Conn) frameWaiting() bool {
 	in := &c.input
 	if in.buffered() < lengthBytes {
@@ -252,7 +253,7 @@ func (c *Conn) frameWaiting() bool {
 	return ok && in.buffered() >= lengthBytes+n
 }
 
-// deliver gives one frame to the handler, in the next response slot.
+// deliver reserves the next response slot and passes one frame to the handler.
 func (c *Conn) deliver(frame []byte, whole bool) {
 	l := c.loop
 	r := l.newRequest(c, frame)
@@ -270,13 +271,13 @@ func (c *Conn) deliver(frame []byte, whole bool) {
 	}
 }
 
-// stash appends p to the buffer, which grows with what has arrived.
+// stash appends p to the buffer, growing the buffer as needed.
 func (c *Conn) stash(p []byte) {
 	copy(c.space(len(p)), p)
 	c.input.end += len(p)
 }
 
-// space returns room for n more bytes behind the buffered ones.
+// space returns n bytes of free space after the buffered bytes.
 func (c *Conn) space(n int) []byte {
 	in, l := &c.input, c.loop
 	if in.buf == nil {
@@ -291,7 +292,7 @@ func (c *Conn) space(n int) []byte {
 		size := max(need, 2*len(in.buf))
 		most := size
 		if want := c.frameEnd(); want >= need {
-			size, most = min(size, want), want // no more than the frame will take
+			size, most = min(size, want), want // no more than the frame needs
 		}
 		before := len(in.buf)
 		in.buf = l.mem.grow(in.buf, in.end, size, most)
@@ -300,8 +301,8 @@ func (c *Conn) space(n int) []byte {
 	return in.buf[in.end : in.end+n]
 }
 
-// frameEnd is where the first frame in the buffer will end, 0 when its length
-// is not known. The buffer begins with it.
+// frameEnd returns the offset at which the first buffered frame will end. It returns 0 if the
+// length is not known yet or the frame does not start at offset 0.
 func (c *Conn) frameEnd() int {
 	in := &c.input
 	if in.start != 0 || in.buffered() < lengthBytes {
@@ -310,8 +311,8 @@ func (c *Conn) frameEnd() int {
 	return lengthBytes + int(binary.BigEndian.Uint32(in.buf))
 }
 
-// directSpace returns room for the rest of an incomplete large frame, or nil:
-// the back-end may read into it and then calls onDirect.
+// directSpace returns buffer space for more of a large incomplete frame, or nil. The back-end may
+// read into the space and must then call onDirect.
 func (c *Conn) directSpace() []byte {
 	in := &c.input
 	if c.blocked() || in.start != 0 {
@@ -321,11 +322,11 @@ func (c *Conn) directSpace() []byte {
 	if rest < directBytes {
 		return nil
 	}
-	// Not more than has arrived already, so that memory follows the bytes.
+	// At most double the buffer, so that memory grows with the bytes actually received.
 	return c.space(min(rest, max(in.end, directBytes)))
 }
 
-// onDirect takes n bytes that the back-end read into directSpace.
+// onDirect processes n bytes that the back-end read into directSpace.
 func (c *Conn) onDirect(n int) {
 	c.loop.stats.bytesReceived.Add(int64(n))
 	c.touch()
@@ -333,7 +334,7 @@ func (c *Conn) onDirect(n int) {
 	c.filled(n)
 }
 
-// filled takes n bytes of plaintext that are in directSpace.
+// filled processes n bytes of plaintext that were written into directSpace.
 func (c *Conn) filled(n int) {
 	c.input.end += n
 	c.deliverBuffered()
@@ -341,8 +342,7 @@ func (c *Conn) filled(n int) {
 	c.yield()
 }
 
-// onReadEnd is the driver's word that no more bytes come: err is nil when the
-// peer ended its side in good order.
+// onReadEnd handles the end of the input. err is nil if the peer closed its side cleanly.
 func (c *Conn) onReadEnd(err error) {
 	if c.state != connOpen || c.input.eof {
 		return
@@ -366,8 +366,8 @@ func (c *Conn) readAhead() int {
 	return readAheadBytes
 }
 
-// readLittle reports that no more should be read at a time than is needed to see what
-// comes: memory is taken, and no large frame has begun.
+// readLittle reports whether to receive only one small buffer at a time: an eighth of the budget is
+// in use, and no large frame is in progress.
 func (c *Conn) readLittle() bool {
 	return c.loop.srv.budget.begun() && c.frameEnd()-c.input.end < directBytes
 }
@@ -385,7 +385,7 @@ func (c *Conn) updateReading() {
 	}
 }
 
-// releaseInput gives the buffer back.
+// releaseInput releases the input buffer.
 func (c *Conn) releaseInput() {
 	in := &c.input
 	c.loop.giveBlock(in.buf)

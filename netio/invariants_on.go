@@ -2,11 +2,11 @@
 
 package netio
 
-// poisonByte fills memory that nobody may read any more.
+// poisonByte is the pattern written over released memory.
 const poisonByte = 0xDB
 
-// poison overwrites released memory so that a late reader sees nonsense: the
-// race detector does not know what the kernel reads.
+// poison overwrites released memory so that a use after release reads garbage. The race detector
+// cannot see the kernel's accesses.
 func poison(b []byte) {
 	for i := range b {
 		b[i] = poisonByte

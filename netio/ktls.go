@@ -19,9 +19,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kernel TLS (Documentation/networking/tls.rst): after the handshake the kernel gets the keys of the
-// sending side, and encrypts what is sent like plaintext. So ranges of files go by sendfile. The
-// receiving side stays with crypto/tls.
+// Kernel TLS (Documentation/networking/tls.rst): after the handshake, the kernel receives the keys
+// for sending and encrypts all output, so file ranges can still be sent with sendfile. crypto/tls
+// continues to decrypt the input.
 
 // From linux/tls.h.
 const (
@@ -31,7 +31,7 @@ const (
 	tlsCipherGCM256  = 52
 )
 
-// Kinds of records, and the alerts that we send.
+// The TLS record type of alerts, and the alert levels and descriptions that we send.
 const (
 	recordAlert       = 21
 	alertWarning      = 1
@@ -47,7 +47,7 @@ var (
 
 // trafficKeys encrypt one direction of a connection with TLS 1.3 (RFC 8446, 7.3).
 type trafficKeys struct {
-	cipher uint16 // of linux/tls.h
+	cipher uint16 // cipher ID from linux/tls.h
 	key    []byte
 	iv     [12]byte
 }
@@ -80,7 +80,7 @@ func expandLabel(sum func() hash.Hash, secret []byte, label string, n int) ([]by
 	return hkdf.Expand(sum, secret, string(info), n)
 }
 
-// nonce is that of the n-th record, counted from 0.
+// nonce returns the nonce of record n, counted from 0.
 func (k *trafficKeys) nonce(n uint64) []byte {
 	out := bytes.Clone(k.iv[:])
 	last := out[len(out)-8:]
@@ -96,12 +96,12 @@ func (k *trafficKeys) aead() (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// ticketRecords is more than the records of a session ticket, the only message that follows the
-// handshake of a server by itself.
+// ticketRecords is an upper bound on the records of a session ticket, the only message that a
+// server sends unprompted after the handshake.
 const ticketRecords = 8
 
-// following returns how many records have been sent with these keys when last was the latest record
-// of the connection. It may belong to the handshake, which has other keys.
+// following returns how many records have been sent with these keys, given the connection's most
+// recent record. The result is 0 if last is a handshake record, which uses other keys.
 func (k *trafficKeys) following(last []byte) (uint64, error) {
 	aead, err := k.aead()
 	if err != nil || len(last) < recordHeadBytes {
@@ -115,7 +115,7 @@ func (k *trafficKeys) following(last []byte) (uint64, error) {
 	return 0, nil
 }
 
-// give passes the keys to the kernel, which encrypts the next record as the n-th.
+// give passes the keys to the kernel, with n as the sequence number of the next record.
 func (k *trafficKeys) give(fd int, n uint64) error {
 	if err := unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_ULP, "tls"); err != nil {
 		return os.NewSyscallError("setsockopt TCP_ULP", err)
@@ -132,7 +132,7 @@ func (k *trafficKeys) give(fd int, n uint64) error {
 	return nil
 }
 
-// KernelTLS reports why the kernel cannot encrypt, nil if it can.
+// KernelTLS returns nil if the kernel supports TLS encryption, and otherwise the reason why not.
 func KernelTLS() error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -140,7 +140,7 @@ func KernelTLS() error {
 	}
 	err = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_ULP, "tls")
 	switch err {
-	case unix.ENOTCONN: // it is there, and wants a connection
+	case unix.ENOTCONN: // kernel TLS is available, but needs a connected socket
 		err = nil
 	case unix.ENOENT:
 		err = errors.New("the kernel has no TLS, or its module is not loaded (modprobe tls)")
@@ -150,11 +150,11 @@ func KernelTLS() error {
 	return errors.Join(err, unix.Close(fd))
 }
 
-// keyLog takes the secret of the sending side out of what crypto/tls writes to a key log: lines of a
-// label, the client's random number and the secret.
+// keyLog extracts the server's traffic secret from the key log that crypto/tls writes. Each line
+// holds a label, the client random and the secret.
 type keyLog struct {
 	wire *wire
-	also io.Writer // of the listener's configuration, or nil
+	also io.Writer // the listener's own KeyLogWriter, or nil
 }
 
 func (l keyLog) Write(line []byte) (int, error) {
@@ -171,20 +171,22 @@ func (l keyLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// minKernelSendBuffer is the least send buffer of a socket, as the kernel counts it, that gets the
-// kernel's TLS. Part of a record may be left when a socket is full. The kernel (6.1) queues the rest
-// later without sending it: if that alone filled the buffer, the socket would never take bytes again.
+// minKernelSendBuffer is the smallest send buffer, as reported by the kernel, for which kernel TLS
+// is used. When a socket fills up, part of a record may be left over. Linux 6.1 queues that part
+// later without sending it; if it filled the whole buffer, the socket would never become writable
+// again.
 const minKernelSendBuffer = 32 << 10
 
-// pushRecords sends what a full socket holds. The kernel (6.1) queues the records of a sendfile without
-// sending them until their last page comes, which a socket that is full of them never takes.
+// pushRecords flushes the data queued in a full socket. Linux 6.1 holds back the TLS records of a
+// sendfile call until it gets their last page, which a full socket never accepts.
 func (c *Conn) pushRecords() {
 	if err := unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1); err != nil {
 		c.Close(os.NewSyscallError("setsockopt TCP_NODELAY", err))
 	}
 }
 
-// offload has the kernel encrypt what is sent from now on. After an error this process does it.
+// offload moves the encryption of all further output to the kernel. If it fails, this process
+// continues to encrypt.
 func (t *secured) offload(fd int) error {
 	w := t.wire
 	secret, last := w.secret, w.last

@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// halfCloseGrace is how long a connection whose peer has ended its side is kept
-// for requests that are not answered yet. A client that is gone altogether
-// looks the same, so this also bounds how long it keeps its place.
+// halfCloseGrace is how long a connection stays open for its pending requests after the peer has
+// closed its side. A client that has closed the whole socket looks the same, so this also bounds
+// how long such a client occupies a connection slot.
 const halfCloseGrace = 30 * time.Second
 
 var errTruncatedFrame = errors.New("netio: connection ended inside a frame")
 
-// touch notes activity of the connection.
+// touch records activity on the connection, which restarts its idle timeout.
 func (c *Conn) touch() { c.loop.idle.touch(c, c.loop.nowNs) }
 
-// armIdle sees to it that a timer runs for the connection that was silent
-// longest. It fires once per timeout, not once per activity.
+// armIdle ensures that a timer runs for the connection that has been idle longest. Activity does
+// not reset the timer; it is armed again when it fires.
 func (l *Loop) armIdle() {
 	limit := l.srv.cfg.IdleTimeout
 	if l.idleTimer != nil || limit < 0 || l.idle.head == nil {
@@ -34,7 +34,7 @@ func (l *Loop) closeIdle() {
 	limit := int64(l.srv.cfg.IdleTimeout)
 	for c := l.idle.head; c != nil && c.links[listIdle].at+limit <= l.nowNs; c = l.idle.head {
 		if c.slots.len > 0 || c.output.busy() {
-			c.touch() // it waits for us, or for its own stall limit
+			c.touch() // not idle: a request is pending, or the output stall timeout applies
 			continue
 		}
 		l.idle.remove(c)
@@ -43,7 +43,7 @@ func (l *Loop) closeIdle() {
 	}
 }
 
-// progress notes that the connection's output moved, or began to wait.
+// progress restarts the output stall timeout. It is called when output is sent or starts to wait.
 func (c *Conn) progress() {
 	c.loop.stalled.touch(c, c.loop.nowNs)
 	c.loop.armStalled()
@@ -72,19 +72,18 @@ func (l *Loop) closeStalled() {
 	}
 }
 
-// armGrace bounds the rest of the life of a connection that is half-closed or
-// ending.
+// armGrace limits the remaining lifetime of a half-closed or finishing connection to halfCloseGrace.
 func (c *Conn) armGrace() {
 	if c.grace == nil {
 		c.grace = c.loop.After(halfCloseGrace, func() { c.Close(ErrHalfClosed) })
 	}
 }
 
-// watchFrame puts the connection among those whose unfinished frame has to make
-// progress, or takes it out.
+// watchFrame adds the connection to Loop.frames if it has an incomplete frame, and removes it
+// otherwise. Frames in that list must arrive at a minimum rate.
 func (c *Conn) watchFrame() {
 	l := c.loop
-	// What was whole has been delivered.
+	// All complete frames have already been delivered.
 	partial := (c.input.buffered() > 0 || c.tls != nil && c.tls.wire.partial > 0) && c.mayDeliver()
 	switch {
 	case partial == c.links[listFrames].in:
@@ -112,10 +111,9 @@ func (l *Loop) armFrames() {
 	})
 }
 
-// closeSlowFrames looks at every unfinished frame once per FrameTimeout: one that
-// got fewer bytes than the least rate gives, although it was read all the time,
-// ends its connection. So a frame that stands still ends it after two timeouts at
-// the latest.
+// closeSlowFrames checks each incomplete frame once per FrameTimeout. If the frame arrived below
+// the minimum rate although reading was not paused, the connection is finished. A stalled frame is
+// therefore detected within two timeouts.
 func (l *Loop) closeSlowFrames() {
 	cfg := &l.srv.cfg
 	limit := int64(cfg.FrameTimeout)

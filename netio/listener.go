@@ -12,25 +12,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// acceptBackoff is how long a listener rests after accept has failed for lack
-// of descriptors or memory.
+// acceptBackoff is how long a listener pauses after accept has failed for lack of descriptors or memory.
 const acceptBackoff = 100 * time.Millisecond
 
-// A process that was killed while io_uring accepted for it keeps its port for
-// some milliseconds more: the kernel tears the ring down, and lets go of the
-// socket, after the process is gone. Who starts its successor at once must not
-// be told that the port is in use; who really shares a port is told a little
-// later.
+// Binding is retried every bindRetry for up to bindPatience while the port is in use. A process
+// that was killed during an io_uring accept keeps its port for a few more milliseconds, because the
+// kernel tears down the ring after the process has exited. An immediate restart must not fail for
+// that reason. A real port conflict is reported a little later.
 const (
 	bindPatience = time.Second
 	bindRetry    = 2 * time.Millisecond
 )
 
-// listener is one listening socket. One loop accepts from it and hands the
-// sockets out to the loop with the fewest connections: accepting is rare, every
-// loop gets an equal share however the kernel wakes them, the limits are
-// checked in one place, and, unlike with one SO_REUSEPORT socket per loop, a
-// port that another process listens on is an error and stays ours once bound.
+// listener is one listening socket. A single loop accepts from it and assigns each socket to the
+// loop with the fewest connections. Accepts are rare, so one loop is enough. Compared with one
+// SO_REUSEPORT socket per loop, the load is even regardless of the kernel's wake-ups, the limits
+// are checked in one place, and no other process can share the port.
 type listener struct {
 	name string
 	fd   int
@@ -38,18 +35,18 @@ type listener struct {
 	tls  *tls.Config // nil: plaintext
 	loop *Loop
 
-	opened bool // guarded by Server.mu: the loop has it, and closes it
+	opened bool // guarded by Server.mu; the loop owns the socket and will close it
 
 	// Owned by the loop's thread.
-	index      int  // in loop.listeners, its name towards the kernel
+	index      int  // index in loop.listeners; identifies the listener in kernel events
 	accepting  bool // the driver reports accepted sockets
-	registered bool // known to epoll
-	armed      bool // an accept of io_uring is under way
+	registered bool // added to the epoll set
+	armed      bool // an io_uring accept is in flight
 	queued     bool // epoll may have more to accept
 	closing    bool
-	resting    *Timer         // ends a rest
-	held       *arrival       // waits to enter; nothing is accepted meanwhile
-	lingering  map[int]*Timer // descriptors that will be closed
+	resting    *Timer         // ends a pause in accepting
+	held       *arrival       // waits for admission; nothing is accepted meanwhile
+	lingering  map[int]*Timer // rejected descriptors that wait for a delayed close
 }
 
 // bindListener opens a listening socket.
@@ -73,8 +70,8 @@ func bindListener(cfg *Config, network, addr, name string) (*listener, error) {
 	return &listener{name: name, fd: fd, addr: net.TCPAddrFromAddrPort(addrPort(sa))}, nil
 }
 
-// bindSocket binds and listens. An unspecified address takes IPv6 and IPv4
-// where the machine has IPv6, else IPv4.
+// bindSocket binds and listens. An unspecified address listens on IPv6 and IPv4 if the machine has
+// IPv6, and on IPv4 otherwise.
 func bindSocket(cfg *Config, network string, tcp *net.TCPAddr) (int, error) {
 	ip, ok := netip.AddrFromSlice(tcp.IP)
 	ip = ip.Unmap()
@@ -104,8 +101,8 @@ func bindSocket(cfg *Config, network string, tcp *net.TCPAddr) (int, error) {
 	return fd, err
 }
 
-// listenOn makes the socket. Accepted sockets inherit its options, so they need
-// no call of their own.
+// listenOn creates the listening socket. Accepted sockets inherit its options, so they need no
+// setsockopt calls.
 func listenOn(cfg *Config, family int, sa unix.Sockaddr, v6only bool) (fd int, err error) {
 	fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -146,7 +143,7 @@ func listenOn(cfg *Config, family int, sa unix.Sockaddr, v6only bool) (fd int, e
 	return fd, nil
 }
 
-// addListener begins to accept. Runs on the loop.
+// addListener starts accepting on ln. It runs on the loop.
 func (l *Loop) addListener(ln *listener) {
 	ln.index = len(l.listeners)
 	l.listeners = append(l.listeners, ln)
@@ -175,7 +172,7 @@ func (l *Loop) closeListener(ln *listener) {
 	l.drv.unlisten(ln)
 }
 
-// onUnlistened is the driver's word that the kernel has let go of a listener.
+// onUnlistened closes a listener's socket. The driver calls it when the kernel no longer uses the socket.
 func (l *Loop) onUnlistened(ln *listener) {
 	if err := unix.Close(ln.fd); err != nil {
 		l.log.Error("closing a listener", "listener", ln.name, "err", err)
@@ -190,8 +187,8 @@ func (l *Loop) onUnlistened(ln *listener) {
 	l.listeners = nil
 }
 
-// onAccept takes what accept gave: a socket, or an error. After an error the
-// driver waits to be told to listen again.
+// onAccept handles the result of an accept: a socket or an error. After an error, the driver
+// accepts nothing until listen is called again.
 func (l *Loop) onAccept(ln *listener, fd int, err error) {
 	switch {
 	case err == nil && ln.closing:

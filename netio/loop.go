@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Loop is one event loop: a goroutine locked to its thread that owns its
-// connections, memory, timers and kernel queue. One turn is: posted functions,
-// due timers, connections that have work, teardown, then one wait for the
-// kernel with dispatch of all it has.
+// Loop is one event loop: a goroutine, locked to its thread, that owns its connections, memory,
+// timers and kernel event queue. Each iteration, called a turn, runs posted functions and due
+// timers, serves the connections that have work, tears down closed connections, and then waits once
+// for kernel events and dispatches them.
 //
 // Fields below belong to the loop's thread unless they say otherwise.
 type Loop struct {
@@ -22,7 +22,7 @@ type Loop struct {
 	drv     driver
 	mail    *mailbox
 	stats   loopStats    // atomic
-	open    atomic.Int64 // connections, also those being handed over to this loop
+	open    atomic.Int64 // number of connections, including those being handed over to this loop
 	lost    atomic.Bool  // the loop has failed; atomic
 
 	mem        arena
@@ -30,10 +30,10 @@ type Loop struct {
 	now        time.Time
 	nowNs      int64 // since start
 	timers     timerHeap
-	turnNo     uint64 // one more before every wait
+	turnNo     uint64 // incremented before every wait
 	shares     int    // connections served in turn sharesTurn
 	sharesTurn uint64
-	restsUntil uint64 // the first turn in which the loop counts as busy
+	restsUntil uint64 // resting reports true until this turn
 
 	conns     []*Conn  // by slot, nil: free
 	gens      []uint32 // by slot
@@ -41,21 +41,21 @@ type Loop struct {
 	nconns    int
 
 	ready   []*Conn    // have work this turn
-	later   []*Conn    // have work in a turn to come, in order: they used up their share
+	later   []*Conn    // used up their share and wait for a later turn, in FIFO order
 	dying   []*Conn    // to be torn down this turn
 	freeReq []*Request // for reuse
 
-	idle      connList // all connections, longest silent first
-	stalled   connList // those with unsent output, longest without progress first
+	idle      connList // all connections, longest idle first
+	stalled   connList // connections with unsent output, longest stalled first
 	idleTimer *Timer   // for the head of idle, nil when none is needed
 	outTimer  *Timer   // for the head of stalled
-	frames    connList // those with an unfinished frame, longest not looked at first
+	frames    connList // connections with an incomplete frame, least recently checked first
 	frameTick *Timer   // for the head of frames
 
-	charged  int64   // to the budget, not settled yet
-	starved  []*Conn // stopped reading because the input budget is spent
-	pass     *Conn   // may finish its frame although the budget is spent
-	feedTick *Timer  // runs while starved is not empty
+	charged  int64   // bytes not yet applied to the shared budget
+	starved  []*Conn // stopped reading because the input budget is exhausted
+	pass     *Conn   // may finish its frame although the budget is exhausted
+	feedTick *Timer  // runs while the budget is exhausted or starved is not empty
 	hungry   atomic.Bool
 
 	listeners []*listener
@@ -65,8 +65,8 @@ type Loop struct {
 
 	done   chan struct{} // closed when the loop has ended
 	quiet  chan struct{} // closed when the last connection of a draining loop is gone
-	told   bool          // ... which has happened
-	failed error         // why the loop ended, nil when asked to
+	told   bool          // quiet has been closed
+	failed error         // the error that ended the loop; nil after a normal stop
 }
 
 func newLoop(s *Server, index int) (*Loop, error) {
@@ -85,10 +85,10 @@ func newLoop(s *Server, index int) (*Loop, error) {
 // Index is the loop's number, from 0 to Config.Loops-1.
 func (l *Loop) Index() int { return l.index }
 
-// Post runs f on the loop, after what was posted before. Any goroutine may call
-// it. It never blocks; a sleeping loop is woken by one write for any number of
-// calls. Functions posted before Server.Start run when it starts; after the
-// server has closed they are dropped.
+// Post runs f on the loop, after all functions posted earlier. Any goroutine may call it, and it
+// never blocks. One eventfd write wakes a sleeping loop for any number of calls. Functions posted
+// before Server.Start run when the loop starts; those posted after the server has closed are
+// dropped.
 func (l *Loop) Post(f func()) { l.post(f) }
 
 // post is Post; it reports whether f will run.
@@ -103,9 +103,9 @@ func (l *Loop) post(f func()) bool {
 // Now is the time at the start of the loop's turn. Loop thread only.
 func (l *Loop) Now() time.Time { return l.now }
 
-// run is the loop's goroutine. The thread ends with it: a ring belongs to the
-// thread that made it. opened gets the result of opening the back-end; after a
-// success, proceed says whether to serve or to end at once.
+// run is the loop's goroutine. Its thread exits with it, because a ring belongs to the thread that
+// created it. run sends the result of opening the back-end to opened. On success, it reads from
+// proceed whether to serve or to exit at once.
 func (l *Loop) run(backend Backend, opened chan<- error, proceed <-chan bool) {
 	runtime.LockOSThread()
 	defer close(l.done)
@@ -161,22 +161,23 @@ func (l *Loop) turn() {
 	if err != nil {
 		l.fail(err)
 	}
-	// What the completions brought is handled before the next wait, in the
-	// next turn, which starts at once.
+	// Work caused by the completions is done in the next turn, which starts at once.
 }
 
 const (
-	// longWait is a wait after which the loop rests. Go takes the P of a thread that waits so long in any case.
+	// longWait is the length of a wait after which the loop counts as mostly idle. The Go runtime
+	// takes the P from a thread that waits this long anyway.
 	longWait = 10 * time.Millisecond
-	// restTurns is for how many turns it rests then: enough to answer the heartbeats of a few nodes.
+	// restTurns is the number of turns for which the loop then counts as mostly idle: enough to
+	// answer the heartbeats of a few nodes.
 	restTurns = 32
 )
 
-// resting reports that the loop has little to do, so that its next wait is likely to be long.
+// resting reports whether the loop is mostly idle, so that its next wait is likely to be long.
 func (l *Loop) resting() bool { return l.turnNo < l.restsUntil }
 
-// tick reads the clock. The driver calls it when the kernel has returned, and
-// that time holds for the dispatch and the turn after it.
+// tick updates the loop's cached time. The driver calls it after each wait, and the value is used
+// for the dispatch and the following turn.
 func (l *Loop) tick() {
 	l.now = time.Now()
 	l.nowNs = int64(l.now.Sub(l.start))
@@ -194,7 +195,7 @@ func (l *Loop) timeout() time.Duration {
 	return max(time.Duration(l.timers[0].when)-time.Since(l.start), 0)
 }
 
-// enqueue puts a connection on the list of those with work.
+// enqueue adds a connection to the ready list, unless it is already queued.
 func (l *Loop) enqueue(c *Conn) {
 	if !c.queued {
 		c.queued = true
@@ -202,8 +203,8 @@ func (l *Loop) enqueue(c *Conn) {
 	}
 }
 
-// long reports that the turn has gone on for long, once for each connection it
-// serves.
+// long counts one more connection as served in this turn. It reports whether the turn has now
+// served more than fullShares connections and lasted turnTime.
 func (l *Loop) long() bool {
 	if l.sharesTurn != l.turnNo {
 		l.sharesTurn, l.shares = l.turnNo, 0
@@ -212,7 +213,7 @@ func (l *Loop) long() bool {
 	return l.shares > fullShares && time.Since(l.start)-time.Duration(l.nowNs) >= turnTime
 }
 
-// postpone has a connection that used up its share come again in a later turn.
+// postpone queues a connection that has used up its share for a later turn.
 func (l *Loop) postpone(c *Conn) {
 	if !c.queued {
 		c.queued, c.late, c.lateAt = true, true, l.turnNo
@@ -220,14 +221,13 @@ func (l *Loop) postpone(c *Conn) {
 	}
 }
 
-// laterTime is how long one turn may go on serving connections that used up their
-// share in an earlier one: what new work of the others waits for, at most.
+// laterTime is how long one turn may spend on postponed connections. It bounds the delay that they
+// add to new work on other connections.
 const laterTime = time.Millisecond
 
-// runReady gives every connection with work its turn: sending, delivering what
-// waited, and finally teardown. Those that used up their share in an earlier turn
-// come after the others, the one that waits longest first, as many as laterTime
-// allows; then the kernel is asked again.
+// runReady serves the connections that have work: it sends output, delivers buffered frames and
+// tears down closed connections. Connections postponed in earlier turns come last, oldest first,
+// for up to laterTime. The loop then polls the kernel again.
 func (l *Loop) runReady() {
 	l.runNew()
 	if len(l.later) == 0 {
@@ -249,8 +249,7 @@ func (l *Loop) runReady() {
 	l.runNew()
 }
 
-// runNew serves the connections with work that have not used up their share, and
-// tears down those that end.
+// runNew serves the connections in the ready list and tears down those that are closing.
 func (l *Loop) runNew() {
 	for len(l.ready)+len(l.dying) > 0 {
 		for i := 0; i < len(l.ready); i++ {
@@ -269,7 +268,7 @@ func (l *Loop) runNew() {
 	}
 }
 
-// finished says that a stopping loop has nothing left.
+// finished reports whether a stopping loop has no connections or listeners left.
 func (l *Loop) finished() bool {
 	return l.stopping && l.nconns == 0 && len(l.listeners) == 0 && l.drv.idle()
 }
@@ -285,7 +284,7 @@ func (l *Loop) stop(reason error) {
 	}
 }
 
-// drain lets the connections finish what they have begun. Runs on the loop.
+// drain stops accepting and lets the connections finish their pending requests. It runs on the loop.
 func (l *Loop) drain() {
 	if l.draining {
 		return
@@ -299,8 +298,8 @@ func (l *Loop) drain() {
 	}
 }
 
-// fail ends a loop whose kernel queue is broken. That is never expected; the
-// connections are lost, the process may go on.
+// fail ends a loop whose kernel event queue is broken, which is never expected. The loop's
+// connections are lost, but the process can continue.
 func (l *Loop) fail(err error) {
 	l.log.Error("event loop failed", "err", err)
 	l.failed = err
@@ -335,8 +334,7 @@ func (l *Loop) abandon() {
 	l.runReady()
 }
 
-// lostDriver stands in for a driver that no longer works: descriptors are
-// closed without waiting for the kernel.
+// lostDriver replaces a driver that has failed. It closes descriptors without waiting for the kernel.
 type lostDriver struct {
 	driver
 	loop *Loop

@@ -11,33 +11,32 @@ import (
 )
 
 const (
-	// epollEvents is the most events taken per wait.
+	// epollEvents is the maximum number of events per wait.
 	epollEvents = 256
 	// readBytes is the size of the loop's receive buffer.
 	readBytes = 64 << 10
-	// readShare is the most one connection may receive per turn.
+	// readShare limits the bytes that one connection receives per turn.
 	readShare = 256 << 10
-	// acceptShare is the most connections one listener accepts per turn.
+	// acceptShare limits the connections that one listener accepts per turn.
 	acceptShare = 16
 
 	epollConn = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
 
-	// Slots of events that are not connections. The generation field then
-	// names the listener.
+	// Slot values for events that do not belong to a connection. With slotListener, the generation
+	// field holds the listener's index.
 	slotMail     = ^uint32(0)
 	slotListener = ^uint32(0) - 1
 )
 
-// epollDriver is the back-end on epoll(7): sockets are registered once,
-// edge-triggered for both directions, and read, written and accepted with
-// direct calls until they would block.
+// epollDriver is the epoll(7) back-end. Sockets are registered once, edge-triggered for both
+// directions. Reads, writes and accepts are direct system calls, repeated until they would block.
 type epollDriver struct {
 	loop    *Loop
 	fd      int
 	events  []unix.EpollEvent
-	scratch []byte      // every receive goes here first
+	scratch []byte      // receive buffer shared by all connections
 	reads   []*Conn     // readable and reading is on
-	next    []*Conn     // spare for reads
+	next    []*Conn     // spare slice, swapped with reads
 	accepts []*listener // may have connections to accept
 }
 
@@ -95,7 +94,7 @@ func (d *epollDriver) dispatch(ev *unix.EpollEvent) {
 	h := handle{uint32(ev.Fd), uint32(ev.Pad)}
 	switch h.slot {
 	case slotMail:
-		return // the mailbox is looked at every turn
+		return // the mailbox is checked in every turn
 	case slotListener:
 		if int(h.gen) < len(l.listeners) && l.listeners[h.gen] != nil {
 			d.queueAccept(l.listeners[h.gen])
@@ -117,9 +116,8 @@ func (d *epollDriver) dispatch(ev *unix.EpollEvent) {
 	}
 }
 
-// queueRead has the connection read in this turn if there is something to read.
-// Of one that is closing nobody reads, not even the end, so it would come again
-// in every turn.
+// queueRead schedules a read if the connection is readable. A closing connection is skipped: it is
+// never read, not even to EOF, so it would be queued again in every turn.
 func (d *epollDriver) queueRead(c *Conn) {
 	if c.state == connOpen && c.io.readable && c.io.reading && !c.io.queued {
 		c.io.queued = true
@@ -127,8 +125,8 @@ func (d *epollDriver) queueRead(c *Conn) {
 	}
 }
 
-// readAll gives every readable connection its share; those with more to read
-// come again in the next turn.
+// readAll reads up to readShare bytes from every readable connection. Connections with more data
+// are queued for the next turn.
 func (d *epollDriver) readAll() {
 	list := d.reads
 	d.reads = d.next
@@ -165,8 +163,8 @@ func (d *epollDriver) read(c *Conn) {
 			return
 		}
 		got += n
-		// A short read has emptied the socket, and what comes later is a new
-		// edge; only the end of the stream has to be asked for.
+		// A short read has emptied the socket, and later data triggers a new edge. Only after a
+		// hangup is another read needed, to see the EOF.
 		short := n < len(p) && !c.io.ending
 		if short {
 			c.io.readable = false
@@ -183,8 +181,7 @@ func (d *epollDriver) read(c *Conn) {
 	}
 }
 
-// accept takes sockets until there are none. The backlog bounds how many that
-// can be, and connections are what the loop is there for.
+// queueAccept schedules a listener for the next acceptAll.
 func (d *epollDriver) queueAccept(ln *listener) {
 	if !ln.queued {
 		ln.queued = true
@@ -192,8 +189,8 @@ func (d *epollDriver) queueAccept(ln *listener) {
 	}
 }
 
-// acceptAll gives every listener its share; those with more come again in the
-// next turn, so that who connects again and again does not keep the others waiting.
+// acceptAll accepts up to acceptShare sockets from every queued listener. Listeners with more are
+// queued for the next turn, so that a flood of new connections does not delay other work.
 func (d *epollDriver) acceptAll() {
 	for n := len(d.accepts); n > 0; n-- {
 		ln := d.accepts[0]
@@ -246,10 +243,10 @@ func (d *epollDriver) send(c *Conn, p []byte) (int, bool, error) {
 	return n, false, err
 }
 
-// awaitWritable needs no call: an edge follows every EAGAIN.
+// awaitWritable does nothing: epoll reports an edge after every EAGAIN.
 func (d *epollDriver) awaitWritable(*Conn) {}
 
-// detach: closing the socket removes it from the epoll set.
+// detach completes at once, because closing the socket removes it from the epoll set.
 func (d *epollDriver) detach(c *Conn) { d.loop.onDetached(c) }
 
 func (d *epollDriver) idle() bool { return true }

@@ -10,7 +10,7 @@ import (
 	"kserver/netio/uring"
 )
 
-// opKind is the upper byte of user data: what completed.
+// opKind is the type of a completed operation, stored in the top byte of the user data.
 type opKind uint8
 
 const (
@@ -39,25 +39,24 @@ const (
 
 func uringUsable() error { return uring.Available() }
 
-// uringDriver is the back-end on io_uring(7): one accept at a time per
-// listener, one multishot receive per connection into buffers shared by all of them (of a
-// single buffer while memory is short, because a multishot one empties the socket), and
-// sends that are submitted, many at a time, by the same call that waits.
-// Ranges of files go by direct calls (there is no sendfile operation); a full
-// socket is then waited for with a poll.
+// uringDriver is the io_uring(7) back-end. Each listener has one accept in flight. Each connection
+// has one multishot receive into buffers that all connections share. While memory is low, single
+// receives are used instead, because a multishot receive drains the socket. Sends are submitted in
+// batches by the same system call that waits. io_uring has no sendfile operation, so file ranges
+// use direct system calls, and a poll operation waits for a full socket.
 //
-// A connection's operations are counted. Detaching shuts the socket down, which
-// ends them all, and the connection is let go when the last has completed: until
-// then the kernel holds the socket open and may touch its memory.
+// The driver counts each connection's operations in flight. detach shuts the socket down, which
+// ends them all, and the connection is released after the last completion. Until then the kernel
+// holds the socket open and may access the connection's memory.
 type uringDriver struct {
 	loop    *Loop
 	ring    *uring.Ring
 	buffers receiveBuffers
-	rearm   []handle // receives that ended for lack of buffers
+	rearm   []handle // connections whose receive has ended and must be armed again
 	accepts int      // accepts armed
 	mailOn  bool
 	before  uring.Counters
-	err     error // of a submission; the loop ends with it
+	err     error // a submission error; it ends the loop
 }
 
 func newUringDriver(l *Loop) (driver, error) {
@@ -72,12 +71,12 @@ func newUringDriver(l *Loop) (driver, error) {
 	return d, nil
 }
 
-// submitTries is how often a full ring is tried again, a millisecond apart, when
-// the kernel is short of memory for new operations.
+// submitTries is the number of attempts, a millisecond apart, to get an entry from a full ring
+// while the kernel lacks memory for new operations.
 const submitTries = 1000
 
-// sqe returns an entry to fill. Losing the ring ends the loop after this turn;
-// what is filled meanwhile goes nowhere.
+// sqe returns a submission entry to fill. If the ring has failed, it returns a dummy entry, and the
+// loop ends after this turn.
 func (d *uringDriver) sqe() *uring.SQE {
 	for range submitTries {
 		s, err := d.ring.SQE()
@@ -88,7 +87,7 @@ func (d *uringDriver) sqe() *uring.SQE {
 			d.err = errors.Join(d.err, err)
 			return &uring.SQE{}
 		}
-		// Completions make room; they stay queued for the dispatch.
+		// Completions free kernel resources. They stay queued for the next dispatch.
 		if err := d.ring.Wait(int(ringCQEntries), time.Millisecond); err != nil {
 			d.err = errors.Join(d.err, err)
 			return &uring.SQE{}
@@ -125,7 +124,7 @@ func (d *uringDriver) wait(timeout time.Duration) error {
 	return d.err
 }
 
-// count passes the ring's counters on.
+// count adds the growth of the ring's counters to the loop's statistics.
 func (d *uringDriver) count() {
 	now, was, s := d.ring.Counters(), d.before, &d.loop.stats
 	s.enters.Add(int64(now.Enters - was.Enters))
@@ -141,7 +140,7 @@ func (d *uringDriver) dispatch(e uring.CQE) {
 	h := handle{slot: uint32(e.UserData), gen: uint32(e.UserData>>genShift) & genMask}
 	switch k := opKind(e.UserData >> kindShift); k {
 	case opMail:
-		d.mailOn = e.More() // the mailbox is looked at every turn
+		d.mailOn = e.More() // the mailbox is checked in every turn
 	case opAccept:
 		d.accepted(h, e)
 	case opReceive:
@@ -157,13 +156,13 @@ func (d *uringDriver) dispatch(e uring.CQE) {
 			c.onWritable()
 		}
 		d.ended(c)
-	case opCancel: // the operation itself says how it ended
+	case opCancel: // the cancelled operation has its own completion
 	default:
 		panic(fmt.Sprintf("netio: completion with user data %#x", e.UserData))
 	}
 }
 
-// errnoOf is the error of a completion, nil for a count.
+// errnoOf returns the error of a completion result, or nil if the result is not negative.
 func errnoOf(res int32) error {
 	if res < 0 {
 		return unix.Errno(-res)
@@ -171,7 +170,7 @@ func errnoOf(res int32) error {
 	return nil
 }
 
-// ended counts a terminal completion of a connection.
+// ended records the final completion of one of the connection's operations.
 func (d *uringDriver) ended(c *Conn) {
 	c.io.ops--
 	if c.io.detaching && c.io.ops == 0 {
@@ -182,7 +181,7 @@ func (d *uringDriver) ended(c *Conn) {
 func (d *uringDriver) received(h handle, e uring.CQE) {
 	c := d.loop.conn(h)
 	if c == nil {
-		// The place is held until the receive has ended, so this cannot be.
+		// Impossible: the slot is not freed until the receive has ended.
 		panic(fmt.Sprintf("netio: receive for %+v, which is gone", h))
 	}
 	if id, ok := e.Buffer(); ok {
@@ -213,13 +212,13 @@ func (d *uringDriver) received(h handle, e uring.CQE) {
 		c.onReadEnd(err)
 	}
 	if c.io.reading && c.state == connOpen {
-		// Armed before the next wait, when the buffers taken now are back.
+		// Arm it just before the next wait, when the buffers now in use have been returned.
 		d.rearm = append(d.rearm, c.handle)
 	}
 	d.ended(c)
 }
 
-// armReceives arms what could not be armed during dispatch.
+// armReceives arms the receives that were deferred during dispatch.
 func (d *uringDriver) armReceives() {
 	for _, h := range d.rearm {
 		if c := d.loop.conn(h); c != nil {
@@ -249,13 +248,13 @@ func (d *uringDriver) receive(c *Conn) {
 
 func (d *uringDriver) setRead(c *Conn, on bool) {
 	if on {
-		d.receive(c) // not before a receive that was told to end has ended
+		d.receive(c) // does nothing until a cancelled receive has completed
 		return
 	}
 	d.endReceive(c)
 }
 
-// endReceive tells the receive that is armed to end. If the connection is to be read, another follows.
+// endReceive cancels the armed receive. If reading is still on, a new receive is armed afterwards.
 func (d *uringDriver) endReceive(c *Conn) {
 	if c.io.receiving && !c.io.canceling {
 		c.io.canceling = true
@@ -278,7 +277,7 @@ func (d *uringDriver) send(c *Conn, p []byte) (int, bool, error) {
 	s := d.sqe()
 	flags := uint32(unix.MSG_WAITALL | unix.MSG_NOSIGNAL)
 	if c.kernelEncrypts() {
-		flags = unix.MSG_NOSIGNAL // the kernel's TLS knows no other; a short count is followed by another send
+		flags = unix.MSG_NOSIGNAL // kernel TLS rejects MSG_WAITALL; another send follows a short one
 	}
 	s.PrepSend(c.fd, p, flags)
 	s.UserData = userData(opSend, c.handle)
@@ -286,8 +285,8 @@ func (d *uringDriver) send(c *Conn, p []byte) (int, bool, error) {
 	return 0, true, nil
 }
 
-// sent takes the result of a send. MSG_WAITALL makes a short count the sign of
-// an end that the next send will name.
+// sent handles the completion of a send. With MSG_WAITALL, a short count means that the connection
+// has failed; the next send returns the error.
 func (d *uringDriver) sent(c *Conn, e uring.CQE) {
 	switch err := errnoOf(e.Res); err {
 	case unix.EINTR, unix.EAGAIN:
@@ -304,8 +303,8 @@ func (d *uringDriver) awaitWritable(c *Conn) {
 	c.io.ops++
 }
 
-// detach ends what is under way. The shutdown also tells the peer: the socket
-// itself is closed only when the kernel has let go of it.
+// detach ends the connection's operations in flight. The shutdown also notifies the peer at once;
+// the socket itself is closed only when the kernel no longer uses it.
 func (d *uringDriver) detach(c *Conn) {
 	c.io.detaching = true
 	if c.io.ops == 0 {
@@ -340,9 +339,9 @@ func (d *uringDriver) unlisten(ln *listener) {
 	d.cancel(userData(opAccept, handle{slot: uint32(ln.index)}))
 }
 
-// accepted takes one socket, or an error. The next accept begins only when the
-// loop wants it: a multishot one would empty the backlog into descriptors that a
-// resting listener would have to keep.
+// accepted handles the completion of an accept, and arms the next accept only if the listener is
+// still accepting. A multishot accept would drain the backlog into descriptors that a paused
+// listener would have to keep open.
 func (d *uringDriver) accepted(h handle, e uring.CQE) {
 	ln := d.loop.listeners[h.slot]
 	ln.armed = false
@@ -366,7 +365,7 @@ func (d *uringDriver) idle() bool { return d.accepts == 0 }
 
 func (d *uringDriver) close() error {
 	if d.mailOn {
-		// The poll would keep the eventfd alive until the ring is gone for good.
+		// Otherwise the poll would keep the eventfd alive until the kernel has destroyed the ring.
 		d.cancel(userData(opMail, handle{}))
 		for d.mailOn && d.err == nil {
 			d.err = d.ring.Wait(1, time.Second)

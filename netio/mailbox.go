@@ -8,25 +8,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mailbox brings functions from any goroutine to the loop. Senders push under
-// the mutex; the loop takes the whole list at once. The eventfd is written only
-// by the sender that finds the loop asleep, so a busy loop costs its senders no
-// system call and a burst costs one.
+// mailbox passes functions from any goroutine to the loop. Senders append under the mutex, and the
+// loop takes the whole list at once. Only the sender that finds the loop asleep writes to the
+// eventfd, so posting to a busy loop costs no system call and a burst costs one.
 //
-// The counter of the eventfd is never read: both back-ends watch it edge by
-// edge, and at one write per sleep it cannot overflow.
+// The eventfd's counter is never read. Both back-ends watch it edge-triggered, and with one write
+// per sleep it cannot overflow.
 //
-// The list has no bound of its own: a sender holds a request, a warm-up or a
-// connection while its function is queued, and those are bounded.
+// The list needs no limit of its own: each queued function belongs to a request, a warm-up or a
+// connection, and those are bounded.
 type mailbox struct {
 	fd     int
-	asleep atomic.Bool // set by the loop before it waits, cleared by who wakes it
+	asleep atomic.Bool // set by the loop before it waits, cleared by the sender that wakes it
 
 	mu     sync.Mutex
 	queue  []func() // guarded by mu
-	closed bool     // guarded by mu; then functions are dropped
+	closed bool     // guarded by mu; once set, posted functions are dropped
 
-	spare []func() // the loop's: emptied list of the turn before
+	spare []func() // owned by the loop; the previous turn's list, emptied for reuse
 }
 
 func newMailbox() (*mailbox, error) {
@@ -37,8 +36,7 @@ func newMailbox() (*mailbox, error) {
 	return &mailbox{fd: fd}, nil
 }
 
-// one is the value added to an eventfd, in the byte order of the machine as far
-// as it matters: any value but zero wakes.
+// one is the value written to the eventfd. Byte order does not matter: any non-zero value wakes the loop.
 var one = [8]byte{1, 0, 0, 0, 0, 0, 0, 0}
 
 // post queues f. It reports whether f was taken (false once closed) and whether
@@ -77,8 +75,8 @@ func (m *mailbox) run() {
 	m.spare = list[:0]
 }
 
-// sleep announces that the loop is about to wait and reports whether it may:
-// false when something was queued meanwhile.
+// sleep marks the loop as asleep and reports whether it may block. It returns false if a function
+// is queued.
 func (m *mailbox) sleep() bool {
 	m.asleep.Store(true)
 	m.mu.Lock()
@@ -90,7 +88,8 @@ func (m *mailbox) sleep() bool {
 	return empty
 }
 
-// seal takes nothing more, unless something is queued: what was taken runs.
+// seal closes the mailbox to new functions if it is empty, and reports whether it is closed. This
+// guarantees that every accepted function runs.
 func (m *mailbox) seal() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -98,7 +97,7 @@ func (m *mailbox) seal() bool {
 	return m.closed
 }
 
-// close drops what comes later and closes the eventfd.
+// close closes the eventfd. Functions that are still queued, or posted later, are dropped.
 func (m *mailbox) close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -5,45 +5,45 @@ import (
 	"time"
 )
 
-// Stats are the counters of a server since its start; those marked "now" are
-// gauges. Bytes count what the sockets took or gave.
+// Stats holds a server's counters since its start. Fields marked "now" are gauges. Sent and
+// received bytes are counted at the socket.
 type Stats struct {
 	Connections   int64 // now
 	Accepted      int64
-	AcceptRests   int64 // ... after a rest of their listener, as Admission said
-	AcceptsFull   int64 // times that a listener waited for a place
+	AcceptRests   int64 // accepts after which Admission paused the listener
+	AcceptsFull   int64 // times that a listener waited for a free connection slot
 	RejectedPerIP int64 // TooMany
 	RejectedRate  int64 // TooFast
-	CrowdedOut    int64 // closed to make room for another listener's
+	CrowdedOut    int64 // connections closed in favour of a connection on another listener
 	AcceptErrors  int64 // failed accepts, each followed by a pause
 	IdleClosed    int64
-	StallClosed   int64 // output or input stood still for too long
-	OutputStalled int64 // ... of them, output
+	StallClosed   int64 // connections closed because their input or output stalled
+	OutputStalled int64 // the part of StallClosed caused by output
 	FrameTimeouts int64 // closed: a frame arrived too slowly (ErrFrameTimeout)
 	FrameLengths  int64 // closed: a frame's length was out of range (ErrFrameTooLarge)
 
-	Handshakes     int64 // now: TLS handshakes under way
-	HandshakesDone int64 // ... that succeeded; Server.HandshakeFailures has the others
-	HandshakesFull int64 // times that a listener waited because there were too many
-	TLSErrors      int64 // connections closed for records that were not valid
+	Handshakes     int64 // now: TLS handshakes in progress
+	HandshakesDone int64 // successful handshakes; Server.HandshakeFailures counts the others
+	HandshakesFull int64 // times that a listener waited for a free handshake slot
+	TLSErrors      int64 // connections closed because of invalid TLS records
 
 	Frames        int64 // delivered to the handler
 	BytesReceived int64
 
-	BytesMemory     int64 // sent from memory, with the copied file bytes
+	BytesMemory     int64 // sent from memory, including copied file bytes
 	BytesEncrypted  int64 // plaintext that this process encrypted, to be sent from memory
 	BytesKernelTLS  int64 // plaintext that the kernel encrypted, from memory and by sendfile
 	BytesSendfile   int64 // file bytes that never entered this process
 	BytesCopied     int64 // file bytes of small ranges, read into memory
-	BytesUnsendable int64 // file bytes of large ranges, read into memory because sendfile could not or may not (NoSendfile)
-	SocketFull      int64 // sends that found no room
-	ColdWaits       int64 // answers parked until their range was in memory
-	SendStalls      int64 // sends of file bytes said to be in memory that were not, and held up their loop
+	BytesUnsendable int64 // file bytes of large ranges, read into memory because sendfile was unusable or disabled
+	SocketFull      int64 // sends that found the socket buffer full
+	ColdWaits       int64 // times that a response waited for a file range to be loaded into the page cache
+	SendStalls      int64 // file sends or reads that blocked the loop although the range was reported as cached
 	SendStalled     time.Duration
 
 	ReadPauses      int64 // connections that stopped being read, for any reason
-	BudgetPauses    int64 // ... because the input budget was spent
-	InputBytes      int64 // now: charged to the budget, requests and answers
+	BudgetPauses    int64 // the part of ReadPauses caused by an exhausted input budget
+	InputBytes      int64 // now: bytes of requests and responses charged to the budget
 	ArenaBytes      int64 // now: loop memory in use, for input and output
 	BufferExhausted int64 // receives that found no provided buffer (io_uring)
 
@@ -69,7 +69,7 @@ type loopStats struct {
 	longestTurn peak // ns
 }
 
-// Busy is how long each loop was not waiting for the kernel since the start, up to
+// Busy returns, for each loop, the total time spent outside waits for the kernel, from the start to
 // its latest wait. Any goroutine may call it.
 func (s *Server) Busy() []time.Duration {
 	out := make([]time.Duration, len(s.loops))
@@ -79,9 +79,9 @@ func (s *Server) Busy() []time.Duration {
 	return out
 }
 
-// LongestTurns is, for each loop, the longest time of the last one to two minutes in
-// which it did not ask the kernel for what is new: what every one of its connections
-// waited for once. Any goroutine may call it.
+// LongestTurns returns, for each loop, the longest time between two polls of the kernel in the last
+// one to two minutes. All connections of the loop were delayed by that long. Any goroutine may call
+// it.
 func (s *Server) LongestTurns() []time.Duration {
 	out := make([]time.Duration, len(s.loops))
 	for i, l := range s.loops {

@@ -12,14 +12,13 @@ import (
 )
 
 const (
-	// turnBytes is the most output of one connection per turn: what a fast
-	// reader may take before the others get theirs. To send so much of a file
-	// occupies the loop for about 0.1 ms. 1 MiB takes 0.5 ms, and whoever sends
-	// a request beside such readers waits for that twice, when it comes and when
-	// its answer is due; the processor time for each byte is the same.
+	// turnBytes limits the output of one connection per turn, so that a fast reader does not delay
+	// the others. Sending this much of a file occupies the loop for about 0.1 ms. 1 MiB would take
+	// 0.5 ms at the same CPU cost per byte, and other clients would see that delay twice: for their
+	// request and for its response.
 	turnBytes = 256 << 10
-	// joinBytes is the longest piece of memory that is copied to leave in one
-	// send with its neighbours.
+	// joinBytes is the largest in-memory part that is copied so that it can share one send with
+	// adjacent parts.
 	joinBytes = 16 << 10
 )
 
@@ -28,51 +27,51 @@ type outputWait uint8
 
 const (
 	waitNothing  outputWait = iota
-	waitSent                // the driver's send to end
-	waitWritable            // the socket to take bytes
-	waitWarm                // a cold range to come into memory
+	waitSent                // the driver's send to complete
+	waitWritable            // the socket to become writable
+	waitWarm                // a cold range to be loaded into the page cache
 )
 
-// output is the sending side of a connection. Answers move from the slot queue
-// into it in slot order, one step at a time:
+// output is the sending side of a connection. Responses move here from the slot queue in request
+// order, one step at a time:
 //
-//	slots --stage--> buf   bytes in memory: one part as it lies, or several
-//	                       small ones and small file ranges gathered in a block
+//	slots --stage--> buf   bytes in memory: one part in place, or several small
+//	                       parts and small file ranges gathered in a block
 //	             --> file  one large file range, sent in windows
 //
-// A request leaves its slot when its last part has been staged. At most one of
-// wait's causes is pending; pump does nothing until it is over.
+// A request leaves its slot when its last part has been staged. The output waits for at most one
+// event at a time (see wait), and pump sends nothing until that event occurs.
 type output struct {
-	queued int // bytes answered and not sent, staged or not
+	queued int // unsent bytes of completed responses, staged or not
 	wait   outputWait
 	began  uint64 // turn of the loop in which waitSent began
 
 	buf    []byte   // memory to send
-	sealed bool     // ... as TLS records
-	more   bool     // a file range of the same answer follows directly
+	sealed bool     // buf already holds TLS records
+	more   bool     // a file range of the same response follows directly
 	blocks [][]byte // memory to release once buf and file are done
 
-	gather []byte // block being filled from the next left parts, else nil
+	gather []byte // block into which the next parts are copied (left counts them), or nil
 	filled int
 	left   int
-	warm   bool // the next part's range has just been brought into memory
+	warm   bool // the next part's range has just been loaded into the page cache
 
 	file     part // range to send; n is what is left
-	ready    int  // bytes at its head that are known to be in memory
-	asked    int  // length of the window Ready was asked for
-	copyOnly bool // the range goes through memory: sendfile may not, cannot, or refused it
-	bounded  bool // the socket takes little ahead
+	ready    int  // bytes at the start of file that are known to be cached
+	asked    int  // length of the window passed to Source.Ready
+	copyOnly bool // the range is copied through memory: sendfile is disabled, unusable or has failed
+	bounded  bool // the socket's unsent data is limited to sendAheadBytes
 
-	wake func() // given to Source.Ready; made once per connection
+	wake func() // callback for Source.Ready; allocated once per connection
 }
 
 func (o *output) busy() bool {
 	return len(o.buf) > 0 || o.file.n > 0 || o.gather != nil || o.wait != waitNothing
 }
 
-// standing reports, in a turn of the loop, that the socket is full, or was and has
-// not taken what it left: a send that finds room ends in the wait that submits it,
-// which is the turn after its own.
+// standing reports whether the output is backed up in the given turn: the socket is full, or staged
+// data is still unsent. An asynchronous send counts only if it is late. With enough socket space,
+// it completes in the wait that submits it, which belongs to the next turn.
 func (o *output) standing(turn uint64) bool {
 	switch o.wait {
 	case waitNothing:
@@ -84,19 +83,19 @@ func (o *output) standing(turn uint64) bool {
 	}
 }
 
-// unreadBytes is how much output a connection may have queued to be served on
-// while an eighth of the budget is taken.
+// unreadBytes limits a connection's queued output while an eighth of the budget is in use. Above
+// the limit, none of its requests are delivered.
 const unreadBytes = 4 << 10
 
-// unread reports that the peer has to read its answers before further requests
-// are served: the socket takes no more, or too much is queued. What is queued in a
-// turn may be much, because the turn sends it at once, unless memory gets short.
+// unread reports whether the peer must read its responses before more of its requests are
+// delivered: the socket is full, or too much output is queued. Unless memory is low, the limit is
+// high, because output queued in a turn is normally sent in the same turn.
 func (c *Conn) unread() bool {
 	o, s := &c.output, c.loop.srv
 	return o.standing(c.loop.turnNo) || o.queued > s.cfg.MaxQueuedOutputBytes || o.queued > unreadBytes && s.budget.begun()
 }
 
-// pump sends what may be sent now.
+// pump sends output until none is ready, it has to wait, or turnBytes have been sent.
 func (c *Conn) pump() {
 	o := &c.output
 	for share := turnBytes; c.state == connOpen && o.wait == waitNothing; {
@@ -126,19 +125,18 @@ func (c *Conn) pump() {
 	}
 }
 
-// The kernel takes twice Config.SendBufferBytes of a connection's answers, and left to
-// itself up to 4 MiB (net.ipv4.tcp_wmem): good for one that reads fast, and outside our
-// accounts. While more than standingCrowd connections of a loop have output that has not
-// left, those that send get sendAheadBytes beyond what the peer has room for: thousands
-// that read nothing would take the memory that the kernel has for all sockets, and be
-// served for it.
+// The kernel buffers twice Config.SendBufferBytes of a connection's responses, or by default up to
+// 4 MiB (net.ipv4.tcp_wmem). That helps fast readers, but the memory is outside our budget:
+// thousands of clients that read nothing could use up the kernel's socket memory and still be
+// served. So while more than standingCrowd connections of a loop have unsent output, each sending
+// socket accepts only sendAheadBytes beyond the peer's receive window.
 const (
 	standingCrowd  = 64
 	sendAheadBytes = 128 << 10
 )
 
-// boundSocket limits what the socket takes ahead while many others are full, and
-// ends that when few are.
+// boundSocket limits the socket's unsent data while many sockets of the loop are full, and removes
+// the limit when few are.
 func (c *Conn) boundSocket() {
 	o, n := &c.output, c.loop.stalled.len
 	switch {
@@ -146,20 +144,20 @@ func (c *Conn) boundSocket() {
 		c.setSendAhead(sendAheadBytes)
 		o.bounded = true
 	case o.bounded && n < standingCrowd/2:
-		c.setSendAhead(0) // the system's
+		c.setSendAhead(0) // the system default
 		o.bounded = false
 	}
 }
 
-// setSendAhead sets how many bytes the socket takes that cannot be sent yet.
+// setSendAhead sets how many unsent bytes the socket may buffer (TCP_NOTSENT_LOWAT).
 func (c *Conn) setSendAhead(n int) {
 	if err := unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, n); err != nil {
 		c.Close(fmt.Errorf("netio: TCP_NOTSENT_LOWAT: %w", err))
 	}
 }
 
-// stage takes the next parts from the slot queue. It returns false when the
-// first request is not answered.
+// stage moves the next parts from the slot queue to the output. It returns false if the queue is
+// empty or its first request has no response yet.
 func (c *Conn) stage() bool {
 	o, l := &c.output, c.loop
 	r := c.slots.front()
@@ -186,9 +184,9 @@ func (c *Conn) stage() bool {
 	return true
 }
 
-// plan looks at the parts at the head of the slot queue and returns how many of
-// them, of how many bytes, leave together from memory: 0 when the first is a
-// range for sendfile, 1 with memory for a part that is sent as it lies.
+// plan returns the total size and number of the parts at the head of the slot queue that can share
+// one send from memory. pieces is 0 if the first part is a range for sendfile. A single in-memory
+// part is sent in place, without a copy.
 func (c *Conn) plan() (total, pieces int) {
 	for i := range c.slots.len {
 		r := c.slots.at(i)
@@ -215,7 +213,7 @@ func (c *Conn) plan() (total, pieces int) {
 	return total, pieces
 }
 
-// small reports that a file range is cheaper read into memory.
+// small reports whether a file range is cheaper to copy through memory than to send with sendfile.
 func (c *Conn) small(w *Response, p *part) bool {
 	limit := c.loop.srv.cfg.CopyThreshold
 	if w.ranges > 1 {
@@ -224,8 +222,8 @@ func (c *Conn) small(w *Response, p *part) bool {
 	return p.n < min(limit, maxBlock)
 }
 
-// staged notes that the first request's next part has been taken, and ends the
-// request when it was the last; its memory stays until the output has left.
+// staged advances past the next part of r, the first request in the queue. After the last part it
+// recycles the request; the response's memory is kept until the output has been sent.
 func (c *Conn) staged(r *Request) {
 	o, w := &c.output, &r.resp
 	w.parts[w.next] = part{}
@@ -241,8 +239,8 @@ func (c *Conn) staged(r *Request) {
 	c.loop.recycle(c.slots.pop())
 }
 
-// fill copies the planned parts into the gathering block. It stops when a range
-// has to be brought into memory first.
+// fill copies the planned parts into the gather block. It stops early if a file range must first be
+// loaded into the page cache.
 func (c *Conn) fill() {
 	o, l := &c.output, c.loop
 	for o.left > 0 {
@@ -279,7 +277,7 @@ func (c *Conn) fill() {
 	o.gather = nil
 }
 
-// readFull reads all of p from a file that must have it.
+// readFull fills p from src at offset off. A short read is an error.
 func readFull(src sendfile.Source, p []byte, off int64) (int, error) {
 	n, err := src.ReadAt(p, off)
 	if n == len(p) {
@@ -321,7 +319,7 @@ func (c *Conn) sendMemory() int {
 	return n
 }
 
-// sent accounts for n bytes from buf that left.
+// sent records that n bytes of buf were sent.
 func (c *Conn) sent(n int) {
 	if n <= 0 {
 		return
@@ -338,7 +336,7 @@ func (c *Conn) sent(n int) {
 	}
 }
 
-// onSent is the driver's word that a send has ended, with n bytes taken.
+// onSent is called by the driver when an asynchronous send has completed with n bytes sent.
 func (c *Conn) onSent(n int, err error) {
 	c.output.wait = waitNothing
 	if c.state != connOpen {
@@ -352,8 +350,8 @@ func (c *Conn) onSent(n int, err error) {
 	c.loop.enqueue(c)
 }
 
-// sendFile sends the next window of the file range, at most share bytes, and
-// returns how many left.
+// sendFile sends at most share bytes of the file range's next window, and returns the number of
+// bytes sent.
 func (c *Conn) sendFile(share int) int {
 	o, l := &c.output, c.loop
 	if o.ready == 0 {
@@ -392,10 +390,10 @@ func (c *Conn) sendFile(share int) int {
 	return n
 }
 
-// readWindow reads the next piece of a large range that does not go by sendfile.
+// readWindow reads the next piece of a large range into memory, for when sendfile is not used.
 func (c *Conn) readWindow() {
 	o, l := &c.output, c.loop
-	o.release(l) // the piece before has left
+	o.release(l) // the previous piece has been sent
 	n := min(o.ready, maxBlock)
 	b := l.takeBlock(n)
 	o.blocks = append(o.blocks, b)
@@ -410,8 +408,7 @@ func (c *Conn) readWindow() {
 	c.advanceFile(n)
 }
 
-// advanceFile moves the head of the range n bytes on and releases its source at
-// the end.
+// advanceFile consumes n bytes of the file range, and releases its source when none are left.
 func (c *Conn) advanceFile(n int) {
 	o := &c.output
 	o.file.off += int64(n)
@@ -432,7 +429,7 @@ func (c *Conn) awaitWritable() {
 	c.loop.drv.awaitWritable(c)
 }
 
-// onWritable is the driver's answer to awaitWritable.
+// onWritable is called by the driver when the socket is writable again.
 func (c *Conn) onWritable() {
 	if c.state == connOpen && c.output.wait == waitWritable {
 		c.output.wait = waitNothing
@@ -440,8 +437,8 @@ func (c *Conn) onWritable() {
 	}
 }
 
-// awaitWarm parks the output until the source calls wake. n is the length of
-// the window of file that was asked for, 0 for a part being gathered.
+// awaitWarm pauses the output until the source calls wake. n is the length of the requested file
+// window, or 0 for a part that is being gathered.
 func (c *Conn) awaitWarm(n int) {
 	c.output.wait, c.output.asked = waitWarm, n
 	c.loop.stats.coldWaits.Add(1)
@@ -455,9 +452,8 @@ func (c *Conn) wakeFunc() func() {
 	return c.output.wake
 }
 
-// onWarm continues after a warm-up. The range is taken as it is now, without
-// asking again: a range that is evicted as fast as it is read must not park the
-// connection for ever.
+// onWarm resumes the output after a warm-up. It does not call Ready again: a range that is evicted
+// as fast as it is loaded must not block the connection forever.
 func (c *Conn) onWarm() {
 	o := &c.output
 	if c.state != connOpen || o.wait != waitWarm {
@@ -468,8 +464,7 @@ func (c *Conn) onWarm() {
 	c.loop.enqueue(c)
 }
 
-// abandon gives up what has not left. Memory that the kernel may still be
-// reading stays until release.
+// abandon drops the unsent output. Memory that the kernel may still be reading is kept until release.
 func (o *output) abandon(c *Conn) {
 	if o.file.n > 0 {
 		o.file.src.Release()
@@ -482,7 +477,7 @@ func (o *output) abandon(c *Conn) {
 	o.left, o.queued = 0, 0
 }
 
-// release gives the memory of finished output back.
+// release frees the memory of output that has been sent or abandoned.
 func (o *output) release(l *Loop) {
 	for i, b := range o.blocks {
 		l.giveBlock(b)

@@ -6,18 +6,20 @@ import (
 	"kserver/netio/uring"
 )
 
-// Groups of receive buffers. Most connections have little to say at a time and share many small buffers. One that fills
-// them gets large ones: 64 KiB of records then take one receive, not sixteen, and whole requests are handled where they lie.
+// Groups of receive buffers. Most connections send little at a time and share many small buffers. A
+// connection that fills them switches to large buffers: 64 KiB of records then need one receive
+// instead of sixteen, and complete requests are handled in place.
 const (
 	smallGroup uint16 = 1 + iota
 	largeGroup
 )
 
 const (
-	// largeFactor is by how much large buffers are larger, and fewerLarge by how much there are fewer of them.
+	// Large buffers are largeFactor times the size of small buffers, and fewerLarge times fewer.
 	largeFactor = 16
 	fewerLarge  = 32
-	// littleReceives is how many receives in a row have to fit a small buffer before a connection gets such again.
+	// littleReceives is the number of consecutive small receives after which a connection switches
+	// back to small buffers.
 	littleReceives = 64
 )
 
@@ -28,11 +30,11 @@ func groupOf(large bool) uint16 {
 	return smallGroup
 }
 
-// receiveBuffers are those of one loop.
+// receiveBuffers holds the io_uring receive buffers of one loop.
 type receiveBuffers struct {
 	small, large *uring.Buffers // large is nil until a connection needs it
-	refused      bool           // the kernel gave no large ones
-	count, bytes int            // of the large ones
+	refused      bool           // allocating the large buffers failed
+	count, bytes int            // number and size of the large buffers
 }
 
 func (b *receiveBuffers) open(ring *uring.Ring, cfg *Config) (err error) {
@@ -41,7 +43,7 @@ func (b *receiveBuffers) open(ring *uring.Ring, cfg *Config) (err error) {
 	return err
 }
 
-// hasLarge makes the large buffers when they are first needed and reports whether there are any.
+// hasLarge allocates the large buffers on first use and reports whether they are available.
 func (b *receiveBuffers) hasLarge(ring *uring.Ring, l *Loop) bool {
 	if b.large == nil && !b.refused {
 		var err error
@@ -76,8 +78,8 @@ func (b *receiveBuffers) close() error {
 	return err
 }
 
-// fitBuffers looks at a receive of n bytes and reports whether the connection should have buffers of the other size from now
-// on, where small ones have so many bytes.
+// fitBuffers records a receive of n bytes and reports whether the connection should switch to the
+// other buffer size. small is the size of a small buffer.
 func (c *Conn) fitBuffers(n, small int) (change bool) {
 	io := &c.io
 	if n >= small {

@@ -2,19 +2,19 @@ package netio
 
 import "fmt"
 
-// requestState says who may use a request.
+// requestState says which side owns a request.
 type requestState uint8
 
 const (
 	requestFree     requestState = iota // in the loop's free list
-	requestOpen                         // the handler's, to be answered
-	requestAnswered                     // netio's, waiting for its turn
+	requestOpen                         // owned by the handler, which must answer it
+	requestAnswered                     // owned by netio, waiting to be sent
 )
 
-// Request is one frame and the place of its answer. The handler owns it from
-// Handler.Request until it answers; after that it must not touch it, because
-// the object serves another frame. Only the loop's thread may use it, except
-// that kept bytes may be read by whoever works on the request.
+// Request is one received frame and the slot for its response. The handler owns it from
+// Handler.Request until it calls Respond or NoResponse. After that the handler must not touch it,
+// because the object is reused. Only the loop's thread may use a Request, but a worker goroutine
+// may read the bytes returned by Keep and call ChargeNow.
 type Request struct {
 	conn  *Conn
 	frame []byte
@@ -42,7 +42,7 @@ func (l *Loop) newRequest(c *Conn, frame []byte) *Request {
 	return r
 }
 
-// recycle ends a request whose answer has been passed on or given up.
+// recycle returns a request to the free list after its response has been staged or dropped.
 func (l *Loop) recycle(r *Request) {
 	r.resp.release(l)
 	resp := r.resp
@@ -58,14 +58,12 @@ func (l *Loop) recycle(r *Request) {
 // Conn is the connection the frame came from.
 func (r *Request) Conn() *Conn { return r.conn }
 
-// Frame is the frame without its length. It is valid until Handler.Request
-// returns, or until the request is answered when Keep was called before that.
-// The handler may change its bytes.
+// Frame returns the frame without its length prefix. The bytes are valid until Handler.Request
+// returns or, after Keep, until the request is answered. The handler may modify them.
 func (r *Request) Frame() []byte { return r.frame }
 
-// Keep makes the frame valid until the request is answered, and returns it. It
-// copies only when the frame lies in a receive buffer shared with others.
-// Call it inside Handler.Request.
+// Keep makes the frame valid until the request is answered, and returns it. It copies the frame
+// only if its buffer is shared with other data. Call it inside Handler.Request.
 func (r *Request) Keep() []byte {
 	r.mustBe(requestOpen, "Keep")
 	if r.kept != nil {
@@ -87,15 +85,15 @@ func (r *Request) Keep() []byte {
 	return r.frame
 }
 
-// Charge counts n bytes that the handler takes for the request, in memory of its
-// own, against the input budget until the request is answered.
+// Charge counts n bytes that the handler has allocated for the request against the input budget,
+// until the request is answered.
 func (r *Request) Charge(n int64) {
 	r.mustBe(requestOpen, "Charge")
 	r.extra += n
 	r.conn.loop.charge(n)
 }
 
-// ChargeNow is Charge for whoever works on the request outside the loop's thread.
+// ChargeNow is Charge for a goroutine that works on the request outside the loop.
 func (r *Request) ChargeNow(n int64) {
 	r.mustBe(requestOpen, "ChargeNow")
 	r.extra += n
@@ -115,7 +113,7 @@ func (r *Request) Hold() {
 	r.conn.input.held = r
 }
 
-// Proceed ends Hold before the answer. Without a Hold it does nothing.
+// Proceed ends a Hold before the request is answered. Without a Hold it does nothing.
 func (r *Request) Proceed() {
 	r.mustBe(requestOpen, "Proceed")
 	r.unhold()
@@ -129,24 +127,23 @@ func (r *Request) unhold() {
 	}
 }
 
-// Response is the answer to be built, empty at first.
+// Response returns the request's response, initially empty, for the handler to fill.
 func (r *Request) Response() *Response {
 	r.mustBe(requestOpen, "Response")
 	return &r.resp
 }
 
-// Respond completes the answer: it leaves when all earlier requests of the
-// connection have left theirs. Exactly one of Respond and NoResponse must be
-// called, once, on the loop's thread. After the connection has closed it only
-// releases what the answer holds.
+// Respond completes the response, which is sent after the responses to all earlier requests on the
+// connection. Exactly one of Respond and NoResponse must be called, once, on the loop's thread. If
+// the connection has closed, Respond only releases the request's resources.
 func (r *Request) Respond() {
 	r.mustBe(requestOpen, "Respond")
 	r.resp.seal(r.conn.loop)
 	r.answered()
 }
 
-// NoResponse completes the request without any bytes, for requests whose client
-// expects no answer. What was written to the response is dropped.
+// NoResponse completes a request for which the client expects no response. Anything written to the
+// response is dropped.
 func (r *Request) NoResponse() {
 	r.mustBe(requestOpen, "NoResponse")
 	r.quiet = true
@@ -189,9 +186,9 @@ func (r *Request) mustBe(s requestState, call string) {
 	}
 }
 
-// slotQueue holds a connection's requests in arrival order, those not answered
-// and those whose answer has not begun to leave. It is a ring that grows to
-// Config.MaxPendingRequests at most.
+// slotQueue holds, in arrival order, a connection's requests that are unanswered or whose response
+// is not fully staged. It is a ring buffer that grows as needed and holds at most
+// Config.MaxPendingRequests.
 type slotQueue struct {
 	ring []*Request // length: zero or a power of two
 	head int
@@ -228,8 +225,8 @@ func (q *slotQueue) pop() *Request {
 	return r
 }
 
-// abandon gives back what the requests of an ended connection hold. Those that
-// are not answered stay with the handler until it answers them.
+// abandon releases the responses of a closed connection. Unanswered requests stay with the handler
+// until it answers them.
 func (q *slotQueue) abandon(l *Loop) {
 	for q.len > 0 {
 		r := q.pop()

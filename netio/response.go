@@ -8,7 +8,7 @@ import (
 	"kserver/sendfile"
 )
 
-// maxBlock bounds one block of response memory, and with it one send.
+// maxBlock bounds the size of one block of response memory, and therefore of one send.
 const maxBlock = 256 << 10
 
 // part is a piece of a response: bytes in memory, or a range of a file.
@@ -26,9 +26,9 @@ func (p *part) size() int {
 	return len(p.p)
 }
 
-// Response collects the parts of one answer: copies of bytes, and file ranges.
-// netio puts the four-byte length in front. It belongs to its Request, and the
-// same rules hold: loop's thread, until the request is answered.
+// Response collects the parts of one response: copied bytes and file ranges. netio adds the 4-byte
+// length prefix. Like its Request, it may be used only on the loop's thread and only until the
+// request is answered.
 type Response struct {
 	request *Request
 	parts   []part
@@ -36,11 +36,11 @@ type Response struct {
 	blocks  [][]byte // memory of the parts
 	tail    []byte   // free end of the last block
 	open    bool     // the last part ends where tail begins
-	size    int      // bytes, with the length in front
-	ranges  int      // file parts
+	size    int      // bytes, including the length prefix
+	ranges  int      // number of file ranges
 }
 
-// Len is the number of bytes so far, without the length in front.
+// Len returns the number of bytes added so far, excluding the length prefix.
 func (w *Response) Len() int { return max(w.size-lengthBytes, 0) }
 
 // Write appends a copy of p.
@@ -77,7 +77,7 @@ func (w *Response) File(src sendfile.Source, off int64, n int) {
 	w.ranges++
 }
 
-// begin leaves room for the length in front of the first part.
+// begin reserves space for the length prefix before the first part.
 func (w *Response) begin(l *Loop, hint int) {
 	if w.size > 0 {
 		return
@@ -86,8 +86,8 @@ func (w *Response) begin(l *Loop, hint int) {
 	w.extend(lengthBytes)
 }
 
-// room returns memory behind the last byte, at least one byte and n if a block
-// can hold them.
+// room returns up to n bytes of free space after the last byte, allocating a block if the current
+// block is full.
 func (w *Response) room(l *Loop, n int) []byte {
 	if len(w.tail) == 0 {
 		b := l.takeBlock(min(n, maxBlock))
@@ -97,7 +97,7 @@ func (w *Response) room(l *Loop, n int) []byte {
 	return w.tail[:min(n, len(w.tail))]
 }
 
-// extend makes the first n bytes of the room part of the response.
+// extend adds the first n bytes of the space returned by room to the response.
 func (w *Response) extend(n int) {
 	if w.open {
 		p := &w.parts[len(w.parts)-1].p
@@ -110,7 +110,7 @@ func (w *Response) extend(n int) {
 	w.size += n
 }
 
-// seal writes the length.
+// seal writes the length prefix.
 func (w *Response) seal(l *Loop) {
 	if w.request.gone {
 		return
@@ -122,7 +122,7 @@ func (w *Response) seal(l *Loop) {
 	binary.BigEndian.PutUint32(w.parts[0].p, uint32(w.Len()))
 }
 
-// release gives up the parts that have not been passed on, and all memory.
+// release releases the parts that have not been staged, and all of the response's memory.
 func (w *Response) release(l *Loop) {
 	for i := w.next; i < len(w.parts); i++ {
 		if src := w.parts[i].src; src != nil {

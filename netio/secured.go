@@ -8,18 +8,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// secured is the TLS of a connection, after the handshake. crypto/tls runs on the loop: it reads from
-// memory and writes to memory, and never blocks.
+// secured is the TLS state of a connection after the handshake. crypto/tls runs on the loop, where
+// it reads and writes only memory buffers and never blocks.
 type secured struct {
 	conn    *tls.Conn
 	wire    *wire
 	state   *tls.ConnectionState
-	charged int64 // for the part of a record that crypto/tls holds
-	broken  bool  // the peer sent what is not valid
-	ended   bool  // the peer knows that the connection ends
+	charged int64 // bytes charged to the budget for the partial record that crypto/tls buffers
+	broken  bool  // the peer sent an invalid record
+	ended   bool  // close_notify has been sent
 }
 
-// TLS describes the TLS of the connection, nil for plaintext. Nobody may change what it returns. Any
+// TLS returns the connection's TLS state, or nil for plaintext. The caller must not modify it. Any
 // goroutine may call it.
 func (c *Conn) TLS() *tls.ConnectionState {
 	if c.tls == nil {
@@ -28,13 +28,13 @@ func (c *Conn) TLS() *tls.ConnectionState {
 	return c.tls.state
 }
 
-// decrypt passes received bytes to crypto/tls and takes the plaintext that it has.
+// decrypt passes received bytes to crypto/tls and processes the resulting plaintext.
 func (c *Conn) decrypt(p []byte) {
 	t, l := c.tls, c.loop
 	t.wire.in = p
 	buf := l.mem.get(recordBytes)
 	for c.state == connOpen && !c.ending && !c.input.eof {
-		// What belongs to a large frame goes straight to its buffer.
+		// Decrypt a large frame directly into its buffer.
 		space := c.directSpace()
 		direct := space != nil
 		if !direct {
@@ -64,12 +64,12 @@ func (c *Conn) decrypt(p []byte) {
 		l.enqueue(c)
 	}
 	if t.wire.spoke {
-		c.Finish(errKeyUpdate) // the only message of a client that has an answer
+		c.Finish(errKeyUpdate) // a key update is the only client message that needs a TLS reply
 	}
 	c.settle()
 }
 
-// onDecryptEnd takes the error that crypto/tls returned with its last plaintext.
+// onDecryptEnd handles the error that ended a series of reads from crypto/tls.
 func (c *Conn) onDecryptEnd(err error) {
 	switch {
 	case errors.Is(err, errMoreInput):
@@ -82,17 +82,17 @@ func (c *Conn) onDecryptEnd(err error) {
 	}
 }
 
-// sealOverhead is more than any cipher suite adds to a record.
+// sealOverhead is an upper bound on the bytes that a cipher suite adds to a record.
 const sealOverhead = 128
 
-// encrypts reports that answers are encrypted by this process.
+// encrypts reports whether this process encrypts the responses.
 func (c *Conn) encrypts() bool { return c.tls != nil && !c.tls.wire.kernel }
 
-// kernelEncrypts reports that the kernel does it.
+// kernelEncrypts reports whether the kernel encrypts the responses.
 func (c *Conn) kernelEncrypts() bool { return c.tls != nil && c.tls.wire.kernel }
 
-// seal replaces the plaintext in the output by its records. Those that crypto/tls had to send meanwhile
-// come before them.
+// seal replaces the plaintext in the output with TLS records. Pending control records from
+// crypto/tls (wire.notices) are placed first.
 func (c *Conn) seal() {
 	o, l, w := &c.output, c.loop, c.tls.wire
 	plain := o.buf
@@ -111,7 +111,8 @@ func (c *Conn) seal() {
 	}
 }
 
-// stageNotices takes the records that crypto/tls has to send when nothing else is to be sent.
+// stageNotices stages the pending control records from crypto/tls and reports whether there were
+// any. It is called when there is no other output.
 func (c *Conn) stageNotices() bool {
 	if c.tls == nil || len(c.tls.wire.notices) == 0 {
 		return false
@@ -125,8 +126,8 @@ func (c *Conn) stageNotices() bool {
 	return true
 }
 
-// end closes a connection that has nothing left to do. The kernel's TLS loses records when a socket is
-// closed that is full, so that the peer has to be told of the end first, which waits for room.
+// end closes a connection that has nothing left to do. Kernel TLS loses records if a full socket is
+// closed, so end first sends close_notify, and waits for buffer space if necessary.
 func (c *Conn) end(err error) {
 	if c.kernelEncrypts() && !c.tls.ended {
 		if sendAlert(c.fd, alertWarning, alertCloseNotify) == unix.EAGAIN {
@@ -139,7 +140,7 @@ func (c *Conn) end(err error) {
 	c.Close(err)
 }
 
-// endTLS tells the peer that the connection ends, or why, if the socket takes it at once.
+// endTLS sends the peer close_notify or an error alert, if that is possible without blocking.
 func (c *Conn) endTLS() {
 	t, l := c.tls, c.loop
 	if t == nil {
@@ -148,7 +149,7 @@ func (c *Conn) endTLS() {
 	l.charge(-t.charged)
 	t.charged = 0
 	if c.output.busy() || t.ended {
-		return // in the middle of a record, perhaps
+		return // already sent, or a record may be partly sent
 	}
 	if t.wire.kernel {
 		level, description := byte(alertWarning), byte(alertCloseNotify)
@@ -158,7 +159,7 @@ func (c *Conn) endTLS() {
 		_ = sendAlert(c.fd, level, description) // the connection ends in any case
 		return
 	}
-	// An error is that of an earlier alert, which is in the notices.
+	// An error here comes from an earlier alert, which is already in notices.
 	_ = t.conn.CloseWrite()
 	if len(t.wire.notices) > 0 {
 		_, _ = sendNow(c.fd, t.wire.notices, 0) // the connection ends in any case

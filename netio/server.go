@@ -15,8 +15,8 @@ import (
 // Server owns the listeners and the loops. Its methods may be called from any
 // goroutine but a loop's.
 //
-// The process should run with GOMAXPROCS >= 2 (the caller sees to it): a loop
-// that sleeps in the kernel keeps its P until the scheduler notices.
+// The caller should ensure GOMAXPROCS >= 2: a loop that sleeps in the kernel keeps its P until the
+// scheduler notices.
 type Server struct {
 	cfg     Config
 	handler Handler
@@ -27,10 +27,10 @@ type Server struct {
 	warnTLS [len(handshakeFailures)]throttle // failed handshakes, by cause
 
 	handshakes handshakes
-	kernelTLS  func() error // nil: the kernel can encrypt
+	kernelTLS  func() error // returns nil if the kernel can encrypt
 
 	doorMu sync.Mutex  // held for every call of cfg.Admission
-	full   []*listener // guarded by doorMu; wait for a place
+	full   []*listener // guarded by doorMu; listeners that wait for a connection or handshake slot
 
 	mu        sync.Mutex
 	state     serverState // guarded by mu
@@ -47,9 +47,8 @@ const (
 	serverClosed
 )
 
-// New makes a server that calls h. cfg is completed with defaults and checked;
-// the back-end is chosen here, by trying it. Close must be called even if Start
-// never is.
+// New creates a server that passes requests to h. It applies defaults to cfg, validates it, and
+// chooses the back-end by probing the kernel. Close must be called even if Start is not.
 func New(cfg Config, h Handler) (*Server, error) {
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -78,7 +77,7 @@ func New(cfg Config, h Handler) (*Server, error) {
 	return s, nil
 }
 
-// chooseBackend resolves auto and says why.
+// chooseBackend returns the back-end to use and the reason for the choice.
 func chooseBackend(want Backend) (Backend, string, error) {
 	if want == BackendEpoll {
 		return BackendEpoll, "forced by configuration", nil
@@ -95,12 +94,11 @@ func chooseBackend(want Backend) (Backend, string, error) {
 	return BackendEpoll, "io_uring is not available: " + err.Error(), nil
 }
 
-// Listen binds addr ("host:port"; ":0" picks a port) on network "tcp", "tcp4"
-// or "tcp6" and returns the bound address. Connections carry name. They speak TLS
-// if config is not nil; its GetConfigForClient and GetCertificate see to new
-// certificates. A port that another socket listens on is an error that is
-// unix.EADDRINUSE. Listen comes before Start; the kernel queues connections from
-// here on.
+// Listen binds addr ("host:port"; ":0" picks a port) on network "tcp", "tcp4" or "tcp6" and returns
+// the bound address. name is the listener name that Conn.Listener reports. If config is not nil,
+// connections use TLS; its GetConfigForClient and GetCertificate can supply renewed certificates.
+// If the port is in use, the error wraps unix.EADDRINUSE. Call Listen before Accept and Start; the
+// kernel queues incoming connections until then.
 func (s *Server) Listen(network, addr, name string, config *tls.Config) (net.Addr, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,17 +124,17 @@ func (s *Server) Listen(network, addr, name string, config *tls.Config) (net.Add
 
 var errStarted = errors.New("netio: server already started")
 
-// Accept begins to accept on the listeners of one name, ahead of Start.
+// Accept starts accepting on the listeners with the given name, before Start opens the others.
 func (s *Server) Accept(name string) error {
 	return s.accept(func(ln *listener) bool { return ln.name == name })
 }
 
-// Start begins to accept on every listener.
+// Start starts accepting on every listener.
 func (s *Server) Start() error { return s.accept(func(*listener) bool { return true }) }
 
-// accept begins to accept on some of the listeners. The first call starts the loops. When the
-// chosen io_uring cannot be set up after all (memory, descriptors) and the configuration says auto,
-// it goes on with epoll.
+// accept starts accepting on the listeners that on selects. The first call starts the loops. With
+// BackendAuto, it falls back to epoll if io_uring cannot be set up (for lack of memory or
+// descriptors).
 func (s *Server) accept(on func(*listener) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,13 +195,12 @@ func (s *Server) Backend() (backend Backend, reason string) {
 	return s.backend, s.reason
 }
 
-// Loops returns the event loops. They exist from New on and must not be changed.
+// Loops returns the event loops, which New creates. The caller must not modify the slice.
 func (s *Server) Loops() []*Loop { return s.loops }
 
-// Drain stops accepting, delivers no further frame, lets every request that was
-// delivered be answered and sent, closes each connection as it becomes quiet,
-// and returns when none is left, or with ctx's error when that comes first.
-// Call Close afterwards.
+// Drain shuts the server down gracefully. It stops accepting connections and delivering frames, and
+// closes each connection once its pending responses have been sent. It returns when no connection
+// is left, or with ctx's error if ctx ends first. Call Close afterwards.
 func (s *Server) Drain(ctx context.Context) error {
 	s.mu.Lock()
 	if s.state != serverStarted {
@@ -254,7 +251,7 @@ func (s *Server) Close() error {
 	return errors.Join(append(s.closeUnopened(), s.closeMailboxes())...)
 }
 
-// closeUnopened closes the listeners that no loop has. mu is held.
+// closeUnopened closes the listeners that were never passed to a loop. The caller holds mu.
 func (s *Server) closeUnopened() (errs []error) {
 	for _, ln := range s.listeners {
 		if !ln.opened {
@@ -272,8 +269,8 @@ func (s *Server) closeMailboxes() error {
 	return errors.Join(errs...)
 }
 
-// leastLoaded is the loop with the fewest connections, l when it is one of
-// them: handing over costs a wake-up.
+// leastLoaded returns the loop with the fewest connections. It prefers l in a tie, because handing
+// a socket to another loop costs a wake-up.
 func (s *Server) leastLoaded(l *Loop) *Loop {
 	best, n := l, l.open.Load()
 	for _, o := range s.loops {

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// errAgain says that a socket takes no more bytes, or has none.
+// errAgain means that a socket is full (on send) or empty (on read).
 var errAgain = errors.New("netio: would block")
 
 // sendNow sends from memory without waiting. Interrupted calls are repeated.
@@ -26,7 +26,7 @@ func sendNow(fd int, p []byte, flags int) (int, error) {
 	}
 }
 
-// readNow reads without waiting: errAgain when there is nothing, 0 at the end.
+// readNow reads without blocking. It returns errAgain if there is no data, and 0 at EOF.
 func readNow(fd int, p []byte) (int, error) {
 	for {
 		n, err := unix.Read(fd, p)
@@ -42,7 +42,7 @@ func readNow(fd int, p []byte) (int, error) {
 	}
 }
 
-// addrPort converts a kernel address; IPv4 inside IPv6 becomes IPv4.
+// addrPort converts a socket address. An IPv4-mapped IPv6 address becomes an IPv4 address.
 func addrPort(sa unix.Sockaddr) netip.AddrPort {
 	switch a := sa.(type) {
 	case *unix.SockaddrInet4:

@@ -7,15 +7,14 @@ import (
 	"kserver/sendfile"
 )
 
-// sendStall is how long a send of at most sendfile.MaxWindow bytes of a file, or
-// the reading of one small range, takes at most when the bytes are in memory. One
-// that takes longer has waited for the disk, and every connection of the loop with
-// it: the range was evicted after its source had said that it is there. Once in a
-// while it is only that the processor was taken away.
+// sendStall is the longest expected time to send sendfile.MaxWindow bytes, or to read one small
+// range, from the page cache. A slower call has probably waited for the disk and blocked the whole
+// loop, because the range was evicted after its source reported it as cached. Occasionally the
+// thread was only preempted.
 const sendStall = time.Millisecond
 
-// stalledSend notes that n bytes of src at off took so long on the loop. A source that
-// was wrong is told, so that it looks again before it says more.
+// stalledSend counts a stall if reading or sending n bytes of src at off took sendStall or longer.
+// It reports the miss to the source, which then checks the page cache again.
 func (l *Loop) stalledSend(src sendfile.Source, off int64, n int, took time.Duration) {
 	if took < sendStall {
 		return
@@ -25,14 +24,14 @@ func (l *Loop) stalledSend(src sendfile.Source, off int64, n int, took time.Dura
 	src.Missed(off, n)
 }
 
-// peak is the largest of the values of the last one to two minutes. One goroutine
-// observes, any may read.
+// peak tracks the maximum value of the last one to two minutes. One goroutine calls observe; any
+// goroutine may call read.
 type peak struct {
-	minute       atomic.Int64 // that current belongs to
-	current, old atomic.Int64 // of the minute and of the one before
+	minute       atomic.Int64 // the minute that current belongs to
+	current, old atomic.Int64 // maximum of that minute and of the minute before
 }
 
-// observe takes a value at a time, both in nanoseconds.
+// observe records the value v at time now, both in nanoseconds.
 func (p *peak) observe(v, now int64) {
 	minute := now / int64(time.Minute)
 	if last := p.minute.Load(); minute != last {
@@ -49,7 +48,7 @@ func (p *peak) observe(v, now int64) {
 	}
 }
 
-// read returns the peak at a time in nanoseconds.
+// read returns the peak as of now, a time in nanoseconds.
 func (p *peak) read(now int64) int64 {
 	switch now/int64(time.Minute) - p.minute.Load() {
 	case 0:

@@ -9,8 +9,8 @@ import (
 // warnInterval is how often a repeated warning is logged.
 const warnInterval = 10 * time.Second
 
-// throttle logs warnings, one per interval, each saying how many were left out
-// before it. Any goroutine may use it.
+// throttle logs at most one warning per warnInterval, with the number of warnings suppressed since
+// the previous one. Any goroutine may use it.
 type throttle struct {
 	mu      sync.Mutex
 	last    time.Time

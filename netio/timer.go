@@ -2,8 +2,8 @@ package netio
 
 import "time"
 
-// Timer is a call of Loop.After, or of Start, that is pending or has been.
-// Only the loop's thread uses it.
+// Timer runs a function on a loop after a delay. Loop.After and Loop.NewTimer create timers. Only
+// the loop's thread may use a Timer.
 type Timer struct {
 	loop *Loop
 	when int64 // ns of loop time
@@ -21,8 +21,8 @@ func (t *Timer) Stop() bool {
 	return true
 }
 
-// timerHeap is a binary heap by due time; every timer knows its place so that
-// it can be removed.
+// timerHeap is a binary min-heap ordered by due time. Each timer stores its index, so that it can
+// be removed.
 type timerHeap []*Timer
 
 func (h *timerHeap) add(t *Timer) {
@@ -89,20 +89,18 @@ func (h timerHeap) down(i int) {
 	}
 }
 
-// After runs f on the loop once d has passed, counted from Now, and never
-// before the next turn. Loop thread only; a goroutine posts a function that
-// calls it.
+// After runs f on the loop once d has passed, counted from Now, and never before the next turn.
+// Loop thread only; other goroutines must call it through Post.
 func (l *Loop) After(d time.Duration, f func()) *Timer {
 	t := l.NewTimer(f)
 	t.Start(d)
 	return t
 }
 
-// NewTimer makes a timer for f that is not running, to be started again and again.
-// Any goroutine may call it.
+// NewTimer returns a stopped timer for f, which can be started repeatedly. Any goroutine may call it.
 func (l *Loop) NewTimer(f func()) *Timer { return &Timer{loop: l, pos: -1, f: f} }
 
-// Start has the timer's function run as that of After; it must not be pending.
+// Start schedules the timer's function to run after d, like After. The timer must not be pending.
 // Loop thread only.
 func (t *Timer) Start(d time.Duration) {
 	if t.pos >= 0 {

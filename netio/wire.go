@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// recordHeadBytes is the length of the head of a TLS record, which ends with the length of its body.
+	// recordHeadBytes is the size of a TLS record header, whose last two bytes are the body length.
 	recordHeadBytes = 5
-	// recordBytes is the most plaintext of one TLS record.
+	// recordBytes is the maximum plaintext size of one TLS record.
 	recordBytes = 16 << 10
-	// noticeBytes bounds the records that crypto/tls sends of its own accord and the peer does not take.
+	// noticeBytes bounds the unsent control records (wire.notices) of a connection.
 	noticeBytes = 4 << 10
-	// helloBytes is read from the socket at a time during a handshake.
+	// helloBytes is the size of each read from the socket during a handshake.
 	helloBytes = 4 << 10
 )
 
-// errMoreInput is what crypto/tls reads when all that was received is used up. It is a temporary
-// net.Error: after any other error a tls.Conn never reads again.
+// errMoreInput is returned to crypto/tls when all received bytes are consumed. It is a temporary
+// net.Error, because after any other error a tls.Conn never reads again.
 var errMoreInput net.Error = moreInput{}
 
 type moreInput struct{}
@@ -32,30 +32,30 @@ func (moreInput) Temporary() bool { return true }
 
 var errNotTaken = errors.New("netio: the peer does not take the messages of TLS")
 
-// wire is the connection as crypto/tls sees it. During the handshake it is the socket, and its calls
-// block. Then the loop owns it and it is memory: Read takes what the loop received, Write puts records
-// where the loop finds them.
+// wire is the net.Conn that crypto/tls uses. During the handshake it wraps the socket, and its
+// calls block. Afterwards the loop owns it, and it works on memory: Read returns bytes that the
+// loop has received, and Write buffers records for the loop to send.
 //
-// Read never gives more than the rest of a record, so that crypto/tls holds at most one that is not
-// whole, and partial says how much of it.
+// Read never returns bytes past the end of the current record. crypto/tls therefore buffers at most
+// one incomplete record, whose size is partial.
 type wire struct {
 	arrival
 	sock *handshakeSocket // nil after the handshake
 
 	in      []byte // received, not read yet
 	head    [recordHeadBytes]byte
-	partial int // bytes read of the current record, with its head
+	partial int // bytes read of the current record, including its header
 
-	block   []byte // where records of answers go, while the loop encrypts
-	used    int    // bytes of block
-	notices []byte // records that crypto/tls sent of its own accord: alerts, answers to key updates
+	block   []byte // destination for the records of responses while the loop encrypts
+	used    int    // bytes used in block
+	notices []byte // control records written by crypto/tls: alerts and replies to key updates
 
 	// For the kernel's TLS.
-	keys   bool   // the handshake notes secret and last
-	secret []byte // of the sending side
+	keys   bool   // the handshake must record secret and last
+	secret []byte // traffic secret for sending
 	last   []byte // latest record sent
 	kernel bool   // the kernel encrypts, and crypto/tls no longer sends
-	spoke  bool   // ... but wanted to, and reads no further
+	spoke  bool   // crypto/tls tried to send although the kernel encrypts; Read returns no more data
 }
 
 func (w *wire) Read(p []byte) (int, error) {
@@ -123,7 +123,7 @@ func lastRecord(p []byte) []byte {
 func (w *wire) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(w.local) }
 func (w *wire) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(w.remote) }
 
-// The loop closes the socket, and has limits of its own.
+// These methods do nothing: the loop closes the socket and enforces its own timeouts.
 func (*wire) Close() error                     { return nil }
 func (*wire) SetDeadline(time.Time) error      { return nil }
 func (*wire) SetReadDeadline(time.Time) error  { return nil }

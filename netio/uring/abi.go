@@ -23,11 +23,10 @@ const (
 	SQEBufferSelect = 1 << 5 // take a buffer of group SQE.BufGroup
 )
 
-// Flags of CQE.Flags (IORING_CQE_F_*). The buffer of a receive is in the upper
-// half, see CQE.Buffer.
+// Flags of CQE.Flags (IORING_CQE_F_*). The upper 16 bits hold the buffer ID of a receive; see CQE.Buffer.
 const (
 	CQEBuffer = 1 << 0 // a provided buffer was used
-	CQEMore   = 1 << 1 // the operation goes on, more completions follow
+	CQEMore   = 1 << 1 // the operation is still active: more completions follow
 )
 
 // Flags that io_uring_setup(2) may be given (IORING_SETUP_*).
@@ -126,8 +125,7 @@ type bufferRingReg struct {
 	_       [3]uint64
 }
 
-// bufferEntry is struct io_uring_buf. The tail of the ring lies over the last
-// field of its first entry.
+// bufferEntry is struct io_uring_buf. The ring's tail overlays the last field of the first entry.
 type bufferEntry struct {
 	addr uint64
 	len  uint32
@@ -144,7 +142,7 @@ type ringFDUpdate struct {
 
 const probeOps = 256
 
-// probe is struct io_uring_probe with room for every operation.
+// probe is struct io_uring_probe, with an entry for every operation.
 type probe struct {
 	lastOp, opsLen uint8
 	_              uint16

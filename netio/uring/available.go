@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// UnavailableError says why this machine gives us no io_uring, or not one that
-// an event loop can use.
+// UnavailableError explains why io_uring is not available on this machine, or lacks a feature that
+// the event loop needs.
 type UnavailableError struct {
 	Step   string // what was tried
-	Reason string // in words for an operator
+	Reason string // explanation for the operator
 	Err    error  // nil when the kernel merely lacks a feature
 }
 
@@ -30,8 +30,8 @@ func (e *UnavailableError) Error() string {
 // Unwrap is the errno of the failed call.
 func (e *UnavailableError) Unwrap() error { return e.Err }
 
-// disabledFile is kernel.io_uring_disabled: 1 denies unprivileged processes
-// outside a group, 2 everybody.
+// disabledFile holds the sysctl kernel.io_uring_disabled: 1 denies io_uring to unprivileged
+// processes outside a configured group, and 2 denies it to all processes.
 const disabledFile = "/proc/sys/kernel/io_uring_disabled"
 
 // reasonFor explains the errno of a call to an operator.
@@ -63,11 +63,10 @@ func unavailable(step string, err error) error {
 	return &UnavailableError{Step: step, Reason: reasonFor(err), Err: err}
 }
 
-// Available reports whether an event loop can run on io_uring here: nil, or an
-// *UnavailableError. The first call makes a small ring with a buffer group,
-// checks the operations, runs one through, and takes everything down again
-// (well below a millisecond); its answer stands for the life of the process.
-// Any goroutine may call it.
+// Available returns nil if an event loop can use io_uring on this machine, and otherwise an
+// *UnavailableError. The first call creates a small ring with a buffer group, probes the
+// operations, runs a no-op and closes the ring, all in well under a millisecond. The result is
+// cached for the life of the process. Any goroutine may call it.
 func Available() error { return available() }
 
 var available = sync.OnceValue(tryRing)
@@ -84,8 +83,8 @@ func tryRing() error {
 
 func (r *Ring) check() error {
 	if r.flags&SetupSingleIssuer == 0 {
-		// Multishot receive came with 6.0 and cannot be asked for; this flag
-		// set came with 6.1.
+		// Multishot receive (Linux 6.0) cannot be probed, so require the setup flags of Linux 6.1
+		// instead.
 		return &UnavailableError{Step: "setting up a ring", Reason: "the kernel lacks multishot receive, Linux 6.1 has it"}
 	}
 	ok, err := r.supports(OpNop, OpFsync, OpPollAdd, OpAccept, OpAsyncCancel, OpRead, OpSend, OpRecv)

@@ -7,12 +7,12 @@ import (
 	"unsafe"
 )
 
-// maxBuffers is the most buffers of a group (the kernel's limit).
+// maxBuffers is the kernel's limit on the number of buffers in a group.
 const maxBuffers = 1 << 15
 
-// Buffers is a group of equal receive buffers provided to the kernel through a
-// shared ring (Linux 5.19). A completion names the buffer it filled; that buffer
-// is the caller's until Put. Same thread as its Ring.
+// Buffers is a group of equally sized receive buffers, provided to the kernel through a shared ring
+// (Linux 5.19). A completion names the buffer it filled, and the caller owns that buffer until Put.
+// Use Buffers only on the thread of its Ring.
 type Buffers struct {
 	ring  *Ring
 	group uint16
@@ -48,14 +48,14 @@ func (r *Ring) NewBuffers(group uint16, n, size int) (*Buffers, error) {
 	return b, nil
 }
 
-// Bytes are the first n bytes of a buffer.
+// Bytes returns the first n bytes of buffer id.
 func (b *Buffers) Bytes(id uint16, n int) []byte {
 	at := int(id) * b.size
 	return b.data[at : at+n : at+b.size]
 }
 
-// Put gives a buffer back; the kernel sees it after Publish. Giving one back
-// twice corrupts the group.
+// Put returns a buffer to the group; the kernel sees it after Publish. Returning a buffer twice
+// corrupts the group.
 func (b *Buffers) Put(id uint16) {
 	at := (int(b.tail) & (b.n - 1)) * int(unsafe.Sizeof(bufferEntry{}))
 	e := (*bufferEntry)(unsafe.Pointer(&b.slots[at]))
@@ -65,9 +65,9 @@ func (b *Buffers) Put(id uint16) {
 	b.tail++
 }
 
-// Publish makes what was put visible to the kernel, with the ordering it needs:
-// the tail shares a 32-bit word with the id of the first entry, which only this
-// side writes, so one atomic store of the word does it.
+// Publish makes the buffers returned by Put visible to the kernel, with the required memory
+// ordering. The 16-bit tail shares a 32-bit word with the ID of the first entry. The kernel never
+// writes that ID, so one atomic store of the whole word is safe.
 func (b *Buffers) Publish() {
 	const word = unsafe.Offsetof(bufferEntry{}.id)
 	first := *(*uint16)(unsafe.Pointer(&b.slots[word]))
@@ -76,8 +76,7 @@ func (b *Buffers) Publish() {
 	atomic.StoreUint32((*uint32)(unsafe.Pointer(&b.slots[word])), w)
 }
 
-// Close takes the group back from the kernel and unmaps it. No receive may be
-// armed on it.
+// Close unregisters the group and unmaps its memory. No receive may be armed on it.
 func (b *Buffers) Close() error {
 	reg := bufferRingReg{group: b.group}
 	return errors.Join(b.ring.unregisterBuffers(&reg), Unmap(b.slots), Unmap(b.data))

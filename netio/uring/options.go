@@ -16,18 +16,15 @@ const (
 	maxEntries       = 1 << 15 // IORING_MAX_ENTRIES
 )
 
-// Options say how large a ring is and who may use it. The zero value is fit for
-// an event loop.
+// Options sets the size of a ring and which threads may use it. The zero value suits an event loop.
 type Options struct {
-	// Entries is the number of submission entries, rounded up to a power of two
-	// by the kernel; a fuller queue is submitted early. Default 256, at most
-	// 32768.
+	// Entries is the number of submission entries, rounded up to a power of two by the kernel. A
+	// full queue is submitted early. Default 256, at most 32768.
 	Entries uint32
-	// CQEntries is the number of completion entries, at least Entries; the
-	// kernel keeps what does not fit aside, at a price. Default 4096.
+	// CQEntries is the number of completion entries, at least Entries. The kernel keeps completions
+	// that do not fit in a slower overflow list. Default 4096.
 	CQEntries uint32
-	// AnyThread gives up the one-thread set-up, which is the fast one, so that
-	// calls may come from changing threads, one at a time.
+	// AnyThread allows calls from any thread, one at a time. It disables the faster single-issuer setup.
 	AnyThread bool
 }
 
@@ -45,8 +42,7 @@ func (o *Options) ensureDefaults() error {
 	return nil
 }
 
-// setups are the flag sets to try, best first: a kernel refuses what it does not
-// know with EINVAL.
+// setups returns the sets of setup flags to try, best first. A kernel rejects unknown flags with EINVAL.
 func (o *Options) setups() []uint32 {
 	s := []uint32{
 		SetupCQSize | SetupSubmitAll | SetupSingleIssuer | SetupDeferTaskrun, // Linux 6.1
@@ -59,7 +55,7 @@ func (o *Options) setups() []uint32 {
 	return s
 }
 
-// Counters count since the ring was made.
+// Counters holds a ring's statistics since its creation.
 type Counters struct {
 	Enters    uint64 // io_uring_enter calls
 	Submitted uint64 // entries the kernel has taken
@@ -70,9 +66,9 @@ type Counters struct {
 // NoTimeout makes Wait wait without limit.
 const NoTimeout = time.Duration(math.MinInt64)
 
-// expected reports that a wait ended for a reason that the completion queue
-// tells better: the time is up, a signal came, or completions must be taken
-// before more can be submitted.
+// expected reports whether err is a normal end of a wait, after which the caller only has to read
+// the completion queue: a timeout, a signal, or the need to consume completions before submitting
+// more.
 func expected(err error) bool {
 	return errors.Is(err, unix.ETIME) || errors.Is(err, unix.EINTR) ||
 		errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EBUSY)

@@ -20,11 +20,11 @@ import (
 // Implementation names the code behind Ring.
 const Implementation = "built in"
 
-// Ring is one io_uring. See the package comment for who may use it.
+// Ring is one io_uring instance. See the package comment for which threads may use it.
 type Ring struct {
 	fd       int
 	enterFd  uintptr // fd, or its index once registered
-	enterReg uintptr // enterRegisteredRing then
+	enterReg uintptr // enterRegisteredRing once registered, otherwise 0
 	flags    uint32
 	idle     bool
 
@@ -33,15 +33,15 @@ type Ring struct {
 	sqHead, sqTail *uint32 // kernel's head, our published tail
 	sqes           []SQE
 	sqMask         uint32
-	next           uint32 // tail with the entries not published yet
+	next           uint32 // local tail, including entries not yet published
 
 	cqHead, cqTail *uint32
 	cqes           []CQE
 	cqMask         uint32
-	head           uint32 // ours, published by Wait and when half the queue is taken
+	head           uint32 // local head, published by Wait and whenever half the queue has been consumed
 	overflow       *uint32
 
-	args  *waitArgs // outside the heap, like all the kernel reads
+	args  *waitArgs // outside the Go heap, like all memory that the kernel reads
 	argsM []byte
 	count Counters
 }
@@ -51,8 +51,8 @@ type waitArgs struct {
 	ts  unix.Timespec
 }
 
-// New makes a ring. The error wraps the errno of the call that failed last; use
-// Available for a reason fit for a log.
+// New creates a ring. The error wraps the errno of the last failed call; Available gives a reason
+// that is suitable for a log message.
 func New(o Options) (*Ring, error) {
 	if err := o.ensureDefaults(); err != nil {
 		return nil, err
@@ -117,8 +117,8 @@ func (r *Ring) mapQueues(p *params) error {
 	return nil
 }
 
-// registerSelf makes the calls of this thread cheaper by naming the ring by
-// index. Kernels before 5.18 cannot; nothing is lost then.
+// registerSelf registers the ring's descriptor with this thread, which makes io_uring_enter
+// cheaper. Kernels before 5.18 do not support this, which is not an error.
 func (r *Ring) registerSelf() error {
 	up := ringFDUpdate{offset: ^uint32(0), data: uint64(r.fd)}
 	n, err := r.register(registerRingFDs, unsafe.Pointer(&up), 1)
@@ -132,8 +132,8 @@ func (r *Ring) registerSelf() error {
 	return nil
 }
 
-// Close releases the ring. Operations in flight are cancelled by the kernel
-// later; their memory must stay mapped, so end them first.
+// Close releases the ring. The kernel cancels operations in flight asynchronously, and their memory
+// must stay mapped until then, so complete or cancel them first.
 func (r *Ring) Close() error {
 	var errs []error
 	if r.enterReg != 0 {
@@ -170,9 +170,8 @@ func (r *Ring) SetupFlags() uint32 { return r.flags }
 // Pending is the number of entries filled and not submitted.
 func (r *Ring) Pending() int { return int(r.next - atomic.LoadUint32(r.sqHead)) }
 
-// SQE returns a zeroed entry to fill; the next Wait or Submit sends it. When the
-// queue is full it is submitted first, and the error is the kernel's when that
-// makes no room.
+// SQE returns a zeroed entry to fill, which the next Wait or Submit submits. If the queue is full,
+// SQE submits it first, and returns the kernel's error if that fails.
 func (r *Ring) SQE() (*SQE, error) {
 	if r.Pending() == len(r.sqes) {
 		if err := r.Submit(); err != nil {
@@ -185,8 +184,8 @@ func (r *Ring) SQE() (*SQE, error) {
 	return s, nil
 }
 
-// Submit sends what is pending without waiting. It fails when the kernel takes
-// nothing: EAGAIN for lack of memory, EBUSY when completions must be taken first.
+// Submit submits the pending entries without waiting. It fails if the kernel accepts none: with
+// EAGAIN for lack of memory, or with EBUSY if completions must be consumed first.
 func (r *Ring) Submit() error {
 	for r.Pending() > 0 {
 		err := r.enter(0, 0, NoTimeout)
@@ -197,10 +196,9 @@ func (r *Ring) Submit() error {
 	return nil
 }
 
-// Wait submits what is pending, runs what the kernel has finished, and waits
-// until n completions are there or timeout has passed: 0 does not wait,
-// NoTimeout waits for ever. It returns nil also when the time was up or a
-// signal came: the completions tell.
+// Wait submits the pending entries, collects finished operations, and blocks until n completions
+// are available or timeout has passed. A timeout of 0 does not block, and NoTimeout blocks without
+// limit. Wait also returns nil after a timeout or a signal; call Next to see what has completed.
 func (r *Ring) Wait(n int, timeout time.Duration) error {
 	if timeout == 0 || r.ready() >= uint32(n) {
 		n, timeout = 0, NoTimeout
@@ -211,7 +209,7 @@ func (r *Ring) Wait(n int, timeout time.Duration) error {
 	return nil
 }
 
-// SetIdle says whether waits are expected to be long; package doze says what that saves.
+// SetIdle sets whether waits are expected to be long. Package doze explains what this saves.
 func (r *Ring) SetIdle(idle bool) { r.idle = idle }
 
 func (r *Ring) enter(wait uint32, flags uintptr, timeout time.Duration) error {
@@ -231,7 +229,7 @@ func (r *Ring) enter(wait uint32, flags uintptr, timeout time.Duration) error {
 		call = doze.Syscall6
 	}
 	_, _, e := call(unix.SYS_IO_URING_ENTER, r.enterFd, uintptr(r.next-before), uintptr(wait), flags|r.enterReg, arg, size)
-	// The head tells what was taken whatever the result says.
+	// The head shows how many entries the kernel consumed, even if the call failed.
 	r.count.Submitted += uint64(atomic.LoadUint32(r.sqHead) - before)
 	switch e {
 	case 0:
@@ -242,7 +240,7 @@ func (r *Ring) enter(wait uint32, flags uintptr, timeout time.Duration) error {
 	return os.NewSyscallError("io_uring_enter", e)
 }
 
-// errTimeout ends a wait in which nothing happened, which is nothing to allocate for.
+// errTimeout is preallocated so that a wait that times out does not allocate.
 var errTimeout = os.NewSyscallError("io_uring_enter", unix.ETIME)
 
 func (r *Ring) ready() uint32 { return atomic.LoadUint32(r.cqTail) - r.head }

@@ -16,11 +16,11 @@ import (
 // Implementation names the code behind Ring.
 const Implementation = "giouring"
 
-// Ring is one io_uring, here on giouring, with these differences from the built
-// in one: the descriptor is not registered (giouring cannot take a registration
-// back: UnregisterRingFd has its condition inverted), a timed Wait allocates,
-// and Counters.Overflow counts the times an overflow was seen, because giouring
-// does not show the kernel's counter. Errors of unmapping are lost in it.
+// Ring is one io_uring instance, implemented with giouring. It differs from the built-in Ring in
+// four ways. The descriptor is not registered, because giouring cannot unregister it
+// (UnregisterRingFd has its condition inverted). A Wait with a timeout allocates. Counters.Overflow
+// counts how often an overflow was seen, because giouring does not expose the kernel's counter.
+// Errors from unmapping are lost.
 type Ring struct {
 	g     *giouring.Ring
 	flags uint32
@@ -36,8 +36,8 @@ var (
 	_ [unsafe.Sizeof(params{})]byte = [unsafe.Sizeof(giouring.Params{})]byte{}
 )
 
-// New makes a ring. The error wraps the errno of the call that failed last; use
-// Available for a reason fit for a log.
+// New creates a ring. The error wraps the errno of the last failed call; Available gives a reason
+// that is suitable for a log message.
 func New(o Options) (*Ring, error) {
 	if err := o.ensureDefaults(); err != nil {
 		return nil, err
@@ -61,8 +61,8 @@ func New(o Options) (*Ring, error) {
 	return nil, errors.Join(os.NewSyscallError("io_uring_setup", err), Unmap(args))
 }
 
-// Close releases the ring. Operations in flight are cancelled by the kernel
-// later; their memory must stay mapped, so end them first.
+// Close releases the ring. The kernel cancels operations in flight asynchronously, and their memory
+// must stay mapped until then, so complete or cancel them first.
 func (r *Ring) Close() error {
 	r.g.QueueExit()
 	err := Unmap(r.args)
@@ -76,9 +76,8 @@ func (r *Ring) SetupFlags() uint32 { return r.flags }
 // Pending is the number of entries filled and not submitted.
 func (r *Ring) Pending() int { return int(r.g.SQReady()) }
 
-// SQE returns a zeroed entry to fill; the next Wait or Submit sends it. When the
-// queue is full it is submitted first, and the error is the kernel's when that
-// makes no room.
+// SQE returns a zeroed entry to fill, which the next Wait or Submit submits. If the queue is full,
+// SQE submits it first, and returns the kernel's error if that fails.
 func (r *Ring) SQE() (*SQE, error) {
 	g := r.g.GetSQE()
 	if g == nil {
@@ -87,12 +86,12 @@ func (r *Ring) SQE() (*SQE, error) {
 		}
 		g = r.g.GetSQE()
 	}
-	*g = giouring.SubmissionQueueEntry{} // GetSQE leaves the last use in it
+	*g = giouring.SubmissionQueueEntry{} // GetSQE does not clear the entry
 	return (*SQE)(unsafe.Pointer(g)), nil
 }
 
-// Submit sends what is pending without waiting. It fails when the kernel takes
-// nothing: EAGAIN for lack of memory, EBUSY when completions must be taken first.
+// Submit submits the pending entries without waiting. It fails if the kernel accepts none: with
+// EAGAIN for lack of memory, or with EBUSY if completions must be consumed first.
 func (r *Ring) Submit() error {
 	for r.Pending() > 0 {
 		err := r.enter(func() error { _, err := r.g.Submit(); return err })
@@ -103,10 +102,9 @@ func (r *Ring) Submit() error {
 	return nil
 }
 
-// Wait submits what is pending, runs what the kernel has finished, and waits
-// until n completions are there or timeout has passed: 0 does not wait,
-// NoTimeout waits for ever. It returns nil also when the time was up or a
-// signal came: the completions tell.
+// Wait submits the pending entries, collects finished operations, and blocks until n completions
+// are available or timeout has passed. A timeout of 0 does not block, and NoTimeout blocks without
+// limit. Wait also returns nil after a timeout or a signal; call Next to see what has completed.
 func (r *Ring) Wait(n int, timeout time.Duration) error {
 	err := r.enter(func() error {
 		switch {
@@ -130,7 +128,7 @@ func (r *Ring) Wait(n int, timeout time.Duration) error {
 // SetIdle does nothing: giouring makes its system calls itself.
 func (r *Ring) SetIdle(bool) {}
 
-// enter counts around a call that submits.
+// enter runs f, a call that submits entries, and updates the counters.
 func (r *Ring) enter(f func() error) error {
 	before := r.Pending()
 	r.count.Enters++

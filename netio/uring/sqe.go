@@ -14,9 +14,9 @@ func (s *SQE) PrepAccept(fd int, flags uint32) {
 	s.Op, s.Fd, s.OpFlags = OpAccept, int32(fd), flags
 }
 
-// PrepRecvMultishot receives from socket fd into buffers of a group until the
-// stream ends, the group is empty (-ENOBUFS), it fails or is cancelled: one
-// completion per buffer, with CQEMore while it goes on. Linux 6.0.
+// PrepRecvMultishot receives from socket fd into buffers of a group until EOF, an error,
+// cancellation, or an empty group (-ENOBUFS). There is one completion per buffer, with CQEMore set
+// while the receive stays active. It needs Linux 6.0.
 func (s *SQE) PrepRecvMultishot(fd int, group uint16) {
 	s.Op, s.Fd, s.IoPrio = OpRecv, int32(fd), recvMultishot
 	s.Flags, s.BufGroup = SQEBufferSelect, group
@@ -28,16 +28,16 @@ func (s *SQE) PrepRecv(fd int, group uint16) {
 	s.Flags, s.BufGroup = SQEBufferSelect, group
 }
 
-// PrepSend sends p to socket fd with the flags of send(2). With MSG_WAITALL the
-// kernel waits and goes on by itself until all of p is taken (Linux 5.19).
+// PrepSend sends p to socket fd with the flags of send(2). With MSG_WAITALL, the kernel retries
+// until all of p is sent (Linux 5.19).
 func (s *SQE) PrepSend(fd int, p []byte, flags uint32) {
 	s.Op, s.Fd, s.OpFlags = OpSend, int32(fd), flags
 	s.Addr, s.Len = addressOf(p), uint32(len(p))
 }
 
-// PrepRead reads into p from byte offset off of file fd. Set SQEAsync in Flags
-// for a range that is not in the page cache: without it the submission itself
-// allocates the pages and starts the input.
+// PrepRead reads into p from byte offset off of file fd. Set SQEAsync in Flags for a range that is
+// not in the page cache; otherwise the submitting thread allocates the pages and starts the disk
+// I/O.
 func (s *SQE) PrepRead(fd int, p []byte, off int64) {
 	s.Op, s.Fd, s.Off = OpRead, int32(fd), uint64(off)
 	s.Addr, s.Len = addressOf(p), uint32(len(p))
@@ -54,28 +54,27 @@ func (s *SQE) PrepDatasync(fd int) {
 	s.Op, s.Fd, s.OpFlags = OpFsync, int32(fd), fsyncDatasync
 }
 
-// PrepFadvise gives posix_fadvise(2) advice for n bytes from off; it always runs
-// on a worker, and its completion says that the work has begun.
+// PrepFadvise gives posix_fadvise(2) advice for n bytes from off. It always runs on a kernel
+// worker, and its completion means only that the work has started.
 func (s *SQE) PrepFadvise(fd int, off int64, n uint32, advice uint32) {
 	s.Op, s.Fd, s.Off, s.Len, s.OpFlags = OpFadvise, int32(fd), uint64(off), n, advice
 }
 
-// PrepPoll waits once for events (POLL*) on fd; the completion carries those
-// that came.
+// PrepPoll waits once for events (POLL*) on fd. The completion holds the events that occurred.
 func (s *SQE) PrepPoll(fd int, events uint32) {
 	s.Op, s.Fd, s.OpFlags = OpPollAdd, int32(fd), pollMask(events)
 }
 
-// PrepPollMultishot is PrepPoll for every further wake-up as well, with CQEMore
-// while it goes on.
+// PrepPollMultishot is like PrepPoll, but completes on every wake-up, with CQEMore set while the
+// poll stays active.
 func (s *SQE) PrepPollMultishot(fd int, events uint32) {
 	s.PrepPoll(fd, events)
 	s.Len = pollMultishot
 }
 
-// PrepCancel asks the operation with the given user data to end. Its own
-// completion says 0, -ENOENT (not found) or -EALREADY (past cancelling); the
-// operation completes in any case, with -ECANCELED when it was in time.
+// PrepCancel cancels the operation with the given user data. The cancellation completes with 0,
+// -ENOENT (not found) or -EALREADY (too late to cancel). The target operation always completes too,
+// with -ECANCELED if it was cancelled in time.
 func (s *SQE) PrepCancel(userData uint64) {
 	s.Op, s.Fd, s.Addr = OpAsyncCancel, -1, userData
 }
@@ -88,8 +87,8 @@ var littleEndian = func() bool {
 	return *(*byte)(unsafe.Pointer(&x)) == 1
 }()
 
-// pollMask puts a 32-bit poll mask into the order the kernel expects: the two
-// halves are swapped on big-endian machines, where an older 16-bit field lies.
+// pollMask converts a 32-bit poll mask to the layout that the kernel expects. On big-endian
+// machines the two halves are swapped, for compatibility with an older 16-bit field.
 func pollMask(events uint32) uint32 {
 	if littleEndian {
 		return events

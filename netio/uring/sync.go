@@ -6,14 +6,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SyncAll makes the data of all files durable: one fdatasync each, all under
-// way at once, which the kernel's workers run side by side. It waits for all
-// and stores the result of fds[i] in errs[i] (nil, or an *errno-wrapping
-// error*). A failed one must not be repeated in the belief that it then holds.
+// SyncAll flushes the data of all files to disk. It submits one fdatasync per file, which the
+// kernel's workers run in parallel, waits for all of them, and stores the result for fds[i] in
+// errs[i] (nil, or an error that wraps the errno). Do not retry a failed sync: a later success does
+// not mean that the data is durable.
 //
-// The ring must have nothing else in flight. The returned error is that of the
-// ring itself, after which no result can be trusted: errs is then filled with
-// it where no result came.
+// The ring must have no other operations in flight. A returned error means that the ring itself has
+// failed and no result can be trusted; that error is also stored in every entry of errs that got no
+// result.
 func (r *Ring) SyncAll(fds []int, errs []error) error {
 	if len(errs) != len(fds) {
 		panic(fmt.Sprintf("uring: %d descriptors, %d results", len(fds), len(errs)))
@@ -30,7 +30,7 @@ func (r *Ring) SyncAll(fds []int, errs []error) error {
 	return nil
 }
 
-// errPending marks a result that has not come.
+// errPending marks a sync that has not completed yet.
 var errPending = fmt.Errorf("uring: no result")
 
 func (r *Ring) syncSome(fds []int, errs []error) (err error) {

@@ -1,5 +1,5 @@
-// Package uringtest helps tests of fallbacks: it takes io_uring away from a
-// process. Only tests import it.
+// Package uringtest disables io_uring in a process, so that tests can exercise the fallbacks. Only
+// tests import it.
 package uringtest
 
 import (
@@ -13,7 +13,7 @@ import (
 // Deny makes the three system calls of io_uring fail with errno in every thread
 // of this process, for the rest of its life: EPERM as the default profiles of
 // container runtimes do, ENOSYS as an old kernel does. It needs no privilege.
-// A test starts itself again as a child process and calls Deny there.
+// A test re-executes itself as a child process and calls Deny there.
 func Deny(errno unix.Errno) error {
 	const (
 		load       = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS
