@@ -7,16 +7,16 @@ import (
 )
 
 const (
-	// sharedFor is how long after a commit a device counts as shared with commits.
+	// sharedFor is how long after a commit the device still counts as shared between reads and commits.
 	sharedFor = 100 * time.Millisecond
-	// commitYield is the longest that one read waits for commits to end. It bounds what a device
-	// that commits without a pause takes from its readers.
+	// commitYield is the longest time that one read waits for running commits. It bounds the delay
+	// for readers on a device that commits continuously.
 	commitYield = time.Millisecond
 )
 
-// Commits tells a device when its files are being synced, so that reads of cold ranges make way.
-// Any goroutine may call its methods, and they never block for long. Those of a nil Commits do
-// nothing.
+// Commits tracks the commits (file syncs) on a device, so that reads of cold ranges can yield to
+// them. Any goroutine may call its methods, and they never block for long. The methods of a nil
+// Commits do nothing.
 type Commits struct {
 	begun atomic.Uint64
 	now   func() time.Time
@@ -24,12 +24,12 @@ type Commits struct {
 	mu      sync.Mutex
 	running int
 	last    time.Time     // when the last commit ended
-	ended   chan struct{} // closed when no commit runs any more; nil when no read waits
+	ended   chan struct{} // closed when the last running commit ends; nil when no read waits
 	pace    pacer
 }
 
-// Begin says that a commit begins, which has waited so long for that. End must follow, with the
-// time that Begin returns.
+// Begin records the start of a commit that has already been queued for waited. The caller must call
+// End afterwards with the returned time.
 func (c *Commits) Begin(waited time.Duration) (began time.Time) {
 	if c == nil {
 		return began
@@ -41,7 +41,7 @@ func (c *Commits) Begin(waited time.Duration) (began time.Time) {
 	return c.now().Add(-waited)
 }
 
-// End says that a commit of so many bytes has ended.
+// End records the end of a commit that flushed the given number of bytes.
 func (c *Commits) End(began time.Time, bytes int64) {
 	if c == nil {
 		return
@@ -56,15 +56,15 @@ func (c *Commits) End(began time.Time, bytes int64) {
 	}
 }
 
-// shared reports whether there were commits lately.
+// shared reports whether a commit is running or ended less than sharedFor ago.
 func (c *Commits) shared() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.running > 0 || c.now().Sub(c.last) < sharedFor
 }
 
-// yield waits until a read of so many bytes may begin: for its turn, and then for the commit that
-// runs. It returns how long it has waited.
+// yield blocks until a read of the given size may start: first for the pacer, then for running
+// commits. It returns the time waited.
 func (c *Commits) yield(bytes int64) time.Duration {
 	if !c.shared() {
 		return 0
@@ -80,7 +80,7 @@ func (c *Commits) yield(bytes int64) time.Duration {
 	return c.now().Sub(began)
 }
 
-// awaitEnd waits while a commit runs, commitYield at most, and reports whether one did.
+// awaitEnd waits up to commitYield for running commits to end, and reports whether any was running.
 func (c *Commits) awaitEnd() bool {
 	c.mu.Lock()
 	if c.running > 0 && c.ended == nil {

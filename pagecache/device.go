@@ -1,43 +1,44 @@
 package pagecache
 
 const (
-	// folioPieces is the largest unit of the page cache, 2 MiB, in pieces. The kernel drops a folio
-	// only whole, so drops end at multiples of this.
+	// folioPieces is the size of the page cache's largest folio, 2 MiB, in pieces. The kernel drops
+	// only whole folios, so drops end at multiples of this size.
 	folioPieces = 8
-	// dropAtOnce is how many pieces are enough for one call: 4 MiB.
+	// dropAtOnce is the target number of pieces per drop call: 4 MiB.
 	dropAtOnce = 16
-	// dropTries is how many passed pieces are looked at for one drop.
+	// dropTries limits the passed pieces that are examined for one drop.
 	dropTries = 64
-	// passedLag is how many pieces stay passed until the oldest of them is dropped (8 MiB): sockets still refer to
-	// what was sent last, and such pages cannot be dropped.
+	// passedLag is the number of most recently passed pieces that are not dropped yet (8 MiB).
+	// Sockets still refer to recently sent pages, and such pages cannot be dropped.
 	passedLag = 32
-	// maxPassed bounds the passed pieces that wait; the oldest are left to the kernel.
+	// maxPassed bounds the queue of passed pieces. Older pieces are left for the kernel to evict.
 	maxPassed = 4096
 )
 
-// device is a block device, or what the kernel takes for one: a queue of pieces to read, dealt in turn to the streams
-// that wait, and a bound on what is read at a time. Fields are guarded by the Warmer's lock but for Commits.
+// device is the read scheduler of one block device, as identified by st_dev. It serves the waiting
+// streams round-robin and bounds the bytes in flight. The Warmer's lock guards all fields except
+// commits.
 type device struct {
-	waiting  []*stream // those with a queue, each once; the first is next
+	waiting  []*stream // streams with queued pieces, each listed once; the first is served next
 	queued   int       // pieces in their queues
 	inFlight int64     // bytes being read
-	most     int64     // most inFlight ever was
+	most     int64     // peak of inFlight
 	passed   passedQueue
-	dropping bool // by a goroutine of its own
+	dropping bool // dropIdleLocked's goroutine is running
 
 	commits Commits
 }
 
-// job is a run of pieces of one file that are read at once.
+// job is a run of consecutive pieces of one file that are read together.
 type job struct {
-	stream *stream // guarded by the Warmer's lock, but for its survey
+	stream *stream // guarded by the Warmer's lock, except for its survey
 	file   File
 	pieces []*piece // with consecutive indexes
 }
 
 func (j *job) bytes() int64 { return int64(len(j.pieces)) << pieceShift }
 
-// enqueue has a coming piece read for s.
+// enqueue queues piece p, in state pieceComing, to be read for s.
 func (d *device) enqueue(s *stream, p *piece) {
 	s.queue = append(s.queue, p)
 	d.queued++
@@ -47,7 +48,8 @@ func (d *device) enqueue(s *stream, p *piece) {
 	}
 }
 
-// take returns the next job within a budget of bytes in flight, of at most so many pieces. One job is always allowed.
+// take returns the next job, of at most the given number of pieces, if it fits the budget of bytes
+// in flight. With nothing in flight, one job is always allowed.
 func (d *device) take(budget int64, pieces int) (j job, ok bool) {
 	if len(d.waiting) == 0 {
 		return j, false
@@ -80,10 +82,10 @@ type passedPiece struct {
 	file File
 }
 
-// passedQueue are the pieces that wait to be dropped, the oldest first.
+// passedQueue is a FIFO queue of the pieces that wait to be dropped.
 type passedQueue struct {
 	all  []passedPiece
-	head int // of all: those before it are gone
+	head int // index of the first entry of all that is still queued
 }
 
 func (q *passedQueue) len() int { return len(q.all) - q.head }
@@ -99,7 +101,7 @@ func (q *passedQueue) pop() {
 	}
 }
 
-// push appends a piece; when there are too many, the oldest is left to the kernel.
+// push appends a piece. If the queue is full, its oldest piece is left for the kernel to evict.
 func (q *passedQueue) push(p passedPiece) {
 	if q.len() >= maxPassed {
 		q.pop()

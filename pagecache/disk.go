@@ -8,23 +8,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// disk is what a Warmer asks of the kernel.
+// disk is the set of system calls that a Warmer needs. Tests replace it.
 type disk interface {
-	// device names the device a file lies on.
+	// device returns the ID of the device that holds the file.
 	device(fd int) (uint64, error)
 	// resident is Resident.
 	resident(fd int, off int64, n int) (bool, error)
-	// absent reports that pages of a range are not in the page cache, or that the kernel cannot say
-	// (before Linux 6.5). Unlike resident it never starts a read.
+	// absent reports whether a page of the range is missing from the page cache. It also returns
+	// true if the kernel cannot tell (before Linux 6.5). Unlike resident, it never starts a read.
 	absent(fd int, off, n int64) bool
-	// load brings a range into the page cache and returns when it is there. The range may reach beyond the end
-	// of the file.
+	// load reads a range into the page cache and blocks until it is done. The range may extend past
+	// the end of the file.
 	load(fd int, off, n int64) error
 	// drop is Drop.
 	drop(fd int, off, n int64) error
 }
 
-// kernel is the disk of real files.
+// kernel implements disk with real system calls.
 type kernel struct{}
 
 func (kernel) device(fd int) (uint64, error) {
@@ -46,9 +46,9 @@ func (kernel) absent(fd int, off, n int64) bool {
 
 var scratch = sync.Pool{New: func() any { b := make([]byte, jobPieces*pieceBytes); return &b }}
 
-// load reads the range into memory that nobody looks at. Plain reads keep the kernel's read-ahead
-// going, which fills the cache with large folios. POSIX_FADV_WILLNEED would save the copy, but it
-// reads single pages: 0.6 GB/s at 0.56 CPU-s/GB, where this reads 3.3 GB/s at 0.13.
+// load reads the range into a scratch buffer. Plain reads drive the kernel's read-ahead, which
+// fills the cache with large folios. POSIX_FADV_WILLNEED would save the copy, but it reads single
+// pages: 0.6 GB/s at 0.56 CPU-s/GB, compared with 3.3 GB/s at 0.13 for plain reads.
 func (kernel) load(fd int, off, n int64) error {
 	buf := scratch.Get().(*[]byte)
 	defer scratch.Put(buf)

@@ -1,29 +1,33 @@
-// Package pagecache answers whether a range of a file can be sent without waiting for the disk, brings cold ranges
-// in without holding up the caller, takes them out again behind readers that catch up, and paces writeback. It knows
-// files and byte ranges, nothing of Kafka.
+// Package pagecache manages the page cache for files that are sent to clients. It reports whether a
+// file range can be sent without waiting for the disk, loads cold ranges in the background, evicts
+// them again once catch-up readers have passed them, and starts writeback early. It knows files and
+// byte ranges, and nothing of Kafka.
 //
-// A Warmer's answer comes from two sources, cheapest first:
+// Warmer.Ready uses two sources to decide whether a range is cached, cheapest first:
 //
-//	pieces     which aligned pieces of 256 KiB were read or found lately: no system call
-//	Resident   cachestat(2), and preadv2(RWF_NOWAIT) of one byte in the first and in the last page: about 1 us
+//	pieces     a table of the aligned 256 KiB pieces recently loaded or found cached: no system call
+//	Resident   cachestat(2), and preadv2(RWF_NOWAIT) of one byte in the first and last page: about 1 us
 //
-// What is not there takes this way, off the caller:
+// A cold range is loaded by background goroutines:
 //
-//	Ready -> stream's queue -> device: in turn, within its budget -> read -> wake
-//	           ^ ahead of readers that go on          ^ yields to commits
+//	Ready -> stream's queue -> device: round-robin, within its budget -> read -> wake
+//	           ^ read-ahead for sequential readers                       ^ yields to commits
 //
-// and leaves again: a piece that a Warmer brought in, that its reader has passed and no other one is near, and that
-// does not lie in the tail of a log, is dropped 8 MiB of passed pieces later. So readers that catch up leave the page
-// cache as they found it, and what producers wrote and tail consumers read stays. So does a file of which
-// twice its size has been dropped without a minute's rest: it is read over and over.
+// A piece is dropped from the page cache if the Warmer loaded it, its reader has passed it, no
+// other reader is near, and it is not in the tail of a log. The drop waits until another 8 MiB of
+// pieces have been passed. Catch-up readers therefore leave the page cache as they found it, and
+// the data that producers write and tail consumers read stays cached. A frequently read file also
+// stays cached. A file counts as such once twice its size has been dropped and its readers have
+// never paused for a minute.
 //
-// A wrong "resident" (the kernel evicts when memory is short) costs one stall of the sender, never wrong data; see
-// Warmer.Missed.
+// Ready can be wrong, because the kernel evicts pages when memory is low. This costs the sender one
+// stall and never causes wrong data; see Warmer.Missed.
 //
 // # Why these budgets
 //
-// A disk serves what it is given in order, or nearly so: a sync that comes behind 8 MiB of reads takes as long as
-// they do. Measured on a virtual disk of 1.5 GB/s, one fdatasync of 4 KiB every 2 ms, p50 and p99, beside reads of
+// A disk serves requests roughly in order, so a sync queued after 8 MiB of reads has to wait for
+// them. The table shows the p50 and p99 latency of a 4 KiB fdatasync issued every 2 ms, and the
+// read throughput, on a 1.5 GB/s virtual disk with these concurrent reads:
 //
 //	nothing                  0.32  0.66 ms
 //	8 at a time of 1 MiB       67    80 ms   1.45 GB/s
@@ -31,21 +35,23 @@
 //	2 at a time of 256 KiB   1.11  1.91 ms   1.17 GB/s
 //	the same, yielding       0.43  1.42 ms   1.08 GB/s
 //
-// So one read of 512 KiB is under way beside commits, and it waits while a commit runs, for a
-// millisecond at most. When commits are late all the same, the reads keep a distance: see pacer.
+// So while a device has commits (file syncs), only one read of 512 KiB is in flight, and it waits
+// up to a millisecond for a running commit. If commits are still slow, the reads are spaced out;
+// see pacer.
 //
-// The kernel reads one window (read_ahead_kb) ahead of each read. That comes on top of the budgets,
-// but at their pace: the next window is read when a marked page of this one is first used, and a
-// Warmer uses every page before the sender does.
+// The kernel reads one window (read_ahead_kb) ahead of each read. That I/O is not counted in the
+// budgets, but follows their pace: the kernel reads the next window on the first access to a marked
+// page of the current window, and the Warmer accesses every page before the sender does.
 //
 // # Concurrency
 //
-// Every function and method is safe for concurrent use, and none blocks its caller, except StartWriteback when the
-// device queue is full. A Warmer has one lock, held for short times, never during a system call on a file and never
-// while another lock is taken but that of a Commits. It has no idle goroutines: as many run as the budgets let read
-// at a time, and only while there is work. File's methods are called without a lock.
+// Every function and method is safe for concurrent use. None waits for the disk, except
+// Warmer.Close, and StartWriteback when the device queue is full. A Warmer has one lock, which is
+// held briefly and never during file I/O (only during an fstat). The only lock taken under it is
+// that of a Commits. A Warmer's goroutines exist only while there is work, and the budgets bound
+// their number. File's methods are called without a lock.
 //
-// Files: warmer.go the answer; piece.go, stream.go, survey.go, device.go what is known of pieces,
-// readers and devices; work.go reading and dropping; commits.go, pacer.go making way for commits;
-// disk.go, hints.go system calls.
+// Files: warmer.go has Ready; piece.go, stream.go, survey.go and device.go track pieces, readers
+// and devices; work.go loads and drops pieces; commits.go and pacer.go yield to commits; disk.go
+// and hints.go make the system calls.
 package pagecache

@@ -8,17 +8,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrUnsupported is returned by Resident when the file system cannot say (no RWF_NOWAIT for reads).
+// ErrUnsupported is returned by Resident and ReadNoWait if the file system does not support reads
+// with RWF_NOWAIT.
 var ErrUnsupported = errors.New("pagecache: residency probe is not supported here")
 
 var pageBytes = int64(os.Getpagesize())
 
-// Resident reports whether the n bytes at off, which lie within the file, are in the page cache and can be read
-// without waiting. It starts no read of what is not there.
+// Resident reports whether the n bytes at off, which must be within the file, are in the page cache
+// and can be read without waiting. With cachestat(2), it starts no read of missing pages.
 //
-// cachestat(2), since Linux 6.5, says how many pages are there, but counts those whose read is still under way; so
-// the first and the last page are probed as well. Before Linux 6.5, or where a filter forbids the call, these probes
-// are all there is, and a miss makes the kernel read the probed page.
+// cachestat(2), since Linux 6.5, counts the cached pages, but includes pages that are still being
+// read. The first and last page are therefore probed as well. Before Linux 6.5, or if a seccomp
+// filter forbids the call, only these probes are used, and a miss makes the kernel read the probed
+// page.
 func Resident(fd int, off int64, n int) (bool, error) {
 	if n <= 0 {
 		return true, nil
@@ -33,8 +35,8 @@ func Resident(fd int, off int64, n int) (bool, error) {
 	return residentPage(fd, off+int64(n)-1)
 }
 
-// missingPages reports whether pages of a range are neither in the page cache nor being read. known is false where the
-// kernel does not say.
+// missingPages reports whether any page of a range is neither cached nor being read. known is false
+// if cachestat(2) is unavailable.
 func missingPages(fd int, off, n int64) (missing, known bool) {
 	first, last := off/pageBytes, (off+n-1)/pageBytes
 	there, known := cachedPages(fd, first*pageBytes, (last-first+1)*pageBytes)
@@ -44,7 +46,7 @@ func missingPages(fd int, off, n int64) (missing, known bool) {
 // noCachestat is set once the kernel has refused cachestat(2).
 var noCachestat atomic.Bool
 
-// cachedPages counts the pages of a range in the page cache. known is false where the kernel does not say.
+// cachedPages counts the cached pages of a range. known is false if cachestat(2) is unavailable.
 func cachedPages(fd int, off, n int64) (pages uint64, known bool) {
 	if noCachestat.Load() {
 		return 0, false
@@ -56,7 +58,7 @@ func cachedPages(fd int, off, n int64) (pages uint64, known bool) {
 	case unix.ENOSYS, unix.EPERM, unix.EACCES:
 		noCachestat.Store(true)
 	}
-	return 0, false // EOPNOTSUPP: this file system; the probes meet other errors themselves
+	return 0, false // EOPNOTSUPP affects only this file system; the probes report other errors
 }
 
 func residentPage(fd int, off int64) (bool, error) {
@@ -77,8 +79,9 @@ func residentPage(fd int, off int64) (bool, error) {
 	}
 }
 
-// ReadNoWait reads len(p) bytes at off only as far as they are in the page cache. ok is false when some are
-// not (what p holds is then undefined). A short read at the end of the file is n < len(p) with ok.
+// ReadNoWait reads len(p) bytes at off from the page cache, without waiting for the disk. If some
+// are not cached, ok is false and the content of p is undefined. At the end of the file it returns
+// n < len(p) with ok = true.
 func ReadNoWait(fd int, p []byte, off int64) (n int, ok bool, err error) {
 	for n < len(p) {
 		m, err := unix.Preadv2(fd, [][]byte{p[n:]}, off+int64(n), unix.RWF_NOWAIT)

@@ -5,33 +5,33 @@ import (
 	"time"
 )
 
-// counters of a Warmer. They only grow.
+// counters holds a Warmer's cumulative counters.
 type counters struct {
 	resident, warmed, stalled, failures, missed   atomic.Uint64
 	loadedBytes, aheadBytes, droppedBytes, yields atomic.Uint64
 	yielded                                       atomic.Int64 // ns
 }
 
-// Stats counts what a Warmer answered and did. Numbers only grow, but for those marked "now".
+// Stats holds a Warmer's statistics. Fields marked "now" are gauges; the others only grow.
 type Stats struct {
 	Resident uint64 // ranges that were ready at once
-	Warmed   uint64 // ranges that waited until they were read
-	Stalled  uint64 // ranges let through without knowing: no probe on this file system, or the queue was full
-	Missed   uint64 // files found to be evicted although they were remembered as cached: see Warmer.Missed
-	Errors   uint64 // reads that failed; the sender meets the error itself
+	Warmed   uint64 // ranges that had to wait for a disk read
+	Stalled  uint64 // ranges reported ready without a guarantee: the probe failed, or the queue was full
+	Missed   uint64 // times that a file tracked as cached was found evicted; see Warmer.Missed
+	Errors   uint64 // failed reads; the sender hits the same error itself
 
 	WarmedBytes  uint64 // read from devices
-	AheadBytes   uint64 // ... of them, or to be, before their reader asked
-	DroppedBytes uint64 // evicted behind readers
+	AheadBytes   uint64 // queued as read-ahead, before a reader asked for them
+	DroppedBytes uint64 // evicted after readers had passed them
 
-	Commits uint64        // told of by Commits
-	Yields  uint64        // reads that made way for commits
-	Yielded time.Duration // for how long in sum
+	Commits uint64        // commits reported to Commits.Begin
+	Yields  uint64        // reads that waited for commits
+	Yielded time.Duration // total time of those waits
 
 	Queued        int   // now: pieces of 256 KiB that wait to be read
 	InFlightBytes int64 // now: being read
-	MostInFlight  int64 // most bytes ever read from one device at a time
-	Readers       int   // now: readers of cold files told apart
+	MostInFlight  int64 // peak of the bytes in flight on one device
+	Readers       int   // now: tracked readers of cold files
 }
 
 // Stats returns the counters. Any goroutine may call it.

@@ -6,56 +6,59 @@ import (
 )
 
 const (
-	// maxGap bounds the gap: with 512 KiB in a read, pacing leaves readers 260 MB/s at least.
+	// maxGap bounds the gap between reads. With 512 KiB per read, readers get at least 260 MB/s.
 	maxGap = 2 * time.Millisecond
-	// Commits that are still late after cureTime of a wideGap have another cause than reads.
+	// If commits are still late after the gap has been at least wideGap for cureTime, reads are not
+	// the cause.
 	wideGap  = maxGap * 9 / 10
 	cureTime = time.Second
-	// latePercent of the usual time makes a commit late. Requests may take twice as long beside reads,
-	// and they wait in event loops, too.
+	// latePercent is the percentage of the usual latency above which a commit is late. Requests may
+	// take twice as long during reads, but part of that time is spent in the event loops.
 	latePercent = 140
-	// gapStep is how much a late commit widens the gap. Any other narrows it by a hundredth of that,
-	// so it comes to rest where one commit of a hundred is late.
+	// gapStep is how much a late commit widens the gap. Any other commit narrows it by a hundredth
+	// of that, so the gap settles where 1% of commits are late.
 	gapStep = 20 * time.Microsecond
-	// gapHalfLife narrows the gap where commits are too few for that.
+	// gapHalfLife makes the gap decay over time, in case there are too few commits to narrow it.
 	gapHalfLife = 10 * time.Second
-	// leastUsual is the least that a commit is expected to take. Waking a thread can cost that much,
-	// and fewer reads would not help.
+	// leastUsual is the lower bound of the usual commit latency. Waking a thread can take that
+	// long, and fewer reads would not help.
 	leastUsual = 500 * time.Microsecond
-	// usualStep is the share by which the estimate of the usual time rises: 1/32. It falls 100 times
-	// slower, and so settles where one of a hundred commits takes longer, of the last few thousand.
+	// usualStep controls the estimate of the usual latency, which rises by 1/32 after a slower
+	// commit. It falls 100 times more slowly, so it settles at the p99 of the last few thousand
+	// commits.
 	usualStep = 32
-	// forgetStep is the share by which that estimate falls with each commit beside reads, from which
-	// it cannot learn. So one that has become too high is tested anew, within minutes.
+	// forgetStep controls how the estimate decays with each commit that overlaps reads, since such
+	// commits cannot be used as samples. An estimate that is too high is thus tested again within
+	// minutes.
 	forgetStep = 400_000
-	// readsLinger is for how long after a read late commits are blamed on reads.
+	// readsLinger is how long after a read late commits are still attributed to reads.
 	readsLinger = 100 * time.Millisecond
-	// catchUpFactor is how many bytes may be read without a gap for each byte that is committed, so
-	// that pacing never keeps a reader from gaining on the producers. maxCredit bounds what is saved
-	// up of them.
+	// catchUpFactor is the number of bytes that may be read unpaced for each committed byte, so
+	// that pacing never prevents a reader from catching up with the producers. maxCredit bounds the
+	// credit that can accumulate.
 	catchUpFactor = 2
 	maxCredit     = 8 << 20
-	// timerSlack is by how much Go may end a sleep late. The next reads make up for it.
+	// timerSlack is how much Go may oversleep. The following reads make up for the lost time.
 	timerSlack = time.Millisecond
 )
 
-// pacer finds the rate of reads that a device has left beside its commits. A short queue is not
-// enough for that: a device with a quota, as most virtual ones have, is fast until the quota is
-// spent and then stops for everybody.
+// pacer limits reads to the rate that a device can sustain without slowing its commits. A short
+// queue is not enough for that: most virtual devices have an I/O quota, and are fast until it is
+// used up and then stall all requests.
 //
-// Reads take processors, too. So the time of a commit counts from when it was asked for. Late
-// commits widen the gap between reads, and the others narrow it. Where reads do not hurt commits,
+// Reads also use CPU, so a commit's latency is measured from the time it was requested. Late
+// commits widen the gap between reads, and other commits narrow it. If reads do not delay commits,
 // there is no gap.
 type pacer struct {
-	usual  time.Duration // the 99th percentile of commits when reads are not to blame
-	gap    time.Duration // from the start of one read to that of the next, as of asked
-	narrow time.Time     // when a commit last found it below wideGap
-	asked  time.Time     // when the last read asked for its turn
-	turn   time.Time     // the turn of that read
+	usual  time.Duration // p99 commit latency when reads do not interfere
+	gap    time.Duration // time between the starts of two reads, last decayed at asked
+	narrow time.Time     // when a commit last found gap below wideGap
+	asked  time.Time     // when the last read called reserve
+	turn   time.Time     // the start time given to the last paced read
 	credit int64         // bytes that may be read without a gap
 }
 
-// committed takes a commit of so many bytes into account.
+// committed updates the gap and the usual latency after a commit of the given size.
 func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	took, reading := ended.Sub(began), began.Sub(p.asked) < readsLinger
 	p.usual = max(p.usual, leastUsual)
@@ -76,8 +79,8 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	}
 }
 
-// widening is what a commit beside reads does to the gap. A long one has held up many requests, and
-// counts accordingly.
+// widening returns the change of the gap after a commit that overlapped reads. A very slow commit
+// has delayed many requests, so it counts proportionally more.
 func (p *pacer) widening(took time.Duration) time.Duration {
 	if late := p.usual * latePercent / 100; took > late {
 		return gapStep * (took / late)
@@ -85,7 +88,7 @@ func (p *pacer) widening(took time.Duration) time.Duration {
 	return -gapStep / 100
 }
 
-// reserve gives a read of so many bytes its turn, and returns the time until then.
+// reserve schedules a read of the given size and returns how long it must wait.
 func (p *pacer) reserve(now time.Time, bytes int64) time.Duration {
 	p.gap = time.Duration(float64(p.gap) * math.Exp2(-now.Sub(p.asked).Seconds()/gapHalfLife.Seconds()))
 	p.asked = now

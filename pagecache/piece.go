@@ -2,7 +2,7 @@ package pagecache
 
 import "sync/atomic"
 
-// FileID names a file for as long as the process lives; descriptors are reused, ids are not.
+// FileID identifies a file for the life of the process. Unlike descriptors, IDs are never reused.
 type FileID uint64
 
 var lastFileID atomic.Uint64
@@ -10,7 +10,7 @@ var lastFileID atomic.Uint64
 // NewFileID returns an id never given out before.
 func NewFileID() FileID { return FileID(lastFileID.Add(1)) }
 
-// Files are read, remembered and dropped in pieces, aligned to their size.
+// Files are read, tracked and dropped in aligned pieces of pieceBytes.
 const (
 	pieceShift = 18
 	pieceBytes = 1 << pieceShift // 256 KiB
@@ -24,14 +24,15 @@ type pieceKey struct {
 
 func (k pieceKey) offset() int64 { return k.index << pieceShift }
 
-// pieceState is what is known of a piece. What is not known has none.
+// pieceState is the state of a tracked piece. An untracked piece is shown as (unknown).
 //
 //	(unknown) --found--> cached
 //	(unknown) --queue--> coming --loaded--> cached
 //	cached    --pass---> passed --drop----> (unknown)
 //	passed    --touch--> cached
 //
-// coming goes back to unknown when its read fails, cached and passed when they are forgotten.
+// A coming piece becomes unknown if its read fails. Cached and passed pieces become unknown when
+// the table forgets them.
 type pieceState uint8
 
 const (
@@ -40,29 +41,29 @@ const (
 	piecePassed                       // cached, and to be dropped soon
 )
 
-// piece is a node of pieceTable; prev and next order the cached and passed ones.
+// piece is an entry of pieceTable. prev and next link cached and passed pieces in LRU order.
 type piece struct {
 	key        pieceKey
 	prev, next *piece
 	state      pieceState
-	warmed     bool      // a Warmer has brought it in, so it may be dropped
-	keep       bool      // belongs to the tail, or to a file that is read over and over: not dropped
+	warmed     bool      // loaded by the Warmer, so it may be dropped
+	keep       bool      // in the tail of a log or in a frequently read file: never dropped
 	waiters    []*waiter // while coming
 }
 
-// waiter is a range that waits for left pieces.
+// waiter is a range that waits for its pieces to be loaded; left counts those still missing.
 type waiter struct {
 	left int
 	wake func()
 }
 
-// pieceTable remembers pieces: those that are coming, and a bounded number of cached ones, of which it forgets the
-// least recently used. The kernel may evict earlier than that; see Warmer.Missed.
+// pieceTable tracks all coming pieces and a bounded LRU list of cached pieces. The kernel may evict
+// a piece that is still in the table; see Warmer.Missed.
 type pieceTable struct {
 	index  map[pieceKey]*piece
-	recent piece  // head of the ring of cached and passed pieces, the latest first
-	cached int    // in the ring
-	limit  int    // of cached
+	recent piece  // head of the ring of cached and passed pieces, most recently used first
+	cached int    // number of pieces in the ring
+	limit  int    // maximum of cached
 	free   *piece // for reuse, linked by next
 }
 
@@ -72,22 +73,22 @@ func newPieceTable(limit int) *pieceTable {
 	return t
 }
 
-// get returns a piece, nil when nothing is known of it.
+// get returns a piece, or nil if it is not tracked.
 func (t *pieceTable) get(k pieceKey) *piece { return t.index[k] }
 
-// queue makes an unknown piece coming.
+// queue adds an untracked piece in state pieceComing.
 func (t *pieceTable) queue(k pieceKey, keep bool) *piece {
 	p := t.take(k)
 	p.state, p.keep = pieceComing, keep
 	return p
 }
 
-// found makes an unknown piece cached.
+// found adds an untracked piece in state pieceCached.
 func (t *pieceTable) found(k pieceKey) {
 	t.settle(t.take(k), false)
 }
 
-// take makes a node for a piece.
+// take allocates an entry for a piece and adds it to the index.
 func (t *pieceTable) take(k pieceKey) *piece {
 	p := t.free
 	if p == nil {
@@ -100,7 +101,8 @@ func (t *pieceTable) take(k pieceKey) *piece {
 	return p
 }
 
-// settle makes a piece that is in the index, and not in the ring, cached.
+// settle marks a piece as cached and adds it to the ring. It must be in the index and not yet in
+// the ring.
 func (t *pieceTable) settle(p *piece, warmed bool) {
 	p.state, p.warmed = pieceCached, warmed
 	t.link(p)
@@ -109,7 +111,7 @@ func (t *pieceTable) settle(p *piece, warmed bool) {
 	}
 }
 
-// touch makes a cached or passed piece the latest used.
+// touch marks a cached or passed piece as cached and most recently used.
 func (t *pieceTable) touch(p *piece) {
 	p.state = pieceCached
 	t.unlink(p)

@@ -6,54 +6,58 @@ import (
 )
 
 const (
-	// streamSlack is how far from where a reader is expected it may go on and still be the same: it asks again for
-	// what it got only a part of, and readers so near to each other are one.
+	// streamSlack is how far a range may start from a stream's expected position and still belong
+	// to that stream. A reader asks again for data that it received only in part, and readers this
+	// close together count as one.
 	streamSlack = 1 << 20
-	// passedBehind is how far a reader is ahead of what counts as passed.
+	// passedBehind is how far a reader must be past a piece before the piece counts as passed.
 	passedBehind = 2 << 20
-	// nearBehind is how far behind a reader another may follow for which what the first has passed is kept.
+	// nearBehind is the largest distance at which passed pieces are kept for a second reader that
+	// follows the first.
 	nearBehind = 64 << 20
-	// streamIdle is how long a reader may be silent until nothing is kept for it.
+	// streamIdle is the idle time after which no pieces are kept for a reader.
 	streamIdle = 10 * time.Second
-	// streamKept is how long a reader may be silent until it is forgotten, and its file with it, which may be deleted.
+	// streamKept is the idle time after which a stream is removed, along with its reference to a
+	// file that may have been deleted.
 	streamKept = time.Minute
-	// readingNow is how long ago those have asked among whom reading ahead is divided.
+	// readingNow is how recently a stream must have been active to get a share of the read-ahead budget.
 	readingNow = time.Second
-	// maxAhead is the most pieces read ahead for one reader: 8 MiB.
+	// maxAhead is the maximum read-ahead of one reader, in pieces: 8 MiB.
 	maxAhead = 32
-	// firstAhead is how many are read ahead of one that begins a file or is found to read on.
+	// firstAhead is the initial read-ahead, in pieces, of a reader that starts at the beginning of
+	// a file or turns out to be sequential.
 	firstAhead = 2
-	// dropsOfFile is how often a file's size is dropped of it until it counts as read over and over. Two readers that catch
-	// up far from each other still leave nothing behind.
+	// dropsOfFile is how many times a file's size must be dropped before the file counts as
+	// frequently read. Two catch-up readers that are far apart still leave nothing in the cache.
 	dropsOfFile = 2
 )
 
-// stream is a reader that goes through a file, as far as it can be told from what is asked.
+// stream is a sequential reader of a file, inferred from the ranges passed to Ready.
 type stream struct {
 	id   FileID
 	file File
 	dev  *device
-	next int64 // position it is expected to ask for
+	next int64 // position at which its next range is expected
 	used time.Time
-	keep bool // it has reached the tail, or its file is read over and over
+	keep bool // it has reached the tail, or its file is frequently read
 	at   *list.Element
 
-	ahead    int   // pieces to read ahead of it; grows with what is found cold, shrinks with what is not
-	aheadTo  int64 // index of the first piece not looked at yet
+	ahead    int   // read-ahead in pieces; grows on cache misses, shrinks when the data was cached
+	aheadTo  int64 // index of the first piece not yet considered for read-ahead
 	passedTo int64 // index of the first piece not passed yet
 
 	survey survey // has its own lock
 
-	queue  []*piece // to be read for it, in order; the device's
+	queue  []*piece // pieces to read for this stream, in order; managed by the device
 	listed bool     // in the device's list
 }
 
-// streamTable is a bounded number of streams; the one that was silent for longest goes first, at the latest when others have
-// read on for streamKept.
+// streamTable is a bounded LRU table of streams. A stream is removed when the table is full, or
+// when it has been idle for streamKept and another stream advances.
 type streamTable struct {
 	files   map[FileID][]*stream
-	dropped map[FileID]int64 // bytes, of the files that have streams
-	recent  list.List        // of *stream, the latest first
+	dropped map[FileID]int64 // bytes dropped, for each file that has streams
+	recent  list.List        // of *stream, most recently used first
 	limit   int
 }
 
@@ -61,7 +65,8 @@ func newStreamTable(limit int) *streamTable {
 	return &streamTable{files: map[FileID][]*stream{}, dropped: map[FileID]int64{}, limit: max(limit, 1)}
 }
 
-// find returns the stream that is expected at off, nil when there is none.
+// find returns the stream whose expected position is closest to off, or nil if none is within
+// streamSlack.
 func (t *streamTable) find(id FileID, off int64) *stream {
 	var best *stream
 	var least int64 = streamSlack + 1
@@ -73,21 +78,21 @@ func (t *streamTable) find(id FileID, off int64) *stream {
 	return best
 }
 
-// add makes a stream whose reader asks for the range at off.
+// add creates a stream that starts at off.
 func (t *streamTable) add(id FileID, file File, dev *device, off int64) *stream {
 	if t.recent.Len() >= t.limit {
 		t.remove(t.recent.Back().Value.(*stream))
 	}
 	s := &stream{id: id, file: file, dev: dev, next: off, aheadTo: off >> pieceShift, passedTo: off >> pieceShift}
 	if off == 0 {
-		s.ahead = firstAhead // readers that come to a file's beginning read on
+		s.ahead = firstAhead // a reader that starts at offset 0 is likely to continue
 	}
 	s.at = t.recent.PushFront(s)
 	t.files[id] = append(t.files[id], s)
 	return s
 }
 
-// remove forgets a stream; what is queued for it is still read.
+// remove forgets a stream. Its queued pieces are still read.
 func (t *streamTable) remove(s *stream) {
 	t.recent.Remove(s.at)
 	left := t.files[s.id][:0]
@@ -103,17 +108,18 @@ func (t *streamTable) remove(s *stream) {
 	}
 }
 
-// noteDropped counts a piece that is dropped behind the readers of a file.
+// noteDropped counts a dropped piece of a file.
 func (t *streamTable) noteDropped(id FileID) {
 	if len(t.files[id]) > 0 {
 		t.dropped[id] += pieceBytes
 	}
 }
 
-// readOften reports that a file comes from the disk over and over, because it is dropped over and over.
+// readOften reports whether a file is frequently read: at least dropsOfFile times its size has been
+// dropped.
 func (t *streamTable) readOften(id FileID, size int64) bool { return t.dropped[id] >= dropsOfFile*size }
 
-// advance notes that the reader asks for the n bytes at off.
+// advance records that the stream asked for the n bytes at off, and removes expired streams.
 func (t *streamTable) advance(s *stream, off int64, n int, now time.Time) {
 	s.next, s.used = off+int64(n), now
 	t.recent.MoveToFront(s.at)
@@ -122,7 +128,8 @@ func (t *streamTable) advance(s *stream, off int64, n int, now time.Time) {
 	}
 }
 
-// share is how many pieces may be read ahead of each of the streams that read now, total for all of them.
+// share divides a read-ahead budget of total pieces among the active streams and returns one
+// stream's part.
 func (t *streamTable) share(total int, now time.Time) int {
 	reading := 0
 	for e := t.recent.Front(); e != nil && reading < total && now.Sub(e.Value.(*stream).used) < readingNow; e = e.Next() {
@@ -131,7 +138,7 @@ func (t *streamTable) share(total int, now time.Time) int {
 	return min(total/max(reading, 1), maxAhead)
 }
 
-// near reports whether a reader is at a piece or follows so closely that it will find it useful.
+// near reports whether an active reader is at a piece or will reach it soon.
 func (t *streamTable) near(k pieceKey, now time.Time) bool {
 	end := k.offset() + pieceBytes
 	for _, s := range t.files[k.file] {

@@ -7,43 +7,45 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// File is a file that ranges lie in. Its methods may be called by any goroutine.
+// File is a file whose ranges a Warmer loads and drops. Any goroutine may call its methods.
 type File interface {
-	// Pin keeps the file open until Unpin and returns its descriptor. An error says that it is gone.
+	// Pin keeps the file open until Unpin and returns its descriptor. An error means that the file
+	// is gone.
 	Pin() (fd int, err error)
 	// Unpin undoes a Pin that succeeded.
 	Unpin()
 }
 
-// Range is what is to be sent.
+// Range is a byte range of a file that is about to be sent.
 type Range struct {
 	File File
 	ID   FileID
-	FD   int   // of the file, open while Ready runs; -1: none, then the range is ready
+	FD   int   // descriptor of the file, open during Ready; with -1 the range is always ready
 	Off  int64 // position of the first byte
 	N    int   // bytes
-	Size int64 // of the file: Off+N at least
-	Tail bool  // lies at the end of the log, where the others read: stays in the page cache
+	Size int64 // size of the file, at least Off+N
+	Tail bool  // at the end of the log, where other consumers read: stays in the page cache
 }
 
-// Config of a Warmer; the zero value of a field means its default.
+// Config holds the settings of a Warmer. A zero field means its default.
 type Config struct {
-	// InFlightBytes is how much is read from one device at a time while there are commits on it; default 512 KiB.
-	// A commit may wait for that much.
+	// InFlightBytes limits the bytes being read from one device while it has commits; default 512
+	// KiB. A commit may have to wait for that much I/O.
 	InFlightBytes int64
-	// AloneInFlightBytes is the same while there are none; default 2 MiB.
+	// AloneInFlightBytes is the limit while the device has no commits; default 2 MiB.
 	AloneInFlightBytes int64
-	// ReadAheadBytes is how much is read ahead of all readers of cold files together; default 64 MiB. Each gets
-	// an equal part, at most 8 MiB.
+	// ReadAheadBytes is the total read-ahead for all readers of cold files; default 64 MiB. Each
+	// reader gets an equal part, at most 8 MiB.
 	ReadAheadBytes int64
-	// TrackedBytes is how much is remembered as cached; default 1 GiB. The kernel may evict earlier under memory
-	// pressure, so it should be well below the memory.
+	// TrackedBytes limits how much data is tracked as cached; default 1 GiB. The kernel may evict
+	// tracked data under memory pressure, so this should be well below the machine's memory.
 	TrackedBytes int64
-	// MaxQueuedBytes bounds what waits to be read from one device; default 16 GiB. Reading ahead takes at most a
-	// quarter; of the rest, what finds no place is let through unread, counted as stalled.
+	// MaxQueuedBytes bounds the read queue of one device; default 16 GiB. Read-ahead may use at
+	// most a quarter. A range that does not fit is reported as ready without being loaded, and
+	// counted in Stats.Stalled.
 	MaxQueuedBytes int64
-	// MaxReaders is how many readers of cold files are told apart; default 4096. What more there are read as if
-	// each of their ranges was the first.
+	// MaxReaders limits the tracked readers of cold files; default 4096. With more readers, each
+	// range may be treated as the first range of a new reader.
 	MaxReaders int
 
 	disk disk             // nil is the kernel
@@ -75,13 +77,14 @@ func (c *Config) EnsureDefaults() {
 }
 
 const (
-	// jobPieces is how many pieces are read at once while a device is shared with commits, aloneJobPieces while
-	// it is not: larger reads cost less.
+	// jobPieces is the number of pieces per read while a device has commits. aloneJobPieces applies
+	// while it has none, because larger reads are cheaper.
 	jobPieces      = 2
 	aloneJobPieces = 4
 )
 
-// Warmer decides whether ranges can be sent now, reads those that cannot, and drops what its readers have passed.
+// Warmer decides whether file ranges can be sent without waiting for the disk. It loads cold ranges
+// into the page cache, and drops them after their readers have passed them.
 type Warmer struct {
 	cfg Config
 
@@ -89,7 +92,8 @@ type Warmer struct {
 	pieces  *pieceTable
 	streams *streamTable
 	devices map[uint64]*device
-	// suspects are files of which something may have been evicted, with how many ranges are still to be looked at.
+	// suspects holds the files that may have been partly evicted, each with the number of ranges
+	// that must still be probed.
 	suspects map[FileID]int
 	running  int // goroutines
 	closed   bool
@@ -110,7 +114,8 @@ func NewWarmer(cfg Config) *Warmer {
 	return w
 }
 
-// Commits returns what the committer of the files below a directory has to tell, nil when its device is not known.
+// Commits returns the Commits of the device that holds dir. The code that syncs files in dir must
+// report its syncs there. If the device cannot be determined, Commits returns nil and an error.
 func (w *Warmer) Commits(dir string) (*Commits, error) {
 	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -136,9 +141,10 @@ func (w *Warmer) deviceLocked(id uint64) *device {
 	return d
 }
 
-// Ready reports whether a range can be sent without waiting for the disk. If not, reading it has begun, and wake is
-// called exactly once, from another goroutine, when that is over, whether it succeeded or not. If it returns true,
-// wake is never called. What lies behind the range may be read as well, and what its reader has passed be dropped.
+// Ready reports whether a range can be sent without waiting for the disk. If it returns false, the
+// range is being loaded, and wake is called exactly once, from another goroutine, when loading has
+// succeeded or failed. If it returns true, wake is never called. Ready may also read ahead past the
+// range, and drop data that its reader has passed.
 func (w *Warmer) Ready(r Range, wake func()) bool {
 	if r.FD < 0 || r.N <= 0 {
 		w.resident.Add(1)
@@ -156,11 +162,11 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 	suspect := w.suspects[r.ID] > 0
 	if !known || suspect && cached {
 		w.mu.Unlock()
-		// Whole pieces are looked at, because whole pieces are remembered.
+		// Probe whole pieces, because the table tracks whole pieces.
 		from := first << pieceShift
 		to := min((last+1)<<pieceShift, max(r.Size, r.Off+int64(r.N)))
 		there, err := w.cfg.disk.resident(r.FD, from, int(to-from))
-		if err != nil { // unsupported, or an error the sender will meet and report
+		if err != nil { // unsupported, or an error that the sender will hit and report
 			w.stalled.Add(1)
 			return true
 		}
@@ -200,7 +206,7 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 	}
 	s.file, s.keep = r.File, keep
 	if ours && goesOn && r.Off+int64(r.N) > s.next {
-		// The next range is read here. Else sending it would drive the kernel's read-ahead.
+		// Read ahead at least one range. Otherwise the sender would trigger the kernel's read-ahead.
 		s.ahead = max(s.ahead, int(last-first)+1)
 	}
 	w.streams.advance(s, r.Off, r.N, now)
@@ -209,7 +215,7 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 		w.resident.Add(1)
 	case w.waitLocked(s, r.ID, first, last, left, wake):
 		w.warmed.Add(1)
-		if goesOn || s.ahead > 0 { // it reads on, and not enough was ahead of it
+		if goesOn || s.ahead > 0 { // a sequential reader whose read-ahead was too small
 			s.ahead = max(2*s.ahead, firstAhead)
 		}
 	default:
@@ -223,17 +229,18 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 	return left == 0
 }
 
-// newStreamLocked makes a stream for a range; nil when its device is not known.
+// newStreamLocked creates a stream for a range. It returns nil if the file's device cannot be determined.
 func (w *Warmer) newStreamLocked(r *Range) *stream {
 	id, err := w.cfg.disk.device(r.FD)
-	if err != nil { // the sender meets it as well
+	if err != nil { // the sender will hit this error too
 		return nil
 	}
 	return w.streams.add(r.ID, r.File, w.deviceLocked(id), r.Off)
 }
 
-// waitLocked has wake called when left pieces of [first, last] have come, and queues those that are not coming yet.
-// It returns false, and does nothing, when there is no place for them.
+// waitLocked arranges for wake to be called when the missing pieces of [first, last] are loaded,
+// and queues those that are not queued yet. left is the number of missing pieces. It does nothing
+// and returns false if the queue is full or the Warmer is closed.
 func (w *Warmer) waitLocked(s *stream, id FileID, first, last int64, left int, wake func()) bool {
 	if w.closed || int64(s.dev.queued+left)<<pieceShift > w.cfg.MaxQueuedBytes {
 		return false
@@ -253,7 +260,7 @@ func (w *Warmer) waitLocked(s *stream, id FileID, first, last int64, left int, w
 	return true
 }
 
-// readAheadLocked queues what is behind a range that ends before piece from.
+// readAheadLocked queues the stream's read-ahead, starting at piece index from.
 func (w *Warmer) readAheadLocked(s *stream, from, size int64, now time.Time) {
 	if s.ahead == 0 || w.closed {
 		return
@@ -272,8 +279,8 @@ func (w *Warmer) readAheadLocked(s *stream, from, size int64, now time.Time) {
 	}
 }
 
-// passLocked queues what the reader has passed to be dropped, unless it was there before the reader came, or is to
-// be kept.
+// passLocked queues the pieces that the reader has passed for dropping. It skips pieces that the
+// Warmer did not load and pieces marked keep.
 func (w *Warmer) passLocked(s *stream) {
 	to := (s.next - passedBehind) >> pieceShift / folioPieces * folioPieces
 	for ; s.passedTo < to; s.passedTo++ {
@@ -285,7 +292,7 @@ func (w *Warmer) passLocked(s *stream) {
 	}
 }
 
-// foundLocked notes that pieces [first, last] of a file are there.
+// foundLocked records that pieces [first, last] of a file are cached.
 func (w *Warmer) foundLocked(id FileID, first, last int64) {
 	for i := first; i <= last; i++ {
 		if k := (pieceKey{id, i}); w.pieces.get(k) == nil {
@@ -299,7 +306,7 @@ func (w *Warmer) foundLocked(id FileID, first, last int64) {
 	}
 }
 
-// evictedLocked forgets what is remembered of a file of which pieces are not there any more.
+// evictedLocked forgets all cached pieces of a file, after a probe found that some were evicted.
 func (w *Warmer) evictedLocked(id FileID) {
 	w.missed.Add(1)
 	delete(w.suspects, id)
@@ -310,16 +317,17 @@ func (w *Warmer) evictedLocked(id FileID) {
 }
 
 const (
-	// suspectRanges is how many ranges of a file are looked at before it is trusted again.
+	// suspectRanges is how many ranges of a suspect file must be found cached before the table is
+	// trusted again.
 	suspectRanges = 16
-	// maxSuspects bounds the files that are not trusted.
+	// maxSuspects bounds the number of suspect files.
 	maxSuspects = 1024
 )
 
-// Missed says that sending a range took as long as if it had not been in the page cache, although Ready had said that
-// it was: the kernel may have evicted it meanwhile, or the processor was busy. The next ranges of the file are looked
-// at, whatever is remembered of them, and if one has gone, all is forgotten. So a file that is evicted costs the
-// sender one stall.
+// Missed reports that sending a range of the file was as slow as a disk read, although Ready had
+// returned true. Either the kernel evicted the range or the CPU was busy. The file's next ranges
+// are probed even if they are tracked as cached, and if one is missing, all cached pieces of the
+// file are forgotten. An evicted file therefore costs the sender only one stall.
 func (w *Warmer) Missed(id FileID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

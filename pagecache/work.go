@@ -1,6 +1,6 @@
 package pagecache
 
-// startLocked starts reading what is queued, as much as may be read at a time.
+// startLocked starts workers for the device's queued pieces, up to the limit of bytes in flight.
 func (w *Warmer) startLocked(d *device) {
 	for {
 		j, ok := w.takeLocked(d)
@@ -19,7 +19,8 @@ func (w *Warmer) takeLocked(d *device) (job, bool) {
 	return d.take(w.cfg.AloneInFlightBytes, aloneJobPieces)
 }
 
-// work does a job, and then what is queued, until there is nothing more, or too much in flight.
+// work runs job j and then further queued jobs, until the queue is empty or the in-flight limit is
+// reached.
 func (w *Warmer) work(d *device, j job) {
 	for ok := true; ok; {
 		if took := d.commits.yield(j.bytes()); took > 0 {
@@ -45,14 +46,14 @@ func (w *Warmer) work(d *device, j job) {
 	w.endLocked()
 }
 
-// endLocked notes that a goroutine ends.
+// endLocked records that one of the Warmer's goroutines exits.
 func (w *Warmer) endLocked() {
 	if w.running--; w.running == 0 {
 		w.idle.Broadcast()
 	}
 }
 
-// load reads the pieces of a job that are not there. loaded says of each whether it was read.
+// load reads the cold pieces of a job. loaded[i] is true if piece i was cold.
 func (w *Warmer) load(j *job) (loaded [aloneJobPieces]bool, err error) {
 	fd, err := j.file.Pin()
 	if err != nil {
@@ -77,7 +78,7 @@ func (w *Warmer) load(j *job) (loaded [aloneJobPieces]bool, err error) {
 	return loaded, nil
 }
 
-// isCold reports whether a piece comes into the page cache for this stream.
+// isCold reports whether a piece is loaded on behalf of this stream, rather than being cached already.
 func (w *Warmer) isCold(s *stream, fd int, k pieceKey) bool {
 	if s.survey.wasCold(w.cfg.disk, fd, k.index) {
 		return true
@@ -86,7 +87,7 @@ func (w *Warmer) isCold(s *stream, fd int, k pieceKey) bool {
 	return err != nil || !there
 }
 
-// doneLocked settles the pieces of a job and returns who is to be woken.
+// doneLocked updates the pieces of a finished job and returns the wake functions to call.
 func (w *Warmer) doneLocked(d *device, j *job, loaded [aloneJobPieces]bool, err error) (wakes []func()) {
 	d.inFlight -= j.bytes()
 	read := 0
@@ -111,21 +112,21 @@ func (w *Warmer) doneLocked(d *device, j *job, loaded [aloneJobPieces]bool, err 
 	switch {
 	case err != nil:
 		w.failures.Add(1)
-	case read == 0: // what is ahead of the reader is cached
+	case read == 0: // the data ahead of the reader is already cached
 		j.stream.ahead /= 2
 	}
 	return wakes
 }
 
-// dropRun are consecutive pieces of a file to be dropped.
+// dropRun is a run of consecutive pieces of a file to drop.
 type dropRun struct {
 	file  File
 	first pieceKey
 	n     int64
 }
 
-// takePassedLocked takes the oldest of the passed pieces that nobody needs and that lie one behind the other. They are
-// unknown from now on.
+// takePassedLocked returns the oldest run of consecutive passed pieces that no reader needs, and
+// removes them from the piece table.
 func (w *Warmer) takePassedLocked(d *device) (run dropRun) {
 	now := w.cfg.now()
 	for tries := 0; tries < dropTries && d.passed.len() > 0; tries++ {
@@ -156,7 +157,8 @@ func (w *Warmer) takePassedLocked(d *device) (run dropRun) {
 	return run
 }
 
-// dropIdleLocked has what is passed dropped on a device that reads nothing, whose workers would do it.
+// dropIdleLocked starts a goroutine to drop passed pieces if the device has no reads in flight.
+// Otherwise the read workers drop them.
 func (w *Warmer) dropIdleLocked(d *device) {
 	if d.inFlight > 0 || d.dropping || d.passed.len() < passedLag+dropAtOnce {
 		return
@@ -176,14 +178,15 @@ func (w *Warmer) dropIdleLocked(d *device) {
 	}()
 }
 
-// drop takes a run out of the page cache. It is a hint: what fails stays until the kernel needs the memory.
+// drop evicts a run from the page cache. This is best effort: after a failure, the pages stay until
+// the kernel needs the memory.
 func (w *Warmer) drop(run *dropRun) {
 	if run.n == 0 {
 		return
 	}
 	fd, err := run.file.Pin()
 	if err != nil {
-		return // gone, and its pages with it
+		return // the file is gone, and so are its pages
 	}
 	defer run.file.Unpin()
 	if w.cfg.disk.drop(fd, run.first.offset(), run.n<<pieceShift) == nil {
@@ -191,7 +194,7 @@ func (w *Warmer) drop(run *dropRun) {
 	}
 }
 
-// Close lets what is queued finish and waits for it; afterwards every range is ready.
+// Close waits for the queued reads to finish. Afterwards Ready reports every range as ready.
 func (w *Warmer) Close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
