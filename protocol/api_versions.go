@@ -10,19 +10,19 @@ const keyProduce int16 = 0
 // VersionRange is the range of versions of one API, both ends inclusive.
 type VersionRange struct{ Key, Min, Max int16 }
 
-// SupportedFeature is a feature this broker could run (KIP-584), levels inclusive.
+// SupportedFeature is a feature that this broker supports (KIP-584), with an inclusive range of levels.
 type SupportedFeature struct {
 	Name     string
 	Min, Max int16
 }
 
-// FinalizedFeature is the level of a feature in force in the whole cluster.
+// FinalizedFeature is the level of a feature that is enabled for the whole cluster.
 type FinalizedFeature struct {
 	Name  string
 	Level int16
 }
 
-// Features is what ApiVersions says about features.
+// Features holds the feature information of an ApiVersions response.
 type Features struct {
 	Supported []SupportedFeature
 	Finalized []FinalizedFeature
@@ -30,19 +30,18 @@ type Features struct {
 	FinalizedEpoch int64
 }
 
-// ApiVersionsResponse builds the answer to an ApiVersions request. ranges are the
-// APIs served, as they are served.
+// ApiVersionsResponse builds the response to an ApiVersions request. ranges lists the served APIs
+// and versions.
 //
-//   - If the served range of ApiVersions itself does not contain version, the
-//     answer is one of version 0 with UNSUPPORTED_VERSION and the range of
-//     ApiVersions alone; the client asks again (KIP-511).
-//   - Produce is advertised from version 0, though requests below 3 are refused:
-//     librdkafka otherwise does not compress (KAFKA-18659).
-//   - Supported features whose minimum is 0 are shown from version 4 on; the Java
+//   - If version is outside the served range of ApiVersions, the response has version 0,
+//     UNSUPPORTED_VERSION and only the range of ApiVersions; the client then retries (KIP-511).
+//   - Produce is advertised from version 0, although requests below version 3 are rejected.
+//     Otherwise librdkafka does not compress (KAFKA-18659).
+//   - Supported features with minimum level 0 are listed only from version 4 on, because the Java
 //     client fails on them in version 3 (KAFKA-17011).
-//   - Finalized features of level 0 are not in force and not shown.
+//   - Finalized features at level 0 are disabled and not listed.
 //
-// The features are tagged fields of version 3; kmsg leaves them out before.
+// The features are tagged fields since version 3; kmsg omits them in earlier versions.
 func ApiVersionsResponse(version int16, ranges []VersionRange, features Features) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	for _, r := range ranges {
@@ -86,8 +85,8 @@ func appendRange(keys []kmsg.ApiVersionsResponseApiKey, r VersionRange) []kmsg.A
 	return append(keys, k)
 }
 
-// ApiVersionsError builds the answer to a request that CheckApiVersions refused:
-// the code and no APIs.
+// ApiVersionsError builds the response to a request that CheckApiVersions rejected. It has the
+// error code and no APIs.
 func ApiVersionsError(version int16, code ErrorCode) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = version
@@ -95,13 +94,13 @@ func ApiVersionsError(version int16, code ErrorCode) *kmsg.ApiVersionsResponse {
 	return resp
 }
 
-// CheckApiVersions judges the contents of an ApiVersions request.
+// CheckApiVersions validates an ApiVersions request.
 //
-// From version 3 on the client names its software; both strings must be letters,
-// digits, '-' and '.', with a letter or digit at both ends, else InvalidRequest
-// (KIP-511). From version 5 on a client that has talked to the cluster before
-// says which cluster and node it expects: one of the two alone is
-// InvalidRequest, another cluster or node RebootstrapRequired (KIP-1242).
+// From version 3 on, the client sends its software name and version. Both must consist of letters,
+// digits, '-' and '.', and start and end with a letter or digit; otherwise the result is
+// InvalidRequest (KIP-511). From version 5 on, a client may send the cluster ID and node ID that it
+// expects. Sending only one of them gives InvalidRequest, and a mismatch gives RebootstrapRequired
+// (KIP-1242).
 func CheckApiVersions(req *kmsg.ApiVersionsRequest, clusterID string, nodeID int32) ErrorCode {
 	if req.Version >= 3 && !(validSoftware(req.ClientSoftwareName) && validSoftware(req.ClientSoftwareVersion)) {
 		return InvalidRequest

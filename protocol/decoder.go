@@ -2,11 +2,12 @@ package protocol
 
 import "encoding/binary"
 
-// decoder reads a request body, from b, until something is not ok; from then on what it returns means nothing. It
-// is what the decoders of the hot path are made of, which use their memory again and take the same bodies as Check.
+// decoder reads a request body from b. After the first error, ok is false and all results are
+// meaningless. It is the basis of the Produce and Fetch decoders on the hot path, which reuse their
+// memory and accept the same bodies as Check.
 type decoder struct {
 	checker
-	limit int // of elements
+	limit int // maximum number of array elements
 	b     []byte
 	ok    bool
 }
@@ -15,7 +16,7 @@ func newDecoder(flexible bool, limit int, body []byte) decoder {
 	return decoder{checker: checker{flexible: flexible}, limit: min(limit, MaxElements), b: body, ok: true}
 }
 
-// take splits off n bytes.
+// take consumes and returns n bytes.
 func (d *decoder) take(n int) []byte {
 	if d.ok = d.ok && n <= len(d.b); !d.ok {
 		return nil
@@ -46,8 +47,8 @@ func (d *decoder) int64() int64 {
 	return 0
 }
 
-// bytes splits off nullable bytes, or a nullable string; nil is null. classic is the size of the length field in
-// versions that are not flexible.
+// bytes reads nullable bytes or a nullable string; null is returned as nil. classic is the size of
+// the length field in non-flexible versions.
 func (d *decoder) bytes(classic int) []byte {
 	if !d.ok {
 		return nil
@@ -59,21 +60,21 @@ func (d *decoder) bytes(classic int) []byte {
 	return d.take(n)
 }
 
-// nullableString splits off a string; nil is null.
+// nullableString reads a string; null is returned as nil.
 func (d *decoder) nullableString() []byte {
 	p := d.bytes(2)
 	d.ok = d.ok && d.addString(len(p))
 	return p
 }
 
-// string splits off a string that is not null.
+// string reads a string that must not be null.
 func (d *decoder) string() []byte {
 	p := d.nullableString()
 	d.ok = d.ok && p != nil
 	return p
 }
 
-// count reads the length of an array and counts its elements; a null one is empty.
+// count reads an array length and counts the elements against the limits. A null array has length 0.
 func (d *decoder) count() int {
 	if !d.ok {
 		return 0
@@ -82,7 +83,7 @@ func (d *decoder) count() int {
 	if n, d.b, d.ok = d.length(d.b, 4); !d.ok || n <= 0 {
 		return 0
 	}
-	if n > len(d.b) { // an element takes a byte and more
+	if n > len(d.b) { // an element takes at least one byte
 		d.ok = false
 		return 0
 	}
@@ -92,7 +93,7 @@ func (d *decoder) count() int {
 	return n
 }
 
-// tagged splits off the tagged fields that end a structure of a flexible version.
+// tagged consumes and returns the tagged fields that end a structure in a flexible version.
 func (d *decoder) tagged(known []tag) []byte {
 	if !d.ok || !d.flexible {
 		return nil
@@ -104,7 +105,8 @@ func (d *decoder) tagged(known []tag) []byte {
 	return begin[:len(begin)-len(d.b)]
 }
 
-// taggedField is the value of a field among tagged ones, nil when it is not there. Of several the last counts.
+// taggedField returns the value of one tagged field, or nil if it is absent. If the tag is
+// repeated, the last value wins.
 func taggedField(tagged []byte, number uint32) (value []byte) {
 	count, b, _ := uvarint(tagged)
 	for range count {
@@ -119,7 +121,8 @@ func taggedField(tagged []byte, number uint32) (value []byte) {
 	return value
 }
 
-// more lengthens s by an element, whose memory may have been another's.
+// more extends s by one element and returns a pointer to it. The element may hold stale data from
+// an earlier use.
 func more[T any](s []T) ([]T, *T) {
 	if len(s) < cap(s) {
 		s = s[:len(s)+1]

@@ -8,10 +8,10 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// ErrorCode is an error as it travels in responses. The zero value is None.
+// ErrorCode is a Kafka error code, as sent in responses. The zero value is None.
 type ErrorCode int16
 
-// errorInfo is what is known about one code.
+// errorInfo describes one error code.
 type errorInfo struct {
 	name      string
 	retriable bool
@@ -41,15 +41,14 @@ func (c ErrorCode) Message() string {
 	return info.message
 }
 
-// Retriable reports whether the Java client sends the request again after this
-// error.
+// Retriable reports whether the Java client retries a request after this error.
 func (c ErrorCode) Retriable() bool {
 	info, _ := c.info()
 	return info.retriable
 }
 
-// Error is an error with a code for the wire and a message for the client. An
-// empty Message stands for the default of the code.
+// Error is an error with a Kafka error code and a message for the client. An empty Message means
+// the code's default message.
 type Error struct {
 	Code    ErrorCode
 	Message string
@@ -66,14 +65,13 @@ func (e *Error) Text() string {
 	return e.Code.Message()
 }
 
-// Errorf makes an Error with a message of its own.
+// Errorf returns an Error with a formatted message.
 func Errorf(code ErrorCode, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// CodeOf returns the code an error is answered with: None for nil, the code of an
-// *Error, the kind of a *recordbatch.InvalidError, both also if wrapped, and
-// UnknownServerError for everything else.
+// CodeOf returns the error code to send for err: None for nil, the Code of an *Error, the Kind of a
+// *recordbatch.InvalidError (both may be wrapped), and UnknownServerError for anything else.
 func CodeOf(err error) ErrorCode {
 	if err == nil {
 		return None
@@ -87,9 +85,9 @@ func CodeOf(err error) ErrorCode {
 	return UnknownServerError
 }
 
-// MessageOf returns the message for the client that belongs to CodeOf(err): nil
-// for nil, and nothing but the default text for an error that is neither an
-// *Error nor a *recordbatch.InvalidError, so that internals do not leak.
+// MessageOf returns the message to send with CodeOf(err), or nil if err is nil. An error that is
+// neither an *Error nor a *recordbatch.InvalidError gets only the default text, so that internal
+// details do not leak.
 func MessageOf(err error) *string {
 	if err == nil {
 		return nil

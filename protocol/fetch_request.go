@@ -5,43 +5,45 @@ import (
 	"fmt"
 )
 
-// Versions from which a Fetch request has a field or form.
+// The first Fetch request versions that have each field.
 const (
 	fetchLeaderEpoch  = 9
 	fetchRack         = 11
 	fetchReplicaState = 15
 )
 
-// FetchRequest is the body of a Fetch request. It is there to be decoded into again and again: its slices are used
-// anew, so that decoding allocates nothing in the long run. What brokers do not act on, such as the cluster id, is
-// checked and left out. Not safe for concurrent use.
+// FetchRequest is the body of a Fetch request. It is meant to be reused: Decode recycles its
+// slices, so it allocates nothing in steady state. Fields that the broker does not use, such as the
+// cluster ID, are checked and discarded. It is not safe for concurrent use.
 type FetchRequest struct {
 	Version int16
-	// ReplicaID is the broker id of a follower, -1 of a consumer.
+	// ReplicaID is the broker ID of a follower, or -1 for a consumer.
 	ReplicaID int32
-	// ReplicaEpoch is the follower's broker epoch, -1 unknown.
+	// ReplicaEpoch is the follower's broker epoch, or -1 if unknown.
 	ReplicaEpoch int64
 	MaxWaitMs    int32
 	MinBytes     int32
 	MaxBytes     int32
 	Isolation    int8
-	// SessionID and SessionEpoch are 0 and -1, those of a fetch without a session, up to version 6.
+	// SessionID and SessionEpoch identify the fetch session. Up to version 6 they are 0 and -1,
+	// which means no session.
 	SessionID    int32
 	SessionEpoch int32
 	Topics       []FetchTopic
 	Forgotten    []ForgottenTopic
-	Rack         []byte // of a consumer, empty for none; aliases the body
-	Elements     int    // topics and partitions
+	Rack         []byte // the consumer's rack, empty for none; aliases the body
+	Elements     int    // number of topics and partitions
 }
 
-// FetchTopic is one topic of a request. Up to version 12 it has a name, which aliases the body, later an ID.
+// FetchTopic is one topic of a Fetch request. It has a Name, which aliases the body, up to version
+// 12, and an ID in later versions.
 type FetchTopic struct {
 	Name       []byte
 	ID         [16]byte
 	Partitions []FetchRequestPartition
 }
 
-// FetchRequestPartition is what is asked of a partition.
+// FetchRequestPartition is one partition of a Fetch request.
 type FetchRequestPartition struct {
 	Index              int32
 	CurrentLeaderEpoch int32 // -1: unknown
@@ -51,7 +53,8 @@ type FetchRequestPartition struct {
 	MaxBytes           int32
 }
 
-// ForgottenTopic names partitions that leave a fetch session, as FetchTopic does.
+// ForgottenTopic lists partitions to remove from a fetch session. The topic is identified as in
+// FetchTopic.
 type ForgottenTopic struct {
 	Name       []byte
 	ID         [16]byte
@@ -61,7 +64,7 @@ type ForgottenTopic struct {
 // Decode reads the body of a request of the given version in one pass, as ProduceRequest.Decode does, and accepts the
 // same bodies as package-level Decode. Names alias the body and are valid as long as it is.
 //
-// Errors: ErrMalformed, which leaves r half filled.
+// Errors: ErrMalformed, which leaves r partly filled.
 func (r *FetchRequest) Decode(version int16, body []byte) error {
 	if version < FetchMinVersion || version > FetchMaxVersion {
 		panic(fmt.Sprintf("protocol: Fetch request of version %d", version))

@@ -18,7 +18,7 @@ const (
 // keyFetch is the API key of Fetch.
 const keyFetch int16 = 1
 
-// Versions from which a Fetch response has a field or form.
+// The first Fetch response versions that have each field or encoding.
 const (
 	fetchLogStartOffset = 5
 	fetchSessions       = 7
@@ -28,20 +28,20 @@ const (
 	fetchNodeEndpoints  = 16
 )
 
-// AbortedTxn is a transaction a read_committed consumer has to drop.
+// AbortedTxn is an aborted transaction, whose records a read_committed consumer must skip.
 type AbortedTxn struct {
 	ProducerID int64
-	// FirstOffset of the transaction in the partition.
+	// FirstOffset is the transaction's first offset in the partition.
 	FirstOffset int64
 }
 
-// EpochEndOffset says where the log of an epoch ends, exclusive.
+// EpochEndOffset is a leader epoch and its exclusive end offset.
 type EpochEndOffset struct {
 	Epoch     int32
 	EndOffset int64
 }
 
-// LeaderIDAndEpoch names the leader a client should turn to (KIP-951).
+// LeaderIDAndEpoch names the current leader, to which the client should switch (KIP-951).
 type LeaderIDAndEpoch struct {
 	LeaderID    int32
 	LeaderEpoch int32
@@ -68,13 +68,13 @@ type FetchPartition struct {
 	Aborted []AbortedTxn
 	// PreferredReadReplica is a node id, -1 for none (KIP-392).
 	PreferredReadReplica int32
-	// Diverging, if not nil, tells the fetcher where its log leaves the leader's
-	// (KIP-595); versions from 12 on.
+	// Diverging, if not nil, tells the fetcher where its log diverges from the leader's (KIP-595);
+	// versions from 12 on.
 	Diverging *EpochEndOffset
 	// CurrentLeader, if not nil, is the hint of KIP-951; versions from 12 on.
 	CurrentLeader *LeaderIDAndEpoch
-	// UnderReplicated tells a follower that not all replicas are in sync; versions from 12 on. It is an
-	// empty tagged field of kserver's own, which Kafka's brokers skip.
+	// UnderReplicated tells a follower that the partition is under-replicated; versions from 12 on.
+	// It is sent as an empty kserver-specific tagged field, which Kafka brokers skip.
 	UnderReplicated bool
 }
 
@@ -84,28 +84,27 @@ func UnderReplicated(p *kmsg.FetchResponseTopicPartition) bool {
 	return found
 }
 
-// FetchEncoder writes a Fetch response around holes, so that records can go to
-// the socket from where they lie. Its methods must be called in this order:
+// FetchEncoder writes a Fetch response without its records, so that the caller can send the records
+// directly from their files. Its methods must be called in this order:
 //
 //	Begin
-//	  Topic                      as often as Begin was told
-//	    PartitionHead            as often as Topic was told
+//	  Topic                      once per topic declared in Begin
+//	    PartitionHead            once per partition declared in Topic
 //	      (recordsLen bytes of records)
 //	    PartitionTail
 //	  TopicTail
 //	End
 //
-// Each appends to dst and returns it, as append does. What Begin writes starts
-// with the response header; the frame length before it is the caller's. The zero
-// value is ready for Begin, and an encoder may be used again. Nothing is
-// allocated beyond dst. Not safe for concurrent use.
+// Each method appends to dst and returns the result, as append does. Begin writes the response
+// header; the caller adds the frame length. The zero value is ready for Begin, and an encoder may
+// be reused. It allocates nothing except to grow dst, and is not safe for concurrent use.
 type FetchEncoder struct {
 	version  int16
 	flexible bool
 }
 
-// Begin starts a response of the given version with topics topics. throttleMs is
-// in ms. It panics on a version outside FetchMinVersion..FetchMaxVersion.
+// Begin starts a response with the given version and number of topics. It panics if the version is
+// outside FetchMinVersion..FetchMaxVersion.
 func (e *FetchEncoder) Begin(dst []byte, version int16, correlationID, throttleMs int32, code ErrorCode, sessionID int32, topics int) []byte {
 	if version < FetchMinVersion || version > FetchMaxVersion {
 		panic(fmt.Sprintf("protocol: Fetch response of version %d", version))
@@ -120,8 +119,8 @@ func (e *FetchEncoder) Begin(dst []byte, version int16, correlationID, throttleM
 	return e.arrayLen(dst, topics)
 }
 
-// Topic starts a topic with partitions partitions. Versions up to 12 name it,
-// later ones give its id; the other argument is not looked at.
+// Topic starts a topic with the given number of partitions. It writes name up to version 12 and id
+// in later versions, and ignores the other argument.
 func (e *FetchEncoder) Topic(dst []byte, name string, id [16]byte, partitions int) []byte {
 	switch {
 	case e.version >= fetchTopicIDs:
@@ -171,8 +170,8 @@ func (e *FetchEncoder) aborted(dst []byte, txns []AbortedTxn) []byte {
 	return dst
 }
 
-// Tagged fields of a partition and their sizes, the structure's own empty tagged
-// fields included.
+// Tagged fields of a partition and their sizes. Each size includes one byte for the structure's own
+// empty list of tagged fields.
 const (
 	tagDivergingEpoch  = 0
 	sizeDivergingEpoch = 4 + 8 + 1
@@ -217,8 +216,8 @@ func (e *FetchEncoder) PartitionTail(dst []byte, p *FetchPartition) []byte {
 // TopicTail ends a topic.
 func (e *FetchEncoder) TopicTail(dst []byte) []byte { return e.noTags(dst) }
 
-// End ends the response. The endpoints are those of the leaders its partitions
-// name; versions below 16 do not have them.
+// End ends the response. endpoints are the addresses of the leaders that its partitions name; they
+// are omitted before version 16.
 func (e *FetchEncoder) End(dst []byte, endpoints []NodeEndpoint) []byte {
 	if e.version < fetchNodeEndpoints || len(endpoints) == 0 {
 		return e.noTags(dst)

@@ -5,16 +5,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// NodeIdentity is how kserver nodes introduce themselves: a tagged field of the ApiVersions request,
-// and of the response to a request that has it. Kafka ignores the field. Unlike KIP-1242 it works
-// while a node does not know its cluster id yet, and it says who has answered.
+// NodeIdentity identifies kserver nodes to each other. It is a tagged field of the ApiVersions
+// request, and of the response to a request that has it. Kafka ignores the field. Unlike KIP-1242,
+// it works before a node knows its cluster ID, and it identifies the node that responded.
 //
-// It is sent before the login, so it reveals mistakes and proves nothing.
+// It is sent before authentication, so it detects misconfiguration but proves nothing.
 type NodeIdentity struct {
 	NodeID int32
 	// ClusterID is "" until the node has joined a cluster.
 	ClusterID string
-	// SASL says that the node expects a SASL login on this connection.
+	// SASL is true if the node expects SASL authentication on this connection.
 	SASL bool
 }
 
@@ -26,7 +26,8 @@ func (n NodeIdentity) AddTo(tags *kmsg.Tags) {
 	tags.Set(tagNodeIdentity, kbin.AppendBool(kbin.AppendCompactString(kbin.AppendInt32(nil, n.NodeID), n.ClusterID), n.SASL))
 }
 
-// NodeIdentityIn returns the field, if the tags have a valid one. The result does not refer to the tags.
+// NodeIdentityIn returns the NodeIdentity in tags, if there is a valid one. The result does not
+// alias tags.
 func NodeIdentityIn(tags *kmsg.Tags) (n NodeIdentity, ok bool) {
 	tags.Each(func(tag uint32, value []byte) {
 		if tag == tagNodeIdentity {

@@ -2,13 +2,13 @@ package protocol
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// Tagged fields that kserver's nodes add to Kafka's messages (KIP-482). Their numbers are far above
-// Kafka's. A node that does not know one skips it, so the absence of each must be safe.
+// Tagged fields that kserver nodes add to Kafka's messages (KIP-482). Their numbers are far above
+// Kafka's. A node skips tags that it does not know, so it must be safe to ignore each of them.
 const (
 	// TagUnderReplicated is in a partition of a Fetch response: see FetchPartition.UnderReplicated.
 	TagUnderReplicated = 10_000
-	// TagTrackedEpoch is in a BrokerRegistration request: the broker epoch (int64) for which the broker
-	// knows which records it has not synced.
+	// TagTrackedEpoch is in a BrokerRegistration request: the broker epoch (int64) for which the
+	// broker has tracked its unflushed records.
 	TagTrackedEpoch = 10_001
 	// TagLosses is in a BrokerHeartbeat request: the replicas that may have lost records (metadata.Loss).
 	TagLosses = 10_002

@@ -6,20 +6,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Principal is who a client is. A broker that passes a client's request on tells the controller by it.
+// Principal is the identity of a client. A broker sends it to the controller with each forwarded request.
 type Principal struct {
 	Type, Name string
-	// TokenAuthenticated says that the client showed a delegation token.
+	// TokenAuthenticated is true if the client authenticated with a delegation token.
 	TokenAuthenticated bool
 }
 
-// UserType is the Type of everybody who logged in, and of Anonymous.
+// UserType is the Type of all authenticated users and of Anonymous.
 const UserType = "User"
 
-// Anonymous is everybody who did not have to say who they are.
+// Anonymous is the principal of unauthenticated clients.
 var Anonymous = Principal{Type: UserType, Name: "ANONYMOUS"}
 
-// String returns Type:Name, as access rules name it.
+// String returns Type:Name, the form used in ACLs.
 func (p Principal) String() string { return p.Type + ":" + p.Name }
 
 // Append appends the principal as brokers write it in an Envelope (Kafka's DefaultPrincipalData).

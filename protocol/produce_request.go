@@ -12,7 +12,7 @@ const (
 	ProduceMaxVersion int16 = 13
 )
 
-// Versions from which a Produce request or response has a field or form.
+// The first Produce versions that have each field or encoding.
 const (
 	produceLogStartOffset = 5
 	produceRecordErrors   = 8
@@ -21,13 +21,12 @@ const (
 	produceTopicIDs       = 13
 )
 
-// ErrElements says that a request has more array elements than its reader takes.
+// ErrElements means that a request has more array elements than the caller's limit.
 var ErrElements = errors.New("protocol: too many array elements")
 
-// ProduceRequest is the body of a Produce request. It is there to be decoded into
-// again and again: its slices, and the names of topics that stay the same, are used
-// anew, so that decoding allocates nothing in the long run. Not safe for concurrent
-// use.
+// ProduceRequest is the body of a Produce request. It is meant to be reused: Decode recycles its
+// slices and unchanged topic names, so it allocates nothing in steady state. It is not safe for
+// concurrent use.
 type ProduceRequest struct {
 	Version int16
 	// TransactionID aliases the body; nil when it is null.
@@ -35,31 +34,29 @@ type ProduceRequest struct {
 	Acks          int16
 	TimeoutMs     int32
 	Topics        []ProduceTopic
-	Elements      int // topics and partitions
+	Elements      int // number of topics and partitions
 }
 
-// ProduceTopic is one topic of a request. Up to version 12 it has a name, later
-// an ID.
+// ProduceTopic is one topic of a Produce request. It has a Name up to version 12, and an ID in
+// later versions.
 type ProduceTopic struct {
 	Name       string // a copy
 	ID         [16]byte
 	Partitions []ProducePartition
 }
 
-// ProducePartition is what is to be appended to a partition. Records aliases the
-// body; nil when it is null.
+// ProducePartition holds the records to append to one partition. Records aliases the body, and is
+// nil if the field is null.
 type ProducePartition struct {
 	Index   int32
 	Records []byte
 }
 
-// Decode reads the body of a request of the given version in one pass. It checks every
-// length and count against the bytes that are there, and accepts the same bodies as
-// package-level Decode. limit is the most array elements the caller takes, at most
-// MaxElements.
+// Decode reads the body of a request of the given version in one pass. It checks every length and
+// count against the remaining bytes, and accepts the same bodies as package-level Decode. limit is
+// the maximum number of array elements; it is capped at MaxElements.
 //
-// Errors: ErrMalformed; ErrElements, when there are more than limit elements; both
-// leave r half filled.
+// Errors: ErrMalformed, or ErrElements if there are more than limit elements. Both leave r partly filled.
 func (r *ProduceRequest) Decode(version int16, body []byte, limit int) error {
 	if version < ProduceMinVersion || version > ProduceMaxVersion {
 		panic(fmt.Sprintf("protocol: Produce request of version %d", version))

@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AppendProduceResponse appends an answer to Produce in the version it has, with the
-// response header and without the frame length. The bytes are those of
-// kmsg, which compares by reflection what is left at its default; this allocates
-// nothing beyond dst. Unknown tags are left out.
+// AppendProduceResponse appends a Produce response in the version of resp, with the response header
+// but without the frame length. It writes the same bytes as kmsg, except that it omits unknown tags
+// and truncates overlong error messages. Unlike kmsg, which uses reflection to detect default
+// values, it normally allocates only to grow dst.
 func AppendProduceResponse(dst []byte, correlationID int32, resp *kmsg.ProduceResponse) []byte {
 	e := produceEncoder{version: resp.Version, flexible: resp.Version >= produceFlexible}
 	if e.version < ProduceMinVersion || e.version > ProduceMaxVersion {
@@ -32,13 +32,14 @@ func AppendProduceResponse(dst []byte, correlationID int32, resp *kmsg.ProduceRe
 		dst = e.noTags(dst)
 	}
 	dst = kbin.AppendInt32(dst, resp.ThrottleMillis)
-	if e.flexible && len(resp.Brokers) > 0 { // not looked at by clients below version 10
+	if e.flexible && len(resp.Brokers) > 0 { // clients ignore this field before version 10
 		return e.brokers(dst, resp.Brokers)
 	}
 	return e.noTags(dst)
 }
 
-// produceEncoder appends the parts of an answer to dst and returns it.
+// produceEncoder encodes the parts of a Produce response. Its methods append to dst and return the
+// result.
 type produceEncoder struct {
 	version  int16
 	flexible bool
@@ -70,7 +71,7 @@ func (e produceEncoder) partition(dst []byte, p *kmsg.ProduceResponseTopicPartit
 	return e.noTags(dst)
 }
 
-// brokers ends the answer with the endpoints of the leaders it names.
+// brokers ends the response with the endpoints of the leaders that it names.
 func (e produceEncoder) brokers(dst []byte, brokers []kmsg.ProduceResponseBroker) []byte {
 	const tagNodeEndpoints = 0
 	size := uvarintSize(len(brokers) + 1)

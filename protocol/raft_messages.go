@@ -5,39 +5,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// KeyRaftMessages is the one API that Kafka does not have. Only voters of the metadata quorum use
-// it, among themselves, so it is never advertised and has no other version than 0.
+// KeyRaftMessages is the only API that Kafka does not have. Only controllers use it, among
+// themselves, so it is never advertised and has only version 0.
 const KeyRaftMessages int16 = 127
 
-// RaftMessagesRequest brings messages of the metadata quorum from one voter to another. It
-// implements kmsg.Request. On the wire it is a flexible request: compact lengths, and tagged fields
-// at the end.
+// RaftMessagesRequest carries messages of the metadata quorum from one controller to another. It
+// implements kmsg.Request. On the wire it is a flexible request, with compact lengths and tagged
+// fields at the end.
 type RaftMessagesRequest struct {
-	// ClusterID is the cluster of the sender, "" while it does not know it.
+	// ClusterID is the sender's cluster ID, or "" if it does not know it yet.
 	ClusterID string
 	// From is the node id of the sender.
 	From int32
-	// Empty says that the sender has no metadata at all; Ask wants to know the same of the receiver.
+	// Empty is true if the sender has no metadata. Ask requests the same information from the receiver.
 	Empty, Ask bool
-	// Forgot says that the sender's log may lack entries that it has confirmed.
+	// Forgot is true if the sender's log may lack entries that it has acknowledged.
 	Forgot bool
-	// Messages are those of the Raft library, encoded, in the order they were sent.
+	// Messages holds the encoded messages of the Raft library, in the order they were sent.
 	Messages [][]byte
-	// Members is the sender alone in a message that asks; else, if it has any, all controllers after the
-	// change in the entry Index of the metadata log. Index is 0 if the sender does not lead.
+	// With Ask, Members holds only the sender. Otherwise it is empty, or lists all controllers
+	// after the membership change at entry Index of the metadata log. Index is 0 if the sender is
+	// not the leader.
 	Index   int64
 	Members []RaftMember
-	// ClaimedServers are the addresses of the controllers that the sender offers to form a new cluster with,
-	// and ClaimedAddress is its own among them. Tagged, and "" without an offer.
+	// ClaimedServers holds the addresses of the controllers with which the sender offers to form a
+	// new cluster, and ClaimedAddress is the sender's own address among them. They are sent in a
+	// tagged field, and are "" if there is no offer.
 	ClaimedServers, ClaimedAddress string
 
 	UnknownTags kmsg.Tags
 }
 
-// tagClaim is the tagged field of RaftMessagesRequest.
+// tagClaim is the tag of the field that holds ClaimedServers and ClaimedAddress.
 const tagClaim = 0
 
-// RaftMember is a controller, with the log directory of its metadata and its address.
+// RaftMember describes a controller: its node ID, metadata log directory ID and address, and
+// whether it is a voter.
 type RaftMember struct {
 	ID        int32
 	Directory [16]byte
@@ -90,7 +93,7 @@ func (r *RaftMessagesRequest) AppendTo(dst []byte) []byte {
 	return appendTags(dst, &tags)
 }
 
-// ReadFrom implements kmsg.Request. Messages refer to src.
+// ReadFrom implements kmsg.Request. Messages aliases src.
 func (r *RaftMessagesRequest) ReadFrom(src []byte) error {
 	b := kbin.Reader{Src: src}
 	*r = RaftMessagesRequest{ClusterID: b.CompactString(), From: b.Int32(), Empty: b.Bool(), Ask: b.Bool(), Forgot: b.Bool()}
@@ -117,27 +120,29 @@ func (r *RaftMessagesRequest) ReadFrom(src []byte) error {
 	return b.Complete()
 }
 
-// RaftMessagesResponse says whether the messages were taken, and brings those that follow from them. It implements
-// kmsg.Response.
+// RaftMessagesResponse reports whether the messages were accepted, and carries the Raft messages
+// sent in reply. It implements kmsg.Response.
 type RaftMessagesResponse struct {
 	ErrorCode int16
 	Messages  [][]byte
-	// Holds says that the sender has metadata.
+	// Holds is true if the responder has metadata.
 	Holds bool
-	// MaxRequestBytes is the sender's socket.request.max.bytes, 0 if it does not say. Tagged.
+	// MaxRequestBytes is the responder's socket.request.max.bytes, or 0 if not sent. It is a tagged
+	// field.
 	MaxRequestBytes int32
-	// ClusterACLs answers a request with Ask: a metadata batch with the sender's ACLs for the cluster
-	// resource, at least as new as Metadata says. Tagged, and may be nil.
+	// ClusterACLs is set in response to Ask. It is a metadata batch with the responder's ACLs for
+	// the cluster resource, at least as recent as Metadata. It is a tagged field and may be nil.
 	ClusterACLs []byte
-	// Metadata answers a request with Ask, also one that is not authorized. Tagged, and may be nil.
+	// Metadata is set in response to Ask, even if the request is not authorized. It is a tagged
+	// field and may be nil.
 	Metadata *MetadataState
 }
 
-// MetadataState says how new the metadata of a controller is.
+// MetadataState describes how up to date a controller's metadata is.
 type MetadataState struct {
-	// Offset is that of the last record, -1 without metadata.
+	// Offset is the offset of the last record, or -1 if there is no metadata.
 	Offset int64
-	// Current says that the controller has caught up with the quorum since its start.
+	// Current is true if the controller has caught up with the quorum since it started.
 	Current bool
 }
 
@@ -182,7 +187,7 @@ func (r *RaftMessagesResponse) AppendTo(dst []byte) []byte {
 	return appendTags(kbin.AppendBool(dst, r.Holds), &tags)
 }
 
-// ReadFrom implements kmsg.Response. Messages refer to src.
+// ReadFrom implements kmsg.Response. Messages and ClusterACLs alias src.
 func (r *RaftMessagesResponse) ReadFrom(src []byte) error {
 	b := kbin.Reader{Src: src}
 	*r = RaftMessagesResponse{ErrorCode: b.Int16(), Messages: readMessages(&b), Holds: b.Bool()}
@@ -211,13 +216,13 @@ func appendMessages(dst []byte, messages [][]byte) []byte {
 	return dst
 }
 
-// readMessages reads messages that refer to the source of b.
+// readMessages reads an array of messages, which alias b's source.
 func readMessages(b *kbin.Reader) [][]byte {
 	n := b.CompactArrayLen()
 	if n <= 0 {
 		return nil
 	}
-	messages := make([][]byte, n) // a count above the bytes left is read as an error and 0
+	messages := make([][]byte, n) // kbin rejects a count above the remaining bytes
 	for i := range messages {
 		messages[i] = b.CompactBytes()
 	}

@@ -5,16 +5,18 @@ import (
 	"fmt"
 )
 
-// RecordSchema says how the values of one type of record of an internal topic are laid out. kmsg, which decodes them,
-// bounds neither the number of tagged fields nor the memory of arrays; a value that Check has passed costs it no more
-// than its length allows. Anybody who may write to the topic makes such values, not only the broker.
+// RecordSchema describes the value layout of one record type of an internal topic. kmsg, which
+// decodes these values, bounds neither the number of tagged fields nor the memory of arrays. A
+// value that passes Check has a decoding cost proportional to its length. The check is needed
+// because anyone who may write to the topic can create such values, not only the broker.
 type RecordSchema struct {
 	name     string
 	versions []layout // by version, from 0
 }
 
-// NewRecordSchema describes the versions 0 to last of the values named name, which begin with their version as an
-// int16; from version flexible on they have compact lengths and tagged fields. fields is written as in shapes.
+// NewRecordSchema describes versions 0 to last of the named value type. Each value starts with its
+// version as an int16. Versions from flexible on have compact lengths and tagged fields. fields
+// uses the notation of shapes.
 func NewRecordSchema(name string, last, flexible int16, fields string) *RecordSchema {
 	s := &RecordSchema{name: name}
 	for version := range last + 1 {
@@ -24,9 +26,9 @@ func NewRecordSchema(name string, last, flexible int16, fields string) *RecordSc
 	return s
 }
 
-// Check reports whether value is whole and of a version there is. What follows its last field does not count.
-// Compact strings may be longer than MaxStringBytes, because what is stored must stay readable. The error wraps
-// ErrMalformed.
+// Check verifies that value is complete and has a known version. Bytes after the last field are
+// ignored. Compact strings may be longer than MaxStringBytes, because stored values must stay
+// readable. The error wraps ErrMalformed.
 func (s *RecordSchema) Check(value []byte) error {
 	if len(value) < 2 {
 		return fmt.Errorf("%w: %s of %d bytes", ErrMalformed, s.name, len(value))

@@ -10,27 +10,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// KeyApiVersions is the one API whose header and version rules differ from all
-// others.
+// KeyApiVersions is the key of ApiVersions, the only API with special rules for headers and versions.
 const KeyApiVersions int16 = 18
 
-// The APIs by which a client logs in.
+// The keys of the SASL authentication APIs.
 const (
 	KeySaslHandshake    int16 = 17
 	KeySaslAuthenticate int16 = 36
 )
 
 var (
-	// ErrUnknownAPI says that a request header names a key or version that Kafka
-	// 4.4 does not have. Kafka closes the connection, except for ApiVersions,
-	// whose answer then is the fallback of ApiVersionsResponse.
+	// ErrUnknownAPI means that a request header has a key or version that this package does not
+	// know. Kafka closes the connection, except for ApiVersions, which gets the fallback response
+	// described at ApiVersionsResponse.
 	ErrUnknownAPI = errors.New("protocol: unknown API key or version")
-	// ErrMalformed says that a header or body is not what its version prescribes.
-	// Kafka closes the connection.
+	// ErrMalformed means that a header or body does not match the schema of its version. Kafka
+	// closes the connection.
 	ErrMalformed = errors.New("protocol: malformed request")
 )
 
-// RequestHeader is what every request begins with.
+// RequestHeader is the header that starts every request.
 type RequestHeader struct {
 	Key           int16
 	Version       int16
@@ -43,16 +42,16 @@ type RequestHeader struct {
 // body aliases frame. Header version 2, with tagged fields, is expected where
 // the version of the API is flexible; the tagged fields are skipped.
 //
-// Errors: ErrUnknownAPI, with Key, Version and CorrelationID filled in, and
-// ErrMalformed, with what could be read.
+// Errors: ErrUnknownAPI, with Key, Version and CorrelationID filled in; ErrMalformed, with the
+// fields that could be read.
 func ParseRequestHeader(frame []byte) (h RequestHeader, body []byte, err error) {
 	body, err = h.Parse(frame)
 	return h, body, err
 }
 
-// Parse is ParseRequestHeader for a header that is used again, such as that of a
-// connection: as long as the client id stays the same, nothing is allocated. A
-// ClientID that was handed out before is never changed.
+// Parse is like ParseRequestHeader, but reuses h, for example across the requests of a connection.
+// It allocates nothing while the client ID stays the same. It never modifies the string of an
+// earlier ClientID.
 func (h *RequestHeader) Parse(frame []byte) (body []byte, err error) {
 	previous := h.ClientID
 	*h = RequestHeader{}
@@ -107,7 +106,7 @@ func skipTags(b []byte) (rest []byte, ok bool) {
 	return c.tags(nil, b)
 }
 
-// AppendRequestHeader appends what Parse reads, without tagged fields.
+// AppendRequestHeader appends the encoding of h, with no tagged fields.
 func AppendRequestHeader(dst []byte, h RequestHeader) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(h.Key))
 	dst = binary.BigEndian.AppendUint16(dst, uint16(h.Version))
@@ -119,10 +118,9 @@ func AppendRequestHeader(dst []byte, h RequestHeader) []byte {
 	return dst
 }
 
-// AppendResponseHeader appends the header of the answer to a request: the
-// correlation id, and the empty tagged fields of header version 1 if the request
-// version is flexible. ApiVersions always has version 0, so that a client that
-// does not yet know what the broker speaks can read it (KIP-511).
+// AppendResponseHeader appends a response header: the correlation ID and, if the request version is
+// flexible, the empty tagged fields of header version 1. ApiVersions always uses header version 0,
+// so that a client can read the response before it knows the broker's versions (KIP-511).
 func AppendResponseHeader(dst []byte, key, version int16, correlationID int32) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(correlationID))
 	if key != KeyApiVersions && IsFlexible(key, version) {
@@ -162,24 +160,22 @@ func NewRequest(key, version int16) kmsg.Request {
 	return req
 }
 
-// Checked is what is known of a body that fits the layout of its version: every
-// length and count fits the bytes that are there, no string is longer than
-// MaxStringBytes, and there are no more than MaxElements array elements. Bytes after
-// the last field are ignored, as Kafka does: librdkafka sends some when it asks for
-// the metadata of all topics.
+// Checked describes a body that matches the layout of its version: every length and count fits the
+// available bytes, no string is longer than MaxStringBytes, and there are at most MaxElements array
+// elements. As in Kafka, bytes after the last field are ignored; librdkafka sends some when it
+// requests the metadata of all topics.
 type Checked struct {
 	// Elements is the number of array elements, nested ones included.
 	Elements int
-	// Memory is at most about what the decoded request takes, in bytes, whether or
-	// not it aliases the body.
+	// Memory is an approximate upper bound, in bytes, on the size of the decoded request, whether
+	// or not it aliases the body.
 	Memory int64
 
 	hasBytes bool
 }
 
-// Check walks a body along the layout of its version, without decoding it. kmsg,
-// on its own, bounds an array by one byte per element and does not bound tagged
-// fields at all.
+// Check validates a body against the layout of its version, without decoding it. This is needed
+// because kmsg bounds arrays only at one byte per element, and does not bound tagged fields at all.
 //
 // Errors: ErrMalformed, ErrUnknownAPI.
 func Check(key, version int16, body []byte) (Checked, error) {
@@ -198,8 +194,8 @@ func Check(key, version int16, body []byte) (Checked, error) {
 	return checked, nil
 }
 
-// Decode parses the body, which is the one that was checked, into req, whose
-// version says how. Nothing in req aliases body afterwards.
+// Decode parses body, which must be the body that was checked, into req, using req's version.
+// Nothing in req aliases body afterwards.
 //
 // Errors: ErrMalformed.
 func (c Checked) Decode(req kmsg.Request, body []byte) error {
@@ -209,10 +205,10 @@ func (c Checked) Decode(req kmsg.Request, body []byte) error {
 	return decodeError(req.Key(), req.GetVersion(), req.ReadFrom(body))
 }
 
-// DecodeAliased is Decode without copies, for the hot path: strings and byte
-// slices in req, record batches among them, alias body and are valid as long as
-// it is. req has to be new: kmsg leaves optional fields that the body does not
-// hold as they were, which could be another client's.
+// DecodeAliased is Decode without copies, for the hot path. Strings and byte slices in req,
+// including record batches, alias body and are valid only as long as body is. req must be new: kmsg
+// does not reset optional fields that the body omits, so a reused req could leak another client's
+// data.
 func (c Checked) DecodeAliased(req kmsg.Request, body []byte) error {
 	if u, ok := req.(interface{ UnsafeReadFrom([]byte) error }); ok {
 		return decodeError(req.Key(), req.GetVersion(), u.UnsafeReadFrom(body))
@@ -220,7 +216,7 @@ func (c Checked) DecodeAliased(req kmsg.Request, body []byte) error {
 	return decodeError(req.Key(), req.GetVersion(), req.ReadFrom(body))
 }
 
-// Decode checks a body and parses it into req, whose version says how.
+// Decode checks a body and parses it into req, using req's version.
 //
 // Errors: ErrMalformed, ErrUnknownAPI.
 func Decode(req kmsg.Request, body []byte) error {

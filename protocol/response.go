@@ -14,11 +14,12 @@ import (
 // ErrLongString says that a response has a string that is too long for the 16-bit length of its version.
 var ErrLongString = errors.New("protocol: string too long for this version")
 
-// AppendResponse appends the header and the body of resp, in the version that resp has.
+// AppendResponse appends the header and body of resp, in resp's version.
 //
-// kmsg writes the lower 16 bits of any length, which would corrupt the rest of the response. So
-// error messages of more than MaxStringBytes, which quote a long name, are shortened in resp. Other
-// strings are never changed: a shortened name would name something else.
+// kmsg writes only the lower 16 bits of a non-flexible string's length, so a longer string would
+// corrupt the rest of the response. Error messages longer than MaxStringBytes, which quote a long
+// name, are therefore truncated in resp. Other strings are never changed, because a truncated name
+// would refer to something else.
 //
 // Errors: ErrLongString, with dst unchanged.
 func AppendResponse(dst []byte, correlationID int32, resp kmsg.Response) ([]byte, error) {
@@ -38,7 +39,7 @@ func AppendResponse(dst []byte, correlationID int32, resp kmsg.Response) ([]byte
 	return out, nil
 }
 
-// shorten cuts a message to at most MaxStringBytes, between two characters, and marks the cut.
+// shorten truncates a message to at most MaxStringBytes, at a character boundary, and ends it with "...".
 func shorten(message string) string {
 	const mark = "..."
 	if len(message) <= MaxStringBytes {
@@ -53,11 +54,11 @@ func shorten(message string) string {
 
 // longStrings finds the strings of a response that are longer than MaxStringBytes.
 type longStrings struct {
-	shortened bool   // some were messages, which have been shortened
-	field     string // the name of a field that is no message, "" for none
+	shortened bool   // an error message was truncated
+	field     string // name of an overlong field that is not an error message, "" for none
 }
 
-// visit searches v, which is or belongs to the named field.
+// visit searches v for overlong strings. field is the name of the struct field that holds v.
 func (l *longStrings) visit(v reflect.Value, field string) {
 	switch s := reflect.Indirect(v); s.Kind() {
 	case reflect.Struct:

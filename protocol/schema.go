@@ -9,23 +9,22 @@ import (
 	"sync/atomic"
 )
 
-// Limits of what one request may contain. They bound the memory that decoding
-// takes: kmsg makes slices from the element counts it reads, and a map entry of
-// every tag it does not know.
+// Limits on the contents of one request. They bound the memory used for decoding: kmsg allocates
+// slices from the element counts that it reads, and a map entry for every unknown tag.
 const (
-	// MaxElements is the number of array elements in a request, nested ones
-	// included.
+	// MaxElements is the maximum number of array elements in a request, including nested ones.
 	MaxElements = 1 << 18
-	// MaxStringBytes is the length of the longest string. Kafka applies this limit of a 16-bit length
-	// to compact strings too, so a string that was read in one version can be written in any other.
+	// MaxStringBytes is the maximum length of a string. Kafka applies this 16-bit limit to compact
+	// strings too, so a string that was read in one version can be written in any other.
 	MaxStringBytes = math.MaxInt16
-	// A name applies to all the entries that follow it in its structure: a group id to the topics,
-	// a topic to the partitions. Handlers put it into a key, a record or a message for each of
-	// them, so the cost is the product. maxRepeatedBytes bounds that product for strings of more
-	// than longNameBytes, which is far above the names of real clients.
+	// A name applies to all entries that follow it in its structure: a group ID to the topics, a
+	// topic name to the partitions. Handlers copy the name into a key, record or message for each
+	// entry, so the cost is the name's length times the number of entries. maxRepeatedBytes bounds
+	// this product for strings longer than longNameBytes, which is far above the names that real
+	// clients use.
 	maxRepeatedBytes = 16 << 20
 	longNameBytes    = 4096
-	// maxUnknownTags is the number of tagged fields nobody has defined.
+	// maxUnknownTags is the maximum number of unknown tagged fields in a request.
 	maxUnknownTags = 1000
 )
 
@@ -60,8 +59,8 @@ type node struct {
 	kind nodeKind
 	size int    // kindFixed: bytes
 	min  int    // smallest encoding in bytes
-	held int    // bytes of its decoded value, without what that points to
-	sub  []node // fields of a struct; the one element type of an array
+	held int    // size of the decoded value in bytes, excluding memory that it points to
+	sub  []node // the fields of a struct, or the element type of an array
 	tags []tag  // structs: the tagged fields
 }
 
@@ -95,8 +94,7 @@ func shapeOf(key int16) *shape {
 	return layouts[key].shape
 }
 
-// layoutOf returns the layout of a request, or nil if key and version are none of
-// Kafka's.
+// layoutOf returns the layout of a request, or nil if the key or version is unknown.
 func layoutOf(key, version int16) *layout {
 	s := shapeOf(key)
 	if s == nil || version < s.min || version > s.max {
@@ -124,8 +122,8 @@ type compiler struct {
 	flexible bool
 }
 
-// structure compiles the fields up to the closing byte (0: the end) and consumes
-// that.
+// structure compiles the fields up to the closing byte end (0: the end of the text), and consumes
+// that byte.
 func (c *compiler) structure(kind nodeKind, end byte) node {
 	nodes, tags, held := c.fields(end)
 	n := node{kind: kind, sub: nodes, tags: tags, held: held + tagsBytes}
@@ -138,8 +136,8 @@ func (c *compiler) structure(kind nodeKind, end byte) node {
 	return n
 }
 
-// fields compiles the fields of a structure. held is what the decoded structure
-// takes: it has the fields of all versions.
+// fields compiles the fields of a structure. held is the size of the decoded Go struct, which has
+// the fields of all versions.
 func (c *compiler) fields(end byte) (nodes []node, tags []tag, held int) {
 	for {
 		for c.peek() == ' ' {
@@ -202,7 +200,7 @@ func (c *compiler) field() node {
 	panic(fmt.Sprintf("protocol: shape %q: unknown field %q at %d", c.text, kind, c.at-1))
 }
 
-// present consumes the versions of a field and reports whether ours is one.
+// present consumes a field's version range and reports whether it includes c.version.
 func (c *compiler) present() bool {
 	if c.peek() != '@' {
 		return true
@@ -242,8 +240,8 @@ func (c *compiler) number() int {
 	return n
 }
 
-// Bytes of decoded values. A field of a structure takes whole words at least; a
-// nullable string is a pointer to one.
+// Estimated sizes of decoded values, in bytes. A struct field is counted as at least one word, and
+// a string includes the pointer that a nullable string needs.
 const (
 	wordBytes       = 8
 	stringBytes     = 3 * wordBytes
@@ -252,11 +250,11 @@ const (
 	unknownTagBytes = 512 // a map and its first entry; more entries take less
 )
 
-// allocated is about what the allocator takes for n bytes: it knows sizes in steps
-// of an eighth, of whole pages above 32 KiB.
+// allocated estimates the memory that Go's allocator uses for n bytes. Its size classes are about
+// an eighth apart, and above 32 KiB it rounds up to whole pages.
 func allocated(n int) int { return n + min(n/8, 8<<10) + 2*wordBytes }
 
-// checker walks a body along its layout. It allocates nothing.
+// checker validates a body against its layout without allocating.
 type checker struct {
 	flexible    bool
 	longStrings bool // MaxStringBytes and maxRepeatedBytes do not apply
@@ -267,7 +265,7 @@ type checker struct {
 	repeated    int // longName, summed over the elements so far
 }
 
-// addString takes note of a string, and reports whether it is within the limits.
+// addString records a string's size and reports whether it is within the limits.
 func (c *checker) addString(size int) bool {
 	if size <= longNameBytes || c.longStrings {
 		return true
@@ -276,15 +274,16 @@ func (c *checker) addString(size int) bool {
 	return size <= MaxStringBytes
 }
 
-// addElements counts the elements of an array, and reports whether the names before it may apply to so many.
+// addElements counts the elements of an array and reports whether the long names that apply to them
+// stay within maxRepeatedBytes.
 func (c *checker) addElements(count int) bool {
 	c.elements += count
 	c.repeated += count * c.longName
 	return c.repeated <= maxRepeatedBytes
 }
 
-// check reports whether body begins as l says, within the limits above, and what was
-// counted on the way. Bytes after the last field do not count.
+// check reports whether body matches l within the request limits, and returns the checker with its
+// counts. Bytes after the last field are ignored.
 func (l *layout) check(body []byte) (c checker, ok bool) {
 	c = checker{flexible: l.flexible, held: allocated(wordBytes + l.fields[0].held)} // with the version
 	_, ok = c.fields(l.fields, body)
@@ -344,7 +343,7 @@ func (c *checker) array(elem *node, b []byte) (rest []byte, ok bool) {
 	if count <= 0 {
 		return b, true
 	}
-	// elem.min is never 0: every field takes a byte, and no structure is without.
+	// elem.min is never 0: every field takes at least one byte, and no structure is empty.
 	if count > len(b)/elem.min || count > MaxElements-c.elements || !c.addElements(count) {
 		return nil, false
 	}

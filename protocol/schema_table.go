@@ -1,6 +1,6 @@
 package protocol
 
-// noFlex stands for the first flexible version of an API that has none.
+// noFlex is used as the first flexible version of an API that has no flexible versions.
 const noFlex = 1 << 14
 
 // shapes lists every request of Kafka 4.4 that a broker or controller may receive, and RaftMessages:
@@ -13,14 +13,13 @@ const noFlex = 1 << 14
 //	[x]          array of x
 //	{...}        structure; in flexible versions tagged fields follow
 //	?{...}       structure that may be null
-//	#n x         tagged field number n, in all versions: kmsg does not ask which
+//	#n x         tagged field number n, in all versions: kmsg does not check the version
 //
-// A field ends with the versions that have it if not all of the API's do: @3+
-// from 3, @-4 up to 4, @7-12 both. Versions 0 to 2 of Produce are advertised but
-// never decoded, so they are not here.
+// A field that exists only in some versions ends with its version range: @3+ (from 3), @-4 (up to 4)
+// or @7-12. Versions 0 to 2 of Produce are advertised but never decoded, so they are not listed.
 //
-// The shapes follow Kafka's message definitions; TestShapes holds them against
-// kmsg for every key and version.
+// The shapes follow Kafka's message definitions; TestShapes checks them against kmsg for every key
+// and version.
 var shapes = [...]shape{
 	{0, 3, 13, 9, `s h i [{s@-12 u@13+ [{i y}]}]`}, // Produce
 	{1, 4, 18, 12, `i@-14 i i i b i@7+ i@7+ [{s@-12 u@13+ [{i i@9+ l i@12+ l@5+ i #0u@17+ #1l@18+}]}] [{s@7-12 u@13+ [i]@7+}]@7+ s@11+ #0s@12+ #1{i l}@15+`}, // Fetch

@@ -5,7 +5,7 @@ import "strings"
 // MaxTopicNameLength is the largest length of a topic name in bytes.
 const MaxTopicNameLength = 249
 
-// The topics a broker keeps for itself (org.apache.kafka.common.internals.Topic).
+// The names of Kafka's internal topics (org.apache.kafka.common.internals.Topic).
 const (
 	ConsumerOffsetsTopic  = "__consumer_offsets"
 	TransactionStateTopic = "__transaction_state"
@@ -15,8 +15,8 @@ const (
 
 const invalidTopicNamePrefix = "Topic name is invalid: "
 
-// IsInternalTopic reports whether clients must not write to the topic.
-// ClusterMetadataTopic is not among them: clients do not see it at all.
+// IsInternalTopic reports whether name is an internal topic, which clients must not write to.
+// ClusterMetadataTopic is not included, because clients do not see it at all.
 func IsInternalTopic(name string) bool {
 	return name == ConsumerOffsetsTopic || name == TransactionStateTopic || name == ShareGroupStateTopic
 }
@@ -44,9 +44,9 @@ func ValidateTopicName(name string) error {
 	return nil
 }
 
-// TopicNamesCollide reports whether the names are the same once '.' is read as
-// '_': metrics are named that way, so Kafka refuses a topic that collides with
-// an existing one. Equal names collide.
+// TopicNamesCollide reports whether two names are equal when '.' is replaced by '_'. Metric names
+// use that replacement, so Kafka rejects a topic that collides with an existing topic. Equal names
+// collide.
 func TopicNamesCollide(a, b string) bool {
 	if len(a) != len(b) {
 		return false

@@ -38,8 +38,8 @@ func AppendNullableString(dst []byte, s *string) []byte {
 	return AppendString(dst, *s)
 }
 
-// AppendClassicString appends a string in a version that is not flexible. It panics if the string is
-// longer than such a version can hold: callers refuse those names.
+// AppendClassicString appends a string in the non-flexible encoding. It panics if the string is
+// longer than 32767 bytes; callers must reject such names first.
 func AppendClassicString(dst []byte, s string) []byte {
 	if len(s) > math.MaxInt16 {
 		panic("flexible: a string of more than 32767 bytes in a classic field")
@@ -82,7 +82,7 @@ func AppendUUIDs[T ~[16]byte](dst []byte, v []T) []byte {
 	return dst
 }
 
-// TagWriter collects the tagged fields of a structure, which must come in ascending order.
+// TagWriter collects the tagged fields of a structure. They must be added in ascending tag order.
 type TagWriter struct {
 	b []byte
 	n int

@@ -1,9 +1,8 @@
-// Package flexible reads and writes the fields of Kafka's own records: those of the metadata log and
-// of the internal topics, whose types kmsg does not have. Their formats are the message schemas of
-// Kafka, in flexible versions (KIP-482): compact lengths, and tagged fields at the end of each
-// structure. Keys of the coordinators' records are not flexible; the Classic functions are for their
-// strings.
+// Package flexible reads and writes the fields of Kafka's internal records, in the metadata log and
+// the internal topics, for which kmsg has no types. These records use Kafka's message schemas in
+// flexible versions (KIP-482): compact lengths, and tagged fields at the end of each structure. The
+// keys of coordinator records are not flexible; the Classic functions handle their strings.
 //
-// A Reader bounds every length by the bytes that are there, so that a record costs memory in
-// proportion to its size. Package protocol does the same for requests and responses.
+// A Reader checks every length against the remaining bytes, so a record uses memory in proportion
+// to its size. Package protocol does the same for requests.
 package flexible

@@ -7,18 +7,18 @@ import (
 	"math"
 )
 
-// ErrMalformed says that the bytes of a record do not follow its format.
+// ErrMalformed means that a record does not match its schema.
 var ErrMalformed = errors.New("malformed record")
 
-// Reader takes the fields of a record one after another. After the first error it returns zero
-// values, so Err needs to be asked only at the end. Nothing it returns refers to the record's bytes,
-// except for what Take returns.
+// Reader reads the fields of a record in order. After the first error it returns zero values, so
+// the caller needs to check Err only at the end. Only the result of Take aliases the record's
+// bytes.
 type Reader struct {
 	b   []byte
 	err error
 }
 
-// NewReader reads b.
+// NewReader returns a Reader for b.
 func NewReader(b []byte) *Reader { return &Reader{b: b} }
 
 // Err is the first error, which wraps ErrMalformed.
@@ -27,7 +27,7 @@ func (r *Reader) Err() error { return r.err }
 // Len is the number of bytes not read yet.
 func (r *Reader) Len() int { return len(r.b) }
 
-// Finish gives the first error, or one if bytes are left over.
+// Finish returns the first error. Unread bytes count as an error.
 func (r *Reader) Finish() error {
 	if len(r.b) > 0 {
 		r.Fail("%d bytes too many", len(r.b))
@@ -35,7 +35,7 @@ func (r *Reader) Finish() error {
 	return r.err
 }
 
-// Fail makes what the caller finds wrong the reader's error, unless there is one.
+// Fail records an error that the caller has found, unless the Reader already has an error.
 func (r *Reader) Fail(format string, args ...any) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: %s", ErrMalformed, fmt.Sprintf(format, args...))
@@ -43,7 +43,8 @@ func (r *Reader) Fail(format string, args ...any) {
 	}
 }
 
-// Take returns the next n bytes of the record itself, nil after an error. what names them in errors.
+// Take returns the next n bytes without copying them, or nil after an error. what names the field
+// in error messages.
 func (r *Reader) Take(n uint64, what string) []byte {
 	if n > uint64(len(r.b)) {
 		r.Fail("%s of %d bytes with %d left", what, n, len(r.b))
@@ -126,7 +127,7 @@ func (r *Reader) String() string {
 	return *s
 }
 
-// ClassicString reads a string of a version that is not flexible; it must not be null.
+// ClassicString reads a non-null string in the non-flexible encoding.
 func (r *Reader) ClassicString() string {
 	n := r.Int16()
 	if n < 0 {
@@ -159,7 +160,7 @@ func (r *Reader) Array(size int) (n int, ok bool) {
 	return int(v - 1), true
 }
 
-// Length is Array for one that must not be null.
+// Length is like Array, but fails on a null array.
 func (r *Reader) Length(size int) int {
 	n, ok := r.Array(size)
 	if !ok {
@@ -177,7 +178,7 @@ func (r *Reader) Int32s() []int32 {
 	return out
 }
 
-// NullableInt32s reads an array; null is nil, and empty is not.
+// NullableInt32s reads an array. It returns nil for null, and a non-nil slice for an empty array.
 func (r *Reader) NullableInt32s() []int32 {
 	n, ok := r.Array(4)
 	if !ok {
@@ -190,7 +191,7 @@ func (r *Reader) NullableInt32s() []int32 {
 	return out
 }
 
-// Strings reads an array that must not be null, of strings that are not either.
+// Strings reads a non-null array of non-null strings.
 func (r *Reader) Strings() []string {
 	out := make([]string, r.Length(1))
 	for i := range out {
@@ -199,7 +200,7 @@ func (r *Reader) Strings() []string {
 	return out
 }
 
-// UUIDs reads an array; null is nil, and empty is not.
+// UUIDs reads an array. It returns nil for null, and a non-nil slice for an empty array.
 func UUIDs[T ~[16]byte](r *Reader) []T {
 	n, ok := r.Array(16)
 	if !ok {
@@ -212,8 +213,8 @@ func UUIDs[T ~[16]byte](r *Reader) []T {
 	return out
 }
 
-// Tags reads the tagged fields that end a structure. known reads the field of a tag from f and
-// returns false for a tag it does not know, which is skipped; a nil known knows none.
+// Tags reads the tagged fields that end a structure. It calls known for each field; known reads the
+// value from f, or returns false to skip an unknown tag. If known is nil, all fields are skipped.
 func (r *Reader) Tags(known func(tag uint64, f *Reader) bool) {
 	last := -1
 	for n := r.Uvarint(); n > 0 && r.err == nil; n-- {

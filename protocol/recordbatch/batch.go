@@ -20,7 +20,7 @@ const (
 	// timestamp delta, offset delta, null key, null value and no headers take
 	// one byte each. A batch cannot hold more than size/MinRecordSize records.
 	MinRecordSize = 7
-	// Magic is the only record format version this package speaks.
+	// Magic is the only record format version that this package supports.
 	Magic = 2
 )
 
@@ -50,7 +50,7 @@ const (
 	attrDeleteHorizon = 1 << 6
 )
 
-// NoTimestamp is the record time of a client that sets none.
+// NoTimestamp is the timestamp of a record for which the client set none.
 const NoTimestamp int64 = -1
 
 // NoProducerID, NoProducerEpoch and NoSequence are the producer fields of a
@@ -62,8 +62,8 @@ const (
 )
 
 var (
-	// ErrTruncated says that the bytes end before the batch does. At the end of
-	// a Fetch response or of a segment after a crash this is expected.
+	// ErrTruncated means that the data ends in the middle of a batch. This is expected at the end
+	// of a Fetch response, or of a segment after a crash.
 	ErrTruncated = errors.New("recordbatch: truncated batch")
 	// ErrLength says that a batch length field is impossible: smaller than a
 	// header, or so large that the total does not fit an int32.
@@ -95,10 +95,9 @@ func (t TimestampType) String() string {
 	return "CreateTime"
 }
 
-// Batch is a view over the bytes of exactly one RecordBatch v2. It owns
-// nothing: the bytes belong to whoever made the view, and accessors may be
-// called as long as those bytes live. A Batch comes from [Next], [Builder] or
-// [ValidateProduce]; accessors of a slice shorter than [HeaderSize] panic.
+// Batch is a view over the bytes of exactly one RecordBatch v2. It does not own the bytes, and is
+// valid only as long as they are. A Batch comes from [Next], [Builder] or [ValidateProduce].
+// Accessors panic on a slice shorter than [HeaderSize].
 type Batch []byte
 
 // PeekSize returns the size in bytes of a whole batch from its first
@@ -115,13 +114,12 @@ func PeekSize(header []byte) (size int, err error) {
 	return int(n) + LengthOverhead, nil
 }
 
-// Next splits the first batch off b. The batch and rest alias b; the batch's
-// capacity ends where it does, so that an append cannot reach into rest.
+// Next splits the first batch off b. batch and rest alias b. The capacity of batch equals its
+// length, so an append cannot overwrite rest.
 //
-// Errors: ErrTruncated if b holds only a part of the batch (also if b is
-// empty), ErrLength, ErrMagic. The length is believed only if the magic is
-// right, which is looked at as soon as 17 bytes are there, because a batch of
-// another version may legally be smaller than a v2 header.
+// Errors: ErrTruncated if b is empty or holds only part of the batch, ErrLength, ErrMagic. The
+// magic is checked before the length, as soon as 17 bytes are available, because a valid batch of
+// another version may be smaller than a v2 header.
 func Next(b []byte) (batch Batch, rest []byte, err error) {
 	if len(b) <= offMagic {
 		return nil, b, ErrTruncated
@@ -184,8 +182,8 @@ func (b Batch) IsControl() bool { return b.Attributes()&attrControl != 0 }
 // cleaner may drop tombstones and markers of this batch (KIP-534).
 func (b Batch) HasDeleteHorizon() bool { return b.Attributes()&attrDeleteHorizon != 0 }
 
-// BaseTimestamp returns the time, in ms since 1970, the record deltas refer to,
-// or the delete horizon; see HasDeleteHorizon.
+// BaseTimestamp returns the time, in ms since 1970, to which the records' timestamp deltas are
+// relative. It may also be the delete horizon; see HasDeleteHorizon.
 func (b Batch) BaseTimestamp() int64 { return b.int64(offBaseTimestamp) }
 
 // MaxTimestamp returns the largest record time in ms, or the append time if
@@ -228,7 +226,7 @@ func (b Batch) Count() int32 { return b.int32(offCount) }
 // Size returns the size of the whole batch in bytes.
 func (b Batch) Size() int { return len(b) }
 
-// Payload returns the records as they lie in the batch, compressed if Codec says so.
+// Payload returns the encoded records, compressed with the batch's Codec.
 func (b Batch) Payload() []byte { return b[HeaderSize:] }
 
 // SetBaseOffset stores the offset of the first record; the CRC does not cover it.
@@ -241,22 +239,21 @@ func (b Batch) SetPartitionLeaderEpoch(epoch int32) {
 	binary.BigEndian.PutUint32(b[offLeaderEpoch:], uint32(epoch))
 }
 
-// SetLogAppendTime marks the batch as stamped by the broker at ms since 1970
-// and computes the CRC anew. The base timestamp stays.
+// SetLogAppendTime sets the timestamp type to LogAppendTime and the max timestamp to ms (since
+// 1970), and recomputes the CRC. The base timestamp is unchanged.
 func (b Batch) SetLogAppendTime(ms int64) {
 	binary.BigEndian.PutUint16(b[offAttributes:], uint16(b.Attributes()|attrLogAppendTime))
 	binary.BigEndian.PutUint64(b[offMaxTimestamp:], uint64(ms))
 	b.UpdateCRC()
 }
 
-// SetMaxTimestamp stores the largest record time, in ms since 1970, and
-// computes the CRC anew.
+// SetMaxTimestamp stores the largest record timestamp, in ms since 1970, and recomputes the CRC.
 func (b Batch) SetMaxTimestamp(ms int64) {
 	binary.BigEndian.PutUint64(b[offMaxTimestamp:], uint64(ms))
 	b.UpdateCRC()
 }
 
-// UpdateCRC stores the checksum of the batch as it is now.
+// UpdateCRC recomputes and stores the checksum.
 func (b Batch) UpdateCRC() {
 	binary.BigEndian.PutUint32(b[offCRC:], b.ComputeCRC())
 }

@@ -23,25 +23,25 @@ type Producer struct {
 	BaseSequence int32
 }
 
-// BuilderConfig says what a Builder makes. The zero value makes uncompressed
-// batches without producer at base offset 0 and leader epoch 0.
+// BuilderConfig sets the header fields and compression of a Builder's batches. The zero value gives
+// uncompressed batches with no producer ID, base offset 0 and leader epoch 0.
 type BuilderConfig struct {
 	Codec Codec
-	// Level of the codec; 0 is the codec's default. See Codec.CheckLevel.
+	// Level is the compression level; 0 is the codec's default. See Codec.CheckLevel.
 	Level int
 	// Producer is nil for a batch that is neither idempotent nor transactional.
 	Producer      *Producer
 	Transactional bool
 	Control       bool
 	BaseOffset    int64
-	// PartitionLeaderEpoch; clients send -1, a leader overwrites it.
+	// PartitionLeaderEpoch is -1 in batches from clients; the leader overwrites it.
 	PartitionLeaderEpoch int32
 	// LogAppendTime, if not nil, is the time in ms the batch is stamped with.
 	LogAppendTime *int64
 }
 
-// Builder collects records and makes a batch of them. It belongs to one
-// goroutine. After Reset it may be used again and keeps its memory.
+// Builder collects records and encodes them as a batch. It is not safe for concurrent use. Reset
+// prepares it for reuse and keeps its memory.
 type Builder struct {
 	cfg     BuilderConfig
 	buf     []byte // header space, then uncompressed records
@@ -66,8 +66,8 @@ func (b *Builder) Reset(cfg BuilderConfig) {
 	*b = Builder{cfg: cfg, buf: b.buf[:HeaderSize], maxTs: NoTimestamp}
 }
 
-// Append adds a record with the next offset. ts is in ms since 1970; nil key
-// and value are null. Nothing passed in is kept.
+// Append adds a record with the next offset. ts is in ms since 1970, and a nil key or value is
+// written as null. The arguments are copied.
 func (b *Builder) Append(ts int64, key, value []byte, headers ...Header) {
 	if b.count == math.MaxInt32 || len(b.buf) > math.MaxInt32 {
 		b.tooMany = true
@@ -116,12 +116,11 @@ func appendBytes(dst, p []byte) []byte {
 // Count returns the number of records appended.
 func (b *Builder) Count() int { return int(b.count) }
 
-// Size returns the size in bytes the batch has without compression.
+// Size returns the uncompressed size of the batch in bytes.
 func (b *Builder) Size() int { return len(b.buf) }
 
-// Build returns the batch in memory of its own, which the caller owns; the
-// builder keeps its records until Reset. Errors: ErrEmptyBatch, ErrBatchSize, a
-// level the codec does not know.
+// Build returns the batch in newly allocated memory that the caller owns. The builder keeps its
+// records until Reset. Errors: ErrEmptyBatch, ErrBatchSize, or an invalid compression level.
 func (b *Builder) Build() (Batch, error) {
 	if b.count == 0 {
 		return nil, ErrEmptyBatch

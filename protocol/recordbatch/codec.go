@@ -27,14 +27,13 @@ func (c Codec) String() string {
 	return codecNames[c]
 }
 
-// CompressionType is the value of the topic configuration compression.type:
-// what the broker does to batches. The zero value keeps them as the producer
-// sent them.
+// CompressionType is the value of the topic configuration compression.type, which selects the codec
+// in which the broker stores batches. The zero value keeps the producer's codec.
 type CompressionType int8
 
 // The values of compression.type.
 const (
-	// CompressionProducer keeps each batch as it came.
+	// CompressionProducer keeps the codec that the producer used.
 	CompressionProducer CompressionType = iota
 	// CompressionUncompressed stores batches without compression.
 	CompressionUncompressed
@@ -65,7 +64,7 @@ func ParseCompressionType(s string) (t CompressionType, ok bool) {
 	return CompressionProducer, false
 }
 
-// Target returns the codec in which a batch that came in codec source is stored.
+// Target returns the codec in which to store a batch that arrived with codec source.
 func (t CompressionType) Target(source Codec) Codec {
 	if t == CompressionProducer {
 		return source

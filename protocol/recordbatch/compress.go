@@ -12,8 +12,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// DefaultLevel selects the level each codec uses by itself: gzip 6, lz4 fast,
-// zstd 3. Snappy has no levels.
+// DefaultLevel selects each codec's default level: gzip 6, lz4 fast, zstd 3. Snappy has no levels.
 const DefaultLevel = 0
 
 // snappyBlockSize is the size of the blocks in a snappy-java stream, in bytes
@@ -23,9 +22,9 @@ const snappyBlockSize = 32 << 10
 // lz4BlockSize is what Java's producer uses (KafkaLZ4BlockOutputStream).
 const lz4BlockSize = lz4.Block64Kb
 
-// CheckLevel says whether level is one the codec knows: Kafka's ranges of
-// compression.gzip.level (1..9, -1), compression.lz4.level (1..17) and
-// compression.zstd.level (-131072..22), and DefaultLevel everywhere.
+// CheckLevel returns an error if level is not valid for the codec. The valid levels are
+// DefaultLevel and Kafka's ranges for compression.gzip.level (1..9, -1), compression.lz4.level
+// (1..17) and compression.zstd.level (-131072..22).
 func (c Codec) CheckLevel(level int) error {
 	lo, hi := 0, 0
 	switch c {
@@ -132,8 +131,8 @@ func appendLZ4(dst []byte, level int, src []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// lz4DefaultLevel is Kafka's default of compression.lz4.level. It means the fast
-// compressor there; every other level is one of the slow compressor.
+// lz4DefaultLevel is Kafka's default for compression.lz4.level. In Kafka it selects the fast
+// compressor, and every other level selects the high-compression one.
 const lz4DefaultLevel = 9
 
 // lz4Level maps Kafka's levels 1..17 to the library's: 1..9 are its powers of

@@ -15,16 +15,15 @@ import (
 )
 
 const (
-	// zstdStreamWindow is the largest window, in bytes, a pooled zstd decoder
-	// keeps history for. It covers the levels up to 19.
+	// zstdStreamWindow is the largest window, in bytes, that a pooled zstd decoder supports. It
+	// covers compression levels up to 19.
 	zstdStreamWindow = 8 << 20
-	// zstdMaxWindow is the largest window accepted at all: what the highest
-	// level, 22, uses and what zstd-jni, and so a Java consumer, decodes.
+	// zstdMaxWindow is the largest accepted window. The highest level, 22, uses this size, and it
+	// is the most that Java consumers (zstd-jni) decode.
 	zstdMaxWindow = 128 << 20
 	// zstdMaxBlock is the largest size of a zstd block, decompressed (RFC 8878).
 	zstdMaxBlock = 128 << 10
-	// snappyMaxRatio bounds how much a snappy block can expand: its densest
-	// element makes 64 bytes of 3.
+	// snappyMaxRatio bounds how much a snappy block can expand: at best, 3 bytes decode to 64.
 	snappyMaxRatio = 22
 	// snappyMaxPooled is the largest snappy block buffer that is kept.
 	snappyMaxPooled = 1 << 20
@@ -37,8 +36,8 @@ type decompressor interface {
 	release()
 }
 
-// openDecompressor starts decompressing payload. limit bounds buffers whose size
-// the data itself announces.
+// openDecompressor starts decompressing payload. limit bounds the buffers whose size is declared in
+// the compressed data.
 func openDecompressor(codec Codec, payload []byte, limit int64) (decompressor, error) {
 	switch codec {
 	case CodecGzip:
@@ -123,8 +122,8 @@ func (d *snappyDecompressor) release() {
 	snappyPool.Put(d)
 }
 
-// xerialHeader consumes the stream header. Only the first version number is
-// checked: its byte order differs between clients, and all of them wrote 1.
+// xerialHeader consumes the stream header. It checks only that the first version number is
+// positive: all clients write 1, but in different byte orders.
 func (d *snappyDecompressor) xerialHeader() error {
 	if len(d.src) < xerialHeaderSize {
 		return io.ErrUnexpectedEOF
@@ -143,7 +142,7 @@ func (d *snappyDecompressor) nextBlock() ([]byte, error) {
 		d.src = nil
 		return block, nil
 	}
-	// A second stream may follow the first: snappy-java reads on.
+	// Like snappy-java, accept concatenated streams.
 	for bytes.HasPrefix(d.src, xerialMagic) {
 		if err := d.xerialHeader(); err != nil {
 			return nil, err
@@ -187,8 +186,8 @@ func (d *snappyDecompressor) Read(p []byte) (int, error) {
 		if size > snappyMaxRatio*len(block) {
 			return 0, snappy.ErrCorrupt
 		}
-		// Strict, because the fast decoder also accepts an extension that the
-		// consumers' snappy does not know.
+		// Decode strictly: the fast decoder also accepts an extension that the consumers' snappy
+		// libraries do not support.
 		decoded, err := snappy.DecodeStrict(d.block[:cap(d.block)], block)
 		if err != nil {
 			return 0, err
@@ -249,10 +248,9 @@ type lz4Error string
 
 func (e lz4Error) Error() string { return "lz4: " + string(e) }
 
-// checkLZ4Frame makes sure that the payload is what Java's Lz4BlockInputStream
-// reads: exactly one frame, blocks that do not depend on each other, no
-// dictionary. The reader behind it would take more, and then the log would hold
-// a batch that Java consumers cannot read. Checksums are left to the reader.
+// checkLZ4Frame verifies that Java's Lz4BlockInputStream can read the payload: exactly one frame,
+// independent blocks and no dictionary. Our LZ4 reader accepts more, so without this check the log
+// could hold a batch that Java consumers cannot read. The reader verifies the checksums.
 func checkLZ4Frame(p []byte) error {
 	if len(p) < 7 || binary.LittleEndian.Uint32(p) != lz4Magic {
 		return lz4ErrNotOneFrame
@@ -343,10 +341,9 @@ type zstdWhole struct{ bytes.Reader }
 
 func (*zstdWhole) release() {}
 
-// zstdWholeDecoder decompresses frames with a window above zstdStreamWindow. A
-// stream decoder would allocate the window first; this one writes into the slice
-// it is given, whose capacity is the limit, so openZstdLarge can let the memory
-// follow the data.
+// zstdWholeDecoder decompresses frames with a window above zstdStreamWindow. A streaming decoder
+// would allocate the whole window up front. This decoder writes only up to the capacity of the
+// slice it is given, so openZstdLarge can grow the memory with the actual data.
 var zstdWholeDecoder = sync.OnceValue(func() *zstd.Decoder {
 	dec, err := zstd.NewReader(nil,
 		zstd.WithDecoderConcurrency(2),
@@ -359,14 +356,14 @@ var zstdWholeDecoder = sync.OnceValue(func() *zstd.Decoder {
 	return dec
 })
 
-// openZstdLarge decompresses the payload in memory that doubles until the data
-// fits: at most twice the work, and no allocation on a mere claim.
+// openZstdLarge decompresses the payload into a buffer that it doubles until the data fits. This at
+// most doubles the work, and no allocation depends on a declared size.
 func openZstdLarge(payload []byte, limit int64) (decompressor, error) {
 	for size := int64(zstdStreamWindow); ; size *= 2 {
 		size = min(size, limit)
 		out, err := zstdWholeDecoder().DecodeAll(payload, make([]byte, 0, size))
-		// The decoder has two errors for a full slice: one by name, and one that
-		// also means a bad block, when less than a block is free.
+		// A full slice causes either ErrDecoderSizeExceeded or, if less than one block is free, the
+		// same error as a corrupt block.
 		full := errors.Is(err, zstd.ErrDecoderSizeExceeded) || size-int64(len(out)) < zstdMaxBlock
 		switch {
 		case err == nil:

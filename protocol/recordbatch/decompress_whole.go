@@ -6,8 +6,9 @@ import (
 	"io"
 )
 
-// Decompress returns payload decompressed; with CodecNone that is payload itself. More than limit bytes are
-// ErrDecompressedSize, damage or an unknown codec is ErrCompression.
+// Decompress returns the decompressed payload, or payload itself for CodecNone. It returns
+// ErrDecompressedSize if the result exceeds limit bytes, and ErrCompression for corrupt data or an
+// unknown codec.
 func Decompress(codec Codec, payload []byte, limit int64) ([]byte, error) {
 	if codec == CodecNone {
 		if int64(len(payload)) > limit {

@@ -1,10 +1,9 @@
-// Package recordbatch works on Kafka's RecordBatch v2, the one format in which
-// records travel in Produce and Fetch and lie in a log segment.
+// Package recordbatch reads, validates and builds Kafka's RecordBatch v2, the format of records in
+// Produce requests, Fetch responses and log segments.
 //
-// A [Batch] is a view over the bytes of exactly one batch: reading a header
-// field is a load at a fixed offset, and writing the two fields a leader
-// assigns, base offset and partition leader epoch, is a store that leaves the
-// CRC valid, because both lie outside the checksummed part:
+// A [Batch] is a view over the bytes of exactly one batch, and its header fields are read at fixed
+// offsets. The leader assigns two fields, the base offset and the partition leader epoch. Writing
+// them leaves the CRC valid, because the checksum does not cover them:
 //
 //	 0            8           12           16      17    21                61
 //	+------------+-----------+------------+-------+-----+-----------------+---------+
@@ -12,43 +11,40 @@
 //	+------------+-----------+------------+-------+-----+-----------------+---------+
 //	                                                    |<------- CRC-32C covers --->|
 //
-// The ways through the package:
+// The main entry points:
 //
-//   - [Next] splits a byte slice into batches, [PeekSize] tells the size of a
-//     batch from its first 12 bytes. Both check what they read against the
-//     bytes that are there.
+//   - [Next] splits a byte slice into batches, and [PeekSize] returns the size of a batch from its
+//     first 12 bytes. Both check their input's bounds.
 //   - [Batch.Records] iterates over the records, decompressing as it goes.
-//   - [ValidateProduce] is the broker's check of a batch a client sent; it
-//     answers with the batch to append or an [InvalidError] that names Kafka's
-//     error code, message and the offending records.
-//   - [Builder] makes batches: coordinator records, control markers, batches
-//     encoded anew because the topic asks for another codec, test data.
-//   - [Retainer] drops records from a batch, for compaction, and [Batch.Empty]
-//     all of them.
+//   - [ValidateProduce] validates a batch from a client. It returns the batch to append, or an
+//     [InvalidError] with Kafka's error code, the message and the offending records.
+//   - [Builder] creates batches: coordinator records, control markers, batches recompressed with the
+//     topic's codec, and test data.
+//   - [Retainer] removes records from a batch for compaction, and [Batch.Empty] removes all of them.
 //
-// The package knows no topics, logs, requests or connections, and imports
-// nothing of the server.
+// The package knows nothing of topics, logs, requests or connections, and imports no other kserver
+// package.
 //
 // # Bounds
 //
-// Nothing is allocated because a length field asks for it. Decompression is a
-// stream through a fixed buffer; its output is limited by the caller, the zstd
-// window and the size of a snappy block are limited by constants, and a single
-// record is buffered only as far as its bytes have really arrived.
+// No allocation is sized by an unchecked length field. Decompression streams through a fixed
+// buffer. The caller limits the decompressed size, constants limit the zstd window and the
+// expansion of a snappy block, and the buffer for a single record grows only with the bytes
+// actually decompressed.
 //
 // # Concurrency
 //
-// A Batch may be read by any number of goroutines while nobody calls a setter.
-// A Builder and an iteration belong to one goroutine. The pools of compressors
-// and decompressors behind them are safe for concurrent use.
+// Any number of goroutines may read a Batch as long as none calls a setter. A Builder or an
+// iteration must be used by one goroutine. The shared pools of compressors and decompressors are
+// safe for concurrent use.
 //
 // # Differences from Kafka
 //
-//   - Record offset deltas of an uncompressed batch must be 0..n-1; Kafka
-//     stores such a batch as it came and its readers see the wrong offsets.
-//   - A batch that claims LogAppendTime is refused on every topic; Kafka takes it
-//     on a CreateTime topic if its max timestamp is within the bounds.
-//   - A codec number that does not exist is answered with
-//     UNSUPPORTED_COMPRESSION_TYPE; Kafka answers UNKNOWN_SERVER_ERROR.
-//   - Decompressed size is limited (MESSAGE_TOO_LARGE), in Kafka it is not.
+//   - The record offset deltas of an uncompressed batch must be 0..n-1. Kafka stores a batch with
+//     other deltas unchanged, and its readers see wrong offsets.
+//   - A client's batch marked LogAppendTime is rejected on every topic. Kafka accepts it on a
+//     CreateTime topic if its max timestamp is within the bounds.
+//   - An unknown codec ID is rejected with UNSUPPORTED_COMPRESSION_TYPE. Kafka returns
+//     UNKNOWN_SERVER_ERROR.
+//   - The decompressed size is limited (MESSAGE_TOO_LARGE). Kafka has no such limit.
 package recordbatch

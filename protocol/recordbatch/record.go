@@ -7,8 +7,8 @@ import (
 )
 
 var (
-	// ErrRecord says that the records of a batch cannot be parsed, do not fill
-	// the batch, or are not as many as the header claims.
+	// ErrRecord means that the records of a batch cannot be parsed, do not fill the batch, or do
+	// not match the count in the header.
 	ErrRecord = errors.New("recordbatch: malformed record")
 	// ErrCompression says that the records cannot be decompressed.
 	ErrCompression = errors.New("recordbatch: malformed compressed data")
@@ -16,8 +16,8 @@ var (
 	ErrDecompressedSize = errors.New("recordbatch: decompressed records exceed the limit")
 )
 
-// The reasons a record cannot be parsed. They are made once, because the
-// validation of a bad batch should cost no more than that of a good one.
+// The reasons why a record cannot be parsed. They are preallocated, so that validating a bad batch
+// costs no more than validating a good one.
 var (
 	errRecordVarint  = fmt.Errorf("%w: invalid varint", ErrRecord)
 	errRecordSize    = fmt.Errorf("%w: declared size does not match its content", ErrRecord)
@@ -33,9 +33,9 @@ type Header struct {
 	Value []byte
 }
 
-// Record is one record of a batch. Key and Value are nil if null on the wire;
-// an empty one is not nil. The slices belong to the iteration that yielded the
-// record, see [Batch.Records].
+// Record is one record of a batch. Key and Value are nil if they are null on the wire, and non-nil
+// if they are empty. The slices belong to the iteration that yielded the record; see
+// [Batch.Records].
 type Record struct {
 	// OffsetDelta is relative to the base offset of the batch.
 	OffsetDelta int32
@@ -94,7 +94,7 @@ func (r *Record) parse(b []byte) (n int, err error) {
 	return w + int(length), nil
 }
 
-// parseBody reads a record from exactly the bytes its length announced.
+// parseBody parses a record from b, which holds exactly the bytes after its length field.
 func (r *Record) parseBody(b []byte) error {
 	if len(b) == 0 {
 		return errRecordSize
@@ -160,13 +160,12 @@ func nullableBytes(b []byte) (p, rest []byte, err error) {
 	return b[:n:n], b[n:], nil
 }
 
-// Records iterates over the records of the batch in their order. It decompresses
-// as it goes and gives up with ErrDecompressedSize after limit bytes of
-// decompressed records; limit <= 0 means DefaultMaxDecompressed. The checksum is
-// not looked at.
+// Records iterates over the records of the batch in order. It decompresses as it goes, and fails
+// with ErrDecompressedSize after limit decompressed bytes; limit <= 0 means DefaultMaxDecompressed.
+// It does not verify the checksum.
 //
-// The slices of a Record alias the batch if it is not compressed, else a buffer
-// that the next step of the iteration overwrites: copy what has to stay.
+// The slices of a Record alias the batch if it is uncompressed. Otherwise they alias a buffer that
+// the next iteration step overwrites, so copy any data that you need to keep.
 //
 // An error ends the iteration and is yielded with a zero Record. Errors:
 // ErrRecord, ErrCompression, ErrDecompressedSize.

@@ -6,41 +6,38 @@ import (
 	"math"
 )
 
-// NoDeleteHorizon says that tombstones get no time from which they may go.
+// NoDeleteHorizon tells Retain not to set a delete horizon.
 const NoDeleteHorizon int64 = -1
 
-// Retainer makes batches with a part of the records of others, as compaction
-// does: base offset, last offset, sequences and all other fields of the header
-// stay, so a batch covers the same offsets with fewer records. It belongs to one
-// goroutine and keeps its memory, which grows to the largest batch it has seen
-// decompressed; the zero value is ready.
+// Retainer removes records from batches, for log compaction. The base offset, last offset, sequence
+// numbers and producer fields are preserved, so the batch covers the same offsets with fewer
+// records. The zero value is ready to use. A Retainer is not safe for concurrent use. It reuses its
+// buffers, which grow to the largest decompressed batch it has seen.
 type Retainer struct {
-	records []byte // those kept, uncompressed
-	moved   []byte // the same against another base timestamp
+	records []byte // the kept records, uncompressed
+	moved   []byte // the kept records, rebased on another base timestamp
 	out     []byte
 }
 
-// RetainOptions say what Retain does besides dropping records.
+// RetainOptions holds the options of Retain.
 type RetainOptions struct {
-	// Limit of decompressed bytes; 0 is DefaultMaxDecompressed.
+	// Limit bounds the decompressed bytes; 0 means DefaultMaxDecompressed.
 	Limit int64
-	// DeleteHorizon, in ms since 1970, is given to a batch that has none and
-	// keeps a tombstone, a record without value (KIP-534); NoDeleteHorizon
-	// leaves it.
+	// DeleteHorizon, in ms since 1970, is set on a batch that has no horizon yet and keeps a
+	// tombstone, which is a record with a null value (KIP-534). NoDeleteHorizon disables this.
 	DeleteHorizon int64
-	// Marker: the batch gets the horizon without a tombstone. A marker of a
-	// transaction whose records are gone is kept as long as a tombstone.
+	// Marker sets the horizon even if the batch has no tombstone. A transaction marker whose
+	// records are gone is kept for as long as a tombstone.
 	Marker bool
 }
 
-// Retain returns the batch with the records for which keep is true, and how many
-// those are; with none the batch is nil. It is b itself if nothing changes, else
-// it lies in the Retainer's memory until the next call. The records are encoded
-// in the codec of b, at the codec's default level, and the checksum is
-// new. The checksum of b is not looked at.
+// Retain returns a batch with the records for which keep returns true, and their number. The batch
+// is nil if no record is kept, and b itself if nothing changes. Otherwise it is in the Retainer's
+// memory and valid until the next call. The records are compressed with b's codec at its default
+// level, and the checksum is recomputed. The checksum of b is not verified.
 //
-// As in Kafka, the largest timestamp is that of the kept records, and a batch
-// with a delete horizon has it in place of its base timestamp.
+// As in Kafka, the max timestamp is computed from the kept records, and a delete horizon is stored
+// in place of the base timestamp.
 //
 // Errors: those of [Batch.Records], ErrBatchSize.
 func (t *Retainer) Retain(b Batch, o RetainOptions, keep func(r *Record) bool) (Batch, int, error) {
@@ -94,8 +91,8 @@ func (t *Retainer) collect(b Batch, limit int64, keep func(*Record) bool) (kept 
 	return kept, tombstone, maxTs, err
 }
 
-// eachBody calls visit for every record with its bytes behind the length, which
-// live until visit returns.
+// eachBody calls visit for every record. body holds the bytes after the record's length field, and
+// is valid until visit returns.
 func (b Batch) eachBody(limit int64, visit func(body []byte, r *Record)) error {
 	if b.Codec() != CodecNone {
 		return b.eachCompressedBody(limit, visit)
@@ -143,8 +140,7 @@ func (b Batch) eachCompressedBody(limit int64, visit func(body []byte, r *Record
 	return s.expectEnd()
 }
 
-// move rewrites the collected records so that their times stay the same against
-// another base timestamp.
+// move re-encodes the collected records for a new base timestamp, preserving their absolute timestamps.
 func (t *Retainer) move(from, to int64) []byte {
 	t.moved = t.moved[:0]
 	for rest := t.records; len(rest) > 0; {
@@ -161,7 +157,7 @@ func (t *Retainer) move(from, to int64) []byte {
 	return t.moved
 }
 
-// Shrink gives memory back that is larger than n bytes a buffer.
+// Shrink releases each buffer whose capacity exceeds n bytes.
 func (t *Retainer) Shrink(n int) {
 	for _, b := range []*[]byte{&t.records, &t.moved, &t.out} {
 		if cap(*b) > n {
@@ -170,9 +166,9 @@ func (t *Retainer) Shrink(n int) {
 	}
 }
 
-// Empty returns a batch without records that covers the offsets of b and keeps
-// its producer, sequences, epoch, largest timestamp and kind: what compaction
-// leaves of the last batch of a producer. It lies in memory of its own.
+// Empty returns a newly allocated batch with no records that covers the offsets of b. It keeps b's
+// producer fields, leader epoch, max timestamp, timestamp type, and transactional and control
+// flags. Compaction leaves such a batch in place of a producer's last batch.
 func (b Batch) Empty() Batch {
 	out := make(Batch, HeaderSize)
 	copy(out, b[:HeaderSize])

@@ -6,12 +6,11 @@ import (
 	"sync"
 )
 
-// DefaultMaxDecompressed limits, in bytes, what one batch may decompress to
-// where the caller names no limit.
+// DefaultMaxDecompressed is the default limit, in bytes, on the decompressed size of one batch.
 const DefaultMaxDecompressed int64 = 256 << 20
 
-// streamBufferSize is the size of a stream's buffer. A record larger than this
-// makes the buffer of its own iteration grow; such a buffer is not pooled.
+// streamBufferSize is the initial size of a stream's buffer. The buffer grows for a larger record,
+// and is then not returned to the pool.
 const streamBufferSize = 32 << 10
 
 var streamPool = sync.Pool{New: func() any { return &stream{buf: make([]byte, streamBufferSize)} }}
@@ -21,9 +20,8 @@ var streamPool = sync.Pool{New: func() any { return &stream{buf: make([]byte, st
 //	buf: [ consumed | unread | free ]
 //	                r        w
 //
-// It counts what comes out of the decompressor and stops with
-// ErrDecompressedSize when that exceeds limit, so that neither memory nor time
-// is spent on what a few compressed bytes may claim to be.
+// It counts the decompressed bytes and fails with ErrDecompressedSize above limit, which bounds the
+// memory and time that a decompression bomb can cost.
 type stream struct {
 	src   decompressor
 	buf   []byte
@@ -46,8 +44,7 @@ func openStream(codec Codec, payload []byte, limit int64) (*stream, error) {
 	return s, nil
 }
 
-// close gives the decompressor and the buffer back. Slices handed out by peek
-// and recordBody must not be used any more.
+// close releases the decompressor and the buffer. Slices returned by peek and recordBody become invalid.
 func (s *stream) close() {
 	s.src.release()
 	s.src = nil
@@ -59,9 +56,9 @@ func (s *stream) close() {
 // consumed returns how many decompressed bytes have been read off the stream.
 func (s *stream) consumed() int64 { return s.total - int64(s.w-s.r) }
 
-// fill reads more bytes behind the unread ones. It moves the unread bytes to the
-// front first, and doubles the buffer only if they already fill it: the buffer
-// follows the bytes that arrived, never a length that was claimed.
+// fill appends more decompressed bytes to the unread ones. It first moves the unread bytes to the
+// front, and doubles the buffer only if they fill it. The buffer thus grows with the actual data,
+// never with a declared length.
 func (s *stream) fill() error {
 	if s.r > 0 {
 		s.w = copy(s.buf, s.buf[s.r:s.w])

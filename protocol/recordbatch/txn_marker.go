@@ -2,8 +2,8 @@ package recordbatch
 
 import "encoding/binary"
 
-// TxnMarker ends a producer's transaction on one partition (Kafka's EndTransactionMarker). It is the
-// one record of a control batch; the batch names the producer.
+// TxnMarker ends a producer's transaction on one partition (Kafka's EndTransactionMarker). It is
+// the only record of a control batch, whose header identifies the producer.
 type TxnMarker struct {
 	Commit           bool // else abort
 	CoordinatorEpoch int32
@@ -15,7 +15,7 @@ const (
 	controlCommit = 1
 )
 
-// NewTxnMarker makes the batch that ends the transaction of a producer, stamped nowMs.
+// NewTxnMarker builds the control batch that ends a producer's transaction, with timestamp nowMs.
 func NewTxnMarker(nowMs, producerID int64, producerEpoch int16, m TxnMarker) (Batch, error) {
 	b := NewBuilder(BuilderConfig{
 		Producer:      &Producer{ID: producerID, Epoch: producerEpoch, BaseSequence: NoSequence},
@@ -30,7 +30,7 @@ func NewTxnMarker(nowMs, producerID int64, producerEpoch int16, m TxnMarker) (Ba
 	return b.Build()
 }
 
-// TxnMarker reads the marker of a control batch; ok is false for batches that end no transaction.
+// TxnMarker returns the transaction marker in a control batch. ok is false for any other batch.
 func (b Batch) TxnMarker() (m TxnMarker, ok bool) {
 	if !b.IsControl() {
 		return m, false

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// Kind says which of Kafka's errors an InvalidError is. Its values are Kafka's
-// error codes, so that a caller with the list of codes can convert it.
+// Kind classifies an InvalidError. Its values are Kafka error codes, so a caller can convert it directly.
 type Kind int16
 
 // The errors a batch can be rejected with.
@@ -33,15 +32,14 @@ func (e RecordError) String() string {
 	return fmt.Sprintf("RecordError(batchIndex=%d, message='%s')", e.Index, e.Message)
 }
 
-// InvalidError is the reason a batch was rejected. Message is what Kafka tells
-// the client.
+// InvalidError is the reason a batch was rejected. Message is the text sent to the client.
 type InvalidError struct {
 	Kind    Kind
 	Message string
-	// Records lists the bad records, at most MaxRecordErrors, empty if the
-	// batch as a whole is the reason.
+	// Records lists up to MaxRecordErrors invalid records. It is empty if the error applies to the
+	// whole batch.
 	Records []RecordError
-	// Cause is the error of this package behind it, or nil.
+	// Cause is the underlying error from this package, or nil.
 	Cause error
 }
 
@@ -55,9 +53,8 @@ func invalid(kind Kind, format string, args ...any) *InvalidError {
 	return &InvalidError{Kind: kind, Message: fmt.Sprintf(format, args...)}
 }
 
-// MaxRecordErrors limits the records an InvalidError lists: a batch may hold a
-// hundred thousand records, each with a bad timestamp, and the list is longer
-// than the batch was.
+// MaxRecordErrors limits the records that an InvalidError lists. A batch may hold a hundred
+// thousand records with bad timestamps, and the full list would be larger than the batch.
 const MaxRecordErrors = 1000
 
 // recordErrorsShown is how many bad records the error message names.
@@ -68,19 +65,19 @@ type ValidateOptions struct {
 	// Topic and Partition appear in error messages only.
 	Topic     string
 	Partition int32
-	// MaxBatchBytes is max.message.bytes of the topic: the limit of the whole
-	// batch, as stored. 0 allows none.
+	// MaxBatchBytes is the topic's max.message.bytes, the size limit of the whole batch as stored.
+	// 0 rejects every batch.
 	MaxBatchBytes int
 	// MaxSegmentBytes is segment.bytes of the topic, or 0 for no limit.
 	MaxSegmentBytes int
 	// NowMs is the time of the append in ms since 1970.
 	NowMs int64
-	// CheckTimestamps turns the two bounds below on; they count on topics that are
-	// not LogAppendTime, for records that have a time.
+	// CheckTimestamps enables the two bounds below. They do not apply to LogAppendTime topics or to
+	// records without a timestamp.
 	CheckTimestamps bool
 	// BeforeMaxMs and AfterMaxMs are message.timestamp.before.max.ms and
-	// message.timestamp.after.max.ms: how far before and after NowMs, inclusive,
-	// the time of a record may lie.
+	// message.timestamp.after.max.ms: how far, inclusive, a record's timestamp may be before or
+	// after NowMs.
 	BeforeMaxMs, AfterMaxMs int64
 	// LogAppendTime says that the topic's message.timestamp.type is
 	// LogAppendTime: the batch is stamped with NowMs.
@@ -110,31 +107,29 @@ type Validated struct {
 	// MaxTimestamp is the largest record time in ms, the append time for
 	// LogAppendTime, or NoTimestamp.
 	MaxTimestamp int64
-	// OffsetDeltaOfMaxTimestamp is the first record that has MaxTimestamp, relative
-	// to the base offset; the last record for LogAppendTime.
+	// OffsetDeltaOfMaxTimestamp is the offset delta of the first record that has MaxTimestamp, or
+	// of the last record for LogAppendTime.
 	OffsetDeltaOfMaxTimestamp int32
-	// Rebuilt says that the batch was encoded anew and lies in memory of its own.
+	// Rebuilt is true if the batch was re-encoded into newly allocated memory.
 	Rebuilt bool
 }
 
 // zstdProduceVersion is the first Produce version that may carry zstd (KIP-110).
 const zstdProduceVersion = 7
 
-// ValidateProduce checks that b is exactly one batch that a leader may append,
-// and makes of it what the topic's configuration asks for. It is Kafka's
-// ProduceRequest.validateRecords, UnifiedLog.analyzeAndValidateRecords and
-// LogValidator in one: same order, same errors, same messages.
+// ValidateProduce checks that b is exactly one batch that a leader may append, and applies the
+// topic's timestamp and compression settings to it. It combines Kafka's
+// ProduceRequest.validateRecords, UnifiedLog.analyzeAndValidateRecords and LogValidator, with the
+// same order of checks, errors and messages.
 //
-// b may be changed: for a LogAppendTime topic, or if the max timestamp in the
-// header is not the maximum of the records, the header is corrected in place
-// and the CRC computed anew. The result aliases b unless the topic stores
-// another codec or the record offsets inside compressed data are wrong; then it
-// is rebuilt.
+// It may modify b. For a LogAppendTime topic, or if the header's max timestamp does not match the
+// records, it corrects the header in place and recomputes the CRC. The result aliases b unless the
+// batch must be rebuilt, because the topic uses another codec or the offset deltas inside
+// compressed data are wrong.
 //
-// An uncompressed batch that needs no change is read once for the checksum and
-// once for the records, and nothing is allocated. A compressed batch is
-// decompressed through a fixed buffer, which may take long: see Batch.Codec to
-// decide where to run it.
+// An uncompressed batch that needs no change is read once for the checksum and once for the
+// records, without allocation. A compressed batch is decompressed through a fixed buffer, which may
+// be slow; use Batch.Codec to decide on which goroutine to run the call.
 //
 // The error is always an *InvalidError. Safe for concurrent use on different b.
 func ValidateProduce(b []byte, o *ValidateOptions) (Validated, error) {
@@ -206,7 +201,7 @@ func (o *ValidateOptions) single(b []byte) (Batch, error) {
 	return batch, nil
 }
 
-// checkBatch looks at everything that can be judged without reading records.
+// checkBatch runs the checks that do not need to parse the records.
 func (o *ValidateOptions) checkBatch(b Batch) error {
 	if !o.FromBroker && b.BaseOffset() != 0 {
 		return invalid(KindInvalidRecord, "The baseOffset of the record batch in the append to %s should be 0, but it is %d",
@@ -250,7 +245,7 @@ func (o *ValidateOptions) checkBatch(b Batch) error {
 	return nil
 }
 
-// stamp corrects the timestamp fields of a batch that is stored as it came.
+// stamp corrects the timestamp fields of a batch that is not rebuilt.
 func (o *ValidateOptions) stamp(b Batch, maxTs int64) {
 	switch {
 	case o.LogAppendTime:
@@ -260,7 +255,7 @@ func (o *ValidateOptions) stamp(b Batch, maxTs int64) {
 	}
 }
 
-// rebuild encodes the records of b anew, with offsets 0..n-1.
+// rebuild re-encodes the records of b with the target codec and offset deltas 0..n-1.
 func (o *ValidateOptions) rebuild(b Batch, target Codec) (Batch, error) {
 	cfg := BuilderConfig{
 		Codec: target, Transactional: b.IsTransactional(), Control: b.IsControl(),
@@ -295,8 +290,8 @@ func (o *ValidateOptions) rebuild(b Batch, target Codec) (Batch, error) {
 	return out, nil
 }
 
-// maxRebuilt limits the uncompressed size of a batch that is encoded anew: unlike
-// validation, this needs memory for all records at once.
+// maxRebuilt limits the uncompressed size of a rebuilt batch. Unlike validation, rebuilding needs
+// memory for all records at once.
 const maxRebuilt = 128 << 20
 
 func (o *ValidateOptions) checkRebuiltSize(size int) error {
@@ -308,7 +303,7 @@ func (o *ValidateOptions) checkRebuiltSize(size int) error {
 	return nil
 }
 
-// parseError makes the answer to records that cannot be read.
+// parseError converts an error from reading the records into an *InvalidError.
 func (o *ValidateOptions) parseError(err error) error {
 	if errors.Is(err, ErrDecompressedSize) {
 		return wrapInvalid(KindMessageTooLarge, err,
@@ -323,7 +318,7 @@ func wrapInvalid(kind Kind, cause error, format string, args ...any) *InvalidErr
 	return e
 }
 
-// recordErrors returns the answer to the bad records found, or nil.
+// recordErrors returns the *InvalidError for the invalid records found, or nil.
 func (v *validation) recordErrors() error {
 	if v.badCount == 0 {
 		return nil

@@ -2,17 +2,17 @@ package recordbatch
 
 import "fmt"
 
-// validation is the pass over the records of one batch.
+// validation holds the state of one pass over the records of a batch.
 type validation struct {
 	o     *ValidateOptions
 	batch Batch
-	// appendTime: the batch claims LogAppendTime, which is not for clients to set.
+	// appendTime is true if the batch is marked LogAppendTime, which clients must not set.
 	appendTime bool
 
 	maxTs      int64
 	maxTsDelta int32
-	// wrongOffsets: offset deltas inside compressed data are not 0..n-1. Some old
-	// clients did that; Kafka rebuilds such batches and so do we.
+	// wrongOffsets is true if the offset deltas inside compressed data are not 0..n-1. Some old
+	// clients sent such batches; like Kafka, we rebuild them.
 	wrongOffsets bool
 
 	bad          []RecordError
@@ -20,16 +20,17 @@ type validation struct {
 	badTimestamp bool
 }
 
-// recordView is what validation looks at in a record.
+// recordView holds the fields of a record that validation needs.
 type recordView struct {
 	timestampDelta int64
 	offsetDelta    int32
-	// Sizes of key and value in bytes, -1 for null; for messages.
+	// keySize and valueSize are in bytes, -1 for null.
 	keySize, valueSize int
 }
 
-// records checks every record and gathers the maximum of their times. The error
-// is for records that cannot be read; bad records are only noted.
+// records checks every record and finds the max timestamp. It returns an error if the records
+// cannot be parsed or an uncompressed batch has wrong offset deltas. Other invalid records are only
+// collected in v.bad.
 func (v *validation) records() error {
 	if v.batch.Codec() == CodecNone {
 		return v.plain()
@@ -71,8 +72,9 @@ func (v *validation) plain() error {
 	return nil
 }
 
-// glance reads the record at the start of b, of n bytes, if it is like most: without headers, and with varints of no more
-// than two bytes. n is 0 for all others, well-formed or not: Record.parse tells.
+// glance is the fast path for parsing the record at the start of b; n is the record's size. It
+// handles only the common case: no headers, and varints of at most two bytes. For all other
+// records, valid or not, n is 0 and the caller must use Record.parse.
 func glance(b []byte) (r recordView, n int) {
 	const most = 2 + 1 + 2 + 2 + 2 // length, attributes, timestamp delta, offset delta, size of the key
 	if len(b) < most {
@@ -98,7 +100,9 @@ func glance(b []byte) (r recordView, n int) {
 	return recordView{int64(delta), offset, int(max(key, -1)), int(max(value, -1))}, end
 }
 
-// short decodes the varint at b[at:] if it has one byte or two, which have to be there; long is 0 then. next is behind it.
+// short decodes a varint of one or two bytes at b[at:]; the caller must ensure that these bytes
+// exist. next is the position after the varint. long is non-zero if the varint has more than two
+// bytes.
 func short(b []byte, at int) (v int32, next int, long byte) {
 	c := b[at]
 	if c < 0x80 {
@@ -115,8 +119,8 @@ func sizeOf(p []byte) int {
 	return len(p)
 }
 
-// compressed reads the records off the decompressor and skips over their
-// contents.
+// compressed validates the records of a compressed batch as a stream, skipping their keys, values
+// and headers.
 func (v *validation) compressed() error {
 	s, err := openStream(v.batch.Codec(), v.batch.Payload(), v.o.MaxDecompressed)
 	if err != nil {
@@ -218,7 +222,7 @@ func (s *stream) skipHeaders(end int64) error {
 	return nil
 }
 
-// record judges one record.
+// record validates one record.
 func (v *validation) record(i int, tsDelta int64, offsetDelta int32, keySize, valueSize int) {
 	o := v.o
 	ts := v.batch.BaseTimestamp() + tsDelta
@@ -247,20 +251,21 @@ func (v *validation) record(i int, tsDelta int64, offsetDelta int32, keySize, va
 	}
 }
 
-// outOfBounds compares with Kafka's arithmetic, overflow included.
+// outOfBounds reports whether ts is outside the allowed range. It uses the same arithmetic as
+// Kafka, including overflow.
 func (o *ValidateOptions) outOfBounds(ts int64) bool {
 	age := o.NowMs - ts
 	return age > o.BeforeMaxMs || -age > o.AfterMaxMs
 }
 
-// reject counts a bad record and reports whether there is room to explain it.
+// reject counts an invalid record and reports whether v.bad has space for its error message.
 func (v *validation) reject(timestamp bool) bool {
 	v.badCount++
 	v.badTimestamp = v.badTimestamp || timestamp
 	return len(v.bad) < MaxRecordErrors
 }
 
-// explain notes why record i is bad.
+// explain adds the error message for record i to v.bad.
 func (v *validation) explain(i int, format string, args ...any) {
 	v.bad = append(v.bad, RecordError{Index: i, Message: fmt.Sprintf(format, args...)})
 }

@@ -49,8 +49,8 @@ func varlong(b []byte) (v int64, n int) {
 func unzigzag32(u uint32) int32 { return int32(u>>1) ^ -int32(u&1) }
 func unzigzag64(u uint64) int64 { return int64(u>>1) ^ -int64(u&1) }
 
-// appendVarint appends the zig-zag varint of v. 32-bit values need no function
-// of their own: sign extension keeps their encoding the same.
+// appendVarint appends the zig-zag varint of v. It also serves 32-bit values, because sign
+// extension does not change their encoding.
 func appendVarint(dst []byte, v int64) []byte {
 	u := uint64(v)<<1 ^ uint64(v>>63)
 	for u >= 0x80 {
