@@ -1,11 +1,9 @@
-// Package sendfile moves a range of a file into a socket without the bytes
-// entering this process, and says when a caller should copy instead.
+// Package sendfile sends a file range to a socket without copying the bytes through this process,
+// and defines when a caller should copy instead.
 //
-// It knows nothing of connections, frames or Kafka. A Source is a pinned file
-// range as the log hands it out; Send is one pass of sendfile(2); the two
-// thresholds are where copying through memory becomes cheaper than a call per
-// range, with the benchmarks that gave them in bench_test.go.
+// It knows nothing of connections, frames or Kafka. A Source is a pinned file range that the log
+// provides. Send wraps sendfile(2). Below the two thresholds, copying through memory is cheaper
+// than one system call per range; bench_test.go has the benchmarks that determined them.
 //
-// Everything here is stateless and safe for concurrent use. Counting bytes per
-// path is left to the caller.
+// The package is stateless and safe for concurrent use. It keeps no metrics; the caller counts the bytes.
 package sendfile

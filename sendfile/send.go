@@ -8,41 +8,37 @@ import (
 )
 
 const (
-	// CopyThreshold is the length in bytes from which a single contiguous
-	// range of a response is cheaper to send with sendfile(2) than to read into
-	// memory and send from there. See BenchmarkSingleRange.
+	// CopyThreshold is the minimum length in bytes at which sendfile(2) is cheaper than copying
+	// through memory, for a response with a single file range. See BenchmarkSingleRange.
 	CopyThreshold = 16 << 10
 
-	// MultiCopyThreshold is the same border for a range of a response that
-	// carries several ranges with a few header bytes before each: one copied
-	// send then replaces two calls per range. See BenchmarkManyRanges.
+	// MultiCopyThreshold is the same threshold for a response with several ranges, each preceded by
+	// a few header bytes. It is higher because one send from memory then replaces two system calls
+	// per range. See BenchmarkManyRanges.
 	MultiCopyThreshold = 64 << 10
 
-	// MaxWindow is the most bytes one Send should be asked for: it bounds the
-	// time a loop spends in one call and is the unit in which Source.Ready is
-	// asked.
+	// MaxWindow is the most bytes that a caller should pass to one Send or Source.Ready call. It
+	// bounds the time that an event loop spends in one call.
 	MaxWindow = 1 << 20
 )
 
 var (
-	// ErrAgain says that the socket takes no more bytes now: wait until it is
-	// writable.
+	// ErrAgain means that the socket buffer is full. The caller should wait until the socket is writable.
 	ErrAgain = errors.New("sendfile: socket is full")
 
-	// ErrUnsupported says that this pair of descriptors cannot be joined by
-	// sendfile(2) (a file system without splice support, an old kernel): read
-	// the range and send it from memory.
+	// ErrUnsupported means that sendfile(2) does not work for these descriptors (a file system
+	// without splice support, or an old kernel). The caller should read the range and send it from
+	// memory.
 	ErrUnsupported = errors.New("sendfile: not supported for this file")
 )
 
-// Send moves up to n bytes, starting at byte offset off of fileFd, into the
-// non-blocking socket sockFd. It returns the bytes the socket took.
+// Send sends up to n bytes, starting at byte offset off of fileFd, to the non-blocking socket
+// sockFd. It returns the number of bytes sent.
 //
-// The error is nil when all n bytes went, ErrAgain when the socket is full
-// (sent may be positive), io.ErrUnexpectedEOF when the file ends before off+n,
-// ErrUnsupported when the caller must copy (sent is zero), and otherwise the
-// errno of sendfile(2). Interrupted calls are repeated. A range that is not in
-// the page cache makes the call wait for the disk: ask Source.Ready first.
+// The error is nil if all n bytes were sent, ErrAgain if the socket is full (sent may be positive),
+// io.ErrUnexpectedEOF if the file ends before off+n, ErrUnsupported if the caller must copy (sent
+// is zero), and otherwise the errno of sendfile(2). Interrupted calls are retried. Send blocks on
+// the disk if the range is not in the page cache, so call Source.Ready first.
 func Send(sockFd, fileFd int, off int64, n int) (sent int, err error) {
 	for sent < n {
 		pos := off + int64(sent)
