@@ -9,20 +9,20 @@ import (
 	"kserver/internal/clock"
 )
 
-// absences are the brokers that have closed their connections to this one and may be gone. Until the
-// metadata name other leaders for their partitions, clients that ask for leaders wait: some of them
-// take an old answer for good for seconds (franz-go for 5).
+// absences tracks suspected brokers: those that closed a connection from this node and may be down.
+// Clients that ask for leaders wait until the metadata names new leaders for the partitions of
+// those brokers, because some clients keep a stale response for seconds (franz-go for 5 s).
 //
-//	begin --the broker answers, is fenced or registers anew, or absencePatience is over--> end
+//	begin --the broker responds, is fenced or registers again, or absencePatience passes--> end
 type absences struct {
 	clock clock.Clock
 	image func() *metadata.MetadataImage
-	await func(offset int64, done func(error)) // until requests see the metadata up to offset
+	await func(offset int64, done func(error)) // calls done when the published image reaches offset
 
 	mu       sync.Mutex
 	missing  map[int32]absence
-	waiting  []func() // for the end of the last absence
-	watching bool     // the next change of the metadata is awaited
+	waiting  []func() // called when the last absence ends
+	watching bool     // a wait for the next metadata change is pending
 }
 
 type absence struct {
@@ -30,10 +30,11 @@ type absence struct {
 	stop  func()
 }
 
-// absencePatience bounds the wait for new leaders. Elections take much less.
+// absencePatience is the longest time that clients wait for new leaders. Elections take much less.
 const absencePatience = time.Second
 
-// begin notes that a broker may be gone. It returns false if that is known.
+// begin marks a broker as suspected. It returns false if the broker is already suspected, fenced or
+// not registered.
 func (a *absences) begin(id int32) bool {
 	b, ok := a.image().Broker(id)
 	if !ok || b.Fenced {
@@ -52,8 +53,8 @@ func (a *absences) begin(id int32) bool {
 	return !known
 }
 
-// watch ends the absences that the metadata have taken note of, and looks again at their next change
-// while there are others.
+// watch ends the absence of each broker that was fenced, removed or registered again. While other
+// absences remain, it runs again after the next metadata change.
 func (a *absences) watch() {
 	image := a.image()
 	a.mu.Lock()
@@ -75,14 +76,14 @@ func (a *absences) watch() {
 			a.mu.Lock()
 			a.watching = false
 			a.mu.Unlock()
-			if err == nil { // else this node stops
+			if err == nil { // an error means that this node is shutting down
 				a.watch()
 			}
 		})
 	}
 }
 
-// end notes that a broker is there, or that the metadata say what has become of it.
+// end stops suspecting a broker. If it was the last one, end calls the waiters.
 func (a *absences) end(id int32) {
 	a.mu.Lock()
 	was, ok := a.missing[id]
@@ -102,8 +103,8 @@ func (a *absences) end(id int32) {
 	}
 }
 
-// wait calls known when no broker is missing any more. It returns false, and does not call it, when
-// none is.
+// wait registers known to be called when the last absence ends. If no broker is suspected, it
+// returns false and does not call known.
 func (a *absences) wait(known func()) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -8,7 +8,8 @@ import (
 	"kserver/security/audit"
 )
 
-// openAudit begins to write down who logs in, is refused something, or changes the metadata, if somebody wants to know.
+// openAudit starts the audit log, if one is configured. It records logins, denied requests and
+// metadata changes.
 func (b *Node) openAudit() error {
 	write := func(line []byte) { b.logger.Info("audit", "event", json.RawMessage(line[:len(line)-1])) }
 	switch a := b.cfg.Broker.Audit; a.File {
@@ -26,7 +27,7 @@ func (b *Node) openAudit() error {
 	return nil
 }
 
-// closeAudit writes what is left.
+// closeAudit flushes and closes the audit log.
 func (b *Node) closeAudit() error {
 	b.audit.Close()
 	if b.auditFile == nil {

@@ -26,13 +26,13 @@ type Broker struct {
 	warm      *pagecache.Warmer
 	security  *security
 	front     *front.Front
-	endpoint  *metrics.Endpoint // nil when metrics are not read
+	endpoint  *metrics.Endpoint // nil without metrics.listeners
 	lag       *groupLag         // nil before Start
 	readiness readiness
 }
 
-// New opens the log directories, binds the listeners and joins the cluster. Clients are accepted
-// from Start on. On error everything is closed again.
+// New opens the log directories, binds the listeners and joins the cluster. Client connections are
+// accepted only after Start. On error, New closes everything that it opened.
 func New(cfg Config) (_ *Broker, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -82,8 +82,8 @@ func New(cfg Config) (_ *Broker, err error) {
 	return b, nil
 }
 
-// listen binds the listeners and returns the addresses clients are told, by
-// listener, and that for other controllers.
+// listen binds the listeners. It returns the addresses advertised to clients, by listener name, and
+// the address for other controllers.
 func listen(f *front.Front, n *configs.Network) (clients map[string]handlers.Endpoint, controllers handlers.Endpoint, err error) {
 	ports, err := f.Listen()
 	if err != nil {
@@ -126,16 +126,16 @@ func (b *Broker) Advertised() (out []string) {
 	return out
 }
 
-// Backend is the I/O back-end in use and the reason for it.
+// Backend returns the I/O backend in use and the reason why it was chosen.
 func (b *Broker) Backend() (name, reason string) {
 	return b.front.Backend()
 }
 
-// Stats are the event loops' counters.
+// Stats returns the counters of the event loops.
 func (b *Broker) Stats() netio.Stats { return b.front.Stats() }
 
-// Stop has other nodes take over, stops accepting, answers what is in flight until ctx ends, and leaves
-// clean directories.
+// Stop shuts down gracefully. It hands leadership over to other nodes, stops accepting connections,
+// completes requests in flight until ctx ends, and closes the logs cleanly.
 func (b *Broker) Stop(ctx context.Context) error {
 	var errs []error
 	b.readiness.phase.Store(stopping)

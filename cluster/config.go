@@ -14,23 +14,22 @@ import (
 	"kserver/pagecache"
 )
 
-// Config is what a Broker is made from.
+// Config holds the parameters of a Broker.
 type Config struct {
 	// Broker is the effective configuration. Required.
 	Broker *configs.Broker
-	// Until has New give up when it ends, with its cause; nil does not.
+	// Until cancels New: when it ends, New fails with its cause. Nil means no cancellation.
 	Until context.Context
-	// Logger; default discards.
+	// Logger receives the log output. Nil discards it.
 	Logger *slog.Logger
 	// FS is the file system of the log directories; default the operating
 	// system's.
 	FS vfs.FS
-	// DisableWarm serves cold ranges as they are, without asking the page cache
-	// first.
+	// DisableWarm sends record ranges without first checking that they are in the page cache.
 	DisableWarm bool
 }
 
-// engineConfig is the log manager's part of the configuration.
+// engineConfig returns the configuration of the log manager.
 func (c *Config) engineConfig(warm *pagecache.Warmer) engine.Config {
 	b, s := c.Broker, &c.Broker.Storage
 	return engine.Config{
@@ -43,7 +42,7 @@ func (c *Config) engineConfig(warm *pagecache.Warmer) engine.Config {
 	}
 }
 
-// space asks the file system of the log directories how large it is.
+// space returns the free and total bytes of the file system that holds dir.
 func (c *Config) space(dir string) (free, total int64, err error) {
 	return c.fs().FreeBytes(dir)
 }
@@ -56,7 +55,7 @@ func (c *Config) fs() vfs.FS {
 	return c.FS
 }
 
-// groupConfig is the group coordinator's part of the configuration.
+// groupConfig returns the configuration of the group coordinator.
 func (c *Config) groupConfig(storage coordinator.Storage, topics group.Topics, timer coordinator.Timer) group.Config {
 	g, o := &c.Broker.Groups, &c.Broker.Offsets
 	return group.Config{
@@ -74,7 +73,7 @@ func (c *Config) groupConfig(storage coordinator.Storage, topics group.Topics, t
 	}
 }
 
-// controllerConfig is the controller's part of the configuration.
+// controllerConfig returns the configuration of the controller.
 func (c *Config) controllerConfig() controller.Config {
 	b := c.Broker
 	cfg := controller.Config{

@@ -5,18 +5,17 @@ import (
 	"kserver/cluster/front"
 )
 
-// configure puts in force what can change while the broker runs, besides the settings of topics and
-// groups.
+// configure applies the dynamic broker settings, except those of topics and groups.
 func (b *Node) configure(now *configs.Broker) {
 	if err := b.logs.SetCleanerConfig(now.Storage.Cleaner); err != nil {
-		b.logger.Warn("cleaner settings have no effect", "err", err) // they were checked
+		b.logger.Warn("cleaner settings have no effect", "err", err) // unexpected: they were validated
 	}
 	b.logs.SetProducerIDExpiration(now.Storage.ProducerIDExpiration)
 	b.replicas.Configure(&now.Replication)
 	b.env.Configure(&now.Network)
 }
 
-// configureNetwork puts settings of listeners and connections in force.
+// configureNetwork applies the dynamic settings of listeners and connections.
 func (b *Broker) configureNetwork(n *configs.Network) {
 	b.security.configure(n)
 	b.front.Configure(n)

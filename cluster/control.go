@@ -23,7 +23,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// control is how a node takes part in the cluster's metadata:
+// control holds the components that replicate, apply and change the cluster metadata on a node:
 //
 //	quorum --committed--> follower --published--> what requests see
 //	  ^                      |
@@ -31,27 +31,28 @@ import (
 //	            ^
 //	          member, and those of other brokers
 //
-// A node that is no controller has an observer in place of the quorum, and its controller never leads.
+// A broker-only node has an observer in place of the quorum, and its controller is never active.
 type control struct {
-	quorum     *quorum.Quorum     // nil on a node that is no controller
+	quorum     *quorum.Quorum     // nil on a broker-only node
 	observer   *observer.Observer // nil on a controller
-	source     *observer.Source   // of the metadata for nodes that are no controllers; nil on those
+	source     *observer.Source   // serves the metadata log to observers; nil on a broker-only node
 	follower   *publish.Follower
 	controller *controller.Controller
 	member     atomic.Pointer[membership.Member] // nil until this broker has found its cluster; always nil on a dedicated controller
-	// current is closed when the image is as new as the cluster's was when this node came, and
-	// serving when the controller has lifted this broker's fence.
+	// current is closed when the image has caught up with the metadata that the cluster had when
+	// this node started. serving is closed when the controller has unfenced this broker.
 	current, serving chan struct{}
 	// stored has the ACLs and credentials of this node's own log. It is nil once the node is current.
 	stored atomic.Pointer[metadata.MetadataImage]
-	// learned is what other controllers have answered while this one was not current.
+	// learned holds the ACLs that other controllers sent while this node was not current.
 	learned learnedACLs
 	forming forming
-	// loggedIn says that another controller has answered this one, and so has accepted its credentials.
+	// loggedIn is set once another controller has responded, which proves that it accepts this
+	// node's credentials.
 	loggedIn atomic.Bool
 }
 
-// openControl composes the node's part; nothing moves before start.
+// openControl creates the metadata components of the node. They are idle until Start.
 func (b *Node) openControl() (*control, error) {
 	settings := quorum.LogConfig()
 	settings.SegmentBytes, settings.SegmentMs = b.cfg.Broker.Quorum.Metadata.SegmentBytes, b.cfg.Broker.Quorum.Metadata.SegmentAge.Milliseconds()
@@ -103,10 +104,10 @@ func (b *Node) openControl() (*control, error) {
 	return c, nil
 }
 
-// refuse is for the controller of a node that is none: it never leads.
+// refuse is the Propose function of a broker-only node, whose controller is never active.
 func refuse(_ recordbatch.Batch, done func(error)) { done(quorum.ErrNotCommitted) }
 
-// openQuorum composes a controller.
+// openQuorum opens the Raft quorum of a node with the controller role.
 func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 	if err := b.openForming(&c.forming, log); err != nil {
 		return err
@@ -133,7 +134,7 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 		Leading: func(epoch int32) {
 			c.controller.Lead(epoch, c.follower.Latest())
 			c.controller.Heard(c.quorum.LastLeader())
-			b.probeAll() // the controller before may have gone with its broker
+			b.probeAll() // the previous controller may have failed together with its broker
 		},
 		Following: func(int32, int32) {
 			c.controller.Follow()
@@ -153,8 +154,9 @@ func (b *Node) openQuorum(c *control, log *engine.Log) (err error) {
 	return err
 }
 
-// topicSetting is the value of a setting for a topic: its own, else the dynamic default of this node
-// or of the cluster; nil if none can be read. The controller plans on an image that is ahead of b.live.
+// topicSetting returns a topic's override for key, or else the dynamic default of this node or of
+// the cluster. It returns nil if none has a valid value. It reads image because the controller
+// works on an image that is ahead of b.live.
 func (b *Node) topicSetting(image *metadata.MetadataImage, t *metadata.Topic, key string) any {
 	d, _ := configs.TopicDef(key)
 	own := brokerResource(strconv.Itoa(int(b.cfg.Broker.NodeID)))
@@ -168,7 +170,7 @@ func (b *Node) topicSetting(image *metadata.MetadataImage, t *metadata.Topic, ke
 	return nil
 }
 
-// uncleanElection reports whether a topic may get a leader that misses records.
+// uncleanElection reports whether unclean leader election is enabled for a topic.
 func (b *Node) uncleanElection(image *metadata.MetadataImage, t *metadata.Topic) bool {
 	if set, ok := b.topicSetting(image, t, controller.UncleanElectionKey).(bool); ok {
 		return set
@@ -176,7 +178,7 @@ func (b *Node) uncleanElection(image *metadata.MetadataImage, t *metadata.Topic)
 	return b.cfg.Broker.Replication.UncleanElection
 }
 
-// minISR is how many replicas of a topic have to be in sync for records to be committed.
+// minISR returns the effective min.insync.replicas of a topic.
 func (b *Node) minISR(image *metadata.MetadataImage, t *metadata.Topic) int {
 	if set, ok := b.topicSetting(image, t, "min.insync.replicas").(int64); ok {
 		return int(set)
@@ -184,7 +186,7 @@ func (b *Node) minISR(image *metadata.MetadataImage, t *metadata.Topic) int {
 	return b.cfg.Broker.Topics.MinInsyncReplicas
 }
 
-// newClusterID names a new cluster: as its first leader is configured, or by chance.
+// newClusterID returns the id for a new cluster: the one that this node already has, or a random one.
 func (b *Node) newClusterID() string {
 	if id := b.logs.ClusterID(); id != "" {
 		return id
@@ -196,7 +198,7 @@ func (b *Node) newClusterID() string {
 	return id.String()
 }
 
-// register joins the cluster, now that its metadata is here. Only a broker registers.
+// register joins the cluster once the metadata has caught up. Only a broker registers with the controller.
 func (b *Node) register() {
 	b.control.stored.Store(nil)
 	b.checkVoters()
@@ -215,8 +217,8 @@ func (b *Node) register() {
 	close(b.control.current)
 }
 
-// newMember compares the log directories with the metadata, and makes the member that registers
-// them.
+// newMember checks the log directories against the metadata and creates the Member that registers
+// this broker and its directories.
 func (b *Node) newMember() (*membership.Member, error) {
 	c := b.control
 	image := c.follower.Latest()
@@ -242,7 +244,7 @@ func (b *Node) newMember() (*membership.Member, error) {
 		Controller: &toController,
 		Published:  func() int64 { return c.follower.Image().Version },
 		AwaitTopic: c.follower.AwaitTopic,
-		// With its own registration the image is as new as the cluster's was when this node came.
+		// An image that contains this registration has everything committed before this start.
 		Registered: func(epoch int64) {
 			c.follower.OpenAt(epoch)
 			c.follower.Await(epoch, func(error) { c.member.Load().Beat() })
@@ -265,9 +267,9 @@ func (b *Node) newMember() (*membership.Member, error) {
 	return membership.New(cfg), nil
 }
 
-// serveHere has the controller of this node answer a request to the active one.
+// serveHere passes a request for the active controller to this node's controller.
 func (b *Node) serveHere(req kmsg.Request, done func(kmsg.Response)) {
-	if envelope, ok := req.(*kmsg.EnvelopeRequest); ok { // of a client that came when another one was active
+	if envelope, ok := req.(*kmsg.EnvelopeRequest); ok { // a client request, forwarded while another controller was active
 		b.requests.Serve(envelope, &handlers.Client{From: handlers.Controllers, Principal: protocol.Anonymous, Own: true}, done)
 		return
 	}
@@ -288,7 +290,7 @@ func (b *Node) activeController() (node peer.Node, here, ok bool) {
 	return node, false, ok
 }
 
-// offlineDirs are the log directories that failed since the start.
+// offlineDirs returns the ids of the log directories that are offline.
 func (b *Node) offlineDirs() (out []metadata.UUID) {
 	for _, d := range b.logs.PartitionDirs() {
 		if d.Err != nil {
@@ -298,18 +300,18 @@ func (b *Node) offlineDirs() (out []metadata.UUID) {
 	return out
 }
 
-// errNoQuorum ends a start without a cluster.
+// errNoQuorum is the error of a start that finds no quorum in time.
 var errNoQuorum = errors.New("less than half of the cluster's controllers were found within " +
 	"initial.broker.registration.timeout.ms: start them, or correct their addresses in controller.quorum.voters or controller.quorum.bootstrap.servers; " +
 	"a new cluster needs all of its controllers, named in one of these keys or in cluster.initial.controllers")
 
-// Start takes part in the cluster, and does not wait.
+// Start begins to follow the metadata log and to join the cluster. It does not block.
 func (b *Node) Start() { b.control.metadata().Start() }
 
-// Serving is closed when clients may send requests to this broker.
+// Serving returns a channel that is closed when this broker is ready for client requests.
 func (b *Node) Serving() <-chan struct{} { return b.control.serving }
 
-// Join is Start, and returns when this broker serves, or cannot.
+// Join calls Start and blocks until this broker is ready for client requests, or startup fails.
 func (b *Node) Join(ctx context.Context) error {
 	c := b.control
 	b.Start()
@@ -328,7 +330,7 @@ func (b *Node) Join(ctx context.Context) error {
 	return b.await(ctx, c.serving)
 }
 
-// await waits for a step of the start.
+// await blocks until a startup step is complete, the node fails or ctx ends.
 func (b *Node) await(ctx context.Context, step <-chan struct{}) error {
 	select {
 	case <-step:
@@ -340,7 +342,7 @@ func (b *Node) await(ctx context.Context, step <-chan struct{}) error {
 	}
 }
 
-// close ends the node's part. done is called when nothing here touches a log any more.
+// close stops the metadata components. It calls done when none of them uses a log any more.
 func (c *control) close(done func()) {
 	if m := c.member.Load(); m != nil {
 		m.Close()
@@ -348,7 +350,7 @@ func (c *control) close(done func()) {
 	c.controller.Follow()
 	c.metadata().Close(func() {
 		c.controller.Close(func() {
-			if m := c.member.Load(); m != nil { // made meanwhile
+			if m := c.member.Load(); m != nil { // created in the meantime
 				m.Close()
 			}
 			c.follower.Close(done)
@@ -356,8 +358,8 @@ func (c *control) close(done func()) {
 	})
 }
 
-// ensureTopic creates a topic that somebody needs, unless it exists: an internal one as the
-// broker's configuration describes it, any other with the defaults.
+// ensureTopic creates a topic unless it exists. An internal topic gets its settings from the broker
+// configuration; any other topic gets the defaults.
 func (b *Node) ensureTopic(name string, done func(error)) {
 	if done == nil {
 		done = func(error) {}

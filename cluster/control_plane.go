@@ -10,7 +10,7 @@ import (
 	"kserver/protocol"
 )
 
-// controlPlane lets requests reach the node's part in the metadata. It implements
+// controlPlane gives request handlers access to the node's metadata components. It implements
 // handlers.ControlPlane.
 type controlPlane struct{ b *Node }
 
@@ -57,7 +57,7 @@ func (p controlPlane) Disconnected(node int32) {
 	if p.Leads() {
 		p.b.probe(node)
 	} else if q := p.b.control.quorum; q != nil {
-		q.Disconnected(node) // it may have led
+		q.Disconnected(node) // that node may have been the leader
 	}
 }
 
@@ -110,7 +110,7 @@ func (p controlPlane) Receive(m *protocol.RaftMessagesRequest, done func(*protoc
 			return
 		}
 		if p.b.control.quorum.IsImpostor(message.Sender) {
-			p.b.control.quorum.Receive(message, nil) // it may be the only one by now
+			p.b.control.quorum.Receive(message, nil) // the sender may be the only node with that id by now
 			done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.DuplicateBrokerRegistration)})
 			return
 		}

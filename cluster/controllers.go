@@ -11,13 +11,13 @@ import (
 	"kserver/engine"
 )
 
-// controllerSelf is this node as other controllers know it.
+// controllerSelf returns this node as a quorum member.
 func (b *Node) controllerSelf(log *engine.Log) quorum.Member {
 	at := b.env.Controller
 	return quorum.Member{ID: b.cfg.Broker.NodeID, Directory: b.directoryOf(log), Host: at.Host, Port: at.Port}
 }
 
-// directoryOf is the id of the log directory that has a log.
+// directoryOf returns the id of the log directory that holds log.
 func (b *Node) directoryOf(log *engine.Log) metadata.UUID {
 	for _, d := range b.logs.Dirs() {
 		if d.Path == log.Dir() {
@@ -27,8 +27,8 @@ func (b *Node) directoryOf(log *engine.Log) metadata.UUID {
 	return metadata.UUID{}
 }
 
-// findControllers fills in who votes in a new cluster, or where to ask for one: as configured. A node of
-// which the configuration says neither is the only controller.
+// findControllers fills cfg with the configured voters of a new cluster, or with the addresses at
+// which to look for an existing one. If neither is configured, this node is the only voter.
 func (b *Node) findControllers(cfg *quorum.Config) {
 	q := &b.cfg.Broker.Quorum
 	for _, v := range q.Voters {
@@ -43,14 +43,14 @@ func (b *Node) findControllers(cfg *quorum.Config) {
 	}
 }
 
-// joins reports whether this node can be of a cluster that others have begun.
+// joins reports whether the configuration allows this node to join a cluster formed by other nodes.
 func (b *Node) joins() bool { return joins(b.cfg.Broker) }
 
 func joins(b *configs.Broker) bool {
 	return len(b.Quorum.Voters) > 1 || len(b.Quorum.Others) > 0 || !b.Roles.Controller
 }
 
-// controllers are those that vote, as far as this node knows them.
+// controllers returns the voters that this node knows.
 func (b *Node) controllers() (out []peer.Node) {
 	if q := b.control.quorum; q != nil {
 		for _, v := range q.Status().Voters {
@@ -64,7 +64,8 @@ func (b *Node) controllers() (out []peer.Node) {
 	return out
 }
 
-// expectedVoters are the voters, or those that this node would form a cluster with while it knows none.
+// expectedVoters returns the voters or, while none are known, the nodes with which this node would
+// form a cluster.
 func (b *Node) expectedVoters() []peer.Node {
 	voters, q := b.controllers(), &b.cfg.Broker.Quorum
 	if len(voters) > 0 || q.Own.Host == "" {
@@ -76,12 +77,12 @@ func (b *Node) expectedVoters() []peer.Node {
 	return append(voters, peer.Node{ID: b.cfg.Broker.NodeID})
 }
 
-// controllerNode is a controller at an address.
+// controllerNode returns the peer.Node for a controller address.
 func (b *Node) controllerNode(id int32, host string, port int32) peer.Node {
 	return peer.Node{ID: id, Host: host, Port: port, Listener: b.cfg.Broker.Network.ToController}
 }
 
-// voter finds where a controller is reached.
+// voter returns the address of the voter with the given id.
 func (b *Node) voter(id int32) (peer.Node, bool) {
 	all := b.controllers()
 	if i := slices.IndexFunc(all, func(n peer.Node) bool { return n.ID == id }); i >= 0 {
@@ -90,7 +91,7 @@ func (b *Node) voter(id int32) (peer.Node, bool) {
 	return peer.Node{}, false
 }
 
-// alone reports whether this node is the only controller.
+// alone reports whether this node is the only voter.
 func (b *Node) alone() bool {
 	if b.control.quorum == nil {
 		return false
@@ -105,8 +106,8 @@ func (b *Node) onlyNode() bool {
 	return b.alone() && !slices.ContainsFunc(b.image().Brokers(), other)
 }
 
-// changeControllers has the active controller add, remove or change a controller. done hears why that was refused,
-// or err as for quorum.Quorum.Propose; it must not block.
+// changeControllers adds, removes or updates a quorum member through the active controller. done
+// receives the reason for a refusal, or err as in quorum.Quorum.Propose. It must not block.
 func (b *Node) changeControllers(c quorum.Change, done func(refused, err error)) {
 	var refused error
 	b.control.controller.ChangeQuorum(func(epoch int32, offset int64, committed func(error)) {
@@ -117,7 +118,8 @@ func (b *Node) changeControllers(c quorum.Change, done func(refused, err error))
 	}, func(err error) { done(refused, err) })
 }
 
-// suggestChange makes a change that the quorum asks for itself. When it is refused, the quorum asks again.
+// suggestChange makes a membership change that the quorum itself proposes. If the change is
+// refused, the quorum proposes it again.
 func (b *Node) suggestChange(c quorum.Change) {
 	b.changeControllers(c, func(refused, err error) {
 		if refused != nil || err != nil {
@@ -126,9 +128,10 @@ func (b *Node) suggestChange(c quorum.Change) {
 	})
 }
 
-// membersChanged has this broker send heartbeats again: alone it needs none.
+// membersChanged handles a change of the quorum members. It resumes heartbeats, which a single node
+// does not send.
 func (b *Node) membersChanged() {
-	if closed(b.control.current) { // not for the changes that a start replays
+	if closed(b.control.current) { // skip the changes replayed at startup
 		b.warnIfUnnamed()
 	}
 	if m := b.control.member.Load(); m != nil {
@@ -136,5 +139,6 @@ func (b *Node) membersChanged() {
 	}
 }
 
-// quorumPath is the file that keeps this node's vote, beside the metadata log.
+// quorumPath returns the path of the quorum state file, which stores this node's vote beside the
+// metadata log.
 func quorumPath(log *engine.Log) string { return filepath.Join(log.Dir(), quorum.StateFile) }

@@ -26,8 +26,8 @@ func (b *Node) startDedicated() {
 	b.serveDedicated(image.Version)
 }
 
-// serveDedicated ends the start when the image has reached offset and has a cluster id. In a new
-// cluster the first active controller has yet to write that id.
+// serveDedicated completes startup when the image has reached offset and has a cluster id. In a new
+// cluster, the first active controller must write that id first.
 func (b *Node) serveDedicated(offset int64) {
 	b.control.follower.Await(offset, func(err error) {
 		switch image := b.image(); {
@@ -41,7 +41,7 @@ func (b *Node) serveDedicated(offset int64) {
 	})
 }
 
-// unreadyController says why a dedicated controller is not ready, "" if it is.
+// unreadyController returns the reason why a dedicated controller is not ready, or "" if it is ready.
 func (b *Node) unreadyController() string {
 	switch {
 	case b.control.quorum.Status().Leader == quorum.NoLeader:
@@ -52,16 +52,17 @@ func (b *Node) unreadyController() string {
 	return ""
 }
 
-// inQuorum reports whether a node is a controller, with or without a vote.
+// inQuorum reports whether a node is a quorum member, voting or not.
 func (b *Node) inQuorum(id int32) bool {
 	s := b.control.quorum.Status()
 	return slices.ContainsFunc(slices.Concat(s.Voters, s.Followers), func(m quorum.MemberStatus) bool { return m.ID == id })
 }
 
-// releaseReplicas deals with a broker registration that a dedicated controller has left from an
-// earlier start. If the registration has no listeners, an earlier release made it by mistake: the
-// node reports the replicas that never held a record as lost, which allows the active controller to
-// move them even where no other replica is in sync. Replicas with records stay on disk untouched.
+// releaseReplicas handles a broker registration that remains from an earlier start of this
+// dedicated controller. A registration without listeners was made by mistake by an earlier release.
+// In that case the node reports replicas that never held a record as lost, so that the active
+// controller can move them even if no other replica is in sync. Replicas with records stay on disk
+// untouched.
 func (p *publisher) releaseReplicas(image *metadata.MetadataImage) {
 	own, registered := image.Broker(p.nodeID)
 	if !registered {
@@ -91,7 +92,7 @@ func (p *publisher) releaseReplicas(image *metadata.MetadataImage) {
 	}
 }
 
-// neverWritten reports whether a log is known to be that of the topic and never to have had a record.
+// neverWritten reports whether log provably belongs to topic and has never held a record.
 func neverWritten(log *engine.Log, topic metadata.UUID) bool {
 	if log.Load() != nil {
 		return false
@@ -100,7 +101,7 @@ func neverWritten(log *engine.Log, topic metadata.UUID) bool {
 	return id == topic && log.LogEndOffset() == 0
 }
 
-// closed reports whether a step of the start is done.
+// closed reports whether a startup step is complete.
 func closed(step <-chan struct{}) bool {
 	select {
 	case <-step:

@@ -1,17 +1,20 @@
-// Package cluster composes the rooms into a broker: log manager, controller,
-// replica manager, group coordinator and the event loops, and the connection
-// front that turns frames into requests for the handlers.
+// Package cluster assembles a node from the other packages: the log manager, the replica manager,
+// the group, transaction and share coordinators, the metadata quorum and the controller. A node is
+// a broker, a controller or both (process.roles).
 //
-//	netio frame -> front: header, table row, hold -> handlers.NN -> replica | group | controller
+// Node holds everything except sockets, so that a simulation can run it with its own Environment.
+// Broker adds the listeners, TLS and the metrics endpoint.
+//
+//	netio frame -> front: header, API table -> handlers.NN -> replica | coordinators | controller
 //	            <- netio response slot <- bytes and file ranges  <-
 //
-// The front is the only place where netio and the handlers meet: it knows the
-// request header and the table, and no request body.
+// Package front is the only place where netio and the handlers meet. It parses request headers, but
+// no request bodies.
 //
 // # Start and stop
 //
-// New opens the log directories and replays the metadata log; Start loads the
-// coordinators and begins to accept. Drain stops accepting and answers what is
-// in flight; Close then leaves a clean directory. The order of both is that of
-// the fields of Broker: what is below starts first and stops last.
+// New opens the log directories, binds the listeners and joins the cluster: it catches up with the
+// metadata log, registers the broker and waits until it is unfenced. Start begins to accept client
+// connections. Stop hands leadership over, completes the requests in flight and calls Close. Close
+// stops the components from the listeners down to the logs, and leaves the log directories clean.
 package cluster

@@ -18,32 +18,34 @@ import (
 	"kserver/protocol"
 )
 
-// A controller that knows no other forms a cluster alone when its disk is empty. If it had been the first
-// node of a grown cluster, that is a second cluster. So is one formed by bootstrap servers that have all lost
-// their disks. The other controllers send their list of members to a member that does not answer, and this
-// node stops for good when such a list proves the mistake:
+// A controller that knows no other controller forms a cluster alone when its disk is empty. If it
+// was the first node of a cluster that has since grown, the result is a second cluster. The same
+// happens when all bootstrap servers lose their disks. The other controllers send their member list
+// to a member that does not respond. This node stops permanently when such a list proves the
+// mistake:
 //
 //   - no other controller has ever been part of the cluster here, or this process has formed it, and
 //   - the list has this node's id and advertised address, with a directory id, so it comes from a metadata
 //     log and not from somebody's mistaken settings, and
 //   - the cluster here is new, or the directory is this very one, restored from before the cluster grew.
 //
-// Any other call from another cluster is refused and logged, and stops nothing.
+// Any other request from another cluster is refused and logged, but does not stop the node.
 
 const (
-	// newClusterAge is the age up to which a cluster gives way to another that lists its controllers.
+	// newClusterAge is the age up to which a cluster stops when another cluster lists its controllers.
 	newClusterAge = time.Hour
-	// secondClusterFile, beside the metadata log, has the reason why the node must not start on these
-	// directories. Without it a restarted node would accept writes until the others call again.
+	// secondClusterFile, beside the metadata log, holds the reason why the node must not start on
+	// these directories. Without it, a restarted node would accept writes until the others contact
+	// it again.
 	secondClusterFile     = "kserver-second-cluster"
 	maxSecondClusterBytes = 64 << 10
 )
 
-// forming is what a controller knows about the start of its cluster.
+// forming holds what a controller knows about how its cluster was formed.
 type forming struct {
 	self quorum.Member
 	dir  string // the log directory with the metadata log
-	// founded is when the cluster was formed, in Unix milliseconds; 0 if the log no longer says.
+	// founded is when the cluster was formed, in Unix milliseconds; 0 if the log no longer has that record.
 	founded                       atomic.Int64
 	stopOnce, selfOnce, aloneOnce sync.Once
 }
@@ -74,7 +76,7 @@ func (b *Node) openForming(f *forming, log *engine.Log) error {
 	return nil
 }
 
-// noteFounding takes the time of the batch that names the cluster.
+// noteFounding records the timestamp of the batch that sets the cluster id.
 func (f *forming) noteFounding(batch metadata.Committed) {
 	if len(batch.Records) == 0 {
 		return
@@ -133,7 +135,8 @@ func (b *Node) stopSecondCluster(m *protocol.RaftMessagesRequest) {
 	})
 }
 
-// askedItself reports whether a request is this node's own, sent to an address that leads back to it.
+// askedItself reports whether a request came from this node itself, through an address that leads
+// back to it.
 func (b *Node) askedItself(sender quorum.Member) bool {
 	f := &b.control.forming
 	if sender.ID != f.self.ID || sender.Directory != f.self.Directory {
@@ -148,7 +151,7 @@ func (b *Node) askedItself(sender quorum.Member) bool {
 	return true
 }
 
-// warnIfUnnamed warns, once, if this controller has company that its settings do not name.
+// warnIfUnnamed warns once if the quorum has other members but this node's configuration names none.
 func (b *Node) warnIfUnnamed() {
 	q := b.control.quorum
 	if q == nil || b.joins() {

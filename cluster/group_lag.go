@@ -18,22 +18,23 @@ import (
 )
 
 const (
-	// lagClass is the class of connections that ask other leaders for offsets and times.
+	// lagClass is the connection class for requests to other leaders for offsets and timestamps.
 	lagClass = "lag"
-	// lagLoadTime bounds how long one round loads logs that nobody has used since the start. Later rounds load the rest.
+	// lagLoadTime limits the time that one round spends loading logs unused since startup. Later
+	// rounds load the rest.
 	lagLoadTime = 500 * time.Millisecond
-	// lagAnswerTime bounds how long another broker may take to answer.
+	// lagAnswerTime is the timeout of a request to another broker.
 	lagAnswerTime = 5 * time.Second
 )
 
-// groupLag computes how far the groups that this broker coordinates are behind. It implements lag.Source: partitions that
-// this broker leads are looked at here, and the leaders of the others are asked.
+// groupLag computes the lag of the groups that this broker coordinates. It implements lag.Source:
+// it reads the partitions that this broker leads directly, and queries the leaders of the others.
 type groupLag struct {
 	b       *Node
 	others  remote.Leaders
 	tracker *lag.Tracker
 
-	round   sync.Mutex      // held by the round under way
+	round   sync.Mutex      // held by the running round
 	stopped context.Context // ends when the broker stops
 	stop    context.CancelFunc
 }
@@ -45,7 +46,7 @@ func (b *Node) newGroupLag() *groupLag {
 	return s
 }
 
-// close ends the round under way and waits for that: a log must not be read after its directory was given up.
+// close cancels the running round and waits for it: a log must not be read after its directory is released.
 func (s *groupLag) close() {
 	s.stop()
 	s.round.Lock()
@@ -115,7 +116,7 @@ func (s *groupLag) Commits(ctx context.Context, groups []lag.Group) (map[string]
 	for i := range fetched.Groups {
 		g := &fetched.Groups[i]
 		if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
-			continue // the group moved to another coordinator, which shows it
+			continue // the group moved to another coordinator, which reports its lag
 		}
 		partitions := make(map[lag.TopicPartition]lag.Commit)
 		for j := range g.Topics {
@@ -215,8 +216,9 @@ func (s *groupLag) Times(ctx context.Context, positions []lag.Position) (map[lag
 	return times, errors.Join(append(errs, err)...)
 }
 
-// recordTime reads the time of the first record at or after offset, the zero time if there is none. known is false when the
-// record has no time. It may wait for the disk.
+// recordTime returns the timestamp of the first record at or after offset, or the zero time if
+// there is no such record. known is false if the record has no timestamp. The call may block on the
+// disk.
 func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at time.Time, known bool, err error) {
 	for end := p.HighWatermark(); offset < end; {
 		info, err := p.Log().ReadRecords(offset, 1, end, true, false)
@@ -242,14 +244,14 @@ func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at time.Tim
 		case remote.Found(ms):
 			return time.UnixMilli(ms), ms >= 0, nil
 		case next <= offset:
-			return at, false, nil // cannot be: a batch was read that ends before offset
+			return at, false, nil // unexpected: the batch ends before offset
 		}
 		offset = next
 	}
 	return at, true, nil
 }
 
-// lagPeers reaches the leaders of partitions. It implements remote.Cluster.
+// lagPeers sends requests to partition leaders. It implements remote.Cluster.
 type lagPeers struct{ b *Node }
 
 // Topics implements remote.Cluster.
@@ -263,7 +265,7 @@ func (c lagPeers) Topics(_ context.Context, names []string) (map[string]remote.T
 		}
 		leaders := make(map[int32]int32, len(t.Partitions))
 		for i, p := range t.Partitions {
-			// What this broker came to lead meanwhile is for the next round.
+			// If this broker became the leader in the meantime, the next round covers the partition.
 			if p != nil && p.Leader >= 0 && p.Leader != c.b.cfg.Broker.NodeID {
 				leaders[int32(i)] = p.Leader
 			}

@@ -11,12 +11,13 @@ import (
 	"kserver/protocol"
 )
 
-// internalTopic says how an internal topic is created. It fails while the cluster has fewer brokers than
-// a configured replication factor. A default factor is lowered instead, and the controller raises it later.
+// internalTopic returns the parameters for creating an internal topic. It fails while the cluster
+// has fewer brokers than an explicitly set replication factor. A default factor is lowered instead,
+// and the controller raises it later.
 func (b *Node) internalTopic(name string) (membership.Topic, error) {
 	brokers := 0
 	for _, other := range b.image().Brokers() {
-		// One without endpoints is a dedicated controller that an earlier release registered.
+		// A broker without endpoints is a dedicated controller that an earlier release registered.
 		if len(other.Endpoints) > 0 && other.TakesReplicas() {
 			brokers++
 		}
@@ -56,7 +57,8 @@ func (b *Node) internalTopic(name string) (membership.Topic, error) {
 	return t, nil
 }
 
-// declaredReplication returns the settings by which the controller grows the internal topics.
+// declaredReplication returns the settings that the controller uses to raise the replication of
+// internal topics.
 func declaredReplication(cfg *configs.Broker) []metadata.FeatureRange {
 	declared := []metadata.FeatureRange{metadata.Declare("min.insync.replicas", cfg.Topics.MinInsyncReplicas)}
 	for _, t := range configs.InternalTopics {
@@ -69,7 +71,7 @@ func declaredReplication(cfg *configs.Broker) []metadata.FeatureRange {
 	return declared
 }
 
-// topicWarningInterval is the least time between two warnings about one topic, however often clients ask for it.
+// topicWarningInterval is the minimum time between two warnings about one topic.
 const topicWarningInterval = time.Minute
 
 // topicWarnings remembers when each internal topic was last warned about.

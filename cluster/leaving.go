@@ -9,13 +9,14 @@ import (
 	"kserver/cluster/quorum"
 )
 
-// referralTime is how long a broker goes on to answer after others have taken over its partitions. Clients learn the
-// leaders from its answers (KIP-951); many that find a closed connection instead wait for seconds before they ask
-// for metadata again.
+// referralTime is how long a broker keeps responding after other brokers have taken over its
+// partitions. Clients learn the new leaders from these responses (KIP-951). Many clients that find
+// a closed connection instead wait for seconds before they refresh their metadata.
 const referralTime = 500 * time.Millisecond
 
-// Leave has others take over what this node leads before it stops: first its partitions, while the controller is
-// where it was, and then the quorum. done is called once, when they have or when nobody can; it must not block.
+// Leave hands leadership over before shutdown: first that of the partitions, while the active
+// controller is unchanged, then that of the quorum. It calls done once, when the handover is
+// complete or no node can take over. done must not block.
 func (b *Node) Leave(done func()) {
 	c := b.control
 	member := c.member.Load()
@@ -30,7 +31,7 @@ func (b *Node) Leave(done func()) {
 	b.leaveWithoutController(false, replaced)
 }
 
-// replaceable reports whether another broker serves.
+// replaceable reports whether another broker is unfenced.
 func (b *Node) replaceable() bool {
 	for _, other := range b.image().Brokers() {
 		if other.ID != b.cfg.Broker.NodeID && !other.Fenced {
@@ -40,8 +41,8 @@ func (b *Node) replaceable() bool {
 	return false
 }
 
-// withoutRoom reports whether clients' appends find no room on any disk here while another broker serves: that one is to
-// lead until there is room again.
+// withoutRoom reports whether every log directory is full or offline while another broker is
+// unfenced. Other brokers should then lead until space is free again.
 func (b *Node) withoutRoom() bool {
 	for _, d := range b.logs.PartitionDirs() {
 		if d.Err == nil && !d.Full {
@@ -51,8 +52,9 @@ func (b *Node) withoutRoom() bool {
 	return b.replaceable()
 }
 
-// leaveWithoutController calls done when no controller is there, now and an election later: the other nodes may stop,
-// too. without says that there was none the last time.
+// leaveWithoutController calls done if there is no active controller at two checks one election
+// timeout apart, as when the other nodes are stopping too. without is the result of the previous
+// check.
 func (b *Node) leaveWithoutController(without bool, done func()) {
 	gone := b.quorumStatus().Leader == quorum.NoLeader
 	if gone && without {
@@ -66,7 +68,7 @@ func (b *Node) leaveWithoutController(without bool, done func()) {
 	})
 }
 
-// leave waits for Leave, until ctx ends.
+// leave calls Leave and waits until it completes or ctx ends.
 func (b *Node) leave(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
@@ -79,7 +81,8 @@ func (b *Node) leave(ctx context.Context) {
 	}
 }
 
-// brokerStops reports whether a broker other than this one is about to go: its controller waits until the others know.
+// brokerStops reports whether another broker is in controlled shutdown. The controller then waits
+// until the remaining brokers have seen the change.
 func (p *publisher) brokerStops(image *metadata.MetadataImage) bool {
 	for _, b := range image.Brokers() {
 		if b.InControlledShutdown && !b.Fenced && b.ID != p.nodeID {

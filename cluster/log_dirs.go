@@ -19,8 +19,8 @@ const (
 	maxPointerBytes = 4096
 )
 
-// checkMetadataDir refuses a start that would begin an empty metadata log although the node has one in another
-// place. It runs before the directories are opened, so a refused start changes nothing.
+// checkMetadataDir fails a start that would create an empty metadata log although the node has one
+// elsewhere. It runs before the directories are opened, so such a start changes nothing.
 func (b *Node) checkMetadataDir() error {
 	s := &b.cfg.Broker.Storage
 	stat := func(dir, name string) error {
@@ -57,7 +57,8 @@ func (b *Node) checkMetadataDir() error {
 		case !b.joins() && stat(dir, identity) == nil:
 			ifGone = "a new cluster can begin in empty directories"
 		case !b.cfg.Broker.Roles.Broker && b.readMetadataPointer(dir) != "":
-			// It has no partitions that keep it from founding an empty cluster under the old id.
+			// A dedicated controller has no partitions to stop it from forming an empty cluster
+			// with the old id.
 			ifGone = "and another controller has it, delete the file " + metadataPointer + " in each of log.dirs"
 		default:
 			continue
@@ -82,7 +83,8 @@ func (b *Node) readMetadataPointer(dir string) string {
 	return string(text)
 }
 
-// updateMetadataPointers records where the metadata log is. A failure only weakens checkMetadataDir, so the node goes on.
+// updateMetadataPointers records where the metadata log is. A failure only weakens
+// checkMetadataDir, so it is not fatal.
 func (b *Node) updateMetadataPointers() {
 	want := b.separateMetadataDir()
 	for _, d := range b.logs.PartitionDirs() {
@@ -100,8 +102,8 @@ func (b *Node) updateMetadataPointers() {
 	}
 }
 
-// metadataGone is an error when there are partitions, and no metadata log. Alone, such a node must not begin a new
-// cluster; with other controllers it gets the metadata from them.
+// metadataGone returns an error if the node has partitions but no metadata log. A single node must
+// not form a new cluster in that state. A node with other controllers gets the metadata from them.
 func (b *Node) metadataGone() error {
 	log, found := b.logs.Log(engine.TopicPartition{Topic: metadataTopic})
 	// In a cluster, an earlier start without the metadata leaves an empty log. openControl reports one that does not load.
@@ -112,7 +114,7 @@ func (b *Node) metadataGone() error {
 	return err
 }
 
-// holding is what the log directories hold.
+// holding lists the log directories and their partitions for disks.Compare.
 func holding(logs *engine.LogManager) disks.Holding {
 	h := disks.Holding{Logs: make(map[engine.TopicPartition]metadata.UUID)}
 	at := make(map[string]int)
@@ -128,7 +130,7 @@ func holding(logs *engine.LogManager) disks.Holding {
 		d := &h.Dirs[at[l.Dir()]]
 		d.Logs++
 		var id metadata.UUID
-		if !d.Offline { // else nobody can read it
+		if !d.Offline { // an offline directory cannot be read
 			id, _ = l.TopicID()
 		}
 		h.Logs[tp] = id
@@ -136,8 +138,8 @@ func holding(logs *engine.LogManager) disks.Holding {
 	return h
 }
 
-// logDirs compares the metadata with the log directories before this start changes either. It returns what
-// there is to do.
+// logDirs compares the metadata with the log directories, before this start changes either, and
+// returns the plan for the differences.
 func (p *publisher) logDirs(image *metadata.MetadataImage) (disks.Plan, error) {
 	plan, err := disks.Compare(image, p.nodeID, holding(p.logs), p.live.Current().Storage.LostDirs)
 	if err != nil {
@@ -170,10 +172,10 @@ func (p *publisher) setStraysAside(image *metadata.MetadataImage) error {
 	return p.replicas.SetAside(append(plan.Strays, p.unidentified(image, plan.Strays)...))
 }
 
-// unidentified lists the logs, other than strays, that have records and no topic id, and must not be
-// used. A power loss can leave a new log so, and its records may be those of a deleted topic with the
-// same name. They are if the topic is newer than the metadata that this node had on disk. Otherwise the
-// log is kept only if there is no leader to copy it from.
+// unidentified lists the logs, other than strays, that have records but no topic id and must not be
+// used. A power loss can leave a new log in that state, and its records may belong to a deleted
+// topic with the same name. They do if the topic is newer than the metadata that this node had on
+// disk. Otherwise the log is kept only if there is no leader to copy it from.
 func (p *publisher) unidentified(image *metadata.MetadataImage, strays []engine.TopicPartition) (out []engine.TopicPartition) {
 	stored := p.stored()
 	for _, l := range p.logs.Logs() {

@@ -60,7 +60,7 @@ func replayRange(r *engine.Range, next, upTo int64, buf []byte, fn func(recordba
 		}
 		rest = tail
 		if b.NextOffset() <= next {
-			continue // before the position asked for
+			continue // before the requested offset
 		}
 		if b.BaseOffset() >= upTo {
 			break
@@ -73,7 +73,7 @@ func replayRange(r *engine.Range, next, upTo int64, buf []byte, fn func(recordba
 	return next, buf, nil
 }
 
-// readBatches returns whole batches from offset on: at least one, and about maxBytes.
+// readBatches returns whole batches starting at offset: at least one, and about maxBytes in total.
 func readBatches(log *engine.Log, offset int64, maxBytes int) ([]byte, error) {
 	info, err := log.Read(offset, maxBytes, log.LogEndOffset(), true)
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 	"kserver/engine"
 )
 
-// findLosses lists the replicas of this broker that could be elected although they may lack committed
-// records. The image has the registration of this start, so the broker is fenced, and its other replicas
-// have to catch up with a leader first. It comes before any log is created.
+// findLosses lists the replicas of this broker that could be elected although they may lack
+// committed records. The image contains the registration of this start, so the broker is fenced and
+// its other replicas must catch up with a leader first. findLosses runs before any log is created.
 func (p *publisher) findLosses(image *metadata.MetadataImage) (losses []metadata.Loss) {
 	for t := range image.Topics() {
 		for i, state := range t.Partitions {
@@ -19,7 +19,7 @@ func (p *publisher) findLosses(image *metadata.MetadataImage) (losses []metadata
 			}
 			tp := engine.TopicPartition{Topic: t.Name, Partition: int32(i)}
 			empty := p.onLostDisk[tp] || p.logs.GivenUp(tp)
-			// The only candidate stays one unless it is empty, so its recovery can wait.
+			// A sole candidate remains a candidate unless it is empty, so its recovery can wait.
 			others := slices.ContainsFunc(candidates, func(id int32) bool { return id != p.nodeID })
 			if empty || others && p.logs.MayBeShort(tp) {
 				losses = append(losses, metadata.Loss{TopicID: t.ID, Index: int32(i), Empty: empty})

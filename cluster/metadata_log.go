@@ -7,7 +7,7 @@ import (
 	"kserver/engine"
 )
 
-// metadataLog is the engine log of __cluster_metadata-0 as the quorum sees it. It implements quorum.Log.
+// metadataLog adapts the engine log of __cluster_metadata-0 to quorum.Log.
 type metadataLog struct{ log *engine.Log }
 
 // Start implements quorum.Log.

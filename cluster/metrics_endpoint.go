@@ -7,10 +7,10 @@ import (
 	"kserver/cluster/metrics"
 )
 
-// ErrMetricsListener is the error of New when an address of metrics.listeners cannot be opened.
+// ErrMetricsListener is returned by New when an address in metrics.listeners cannot be bound.
 var ErrMetricsListener = metrics.ErrListener
 
-// openMetrics binds the addresses where metrics are read.
+// openMetrics binds the addresses in metrics.listeners.
 func (b *Broker) openMetrics(cfg *Config) (err error) {
 	var addresses []string
 	for _, l := range cfg.Broker.Metrics.Listeners {
@@ -20,7 +20,7 @@ func (b *Broker) openMetrics(cfg *Config) (err error) {
 	return err
 }
 
-// serveMetrics lets them be read.
+// serveMetrics connects the metrics endpoint to the components of the broker.
 func (b *Broker) serveMetrics() {
 	version := ""
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -41,5 +41,5 @@ func (b *Broker) serveMetrics() {
 	})
 }
 
-// Metrics are the URLs at which metrics are read.
+// Metrics returns the URLs of the metrics endpoint.
 func (b *Broker) Metrics() []string { return b.endpoint.URLs() }

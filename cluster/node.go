@@ -32,39 +32,40 @@ import (
 	"kserver/security/audit"
 )
 
-// metadataTopic is the log of the cluster's metadata; it is no topic that clients see.
+// metadataTopic is the name of the cluster metadata log. Clients do not see it as a topic.
 const metadataTopic = "__cluster_metadata"
 
-// Environment is what a node takes from the process around it. A simulation passes its own.
+// Environment holds the dependencies that a node gets from its process. A simulation passes its own.
 type Environment struct {
-	// Endpoints are where clients reach the node, by listener.
+	// Endpoints are the advertised addresses of the node, by listener name.
 	Endpoints map[string]handlers.Endpoint
-	// Controller is where other controllers reach the node. Those of controller.quorum.voters need none.
+	// Controller is the address at which other controllers reach the node. A node listed in
+	// controller.quorum.voters does not need it.
 	Controller handlers.Endpoint
-	// Do runs a function that may block, soon. bytes is the memory it is expected to take.
+	// Do schedules a function that may block. bytes is the memory that it is expected to use.
 	Do func(bytes int64, run func())
-	// Peers makes the client that calls other nodes.
+	// Peers creates the client for requests to other nodes.
 	Peers func(PeerHooks) peer.Client
-	// Connections get the limits that administrators set for addresses, and Configure all other
-	// settings of the network that can change while the node runs.
+	// Connections receives the connection quotas for IP addresses. Configure applies all other
+	// dynamic network settings.
 	Connections *quota.Connections
 	Configure   func(*configs.Network)
-	// CheckSecurity says why the listeners cannot be protected in another way; nil allows every change.
+	// CheckSecurity validates new security settings of the listeners. Nil allows every change.
 	CheckSecurity func(map[string]configs.Security) error
-	// Warm reads records ahead of consumers; nil does not.
+	// Warm loads records into the page cache ahead of consumers. Nil disables that.
 	Warm *pagecache.Warmer
 
 	Clock    clock.Clock
 	Executor func() serial.Executor
 	Random   io.Reader
-	// Disks runs what the log directories and the coordinators do in the background; nil lets them
-	// have goroutines.
+	// Disks runs the background work of the log directories and the coordinators. If it is nil,
+	// they use their own goroutines.
 	Disks serial.Executor
 	// Limits is zero outside of simulations.
 	Limits Limits
 }
 
-// Limits lets a simulation reach limits that no setting changes. A zero field keeps the default.
+// Limits lets a simulation reach limits that are not configurable. A zero field keeps the default.
 type Limits struct {
 	// CoordinatorQueue is coordinator.Config.MaxWaiting of all coordinators.
 	CoordinatorQueue int
@@ -74,14 +75,14 @@ type Limits struct {
 	FirstLeaderEpoch int32
 }
 
-// Node is a broker, a controller or both, without sockets: requests come by Serve. NewNode, Join
-// and Close are called once each, in this order, by one goroutine.
+// Node is a broker, a controller or both, without sockets: requests arrive through Requests.
+// NewNode, Join and Close are called once each, in this order, by one goroutine.
 type Node struct {
 	wrong  wrongNodes
 	cfg    Config
 	env    Environment
 	logger *slog.Logger
-	live   *configs.Live // cfg.Broker and what was set since
+	live   *configs.Live // cfg.Broker plus the dynamic settings
 
 	logs *engine.LogManager
 	// withoutMetadata is the error of a node that has partitions and no metadata log.
@@ -98,7 +99,7 @@ type Node struct {
 	telemetry       *telemetry.Manager
 	logins          *login.Logins
 	initialUsers    func() []metadata.ScramCredential
-	audit           *audit.Log  // nil where nobody wants to know
+	audit           *audit.Log  // nil if auditing is off
 	auditFile       *audit.File // nil without a file
 	control         *control
 	publisher       *publisher
@@ -106,14 +107,14 @@ type Node struct {
 	absences        absences
 	tooFewBrokers   topicWarnings
 	stall           stalledDisk
-	// toController reaches the active controller, here or elsewhere.
+	// toController sends requests to the active controller, local or remote.
 	toController *membership.ToController
-	requests     *handlers.Broker // what handlers reach
+	requests     *handlers.Broker // the handlers' view of the node
 	failed       chan error
 }
 
-// NewNode opens the log directories. The node takes part in nothing before Join. On error
-// everything is closed again.
+// NewNode opens the log directories. The node is idle until Join. On error, NewNode closes
+// everything that it opened.
 func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -147,19 +148,18 @@ func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 	return b, nil
 }
 
-// Requests is what answers requests. Those to the controller may come before Join, all others after
-// it.
+// Requests returns the request handlers. Controller requests may be passed to them before Join, all
+// other requests only after it.
 func (b *Node) Requests() *handlers.Broker { return b.requests }
 
-// Close ends the node's part in the cluster, and closes the logs cleanly. No request may come any
-// more.
+// Close stops the node and closes the logs cleanly. No request may be passed to the node afterwards.
 func (b *Node) Close() error {
 	closed := make(chan error, 1)
 	b.CloseThen(func(err error) { closed <- err })
 	return <-closed
 }
 
-// CloseThen is Close, and does not wait: done is called at the end.
+// CloseThen is the asynchronous form of Close. It calls done when the node is closed.
 func (b *Node) CloseThen(done func(error)) {
 	if b.groups != nil {
 		b.groups.Close()
@@ -178,7 +178,7 @@ func (b *Node) CloseThen(done func(error)) {
 	b.control.close(func() { done(b.closeLogs()) })
 }
 
-// closeLogs closes what the node's part in the cluster stands on.
+// closeLogs closes the logs and the other components that control depends on.
 func (b *Node) closeLogs() error {
 	if b.logins != nil {
 		b.logins.Close()
@@ -199,7 +199,7 @@ func (b *Node) closeLogs() error {
 // openLogs opens the log directories.
 func (b *Node) openLogs() (err error) {
 	cfg := b.cfg.engineConfig(b.env.Warm)
-	if b.cfg.Broker.Roles.Controller { // any other node keeps the controllers' log as a broker of Kafka does
+	if b.cfg.Broker.Roles.Controller { // a broker-only node keeps a copy of the controllers' log, as in Kafka
 		if err := adopt.CheckStart(b.cfg.fs(), b.cfg.Broker.Storage.AllDirs()); err != nil {
 			return err
 		}
@@ -207,7 +207,7 @@ func (b *Node) openLogs() (err error) {
 	if err := b.checkMetadataDir(); err != nil {
 		return err
 	}
-	// One pass after another if the interval is 0, which is the default to the engine.
+	// An interval of 0 means continuous scrubbing here, but selects the default in the engine.
 	cfg.ScrubInterval = b.cfg.Broker.Scrub.Interval
 	if cfg.ScrubInterval == 0 {
 		cfg.ScrubInterval = 1
@@ -233,9 +233,8 @@ func (b *Node) openLogs() (err error) {
 	return err
 }
 
-// dirFailed decides what the failure of a log directory means: the end of the broker when it holds
-// the metadata log, or was the last one, as in Kafka; else its partitions are offline and the
-// others go on.
+// dirFailed handles the failure of a log directory. As in Kafka, the broker stops if the directory
+// holds the metadata log or was the last one online. Otherwise only its partitions go offline.
 func (b *Node) dirFailed(dir string, err error) {
 	log, ok := b.logs.Log(engine.TopicPartition{Topic: metadataTopic})
 	fatal := ok && log.Dir() == dir
@@ -248,25 +247,25 @@ func (b *Node) dirFailed(dir string, err error) {
 	if !fatal && online > 0 {
 		b.logger.Error("the partitions of a log directory are offline until the next start", "dir", dir, "online", online)
 		if m := b.control.member.Load(); m != nil {
-			m.Beat() // others take over what is in it
+			m.Beat() // report the failure now, so that other brokers take over
 		}
 		return
 	}
 	b.fail(fmt.Errorf("the broker cannot go on without its log directory: %w", err))
 }
 
-// fail tells Failed why the broker cannot go on.
+// fail reports a fatal error on the Failed channel.
 func (b *Node) fail(err error) {
 	select {
 	case b.failed <- err:
-	default: // said already
+	default: // an error is already pending
 	}
 }
 
-// Failed tells, once, why the broker cannot go on: whoever started it stops it.
+// Failed returns a channel that delivers a fatal error. The owner of the node must then stop it.
 func (b *Node) Failed() <-chan error { return b.failed }
 
-// compose makes the data plane, the coordinators and the node's part in the cluster.
+// compose creates the data plane, the coordinators and the metadata components.
 func (b *Node) compose() error {
 	b.absences = absences{clock: b.env.Clock, image: b.image, await: func(offset int64, done func(error)) { b.control.follower.Await(offset, done) }}
 	b.peers = b.env.Peers(PeerHooks{ClusterID: b.logs.ClusterID, Disconnected: b.peerDisconnected, OtherCluster: b.reachedOtherCluster})
@@ -306,12 +305,12 @@ func (b *Node) compose() error {
 	return err
 }
 
-// groupTimes gives the times of a group that the coordinator assigns to.
+// groupTimes returns the effective timeouts and intervals of a group with server-side assignment.
 func (b *Node) groupTimes(kind group.Kind, id string) configs.GroupTimes {
 	return b.live.Current().GroupTimes(string(kind), b.groupOverrides(id))
 }
 
-// streamsSettings gives what else a streams group may set for itself.
+// streamsSettings returns the other effective settings of a streams group.
 func (b *Node) streamsSettings(id string) configs.StreamsSettings {
 	return b.live.Current().StreamsSettings(b.groupOverrides(id))
 }
@@ -320,7 +319,7 @@ func (b *Node) groupOverrides(id string) map[string]string {
 	return b.image().Configs(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id})
 }
 
-// createStreamsTopic creates an internal topic of an application of Kafka Streams, unless it exists.
+// createStreamsTopic creates an internal topic of a Kafka Streams application, unless it exists.
 func (b *Node) createStreamsTopic(t streams.InternalTopic, done func(error)) {
 	topic := membership.Topic{Name: t.Name, Partitions: t.Partitions, ReplicationFactor: cmp.Or(t.ReplicationFactor, -1), Configs: make(map[string]string)}
 	for _, c := range t.Configs {
@@ -329,7 +328,7 @@ func (b *Node) createStreamsTopic(t streams.InternalTopic, done func(error)) {
 	b.control.member.Load().EnsureTopic(topic, done)
 }
 
-// advertised are the listeners that the broker registers with.
+// advertised returns the endpoints that the broker registers with the controller.
 func (b *Node) advertised() (out []metadata.Endpoint) {
 	n := &b.cfg.Broker.Network
 	for _, a := range n.Advertised {
@@ -339,7 +338,7 @@ func (b *Node) advertised() (out []metadata.Endpoint) {
 	return out
 }
 
-// newPublisher brings the rooms of this broker to what the metadata says.
+// newPublisher creates the publisher that applies metadata changes to the components of this node.
 func (b *Node) newPublisher() *publisher {
 	dirs := &membership.LogDirs{Controller: b.toController, NodeID: b.cfg.Broker.NodeID, BrokerEpoch: b.brokerEpoch, Clock: b.env.Clock}
 	return &publisher{
@@ -351,7 +350,7 @@ func (b *Node) newPublisher() *publisher {
 	}
 }
 
-// image is the metadata that requests see.
+// image returns the published metadata, which requests see.
 func (b *Node) image() *metadata.MetadataImage { return b.control.follower.Image() }
 
 // handlers is the handlers' view of the broker.
@@ -376,8 +375,7 @@ func (b *Node) handlers() *handlers.Broker {
 	return h
 }
 
-// directory lets coordinators be found by the metadata image. It implements
-// coordinator.Directory.
+// directory looks up coordinators in the metadata image. It implements coordinator.Directory.
 type directory struct{ b *Node }
 
 // Partitions implements coordinator.Directory.

@@ -26,7 +26,7 @@ func (c *control) metadata() metadataSource {
 	return c.quorum
 }
 
-// handOver has another controller lead the quorum, if this one does, and then calls done.
+// handOver transfers the quorum leadership to another voter, if this node has it, and then calls done.
 func (c *control) handOver(done func()) {
 	if c.quorum == nil {
 		done()
@@ -35,7 +35,7 @@ func (c *control) handOver(done func()) {
 	c.quorum.HandOver(done)
 }
 
-// openObserver has a node that is no controller follow those of the cluster.
+// openObserver opens the observer through which a broker-only node fetches the metadata log.
 func (b *Node) openObserver(c *control, log *engine.Log) (err error) {
 	q := &b.cfg.Broker.Quorum
 	cfg := observer.Config{
@@ -65,20 +65,20 @@ func (b *Node) openObserver(c *control, log *engine.Log) (err error) {
 	return err
 }
 
-// snapshotPolicy is when this node takes snapshots of the metadata, and how much of the log it keeps.
+// snapshotPolicy returns when this node takes metadata snapshots, and how much of the log it retains.
 func (b *Node) snapshotPolicy() snapshots.Policy {
 	m := &b.cfg.Broker.Quorum.Metadata
 	return snapshots.Policy{Bytes: m.SnapshotBytes, Interval: m.SnapshotInterval, RetentionBytes: m.RetentionBytes, Retention: m.Retention}
 }
 
-// restored takes the metadata of a snapshot over.
+// restored replaces the metadata with the image from a snapshot.
 func (c *control) restored(image *metadata.MetadataImage) {
 	c.follower.Committed(metadata.Committed{
 		BaseOffset: image.Version, LastOffset: image.Version, Records: metadata.Changes(c.follower.Latest(), image),
 	})
 }
 
-// foundCluster notes the cluster that the controllers are of. Kafka's metadata log does not name it.
+// foundCluster records the cluster id of the controllers. Kafka's metadata log does not contain it.
 func (b *Node) foundCluster(c *control, id string) error {
 	if err := b.checkClusterID(id); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (b *Node) foundCluster(c *control, id string) error {
 	return b.logs.SetClusterID(id)
 }
 
-// checkFeatures refuses a cluster that uses what this release does not have.
+// checkFeatures returns an error if the cluster uses a feature level that this release does not support.
 func (b *Node) checkFeatures(image *metadata.MetadataImage) error {
 	if b.control.observer == nil {
 		return nil
@@ -109,7 +109,8 @@ func (b *Node) checkFeatures(image *metadata.MetadataImage) error {
 		strings.Join(finalized, ", "), lower)
 }
 
-// checkClusterID is an error when the log directories, or the configuration, are of another cluster than the controllers.
+// checkClusterID returns an error if id, the controllers' cluster id, differs from that of the log
+// directories or the configuration.
 func (b *Node) checkClusterID(id string) error {
 	if own := b.logs.ClusterID(); own != "" && id != "" && own != id {
 		return fmt.Errorf("the controllers are of cluster %s, and the log directories of this node are of cluster %s: correct "+
@@ -118,13 +119,13 @@ func (b *Node) checkClusterID(id string) error {
 	return nil
 }
 
-// leadership is what this controller tells observers of the quorum.
+// leadership returns the quorum leader and epoch that this controller reports to observers.
 func (b *Node) leadership() observer.Leadership {
 	s := b.control.quorum.Status()
 	return observer.Leadership{Leader: s.Leader, Here: s.Active, Epoch: s.Epoch}
 }
 
-// quorumStatus is what this node knows of the controllers.
+// quorumStatus returns this node's view of the quorum.
 func (b *Node) quorumStatus() quorum.Status {
 	if b.control.quorum != nil {
 		s := b.control.quorum.Status()
@@ -143,16 +144,15 @@ func (b *Node) quorumStatus() quorum.Status {
 	return out
 }
 
-// metadataLogDir is the directory of the metadata log, which has its snapshots, too.
+// metadataLogDir returns the directory that holds the metadata log and its snapshots.
 func metadataLogDir(log *engine.Log) string {
 	return filepath.Join(log.Dir(), log.TopicPartition().String())
 }
 
-// observedLog is the engine log of __cluster_metadata-0 as an observer sees it. It implements
-// observer.Log.
+// observedLog adapts the engine log of __cluster_metadata-0 to observer.Log.
 type observedLog struct{ metadataLog }
 
-// Append implements observer.Log. The controllers have the records: it does not wait for the disk.
+// Append implements observer.Log. It does not wait for a flush, because the controllers have the records.
 func (m observedLog) Append(batches []byte, epoch int32) error {
 	_, err := m.log.AppendAsFollower(batches, epoch)
 	return err

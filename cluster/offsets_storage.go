@@ -7,8 +7,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// topicStorage is the log behind a coordinator: one internal topic, reached by
-// the replica manager. It implements coordinator.Storage.
+// topicStorage stores a coordinator's records in an internal topic, through the replica manager. It
+// implements coordinator.Storage.
 type topicStorage struct {
 	replicas *replica.Manager
 	topic    string
@@ -35,8 +35,8 @@ func (s *topicStorage) Append(partition, leaderEpoch int32, batch recordbatch.Ba
 	return info.FirstOffset, nil
 }
 
-// coordinatorError is an error of an append as coordinators know it: the partition of an older epoch
-// is one that is not led here.
+// coordinatorError maps an append error to the code that coordinators expect: a leader epoch
+// mismatch becomes NOT_LEADER_OR_FOLLOWER.
 func coordinatorError(err error) *protocol.Error {
 	e := replica.KafkaError(err)
 	if e.Code == protocol.FencedLeaderEpoch || e.Code == protocol.UnknownLeaderEpoch {

@@ -16,14 +16,14 @@ import (
 	"kserver/security/sasl"
 )
 
-// Mistake explains why another node does not accept this one, or the reverse.
+// Mistake describes a misconfiguration that makes another node reject this node, or the reverse.
 type Mistake struct {
 	// What is a fixed text for the kind of mistake, and Fix names the settings to change.
 	What, Fix string
 }
 
-// explain returns the mistake behind an error of a call to another node. It returns false if the
-// error only says that the node is not there.
+// explain returns the misconfiguration that caused a request to another node to fail. It returns
+// false if the error only means that the node is unreachable.
 func (s *security) explain(n *configs.Network, to peer.Node, err error) (Mistake, bool) {
 	addresses, mechanism := "advertised.listeners of that node", "sasl.mechanism.inter.broker.protocol"
 	if to.Listener == n.ToController {
@@ -54,7 +54,7 @@ func (s *security) explain(n *configs.Network, to peer.Node, err error) (Mistake
 			"add its CA to ssl.truststore.location here, or change ssl.keystore.location there"}, true
 	case isError[x509.CertificateInvalidError](err):
 		return Mistake{"the certificate of another node is not valid", "replace the certificate in ssl.keystore.location there"}, true
-	case remote != nil && remote.Op == "remote error": // an alert of TLS
+	case remote != nil && remote.Op == "remote error": // a TLS alert
 		return Mistake{"another node refuses the TLS handshake of this one", "its log has the reason: ssl.truststore.location there must " +
 			"trust ssl.keystore.location here, and ssl.enabled.protocols and ssl.cipher.suites must overlap"}, true
 	}
@@ -66,7 +66,8 @@ func isError[E error](err error) bool {
 	return ok
 }
 
-// principal is who this node is on a listener of the others, if they have the same settings for it.
+// principal returns this node's principal on a listener of other nodes, assuming that they
+// configure the listener in the same way.
 func (s *security) principal(listener string) string {
 	l := s.listeners[listener]
 	if l.Login != nil {
@@ -85,7 +86,7 @@ func (s *security) principal(listener string) string {
 	return protocol.Anonymous.String()
 }
 
-// clientCertificate is the one that a listener of the others asks this node for, nil for none.
+// clientCertificate returns the certificate that this node presents on a listener of other nodes, or nil.
 func (s *security) clientCertificate(listener string) *tls.Certificate {
 	store := s.stores[listener]
 	if store == nil || s.listeners[listener].TLS.Certificates.ClientAuth == "none" {

@@ -14,7 +14,7 @@ import (
 	"kserver/security/sasl"
 )
 
-// raftClass is the class of connections between voters.
+// raftClass is the connection class for Raft messages between controllers.
 const raftClass = "raft"
 
 // PeerHooks connect a peer.Client to its node.
@@ -22,11 +22,11 @@ type PeerHooks struct {
 	// ClusterID and Disconnected are as in peer.Config.
 	ClusterID    func() string
 	Disconnected func(to peer.Node, class string)
-	// OtherCluster is told when a connection was dropped because it led to another cluster.
+	// OtherCluster is called when a connection was dropped because it reached another cluster.
 	OtherCluster func(to peer.Node, clusterID string)
 }
 
-// newPeers makes the client that calls other nodes.
+// newPeers creates the client for requests to other nodes.
 func newPeers(b *configs.Broker, s *security, hooks PeerHooks) peer.Client {
 	n := &b.Network
 	logMistake := s.logMistakes(n)
@@ -42,12 +42,12 @@ func newPeers(b *configs.Broker, s *security, hooks PeerHooks) peer.Client {
 		},
 		Protect: s.protect, Login: func(to peer.Node) sasl.Client { return n.Security[to.Listener].Login },
 		ConnectTimeout: n.ConnectTimeout, ConnectTimeoutMax: n.ConnectTimeoutMax,
-		// One batch, of a topic or of the metadata log, may exceed the bound of a fetch.
+		// A single batch, of a topic or of the metadata log, may exceed the fetch size limit.
 		MaxResponseBytes: b.Replication.FetchResponseMaxBytes + max(n.MaxRequestBytes, 2*metadata.MaxBatchBytes),
 	})
 }
 
-// brokerNode finds where a broker is reached by others.
+// brokerNode returns the address of a broker's inter-broker listener.
 func (b *Node) brokerNode(id int32) (peer.Node, bool) {
 	broker, ok := b.image().Broker(id)
 	if !ok {
@@ -72,7 +72,7 @@ func (b *Node) brokerEpoch() int64 {
 	return -1
 }
 
-// sendToController takes messages of the quorum to another controller, or loses them: the quorum sends again.
+// sendToController sends quorum messages to another controller. They may be lost; the quorum retries.
 func (b *Node) sendToController(to quorum.Member, m quorum.Message) {
 	req := &protocol.RaftMessagesRequest{
 		ClusterID: b.logs.ClusterID(), From: m.From, Empty: m.Empty, Ask: m.Ask, Forgot: m.Forgot, Messages: m.Raft, Index: int64(m.Index),
@@ -103,13 +103,15 @@ func (b *Node) sendToController(to quorum.Member, m quorum.Message) {
 	})
 }
 
-// peerDisconnected looks at once whether a node has gone that closed a connection from this one.
+// peerDisconnected is called when another node closes a connection from this node. It checks at
+// once whether that node is down.
 //
-// That says nothing of the quorum's leader. Voters answer it on its own connections, so theirs to it
-// are idle, and it closes them after connections.max.idle.ms.
+// A closed connection says nothing about the quorum leader. Voters respond on the leader's
+// connections, so their own connections to it are idle, and it closes them after
+// connections.max.idle.ms.
 func (b *Node) peerDisconnected(to peer.Node, class string) {
 	if class == probeClass {
-		return // probe looks itself
+		return // probe handles its own failures
 	}
 	if b.cfg.Broker.Roles.Broker && b.absences.begin(to.ID) {
 		b.probe(to.ID)
@@ -119,7 +121,7 @@ func (b *Node) peerDisconnected(to peer.Node, class string) {
 	}
 }
 
-// probeAll looks whether the brokers that serve are still there.
+// probeAll probes every unfenced broker.
 func (b *Node) probeAll() {
 	for _, other := range b.image().Brokers() {
 		if !other.Fenced {
@@ -128,8 +130,9 @@ func (b *Node) probeAll() {
 	}
 }
 
-// probe looks whether a broker is still there. If it is gone, the controller need not wait for the end of its session.
-// A dedicated controller does wait: as in Kafka, it has no inter-broker listener and never connects to brokers.
+// probe checks whether a broker is alive. If it is down, the controller need not wait for its
+// session to expire. A dedicated controller does wait: as in Kafka, it has no inter-broker listener
+// and never connects to brokers.
 func (b *Node) probe(id int32) {
 	if !b.cfg.Broker.Roles.Broker {
 		return

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// probeTimeout bounds the look whether a node is still there.
+	// probeTimeout limits the total time of a probe, including retries.
 	probeTimeout = 2 * time.Second
-	// probePause is the time between two looks at a node that neither answers nor refuses.
+	// probePause is the backoff before a retry when a node neither responds nor refuses the connection.
 	probePause = 10 * time.Millisecond
 )
 
-// probeClass is the class of connections for probes.
+// probeClass is the connection class for probes.
 const probeClass = "probe"
 
-// probe asks a node for a sign of life. It calls alive if the node answers, gone if nobody listens at its port, and
-// neither if it cannot find out.
+// probe sends ApiVersions to a node. It calls alive if the node responds, gone if the connection is
+// refused, and neither if probeTimeout passes first.
 func probe(peers peer.Client, now clock.Clock, node peer.Node, alive, gone func()) {
 	end := now.Now().Add(probeTimeout)
 	var ask func()
@@ -36,7 +36,7 @@ func probe(peers peer.Client, now clock.Clock, node peer.Node, alive, gone func(
 			case errors.Is(err, syscall.ECONNREFUSED):
 				gone()
 			case now.Now().Add(probePause).Before(end):
-				// The port of a process that is being killed takes connections for a moment, and resets them.
+				// A process that is being killed still accepts connections for a moment, then resets them.
 				now.AfterFunc(probePause, ask)
 			}
 		})

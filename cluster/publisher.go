@@ -16,13 +16,12 @@ import (
 	"kserver/engine"
 )
 
-// publisher brings the data plane to what the metadata says, before the image
-// that says so is visible: a topic is listed only when its partitions serve,
-// and gone from the partitions before it is gone from the list. It implements
-// controller.Publisher.
+// publisher applies a metadata change to the data plane before the new image becomes visible. A
+// topic is therefore listed only when its partitions are ready, and its partitions are removed
+// before it disappears from the list.
 type publisher struct {
 	nodeID   int32
-	broker   bool // false on a dedicated controller, which hosts no replicas and leaves those on its disks alone
+	broker   bool // false on a dedicated controller, which hosts no replicas and ignores those on its disks
 	live     *configs.Live
 	logs     *engine.LogManager
 	replicas *replica.Manager
@@ -32,16 +31,16 @@ type publisher struct {
 	shareStates  *state.Coordinator
 	quotas       *quota.Manager
 	telemetry    *telemetry.Manager
-	open         bool // everybody may do everything: there is no authorizer
+	open         bool // there is no authorizer, and the warning about unenforced ACLs was not logged yet
 	connections  *quota.Connections
-	// configure puts broker settings in force, besides those of topics and groups.
+	// configure applies the dynamic broker settings, except those of topics and groups.
 	configure func(*configs.Broker)
-	// brokersChanged hears of a change of the brokers, which may call for a heartbeat.
+	// brokersChanged is called when a broker registration changes, which may require a heartbeat.
 	brokersChanged func(*metadata.MetadataImage)
 	logger         *slog.Logger
 	// assignDir tells the controller in which log directory this broker keeps a replica.
 	assignDir func(topic [16]byte, partition int32, dir [16]byte)
-	started   bool // the first Publish, with everything, has begun
+	started   bool // the first Publish, which carries the full image, has begun
 	// stored returns the metadata that this node had on disk at the start.
 	stored func() *metadata.MetadataImage
 	// onLostDisk are the replicas that were in a log directory of lost.log.dirs.
@@ -56,7 +55,7 @@ type shards interface {
 	Unload(partition, leaderEpoch int32)
 }
 
-// Publish implements controller.Publisher.
+// Publish applies a metadata change to this node. It is the function for publish.Config.Publish.
 func (p *publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) error {
 	if image.ClusterID != "" {
 		if err := p.logs.SetClusterID(image.ClusterID); err != nil {
@@ -83,7 +82,8 @@ func (p *publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) er
 	return nil
 }
 
-// publishToBroker applies what concerns only a broker. reconfigured says that broker settings have changed.
+// publishToBroker applies the changes that concern only a broker. reconfigured is true if the
+// dynamic broker settings have changed.
 func (p *publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataImage, reconfigured bool) error {
 	first := !p.started
 	if first {
@@ -134,7 +134,8 @@ func (p *publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 	return nil
 }
 
-// apply creates or changes the replicas of a topic; known says that they are older than this start.
+// apply creates or updates the replicas of a topic. known is true if the partitions are not new in
+// this change.
 func (p *publisher) apply(before, t *metadata.Topic, known bool) error {
 	cfg, ignored := configs.ResolveStored(p.live.Current(), t.Configs)
 	for _, err := range ignored {
@@ -152,8 +153,9 @@ func (p *publisher) apply(before, t *metadata.Topic, known bool) error {
 	return nil
 }
 
-// assignDirs tells the controller where the replicas of this broker are, if it knows something else, or nothing. Of a
-// broker with one log directory it need not know, but it must not look for the replicas on a disk that was replaced.
+// assignDirs reports the log directories of this broker's replicas to the controller, where the
+// metadata has a different directory or none. A broker with one log directory only corrects wrong
+// entries, so that the controller does not expect replicas on a disk that was replaced.
 func (p *publisher) assignDirs(t *metadata.Topic) {
 	dirs := p.logs.PartitionDirs()
 	ids := make(map[string]metadata.UUID, len(dirs))
@@ -175,8 +177,8 @@ func (p *publisher) assignDirs(t *metadata.Topic) {
 	}
 }
 
-// load hands the partitions of an internal topic that this broker has come to
-// lead to their coordinator, and takes away those it has lost.
+// load tells a coordinator to load the partitions of its internal topic that this broker now leads,
+// and to unload the others.
 func (p *publisher) load(c shards, before, t *metadata.Topic) {
 	c.SetPartitions(int32(len(t.Partitions)))
 	for i, part := range t.Partitions {
@@ -191,7 +193,7 @@ func (p *publisher) load(c shards, before, t *metadata.Topic) {
 	}
 }
 
-// unload takes a deleted internal topic from its coordinator.
+// unload tells a coordinator to unload all partitions of its deleted internal topic.
 func (p *publisher) unload(t *metadata.Topic) {
 	if c := p.coordinators[t.Name]; c != nil {
 		for i := range t.Partitions {

@@ -9,8 +9,8 @@ import (
 	"kserver/cluster/quota"
 )
 
-// enforced sorts the quotas of the image that bound something. Others come only
-// from a log that Kafka wrote.
+// enforced returns the client and IP quotas of the image that this broker enforces. It warns about
+// invalid ones, which can only come from a log that Kafka wrote.
 func (p *publisher) enforced(image *metadata.MetadataImage) (clients []quota.Quota, addresses quota.AddressRates) {
 	addresses = quota.AddressRates{Default: math.Inf(1), ByAddress: make(map[netip.Addr]float64)}
 	for e, set := range image.QuotaEntities() {

@@ -23,7 +23,7 @@ func (p *publisher) settings(d *metadata.Delta, image *metadata.MetadataImage) b
 // reconfigureTopics applies changed broker settings to the topics that the delta does not name.
 func (p *publisher) reconfigureTopics(d *metadata.Delta, image *metadata.MetadataImage) error {
 	touched := make(map[metadata.UUID]bool)
-	for _, c := range d.Topics() { // those come later
+	for _, c := range d.Topics() { // publishToBroker applies these afterwards
 		if c.After != nil {
 			touched[c.After.ID] = true
 		}

@@ -8,20 +8,20 @@ import (
 	"kserver/cluster/metrics"
 )
 
-// The phases of a broker, in their order. New begins with starting.
+// The phases of a broker, in order. The initial phase is starting.
 const (
 	starting  int32 = iota
 	accepting       // since Start
 	stopping        // since Stop
 )
 
-// readiness tells load balancers and Kubernetes whether clients are to come to this broker.
+// readiness tells load balancers and Kubernetes whether to send clients to this broker.
 type readiness struct {
 	node  atomic.Pointer[Node] // nil until the log directories are open
 	phase atomic.Int32
 }
 
-// conditions may be called by any goroutine, at any time.
+// conditions returns the readiness conditions. Any goroutine may call it at any time.
 func (r *readiness) conditions() []metrics.Condition {
 	dirs, membership := "the log directories are being opened", "the log directories come first"
 	if b := r.node.Load(); b != nil {
@@ -42,10 +42,10 @@ func (r *readiness) conditions() []metrics.Condition {
 	return []metrics.Condition{{Name: "log-dirs", Problem: dirs}, {Name: "cluster", Problem: membership}, {Name: "listeners", Problem: listeners}}
 }
 
-// unreadyDirs names a log directory that is stalled, or all when none of them can be used any more. Partitions in a
-// single one that is offline are led by other brokers.
+// unreadyDirs returns a problem if one log directory is stalled or all are offline, and ""
+// otherwise. One offline directory is tolerated, because other brokers lead its partitions.
 func (b *Node) unreadyDirs() string {
-	for _, d := range b.logs.Dirs() { // with a separate metadata.log.dir
+	for _, d := range b.logs.Dirs() { // includes a separate metadata.log.dir
 		if d.Stalled {
 			return d.Path + " is stalled: its disk did not finish a write within log.dir.stall.timeout.ms"
 		}

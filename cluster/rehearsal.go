@@ -16,14 +16,14 @@ import (
 	"kserver/protocol"
 )
 
-// Rehearsal tries the connections of a node without starting it.
+// Rehearsal tests the connections of a node without starting the node.
 type Rehearsal struct {
 	network  *configs.Network
 	security *security
 	peers    peer.Client
 }
 
-// NewRehearsal reads the certificates of a node. clusterID is that of its log directories, "" for none.
+// NewRehearsal loads the certificates of a node. clusterID is the id in its log directories, or "".
 func NewRehearsal(b *configs.Broker, clusterID string) (*Rehearsal, error) {
 	s, err := openSecurity(b, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -38,18 +38,20 @@ func (r *Rehearsal) Close() {
 	r.security.close()
 }
 
-// Principal returns who this node is for the others on a listener, and false if only a login would tell.
+// Principal returns this node's principal on a listener of other nodes. It returns false if the
+// principal is known only after a login.
 func (r *Rehearsal) Principal(listener string) (string, bool) {
 	principal := r.security.principal(listener)
 	return principal, strings.HasPrefix(principal, protocol.UserType+":")
 }
 
-// CallController connects, logs in and asks for what needs ClusterAction. A negative id stands for any
-// controller. The mistake is nil without an error, and if the controller is just not there.
+// CallController connects to a controller, authenticates and sends a request that needs
+// ClusterAction. A negative id accepts any controller. The Mistake is nil on success, and also if
+// the controller is only unreachable.
 func (r *Rehearsal) CallController(id int32, host string, port int32, timeout time.Duration) (*Mistake, error) {
 	to := peer.Node{ID: id, Host: host, Port: port, Listener: r.network.ToController}
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.Version, req.EndpointType = 1, 2 // of controllers (KIP-919)
+	req.Version, req.EndpointType = 1, 2 // controller endpoints (KIP-919)
 	done := make(chan error, 1)
 	r.peers.Send(to, probeClass, req, timeout, func(resp kmsg.Response, err error) {
 		if err == nil {
@@ -69,7 +71,8 @@ func (r *Rehearsal) CallController(id int32, host string, port int32, timeout ti
 	return nil, err
 }
 
-// CheckCertificate returns why a node with the same settings would refuse the certificate of a listener at host.
+// CheckCertificate returns an error if a node with the same settings would reject the certificate
+// of a listener at host.
 func (r *Rehearsal) CheckCertificate(listener, host string) error {
 	client := r.security.stores[listener].Client(host)
 	var shown tls.ConnectionState

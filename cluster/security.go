@@ -17,14 +17,14 @@ import (
 	"kserver/security/certificates"
 )
 
-// security protects the connections of this node: those that its listeners accept, and those to other nodes.
+// security holds the TLS and SASL settings for the inbound and outbound connections of this node.
 type security struct {
 	listeners map[string]configs.Security
 	stores    map[string]*certificates.Store // of the listeners with TLS
 	logger    *slog.Logger
 }
 
-// openSecurity reads the certificates of all listeners, and from then on whenever their files change.
+// openSecurity loads the certificates of all listeners, and reloads them whenever their files change.
 func openSecurity(b *configs.Broker, logger *slog.Logger) (*security, error) {
 	n := &b.Network
 	s := &security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger}
@@ -45,7 +45,7 @@ func openSecurity(b *configs.Broker, logger *slog.Logger) (*security, error) {
 	return s, nil
 }
 
-// certificateUses says what this node does with the certificates of a listener.
+// certificateUses returns the purposes for which this node uses the certificates of a listener.
 func certificateUses(b *configs.Broker, listener string) certificates.Uses {
 	n := &b.Network
 	named := func(l configs.Listener) bool { return l.Name == listener }
@@ -60,7 +60,7 @@ func certificateUses(b *configs.Broker, listener string) certificates.Uses {
 	return uses
 }
 
-// configure puts settings of certificates in force that were changed while the node runs.
+// configure applies dynamic changes of the certificate settings.
 func (s *security) configure(n *configs.Network) {
 	for name, store := range s.stores {
 		if err := store.Configure(n.Security[name].TLS.Certificates); err != nil {
@@ -69,7 +69,7 @@ func (s *security) configure(n *configs.Network) {
 	}
 }
 
-// check says why certificates could not take the place of those in use.
+// check returns an error if the given certificates cannot replace those in use.
 func (s *security) check(listeners map[string]configs.Security) error {
 	for name, store := range s.stores {
 		if err := store.Check(listeners[name].TLS.Certificates); err != nil {
@@ -85,7 +85,7 @@ func (s *security) close() {
 	}
 }
 
-// expire is when the first certificate of a listener ends, the zero time without any.
+// expire returns the earliest expiry of a listener certificate, or the zero time if there is none.
 func (s *security) expire() (first time.Time) {
 	for _, store := range s.stores {
 		if t := store.Expires(); first.IsZero() || !t.IsZero() && t.Before(first) {
@@ -95,7 +95,7 @@ func (s *security) expire() (first time.Time) {
 	return first
 }
 
-// server is how a listener encrypts, nil where it does not.
+// server returns the TLS configuration of a listener, or nil if the listener does not use TLS.
 func (s *security) server(listener string) *tls.Config {
 	if store := s.stores[listener]; store != nil {
 		return store.Server()
@@ -103,7 +103,7 @@ func (s *security) server(listener string) *tls.Config {
 	return nil
 }
 
-// protect encrypts a new connection to another node as the listener that it is reached by asks for.
+// protect performs the TLS handshake on a new connection to another node, if the listener uses TLS.
 func (s *security) protect(ctx context.Context, conn net.Conn, to peer.Node) (net.Conn, error) {
 	l, ok := s.listeners[to.Listener]
 	if !ok {

@@ -9,8 +9,7 @@ import (
 	"kserver/protocol"
 )
 
-// settingRules lets the controller ask what may be set. It implements
-// controller.SettingRules.
+// settingRules validates configuration changes for the controller. It implements controller.SettingRules.
 type settingRules struct{ live *configs.Live }
 
 // ListDefault implements controller.SettingRules.
@@ -49,8 +48,8 @@ func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.Con
 	return protocol.Errorf(protocol.InvalidRequest, "Unknown resource type %d", resource.Type)
 }
 
-// checkTopicSettings checks as Kafka's controller does: the name, the settings,
-// and only then whether there is such a topic.
+// checkTopicSettings validates in the same order as Kafka's controller: the name, the settings, and
+// only then whether the topic exists.
 func checkTopicSettings(image *metadata.MetadataImage, name string, after map[string]string) error {
 	if name == "" {
 		return protocol.Errorf(protocol.InvalidRequest, "Default topic resources are not allowed.")

@@ -16,7 +16,8 @@ import (
 	"kserver/protocol"
 )
 
-// shareGroups makes the share coordinator, and what serves the members of share groups where this broker leads.
+// shareGroups creates the share coordinator, and the manager that serves share group members on the
+// partitions that this broker leads.
 func (b *Node) shareGroups() error {
 	s := &b.cfg.Broker.Shares
 	var err error
@@ -42,10 +43,11 @@ func (b *Node) shareGroups() error {
 	return nil
 }
 
-// groupStates lets the group coordinator begin, end and read the states of share groups. It implements group.ShareStates.
+// groupStates lets the group coordinator initialize, delete and read share group state. It
+// implements group.ShareStates.
 type groupStates struct{ b *Node }
 
-// stateKey names the state of a partition.
+// stateKey returns the key of a share group's state for a partition.
 func stateKey(id string, p assign.Partition) state.Key {
 	return state.Key{Group: id, Topic: p.Topic, Partition: p.Index}
 }
@@ -75,7 +77,7 @@ func (s groupStates) Read(id string, p assign.Partition, done func(group.SharePr
 	})
 }
 
-// endOffset asks the leader of a partition where consumers stop; -1 if it does not say.
+// endOffset gets the high watermark of a partition from its leader. done receives -1 on failure.
 func (b *Node) endOffset(p assign.Partition, done func(int64)) {
 	t, ok := b.image().TopicByID(p.Topic)
 	if !ok || int(p.Index) >= len(t.Partitions) {
@@ -119,7 +121,7 @@ func (b *Node) pruneShareState(partition int32, before int64) {
 	b.env.Do(0, func() {
 		p, perr := b.replicas.Partition(state.TopicName, partition)
 		if perr != nil {
-			return // led elsewhere by now
+			return // this broker is no longer the leader
 		}
 		if err := p.Prune(before); err != nil {
 			b.logger.Warn("old state of share groups not deleted", "partition", partition, "before", before, "err", err)
@@ -150,7 +152,7 @@ func (b *Node) shareCoordinator(partition int32) (node peer.Node, here, ok bool)
 	return node, false, ok
 }
 
-// shareSettings are those in force for a share group.
+// shareSettings returns the effective settings of a share group.
 func (b *Node) shareSettings(group string) share.Settings {
 	own := b.image().Configs(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: group})
 	g := b.live.Current().ShareGroup(own)
@@ -160,7 +162,7 @@ func (b *Node) shareSettings(group string) share.Settings {
 	}
 }
 
-// shareBegin is where a share group begins, as a timestamp for ListOffsets.
+// shareBegin returns the initial position of a share group, as a ListOffsets timestamp.
 func shareBegin(g *configs.ShareGroup, now time.Time) int64 {
 	switch {
 	case g.Earliest:

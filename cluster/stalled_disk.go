@@ -9,24 +9,26 @@ import (
 	"kserver/cluster/peer"
 )
 
-// stalledDisk is how a node gives up its duties while a disk hangs (engine.LogManager.Stalled).
-// The event loops, the quorum and the metadata may all be blocked then. So nothing here waits for
-// them: the heartbeat carries the news, on timers and connections of its own.
+// stalledDisk holds the state with which a node gives up leadership while a disk hangs
+// (engine.LogManager.Stalled). The event loops, the quorum and the metadata may all be blocked
+// then, so nothing here waits for them. The heartbeat reports the stall, using its own timers and
+// connections.
 type stalledDisk struct {
-	started     atomic.Bool   // the node is composed
-	handingOver atomic.Bool   // the quorum has not answered yet
-	attempts    atomic.Uint32 // to reach a controller
+	started     atomic.Bool   // NewNode has completed
+	handingOver atomic.Bool   // a handover of the quorum leadership is pending
+	attempts    atomic.Uint32 // counts heartbeat attempts, to rotate through the voters
 }
 
-// leaveControllerRole asks another voter to become the active controller, if this node is it. If the quorum
-// is blocked on the disk, the other voters elect one without being asked.
+// leaveControllerRole asks another voter to take over, if this node is the active controller. If
+// the quorum is blocked on the disk, the other voters elect a leader without being asked.
 func (b *Node) leaveControllerRole() {
 	if _, here, _ := b.activeController(); here && b.stall.handingOver.CompareAndSwap(false, true) {
 		b.control.handOver(func() { b.stall.handingOver.Store(false) })
 	}
 }
 
-// longDiskWait is the wait for the disk from which sessions are at risk: heartbeats may be half a session apart.
+// longDiskWait returns the disk latency at which sessions are at risk: heartbeats may be half a
+// session apart.
 func (b *Node) longDiskWait() time.Duration { return b.cfg.Broker.Session.Timeout / 3 }
 
 // appendsBlocked reports whether event loops may be blocked on a disk, and so read no heartbeats.
@@ -35,10 +37,11 @@ func (b *Node) appendsBlocked() bool {
 	return appends >= b.longDiskWait()
 }
 
-// heartbeatController finds the controller for the requests of this broker's membership. A node that
-// cannot write does not learn of an election, so it asks the other voters in turn. It would be fenced for
-// its silence before the stall is certain, so it starts early if it takes itself for the active controller,
-// or knows of none because its blocked event loops read no messages of the quorum.
+// heartbeatController picks the controller for this broker's membership requests. A node that
+// cannot write does not learn of an election, so it tries the other voters in turn. It could be
+// fenced for missed heartbeats before the stall is confirmed. It therefore starts early if it
+// believes that it is the active controller, or if it knows of none because its blocked event loops
+// read no quorum messages.
 func (b *Node) heartbeatController() (node peer.Node, here, ok bool) {
 	node, here, ok = b.activeController()
 	appends, commits := b.logs.DiskWait()
@@ -56,9 +59,9 @@ func (b *Node) heartbeatController() (node peer.Node, here, ok bool) {
 // givesWay reports whether a disk hangs while another broker can take over.
 func (b *Node) givesWay() bool { return b.logs.Stalled() && b.replaceable() }
 
-// needed reports whether the others cannot replace this node, as when their disks have stalled too: the
-// controller role is still here, or a partition with a replica here takes no writes with acks=all.
-// Keeping a disk that works again out of service would then prolong the outage.
+// needed reports whether other nodes have failed to replace this node, as when their disks have
+// stalled too: this node is still the active controller, or a partition with a replica here rejects
+// writes with acks=all. Keeping a recovered disk out of service would then prolong the outage.
 func (b *Node) needed() bool {
 	if _, here, _ := b.activeController(); here {
 		return true

@@ -14,20 +14,20 @@ import (
 	"kserver/security/acl"
 )
 
-// A controller accepts connections before it has the cluster's metadata, because the metadata
-// arrives over them. Logins and ACLs therefore depend on how far the start has come:
+// A controller accepts connections before it has the cluster metadata, because the metadata arrives
+// over them. Logins and ACLs therefore depend on the startup phase:
 //
 //	               SCRAM credentials     ACLs
 //	not current    the node's own log    none: only super users, as in Kafka
 //	current        committed metadata    committed metadata
 //	published      the published image   the published image
 //
-// One request is an exception. Kafka's followers pull the metadata log, while our leader pushes it
-// with RaftMessages. A node that is not current has to authorize that request by ACLs, or else
-// controllers that are not super users could never form a quorum. It takes the newest ones, from its
-// own log or from the answers of other controllers, once the answers prove that it has missed none.
+// RaftMessages is an exception. Kafka's followers pull the metadata log, while our leader pushes it
+// with this request. A node that is not current must authorize it by ACLs, or controllers that are
+// not super users could never form a quorum. The node uses the newest ACLs from its own log or from
+// the responses of other controllers, once the responses prove that it has missed none.
 
-// storedImage returns the metadata that a controller's own log leads to, committed or not.
+// storedImage returns the image built from a controller's own log, including uncommitted records.
 func storedImage(q *quorum.Quorum) (*metadata.MetadataImage, error) {
 	d := metadata.NewDelta(metadata.NewImage(""))
 	var failed error
@@ -39,8 +39,8 @@ func storedImage(q *quorum.Quorum) (*metadata.MetadataImage, error) {
 	return d.Image(), cmp.Or(err, failed)
 }
 
-// guardsControllerListeners reports whether a listener for controllers needs ACLs or credentials.
-// If none does, a start need not read the metadata log for them.
+// guardsControllerListeners reports whether a controller listener needs ACLs or credentials. If
+// none does, startup need not read them from the metadata log.
 func guardsControllerListeners(b *configs.Broker) bool {
 	return b.Authorizer != nil ||
 		slices.ContainsFunc(b.Network.Controller, func(l configs.Listener) bool { return b.Network.Security[l.Name].SASL != nil })
@@ -72,13 +72,14 @@ func (b *Node) acls(key int16) *acl.Set {
 // learnedACLs is what a starting controller knows about the ACLs of the other controllers.
 type learnedACLs struct {
 	mu sync.Mutex
-	// acls are the newest ACLs for the cluster resource that another controller has sent, nil if none
-	// has. offset is that of its metadata.
+	// acls are the newest ACLs for the cluster resource received from another controller, or nil.
+	// offset is the metadata offset that they reflect.
 	acls   *acl.Set
 	offset int64
-	// states has the last answer of each controller, by node id.
+	// states holds the last response of each controller, by node id.
 	states map[int32]protocol.MetadataState
-	// complete says that no ACL was missed. It stays set while the logs of the others grow.
+	// complete is set when no ACL can have been missed. It stays set while the other controllers'
+	// logs grow.
 	complete bool
 }
 
@@ -98,9 +99,10 @@ func (l *learnedACLs) newest(own *metadata.MetadataImage, self int32, voters []p
 	return acls
 }
 
-// coveredBy reports whether metadata up to offset has all that was committed before this start. It has
-// if it is as new as that of a current controller, of all voters, or of half of them, which
-// overlaps every majority. An empty voter does not count towards the half: it may have lost its disk.
+// coveredBy reports whether the metadata up to offset contains everything committed before this
+// start. That is so if it is as new as the metadata of a current controller, of all voters, or of
+// half of the voters, since a half overlaps every majority. A voter with an empty log does not
+// count towards the half: it may have lost its disk.
 func (l *learnedACLs) coveredBy(offset int64, voters []peer.Node) bool {
 	for _, s := range l.states {
 		if s.Current && s.Offset <= offset {
@@ -128,7 +130,7 @@ func (l *learnedACLs) setState(node int32, s protocol.MetadataState) {
 	l.states[node] = s
 }
 
-// add records the answer of a controller. acls is nil if it has sent none.
+// add records the response of a controller. acls is nil if the response has none.
 func (l *learnedACLs) add(node int32, s protocol.MetadataState, acls *acl.Set) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,7 +163,7 @@ func (b *Node) clusterACLs() []byte {
 	return batch
 }
 
-// learnACLs takes the answer of another controller to a request with Ask.
+// learnACLs records the ACLs in another controller's response to a request with Ask set.
 func (b *Node) learnACLs(from quorum.Member, answer *protocol.RaftMessagesResponse) {
 	if b.control.stored.Load() == nil {
 		return
@@ -171,7 +173,7 @@ func (b *Node) learnACLs(from quorum.Member, answer *protocol.RaftMessagesRespon
 		if answer.ErrorCode != 0 {
 			return
 		}
-		// An earlier release says only whether it has metadata, and so at least the first record.
+		// An earlier release reports only whether it has metadata, which means at least the first record.
 		if state = (&protocol.MetadataState{Offset: -1}); answer.Holds {
 			state.Offset = 0
 		}

@@ -8,12 +8,12 @@ import (
 	"kserver/cluster/telemetry"
 )
 
-// clientMetricsChanged reports whether a change is about client metrics subscriptions.
+// clientMetricsChanged reports whether a delta changes a client metrics subscription.
 func clientMetricsChanged(d *metadata.Delta) bool {
 	return slices.ContainsFunc(d.Configs(), func(r metadata.ConfigResource) bool { return r.Type == metadata.ResourceClientMetrics })
 }
 
-// subscriptions lists the client metrics subscriptions. One without any setting has been deleted.
+// subscriptions lists the client metrics subscriptions. A subscription without settings counts as deleted.
 func (p *publisher) subscriptions(image *metadata.MetadataImage) (out []telemetry.Subscription) {
 	for _, name := range image.ConfigResources(metadata.ResourceClientMetrics) {
 		settings := image.Configs(metadata.ConfigResource{Type: metadata.ResourceClientMetrics, Name: name})
@@ -21,7 +21,7 @@ func (p *publisher) subscriptions(image *metadata.MetadataImage) (out []telemetr
 			continue
 		}
 		m, err := configs.ParseClientMetrics(name, settings)
-		if err != nil { // stored by a broker that takes other expressions
+		if err != nil { // stored by a broker with a different regular expression syntax
 			p.logger.Warn("client metrics subscription has no effect", "subscription", name, "err", err)
 			continue
 		}

@@ -9,12 +9,12 @@ import (
 	"kserver/protocol"
 )
 
-// transactions makes the transaction coordinator, and what connects it and the partitions of this broker with those of
-// others.
+// transactions creates the transaction coordinator, and the link between coordinators and partition
+// leaders across brokers.
 func (b *Node) transactions() error {
 	markers := &txnlink.Markers{
 		Replicas: b.replicas, Offsets: b.endOffsets, Do: b.env.Do, Clock: b.env.Clock, Timer: b.wheel,
-		Timeout: b.cfg.Broker.Network.AnswerTimeout / 2, // so that the answer comes in time
+		Timeout: b.cfg.Broker.Network.AnswerTimeout / 2, // so that the response is sent in time
 	}
 	b.txnLink = &txnlink.Link{
 		NodeID: b.cfg.Broker.NodeID, Image: b.image, Peers: b.peers, Nodes: b.brokerNode, Timeout: b.cfg.Broker.Network.AnswerTimeout,
@@ -44,7 +44,8 @@ func (b *Node) endOffsets(partition int32, m txnlink.Marker, done func(protocol.
 	b.groups.EndTransaction(partition, group.Ending(m), done)
 }
 
-// enlistOffsets asks the coordinator of a transaction about a partition of __consumer_offsets that this broker leads.
+// enlistOffsets asks the transaction coordinator to add a local partition of __consumer_offsets to
+// a transaction, or to verify that it was added.
 func (b *Node) enlistOffsets(e group.Enlistment, done func(protocol.ErrorCode)) {
 	b.txnLink.Enlist(txn.Addition{
 		TransactionalID: e.TransactionalID, ProducerID: e.ProducerID, ProducerEpoch: e.ProducerEpoch, Broker: true,

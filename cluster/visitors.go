@@ -16,22 +16,22 @@ import (
 	"kserver/internal/lag"
 )
 
-// Figures are counters of this node that people watch while it works.
+// Figures are the statistics of this node for live monitoring.
 type Figures struct {
 	ID int32 // node.id
-	// These only grow. BytesIn and BytesOut are bytes of record batches.
+	// These counters never decrease. BytesIn and BytesOut count bytes of record batches.
 	BytesIn, BytesOut, Records, Requests int64
-	// Produce is how long requests to write took until their answer, Commits how long it took to sync what was written.
+	// Produce is the latency of Produce requests, Commits the latency of disk syncs.
 	Produce, Commits histogram.Snapshot
 
 	Connections int64
 	Saturated   []string // resources that clients wait for, sorted
-	UnderMinISR int      // partitions led here
-	// CertificatesExpire is when the first certificate of a listener ends, zero without any.
+	UnderMinISR int      // partitions led by this broker that are under min ISR
+	// CertificatesExpire is the earliest expiry of a listener certificate, or zero if there is none.
 	CertificatesExpire time.Time
 }
 
-// Figures returns the present ones. Any goroutine may call it.
+// Figures returns the current statistics. Any goroutine may call it.
 func (b *Broker) Figures() Figures {
 	f := Figures{ID: b.cfg.Broker.NodeID, Connections: b.front.Stats().Connections, UnderMinISR: b.replicas.Counts().UnderMinISR, CertificatesExpire: b.security.expire()}
 	for _, t := range b.replicas.Traffic() {
@@ -57,18 +57,19 @@ func (b *Broker) Figures() Figures {
 	return f
 }
 
-// GroupLag computes how far the groups are behind which this broker coordinates. It may be called between Start and Stop.
+// GroupLag computes the lag of the groups that this broker coordinates. It may be called between
+// Start and Stop.
 func (b *Broker) GroupLag(ctx context.Context) (lag.Report, error) { return b.lag.read(ctx) }
 
-// Dial connects a client within this process to a listener of this broker, or to the same listener of another one. The client shows no
-// certificate, and has to log in like any other.
+// Dial connects an in-process client to a listener of this broker, or to the same listener of
+// another broker. The client presents no certificate and must authenticate like any other client.
 func (b *Broker) Dial(ctx context.Context, listener, address string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
 	if e := b.env.Endpoints[listener]; address == net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) {
-		address = b.own(listener) // clients may reach it by a name that leads nowhere from here
+		address = b.own(listener) // the advertised name may not be reachable from this host
 	}
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", address)
@@ -86,7 +87,7 @@ func (b *Broker) Dial(ctx context.Context, listener, address string) (net.Conn, 
 	return secured, nil
 }
 
-// own is where this process reaches one of its listeners.
+// own returns the local address of one of this broker's listeners.
 func (b *Broker) own(listener string) string {
 	for _, l := range b.Listening() {
 		name, address, _ := strings.Cut(l, "://")

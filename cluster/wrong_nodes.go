@@ -14,24 +14,24 @@ import (
 	"kserver/protocol"
 )
 
-// wrongNodes is what the log has said of controllers that do not belong together, so that it says it once.
+// wrongNodes remembers which misconfigurations between nodes were logged, to avoid repeated messages.
 type wrongNodes struct {
 	mu sync.Mutex
-	// refused is why others did not take the last message of this controller.
+	// refused holds, by node id, the error with which a controller rejected this node's last message.
 	refused map[int32]protocol.ErrorCode
-	called  time.Time // when the log last spoke of a call from another cluster
+	called  time.Time // when a request from another cluster was last logged
 	// otherCluster is when this broker first reached a controller of another cluster.
 	otherCluster time.Time
-	// listenerless are the brokers without the listener that this one calls others by.
+	// listenerless is the set of brokers that lack this broker's inter-broker listener.
 	listenerless map[int32]bool
 	incarnation  metadata.UUID // of this start
-	clock        time.Time     // when the log last spoke of clocks
+	clock        time.Time     // when clock skew was last logged
 }
 
-// callsInterval is how often the log speaks of calls from another cluster.
+// callsInterval is the minimum time between log messages about requests from another cluster.
 const callsInterval = time.Minute
 
-// refusedBy says why another controller does not take messages of this one, when that has changed.
+// refusedBy logs why another controller rejects this node's messages, if the reason has changed.
 func (b *Node) refusedBy(to quorum.Member, code protocol.ErrorCode) {
 	b.wrong.mu.Lock()
 	before := b.wrong.refused[to.ID]
@@ -58,7 +58,7 @@ func (b *Node) refusedBy(to quorum.Member, code protocol.ErrorCode) {
 	}
 }
 
-// refusedCluster is an error if a controller refuses this node for its cluster id.
+// refusedCluster returns an error if a controller rejects this node because of its cluster id.
 func (b *Node) refusedCluster() error {
 	b.wrong.mu.Lock()
 	defer b.wrong.mu.Unlock()
@@ -71,7 +71,7 @@ func (b *Node) refusedCluster() error {
 	return nil
 }
 
-// calledFromElsewhere says that a controller of another cluster takes this node for one of its own.
+// calledFromElsewhere logs that a controller of another cluster treats this node as a member.
 func (b *Node) calledFromElsewhere(m *protocol.RaftMessagesRequest) {
 	now := b.env.Clock.Now()
 	b.wrong.mu.Lock()
@@ -87,10 +87,10 @@ func (b *Node) calledFromElsewhere(m *protocol.RaftMessagesRequest) {
 	}
 }
 
-// otherClusterGrace is how long a starting broker puts controllers of another cluster down to DNS that lags.
+// otherClusterGrace is how long a starting broker assumes stale DNS when it reaches another cluster.
 const otherClusterGrace = 10 * time.Second
 
-// reachedOtherCluster ends the start of a broker that keeps finding another cluster than its own.
+// reachedOtherCluster fails the startup of a broker that keeps reaching controllers of another cluster.
 func (b *Node) reachedOtherCluster(to peer.Node, clusterID string) {
 	if b.cfg.Broker.Roles.Controller || b.control.member.Load() != nil || b.control.observer.Status().Known {
 		return
@@ -114,15 +114,16 @@ func (w *wrongNodes) setIncarnation(id metadata.UUID) {
 }
 
 const (
-	// clocksApart is how far two clocks may be apart before the log says so, and clockInterval how often it does.
+	// clocksApart is the clock skew above which a warning is logged, at most once per clockInterval.
 	clocksApart   = 30 * time.Second
 	clockInterval = 10 * time.Minute
 )
 
-// checkClock compares the clock here with that of the active controller, which has just made a batch of the metadata. A batch
-// may arrive late, but not early, and the one with this node's registration comes at once.
+// checkClock compares the local clock with the timestamp that the active controller put on a
+// metadata batch. A batch may arrive late but never early, and the batch with this node's
+// registration arrives without delay.
 func (b *Node) checkClock(batch metadata.Committed) {
-	if batch.Time <= 0 || b.control == nil || b.control.member.Load() == nil { // it is an old one
+	if batch.Time <= 0 || b.control == nil || b.control.member.Load() == nil { // an old batch
 		return
 	}
 	now := b.env.Clock.Now()
@@ -146,7 +147,8 @@ func (b *Node) checkClock(batch metadata.Committed) {
 	}
 }
 
-// checkVoters compares the controllers that the configuration names with those of the cluster, which count.
+// checkVoters logs an error if the configured voters differ from the cluster's voters, which take
+// precedence.
 func (b *Node) checkVoters() {
 	q := b.control.quorum
 	if q == nil || len(b.cfg.Broker.Quorum.Voters) == 0 || b.cfg.Broker.Quorum.InitialVoters {
@@ -167,7 +169,7 @@ func (b *Node) checkVoters() {
 	}
 }
 
-// withoutListener says that another broker cannot be called, once for each.
+// withoutListener logs, once per broker, that another broker lacks the inter-broker listener.
 func (b *Node) withoutListener(id int32) {
 	b.wrong.mu.Lock()
 	said := b.wrong.listenerless[id]
@@ -182,7 +184,8 @@ func (b *Node) withoutListener(id int32) {
 	}
 }
 
-// checkListenersOf warns of a listener that only another broker has: it may call this one by that name.
+// checkListenersOf warns about listeners that another broker has and this broker lacks. One of them
+// may be the other broker's inter-broker listener.
 func (b *Node) checkListenersOf(other *metadata.Broker) {
 	for _, e := range other.Endpoints {
 		if _, ok := b.env.Endpoints[e.Name]; !ok && other.ID != b.cfg.Broker.NodeID {
@@ -192,11 +195,12 @@ func (b *Node) checkListenersOf(other *metadata.Broker) {
 	}
 }
 
-// ownAddressTimeout bounds the look whether a broker is reached where it says that it is.
+// ownAddressTimeout is the timeout of a broker's request to its own advertised address.
 const ownAddressTimeout = 10 * time.Second
 
-// checkAddresses looks whether this broker finds the addresses of the others, and calls itself by the one that they have
-// of it: that may be nobody's, or another broker's.
+// checkAddresses checks that the listeners of the other brokers match those of this broker. It then
+// sends a request to this broker's advertised address, which may be unreachable or belong to
+// another broker.
 func (b *Broker) checkAddresses() {
 	if !b.cfg.Broker.Roles.Broker {
 		return

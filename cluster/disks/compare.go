@@ -9,47 +9,46 @@ import (
 	"kserver/engine"
 )
 
-// Holding is what the log directories of a broker hold at its start.
+// Holding describes the contents of a broker's log directories at startup.
 type Holding struct {
 	Dirs []Dir
-	// Logs are the partitions found, with the id of their topic, the zero UUID where it is not
-	// known. The metadata log is none of them.
+	// Logs maps each partition found to its topic id, or to the zero UUID if the id is unknown. It
+	// excludes the metadata log.
 	Logs map[engine.TopicPartition]metadata.UUID
 }
 
-// Dir is a log directory of the configuration.
+// Dir is a configured log directory.
 type Dir struct {
 	Path string
 	// ID is the directory.id of its meta.properties, the zero UUID when it cannot be read.
 	ID metadata.UUID
-	// Offline says that the directory cannot be used.
+	// Offline is true if the directory cannot be used.
 	Offline bool
-	// New says that it had no meta.properties before this start.
+	// New is true if the directory had no meta.properties before this start.
 	New bool
-	// Logs counts the partitions in it.
+	// Logs is the number of partitions in the directory.
 	Logs int
 }
 
-// Plan is what a start does about the differences.
+// Plan says how startup handles the differences between the metadata and the log directories.
 type Plan struct {
-	// Strays are logs that no topic of this broker owns. They are set aside.
+	// Strays are logs that the metadata does not assign to this broker. They are set aside.
 	Strays []engine.TopicPartition
-	// Away are partitions that are in none of the directories, because one is not there or cannot
-	// be used. They are offline until it is back.
+	// Away are partitions that were not found because a directory is missing or unusable. They are
+	// offline until it is back.
 	Away []engine.TopicPartition
-	// Gone are the ids of the directories that are not there.
+	// Gone are the ids of the missing directories.
 	Gone []metadata.UUID
-	// Anew are partitions that begin without their records, because the user has given up the
-	// directory they were in.
+	// Anew are partitions that restart empty, because their directory is listed in lost.log.dirs.
 	Anew []engine.TopicPartition
-	// Register are the directories that the broker registers: those it uses, and those it misses.
+	// Register are the ids of the directories that the broker registers: those in use and the missing ones.
 	Register []metadata.UUID
 }
 
-// Compare decides what the start of a broker does when its log directories do not hold the
-// partitions that the image gives it. givenUp are ids of directories that are gone for good.
+// Compare checks a broker's log directories against the partitions that the image assigns to it,
+// and returns the plan for the differences. givenUp are the ids of permanently lost directories.
 //
-// An error ends the start. It says what is missing and what to do.
+// An error means that the broker must not start. Its text says what is missing and what to do.
 func Compare(image *metadata.MetadataImage, broker int32, have Holding, givenUp []string) (Plan, error) {
 	missing, strays := match(image, broker, have.Logs)
 	if image.Version < 0 && len(strays) > 0 {
@@ -105,11 +104,11 @@ func Compare(image *metadata.MetadataImage, broker int32, have Holding, givenUp 
 	case lost:
 		plan.Anew = missing
 	}
-	return plan, nil // others were made shortly before a crash, and never held a record
+	return plan, nil // any other missing partition was created shortly before a crash and never held a record
 }
 
-// match compares the partitions that the image gives the broker with the logs found: which are
-// missing, and which are strays. Both are in order.
+// match compares the partitions that the image assigns to the broker with the logs found. It
+// returns the missing partitions and the strays, both sorted.
 func match(image *metadata.MetadataImage, broker int32, logs map[engine.TopicPartition]metadata.UUID) (missing, strays []engine.TopicPartition) {
 	owned := make(map[engine.TopicPartition]bool, len(logs))
 	for t := range image.Topics() {
@@ -146,7 +145,7 @@ func copied(image *metadata.MetadataImage, partitions []engine.TopicPartition) (
 	return n
 }
 
-// directoriesOf lists the directories that the image gives to the broker's replicas of partitions.
+// directoriesOf lists the directories that the image assigns to the broker's replicas of partitions.
 func directoriesOf(image *metadata.MetadataImage, broker int32, partitions []engine.TopicPartition) (ids []metadata.UUID) {
 	for _, tp := range partitions {
 		t, _ := image.Topic(tp.Topic)

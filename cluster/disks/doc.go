@@ -1,26 +1,27 @@
-// Package disks decides what a start does when the log directories of a broker do not hold what the
-// metadata says. A disk that is not mounted must not make its partitions begin anew, and metadata
-// that is missing must not make strays of all partitions.
+// Package disks decides how a broker starts when its log directories do not match the metadata. An
+// unmounted disk must not cause its partitions to be recreated empty, and missing metadata must not
+// turn all partitions into strays.
 //
 //	metadata.MetadataImage --+
 //	                         +--> Compare --> Plan, or an error that ends the start
 //	Holding ----------------+
 //
-// Compare changes nothing and asks nobody: what it decides follows from its arguments.
+// Compare is a pure function: it does no I/O and changes nothing.
 //
-// # How a missing directory is noticed
+// # How a missing directory is detected
 //
-// A broker registers the ids of its log directories, the directory.id of meta.properties. If one of
-// the last registration is not there, and partitions are not there either, they were in it. A
-// directory whose partitions are all found somewhere else is not missed, and a new one that comes
-// beside all others is welcome.
+// A broker registers the ids of its log directories (directory.id in meta.properties). If a
+// directory of the last registration is missing, and partitions are missing too, they are assumed
+// to be in that directory. A missing directory is ignored if all its partitions are found
+// elsewhere. A new directory in addition to the registered ones is accepted.
 //
-// One case cannot be noticed: where the log directories of all controllers are empty, a new cluster
-// begins, because that is also what a first start looks like.
+// One case cannot be detected: if the log directories of all controllers are empty, a new cluster
+// is formed, because a first start looks the same.
 //
-// # Where it leaves Kafka
+// # Differences from Kafka
 //
 //   - A new directory needs no formatting. Kafka refuses every directory without meta.properties.
-//   - Partitions without the metadata end the start, unless other controllers have it. Kafka makes strays of them.
-//   - A partition whose own directory is missing is offline. Kafka makes it anew; see the engine.
+//   - Partitions without a metadata log fail the start, unless other controllers have the log.
+//     Kafka treats them as strays.
+//   - A partition whose directory is missing is offline. Kafka recreates it; see package engine.
 package disks

@@ -8,7 +8,7 @@ import (
 	"kserver/engine"
 )
 
-// noMetadata is the error of a start that finds partitions and no metadata of the cluster.
+// noMetadata returns the error for a start that finds partitions but no cluster metadata.
 func noMetadata(dirs []Dir, partitions []engine.TopicPartition) error {
 	var paths, empty []string
 	for _, d := range dirs {
@@ -27,8 +27,7 @@ func noMetadata(dirs []Dir, partitions []engine.TopicPartition) error {
 		strings.Join(paths, ", "), count(len(partitions)), Names(partitions), hint)
 }
 
-// notMounted is the error of a start that finds an empty directory in the place of one with
-// partitions.
+// notMounted returns the error for a start that finds an empty directory in place of one with partitions.
 func notMounted(empty []string, all bool, gone []metadata.UUID, partitions []engine.TopicPartition, copied int) error {
 	dirs, id := strings.Join(empty, ","), list(gone)
 	without := fmt.Sprintf("\n  To start without these partitions until the disk is back, leave %s out of log.dirs.", dirs)
@@ -49,8 +48,8 @@ func notMounted(empty []string, all bool, gone []metadata.UUID, partitions []eng
 		dirs, count(len(partitions)), Names(partitions), id, without, id, left)
 }
 
-// olderOne is the error of a start that finds, in the place of a directory, one that this broker
-// used before. A start without the disk has left it under the mount point.
+// olderOne returns the error for a start that finds, in place of a directory, an older one of this
+// broker. An earlier start without the disk left the older directory under the mount point.
 func olderOne(dirs []string, gone []metadata.UUID) error {
 	return fmt.Errorf(`%s has older partitions of this broker, and the log directory with the id %s, which the last start used, is not there
   Is its disk mounted? Then start again. If it is gone for good, start with --lost.log.dirs=%[2]s`, strings.Join(dirs, ","), list(gone))
@@ -71,7 +70,7 @@ func count(n int) string {
 	return fmt.Sprintf("%d partitions", n)
 }
 
-// Names lists partitions for people, the first few of many.
+// Names formats partitions for a message. It shortens a long list to the first few.
 func Names(partitions []engine.TopicPartition) string {
 	const most = 5
 	var names []string

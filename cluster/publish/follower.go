@@ -1,12 +1,12 @@
-// Package publish follows the metadata log on every node: committed batches become an image, and the
-// node is brought to what the image says before requests see it.
+// Package publish loads the metadata log on every node. It replays committed batches into an image,
+// and applies each change to the node before requests can see the new image.
 //
 //	quorum -> Follower.Committed -> image -> Config.Publish: partitions, coordinators, settings
 //	                                                |
 //	             Follower.Image, Follower.Await  <--+
 //
-// Committed only applies records. What takes time runs on an executor of its own, so that a slow disk
-// delays this node and nobody else.
+// Committed only replays records. Slow work runs on a separate executor, so that a slow disk delays
+// only this node.
 package publish
 
 import (
@@ -24,15 +24,15 @@ import (
 	"kserver/internal/serial"
 )
 
-// Config is what a Follower is made from. All fields are required.
+// Config holds the parameters of a Follower. All fields are required.
 type Config struct {
-	// Publish brings the node from the image before to image; delta says what differs. It is called
-	// by one goroutine at a time, in the order of the log, first with everything. An error is logged
-	// and told to those who wait for the change; the image becomes visible all the same, and the
-	// next start publishes it again.
+	// Publish applies delta, the difference between the previous image and image, to the node. It
+	// is called by one goroutine at a time, in log order; the first delta holds the full image. An
+	// error is logged and passed to the waiters for the change. The image becomes visible anyway,
+	// and the next start publishes it again.
 	Publish func(delta *metadata.Delta, image *metadata.MetadataImage) error
-	// Failed tells that a committed batch cannot be replayed: this node's metadata is not that of the
-	// cluster, and it must stop.
+	// Failed is called when a committed batch cannot be replayed. This node's metadata then differs
+	// from the cluster's, and the node must stop.
 	Failed func(error)
 	// StoredEnd is the end offset of this node's metadata log at the start; see Stored.
 	StoredEnd int64
@@ -40,7 +40,7 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-// Follower keeps this node's image. Its methods may be called from any goroutine.
+// Follower maintains this node's metadata image. Its methods may be called from any goroutine.
 type Follower struct {
 	cfg       Config
 	published atomic.Pointer[metadata.MetadataImage]
@@ -49,11 +49,11 @@ type Follower struct {
 	mu      sync.Mutex
 	latest  *metadata.MetadataImage // with every committed record
 	stored  *metadata.MetadataImage // see Stored; nil until a batch reaches StoredEnd, and once published
-	sealed  bool                    // somebody holds latest: the next batch makes another image
+	sealed  bool                    // latest was handed out, so the next batch must build a new image
 	changes []*metadata.Delta       // not published yet, in order
 	openAt  int64                   // OpenAt; publishing begins when latest has this offset
 	open    bool
-	busy    bool // publishing goes on on the executor
+	busy    bool // a change is being published on the executor
 	failed  bool
 	waiting []waiter // by offset
 	topics  map[string][]func(error)
@@ -65,27 +65,27 @@ type waiter struct {
 	done   func(error)
 }
 
-// Metrics counts what the follower did since the start.
+// Metrics holds the counters of a Follower since startup.
 type Metrics struct {
 	Records  atomic.Int64 // applied
-	Failures atomic.Int64 // changes that this node could not carry out
+	Failures atomic.Int64 // changes that this node failed to apply
 }
 
-// maxChanges bounds the changes that are published one by one; a follower that is further behind takes
-// several at a time.
+// maxChanges limits the queue of changes that are published one by one. Beyond it, new batches are
+// merged into the last change.
 const maxChanges = 64
 
-// New makes a follower of an empty log.
+// New returns a Follower with an empty image.
 func New(cfg Config) *Follower {
 	f := &Follower{cfg: cfg, latest: metadata.NewImage(""), openAt: math.MaxInt64, topics: map[string][]func(error){}}
 	f.published.Store(f.latest)
 	return f
 }
 
-// Image is the state that requests see: everything in it has been carried out here.
+// Image returns the published image, which requests see. Every change in it has been applied to this node.
 func (f *Follower) Image() *metadata.MetadataImage { return f.published.Load() }
 
-// Latest is the state that all committed records lead to.
+// Latest returns the image with all committed records, published or not.
 func (f *Follower) Latest() *metadata.MetadataImage {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -93,18 +93,18 @@ func (f *Follower) Latest() *metadata.MetadataImage {
 	return f.latest
 }
 
-// Stored is the committed state that this node's own log led to, before anything arrived from other
-// nodes. It is for the first call of Config.Publish.
+// Stored returns the committed image built from this node's own log, before any records arrived
+// from other nodes. It is meant for the first call of Config.Publish.
 func (f *Follower) Stored() *metadata.MetadataImage {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return cmp.Or(f.stored, f.latest)
 }
 
-// Metrics gives the follower's counters.
+// Metrics returns the follower's counters.
 func (f *Follower) Metrics() *Metrics { return &f.metrics }
 
-// Committed takes the next batch of the log.
+// Committed replays the next committed batch of the log.
 func (f *Follower) Committed(c metadata.Committed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -116,7 +116,7 @@ func (f *Follower) Committed(c metadata.Committed) {
 	}
 	if n := len(f.changes); n == 0 || (f.open || planted.Is(planted.PublishedTooSoon)) && (f.sealed || n < maxChanges) {
 		f.changes = append(f.changes, metadata.NewDelta(f.latest))
-	} else if f.sealed { // the first change is everything, up to OpenAt
+	} else if f.sealed { // the first change holds everything up to OpenAt
 		f.changes[n-1].Continue()
 	}
 	f.sealed = false
@@ -136,9 +136,9 @@ func (f *Follower) Committed(c metadata.Committed) {
 	f.publish()
 }
 
-// OpenAt has the follower publish from the moment on when it has the record at offset: then this node
-// knows the cluster's metadata up to the present. Before that nothing here may be created or thrown away
-// on its word.
+// OpenAt starts publishing once the follower has the record at offset, which means that this node
+// has caught up with the cluster. Before that, the image may be stale and must not cause anything
+// to be created or deleted.
 func (f *Follower) OpenAt(offset int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -146,7 +146,7 @@ func (f *Follower) OpenAt(offset int64) {
 	f.publish()
 }
 
-// publish has the executor take the next change, if there is one. Called with mu.
+// publish posts the next change, if any, to the executor. The caller holds mu.
 func (f *Follower) publish() {
 	f.open = f.open || f.latest.Version >= f.openAt && !f.failed
 	if !f.open || f.busy || len(f.changes) == 0 {
@@ -178,7 +178,7 @@ func (f *Follower) publish() {
 	})
 }
 
-// due takes the waiters up to offset off the list. Called with mu.
+// due removes and returns the waiters for offsets up to and including offset. The caller holds mu.
 func (f *Follower) due(offset int64) []waiter {
 	n := 0
 	for n < len(f.waiting) && f.waiting[n].offset <= offset {
@@ -189,8 +189,8 @@ func (f *Follower) due(offset int64) []waiter {
 	return due
 }
 
-// Await calls done when the image that requests see has reached offset, with the error of carrying out
-// the change there. done must not block.
+// Await calls done when the published image has reached offset, with the error from applying that
+// change, if any. done must not block.
 func (f *Follower) Await(offset int64, done func(error)) {
 	f.mu.Lock()
 	if f.published.Load().Version >= offset {
@@ -208,7 +208,7 @@ func (f *Follower) Await(offset int64, done func(error)) {
 	f.mu.Unlock()
 }
 
-// AwaitTopic calls done when the image that requests see has a topic. done must not block.
+// AwaitTopic calls done when the published image contains the topic. done must not block.
 func (f *Follower) AwaitTopic(name string, done func(error)) {
 	f.mu.Lock()
 	if _, ok := f.published.Load().Topic(name); ok {
@@ -220,7 +220,7 @@ func (f *Follower) AwaitTopic(name string, done func(error)) {
 	f.mu.Unlock()
 }
 
-// found takes those who wait for a topic that image has off their list. Called with mu.
+// found removes and returns the waiters for topics that image contains. The caller holds mu.
 func (f *Follower) found(image *metadata.MetadataImage) (due []waiter) {
 	for _, name := range slices.Sorted(maps.Keys(f.topics)) {
 		if _, ok := image.Topic(name); ok {
@@ -233,7 +233,8 @@ func (f *Follower) found(image *metadata.MetadataImage) (due []waiter) {
 	return due
 }
 
-// Close answers those who wait and begins no other change. done is called on the executor when none is under way.
+// Close fails all waiters and stops publishing. It calls done on the executor after the change in
+// progress, if any, is complete.
 func (f *Follower) Close(done func()) {
 	f.mu.Lock()
 	f.failed, f.open, f.openAt = true, false, math.MaxInt64
