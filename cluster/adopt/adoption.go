@@ -14,16 +14,16 @@ import (
 	"kserver/engine/vfs"
 )
 
-// Levels of metadata.version that can be adopted: from the first that knows log directories (3.7-IV2), which records
-// given back need, to that of Kafka 4.3.
+// The range of metadata.version that can be adopted: from 3.7-IV2, the first level with log
+// directory ids, which the records written by GiveBack need, up to the level of Kafka 4.3.
 const (
 	minMetadataVersion = 17
 	maxMetadataVersion = metadata.MetadataVersion
 )
 
-// PlanAdoption says what Adopt would do, and whether it would. It changes nothing.
+// PlanAdoption reports what Adopt would do, or why it would refuse. It changes nothing.
 //
-// An error means that the directories could not be looked at; whatever is wrong with them is a Finding.
+// An error means that the directories could not be inspected. Problems in their contents are Findings.
 func PlanAdoption(o Options) (*Plan, error) {
 	o.ensureDefaults()
 	p := newPlan("adopt", o)
@@ -86,7 +86,7 @@ func (p *Plan) step(format string, args ...any) {
 	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
 }
 
-// probeLocks refuses directories a broker has open. It makes no lock file.
+// probeLocks refuses directories that a broker has locked. It creates no lock file.
 func (p *Plan) probeLocks() error {
 	if p.o.locked {
 		return nil
@@ -111,7 +111,7 @@ func (p *Plan) probeLocks() error {
 	return nil
 }
 
-// checkMetadata finds what of Kafka's metadata cannot be served, or will not be.
+// checkMetadata adds findings for the parts of Kafka's metadata that kserver cannot adopt or does not use.
 func (p *Plan) checkMetadata(log *kraftLog) {
 	image := log.draft.Image()
 	level := image.Features()[metadata.MetadataVersionFeature]
@@ -149,7 +149,7 @@ func (p *Plan) checkMetadata(log *kraftLog) {
 	}
 }
 
-// checkPlacement demands that all replicas of a topic are this node's, in the directories named.
+// checkPlacement requires all replicas of a topic to be on this node, in the given directories.
 func (p *Plan) checkPlacement(t *metadata.Topic) {
 	for i, part := range t.Partitions {
 		subject := fmt.Sprintf("%s-%d", t.Name, i)
@@ -164,7 +164,8 @@ func (p *Plan) checkPlacement(t *metadata.Topic) {
 	}
 }
 
-// checkSettings finds settings that have no effect here. They go along, and back.
+// checkSettings reports settings that have no effect in kserver. They are still kept, and returned
+// to Kafka.
 func (p *Plan) checkSettings(image *metadata.MetadataImage, found map[engine.TopicPartition]foundPartition) error {
 	defaults, err := configs.ParseBroker()
 	if err != nil {
@@ -193,7 +194,7 @@ func (p *Plan) checkSettings(image *metadata.MetadataImage, found map[engine.Top
 	return nil
 }
 
-// compacted reports whether a partition of the topic ever was.
+// compacted reports whether any partition of the topic was ever compacted.
 func compacted(found map[engine.TopicPartition]foundPartition, t *metadata.Topic) bool {
 	for i := range t.Partitions {
 		if part, ok := found[engine.TopicPartition{Topic: t.Name, Partition: int32(i)}]; ok && part.CompactedTo > 0 {
@@ -203,7 +204,7 @@ func compacted(found map[engine.TopicPartition]foundPartition, t *metadata.Topic
 	return false
 }
 
-// checkFormats refuses segments whose first batch is of a format before Kafka 0.11.
+// checkFormats refuses segments whose first batch has a record format older than Kafka 0.11.
 func (p *Plan) checkFormats(found map[engine.TopicPartition]foundPartition) error {
 	for _, tp := range sortedPartitions(found) {
 		part := found[tp]
@@ -221,7 +222,7 @@ func (p *Plan) checkFormats(found map[engine.TopicPartition]foundPartition) erro
 	return nil
 }
 
-// firstMagic reads the format of a segment's first batch; ok is false for an empty one.
+// firstMagic reads the magic byte of a segment's first batch. ok is false for an empty segment.
 func firstMagic(fsys vfs.FS, path string) (magic byte, ok bool, err error) {
 	const magicAt = 16
 	f, err := fsys.Open(path)
@@ -238,8 +239,8 @@ func firstMagic(fsys vfs.FS, path string) (magic byte, ok bool, err error) {
 	return b[0], true, err
 }
 
-// adoptedRecords are the records that kserver's metadata begins with: all that the image has, with this node as the
-// leader of every partition in a new epoch.
+// adoptedRecords returns the initial records of kserver's metadata log: the contents of the image,
+// with this node as the leader of every partition in a new epoch.
 func (p *Plan) adoptedRecords(image *metadata.MetadataImage, found map[engine.TopicPartition]foundPartition) []metadata.Record {
 	names := make(map[metadata.UUID]string)
 	records := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: metadata.MetadataVersion}}
@@ -265,7 +266,7 @@ func (p *Plan) adoptedRecords(image *metadata.MetadataImage, found map[engine.To
 	return records
 }
 
-// directoryID is the id of a directory; it was written by us or by Kafka, and checked.
+// directoryID returns the id of a directory. The id was validated earlier, so a parse error panics.
 func (p *Plan) directoryID(dir int) metadata.UUID {
 	id, err := metadata.ParseUUID(p.Dirs[dir].DirectoryID)
 	if err != nil {
@@ -274,7 +275,7 @@ func (p *Plan) directoryID(dir int) metadata.UUID {
 	return id
 }
 
-// Adopt makes the plan and, unless it is refused, carries it out. After an error, or a crash, run it again.
+// Adopt builds the plan and executes it unless it is refused. After an error or a crash, run it again.
 func Adopt(o Options) (*Plan, error) { return carryOut(o, PlanAdoption, (*Plan).adopt) }
 
 func (p *Plan) adopt() error {
@@ -303,7 +304,7 @@ func (p *Plan) adopt() error {
 	return errors.Join(fsys.SyncDir(dir), fsys.RemoveAll(scratch), fsys.SyncDir(filepath.Join(dir, keptDir)))
 }
 
-// writeMetadataLog makes kserver's metadata log, with the guard, in a log directory of its own.
+// writeMetadataLog writes kserver's metadata log and the guard file into a scratch log directory.
 func (p *Plan) writeMetadataLog(scratch string) (err error) {
 	fsys := p.o.FS
 	if err := fsys.RemoveAll(scratch); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// The control records of a KRaft log (ControlRecordType). A record's key is its version and its type.
+// The control record types of a KRaft log (ControlRecordType). A record's key holds its version and type.
 const (
 	controlLeaderChange   = 2
 	controlSnapshotHeader = 3
@@ -17,17 +17,17 @@ const (
 	controlVoters         = 6
 )
 
-// errControlRecord says that a control record does not follow Kafka's format.
+// errControlRecord means that a control record does not follow Kafka's format.
 var errControlRecord = errors.New("malformed control record")
 
-// controlRecord is what is of interest of a control record.
+// controlRecord holds the fields of a control record that adoption needs.
 type controlRecord struct {
 	kind   int16
-	voters int // controllers it names; 0 for a type that names none
+	voters int // number of voters listed; 0 for types without a voter list
 }
 
-// readControlRecord reads a control record. Types that are not known here have been made since and say nothing of the
-// metadata.
+// readControlRecord decodes a control record. Unknown types come from newer Kafka versions and are
+// accepted, since they do not affect the metadata.
 func readControlRecord(key, value []byte) (controlRecord, error) {
 	if len(key) != 4 {
 		return controlRecord{}, fmt.Errorf("%w: key of %d bytes", errControlRecord, len(key))
@@ -54,7 +54,7 @@ func readControlRecord(key, value []byte) (controlRecord, error) {
 					skipTags(&r)
 				}
 			}
-			r.Int16() // kraft.version, least and most
+			r.Int16() // kraft.version, minimum and maximum
 			r.Int16()
 			skipTags(&r)
 		})
@@ -65,7 +65,7 @@ func readControlRecord(key, value []byte) (controlRecord, error) {
 	return c, nil
 }
 
-// countVoters reads an array of voters, of which rest is what follows the id of each.
+// countVoters reads an array of voters and returns its length. rest reads the fields after each voter's id.
 func countVoters(r *kbin.Reader, rest func()) int {
 	n := int(r.CompactArrayLen())
 	for range n {

@@ -1,11 +1,11 @@
-// Package adopt takes over the log directories of an Apache Kafka node and gives them back, without copying or
-// changing a byte of a partition: kserver reads and writes Kafka's formats, and only the metadata of the cluster
-// lies elsewhere. It works on directories nobody uses.
+// Package adopt takes over the log directories of an Apache Kafka node and gives them back, without
+// copying or changing any partition data. kserver reads and writes Kafka's formats, so only the
+// cluster metadata has to be converted. No broker may be running on the directories.
 //
 // # What changes on disk
 //
-// Kafka keeps its metadata, a KRaft log with snapshots, in __cluster_metadata-0. kserver keeps its own in a log of
-// that name, with the same records but without snapshots, elections and other brokers. So an adopted directory has
+// Kafka keeps its metadata, a KRaft log with snapshots, in __cluster_metadata-0. kserver keeps its
+// own metadata, in the same record format, in a log with the same name. An adopted directory has
 // both:
 //
 //	                        Kafka's               adopted
@@ -13,10 +13,10 @@
 //	kafka-metadata/         -                     Kafka's metadata, as it was
 //	everything else         Kafka's               as it was
 //
-// To adopt is to read Kafka's metadata into an image, to check every partition against it, to write a log that leads
-// to the same image, and to exchange two names. To give back is to append to Kafka's metadata, in a new segment, the
-// records that lead from the image it has to the one kserver has, and to exchange the names again. What kserver does
-// not hold, Kafka's voters, features, ACLs and credentials, so stays where it was.
+// Adopt reads Kafka's metadata into an image, checks every partition against the image, writes a
+// log that produces the same image, and swaps two directory names. GiveBack appends a new segment
+// to Kafka's metadata log, with the difference between Kafka's image and kserver's, and swaps the
+// names back. Kafka's voters and feature levels stay unchanged in its own log.
 //
 //	adopt:      Kafka's log -> image -> records -> kserver's log
 //	give back:  Kafka's log -> image --+
@@ -24,16 +24,18 @@
 //
 // # Crashes
 //
-// Everything is made durable beside what is there before names are exchanged, and the exchange is two renames. Between
-// them the directory has kafka-metadata alone: neither broker starts on it, and both directions, begun again, first put
-// the old name back. So whatever happens, one of the two states is reached by running either command again.
+// All new files are made durable beside the existing ones before the swap, which consists of two
+// renames. Between the renames the directory has only kafka-metadata, and neither broker starts on
+// it. Both commands first restore the old name when they find this state. So after any crash,
+// running either command again leads to one of the two states above.
 //
 // # Leader epochs
 //
-// Each handover raises the leader epoch of every partition, as a restart of Kafka does, so that no epoch is ever
-// written by both.
+// Each handover bumps the leader epoch of every partition, as a restart of Kafka does, so that
+// Kafka and kserver never write in the same epoch.
 //
-// # What it does not know
+// # Scope
 //
-// No connections and no groups. The offsets of groups are records of __consumer_offsets, in the format both have.
+// The package makes no network connections and does not handle groups. Committed offsets are
+// records of __consumer_offsets, in a format that both brokers use.
 package adopt

@@ -12,9 +12,9 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// PlanReturn says what GiveBack would do, and whether it would. It changes nothing.
+// PlanReturn reports what GiveBack would do, or why it would refuse. It changes nothing.
 //
-// An error means that the directories could not be looked at; whatever is wrong with them is a Finding.
+// An error means that the directories could not be inspected. Problems in their contents are Findings.
 func PlanReturn(o Options) (*Plan, error) {
 	o.ensureDefaults()
 	p := newPlan("give back", o)
@@ -71,7 +71,7 @@ func PlanReturn(o Options) (*Plan, error) {
 	return p, nil
 }
 
-// read reads a metadata log; damage is a finding.
+// read reads a metadata log. If the log is damaged, read adds a refusal and returns nil.
 func (p *Plan) read(name string, readLog func(fsys vfs.FS, dir, clusterID string) (*kraftLog, error)) (*kraftLog, error) {
 	path := filepath.Join(p.metaDir, name)
 	log, err := readLog(p.o.FS, path, p.ClusterID)
@@ -82,7 +82,7 @@ func (p *Plan) read(name string, readLog func(fsys vfs.FS, dir, clusterID string
 	return log, err
 }
 
-// noJournal demands that no commit journal is left: what it holds is not in the segments.
+// noJournal refuses a directory with a leftover commit journal, which holds records that the segments lack.
 func (p *Plan) noJournal() error {
 	for _, dir := range p.o.Dirs {
 		left, err := exists(p.o.FS, filepath.Join(dir, journalDir))
@@ -96,8 +96,8 @@ func (p *Plan) noJournal() error {
 	return nil
 }
 
-// returnedRecords makes the records that lead Kafka's metadata to what kserver's has become, with every partition
-// without a leader and in a new epoch, as Kafka leaves them when it stops.
+// returnedRecords computes the records that bring Kafka's metadata up to date with kserver's. Every
+// partition ends without a leader and in a new epoch, as after a shutdown of Kafka.
 func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 	empty := metadata.NewDraft(p.ClusterID).Image()
 	records := metadata.Difference(empty, ours.draft.Image())
@@ -138,8 +138,8 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 	return nil
 }
 
-// leftBehind reports whether kserver has nothing of the kind that a record removes. Earlier releases adopted directories
-// without what protects them, and Kafka must not lose it.
+// leftBehind reports whether kserver has no entries of the kind that r removes. Earlier releases
+// did not adopt ACLs, SCRAM credentials or delegation tokens, and Kafka must not lose them.
 func leftBehind(r metadata.Record, ours *metadata.MetadataImage) bool {
 	switch r.(type) {
 	case *metadata.RemoveAccessControlEntryRecord:
@@ -150,7 +150,7 @@ func leftBehind(r metadata.Record, ours *metadata.MetadataImage) bool {
 	return len(ours.DelegationTokens()) == 0
 }
 
-// imageOf is what records lead to.
+// imageOf returns the image that results from replaying records.
 func imageOf(clusterID string, records []metadata.Record) (*metadata.MetadataImage, error) {
 	data, err := metadata.EncodeBatches(records, 0, 0, 0)
 	if err != nil {
@@ -170,7 +170,7 @@ func imageOf(clusterID string, records []metadata.Record) (*metadata.MetadataIma
 	return draft.Image(), nil
 }
 
-// changes marks the topics that Kafka does not know as they are now.
+// changes marks the topics that were created, expanded or deleted since the adoption.
 func (p *Plan) changes(theirs, ours *metadata.MetadataImage) {
 	for i := range p.Topics {
 		now, _ := ours.Topic(p.Topics[i].Name)
@@ -189,7 +189,7 @@ func (p *Plan) changes(theirs, ours *metadata.MetadataImage) {
 	}
 }
 
-// GiveBack makes the plan and, unless it is refused, carries it out. After an error, or a crash, run it again.
+// GiveBack builds the plan and executes it unless it is refused. After an error or a crash, run it again.
 func GiveBack(o Options) (*Plan, error) { return carryOut(o, PlanReturn, (*Plan).giveBack) }
 
 func (p *Plan) giveBack() error {
@@ -226,8 +226,8 @@ func (p *Plan) giveBack() error {
 	return errors.Join(fsys.RemoveAll(filepath.Join(place, scratchDir)), fsys.SyncDir(place))
 }
 
-// appendToKafkas writes the records as a new segment of Kafka's log, in its last epoch: the only voter would have
-// written them so.
+// appendToKafkas writes the records as a new segment of Kafka's log, in its last epoch, as the only
+// voter would have done.
 func (p *Plan) appendToKafkas() error {
 	if len(p.records) == 0 {
 		return nil
@@ -252,9 +252,10 @@ func (p *Plan) appendToKafkas() error {
 	return vfs.ReplaceFileDurably(fsys, dir, path, batches)
 }
 
-// markClean tells Kafka that what it acknowledged is all there: with a broker epoch other than that of its last
-// registration in the file, its controller counts the stop as an unclean one, and the replicas as not eligible to lead
-// (KIP-966). What is left of a journal goes before: Kafka does not start beside a directory of that name.
+// markClean writes Kafka's clean shutdown file with the broker epoch of its last registration. With
+// any other epoch, Kafka's controller treats the shutdown as unclean and the replicas as not
+// eligible to lead (KIP-966). markClean first removes the remains of a journal, because Kafka does
+// not start with such a directory.
 func (p *Plan) markClean() error {
 	for _, dir := range p.o.Dirs {
 		if err := p.o.FS.RemoveAll(filepath.Join(dir, goneJournalDir)); err != nil {

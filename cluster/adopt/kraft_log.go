@@ -14,7 +14,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// ErrDamaged says that a metadata log or snapshot does not check. Nothing is adopted of it.
+// ErrDamaged means that a metadata log or snapshot fails validation. No part of it is adopted.
 var ErrDamaged = errors.New("adopt: metadata is damaged")
 
 // Names and bounds of Kafka's metadata log (KafkaRaftLog, Snapshots, KafkaRaftClient).
@@ -23,25 +23,25 @@ const (
 	metadataDir    = metadataTopic + "-0"
 	segmentSuffix  = ".log"
 	snapshotSuffix = ".checkpoint"
-	// maxBatchBytes bounds a batch. Kafka's own bound is 8 MiB of records.
+	// maxBatchBytes limits the size of a batch. Kafka's own limit is 8 MiB of records.
 	maxBatchBytes = 8<<20 + 64<<10
 )
 
-// kraftLog is what a metadata log leads to: Kafka's, with its latest snapshot, or kserver's.
+// kraftLog is the result of replaying a metadata log, Kafka's or kserver's, from its latest snapshot.
 type kraftLog struct {
 	draft *metadata.Draft
-	// end is the offset behind the last record, and epoch the leader epoch of the last batch or, if the log has none,
-	// of the snapshot.
+	// end is the offset after the last record. epoch is the leader epoch of the last batch, or of
+	// the snapshot if no batch follows it.
 	end   int64
 	epoch int32
-	// voters is how many controllers the control records name last, 0 if they name none.
+	// voters is the number of voters in the last control record that lists any, or 0.
 	voters int
-	// snapshot is the name of the snapshot it begins with, "" for none.
+	// snapshot is the file name of the snapshot that was loaded, or "".
 	snapshot string
 }
 
-// readKRaftLog reads the log in dir: the newest snapshot, if there is one, and the batches behind it. Whatever is
-// wrong with it wraps ErrDamaged or is an error of the disk.
+// readKRaftLog reads the log in dir: the newest snapshot, if any, and the batches after it. An
+// error either wraps ErrDamaged or is an I/O error.
 func readKRaftLog(fsys vfs.FS, dir, clusterID string) (*kraftLog, error) {
 	return replayLog(fsys, dir, metadata.NewDraft(clusterID))
 }
@@ -87,7 +87,7 @@ func replayLog(fsys vfs.FS, dir string, draft *metadata.Draft) (*kraftLog, error
 			next = segments[i+1]
 		}
 		if next >= 0 && next <= l.end && i+1 < len(segments) {
-			continue // the snapshot has all of it
+			continue // the snapshot covers the whole segment
 		}
 		if err := l.readSegment(fsys, filepath.Join(dir, offsetName(base)+segmentSuffix), base, next); err != nil {
 			return nil, err
@@ -96,7 +96,7 @@ func replayLog(fsys vfs.FS, dir string, draft *metadata.Draft) (*kraftLog, error
 	return l, nil
 }
 
-// readSegment applies the batches of a segment that the snapshot does not have.
+// readSegment applies the batches of a segment that the snapshot does not cover.
 func (l *kraftLog) readSegment(fsys vfs.FS, path string, base, next int64) error {
 	at := base
 	err := eachBatch(fsys, path, func(b recordbatch.Batch) error {
@@ -106,7 +106,7 @@ func (l *kraftLog) readSegment(fsys vfs.FS, path string, base, next int64) error
 		at = b.NextOffset()
 		switch {
 		case at <= l.end:
-			return nil // the snapshot has it
+			return nil // covered by the snapshot
 		case b.BaseOffset() < l.end:
 			return fmt.Errorf("the snapshot ends inside the batch of offsets %d to %d", b.BaseOffset(), b.LastOffset())
 		case b.PartitionLeaderEpoch() < l.epoch:
@@ -121,8 +121,8 @@ func (l *kraftLog) readSegment(fsys vfs.FS, path string, base, next int64) error
 	return err
 }
 
-// readSnapshot applies a snapshot: a control record as header, records, and a control record as footer, without which
-// it was not finished.
+// readSnapshot applies a snapshot, which consists of a header control record, the records and a
+// footer control record. A snapshot without the footer is incomplete.
 func (l *kraftLog) readSnapshot(fsys vfs.FS, path string, id metadata.SnapshotID) error {
 	first, last := int16(-1), int16(-1)
 	at := int64(0)
@@ -180,8 +180,9 @@ func (l *kraftLog) control(b recordbatch.Batch) (kinds []int16, err error) {
 	return kinds, nil
 }
 
-// eachBatch reads a file of batches one at a time and checks them. The batch is valid during the call. An error of
-// visit, or a batch that does not check, comes back as ErrDamaged with the place.
+// eachBatch reads a file batch by batch, verifies each CRC and calls visit. The batch is valid only
+// during the call. An invalid batch or an error from visit is returned as ErrDamaged, with path and
+// position.
 func eachBatch(fsys vfs.FS, path string, visit func(recordbatch.Batch) error) error {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -215,8 +216,8 @@ func eachBatch(fsys vfs.FS, path string, visit func(recordbatch.Batch) error) er
 	return nil
 }
 
-// readBatch reads the batch at pos into buf, which it may replace. It returns nil for what is no batch, and an error of
-// the disk.
+// readBatch reads the batch at pos into buf, and returns the buffer, which may have grown. The
+// batch is nil if the bytes are not a valid batch. An error is always an I/O error.
 func readBatch(f vfs.File, pos, size int64, buf []byte) (recordbatch.Batch, []byte, error) {
 	if size-pos < recordbatch.HeaderSize {
 		return nil, buf, nil
@@ -251,7 +252,7 @@ func readFull(f vfs.File, p []byte, pos int64) error {
 	return err
 }
 
-// parseOffset reads a name of 20 digits and a suffix.
+// parseOffset parses a file name that consists of 20 digits and suffix.
 func parseOffset(name, suffix string) (int64, bool) {
 	text, found := strings.CutSuffix(name, suffix)
 	if !found || len(text) != 20 {

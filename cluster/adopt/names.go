@@ -18,43 +18,44 @@ import (
 
 // Names in a log directory. See the table in the package's comment.
 const (
-	// keptDir is where Kafka's metadata lies while the directory is kserver's.
+	// keptDir holds Kafka's metadata while kserver owns the directory.
 	keptDir = "kafka-metadata"
-	// scratchDir, within the directory of Kafka's metadata, is where kserver's is made, and where it goes: nothing in it
-	// is needed.
+	// scratchDir, inside the directory of Kafka's metadata, is where kserver's log is built, and
+	// where it is moved before deletion. Its contents can always be discarded.
 	scratchDir = "kserver-adopt.tmp"
-	// quorumStateFile is Kafka's; in a log of kserver it is the guard.
+	// quorumStateFile is Kafka's quorum state. In kserver's log it holds the guard.
 	quorumStateFile   = "quorum-state"
 	lockFile          = ".lock"
 	cleanShutdownFile = ".kafka_cleanshutdown"
-	// journalDir is kserver's commit journal, which a clean stop removes, under the second name first.
+	// journalDir is kserver's commit journal. A clean shutdown renames it to goneJournalDir, then
+	// removes it.
 	journalDir     = "commit-journal"
 	goneJournalDir = "commit-journal-delete"
 )
 
-// guard is the quorum-state of an adopted directory. Kafka reads that file before it writes anything, and does not start
-// with a version it does not know.
+// guard is the content of quorum-state in an adopted directory. Kafka reads that file before it
+// writes anything, and refuses to start if the version is unknown.
 const guard = `{"data_version":32767,"clusterId":"","leaderId":-1,"leaderEpoch":0,"votedId":-1,"appliedOffset":0,"currentVoters":[],` +
 	`"owner":"kserver","note":"kserver adopt --back returns this directory to Kafka"}`
 
-// maxQuorumStateBytes bounds the file read: a line with the voters.
+// maxQuorumStateBytes limits how much of quorum-state is read. The file is one line with the voters.
 const maxQuorumStateBytes = 1 << 20
 
-// ownership says whose a node's directories are.
+// ownership says which broker owns a node's directories.
 type ownership int
 
 const (
 	unused      ownership = iota // no metadata anywhere
-	kafkas                       // Kafka's metadata is in its place
-	adopted                      // kserver's is, and Kafka's is kept
-	kservers                     // kserver's is, and Kafka never had any
-	interrupted                  // Kafka's is kept, and nothing in its place: between the renames
+	kafkas                       // metadataDir holds Kafka's metadata
+	adopted                      // metadataDir holds kserver's metadata, keptDir Kafka's
+	kservers                     // metadataDir holds kserver's metadata; never used by Kafka
+	interrupted                  // only keptDir exists: stopped between the two renames
 )
 
-// errAmbiguous says that it cannot be told whose the directories are.
+// errAmbiguous means that the owner of the directories cannot be determined.
 var errAmbiguous = errors.New("adopt: more than one metadata log")
 
-// ownerOf finds out whose the directories are, and which of them has the metadata.
+// ownerOf returns the owner of the directories, and the directory that holds the metadata.
 func ownerOf(fsys vfs.FS, dirs []string) (owner ownership, metaDir string, err error) {
 	for _, dir := range dirs {
 		inPlace, err1 := exists(fsys, filepath.Join(dir, metadataDir))
@@ -88,7 +89,8 @@ func ownerOf(fsys vfs.FS, dirs []string) (owner ownership, metaDir string, err e
 	return owner, metaDir, nil
 }
 
-// guarded reads the quorum-state of a directory's metadata: whether it is the guard, or else written by Kafka.
+// guarded reports whether the quorum-state of a directory is the guard or was written by Kafka.
+// Both results are false if the file does not exist.
 func guarded(fsys vfs.FS, dir string) (guarded, written bool, err error) {
 	b, err := vfs.ReadFile(fsys, filepath.Join(dir, metadataDir, quorumStateFile), maxQuorumStateBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -101,8 +103,8 @@ func guarded(fsys vfs.FS, dir string) (guarded, written bool, err error) {
 	return guarded, !guarded, nil
 }
 
-// kraftFiles reports whether a metadata log has the snapshot with which Kafka formats a directory: it has no records of
-// the log yet, and kserver never writes such a one.
+// kraftFiles reports whether a metadata log has the bootstrap snapshot with which Kafka formats a
+// directory. That snapshot covers no log records, and kserver never writes one like it.
 func kraftFiles(fsys vfs.FS, dir string) bool {
 	entries, err := fsys.List(dir)
 	return err == nil && slices.ContainsFunc(entries, func(e vfs.Entry) bool {
@@ -111,11 +113,12 @@ func kraftFiles(fsys vfs.FS, dir string) bool {
 	})
 }
 
-// ErrKafkas says that the directories were last used by Kafka, or are between the two.
+// ErrKafkas means that the directories were last used by Kafka, or that a handover was interrupted.
 var ErrKafkas = errors.New("last used by Apache Kafka")
 
-// CheckStart refuses to start kserver on directories that are Kafka's: it would not see Kafka's snapshots, and take
-// partitions for strays. A directory that cannot be read is left to who opens it.
+// CheckStart returns an error if Kafka owns the directories: kserver would miss Kafka's snapshots
+// and treat partitions as strays. It skips unreadable directories, which are reported when they are
+// opened.
 func CheckStart(fsys vfs.FS, dirs []string) error {
 	readable := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool {
 		_, err := exists(fsys, filepath.Join(dir, metadataDir))
@@ -146,7 +149,7 @@ func exists(fsys vfs.FS, path string) (bool, error) {
 // locks are held while the directories are changed.
 type locks []io.Closer
 
-// lockDirs keeps both brokers off the directories.
+// lockDirs locks the directories, so that neither Kafka nor kserver can start on them.
 func lockDirs(fsys vfs.FS, dirs []string) (held locks, err error) {
 	for _, dir := range dirs {
 		l, err := fsys.Lock(filepath.Join(dir, lockFile))
@@ -169,8 +172,8 @@ func (held locks) release() error {
 	return errors.Join(errs...)
 }
 
-// settle ends what an interrupted handover has left: the name of Kafka's metadata is put back, from where either
-// direction begins.
+// settle renames Kafka's metadata back to its original name. After an interrupted handover, either
+// command can continue from that state.
 func settle(fsys vfs.FS, dir string) error {
 	if err := fsys.Rename(filepath.Join(dir, keptDir), filepath.Join(dir, metadataDir)); err != nil {
 		return err

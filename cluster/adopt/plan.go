@@ -12,15 +12,15 @@ import (
 	"kserver/engine/vfs"
 )
 
-// Options say which directories, and how.
+// Options selects the directories and how they are inspected.
 type Options struct {
 	// FS holds the directories; default vfs.OS.
 	FS vfs.FS
 	// Dirs are all log directories of the node (log.dirs, and metadata.log.dir if that is another one).
 	Dirs []string
-	// Verify reads every batch of every partition and compares its checksum, and every index entry.
+	// Verify checks the checksum of every batch and every index entry of all partitions.
 	Verify bool
-	// Threads reading partitions at the same time; 0 is 1.
+	// Threads is the number of partitions read concurrently; 0 means 1.
 	Threads int
 	// Now gives the timestamps of records; default time.Now.
 	Now func() time.Time
@@ -41,15 +41,15 @@ func (o *Options) ensureDefaults() {
 type Severity string
 
 const (
-	// Refusal: the plan is not carried out.
+	// Refusal prevents the plan from being executed.
 	Refusal Severity = "refusal"
-	// Warning: something will be different from what one may expect.
+	// Warning reports behaviour that the operator may not expect.
 	Warning Severity = "warning"
-	// Note: something worth knowing.
+	// Note is for information only.
 	Note Severity = "note"
 )
 
-// Finding is something the directories have that the plan has to say something about.
+// Finding is a problem or a remark about the contents of the directories.
 type Finding struct {
 	Severity Severity `json:"severity"`
 	Subject  string   `json:"subject"` // a path, a topic, a partition, or the metadata
@@ -72,11 +72,11 @@ type Topic struct {
 	ID         string `json:"id"`
 	Partitions int    `json:"partitions"`
 	Bytes      int64  `json:"bytes"`
-	// Change is what giving back tells Kafka: "created", "deleted", "more partitions", or "".
+	// Change is the change that GiveBack reports to Kafka: "created", "deleted", "more partitions", or "".
 	Change string `json:"change,omitempty"`
 }
 
-// Plan is what was found and what is done about it, in order.
+// Plan holds the results of the inspection and the steps to execute, in order.
 type Plan struct {
 	Action          string    `json:"action"` // "adopt" or "give back"
 	NodeID          int32     `json:"node_id"`
@@ -85,7 +85,7 @@ type Plan struct {
 	Dirs            []Dir     `json:"dirs"`
 	Topics          []Topic   `json:"topics"`
 	Findings        []Finding `json:"findings"`
-	// Records are written to the metadata of the side that takes over.
+	// Records is the number of records written to the metadata log of the broker that takes over.
 	Records int      `json:"records"`
 	Steps   []string `json:"steps"`
 	Done    bool     `json:"done"`
@@ -93,7 +93,7 @@ type Plan struct {
 	o       Options
 	metaDir string // which of the directories has the metadata
 	records []metadata.Record
-	// brokerEpoch is that of this node's registration in Kafka's metadata, -1 if there is none.
+	// brokerEpoch is the epoch of this node's registration in Kafka's metadata, or -1 if there is none.
 	brokerEpoch int64
 }
 
@@ -111,15 +111,15 @@ func (p *Plan) find(s Severity, subject, format string, args ...any) {
 	p.Findings = append(p.Findings, Finding{s, subject, fmt.Sprintf(format, args...)})
 }
 
-// newPlan begins a plan.
+// newPlan returns an empty plan.
 func newPlan(action string, o Options) *Plan {
 	return &Plan{
 		Action: action, NodeID: -1, Dirs: []Dir{}, Topics: []Topic{}, Findings: []Finding{}, Steps: []string{}, o: o, brokerEpoch: -1,
 	}
 }
 
-// inspectDirs looks at all directories, and at every partition in them, without changing anything. The partitions come
-// back by name, with the number of their directory.
+// inspectDirs inspects all directories and their partitions without changing anything. It returns
+// the partitions by name, each with the index of its directory.
 func (p *Plan) inspectDirs() (map[engine.TopicPartition]foundPartition, error) {
 	found := make(map[engine.TopicPartition]foundPartition)
 	for i, path := range p.o.Dirs {
@@ -145,11 +145,11 @@ func (p *Plan) inspectDirs() (map[engine.TopicPartition]foundPartition, error) {
 
 // foundPartition is a partition on disk.
 type foundPartition struct {
-	dir int // of Options.Dirs
+	dir int // index into Options.Dirs
 	*engine.PartitionInspection
 }
 
-// dir takes what one directory says of itself into the plan.
+// dir adds a directory and its findings to the plan.
 func (p *Plan) dir(i int, d *engine.DirInspection) {
 	out := Dir{Path: d.Path, DirectoryID: d.DirectoryID, Partitions: len(d.Partitions)}
 	out.MetadataOnly = p.o.Dirs[i] == p.metaDir && len(d.Partitions) == 0 && len(p.o.Dirs) > 1
@@ -188,7 +188,7 @@ func (p *Plan) dir(i int, d *engine.DirInspection) {
 	}
 }
 
-// clean demands that the last stop was a clean one. Kafka leaves no mark of that in a separate metadata.log.dir.
+// clean requires that the last shutdown was clean. Kafka writes no marker in a separate metadata.log.dir.
 func (p *Plan) clean(how string) error {
 	for i, path := range p.o.Dirs {
 		if p.Dirs[i].MetadataOnly {
@@ -205,7 +205,7 @@ func (p *Plan) clean(how string) error {
 	return nil
 }
 
-// checkPartitions compares the partitions on disk with those of the metadata, and sums topics up.
+// checkPartitions compares the partitions on disk with the metadata, and adds a summary of each topic.
 func (p *Plan) checkPartitions(image *metadata.MetadataImage, found map[engine.TopicPartition]foundPartition) {
 	known := 0
 	for t := range image.Topics() {
@@ -246,7 +246,7 @@ func (p *Plan) checkPartition(tp engine.TopicPartition, t *metadata.Topic, part 
 	}
 }
 
-// carryOut makes a plan with the directories locked and, unless it is refused, carries it out.
+// carryOut locks the directories, builds a plan and executes it unless it is refused.
 func carryOut(o Options, plan func(Options) (*Plan, error), carry func(*Plan) error) (p *Plan, err error) {
 	o.ensureDefaults()
 	held, err := lockDirs(o.FS, o.Dirs)

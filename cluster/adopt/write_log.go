@@ -15,7 +15,7 @@ import (
 // writeTimeout bounds the wait for the disk.
 const writeTimeout = 5 * time.Minute
 
-// writeLog makes a log directory at path with a metadata log of these batches, and closes it cleanly.
+// writeLog creates a log directory at path, writes batches to its metadata log and closes it cleanly.
 func writeLog(fsys vfs.FS, path string, nodeID int32, clusterID string, batches []byte) (err error) {
 	m, err := engine.OpenLogManager(engine.Config{
 		FS: fsys, Dirs: []string{path}, NodeID: nodeID, ClusterID: clusterID,

@@ -8,12 +8,12 @@ import (
 	"kserver/security/acl"
 )
 
-// Broker is the effective configuration of a node: every value typed, checked against its bounds and against the
-// others. It is immutable and safe for concurrent use. Fields name the key they come from; durations are a century
-// at most.
+// Broker is the effective configuration of a node. Every value is typed, and validated on its own
+// and against the other values. A Broker is immutable and safe for concurrent use. Field comments
+// name the key. Durations are capped at a century.
 type Broker struct {
 	NodeID    int32  // node.id, or broker.id
-	ClusterID string // cluster.id; "" takes the data directory's, or a new one
+	ClusterID string // cluster.id; if "", the id in the log directories, or a new one
 	Rack      string // broker.rack; "" is none
 	Roles     Roles  // process.roles
 
@@ -37,53 +37,56 @@ type Broker struct {
 
 	Scrub Scrub
 
-	// Authorizer decides who may do what (authorizer.class.name, super.users, allow.everyone.if.no.acl.found); nil where
-	// everybody may do everything.
+	// Authorizer checks requests against the ACLs (authorizer.class.name, super.users,
+	// allow.everyone.if.no.acl.found). Nil allows every request.
 	Authorizer *acl.Authorizer
 	Audit      Audit
 
-	// ShutdownTimeout (shutdown.timeout.ms) bounds how long a stop waits for requests in flight.
+	// ShutdownTimeout (shutdown.timeout.ms) limits how long a shutdown waits for requests in flight.
 	ShutdownTimeout time.Duration
 
-	// Notices are sentences for the operator: settings without effect, values overridden.
+	// Notices are messages for the operator about settings that have no effect or were overridden.
 	Notices []string
 
 	values map[string]value
 
-	// start is the configuration this one was derived from by settings made at run time, nil when there are none;
-	// shared and own are those settings (see Live).
+	// start is the static configuration from which this one was derived, or nil if there are no
+	// dynamic settings. shared and own are the cluster-wide and per-broker dynamic settings (see
+	// Live).
 	start       *Broker
 	shared, own map[string]string
 }
 
-// Audit is where logins, refusals and changes are written down.
+// Audit configures the audit log of logins, denied requests and changes.
 type Audit struct {
-	File     string // audit.log; AuditToLog is the broker's own log, "" nowhere
+	File     string // audit.log; AuditToLog selects the broker's own log, "" disables auditing
 	MaxBytes int64  // audit.log.max.bytes
 }
 
-// AuditToLog is the Audit.File that stands for the broker's own log.
+// AuditToLog is the value of Audit.File that selects the broker's own log.
 const AuditToLog = "log"
 
-// Network holds what the listeners and connections need.
+// Network holds the settings of listeners and connections.
 type Network struct {
-	// Listeners are the ones to open for clients and brokers. At least one on a broker, else none.
+	// Listeners are the listeners for clients and brokers. A broker has at least one; other nodes
+	// have none.
 	Listeners []Listener
-	// Advertised are the addresses handed to clients. Port 0 stands for the port its listener gets.
+	// Advertised are the addresses sent to clients. Port 0 means the port that the listener is bound to.
 	Advertised []Listener
-	// Controller are the listeners to open for requests to the controller: those of
-	// controller.listener.names. At least one on a controller that is not the only one.
+	// Controller are the listeners in controller.listener.names. A controller has at least one,
+	// unless it is the only controller.
 	Controller []Listener
-	// ControllerAddress is where other nodes reach the first of Controller; the zero value without any.
+	// ControllerAddress is the advertised address of the first Controller listener, or zero if
+	// there is none.
 	ControllerAddress Listener
-	// InterBroker names the listener brokers use among themselves. It is one of Listeners, "" on a
-	// node that is no broker.
+	// InterBroker is the name of the inter-broker listener, one of Listeners. It is "" on a
+	// dedicated controller.
 	InterBroker string
 	// ToController names the listener by which this node reaches controllers: the first of
 	// controller.listener.names.
 	ToController string
-	// Security is how each of Listeners and of Controller is protected, by name. On a node that is no
-	// controller it also has the first of controller.listener.names, by which it reaches them.
+	// Security holds the security settings of Listeners and Controller, by listener name. On a
+	// broker-only node it also has an entry for ToController.
 	Security map[string]Security
 
 	Backend            string        // io.backend: auto, io_uring or epoll
@@ -108,19 +111,19 @@ type Network struct {
 	FailedLoginDelay   time.Duration // connection.failed.authentication.delay.ms
 	ConnectTimeout     time.Duration // socket.connection.setup.timeout.ms, of connections to other nodes
 	ConnectTimeoutMax  time.Duration // socket.connection.setup.timeout.max.ms
-	AnswerTimeout      time.Duration // request.timeout.ms: how long another node may take to answer
+	AnswerTimeout      time.Duration // request.timeout.ms, for requests to other nodes
 
 	Connections ConnectionLimits
 }
 
-// Storage holds what the log needs besides the configuration of each topic (see Broker.TopicDefaults).
+// Storage holds the log settings that are not per topic (for those, see Broker.TopicDefaults).
 type Storage struct {
 	Dirs                    []string             // log.dirs, or log.dir; at least one
 	MetadataDir             string               // metadata.log.dir, spelled as in Dirs if it is one of them; "" if not set
 	LostDirs                []string             // lost.log.dirs
 	RecoveryThreads         int                  // num.recovery.threads.per.data.dir
 	MaxOpenFiles            int                  // log.max.open.files
-	JournalBytes            int64                // log.journal.max.bytes; negative is no journal
+	JournalBytes            int64                // log.journal.max.bytes; negative disables the journal
 	StallTimeout            time.Duration        // log.dir.stall.timeout.ms
 	ReserveBytes            int64                // log.dir.reserve.bytes; 0 is the default, negative no reserve
 	RetentionCheckInterval  time.Duration        // log.retention.check.interval.ms
@@ -130,7 +133,7 @@ type Storage struct {
 	ProducerIDCheckInterval time.Duration        // producer.id.expiration.check.interval.ms
 }
 
-// AllDirs returns every directory that the node uses. The first is the one for the metadata log.
+// AllDirs returns every directory that the node uses, beginning with the directory for the metadata log.
 func (s *Storage) AllDirs() []string {
 	if s.MetadataDir == "" {
 		return s.Dirs
@@ -139,13 +142,13 @@ func (s *Storage) AllDirs() []string {
 	return append([]string{s.MetadataDir}, others...)
 }
 
-// Scrub is how the checksums of all records are compared in the background.
+// Scrub configures the background verification of record checksums.
 type Scrub struct {
-	Interval       time.Duration // log.scrub.interval.ms; negative is never
+	Interval       time.Duration // log.scrub.interval.ms; negative disables scrubbing
 	BytesPerSecond int64         // log.scrub.io.max.bytes.per.second
 }
 
-// Topics holds what topic creation and deletion need.
+// Topics holds the settings for topic creation and deletion.
 type Topics struct {
 	NumPartitions     int32 // num.partitions
 	ReplicationFactor int16 // default.replication.factor
@@ -155,13 +158,15 @@ type Topics struct {
 	Delete            bool // delete.topic.enable
 	MinInsyncReplicas int  // min.insync.replicas
 
-	// AutoPartitions and AutoReplicationFactor are what this broker asks for when it creates a topic on first use: the
-	// two values above where its own configuration sets them, else -1 for those of the active controller.
+	// AutoPartitions and AutoReplicationFactor are what this broker requests when it auto-creates a
+	// topic: NumPartitions and ReplicationFactor if they are set explicitly, or else -1 for the
+	// defaults of the active controller.
 	AutoPartitions        int32
 	AutoReplicationFactor int16
 }
 
-// Groups holds what groups need of the broker. The times of groups that the coordinator assigns to are in GroupTimes.
+// Groups holds the settings of the group coordinator. For the timeouts of groups with server-side
+// assignment, see GroupTimes.
 type Groups struct {
 	MinSessionTimeout     time.Duration // group.min.session.timeout.ms
 	MaxSessionTimeout     time.Duration // group.max.session.timeout.ms
@@ -177,7 +182,7 @@ type Groups struct {
 	ConsumerMigration       string        // group.consumer.migration.policy, in lower case
 }
 
-// Offsets holds what __consumer_offsets and committed offsets need.
+// Offsets holds the settings of __consumer_offsets and of committed offsets.
 type Offsets struct {
 	Partitions             int32         // offsets.topic.num.partitions
 	SegmentBytes           int           // offsets.topic.segment.bytes
@@ -187,7 +192,7 @@ type Offsets struct {
 	MaxMetadataBytes       int           // offset.metadata.max.bytes
 }
 
-// Transactions holds what __transaction_state and transactional ids need.
+// Transactions holds the settings of __transaction_state and of transactional ids.
 type Transactions struct {
 	Partitions     int32         // transaction.state.log.num.partitions
 	SegmentBytes   int           // transaction.state.log.segment.bytes
@@ -196,31 +201,31 @@ type Transactions struct {
 	AbortInterval  time.Duration // transaction.abort.timed.out.transaction.cleanup.interval.ms
 	ExpiryInterval time.Duration // transaction.remove.expired.transaction.cleanup.interval.ms
 	Verify         bool          // transaction.partition.verification.enable
-	AddWait        time.Duration // add.partitions.to.txn.retry.backoff.max.ms; negative is not at all
+	AddWait        time.Duration // add.partitions.to.txn.retry.backoff.max.ms; negative means no wait
 }
 
-// Tokens holds what delegation tokens need.
+// Tokens holds the settings of delegation tokens.
 type Tokens struct {
-	Secret      string        // delegation.token.secret.key; "" is no tokens
+	Secret      string        // delegation.token.secret.key; "" disables tokens
 	Lifetime    time.Duration // delegation.token.expiry.time.ms
 	MaxLifetime time.Duration // delegation.token.max.lifetime.ms
 }
 
-// Metrics holds where the broker's metrics are read, and what clients may push of theirs.
+// Metrics holds the settings of the metrics endpoint and of client telemetry.
 type Metrics struct {
-	Listeners         []Listener // metrics.listeners; none, when nobody is to read them
-	Partitions        bool       // metrics.partitions: series of single partitions
+	Listeners         []Listener // metrics.listeners; empty disables the endpoint
+	Partitions        bool       // metrics.partitions: export per-partition series
 	TelemetryMaxBytes int        // telemetry.max.bytes
 }
 
-// Console holds where web pages are served, and by which names.
+// Console holds the addresses and host names of the web console.
 type Console struct {
-	Listeners []Listener // console.listeners; none, when there is no console
+	Listeners []Listener // console.listeners; empty disables the console
 	Hosts     []string   // console.hosts
 }
 
-// Value returns the effective value of a broker key as text; ok is false for null and for a key nobody set that
-// is not in the table. A secret is "[hidden]".
+// Value returns the effective value of a broker key as text. ok is false for null, and for a key
+// that is neither set nor in the table. A secret is returned as "[hidden]".
 func (b *Broker) Value(key string) (text string, ok bool) {
 	v := b.values[key]
 	if v.text == nil {
@@ -229,7 +234,7 @@ func (b *Broker) Value(key string) (text string, ok bool) {
 	return *v.text, true
 }
 
-// longest is the longest time in a Broker: a century. So a time can be added to the clock, whatever was configured.
+// longest caps every duration in a Broker at a century, so that adding one to a time cannot overflow.
 const longest = 100 * 365 * 24 * time.Hour
 
 // millis turns milliseconds into a Duration between -longest and longest.

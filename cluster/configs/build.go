@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// leastRequestMemory is what queued.max.request.bytes=-1 gives at least: room for some large requests and many
-// small ones.
+// leastRequestMemory is the minimum that queued.max.request.bytes=-1 resolves to: enough for some
+// large requests and many small ones.
 const leastRequestMemory = 128 << 20
 
-// build makes the typed configuration and checks the values against each other. With problems the result is not
-// to be used.
+// build creates the typed configuration and checks the values against each other. The result must
+// not be used if there are problems.
 func (p *parser) build() *Broker {
 	if len(p.problems) > 0 {
-		// A refused or malformed value has no entry: go on with the default, so that the other checks run.
+		// A refused or malformed value has no entry. Use the default, so that the other checks can run.
 		p.fillDefaults()
 	}
 	b := &Broker{values: p.values}
@@ -101,11 +101,11 @@ func (p *parser) buildNetwork(n *Network) {
 	}
 }
 
-// maxNewPartitions is how many partitions a topic can be made with: a request writes 10,000 records of metadata at
-// most, one for each partition and some for the topic and its settings.
+// maxNewPartitions is the maximum number of partitions of a new topic. A request writes at most
+// 10,000 metadata records: one per partition, and some for the topic and its settings.
 const maxNewPartitions = 9_990
 
-// Bounds of ours on what Kafka leaves open.
+// Limits that kserver adds where Kafka has none.
 const (
 	maxEventLoops = 256
 	maxWorkers    = 1024
@@ -247,7 +247,7 @@ func (p *parser) consumerAssignors() (names []string) {
 	return once(names)
 }
 
-// checkInternalTopic refuses settings with which an internal topic cannot be made.
+// checkInternalTopic rejects settings with which an internal topic cannot be created.
 func (p *parser) checkInternalTopic(prefix string) {
 	if key, least := prefix+".segment.bytes", int64(1<<20); p.long(key) < least {
 		p.fail(key, fmt.Sprintf("is less than %d, the least segment.bytes a topic may have", least), "raise it")
@@ -257,8 +257,8 @@ func (p *parser) checkInternalTopic(prefix string) {
 	}
 }
 
-// checkNewTopics tells of defaults with which no topic can be created. Kafka starts with them, too, and they do no harm
-// where every creator says what it wants.
+// checkNewTopics adds notices for defaults with which no topic can be created. They are not errors:
+// Kafka also starts with them, and they are harmless if every request gives explicit values.
 func (p *parser) checkNewTopics(b *Broker) {
 	if n := b.Topics.ReplicationFactor; n > 1 && b.Roles.Broker && b.Roles.Controller && len(b.Quorum.Voters) < 2 && len(b.Quorum.Others) == 0 {
 		p.notices = append(p.notices, fmt.Sprintf("default.replication.factor=%d: this broker alone holds one replica of a partition, so no topic is created unless its creator asks for one; set it to 1", n))
@@ -268,8 +268,8 @@ func (p *parser) checkNewTopics(b *Broker) {
 	}
 }
 
-// checkRelations checks what Kafka's KafkaConfig checks besides the bounds of each key, as far as kserver obeys
-// the keys.
+// checkRelations performs the checks that Kafka's KafkaConfig makes beyond the range of each key,
+// for the keys that kserver supports.
 func (p *parser) checkRelations() {
 	for _, key := range []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"} {
 		if v, ok := p.values[key].parsed.(int64); ok && v == 0 {

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// buildListeners decides which listeners are opened and which addresses clients are told.
+// buildListeners determines the listeners to open and the addresses to advertise.
 func (p *parser) buildListeners(b *Broker) {
 	n := &b.Network
 	items := p.list("listeners")
 	if !b.Roles.Broker && !p.isSet("listeners") {
-		items = nil // the default is one for clients
+		items = nil // the default is a client listener
 	}
 	all, err := parseListeners(items, true)
 	if err != nil {
@@ -42,7 +42,7 @@ func (p *parser) buildListeners(b *Broker) {
 		}
 	}
 	p.ownControllerListener(b, controllers)
-	// Others reach this controller by the first of controller.listener.names.
+	// Other nodes reach this controller on the first listener in controller.listener.names.
 	slices.SortStableFunc(n.Controller, func(a, b Listener) int {
 		return slices.Index(controllers, a.Name) - slices.Index(controllers, b.Name)
 	})
@@ -64,8 +64,8 @@ func (p *parser) buildListeners(b *Broker) {
 	p.buildInterBroker(n, protocols)
 }
 
-// ownControllerListener opens the port that controller.quorum.voters has for this node, on every
-// interface, if other controllers need it and listeners has none.
+// ownControllerListener adds a controller listener if other nodes need one and listeners has none.
+// It uses this node's port in controller.quorum.voters, on all interfaces.
 func (p *parser) ownControllerListener(b *Broker, names []string) {
 	n, voters := &b.Network, b.Quorum.Voters
 	if !b.Roles.Controller || len(n.Controller) > 0 || b.Roles.Broker && len(voters) < 2 || len(p.problems) > 0 {
@@ -85,7 +85,7 @@ func (p *parser) ownControllerListener(b *Broker, names []string) {
 	n.Controller = []Listener{l}
 }
 
-// controllerAddress is where other nodes reach a listener for controllers.
+// controllerAddress returns the advertised address of a controller listener.
 func (p *parser) controllerAddress(l Listener) Listener {
 	advertised, err := parseListeners(p.list("advertised.listeners"), false)
 	if at := slices.IndexFunc(advertised, func(o Listener) bool { return o.Name == l.Name }); err == nil && at >= 0 {
@@ -94,7 +94,7 @@ func (p *parser) controllerAddress(l Listener) Listener {
 	return p.reachable("listeners", l)
 }
 
-// reachable gives a listener on every interface the machine's name, as in Kafka.
+// reachable replaces a wildcard host with the machine's host name, as Kafka does.
 func (p *parser) reachable(key string, l Listener) Listener {
 	if l.everywhere() {
 		host, err := hostname()
@@ -164,7 +164,7 @@ func (p *parser) buildInterBroker(n *Network, protocols map[string]Protocol) {
 	}
 }
 
-// buildMetrics reads the keys of the broker's metrics and of clients'.
+// buildMetrics reads the keys of the metrics endpoint and of client telemetry.
 func (p *parser) buildMetrics(m *Metrics, n *Network) {
 	m.TelemetryMaxBytes = int(p.long("telemetry.max.bytes"))
 	m.Partitions = p.boolean("metrics.partitions")
@@ -177,7 +177,7 @@ func (p *parser) buildConsole(c *Console, n *Network, m *Metrics) {
 	c.Hosts = p.list("console.hosts")
 }
 
-// httpListeners reads addresses for browsers and the like. others are those that are taken.
+// httpListeners parses a list of HTTP listeners. They must not collide with the listeners in others.
 func (p *parser) httpListeners(key, example string, others []Listener) (listeners []Listener) {
 	for _, item := range p.list(key) {
 		l, err := parseListeners([]string{item}, true)

@@ -13,19 +13,22 @@ import (
 // Roles are what a node does (process.roles). At least one is set.
 type Roles struct{ Broker, Controller bool }
 
-// Quorum holds who the controllers are and how they agree on a leader.
+// Quorum holds the addresses of the controllers and the settings of the metadata quorum.
 type Quorum struct {
-	// Voters are the controllers (controller.quorum.voters). Without any, nodes find them by Bootstrap.
+	// Voters are the controllers in controller.quorum.voters. If it is empty, nodes use Bootstrap
+	// to find them.
 	Voters []Voter
 	// Bootstrap are addresses of controllers (controller.quorum.bootstrap.servers).
 	Bootstrap []Address
-	// Others are those of Bootstrap that are neither this node's own nor a voter's. A controller without
-	// data asks there for the cluster to join; without any, and without Voters, it forms a new one alone.
+	// Others are the Bootstrap addresses that belong neither to this node nor to a voter. A
+	// controller without data contacts them to join a cluster. If Others and Voters are empty, it
+	// forms a new cluster alone.
 	Others []Address
 	// Own is this node's entry in Bootstrap if it may form a new cluster with Others, else zero.
 	Own Address
-	// These come from cluster.initial.controllers. InitialVoters says that it has filled Voters. Standalone
-	// lets this node form a cluster alone in spite of Others. JoinOnly never lets it form one.
+	// These come from cluster.initial.controllers. InitialVoters is true if that key filled Voters.
+	// Standalone lets this node form a cluster alone despite Others. JoinOnly forbids it to form a
+	// cluster.
 	InitialVoters, Standalone, JoinOnly bool
 
 	AutoJoin        bool          // controller.quorum.auto.join.enable
@@ -35,24 +38,24 @@ type Quorum struct {
 	RetryBackoff    time.Duration // controller.quorum.retry.backoff.ms
 }
 
-// MetadataLog holds how the metadata log is cut.
+// MetadataLog holds the snapshot, retention and segment settings of the metadata log.
 type MetadataLog struct {
 	SnapshotBytes    int64         // metadata.log.max.record.bytes.between.snapshots
-	SnapshotInterval time.Duration // metadata.log.max.snapshot.interval.ms; the longest there is for 0
-	RetentionBytes   int64         // metadata.max.retention.bytes; negative is no bound
-	Retention        time.Duration // metadata.max.retention.ms; negative is no bound
+	SnapshotInterval time.Duration // metadata.log.max.snapshot.interval.ms; 0 becomes the maximum Duration
+	RetentionBytes   int64         // metadata.max.retention.bytes; negative means unlimited
+	Retention        time.Duration // metadata.max.retention.ms; negative means unlimited
 	SegmentBytes     int           // metadata.log.segment.bytes
 	SegmentAge       time.Duration // metadata.log.segment.ms
 }
 
-// Voter is a controller that votes, and where the others reach it.
+// Voter is the id and address of a quorum voter.
 type Voter struct {
 	ID   int32
 	Host string
 	Port int32
 }
 
-// Address is where the voter is reached.
+// Address returns the host and port of the voter.
 func (v Voter) Address() Address { return Address{Host: v.Host, Port: v.Port} }
 
 // Address is a host with a port.
@@ -64,43 +67,44 @@ type Address struct {
 // String returns host:port.
 func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))) }
 
-// Replication holds how followers copy partitions, and who may lead them.
+// Replication holds the settings of replica fetching and leader election.
 type Replication struct {
 	LagTimeMax             time.Duration // replica.lag.time.max.ms
 	FetchWaitMax           time.Duration // replica.fetch.wait.max.ms
 	FetchMinBytes          int           // replica.fetch.min.bytes
-	FetchMaxBytes          int           // replica.fetch.max.bytes, of a partition
+	FetchMaxBytes          int           // replica.fetch.max.bytes, per partition
 	FetchResponseMaxBytes  int           // replica.fetch.response.max.bytes
 	FetchBackoff           time.Duration // replica.fetch.backoff.ms
 	SocketTimeout          time.Duration // replica.socket.timeout.ms
 	Fetchers               int           // num.replica.fetchers: connections to each other broker
-	LeaderThrottle         int64         // leader.replication.throttled.rate, in bytes a second
-	FollowerThrottle       int64         // follower.replication.throttled.rate, in bytes a second
-	UncleanElection        bool          // unclean.leader.election.enable, where the topic does not say
+	LeaderThrottle         int64         // leader.replication.throttled.rate, in bytes per second
+	FollowerThrottle       int64         // follower.replication.throttled.rate, in bytes per second
+	UncleanElection        bool          // unclean.leader.election.enable, unless the topic overrides it
 	RackAware              bool          // replica.selector.class is rackAwareSelector
 	RebalanceLeaders       bool          // auto.leader.rebalance.enable
 	RebalanceCheckInterval time.Duration // leader.imbalance.check.interval.seconds
 }
 
-// Session holds how a broker stays a member of the cluster.
+// Session holds the settings of broker registration, heartbeats and controlled shutdown.
 type Session struct {
 	HeartbeatInterval   time.Duration // broker.heartbeat.interval.ms
 	Timeout             time.Duration // broker.session.timeout.ms
-	TimeoutSet          bool          // Timeout is not the default
+	TimeoutSet          bool          // broker.session.timeout.ms was set explicitly
 	RegistrationTimeout time.Duration // initial.broker.registration.timeout.ms
 	ControlledShutdown  bool          // controlled.shutdown.enable
 }
 
-// The values of replica.selector.class, which are classes of Kafka.
+// The supported values of replica.selector.class, which are Kafka class names.
 const (
 	rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 	leaderSelector    = "org.apache.kafka.common.replica.LeaderSelector"
 )
 
-// leastTimeout is what is waited at least for a sign of life of another node.
+// leastTimeout is the minimum of the election, quorum request and broker session timeouts.
 const leastTimeout = 100 * time.Millisecond
 
-// longestBackoff bounds the pause before a controller is asked again: an election does not end that pause.
+// longestBackoff caps the backoff before a controller request is retried, since an election does
+// not cut it short.
 const longestBackoff = time.Second
 
 // rackAware reports whether consumers read from the replica in their rack.
@@ -116,7 +120,7 @@ func (p *parser) rackAware() bool {
 	return false
 }
 
-// buildCluster reads what a node needs to be one of several.
+// buildCluster reads the quorum, replication and session settings.
 func (p *parser) buildCluster(b *Broker) {
 	b.Quorum = Quorum{
 		Voters:    p.parseVoters("controller.quorum.voters", p.list("controller.quorum.voters")),
@@ -226,7 +230,7 @@ func parseAddress(text string) (a Address, ok bool) {
 	return Address{Host: host, Port: int32(n)}, err == nil && portErr == nil && host != "" && n > 0
 }
 
-// checkQuorum makes sure that the node knows the controllers, and knows whether it is one.
+// checkQuorum checks that the node knows the controllers, and that its roles agree with the voter list.
 func (p *parser) checkQuorum(b *Broker) {
 	q := &b.Quorum
 	votes := slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.ID == b.NodeID })
@@ -268,7 +272,7 @@ func (p *parser) findOthers(b *Broker) {
 	}
 	if len(own) == 1 && len(q.Others) > 0 && len(n.Controller) > 0 && len(q.Voters) == 0 && !q.Standalone && !q.JoinOnly {
 		remote := func(a Address) bool { return !Listener{Host: a.Host}.local() }
-		if remote(own[0]) || !slices.ContainsFunc(q.Others, remote) { // other machines do not reach a loopback address
+		if remote(own[0]) || !slices.ContainsFunc(q.Others, remote) { // other machines cannot reach a loopback address
 			q.Own = own[0]
 			p.advertiseController(n, q.Own)
 		}
@@ -306,8 +310,8 @@ func (n *Network) isOwnController(a Address) bool {
 	return same(self) || same(bound) || qualified || slices.ContainsFunc(n.Advertised, same)
 }
 
-// advertiseController makes the address that the other controllers have for this one its advertised address,
-// where that would be the machine's host name only for want of a better one.
+// advertiseController advertises a, the address that the other controllers have for this node, if
+// the advertised address would otherwise default to the machine's host name.
 func (p *parser) advertiseController(n *Network, a Address) {
 	advertised, _ := parseListeners(p.list("advertised.listeners"), false)
 	if l := n.Controller[0]; l.everywhere() && !slices.Contains(names(advertised), l.Name) {

@@ -19,13 +19,13 @@ const (
 	cleanerBackoff    = "log.cleaner.backoff.ms"
 )
 
-// mostCleanerThreads is a bound of ours on what Kafka leaves open.
+// mostCleanerThreads is a limit that kserver adds; Kafka has none.
 const mostCleanerThreads = 64
 
-// leastDedupeBytes is what each thread needs for its key map at least, as in Kafka.
+// leastDedupeBytes is the minimum size of each thread's key map, as in Kafka.
 const leastDedupeBytes = 1 << 20
 
-// cleanerConfig is how logs are compacted; with an error, key is the one at fault.
+// cleanerConfig returns the configuration of the log cleaner. On error, key is the invalid key.
 func cleanerConfig(values map[string]value) (c engine.CleanerConfig, key string, err error) {
 	long := func(key string) int64 { return values[key].parsed.(int64) }
 	threads := long(cleanerThreads)
@@ -48,7 +48,7 @@ func cleanerConfig(values map[string]value) (c engine.CleanerConfig, key string,
 	return c, "", nil
 }
 
-// checkCleanerChange applies Kafka's rules for another number of threads on a running broker, with its messages.
+// checkCleanerChange validates a dynamic change of the thread count, with Kafka's limits and messages.
 func checkCleanerChange(now, next *Broker) error {
 	have, want := now.values[cleanerThreads].parsed.(int64), next.values[cleanerThreads].parsed.(int64)
 	switch {

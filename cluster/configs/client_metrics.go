@@ -11,7 +11,7 @@ import (
 	"kserver/protocol"
 )
 
-// Keys of client metrics subscriptions the code names.
+// The keys of a client metrics subscription.
 const (
 	keyMetrics      = "metrics"
 	keyPushInterval = "interval.ms"
@@ -42,12 +42,12 @@ const (
 
 // ClientMetrics is a client metrics subscription.
 type ClientMetrics struct {
-	// Metrics are prefixes of metric names, each once; * is all.
+	// Metrics are prefixes of metric names, without duplicates. "*" selects all metrics.
 	Metrics []string
 	// Interval is the time between two pushes.
 	Interval time.Duration
-	// Match has an expression for properties of a client (matchNames), which has to match the whole property. Without
-	// any the subscription is for all clients.
+	// Match maps client properties (matchNames) to expressions that must match the whole value. If
+	// it is empty, the subscription applies to all clients.
 	Match map[string]*regexp.Regexp
 }
 
@@ -93,7 +93,7 @@ func ParseClientMetrics(name string, overrides map[string]string) (ClientMetrics
 	return m, nil
 }
 
-// parseMatch reads patterns of the form name=expression. Of two for one name the last counts.
+// parseMatch parses patterns of the form name=expression. If a name is repeated, the last pattern wins.
 func parseMatch(patterns []string) (map[string]*regexp.Regexp, error) {
 	match := make(map[string]*regexp.Regexp, len(patterns))
 	for _, pattern := range patterns {
@@ -103,7 +103,7 @@ func parseMatch(patterns []string) (map[string]*regexp.Regexp, error) {
 			return nil, protocol.Errorf(protocol.InvalidConfig, "Illegal client matching pattern: %s", pattern)
 		}
 		var compiled *regexp.Regexp
-		_, err := syntax.Parse(expression, syntax.Perl) // alone, as brackets that close nothing would close ours
+		_, err := syntax.Parse(expression, syntax.Perl) // parse it alone first: an unbalanced ")" would close our group
 		if err == nil {
 			compiled, err = regexp.Compile(`\A(?:` + expression + `)\z`)
 		}
@@ -118,7 +118,7 @@ func parseMatch(patterns []string) (map[string]*regexp.Regexp, error) {
 	return match, nil
 }
 
-// javaOnly are the errors for expressions that Java may take.
+// javaOnly are the syntax errors of expressions that may be valid in Java.
 var javaOnly = []syntax.ErrorCode{
 	syntax.ErrInvalidEscape, syntax.ErrInvalidPerlOp, syntax.ErrInvalidRepeatOp, syntax.ErrInvalidNamedCapture, syntax.ErrInvalidCharRange,
 	syntax.ErrInvalidRepeatSize, syntax.ErrLarge,

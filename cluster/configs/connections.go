@@ -7,16 +7,15 @@ import (
 	"strings"
 )
 
-// ConnectionLimits bound connections. Where nothing is set they are the largest
-// Int.
+// ConnectionLimits holds the limits on connections. An unset limit is the largest Int.
 type ConnectionLimits struct {
 	ListenerLimits                           // max.connections, max.connection.creation.rate
-	Listeners      map[string]ListenerLimits // those with a listener.name.<name>.… of their own, by name in upper case
+	Listeners      map[string]ListenerLimits // listener.name.<name>.… overrides, by upper-case listener name
 	MaxPerIP       int                       // max.connections.per.ip
 	PerIP          map[netip.Addr]int        // max.connections.per.ip.overrides
 }
 
-// ListenerLimits are the connections open at once, and the new ones in a second.
+// ListenerLimits limits the number of open connections and of new connections per second.
 type ListenerLimits struct{ Max, Rate int }
 
 const (
@@ -26,14 +25,14 @@ const (
 	maxCreationRate   = "max.connection.creation.rate"
 )
 
-// listenerLimit splits listener.name.NAME.KEY of the limits that a listener can have for itself.
+// listenerLimit splits listener.name.NAME.KEY. ok is true if KEY is a limit that a listener can override.
 func listenerLimit(key string) (listener, base string, ok bool) {
 	listener, base, ok = splitListenerKey(key)
 	return listener, base, ok && (base == maxConnections || base == maxCreationRate)
 }
 
-// connectionLimits gathers the limits among values. The error says what Kafka
-// refuses of them.
+// connectionLimits collects the connection limits from values. It rejects the values that Kafka
+// rejects; key is then the invalid key.
 func connectionLimits(values map[string]value) (l ConnectionLimits, key string, err error) {
 	number := func(key string) int { return int(values[key].parsed.(int64)) }
 	l = ConnectionLimits{

@@ -38,8 +38,8 @@ type Support int8
 const (
 	// Obeyed keys do what their documentation says.
 	Obeyed Support = iota
-	// Inert keys are accepted with any valid value and change nothing; Def.Note says why, and a value that is
-	// not the default is reported at start.
+	// Inert keys accept any valid value and have no effect. Def.Note says why. A value other than
+	// the default is reported at startup.
 	Inert
 	// Refused keys accept only their default; Def.Note says why anything else is an error.
 	Refused
@@ -72,7 +72,7 @@ const (
 
 // Def describes one configuration key. Defs are shared and must not be changed.
 type Def struct {
-	// Name is the key as it stands in a properties file or a topic's configuration.
+	// Name is the key as written in a properties file or a topic's configuration.
 	Name string
 	// Type is the type of the value.
 	Type Type
@@ -81,7 +81,7 @@ type Def struct {
 	// KafkaDefault is Kafka's default where ours differs (see Deviations), else equal to Default. It is nil for
 	// null and for the few keys Kafka requires to be set.
 	KafkaDefault *string
-	// Valid bounds the value; nil accepts every value of the type.
+	// Valid restricts the value; nil accepts every value of the type.
 	Valid Validator
 	// Update says whether Kafka can change the key at run time. Topic and group keys always can be.
 	Update UpdateMode
@@ -90,27 +90,28 @@ type Def struct {
 	Note    string
 	// Doc explains the key in one or two sentences, with the unit of the value.
 	Doc string
-	// Synonyms are, for a topic or group key, the broker keys its default comes from, best first.
+	// Synonyms are the broker keys that supply the default of a topic or group key, highest
+	// precedence first.
 	Synonyms []Synonym
 	// Internal keys are tuning knobs Kafka does not show in DescribeConfigs.
 	Internal bool
 	// ControllerOnly keys are obeyed by controllers; a node that is only a broker ignores them, as in Kafka.
 	ControllerOnly bool
-	// Ours is true for the keys Kafka does not have.
+	// Ours is true for keys that exist only in kserver.
 	Ours bool
 }
 
-// refuses reports whether a value of a Refused key asks for something that kserver does not do. An empty one does not.
+// refuses reports whether d is Refused and text is neither empty nor the default.
 func (d *Def) refuses(text string) bool {
 	return d.Support == Refused && text != "" && (d.Default == nil || text != *d.Default)
 }
 
-// Sensitive reports whether the value must never be shown: DescribeConfigs answers null and the printed
-// configuration hides it.
+// Sensitive reports whether the value must never be shown. DescribeConfigs returns null for it, and
+// the printed configuration hides it.
 func (d *Def) Sensitive() bool { return d.Type == Password }
 
-// Synonym is a broker key that gives a topic key its default, with the factor that turns the broker value into
-// the topic's unit: 3600000 for log.retention.hours behind retention.ms.
+// Synonym is a broker key that supplies the default of a topic key. Factor converts the broker
+// value to the unit of the topic key: 3600000 from log.retention.hours to retention.ms.
 type Synonym struct {
 	Name   string
 	Factor int64
@@ -166,7 +167,7 @@ func newTable(groups ...[]*Def) *table {
 	return t
 }
 
-// null stands for Kafka's null default in the tables.
+// null represents Kafka's null default in the tables.
 const null = "\x00"
 
 // row makes a Def with Kafka's default.
@@ -210,8 +211,8 @@ func controllerOnly(d *Def) *Def {
 	return d
 }
 
-// nearest returns the name of the table closest to name by edit distance, or "" when nothing is close enough to
-// be what was meant.
+// nearest returns the key in the table with the smallest edit distance to name, or "" if no key is
+// close enough to be a likely typo.
 func (t *table) nearest(name string) string {
 	best, bestDistance := "", 1+max(2, len(name)/4)
 	for _, d := range t.sorted {

@@ -6,7 +6,7 @@ import (
 	"kserver/internal/histogram"
 )
 
-// namespace begins the names of all the broker's own metrics.
+// namespace is the name prefix of all of the broker's own metrics.
 const namespace = "kserver_"
 
 // kind is the type of a family.
@@ -15,10 +15,10 @@ type kind string
 const (
 	counter kind = "counter"
 	gauge   kind = "gauge"
-	timing  kind = "histogram" // of seconds
+	timing  kind = "histogram" // in seconds
 )
 
-// family is the metrics of one name.
+// family is a metric family: all series with one name.
 type family struct {
 	name, help string
 	kind       kind
@@ -51,7 +51,7 @@ func (c *catalogue) timing(name, help string, labels ...string) *family {
 	return c.add(timing, name, help, labels)
 }
 
-// section adds what reads some families at a scrape.
+// section registers a function that collects some families on each scrape.
 func (c *catalogue) section(read func(*sink)) { c.sections = append(c.sections, read) }
 
 // Describe implements prometheus.Collector.
@@ -69,10 +69,10 @@ func (c *catalogue) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// sink takes the values of one scrape.
+// sink receives the values of one scrape.
 type sink struct{ out chan<- prometheus.Metric }
 
-// put shows a value of a counter or gauge, with one label value for each label.
+// put emits a counter or gauge value. labels has one value for each label of f.
 func (s *sink) put(f *family, v float64, labels ...string) {
 	t := prometheus.GaugeValue
 	if f.kind == counter {
@@ -81,10 +81,10 @@ func (s *sink) put(f *family, v float64, labels ...string) {
 	s.out <- prometheus.MustNewConstMetric(f.desc, t, v, labels...)
 }
 
-// count is put of an integer.
+// count is put for an integer.
 func (s *sink) count(f *family, n int64, labels ...string) { s.put(f, float64(n), labels...) }
 
-// flag shows a gauge that is 1 while something is so, and else 0.
+// flag emits a gauge that is 1 if yes is true, and 0 otherwise.
 func (s *sink) flag(f *family, yes bool, labels ...string) {
 	v := 0.0
 	if yes {
@@ -93,7 +93,7 @@ func (s *sink) flag(f *family, yes bool, labels ...string) {
 	s.put(f, v, labels...)
 }
 
-// timing shows a histogram.
+// timing emits a histogram.
 func (s *sink) timing(f *family, h *histogram.Snapshot, labels ...string) {
 	buckets := make(map[float64]uint64)
 	for bound, n := range h.Buckets() {

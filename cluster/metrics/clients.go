@@ -8,7 +8,8 @@ import (
 	"kserver/cluster/telemetry"
 )
 
-// telemetry shows what becomes of clients' pushes; what they pushed is shown by clients.
+// telemetry registers the metrics about client pushes. The type clients exports the pushed metrics
+// themselves.
 func (c *catalogue) telemetry(src *Sources) {
 	instances := c.gauge("telemetry_instances", "Clients that push their own metrics to this broker, or may. Kafka: ClientMetricsInstanceCount.")
 	info := c.gauge("telemetry_client_info", "Always 1. The labels name a client that pushes its metrics to this broker.",
@@ -33,14 +34,14 @@ func (c *catalogue) telemetry(src *Sources) {
 	})
 }
 
-// The labels that tell the series of clients apart.
+// The labels that identify the client of a pushed series.
 const (
 	labelClientID   = "client_id"
 	labelInstanceID = "client_instance_id"
 )
 
-// clients shows what clients have pushed. Its metrics are those the clients have, so it describes none. It implements
-// prometheus.Collector.
+// clients exports the metrics that clients have pushed. Their names are not known in advance, so
+// Describe sends nothing. It implements prometheus.Collector.
 type clients struct{ telemetry *telemetry.Manager }
 
 // Describe implements prometheus.Collector.
@@ -57,10 +58,11 @@ func (c clients) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// helpOfPushed is what all pushed metrics say of themselves: the text of one name has to be the same for all clients.
+// helpOfPushed is the help text of all pushed metrics. A metric name must have the same text for
+// all clients.
 const helpOfPushed = "Pushed by clients (KIP-714)."
 
-// pushedMetric makes one series a metric of its client.
+// pushedMetric converts a pushed series to a Prometheus metric, labelled with its client.
 func pushedMetric(p *telemetry.Pushed, series *telemetry.Series) (prometheus.Metric, error) {
 	names := make([]string, 0, len(series.Labels)+2)
 	values := make([]string, 0, len(series.Labels)+2)
@@ -85,5 +87,5 @@ func pushedMetric(p *telemetry.Pushed, series *telemetry.Series) (prometheus.Met
 	return prometheus.NewConstMetric(desc, prometheus.GaugeValue, series.Value, values...)
 }
 
-// valid makes text that a client sent a label: not UTF-8, it would spoil the scrape.
+// valid makes text from a client safe as a label value. Invalid UTF-8 would break the scrape.
 func valid(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }

@@ -6,7 +6,7 @@ import (
 	"kserver/cluster/quota"
 )
 
-// groups shows the group coordinator.
+// groups registers the metrics of the group coordinator.
 func (c *catalogue) groups(src *Sources) {
 	count := c.gauge("group_groups", "Groups that this broker coordinates, by state. Kafka: NumGroups, NumGroupsStable and so on.", "state")
 	members := c.gauge("group_members", "Members of the groups that this broker coordinates.")
@@ -38,7 +38,7 @@ func (c *catalogue) groups(src *Sources) {
 	})
 }
 
-// countTimeout is how long a scrape waits for the groups to be counted: if a partition is slow, they are left out.
+// countTimeout is how long a scrape waits for the group counts. If a partition is slower, they are omitted.
 const countTimeout = time.Second
 
 func (s *sink) groupCounts(src *Sources, count, members *family) {
@@ -58,7 +58,7 @@ func (s *sink) groupCounts(src *Sources, count, members *family) {
 	}
 }
 
-// cluster shows the controller and the quotas.
+// cluster registers the metrics of the controller and the quotas.
 func (c *catalogue) cluster(src *Sources) {
 	topics := c.gauge("controller_topics", "Topics of the cluster. Kafka: GlobalTopicCount.")
 	brokers := c.gauge("controller_brokers", "Registered brokers of the cluster, also those that do not serve. Kafka: ActiveBrokerCount and FencedBrokerCount together.")

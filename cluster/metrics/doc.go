@@ -1,19 +1,19 @@
-// Package metrics shows what the rooms of the broker count, in the formats of Prometheus, at an HTTP endpoint of its
-// own (metrics.listeners), together with what clients have pushed (KIP-714).
+// Package metrics exports the broker's metrics in the Prometheus formats on a separate HTTP
+// endpoint (metrics.listeners), together with the metrics that clients have pushed (KIP-714).
 //
-//	rooms' counters (atomics) --Sources--> catalogue: one section per room, read at each scrape
+//	packages' atomic counters --Sources--> catalogue: one section per package, read on each scrape
 //	telemetry.Manager.Clients -----------> clients' series
 //	                                           |
 //	                     prometheus.Registry --+--> Endpoint: net/http, GET /metrics
 //
-// The same endpoint says whether the broker is live and ready (/livez, /readyz), from the moment it begins to start
-// until it has stopped.
+// The same endpoint serves the liveness and readiness checks (/livez, /readyz), from the beginning
+// of startup until the broker has stopped.
 //
-// Nothing is recorded here and nothing runs between scrapes: a scrape reads atomic counters, and takes a lock where a
-// room has no counter, for as long as it takes to copy a list. It runs on a goroutine of net/http, never on an event
-// loop. The library, net/http and the registry come to life when the endpoint is opened; without metrics.listeners
-// they cost the process their code and nothing else.
+// This package records nothing and does no periodic work. A scrape reads atomic counters. Where a
+// component has no counter, the scrape holds its lock just long enough to copy a list. A scrape
+// runs on a net/http goroutine, never on an event loop. Without metrics.listeners neither the HTTP
+// server nor the registry is created, so they only add to the size of the binary.
 //
-// What is shown is written in docs/metrics.md, which a test keeps equal to the catalogue. Names are
-// kserver_<room>_<thing>_<unit>, with seconds and bytes as units.
+// docs/metrics.md lists all metrics, and a test keeps it equal to the catalogue. Names have the
+// form kserver_<area>_<thing>_<unit>, with seconds and bytes as units.
 package metrics

@@ -17,27 +17,27 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Bounds of the endpoint.
+// Limits of the endpoint.
 const (
-	// maxConnections bounds open connections of one listener: a few scrapers, and a human.
+	// maxConnections limits the open connections per listener: enough for a few scrapers and a person.
 	maxConnections = 16
-	// maxScrapes bounds scrapes at a time; another gets 503.
+	// maxScrapes limits concurrent scrapes. Further ones get status 503.
 	maxScrapes = 4
-	// maxHeaderBytes bounds a request.
+	// maxHeaderBytes limits the size of the request headers.
 	maxHeaderBytes = 16 << 10
-	// requestTimeout bounds the arrival of a request, answerTimeout what follows.
+	// requestTimeout is the timeout for reading a request, answerTimeout for writing the response.
 	requestTimeout = 5 * time.Second
 	answerTimeout  = 30 * time.Second
 	// idleTimeout closes connections between scrapes; it is longer than the usual interval of a minute.
 	idleTimeout = 2 * time.Minute
-	// closeTimeout is how long Close waits for scrapes under way.
+	// closeTimeout is how long Close waits for scrapes in progress.
 	closeTimeout = time.Second
 )
 
-// Path is where metrics are read.
+// Path is the URL path of the metrics.
 const Path = "/metrics"
 
-// Endpoint serves metrics, and whether the broker is live and ready, over HTTP. A nil Endpoint serves nothing.
+// Endpoint serves metrics and the liveness and readiness checks over HTTP. A nil Endpoint serves nothing.
 type Endpoint struct {
 	listeners []net.Listener
 	server    http.Server
@@ -46,11 +46,11 @@ type Endpoint struct {
 	serving   sync.WaitGroup
 }
 
-// ErrListener: an address of metrics.listeners cannot be opened.
+// ErrListener means that an address in metrics.listeners cannot be bound.
 var ErrListener = errors.New("metrics.listeners")
 
-// Open binds the addresses, host:port, and answers at LivePath and ReadyPath. Without any address it returns nil.
-// conditions may be called by several goroutines at a time, and must not wait.
+// Open binds the addresses (host:port) and starts serving LivePath and ReadyPath. It returns nil if
+// there are no addresses. conditions may be called concurrently and must not block.
 func Open(addresses []string, conditions func() []Condition, logger *slog.Logger) (*Endpoint, error) {
 	if len(addresses) == 0 {
 		return nil, nil
@@ -77,7 +77,7 @@ func Open(addresses []string, conditions func() []Condition, logger *slog.Logger
 	return e, nil
 }
 
-// handler answers GET and HEAD of Path, LivePath and ReadyPath, and of / with where to go.
+// handler serves GET and HEAD for Path, LivePath and ReadyPath, and a page of links at /.
 func (e *Endpoint) handler(conditions func() []Condition) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+Path, func(w http.ResponseWriter, r *http.Request) {
@@ -96,7 +96,7 @@ func (e *Endpoint) handler(conditions func() []Condition) http.Handler {
 	return mux
 }
 
-// scrape answers with the metrics of src. The registry is made for the first scrape.
+// scrape returns the handler for the metrics of src. It creates the registry on the first scrape.
 func scrape(src *Sources, logger *slog.Logger) http.Handler {
 	made := sync.OnceValue(func() http.Handler {
 		r := prometheus.NewRegistry()
@@ -108,7 +108,7 @@ func scrape(src *Sources, logger *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { made().ServeHTTP(w, r) })
 }
 
-// scrapeErrors logs what promhttp has to say. It implements promhttp.Logger.
+// scrapeErrors logs the errors of promhttp. It implements promhttp.Logger.
 type scrapeErrors struct{ logger *slog.Logger }
 
 // Println implements promhttp.Logger.
@@ -116,7 +116,7 @@ func (l scrapeErrors) Println(v ...any) {
 	l.logger.Warn("some metrics could not be shown", "err", strings.TrimSpace(fmt.Sprintln(v...)))
 }
 
-// URLs are where metrics are read.
+// URLs returns the metrics URL of each listener.
 func (e *Endpoint) URLs() (urls []string) {
 	if e == nil {
 		return nil
@@ -127,7 +127,7 @@ func (e *Endpoint) URLs() (urls []string) {
 	return urls
 }
 
-// Serve begins to answer scrapes with the metrics of src.
+// Serve starts serving the metrics of src.
 func (e *Endpoint) Serve(src *Sources) {
 	if e == nil {
 		return
@@ -136,7 +136,7 @@ func (e *Endpoint) Serve(src *Sources) {
 	e.metrics.Store(&metrics)
 }
 
-// Close ends the endpoint, with scrapes under way after a moment. A second Close does nothing.
+// Close stops the endpoint. Scrapes in progress get closeTimeout to finish. A second Close does nothing.
 func (e *Endpoint) Close() error {
 	if e == nil {
 		return nil
@@ -147,7 +147,7 @@ func (e *Endpoint) Close() error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = e.server.Close()
 	}
-	err = errors.Join(err, e.closeListeners()) // those that were not served yet
+	err = errors.Join(err, e.closeListeners()) // listeners that the server had not started on yet
 	e.serving.Wait()
 	return err
 }
@@ -165,7 +165,7 @@ func (e *Endpoint) closeListeners() error {
 // boundedListener accepts while fewer than cap(free) of its connections are open.
 type boundedListener struct {
 	net.Listener
-	free   chan struct{} // holds one for each open connection
+	free   chan struct{} // a semaphore: one element per open connection
 	once   sync.Once
 	closed chan struct{}
 }
@@ -191,7 +191,7 @@ func (l *boundedListener) Close() error {
 	return l.Listener.Close()
 }
 
-// boundedConn gives its place back when it is closed.
+// boundedConn releases its slot in the listener when it is closed.
 type boundedConn struct {
 	net.Conn
 	l    *boundedListener

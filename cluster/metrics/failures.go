@@ -2,8 +2,8 @@ package metrics
 
 import "kserver/protocol"
 
-// Causes why clients fail. An error code has at most one of them; those that are part of a client's normal work, such as a
-// rebalance, have none.
+// The causes of client failures. An error code has at most one cause. Codes that are part of normal
+// operation, such as a rebalance, have none.
 const (
 	causeAuthentication = "authentication"
 	causeAuthorization  = "authorization"
@@ -71,15 +71,15 @@ var causeOfCode = map[protocol.ErrorCode]string{
 	protocol.UnknownServerError:                 causeServer,
 }
 
-// causeOfClose has the reasons for which the broker closes connections. A refused login is in the answers, too, and counts
-// there; a connection that ends for having been idle is no failure.
+// causeOfClose maps the reasons for closing a connection to causes. A refused login is counted
+// through the error code of its response instead, and closing an idle connection is not a failure.
 var causeOfClose = map[string]string{
 	"no_login": causeAuthentication, "expired_session": causeAuthentication, "unknown_certificate": causeAuthentication,
 	"frame_length": causeTooLarge, "memory_short": causeMemory, "slow_frame": causeTimeout, "unread_answers": causeTimeout,
 	"malformed_request": causeRequest, "short_frame": causeRequest, "unserved_api": causeRequest, "handler_panic": causeServer,
 }
 
-// failures shows why clients fail, in few series.
+// failures registers a low-cardinality counter of client failures by cause.
 func (c *catalogue) failures(src *Sources) {
 	failed := c.counter("request_failures_total", "Failures that clients notice, by cause: errors in answers, and connections that the broker closed or refused. authentication: wrong or missing user, password or certificate. authorization: an ACL is missing. not_leader: the client asked the wrong broker, or a new leader is being found; a few are normal. too_few_replicas: fewer in sync than min.insync.replicas. disk: the log directory failed or is full. quota: a quota refused the request. timeout: it took too long. too_large: larger than a limit such as max.message.bytes. memory: queued.max.request.bytes is used up. unknown_topic, offset_out_of_range, invalid_request: what the client asks for. server: a fault of the broker, which its log explains. kserver_request_errors_total has the single errors.", "cause")
 	c.section(func(s *sink) {

@@ -6,28 +6,28 @@ import (
 	"strings"
 )
 
-// LivePath answers while the process runs, and ReadyPath while the broker serves clients. Both answer as
-// those of Kubernetes do.
+// LivePath succeeds while the process runs, and ReadyPath while the broker serves clients. The
+// responses follow the format of the Kubernetes health endpoints.
 const (
 	LivePath  = "/livez"
 	ReadyPath = "/readyz"
 )
 
-// Condition is something that a broker needs to serve clients.
+// Condition is a requirement that must hold for a broker to be ready.
 type Condition struct {
 	Name string
 	// Problem says why the condition does not hold, "" when it does.
 	Problem string
 }
 
-// live answers without a look at the broker, so that no load and no disk can make it fail.
+// live responds without inspecting the broker, so that neither load nor a disk can make it fail.
 func live(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	fmt.Fprintln(w, "ok")
 }
 
-// ready answers 200 when all conditions hold, else 503 with the list of them. With ?verbose the list is in
-// every answer.
+// ready responds with 200 if all conditions hold, and otherwise with 503 and the list of
+// conditions. With ?verbose, every response has the list.
 func ready(conditions func() []Condition) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -11,28 +11,28 @@ import (
 	"kserver/internal/lag"
 )
 
-// Bounds of what a scrape does to show the lag of groups.
+// Limits on the work that a scrape does for consumer lag.
 const (
-	// lagWait is how long a scrape waits for a round. After that it shows the result of the round before, if that is not
-	// older than lagAge. A round that takes longer than lagTimeout is given up.
+	// lagWait is how long a scrape waits for a round. After that it uses the result of the previous
+	// round, unless that is older than lagAge. A round is cancelled after lagTimeout.
 	lagWait    = time.Second
 	lagTimeout = 20 * time.Second
 	lagAge     = 2 * time.Minute
-	// maxLagSeries bounds the pairs of group and topic that have series of their own, and the partitions of groups.
+	// maxLagSeries limits the group-topic pairs with their own series, and also the per-partition series.
 	maxLagSeries = 10_000
 )
 
-// lagRounds computes the lag of groups while somebody scrapes: one round at a time, which all scrapes of that time share.
+// lagRounds computes group lag on demand. One round runs at a time, and concurrent scrapes share it.
 type lagRounds struct {
 	read func(context.Context) (lag.Report, error)
 
 	mu      sync.Mutex
-	running chan struct{} // closed when the round under way has ended; nil without one
+	running chan struct{} // closed when the running round ends; nil if none is running
 	last    lag.Report
-	ended   time.Time // when the round of last ended
+	ended   time.Time // when last was computed
 }
 
-// report begins a round if none is under way, waits for it, and returns the newest result.
+// report starts a round unless one is running, waits up to lagWait for it, and returns the newest result.
 func (r *lagRounds) report() lag.Report {
 	r.mu.Lock()
 	running := r.running
@@ -54,12 +54,12 @@ func (r *lagRounds) report() lag.Report {
 	return r.last
 }
 
-// run is one round.
+// run computes one round.
 func (r *lagRounds) run(ended chan struct{}) {
 	defer close(ended)
 	ctx, cancel := context.WithTimeout(context.Background(), lagTimeout)
 	defer cancel()
-	// An error means that a part is not known, which kserver_group_lag_unknown_partitions counts.
+	// An error means that some lag is unknown, which kserver_group_lag_unknown_partitions reports.
 	report, _ := r.read(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -69,11 +69,13 @@ func (r *lagRounds) run(ended chan struct{}) {
 	}
 }
 
-// groupTopic names a pair of group and topic. Without a topic it is what remains of the group, without both the rest.
+// groupTopic identifies a group-topic pair. An empty topic means the remaining topics of the group,
+// and the zero value means all remaining groups.
 type groupTopic struct{ group, topic string }
 
-// byTopic puts the partitions of each group and topic together. At most limit pairs are told apart, in the order of their
-// names. Further topics of a group count together, and so do further groups; folded is how many pairs that are.
+// byTopic sums the lag of partitions by group and topic. The first limit pairs, in name order, get
+// their own sum. Further topics share one sum per group, and beyond 2*limit sums further groups
+// share a single sum. folded is the number of pairs merged in this way.
 func byTopic(report lag.Report, limit int) (sums map[groupTopic]*lag.Summary, folded int) {
 	sums = make(map[groupTopic]*lag.Summary)
 	for _, group := range slices.Sorted(maps.Keys(report.Groups)) {
@@ -100,7 +102,7 @@ func byTopic(report lag.Report, limit int) (sums map[groupTopic]*lag.Summary, fo
 	return sums, folded
 }
 
-// groupLag shows how far the groups that this broker coordinates are behind.
+// groupLag registers the lag metrics of the groups that this broker coordinates.
 func (c *catalogue) groupLag(src *Sources) {
 	const others = " Beyond 10000 pairs of group and topic, further topics of a group are put together under an empty topic."
 	records := c.gauge("group_lag_records", "Records that a group has not consumed yet, in all partitions of a topic: from the committed offset to the end, as Kafka's kafka-consumer-groups.sh counts them."+others, "group", "topic")

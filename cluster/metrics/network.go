@@ -1,6 +1,6 @@
 package metrics
 
-// network shows the event loops (netio.Stats).
+// network registers the metrics of the event loops (netio.Stats).
 func (c *catalogue) network(src *Sources) {
 	connections := c.gauge("network_connections", "Open connections of clients and other brokers.")
 	accepted := c.counter("network_connections_accepted_total", "Connections that were accepted.")

@@ -7,17 +7,17 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// onRequest ends the help of metrics that have a series for each partition.
+// onRequest is appended to the help text of per-partition metrics.
 const onRequest = " Shown with metrics.partitions=true, for at most 10000 partitions."
 
 const (
-	// maxPartitionSeries bounds the partitions with series of their own.
+	// maxPartitionSeries limits the number of partitions with their own series.
 	maxPartitionSeries = 10_000
-	// maxUnhealthyTopics bounds the topics that are named for each problem.
+	// maxUnhealthyTopics limits the number of topics with their own series for each problem.
 	maxUnhealthyTopics = 100
 )
 
-// Problems of a partition, in the order of how bad they are.
+// The problems that a partition can have, most severe first.
 const (
 	offline = iota
 	underMinISR
@@ -28,7 +28,7 @@ const (
 
 var problemNames = [problems]string{"offline", "under_min_isr", "under_replicated", "not_preferred_leader"}
 
-// problemsOf tells what is wrong with a partition, as the cluster's metadata has it.
+// problemsOf returns the problems of a partition according to the cluster metadata.
 func problemsOf(p *metadata.Partition, minISR int) (found [problems]bool) {
 	found[offline] = p.Leader == metadata.NoLeader
 	found[underMinISR] = len(p.ISR) < min(minISR, len(p.Replicas))
@@ -37,7 +37,7 @@ func problemsOf(p *metadata.Partition, minISR int) (found [problems]bool) {
 	return found
 }
 
-// partitions shows the state of partitions: of all together, of topics, and on request of each.
+// partitions registers the metrics of partition state: totals, per topic and, if enabled, per partition.
 func (c *catalogue) partitions(src *Sources) {
 	unhealthy := c.gauge("controller_unhealthy_partitions", "Partitions of the cluster that need attention, by problem: offline (no leader: clients can neither write nor read), under_min_isr (too few replicas in sync for acks=all), under_replicated (a replica is missing or behind), not_preferred_leader (the load may be uneven). Each node shows the same. Kafka: OfflinePartitionsCount, PreferredReplicaImbalanceCount.", "problem")
 	active := c.gauge("controller_active", "1 on the node that is the active controller, 0 on others. Kafka: ActiveControllerCount.")
@@ -71,7 +71,7 @@ func (c *catalogue) partitions(src *Sources) {
 			totals  [problems]int64
 			ofTopic [problems]int // topics named so far
 			rest    [problems]int64
-			others  int64 // bytes of topics that are not told apart
+			others  int64 // bytes of topics without their own series
 			shown   int
 			singles int64
 		)

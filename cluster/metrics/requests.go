@@ -8,7 +8,7 @@ import (
 	"kserver/protocol"
 )
 
-// requests shows the requests of each API, the errors in their answers and who waits.
+// requests registers the metrics of request latency, response errors, purgatory and fetch sessions.
 func (c *catalogue) requests(src *Sources) {
 	duration := c.timing("request_duration_seconds",
 		"Time from the arrival of a request, or the end of its client's pause, until its answer was complete, what it waited for included. Kafka: TotalTimeMs less ThrottleTimeMs and ResponseSendTimeMs.", "api")

@@ -1,6 +1,6 @@
 package metrics
 
-// shares shows what the broker does for share groups.
+// shares registers the metrics of share groups.
 func (c *catalogue) shares(src *Sources) {
 	sessions := c.gauge("share_sessions", "Open sessions of members of share groups, at most group.share.max.share.sessions. Kafka: ShareSessionsCount.")
 	partitions := c.gauge("share_partitions", "Partitions led by this broker that share groups read, counted once for each group.")

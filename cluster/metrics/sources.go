@@ -21,35 +21,35 @@ import (
 	"kserver/pagecache"
 )
 
-// Sources are the rooms whose counters are shown.
+// Sources are the components from which the metrics are read.
 type Sources struct {
 	NodeID             int32
 	ClusterID, Version string
-	// Backend is how sockets are driven, and why.
+	// Backend returns the I/O backend in use and the reason why it was chosen.
 	Backend func() (name, reason string)
-	// InputBudget is the most memory that requests may take while they arrive, in bytes.
+	// InputBudget is the memory limit for incoming requests, in bytes.
 	InputBudget int64
-	// Saturated says of each resource whether it is.
+	// Saturated reports, for each resource, whether clients are waiting for it.
 	Saturated func() map[string]bool
-	// Partitions asks for series of single partitions.
+	// Partitions enables per-partition series.
 	Partitions bool
 	// GroupLag computes the lag of the groups that this broker coordinates.
 	GroupLag func(context.Context) (lag.Report, error)
-	// MinISR is how many replicas of a topic have to be in sync.
+	// MinISR returns the effective min.insync.replicas of a topic.
 	MinISR func(*metadata.Topic) int
 	// ActiveController reports whether this node is the active controller.
 	ActiveController func() bool
-	// Space asks for the bytes of a log directory's file system.
+	// Space returns the free and total bytes of a log directory's file system.
 	Space func(dir string) (free, total int64, err error)
 
 	Network func() netio.Stats
-	Busy    func() []time.Duration // event loops
-	// LongestTurns of event loops.
+	Busy    func() []time.Duration // busy time of each event loop
+	// LongestTurns returns the longest recent iteration of each event loop.
 	LongestTurns func() []time.Duration
 	// HandshakeFailures counts failed TLS handshakes by cause.
 	HandshakeFailures func() map[string]int64
-	Closed            func() map[string]int64 // connections, by reason
-	Logins            func() map[string]int64 // by how they ended
+	Closed            func() map[string]int64 // closed connections, by reason
+	Logins            func() map[string]int64 // SASL logins, by result
 	Requests          *handlers.Metrics
 	Replicas          *replica.Manager
 	Sessions          *replica.SessionCache
@@ -64,7 +64,7 @@ type Sources struct {
 	Telemetry         *telemetry.Manager
 }
 
-// newCatalogue lists what is shown of the sources. They are not looked at before the first scrape.
+// newCatalogue registers all metrics. It does not read the sources before the first scrape.
 func newCatalogue(src *Sources) *catalogue {
 	c := &catalogue{}
 	c.broker(src)
@@ -83,7 +83,7 @@ func newCatalogue(src *Sources) *catalogue {
 	return c
 }
 
-// broker shows who this is.
+// broker registers the metrics of the broker's identity, clock and saturation.
 func (c *catalogue) broker(src *Sources) {
 	info := c.gauge("broker_info", "Always 1. The labels say what runs.", "node_id", "cluster_id", "version", "go_version", "io_backend")
 	scrape := c.gauge("broker_time_seconds", "The time of the broker's clock, in seconds since 1970.")

@@ -1,6 +1,6 @@
 package metrics
 
-// storage shows the logs, their directories and the page cache.
+// storage registers the metrics of the logs, their directories and the page cache.
 func (c *catalogue) storage(src *Sources) {
 	logs := c.gauge("log_partitions", "Partitions that have a log on the disks of this broker, internal ones included.")
 	loaded := c.gauge("log_loaded_partitions", "Partitions that have been used since the start. The logs of the others are read at their first use.")

@@ -1,6 +1,6 @@
 package metrics
 
-// topics shows the partitions this broker hosts and their traffic.
+// topics registers the metrics of the partitions on this broker and their traffic.
 func (c *catalogue) topics(src *Sources) {
 	topics := c.gauge("replica_topics", "Topics of which this broker has a replica.")
 	partitions := c.gauge("replica_partitions", "Partitions of which this broker has a replica. Kafka: PartitionCount.")

@@ -1,6 +1,6 @@
 package metrics
 
-// transactions shows the transaction coordinator.
+// transactions registers the metrics of the transaction coordinator.
 func (c *catalogue) transactions(src *Sources) {
 	ids := c.gauge("transaction_ids", "Transactional ids that this broker coordinates.")
 	completed := c.counter("transaction_completed_total", "Transactions that have ended in all their partitions, by result: committed, aborted.", "result")

@@ -1,5 +1,6 @@
-// Package adopttest unpacks the log directory of an Apache Kafka that was stopped cleanly, with which tests of an
-// adoption begin. It is for tests only, and imports nothing of ours, so that the tests of every room may use it.
+// Package adopttest unpacks the log directory of a cleanly stopped Apache Kafka node, as input for
+// adoption tests. It is for tests only. It imports no other kserver package, so the tests of any
+// package may use it.
 package adopttest
 
 import (
@@ -11,8 +12,8 @@ import (
 	"path/filepath"
 )
 
-// EachFile calls visit with each file of a tar.gz, in its order: the path, which is clean and never leaves the directory
-// it is relative to, and the contents, which visit may keep. It returns the first error.
+// EachFile calls visit for each file of a tar.gz, in archive order. The path is clean, relative and
+// cannot escape its base directory. visit may keep the contents. EachFile returns the first error.
 func EachFile(archive string, visit func(path string, contents []byte) error) (err error) {
 	f, err := os.Open(archive)
 	if err != nil {
