@@ -24,10 +24,10 @@ import (
 // to a member that does not respond. This node stops permanently when such a list proves the
 // mistake:
 //
-//   - no other controller has ever been part of the cluster here, or this process has formed it, and
-//   - the list has this node's id and advertised address, with a directory id, so it comes from a metadata
-//     log and not from somebody's mistaken settings, and
-//   - the cluster here is new, or the directory is this very one, restored from before the cluster grew.
+//   - this cluster has never had another controller, or this process formed it, and
+//   - the list has this node's id and advertised address with a directory id, so it comes from a
+//     metadata log and not from a misconfiguration, and
+//   - this cluster is new, or the list names this directory, restored from before the cluster grew.
 //
 // Any other request from another cluster is refused and logged, but does not stop the node.
 

@@ -78,7 +78,7 @@ func countVoters(r *kbin.Reader, rest func()) int {
 	return max(n, 0)
 }
 
-// skipTags reads over the tagged fields that end a structure.
+// skipTags skips the tagged fields at the end of a structure.
 func skipTags(r *kbin.Reader) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		r.Uvarint()

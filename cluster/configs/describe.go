@@ -8,7 +8,7 @@ import (
 // Source says where a described value comes from, with the codes of DescribeConfigs (KIP-226).
 type Source int8
 
-// The sources kserver answers with, and those Kafka has besides.
+// The sources that DescribeConfigs reports.
 const (
 	SourceTopic          Source = 1
 	SourceDynamicBroker  Source = 2
@@ -19,7 +19,7 @@ const (
 	SourceGroup          Source = 8
 )
 
-// Entry is one key of a DescribeConfigs answer.
+// Entry is one key in a DescribeConfigs response.
 type Entry struct {
 	Name      string
 	Value     *string // nil for null and for secrets
@@ -27,21 +27,22 @@ type Entry struct {
 	Type      Type
 	ReadOnly  bool
 	Sensitive bool
-	// Synonyms are where the value was looked for, best first; the first is the value itself when anybody,
-	// Kafka's defaults included, set it.
+	// Synonyms lists the sources that have a value for the key, highest precedence first. The first
+	// is the effective value, which may be a default.
 	Synonyms []EntrySynonym
 	Doc      string
 }
 
-// EntrySynonym is one place a value comes from.
+// EntrySynonym is the value that one source has for a key.
 type EntrySynonym struct {
 	Name   string
 	Value  *string
 	Source Source
 }
 
-// DescribeTopic returns the entries of a topic with the given overrides, by name. Overrides that do not parse,
-// which the controller never lets in, are shown as they are. Kafka's internal keys are left out.
+// DescribeTopic returns the entries of a topic with the given overrides, sorted by name. An
+// override that does not parse, which the controller never accepts, is shown unchanged. Kafka's
+// internal keys are omitted.
 func DescribeTopic(b *Broker, overrides map[string]string) []Entry {
 	entries := make([]Entry, 0, len(topicTable.sorted))
 	for _, d := range topicTable.sorted {
@@ -82,8 +83,8 @@ func (b *Broker) describeOverridable(d *Def, source Source, overrides map[string
 	return e
 }
 
-// DescribeBroker returns the entries of the broker, by name: every key, and the keys that exist at run time only,
-// or for one listener, where they are set. Kafka's internal keys are left out.
+// DescribeBroker returns the entries of the broker, sorted by name: every key in the table, plus
+// the dynamic-only and per-listener keys that are set. Kafka's internal keys are omitted.
 func DescribeBroker(b *Broker) []Entry {
 	entries := make([]Entry, 0, len(brokerTable.sorted))
 	for _, d := range brokerTable.sorted {
@@ -100,7 +101,7 @@ func DescribeBroker(b *Broker) []Entry {
 	return entries
 }
 
-// DescribeBrokerDefaults returns the entries of what was set at run time for all brokers, by name.
+// DescribeBrokerDefaults returns the entries of the cluster-wide dynamic defaults, sorted by name.
 func DescribeBrokerDefaults(b *Broker) []Entry {
 	entries := make([]Entry, 0, len(b.shared))
 	for _, key := range sortedKeys(b.shared) {
@@ -136,8 +137,8 @@ func (b *Broker) describe(d *Def) Entry {
 	return e
 }
 
-// brokerSynonyms are the groups of broker keys that stand for the same in different units, best first (Kafka's
-// DynamicBrokerConfig.brokerConfigSynonyms).
+// brokerSynonyms groups the broker keys that express one setting in different units, highest
+// precedence first (Kafka's DynamicBrokerConfig.brokerConfigSynonyms).
 var brokerSynonyms = [][]string{
 	{"log.roll.ms", "log.roll.hours"},
 	{"log.roll.jitter.ms", "log.roll.jitter.hours"},
@@ -160,9 +161,9 @@ func synonymsOf(key string) []string {
 	return []string{key}
 }
 
-// synonyms returns where a broker key's value comes from: what was set at run time for this broker, for all
-// brokers, at start, then the default; of each first the key that goes first. As in Kafka, nothing is listed
-// before the key itself.
+// synonyms lists the sources of a broker key's value in order of precedence: per-broker dynamic,
+// cluster-wide dynamic, static, default. Within a source, the order is that of synonymsOf. As in
+// Kafka, nothing is listed before the key itself.
 func (b *Broker) synonyms(key string) []EntrySynonym {
 	start := b
 	if b.start != nil {

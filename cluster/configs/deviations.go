@@ -10,14 +10,15 @@ type Deviation struct {
 	Key    string
 	Topic  bool   // a topic key, else a broker key
 	Ours   string // our default
-	Rule   string // how ours follows from the machine, where it does
+	Rule   string // how the default depends on the machine, if it does
 	Kafka  string // Kafka's default; "" where Kafka requires the key to be set
 	Reason string
 }
 
-// Deviations returns every default of ours that differs from Kafka's, with the reason. Besides these, the
-// replication factors of internal topics keep Kafka's defaults but take effect only up to the number of brokers
-// there are (see InternalReplication.InitialFactor), so that a single node works without them being set.
+// Deviations returns every default that differs from Kafka's, with the reason. In addition, the
+// replication factors of internal topics keep Kafka's defaults but are capped at the number of
+// brokers (see InternalReplication.InitialFactor), so that a single node works without setting
+// them.
 func Deviations() []Deviation { return deviations }
 
 var deviations = []Deviation{
@@ -58,11 +59,12 @@ var deviations = []Deviation{
 		Reason: "clients that all come back after a restart are not turned away"},
 }
 
-// eventLoops is the default for so many cores. Of two, one loop would leave much of the second unused: two loops took
-// 1.2 to 1.5 times as many records into the page cache, and 1.0 to 1.2 times as many synced.
+// eventLoops returns the default number of event loops for a core count. Two cores get two loops,
+// since one loop leaves the second core mostly idle: two loops measured 1.2 to 1.5 times the
+// produce throughput without sync, and 1.0 to 1.2 times with sync.
 func eventLoops(cores int) int { return max((cores+1)/2, min(cores, 2)) }
 
-// deviate puts our defaults into the table of broker keys, or of topic keys.
+// deviate applies kserver's defaults to the table of broker keys or of topic keys.
 func deviate(t *table, topic bool) *table {
 	for _, v := range deviations {
 		if v.Topic != topic {

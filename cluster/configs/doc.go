@@ -1,18 +1,23 @@
-// Package configs knows every configuration key of the broker, of its topics and of its groups: name, type,
-// default, bounds, meaning, and what kserver does with it.
+// Package configs defines every configuration key of brokers, topics and groups: its name, type,
+// default, valid range and meaning, and whether kserver supports it.
 //
-// The keys are Kafka's (release 4.3), with Kafka's types, bounds and error messages, so that a server.properties
-// written for Kafka starts kserver and a topic configured by Kafka's tools means the same here. For each key the
-// table says one of three things (Support): kserver obeys it; kserver accepts it although it means nothing here,
-// and says so at start; or kserver refuses any value but the default, because ignoring it would break a promise
-// (security, tiered storage, clustering). A key that is in no table is an error that names the nearest known key,
-// unless it belongs to another distribution of Kafka (vendors.go).
+// The keys are those of Kafka 4.3, with Kafka's types, ranges and error messages. A
+// server.properties written for Kafka therefore starts kserver, and topic settings made with
+// Kafka's tools mean the same. Each key has one of three levels of Support:
+//
+//   - Obeyed: kserver implements the key.
+//   - Inert: kserver accepts the key without effect, and reports that at startup.
+//   - Refused: kserver accepts only the default, because ignoring another value would break a
+//     guarantee (tiered storage, Java policy classes).
+//
+// An unknown key is an error that suggests the nearest known key, unless the key belongs to another
+// distribution of Kafka (vendors.go).
 //
 // # Layers
 //
-// A value comes from the highest layer that sets it: default < file < environment < flag. Every Setting carries
-// the place it was read from (a file and line, a variable, a flag), which error messages and the printed
-// effective configuration repeat.
+// A value comes from the highest layer that sets it: default < file < environment < flag. Every
+// Setting records its origin (a file and line, a variable or a flag), which appears in error
+// messages and in the printed effective configuration.
 //
 //	server.properties --ParseProperties--+
 //	environment -----ParseEnvironment----+--> []Setting --ParseBroker--> *Broker (typed, checked, immutable)
@@ -20,22 +25,24 @@
 //	                                                                        +-- TopicDefaults, ResolveLogConfig
 //	CreateTopics, AlterConfigs --ValidateTopic--> overrides ----------------+-- DescribeTopic, DescribeBroker
 //
-// Over these layers lie the settings administrators make while the broker runs, as the default of all brokers and
-// for one: Live checks them and makes another *Broker of them. A key whose value kserver cannot change at run time
-// is refused there.
+// Dynamic settings, which administrators make at run time for all brokers or for one, override
+// these layers. Live validates them and derives a new *Broker. It rejects keys that kserver cannot
+// change at run time.
 //
 // # Main types
 //
-// Def describes one key. Setting is one value with its origin. Broker holds the typed effective values of a
-// node. Entry is one row of a DescribeConfigs answer.
+// Def describes one key. Setting is one value with its origin. Broker holds the typed effective
+// values of a node. Entry is one row of a DescribeConfigs response.
 //
 // # Concurrency
 //
-// The tables are built once at start of the process and never change. A *Broker is immutable once ParseBroker
-// returned it, and Live replaces it as a whole; everything in this package may be called from any goroutine.
+// The tables are built once at process start and never change. A *Broker is immutable after
+// ParseBroker returns it, and Live replaces it as a whole. Any goroutine may call into this
+// package, but calls of Live.Update must not overlap.
 //
-// # What it does not know
+// # Scope
 //
-// No sockets, no files besides the text of a properties file, no metadata: topic overrides are handed in by the
-// caller. Where kserver's defaults leave Kafka's, Deviations lists key, both values and the reason.
+// The package opens no sockets and does not read the cluster metadata: the caller passes in topic
+// overrides and the text of the properties file. It does read JAAS files and check configured
+// paths. Deviations lists the defaults that differ from Kafka's, with both values and the reason.
 package configs

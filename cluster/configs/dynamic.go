@@ -11,36 +11,38 @@ import (
 	"kserver/protocol"
 )
 
-// Live is the configuration of a running broker: what it was started with, and over it what administrators set
-// since, as the default of all brokers and for this one (KIP-226). Current may be called from any goroutine,
-// Update by one at a time.
+// Live is the configuration of a running broker: the static configuration, overridden by the
+// cluster-wide and per-broker dynamic settings (KIP-226). Any goroutine may call Current. Calls of
+// Update must not overlap.
 type Live struct {
 	start   *Broker
 	current atomic.Pointer[Broker]
 }
 
-// NewLive returns the configuration of a broker that was started with start and to which nothing was set yet.
+// NewLive returns a Live with the static configuration start and no dynamic settings.
 func NewLive(start *Broker) *Live {
 	l := &Live{start: start}
 	l.current.Store(start)
 	return l
 }
 
-// Current returns the configuration in force. It does not change; the next Update makes another one.
+// Current returns the effective configuration. The result is immutable; Update creates a new one.
 func (l *Live) Current() *Broker { return l.current.Load() }
 
-// Update puts what administrators set in force: shared for all brokers, own for this one, which goes first. The
-// settings were checked when they were made; those that this release does not understand, or cannot change while it
-// runs, are left out. The errors say which settings have no effect, for the log.
+// Update applies the dynamic settings: shared for all brokers, and own for this broker, which takes
+// precedence. The settings were validated when they were made. Update skips those that this release
+// does not understand or cannot change at run time, and returns an error to log for each setting
+// without effect.
 func (l *Live) Update(shared, own map[string]string) (idle []error) {
 	next, idle := l.start.overlay(shared, own)
 	l.current.Store(next)
 	return idle
 }
 
-// CheckDynamic checks settings an administrator wants for a broker (own) or, with perBroker false, for all of
-// them (shared); before are the ones of the same scope so far. The error is a *protocol.Error: Kafka's code and
-// message where Kafka refuses too, and INVALID_CONFIG for what only kserver cannot change while it runs.
+// CheckDynamic validates new dynamic settings for one broker (own) or, if perBroker is false, for
+// all brokers (shared). before holds the previous settings of the same scope. The error is a
+// *protocol.Error. It has Kafka's code and message if Kafka also rejects the change, and
+// INVALID_CONFIG if only kserver cannot make it at run time.
 func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]string) error {
 	after := shared
 	if perBroker {
@@ -57,7 +59,7 @@ func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]strin
 		return err
 	}
 	now := l.Current()
-	if perBroker { // another one than this, perhaps
+	if perBroker { // possibly a broker other than this one
 		now, _ = l.start.overlay(shared, before)
 		next, _ = l.start.overlay(shared, own)
 		if err := next.checkDynamicRelations(); err != nil {
@@ -74,7 +76,7 @@ func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]strin
 		}
 		from := now
 		if !l.start.Roles.Broker && before[key] == "" && (!perBroker || shared[key] == "") {
-			from = next // a dedicated controller does not know what brokers were started with
+			from = next // a dedicated controller does not know the brokers' static settings
 		}
 		if err := check(from, next); err != nil {
 			return err
@@ -83,10 +85,10 @@ func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]strin
 	return nil
 }
 
-// threadChanges check another number of threads, by key.
+// threadChanges holds the validators for changes of a thread count, by key.
 var threadChanges = map[string]func(now, next *Broker) error{cleanerThreads: checkCleanerChange, workerThreads: checkWorkersChange}
 
-// changed returns the keys of after whose value is not the one of before, sorted.
+// changed returns the sorted keys of after that are new or have a different value than in before.
 func changed(before, after map[string]string) []string {
 	var keys []string
 	for _, key := range sortedKeys(after) {
@@ -97,7 +99,7 @@ func changed(before, after map[string]string) []string {
 	return keys
 }
 
-// checkScope refuses the keys that cannot be set at run time, or not in this scope, with Kafka's answers.
+// checkScope rejects keys that cannot be set at run time, or not in this scope, with Kafka's errors.
 func checkScope(perBroker bool, keys []string) error {
 	var readOnly, bare, narrow []string
 	for _, key := range keys {
@@ -158,9 +160,9 @@ func needsRestart(key string) error {
 	return protocol.Errorf(protocol.InvalidConfig, "%s cannot be changed while the broker runs: set it in the broker's own configuration and restart the broker", key)
 }
 
-// changeable reports whether a new value takes effect while the broker runs: the defaults of topics and of groups
-// do, those that Live passes on too, and keys without effect have none at any time. A secret is not kept for
-// nothing.
+// changeable reports whether the key may be set at run time. That holds for the defaults of topics
+// and groups, for liveKeys and for some per-listener keys. Keys without effect are accepted too,
+// except secrets, which should not be stored needlessly.
 func (d *Def) changeable() bool {
 	switch {
 	case d.Update == ReadOnly, slices.Contains(listenerOnlyKeys, d.Name):
@@ -172,12 +174,13 @@ func (d *Def) changeable() bool {
 	return own && changeablePerListener(base) || overridableDefaults[d.Name] || slices.Contains(liveKeys, d.Name)
 }
 
-// changeablePerListener reports whether one listener's own value of a key can change while the broker runs.
+// changeablePerListener reports whether a listener's override of a key can change at run time.
 func changeablePerListener(key string) bool {
 	return key == maxConnections || key == maxCreationRate || slices.Contains(listenerOnlyKeys, key)
 }
 
-// liveKeys are keys whose users hear of every change: refresh puts them into the Broker.
+// liveKeys are the keys whose changes reach their components at run time. refresh copies them into
+// the Broker.
 var liveKeys = []string{
 	maxConnections, maxPerIP, maxPerIPOverrides, maxCreationRate, workerThreads, replicaFetchers, producerIDExpiration, verifyTxns, leaderThrottle, followerThrottle,
 	cleanerThreads, cleanerDedupe, cleanerLoadFactor, cleanerIOBuffer, cleanerRate, cleanerBackoff,
@@ -192,7 +195,7 @@ const (
 	followerThrottle     = "follower.replication.throttled.rate"
 )
 
-// refresh brings the fields behind liveKeys to the values.
+// refresh updates the typed fields of the dynamic keys from b.values.
 func (b *Broker) refresh() {
 	b.Topics.MinInsyncReplicas = int(b.values["min.insync.replicas"].parsed.(int64))
 	b.Network.Workers = int(b.values[workerThreads].parsed.(int64))
@@ -201,7 +204,7 @@ func (b *Broker) refresh() {
 	b.Replication.UncleanElection = b.values["unclean.leader.election.enable"].parsed.(bool)
 	b.Storage.ProducerIDExpiration = millis(b.values[producerIDExpiration].parsed.(int64))
 	b.Txns.Verify = b.values[verifyTxns].parsed.(bool)
-	if limits, _, err := connectionLimits(b.values); err == nil { // else what was in force stays
+	if limits, _, err := connectionLimits(b.values); err == nil { // on error, keep the previous limits
 		b.Network.Connections = limits
 	}
 	if cleaner, _, err := cleanerConfig(b.values); err == nil {
@@ -212,7 +215,7 @@ func (b *Broker) refresh() {
 	}
 }
 
-// listenerSecurity is Network.Security with the certificates that the values name now.
+// listenerSecurity returns Network.Security with the certificate settings from the current values.
 func (b *Broker) listenerSecurity() (map[string]Security, error) {
 	security := maps.Clone(b.Network.Security)
 	for name, s := range security {
@@ -228,20 +231,21 @@ func (b *Broker) listenerSecurity() (map[string]Security, error) {
 	return security, nil
 }
 
-// CertificateChange reports whether a setting is one of a listener's certificates. Only the broker that it is for can tell
-// whether its value is of use.
+// CertificateChange reports whether key is a per-listener certificate setting. Only the broker that
+// it applies to can validate the value.
 func CertificateChange(key string) bool {
 	_, base, ok := splitListenerKey(key)
 	return ok && slices.Contains(listenerOnlyKeys, base)
 }
 
-// Preview returns how the listeners would be protected with other settings of this broker.
+// Preview returns the security settings that the listeners would have with the per-broker settings own.
 func (l *Live) Preview(own map[string]string) (map[string]Security, error) {
 	next, _ := l.start.overlay(l.Current().shared, own)
 	return next.listenerSecurity()
 }
 
-// throttle is a rate that only administrators set, while the broker runs.
+// throttle returns a replication throttle rate, which can only be set dynamically. The default is
+// unlimited.
 func (b *Broker) throttle(key string) int64 {
 	if rate, ok := b.values[key].parsed.(int64); ok {
 		return rate
@@ -249,7 +253,7 @@ func (b *Broker) throttle(key string) int64 {
 	return math.MaxInt64
 }
 
-// checkWorkersChange applies Kafka's rules for another number of threads on a running broker.
+// checkWorkersChange validates a dynamic change of num.io.threads, with Kafka's limits.
 func checkWorkersChange(now, next *Broker) error {
 	want, have := next.Network.Workers, now.Network.Workers
 	const message = "Dynamic thread count update validation failed for %s=%d, value should %s the current value %d"
@@ -264,7 +268,7 @@ func checkWorkersChange(now, next *Broker) error {
 	return nil
 }
 
-// overridableDefaults are the broker keys behind topic and group keys.
+// overridableDefaults are the broker keys that supply the defaults of topic and group keys.
 var overridableDefaults = func() map[string]bool {
 	keys := make(map[string]bool)
 	for _, t := range []*table{topicTable, groupTable} {
@@ -277,17 +281,18 @@ var overridableDefaults = func() map[string]bool {
 	return keys
 }()
 
-// listenerPrefix begins the keys that hold a value for one listener.
+// listenerPrefix is the prefix of per-listener keys.
 const listenerPrefix = "listener.name."
 
-// listenerOnlyKeys can be changed at run time for one listener only (Kafka's SslConfigs.RECONFIGURABLE_CONFIGS).
+// listenerOnlyKeys can be changed at run time only with a listener prefix (Kafka's
+// SslConfigs.RECONFIGURABLE_CONFIGS).
 var listenerOnlyKeys = []string{
 	"ssl.key.password", "ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location",
 	"ssl.keystore.password", "ssl.keystore.type", "ssl.truststore.certificates", "ssl.truststore.location",
 	"ssl.truststore.password", "ssl.truststore.type",
 }
 
-// dynamicTable are the broker keys that exist at run time only: Kafka does not take them from a properties file.
+// dynamicTable holds the dynamic-only broker keys, which Kafka does not read from a properties file.
 var dynamicTable = newTable([]*Def{
 	obeyed(Long, leaderThrottle, "9223372036854775807", atLeast(0), ClusterWide,
 		"Bytes per second at which leaders send the replicas of leader.replication.throttled.replicas."),
@@ -300,7 +305,7 @@ var dynamicTable = newTable([]*Def{
 // DynamicDefs returns the keys of a broker that exist at run time only, by name. The slice is shared: do not change it.
 func DynamicDefs() []*Def { return dynamicTable.sorted }
 
-// dynamicDef returns the definition of a key that may be set at run time, or that Kafka refuses to be.
+// dynamicDef returns the definition of a key named in a dynamic update. The key may be read-only.
 func dynamicDef(key string) (*Def, bool) {
 	if d, ok := brokerTable.byName[key]; ok {
 		return d, true
@@ -312,9 +317,8 @@ func dynamicDef(key string) (*Def, bool) {
 	return d, ok
 }
 
-// BrokerListDefault returns the items a list key of the broker has where nobody set it at run time. The error, a
-// *protocol.Error with Kafka's message, is the answer to the operation ("append" or "subtract") on a key that is
-// no list.
+// BrokerListDefault returns the default items of a broker key of type List. For any other key it
+// returns a *protocol.Error with Kafka's message for the operation ("append" or "subtract").
 func BrokerListDefault(key, operation string) (string, error) {
 	d, ok := dynamicDef(key)
 	switch {
@@ -328,8 +332,7 @@ func BrokerListDefault(key, operation string) (string, error) {
 	return *d.Default, nil
 }
 
-// TopicListDefault returns the items a list key of a topic has where nobody set it; ok is false for keys that are
-// no lists.
+// TopicListDefault returns the default items of a topic key of type List. ok is false for any other key.
 func TopicListDefault(key string) (items string, ok bool) {
 	d, ok := topicTable.byName[key]
 	if !ok || d.Type != List {
@@ -341,7 +344,7 @@ func TopicListDefault(key string) (items string, ok bool) {
 	return *d.Default, true
 }
 
-// overlay returns b with other values for some keys, own going before shared.
+// overlay returns a copy of b with the dynamic settings applied. own takes precedence over shared.
 func (b *Broker) overlay(shared, own map[string]string) (_ *Broker, idle []error) {
 	next := *b
 	next.values = maps.Clone(b.values)
@@ -353,13 +356,14 @@ func (b *Broker) overlay(shared, own map[string]string) (_ *Broker, idle []error
 	return &next, append(idle, more...)
 }
 
-// set gives keys other values. It returns the text of those it took, and an error for each that has no effect.
+// set applies settings to b.values. It returns the normalized text of the settings that it applied,
+// and an error for each setting without effect.
 func (b *Broker) set(settings map[string]string) (set map[string]string, idle []error) {
 	set = make(map[string]string, len(settings))
 	for _, given := range sortedKeys(settings) {
 		key := given
 		if strings.HasPrefix(key, listenerPrefix) {
-			key = strings.ToLower(key) // the name of a listener has any letter case
+			key = strings.ToLower(key) // listener names are case-insensitive
 		}
 		d, ok := dynamicDef(key)
 		if !ok || !d.changeable() {
@@ -387,8 +391,7 @@ func (b *Broker) set(settings map[string]string) (set map[string]string, idle []
 	return set, idle
 }
 
-// checkDynamicRelations checks what a single key's bounds do not, among the keys that can change at run time, with
-// Kafka's messages.
+// checkDynamicRelations validates the dynamic keys beyond their individual ranges, with Kafka's messages.
 func (b *Broker) checkDynamicRelations() error {
 	for _, rule := range []struct {
 		key     string

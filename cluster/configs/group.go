@@ -52,8 +52,8 @@ func (b *Broker) checkGroupBounds(key string, n int64) error {
 	return nil
 }
 
-// checkSessionExceedsHeartbeat checks that a member of a group of that kind is heard of more often than it times
-// out, if the group sets one of both.
+// checkSessionExceedsHeartbeat checks that the session timeout is greater than the heartbeat
+// interval, if the group overrides either of them.
 func (b *Broker) checkSessionExceedsHeartbeat(kind string, parsed map[string]any) error {
 	session, heartbeat := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
 	_, setsSession := parsed[session]
@@ -70,16 +70,16 @@ func (b *Broker) checkSessionExceedsHeartbeat(kind string, parsed map[string]any
 	return nil
 }
 
-// GroupTimes are the times of a group that the coordinator assigns to.
+// GroupTimes are the timeouts and intervals of a group with server-side assignment.
 type GroupTimes struct {
-	Session    time.Duration // a member that is silent as long is fenced
-	Heartbeat  time.Duration // how often a member is to be heard of
-	Assignment time.Duration // the least between two target assignments
-	Series     time.Duration // how often, while a large group changes again and again; 0 for no more than else
+	Session    time.Duration // a member without a heartbeat for this long is fenced
+	Heartbeat  time.Duration // the heartbeat interval
+	Assignment time.Duration // the minimum time between two target assignments
+	Series     time.Duration // the heartbeat interval while a large group changes repeatedly; 0 keeps Heartbeat
 }
 
-// GroupTimes gives the times of a group of the kind consumer, share or streams, which may have settings of its own. The
-// broker's bounds may have changed since those were made, and go before them.
+// GroupTimes returns the effective times of a group of kind consumer, share or streams. Overrides
+// are clamped to the broker's limits, which may have changed since the overrides were set.
 func (b *Broker) GroupTimes(kind string, overrides map[string]string) GroupTimes {
 	effective := func(rest string) time.Duration { return millis(b.groupNumber(kind+"."+rest, overrides)) }
 	return GroupTimes{
@@ -88,13 +88,13 @@ func (b *Broker) GroupTimes(kind string, overrides map[string]string) GroupTimes
 	}
 }
 
-// StreamsSettings are what a streams group may set for itself beyond its times.
+// StreamsSettings are the settings that a streams group can override, other than GroupTimes.
 type StreamsSettings struct {
-	InitialDelay time.Duration // the first assignment waits as long for more members
-	Standbys     int           // copies of each task with state
+	InitialDelay time.Duration // how long the first assignment waits for more members
+	Standbys     int           // standby replicas of each stateful task
 }
 
-// StreamsSettings gives those of a group, as GroupTimes does.
+// StreamsSettings returns the effective settings of a streams group, clamped as in GroupTimes.
 func (b *Broker) StreamsSettings(overrides map[string]string) StreamsSettings {
 	return StreamsSettings{
 		InitialDelay: millis(b.groupNumber("streams.initial.rebalance.delay.ms", overrides)),
@@ -102,7 +102,7 @@ func (b *Broker) StreamsSettings(overrides map[string]string) StreamsSettings {
 	}
 }
 
-// groupNumber is a number that a group may set for itself, within the broker's bounds.
+// groupNumber returns a group's override for a numeric key, clamped to the broker's limits, or the default.
 func (b *Broker) groupNumber(key string, overrides map[string]string) int64 {
 	d := groupTable.byName[key]
 	def := b.topicDefault(d).parsed.(int64)

@@ -11,7 +11,8 @@ import (
 	"kserver/security/sasl"
 )
 
-// The keys for what Kafka takes at its format step, besides cluster.id. They apply to a new cluster only.
+// The keys that replace the options of kafka-storage.sh format, besides cluster.id. They apply only
+// to a new cluster.
 const (
 	initialControllersKey = "cluster.initial.controllers"
 	initialUsersKey       = "cluster.initial.scram.users"
@@ -60,8 +61,8 @@ func (p *parser) buildInitialControllers(b *Broker) {
 	}
 }
 
-// withoutDirectories drops the directory ids from items of the form ID@HOST:PORT:DIRECTORY. Kafka needs
-// them to notice a replaced disk; our voters notice that by their missing state.
+// withoutDirectories drops the directory ids from items of the form ID@HOST:PORT:DIRECTORY. Kafka
+// needs them to detect a replaced disk; our voters detect it by their missing quorum state.
 func withoutDirectories(items []string) []string {
 	out := slices.Clone(items)
 	for i, item := range out {
@@ -96,7 +97,7 @@ func (u ScramUser) Credential() (c sasl.ScramCredential, err error) {
 // maxInitialUsers keeps the first records of a cluster within one batch.
 const maxInitialUsers = 1000
 
-// initialUsers reads cluster.initial.scram.users. Its errors quote nothing of the value.
+// initialUsers reads cluster.initial.scram.users. Its errors never quote the value, which holds passwords.
 func (p *parser) initialUsers() (users []ScramUser) {
 	for rest := strings.TrimSpace(p.text(initialUsersKey)); rest != ""; rest = strings.TrimLeft(rest, ", \t\r\n") {
 		var u ScramUser
@@ -147,8 +148,8 @@ func cutScramUser(text string) (u ScramUser, rest string, err error) {
 	return u, rest, err
 }
 
-// cutScramValue reads a value, which may be in double quotes, and the comma or bracket after it. more says
-// that it was a comma.
+// cutScramValue reads a value, which may be in double quotes, and the comma or bracket after it.
+// more is true after a comma.
 func cutScramValue(text string) (value, rest string, more bool, err error) {
 	end := strings.IndexAny(text, ",]")
 	if strings.HasPrefix(text, `"`) {

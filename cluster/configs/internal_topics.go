@@ -21,13 +21,15 @@ var InternalTopics = []InternalTopic{
 type InternalReplication struct {
 	InternalTopic
 	Factor int16
-	// FactorSet says that Factor is not the default, so the topic must not be created with fewer replicas.
+	// FactorSet is true if Factor was set explicitly. The topic must then not be created with fewer
+	// replicas.
 	FactorSet bool
 	MinISR    int // 0 without a MinISRKey
 }
 
-// InitialFactor is the replication factor with which the topic is created in a cluster of so many brokers.
-// The default is lowered to their number, so that a single node works without settings.
+// InitialFactor returns the replication factor for creating the topic in a cluster with the given
+// number of brokers. The default is capped at that number, so that a single node works without
+// settings.
 func (r InternalReplication) InitialFactor(brokers int) int16 {
 	if r.FactorSet {
 		return r.Factor

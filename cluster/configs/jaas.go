@@ -13,16 +13,17 @@ const (
 	serverSection = "KafkaServer"
 )
 
-// loginModule is the JAAS configuration of one mechanism at one listener, empty without any.
+// loginModule is the JAAS configuration of one mechanism on one listener. It is empty if there is none.
 type loginModule struct {
 	sasl.JAAS
 	setting Setting          // the JAAS line, or the name of the JAAS file
-	section sasl.JAASSection // that has the module; nil for a line
+	section sasl.JAASSection // the file section with the module; nil for a JAAS line
 }
 
-// jaas finds the login module of a mechanism. As in Kafka, listener.name.NAME.MECHANISM.sasl.jaas.config
-// comes first, then the JAAS file. Last is a line without the mechanism in its key, which Kafka
-// ignores. The error says why the file is of no use, if it is needed.
+// jaas finds the login module of a mechanism. As in Kafka,
+// listener.name.NAME.MECHANISM.sasl.jaas.config comes first, then the JAAS file. Last is a line
+// without the mechanism in its key, which Kafka ignores. jaas returns an error if the file is
+// needed but cannot be used.
 func (p *parser) jaas(listener, mechanism string) (loginModule, error) {
 	s := forListener(p.values, listener).forMechanism(mechanism)
 	line := p.jaasLine(s, mechanism)
@@ -44,7 +45,8 @@ func (p *parser) jaas(listener, mechanism string) (loginModule, error) {
 	return line, nil
 }
 
-// jaasLine returns the module of sasl.jaas.config. A line for several mechanisms counts for those that its module serves.
+// jaasLine returns the module in sasl.jaas.config. A line without a mechanism in its key applies to
+// the mechanisms that its module supports.
 func (p *parser) jaasLine(s scope, mechanism string) loginModule {
 	v := s.value(jaasKey)
 	text, _ := v.parsed.(string)
@@ -63,14 +65,14 @@ func (p *parser) jaasLine(s scope, mechanism string) loginModule {
 	return loginModule{}
 }
 
-// reportUnusedOptions names what has no effect in a module that is in use.
+// reportUnusedOptions adds a notice for each option without effect in a module that is in use.
 func (p *parser) reportUnusedOptions(m loginModule) {
 	for _, unused := range slices.Concat(m.Unused(), m.section.Unused()) {
 		p.noticeOnce("%s: %s: %s", m.setting.Where, m.setting.Key, unused)
 	}
 }
 
-// noticeOnce adds a notice that several listeners may cause.
+// noticeOnce adds a notice unless it is already there. Several listeners may cause the same notice.
 func (p *parser) noticeOnce(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(p.notices, text) {
 		p.notices = append(p.notices, text)

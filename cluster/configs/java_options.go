@@ -8,8 +8,8 @@ import (
 	"kserver/security/sasl"
 )
 
-// unusedProperties are the prefixes of the JVM's system properties that matter for security and
-// have no effect here, each with what to do instead. The first that matches counts.
+// unusedProperties are the prefixes of security-related JVM system properties that have no effect
+// in kserver, each with a hint on what to do instead. The first match wins.
 var unusedProperties = []struct{ prefix, hint string }{
 	{"javax.net.ssl.trustStore", "set ssl.truststore.* for listeners, and as options of OAuthBearerLoginModule for the provider of tokens"},
 	{"javax.net.ssl.keyStore", "set ssl.keystore.*"},

@@ -7,7 +7,7 @@ import (
 	"kserver/security/acl"
 )
 
-// permissionKeys are the broker keys of who a client is and what it may do.
+// permissionKeys are the broker keys of principals and authorization.
 var permissionKeys = []*Def{
 	obeyed(String, "authorizer.class.name", "", notNull{}, ReadOnly,
 		"What decides who may do what: "+standardAuthorizer+", by the ACLs in the metadata of the cluster. Empty lets everybody do everything."),
@@ -15,7 +15,8 @@ var permissionKeys = []*Def{
 		"Java class that names the user of a connection."),
 }
 
-// authorizerTable has the keys that Kafka's authorizer reads. They are no keys of Kafka's broker, which does not describe them.
+// authorizerTable holds the keys that Kafka's authorizer reads. They are not broker keys in Kafka,
+// so DescribeConfigs omits them.
 var authorizerTable = newTable([]*Def{
 	obeyed(String, "super.users", "", notNull{}, ReadOnly,
 		"Principals that may do everything, as Type:Name separated by semicolons: User:admin;User:broker. The principals of brokers and controllers among themselves belong here."),
@@ -25,7 +26,7 @@ var authorizerTable = newTable([]*Def{
 
 const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-// buildAuthorizer returns what decides who may do what, nil where everybody may do everything.
+// buildAuthorizer returns the authorizer, or nil if every request is allowed.
 func (p *parser) buildAuthorizer() *acl.Authorizer {
 	switch p.text("authorizer.class.name") {
 	case standardAuthorizer:

@@ -2,8 +2,8 @@ package configs
 
 import "strings"
 
-// FindKeys returns the definitions of the keys that somebody asks for by name, of a broker, of topics and of groups; else
-// of all whose name has the text in it.
+// FindKeys returns the broker, topic and group keys named text. If there are none, it returns all
+// keys whose name contains text.
 func FindKeys(text string) (defs []*Def) {
 	if d, ok := findDef(text); ok {
 		defs = append(defs, d)
@@ -26,8 +26,8 @@ func FindKeys(text string) (defs []*Def) {
 	return defs
 }
 
-// findDef returns the definition of a key that may stand in a broker's configuration: one of the table, one
-// that Kafka 4 has dropped, one of the authorizer, or one with a free part.
+// findDef returns the definition of a key that may appear in a broker's configuration: a key of the
+// table, a key that Kafka 4 removed, an authorizer key, a vendor key, or a key of a prefix family.
 func findDef(key string) (*Def, bool) {
 	if d, ok := brokerTable.byName[key]; ok {
 		return d, true
@@ -54,7 +54,8 @@ func findDef(key string) (*Def, bool) {
 	return nil, false
 }
 
-// removedType keeps the values of removed keys that held secrets from being shown.
+// removedType returns the type of a removed key. Keys that held secrets get Password, which hides
+// the value.
 func removedType(key string) Type {
 	if strings.Contains(key, "secret") || key == "delegation.token.master.key" {
 		return Password
@@ -88,8 +89,8 @@ func providerKey(key string) (*Def, bool) {
 	return obeyed(String, key, null, nil, ReadOnly, "Class or parameter of a provider in config.providers."), true
 }
 
-// removedKeys are keys of Kafka 3 and before that Kafka 4 dropped, with what to do instead. Kafka 4 starts with
-// them in its file and ignores them; so do we, and say so.
+// removedKeys are the keys of Kafka 3 and earlier that Kafka 4 removed, each with a hint on what to
+// do instead. Kafka 4 ignores them. kserver does too, and adds a notice.
 var removedKeys = map[string]string{
 	"advertised.host.name":                    "use advertised.listeners",
 	"advertised.port":                         "use advertised.listeners",

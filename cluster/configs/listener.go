@@ -14,7 +14,7 @@ type Listener struct {
 	Name string
 	// Host is a name or an address without brackets; empty means every interface.
 	Host string
-	// Port is 0 where the system is to choose one.
+	// Port is the TCP port; 0 lets the system choose one.
 	Port int
 }
 
@@ -24,15 +24,15 @@ func (l Listener) Addr() string { return net.JoinHostPort(l.Host, strconv.Itoa(l
 // String returns NAME://host:port.
 func (l Listener) String() string { return l.Name + "://" + l.Addr() }
 
-// everywhere reports whether the host stands for every interface, so that no client can connect to it as it is.
+// everywhere reports whether the host is a wildcard (all interfaces), which clients cannot connect to.
 func (l Listener) everywhere() bool { return l.Host == "" || l.Host == "0.0.0.0" || l.Host == "::" }
 
-// collides reports whether only one of two listeners can be opened.
+// collides reports whether two listeners would bind the same address.
 func (l Listener) collides(other Listener) bool {
 	return l.Port != 0 && l.Port == other.Port && (l.Host == other.Host || l.everywhere() || other.everywhere())
 }
 
-// local reports whether the host stands for the client's own machine.
+// local reports whether the host is a loopback address or localhost.
 func (l Listener) local() bool {
 	ip := net.ParseIP(l.Host)
 	return ip != nil && ip.IsLoopback() || strings.EqualFold(l.Host, "localhost")

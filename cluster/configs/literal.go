@@ -42,7 +42,8 @@ func (d *Def) freeText() bool {
 	return d.Sensitive() || strings.HasSuffix(d.Name, ".rules") || strings.Contains(d.Name, ".param.")
 }
 
-// invisible reports whether r looks like a blank or like nothing, and is not trimmed: a no-break space, a byte order mark.
+// invisible reports whether r is a blank or zero-width character that trim does not remove, such as
+// a no-break space or a byte order mark.
 func invisible(r rune) bool { return r > unicode.MaxASCII && unicode.In(r, unicode.Zs, unicode.Cf) }
 
 // foreignSyntax explains the syntax in a value, or in an item of a list, that is not interpreted. It returns "" if there is none.
@@ -70,8 +71,8 @@ func (d *Def) foreignSyntax(text string) string {
 	return ""
 }
 
-// misread explains why a value that parses is not what its author meant, "" if it is. inUse says that all
-// the paths concerned exist already, so the value has to keep working.
+// misread explains why a value that parses is probably not what its author meant, or returns "".
+// inUse is true if all the affected paths already exist, so the value must keep working.
 func (d *Def) misread(text string) (cause string, inUse bool) {
 	items := []string{text}
 	if d.Type == List {
@@ -118,7 +119,7 @@ func (p *parser) checkLiteral(d *Def, s Setting) bool {
 	cause, inUse := d.misread(s.Value)
 	switch {
 	case cause == "" || d.Support != Obeyed:
-	case s.Written != "" && !d.namesPath() && d.foreignSyntax(s.Written) == "": // the text of a provider is meant literally
+	case s.Written != "" && !d.namesPath() && d.foreignSyntax(s.Written) == "": // a value from a config provider is meant literally
 	case inUse:
 		why, _, _ := strings.Cut(cause, ";")
 		p.notices = append(p.notices, fmt.Sprintf("%s: %s: %s. The path exists under this literal name and stays in use; "+

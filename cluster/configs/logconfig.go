@@ -10,12 +10,13 @@ import (
 
 // Topic is the effective configuration of a topic.
 type Topic struct {
-	// Log is what the topic's logs are run with.
+	// Log is the configuration of the topic's logs.
 	Log engine.LogConfig
-	// MinInsyncReplicas (min.insync.replicas) is the smallest in-sync set that accepts records with acks=all.
+	// MinInsyncReplicas (min.insync.replicas) is the smallest ISR that accepts writes with acks=all.
 	MinInsyncReplicas int
-	// ThrottledLeaders and ThrottledFollowers are the replicas whose traffic is bounded on the leader and on
-	// the follower (leader.replication.throttled.replicas, follower.replication.throttled.replicas).
+	// ThrottledLeaders and ThrottledFollowers are the replicas that are throttled on the leader and
+	// on the follower (leader.replication.throttled.replicas,
+	// follower.replication.throttled.replicas).
 	ThrottledLeaders, ThrottledFollowers Replicas
 }
 
@@ -29,10 +30,11 @@ func ResolveTopic(b *Broker, overrides map[string]string) (Topic, error) {
 	return resolved(values), nil
 }
 
-// ResolveStored is ResolveTopic for overrides that were checked when they were made: what this release does not
-// understand, or no longer goes together with the broker's own settings, does not keep the topic from being served.
-// Overrides that do not parse are left out and returned as errors. If one of them decides what is removed from the
-// topic, nothing is.
+// ResolveStored is ResolveTopic for overrides that were validated when they were set. It never
+// fails: the topic stays available even if this release does not understand an override, or the
+// override now conflicts with the broker's settings. Overrides that do not parse are skipped and
+// returned as errors. If one of them is in removalKeys, deletion and compaction are turned off for
+// the topic.
 func ResolveStored(b *Broker, overrides map[string]string) (_ Topic, ignored []error) {
 	values := b.topicDefaults()
 	for _, key := range sortedKeys(overrides) {
@@ -70,7 +72,8 @@ func ResolveLogConfig(b *Broker, overrides map[string]string) (engine.LogConfig,
 // removalKeys decide which records are removed from a topic, and when.
 var removalKeys = []string{keyCleanupPolicy, keyRetentionMs, keyRetentionBytes, keyMinCompaction, keyDeleteRetention}
 
-// unreadable is the error of a stored value that does not parse, of a topic or a broker. It tells what follows.
+// unreadable returns the error for a stored topic or broker value that does not parse. If the key
+// controls the removal of records, the error says that removal is suspended.
 func unreadable(key string, err error) error {
 	for _, name := range removalKeys {
 		if name == key || slices.ContainsFunc(topicTable.byName[name].Synonyms, func(s Synonym) bool { return s.Name == key }) {

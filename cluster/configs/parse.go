@@ -11,14 +11,15 @@ import (
 	"strings"
 )
 
-// value is the effective value of a key: the setting it comes from (of layer FromDefault without one), the text,
-// nil for null, and the parsed form, nil for null and for keys outside the table.
+// value is the effective value of a key. setting is its origin, with layer FromDefault if the key
+// is not set. text is nil for null. parsed is nil for null and for keys outside the table.
 type value struct {
 	def     *Def
 	setting Setting
 	text    *string
 	parsed  any
-	// unreadable: what was set at run time cannot be read, and the value is the one without it.
+	// unreadable is true if a dynamic value does not parse. The other fields then hold the value
+	// without it.
 	unreadable bool
 }
 
@@ -29,9 +30,9 @@ type parser struct {
 	notices  []string
 }
 
-// ParseBroker makes the effective configuration of a node out of what was given in any number of layers; the
-// order of settings matters only within a layer, where the last of a key counts. Every mistake is reported:
-// the error, if there is one, is Problems.
+// ParseBroker builds the effective configuration of a node from settings of any layers. Their order
+// matters only within a layer, where the last value of a key wins. The error, if any, is of type
+// Problems and lists every mistake.
 func ParseBroker(settings ...Setting) (*Broker, error) {
 	p := parser{values: make(map[string]value)}
 	p.take(settings)
@@ -41,18 +42,18 @@ func ParseBroker(settings ...Setting) (*Broker, error) {
 	b := p.build()
 	if len(p.problems) > 0 {
 		slices.SortStableFunc(p.problems, func(a, b Problem) int { return comparePlace(a.Setting, b.Setting) })
-		return nil, slices.Compact(p.problems) // several listeners may have the same
+		return nil, slices.Compact(p.problems) // several listeners may cause the same problem
 	}
 	b.Notices = p.notices
 	return b, nil
 }
 
-// take checks each setting by itself and keeps the one of the highest layer.
+// take keeps the setting of the highest layer for each key, and validates it on its own.
 func (p *parser) take(settings []Setting) {
 	given := make(map[string]Setting)
 	for _, s := range settings {
 		if strings.HasPrefix(strings.ToLower(s.Key), listenerPrefix) {
-			s.Key = strings.ToLower(s.Key) // the name of a listener has any letter case
+			s.Key = strings.ToLower(s.Key) // listener names are case-insensitive
 		}
 		before, twice := given[s.Key]
 		switch {
@@ -92,7 +93,7 @@ func place(where string) (file string, line int) {
 	return where, 0
 }
 
-// unknownKey is the problem of a key that is in no table.
+// unknownKey returns the Problem for a key that is in no table.
 func unknownKey(s Setting) Problem {
 	hint := "correct or delete it; kserver keys lists all of them"
 	if i := strings.IndexFunc(s.Key, invisible); i >= 0 {
@@ -141,7 +142,8 @@ func (p *parser) takeOne(s Setting) {
 	p.values[s.Key] = value{def: d, setting: s, text: &text, parsed: parsed}
 }
 
-// checkListenerCopies refuses a listener's own value of a key that has one value for all listeners, unless it is that value.
+// checkListenerCopies rejects a per-listener override of a key that must be equal for all
+// listeners, unless it repeats the common value.
 func (p *parser) checkListenerCopies() {
 	for _, key := range sortedKeys(p.values) {
 		v := p.values[key]
@@ -164,7 +166,7 @@ func (d *Def) hint() string {
 	return fmt.Sprintf("give a value of type %s%s, or %s", d.Type, bounds, unset)
 }
 
-// brokerKey names the broker key behind a topic key, or says there is none.
+// brokerKey returns the broker key that supplies the default of a topic key, or "fixed" if there is none.
 func (d *Def) brokerKey() string {
 	if len(d.Synonyms) == 0 {
 		return "fixed"
@@ -172,7 +174,8 @@ func (d *Def) brokerKey() string {
 	return d.Synonyms[0].Name
 }
 
-// joinNodeID lets node.id and broker.id stand for each other when only one is set; a broker.id of -1 is not set.
+// joinNodeID copies node.id to broker.id, or the reverse, if only one is set. A broker.id of -1
+// counts as unset.
 func (p *parser) joinNodeID() {
 	node, hasNode := p.values["node.id"]
 	broker, hasBroker := p.values["broker.id"]
@@ -190,7 +193,7 @@ func (p *parser) joinNodeID() {
 	}
 }
 
-// fillDefaults gives every key of the table that nobody set its default.
+// fillDefaults sets every unset key of the table to its default.
 func (p *parser) fillDefaults() {
 	for _, d := range brokerTable.sorted {
 		if _, set := p.values[d.Name]; set {
@@ -218,7 +221,7 @@ func (p *parser) fail(key, message, hint string) {
 	p.problem(p.values[key].setting, message, hint)
 }
 
-// isSet reports whether somebody gave the key a value.
+// isSet reports whether the key was set explicitly.
 func (p *parser) isSet(key string) bool { return p.values[key].setting.Layer != FromDefault }
 
 func (p *parser) long(key string) int64 {

@@ -11,9 +11,9 @@ import (
 type Effective struct {
 	Def   *Def
 	Value string // "null" for null, "[hidden]" for a secret; variables as they were written
-	// From is the place the value was given, or "default".
+	// From is the origin of the value (Setting.Where), or "default".
 	From string
-	// Layer is the layer that place belongs to.
+	// Layer is the layer of that origin.
 	Layer Layer
 }
 
@@ -39,12 +39,12 @@ func (e *Effective) isDefault() bool {
 	return e.Layer == FromDefault || e.Def.Default != nil && e.Value == *e.Def.Default && !slices.Contains(countIfSet, e.Def.Name)
 }
 
-// countIfSet are the keys that exclude others when they are set, be it to their default.
+// countIfSet are the keys that exclude other keys when they are set, even to their default.
 var countIfSet = []string{"security.inter.broker.protocol"}
 
-// Print writes the effective configuration as a properties file that starts the same broker: each key with the
-// place its value comes from. Null keys and secrets are comments, and so is what would mean more if it stood there.
-// With all false, keys that have their default are left out.
+// Print writes the effective configuration as a properties file that starts an identical broker,
+// with the origin of each value. Null values, secrets and unset countIfSet keys are commented out.
+// If all is false, keys with their default value are omitted.
 func (b *Broker) Print(w io.Writer, all bool) error {
 	var out strings.Builder
 	for _, e := range b.Effective() {

@@ -14,7 +14,7 @@ type Problem struct {
 	Hint    string
 
 	sensitive bool
-	unknown   bool // the key
+	unknown   bool // the key is unknown
 }
 
 // String returns the problem in one line: where: key=value: message; hint.
@@ -24,7 +24,7 @@ func (p Problem) String() string {
 		out.WriteString(p.Setting.Where + ": ")
 	}
 	switch {
-	case p.unknown: // and so may be its value
+	case p.unknown: // omit the value, which may be a secret
 		out.WriteString(p.Setting.Key + ": ")
 	case p.Setting.Key != "":
 		out.WriteString(p.Setting.shown(p.sensitive) + ": ")
@@ -36,10 +36,10 @@ func (p Problem) String() string {
 	return out.String()
 }
 
-// shown returns key=value, with variables as they were written, and without a secret.
+// shown returns key=value, with variables unexpanded and secrets hidden.
 func (s Setting) shown(sensitive bool) string { return s.Key + "=" + s.text(sensitive) }
 
-// oneVariable is a text that has nothing of its own to hide.
+// oneVariable matches a value that is a single variable, and so contains no secret itself.
 var oneVariable = pattern(`\A\$\{[^{}]*\}\z`)
 
 func (s Setting) text(sensitive bool) string {
@@ -55,7 +55,7 @@ func (s Setting) text(sensitive bool) string {
 // Problems is the error of ParseBroker: all mistakes it found, at least one.
 type Problems []Problem
 
-// Error returns the problems, one a line.
+// Error returns the problems, one per line.
 func (p Problems) Error() string {
 	lines := make([]string, 0, len(p)+1)
 	if len(p) > 1 {

@@ -10,46 +10,47 @@ import (
 	"kserver/security/sasl"
 )
 
-// SASL is how clients log in at a listener.
+// SASL holds the SASL settings of a listener.
 type SASL struct {
 	Mechanisms      []Mechanism // sasl.enabled.mechanisms; at least one
 	MaxMessageBytes int         // sasl.server.max.receive.size
 }
 
-// Mechanism is one way to log in.
+// Mechanism holds the settings of one SASL mechanism.
 type Mechanism struct {
 	Name       string
-	MaxSession time.Duration     // connections.max.reauth.ms; 0 is without limit
-	Passwords  map[string]string // of PLAIN, by user
-	// Own is what this node logs in with at others by SCRAM, and good here as long as the metadata has no password of that
-	// user: so a new cluster has a first one.
+	MaxSession time.Duration     // connections.max.reauth.ms; 0 means unlimited
+	Passwords  map[string]string // for PLAIN, by user
+	// Own is the SCRAM credential with which this node logs in to other nodes. This node also
+	// accepts it while the metadata has no credential for that user, so that a new cluster can
+	// start.
 	Own      Credential
-	OAuth    *OAuth    // of OAUTHBEARER
-	Kerberos *Kerberos // of GSSAPI
+	OAuth    *OAuth    // for OAUTHBEARER
+	Kerberos *Kerberos // for GSSAPI
 }
 
 // Credential is a user with a password; both are "" for none.
 type Credential struct{ User, Password string }
 
-// Kerberos is whose tickets are good, and which users their owners are.
+// Kerberos holds the settings for validating tickets and for mapping their principals to users.
 type Kerberos struct {
 	Keytab    string   // the file with the keys of Principal
-	Principal string   // this node's
+	Principal string   // this node's service principal
 	Rules     []string // sasl.kerberos.principal.to.local.rules
 	Conf      string   // java.security.krb5.conf; "" for the default
 }
 
-// OAuth is which tokens are good.
+// OAuth holds the settings for validating OAUTHBEARER tokens.
 type OAuth struct {
 	sasl.OAuthConfig
-	// Keys are those that sign tokens. Without a URL, tokens have no signature.
+	// Keys configures the JWKS endpoint with the signing keys. Without a URL, tokens are unsigned.
 	Keys sasl.KeysConfig
 }
 
-// mechanisms are those that are served.
+// mechanisms are the supported SASL mechanisms.
 var mechanisms = []string{sasl.Plain, sasl.ScramSHA256, sasl.ScramSHA512, sasl.OAuthBearer, sasl.GSSAPI}
 
-// buildLogins reads how clients log in at the listeners of this node, and this node at others.
+// buildLogins reads the SASL settings of this node's listeners, and of its logins to other nodes.
 func (p *parser) buildLogins(b *Broker, toControllers string) {
 	n := &b.Network
 	for _, name := range sortedKeys(n.Security) {
@@ -72,8 +73,9 @@ func (p *parser) buildLogins(b *Broker, toControllers string) {
 	}
 }
 
-// buildLogin makes the login at other nodes, by the mechanism that the key names. When nobody has set the key, it is the first
-// one that there are a name and a password for, tokens, or a keytab. A node that is alone may have none.
+// buildLogin creates the SASL client for logging in to other nodes, with the mechanism that key
+// names. If key is not set, it uses the first mechanism that has credentials: a user and password,
+// tokens or a keytab. A single node needs no client.
 func (p *parser) buildLogin(listener, key string, alone bool) sasl.Client {
 	of := forListener(p.values, listener)
 	names := []string{p.text(key)}
@@ -99,7 +101,7 @@ func (p *parser) buildLogin(listener, key string, alone bool) sasl.Client {
 	return nil
 }
 
-// buildSASL reads how clients log in at the listener.
+// buildSASL reads the SASL settings of a listener.
 func (p *parser) buildSASL(listener string) *SASL {
 	s := forListener(p.values, listener)
 	out := &SASL{MaxMessageBytes: int(s.long("sasl.server.max.receive.size"))}
@@ -114,7 +116,8 @@ func (p *parser) buildSASL(listener string) *SASL {
 	return out
 }
 
-// handlerKey can name one class, by the end of its name: Kafka needs it to verify tokens, and it does what is done here.
+// handlerKey accepts, besides defaultHandlers, a class whose name ends in tokenHandler. Kafka needs
+// that class to verify tokens; kserver has the same verification built in.
 const (
 	handlerKey   = "sasl.server.callback.handler.class"
 	tokenHandler = ".OAuthBearerValidatorCallbackHandler"
@@ -156,7 +159,7 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 	return m
 }
 
-// buildKerberos reads where the keys for tickets are, and the rules for names.
+// buildKerberos reads the keytab, the principal and the rules that map principals to users.
 func (p *parser) buildKerberos(s scope, jaas sasl.JAAS) *Kerberos {
 	const serviceKey, rulesKey = "sasl.kerberos.service.name", "sasl.kerberos.principal.to.local.rules"
 	k := &Kerberos{Keytab: jaas.Options["keyTab"], Principal: jaas.Options["principal"], Rules: s.list(rulesKey), Conf: p.text(sasl.Krb5ConfKey)}
@@ -177,8 +180,8 @@ func (p *parser) buildKerberos(s scope, jaas sasl.JAAS) *Kerberos {
 	return k
 }
 
-// buildOAuth reads which tokens are good. Tokens without a signature are for tests: only the options of Kafka's module for
-// them allow them.
+// buildOAuth reads the settings for validating tokens. Unsigned tokens are for tests, and are
+// accepted only if the login module has one of Kafka's "unsecured" options.
 func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 	const urlKey = "sasl.oauthbearer.jwks.endpoint.url"
 	o := &OAuth{Keys: sasl.KeysConfig{

@@ -9,17 +9,18 @@ import (
 	"kserver/security/sasl"
 )
 
-// Security is how the connections of one listener are protected, on both ends.
+// Security holds the TLS and SASL settings of one listener, for inbound and outbound connections.
 type Security struct {
 	Protocol Protocol
-	TLS      *TLS  // nil where connections are not encrypted
-	SASL     *SASL // nil where clients do not log in
-	// Login is how this node logs in at the same listener of others, nil when it does not.
+	TLS      *TLS  // nil without TLS
+	SASL     *SASL // nil without SASL
+	// Login is the SASL client for the same listener of other nodes, or nil if this node does not
+	// log in there.
 	Login sasl.Client
 }
 
-// buildSecurity fills n.Security, once the listeners are known. A listener of the controllers without a security protocol has
-// PLAINTEXT as long as all others have, too.
+// buildSecurity fills n.Security once the listeners are known. A controller listener without a
+// security protocol defaults to PLAINTEXT if all broker listeners use PLAINTEXT.
 func (p *parser) buildSecurity(b *Broker, controllers []string, protocols map[string]Protocol) {
 	n := &b.Network
 	n.Security = make(map[string]Security)
@@ -52,7 +53,7 @@ func (p *parser) buildSecurity(b *Broker, controllers []string, protocols map[st
 	p.tellUnused(n, controllers, protocols)
 }
 
-// tellUnused tells of settings for a listener that nobody has named, and of those of TLS without TLS.
+// tellUnused adds notices for settings of unknown listeners, and for ssl.* settings where TLS is not used.
 func (p *parser) tellUnused(n *Network, controllers []string, protocols map[string]Protocol) {
 	encrypted := func(s Security) bool { return s.TLS != nil }
 	none := !slices.ContainsFunc(slices.Collect(maps.Values(n.Security)), encrypted)
@@ -81,10 +82,10 @@ func (p *parser) tellUnused(n *Network, controllers []string, protocols map[stri
 	}
 }
 
-// scope has the values of the keys as they hold for one listener: listener.name.NAME.KEY goes before KEY.
+// scope looks up values for one listener: listener.name.NAME.KEY overrides KEY.
 type scope struct {
 	values   map[string]value
-	prefixes []string // of the keys that go before the plain ones, best first
+	prefixes []string // of the overriding keys, highest precedence first
 }
 
 // forListener returns the values for a listener.
@@ -92,14 +93,14 @@ func forListener(values map[string]value, name string) scope {
 	return scope{values: values, prefixes: []string{listenerPrefix + strings.ToLower(name) + "."}}
 }
 
-// forMechanism returns the values for a SASL mechanism of the listener: listener.name.NAME.MECHANISM.KEY goes
-// before all others.
+// forMechanism returns the scope of one SASL mechanism of the listener:
+// listener.name.NAME.MECHANISM.KEY overrides all other forms of KEY.
 func (s scope) forMechanism(name string) scope {
 	own := s.prefixes[0] + strings.ToLower(name) + "."
 	return scope{values: s.values, prefixes: append([]string{own}, s.prefixes...)}
 }
 
-// value returns the value that goes first. Its setting names the key that has it.
+// value returns the value with the highest precedence. Its setting names the key that supplied it.
 func (s scope) value(key string) value {
 	for _, prefix := range s.prefixes {
 		if v, ok := s.values[prefix+key]; ok {
@@ -123,8 +124,8 @@ func (s scope) list(key string) []string {
 
 func (s scope) long(key string) int64 { return s.value(key).parsed.(int64) }
 
-// splitListenerKey splits listener.name.NAME.KEY, for a KEY that brokers have. Listener is NAME in upper case; of a key for
-// one SASL mechanism it is NAME.MECHANISM.
+// splitListenerKey splits listener.name.NAME.KEY, where KEY is a broker key. listener is NAME in
+// upper case, or NAME.MECHANISM for the key of a SASL mechanism.
 func splitListenerKey(key string) (listener, base string, ok bool) {
 	rest, ok := strings.CutPrefix(key, listenerPrefix)
 	for base = rest; ok; {
@@ -139,7 +140,7 @@ func splitListenerKey(key string) (listener, base string, ok bool) {
 	return "", "", false
 }
 
-// perListener reports whether a listener can have a value of its own for a key.
+// perListener reports whether a listener can override a key.
 func perListener(key string) bool {
 	return strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl.") ||
 		slices.Contains([]string{"connections.max.reauth.ms", "principal.builder.class", maxConnections, maxCreationRate}, key)

@@ -8,7 +8,7 @@ import (
 	"kserver/internal/properties"
 )
 
-// Layer says where a value comes from. A higher layer goes before a lower one.
+// Layer says where a value comes from. A higher layer overrides a lower one.
 type Layer int8
 
 // The layers of configuration, lowest first.
@@ -34,19 +34,20 @@ func (l Layer) String() string {
 	return fmt.Sprintf("Layer(%d)", int8(l))
 }
 
-// Setting is one value somebody gave, with the place it was given.
+// Setting is one configured value with its origin.
 type Setting struct {
 	Key   string
 	Value string
 	Layer Layer
-	// Where is the place for a human: server.properties:12, KSERVER_LOG_DIRS, --log.dirs.
+	// Where is the origin as shown in messages: server.properties:12, KSERVER_LOG_DIRS, --log.dirs.
 	Where string
-	// Written is the text that stands there when Value has come out of variables in it, else "".
+	// Written is the original text if Value is the result of expanding variables, and otherwise "".
 	Written string
 }
 
-// ParseProperties reads the text of a properties file (see package properties). file names the text in Setting.Where and in
-// errors. A key that comes twice is returned twice, in order; ParseBroker takes the last and says so.
+// ParseProperties parses the text of a properties file (see package properties). file is the name
+// used in Setting.Where and in errors. A repeated key is returned each time, in order; ParseBroker
+// uses the last value and adds a notice.
 func ParseProperties(file, text string) ([]Setting, error) {
 	entries, err := properties.Parse(file, text)
 	if err != nil {
@@ -64,8 +65,9 @@ func FlagSetting(key, value string) Setting {
 	return Setting{Key: key, Value: value, Layer: FromFlag, Where: "--" + key}
 }
 
-// The prefixes of environment variables that hold settings. The second is the one of Kafka's container image,
-// read so that an environment made for it starts kserver; where both set a key, the first wins.
+// The prefixes of environment variables that hold settings. KafkaEnvPrefix is that of Kafka's
+// container image, so that an environment written for the image starts kserver. If both set a key,
+// EnvPrefix wins.
 const (
 	EnvPrefix      = "KSERVER_"
 	KafkaEnvPrefix = "KAFKA_"
@@ -76,7 +78,8 @@ func EnvName(key string) string {
 	return EnvPrefix + strings.NewReplacer("_", "__", "-", "___", ".", "_").Replace(strings.ToUpper(key))
 }
 
-// otherVariables are those of start scripts and container images, after the prefix. They hold no setting.
+// otherVariables are variables of start scripts and container images, without the prefix. They are
+// not settings.
 var otherVariables = []string{
 	"CLUSTER_ID", "DEBUG", "DEBUG_SUSPEND_FLAG", "GC_LOG_OPTS", "HEAP_OPTS", "HOME", "JMX_HOSTNAME", "JMX_OPTS", "JMX_PORT",
 	"JVM_PERFORMANCE_OPTS", "LOG4J_CMD_OPTS", "LOG4J_LOGGERS", "LOG4J_OPTS", "LOG4J_ROOT_LOGLEVEL", "MODE", "OPTS",
@@ -92,9 +95,10 @@ func ofService(name, value string) bool {
 	return strings.HasSuffix("_"+name, "_PORT") && strings.Contains(value, "://") || serviceVariable().MatchString(name)
 }
 
-// ParseEnvironment picks the settings out of an environment (as os.Environ returns it): KSERVER_<KEY>, and
-// KAFKA_<KEY> as Kafka's container image takes them. In the rest of the name _ stands for a dot, __ for _ and
-// ___ for -. Others use these prefixes, too: a variable that names no key is left out, and notices say so.
+// ParseEnvironment extracts the settings from an environment in the format of os.Environ:
+// KSERVER_<KEY>, and KAFKA_<KEY> as in Kafka's container image. In <KEY>, _ means a dot, __ means _
+// and ___ means -. Other software uses these prefixes too, so a variable that names no key is
+// skipped with a notice.
 func ParseEnvironment(environ []string) (settings []Setting, notices []string) {
 	var kafka []Setting
 	sorted := slices.Sorted(slices.Values(environ)) // so that messages come in the same order every time

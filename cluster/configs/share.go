@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Shares holds what share groups need of a broker. Settings that a group can override are in ShareGroup.
+// Shares holds the broker settings for share groups. Settings that a group can override are in ShareGroup.
 type Shares struct {
 	GroupSize          int           // group.share.max.size
 	Sessions           int           // group.share.max.share.sessions
@@ -34,21 +34,22 @@ func (p *parser) buildShares() Shares {
 	}
 }
 
-// ShareGroup holds the settings of one share group that count where records are delivered.
+// ShareGroup holds the settings of one share group that control the delivery of records.
 type ShareGroup struct {
 	DeliveryCountLimit int           // share.delivery.count.limit
 	MaxRecordLocks     int           // share.partition.max.record.locks
 	RecordLockDuration time.Duration // share.record.lock.duration.ms
 	RenewAcknowledge   bool          // share.renew.acknowledge.enable
 	ReadCommitted      bool          // share.isolation.level
-	// Earliest, or else Since, if it is not 0, is share.auto.offset.reset; neither is latest. Since counts back from
-	// the present.
+	// Earliest and Since represent share.auto.offset.reset: earliest if Earliest is set,
+	// by_duration if Since is not 0, and otherwise latest. Since counts back from the current time.
 	Earliest bool
 	Since    time.Duration
 }
 
-// ShareGroup returns the settings of a group that overrides some of this broker's. Values that cannot be read count as not
-// set: they were checked when they were set. Numbers stay within the broker's bounds, which may have changed since.
+// ShareGroup returns the effective settings of a share group with the given overrides. The
+// overrides were validated when they were set, so one that does not parse is ignored. Numbers are
+// clamped to the broker's limits, which may have changed since.
 func (b *Broker) ShareGroup(overrides map[string]string) ShareGroup {
 	value := func(key string) any {
 		d := groupTable.byName[key]
@@ -73,7 +74,8 @@ func (b *Broker) ShareGroup(overrides map[string]string) ShareGroup {
 	}
 }
 
-// readISODuration reads a duration such as P1DT2H3M4.5S, as far as offsetReset accepts it; 0 for anything else.
+// readISODuration parses a duration such as P1DT2H3M4.5S, in the forms that offsetReset accepts. It
+// returns 0 for any other text.
 func readISODuration(text string) (sum time.Duration) {
 	if !isoDuration().MatchString(text) {
 		return 0

@@ -7,8 +7,8 @@ const (
 	hour   = 60 * minute
 )
 
-// topicSynonyms are the broker keys a topic key's default comes from, best first (Kafka's
-// ServerTopicConfigSynonyms).
+// topicSynonyms lists the broker keys that supply the default of each topic key, highest precedence
+// first (Kafka's ServerTopicConfigSynonyms).
 var topicSynonyms = map[string][]Synonym{
 	"cleanup.policy":                  {{"log.cleanup.policy", 1}},
 	"compression.gzip.level":          {{"compression.gzip.level", 1}},

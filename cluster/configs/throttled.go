@@ -11,10 +11,10 @@ const (
 	keyFollowersThrottled = "follower.replication.throttled.replicas"
 )
 
-// Replicas are replicas of a topic as partition:broker; "*" is all.
+// Replicas lists replicas of a topic as partition:broker. "*" means all replicas.
 type Replicas []string
 
-// Has reports whether the replica of a partition on a broker is one of them.
+// Has reports whether r includes the replica of a partition on a broker.
 func (r Replicas) Has(partition, broker int32) bool {
 	return slices.ContainsFunc(r, func(item string) bool {
 		p, b, _ := strings.Cut(item, ":")

@@ -9,7 +9,7 @@ import (
 	"kserver/security/certificates"
 )
 
-// TLS is how the connections of one listener are encrypted, and who clients with a certificate are.
+// TLS holds the TLS settings of one listener, and the rules that map client certificates to users.
 type TLS struct {
 	Certificates *certificates.Config // ssl.*
 	Users        certificates.Rules   // ssl.principal.mapping.rules
@@ -20,7 +20,8 @@ const (
 	mappingRules = "ssl.principal.mapping.rules"
 )
 
-// buildTLS reads the ssl.* settings of a listener. With opened false this node only connects to such a listener.
+// buildTLS reads the ssl.* settings of a listener. opened is false if this node only connects to
+// that listener on other nodes.
 func (p *parser) buildTLS(name string, protocol Protocol, opened bool) *TLS {
 	values := forListener(p.values, name)
 	t, err := values.tls(protocol)
@@ -41,7 +42,7 @@ func (p *parser) buildTLS(name string, protocol Protocol, opened bool) *TLS {
 	return t
 }
 
-// tls returns what the settings say; the error is a *certificates.SettingError.
+// tls parses the TLS settings in the scope. The error is a *certificates.SettingError.
 func (s scope) tls(protocol Protocol) (*TLS, error) {
 	cfg, err := certificates.Read(s.written)
 	if err != nil {
@@ -57,7 +58,7 @@ func (s scope) tls(protocol Protocol) (*TLS, error) {
 	return &TLS{Certificates: cfg, Users: users}, nil
 }
 
-// written returns a value as it stands in a properties file, and false for null.
+// written returns a value in the form of a properties file, and false for null.
 func (s scope) written(key string) (text string, ok bool) {
 	switch v := s.value(key).parsed.(type) {
 	case string:

@@ -8,7 +8,7 @@ import (
 	"kserver/protocol"
 )
 
-// Topic keys the code names; the others are only in the table.
+// The topic keys that the code refers to by name. The others appear only in the table.
 const (
 	keyCleanupPolicy   = "cleanup.policy"
 	keyMinCompaction   = "min.compaction.lag.ms"
@@ -20,9 +20,9 @@ const (
 	keyInternalSegment = "internal.segment.bytes"
 )
 
-// ValidateTopic checks the configuration given for a topic, as Kafka's controller does: names, values, bounds and
-// the relations between keys. What the broker itself sets as default is not looked at; ResolveTopic does that
-// too. The error is a *protocol.Error of code INVALID_CONFIG with Kafka's message.
+// ValidateTopic validates the overrides of a topic as Kafka's controller does: names, values,
+// ranges and the relations between keys. It ignores the broker's defaults; ResolveTopic includes
+// them. The error is a *protocol.Error of code INVALID_CONFIG with Kafka's message.
 func ValidateTopic(overrides map[string]string) error {
 	parsed, err := parseTopic(overrides)
 	if err != nil {
@@ -91,7 +91,8 @@ func checkTopicRelations(value func(key string) any) error {
 type topicValue struct {
 	parsed any // nil for null
 	text   *string
-	// unreadable: what was set cannot be read, and the value is the one without it.
+	// unreadable is true if a configured value does not parse. The other fields then hold the value
+	// without it.
 	unreadable bool
 }
 
@@ -104,8 +105,8 @@ func (b *Broker) topicDefaults() topicValues {
 	return defaults
 }
 
-// topicDefault is the first synonym of the broker that is not null, in the topic's unit, or else the default of
-// the table.
+// topicDefault returns the default of a topic or group key: the value of its first non-null broker
+// synonym, converted to the key's unit, or else the default in the table.
 func (b *Broker) topicDefault(d *Def) (v topicValue) {
 	for _, s := range d.Synonyms {
 		set := b.values[s.Name]
@@ -125,7 +126,7 @@ func (b *Broker) topicDefault(d *Def) (v topicValue) {
 	return v
 }
 
-// scale turns the broker's value into that of the topic's key d.
+// scale converts the value of the broker key to the unit of the topic key d.
 func (s Synonym) scale(d *Def, n int64) int64 {
 	if s.Factor == 1 && d.Name != keyRetentionMs {
 		return n
@@ -133,8 +134,8 @@ func (s Synonym) scale(d *Def, n int64) int64 {
 	return scale(n, s.Factor)
 }
 
-// checkTopicDefault checks the value of a broker's key, from text, against the bounds of the topics' key it is the
-// default of. The error is a *ValueError.
+// checkTopicDefault checks the value of a broker key against the range of the topic key whose
+// default it supplies. text is the value as written. The error is a *ValueError.
 func checkTopicDefault(key, text string, parsed any) error {
 	for _, d := range topicTable.sorted {
 		i := slices.IndexFunc(d.Synonyms, func(s Synonym) bool { return s.Name == key })
@@ -151,7 +152,7 @@ func checkTopicDefault(key, text string, parsed any) error {
 	return nil
 }
 
-// scale turns hours or minutes into milliseconds; a negative number, which stands for no limit, becomes -1.
+// scale converts hours or minutes to milliseconds. A negative number means no limit and becomes -1.
 func scale(n, factor int64) int64 {
 	switch {
 	case n < 0:
@@ -200,7 +201,7 @@ func (b *Broker) topicValues(overrides map[string]string) (topicValues, error) {
 	return values, nil
 }
 
-// ErrNullTopicValue is the answer to a topic configuration with a null value for key.
+// ErrNullTopicValue returns the error for a topic configuration with a null value for key.
 func ErrNullTopicValue(key string) error {
 	return protocol.Errorf(protocol.InvalidConfig, "Null value not supported for topic configs: %s", key)
 }

@@ -9,10 +9,10 @@ import (
 
 // Numbers have no units, as in Kafka. This file works out the number to write for a value such as 7d or 1GB.
 
-// unit is what the number of a key counts.
+// unit is the unit of a numeric key.
 type unit struct {
 	name string
-	// size is the unit in milliseconds or bytes, and suffixes are the same for the units that people write.
+	// size is the unit in milliseconds or bytes. suffixes maps each unit that people write to its size.
 	size     float64
 	suffixes map[string]float64
 }

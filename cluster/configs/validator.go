@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// Validator bounds the values of a key. String names the bounds the way Kafka's documentation does, such as
-// [1,...,17].
+// Validator restricts the values of a key. String describes the range as Kafka's documentation
+// does, such as [1,...,17].
 type Validator interface {
 	fmt.Stringer
 	// check returns Kafka's message when v, a parsed value of the key, is out of bounds, and "" when it is not.
@@ -99,8 +99,8 @@ func (o oneOf) check(key string, v any) string {
 
 func bracketed(values []string) string { return "[" + strings.Join(values, ", ") + "]" }
 
-// listOf accepts lists without empty items; values, when there are any, are the items allowed. An item that comes
-// twice counts once (see Def.read).
+// listOf accepts lists without empty items. If values is not empty, it lists the allowed items.
+// Duplicate items are dropped (see Def.read).
 type listOf struct {
 	values   []string
 	nonEmpty bool
@@ -137,7 +137,7 @@ func (l listOf) check(key string, v any) string {
 	return ""
 }
 
-// pattern is a regular expression that is compiled when it is first asked for, which no start should pay that needs none.
+// pattern returns a regular expression that is compiled on first use, to keep startup fast.
 func pattern(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }

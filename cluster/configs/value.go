@@ -45,8 +45,8 @@ func (d *Def) Parse(text string) (any, error) {
 	return v, nil
 }
 
-// read turns text into a value of the key's type, whatever its bounds. As in Kafka, an item that a list names
-// twice counts once, but for the keys whose items are pairs.
+// read parses text as the key's type, without checking the range. As in Kafka, duplicate list items
+// are dropped, except in keys whose items are pairs.
 func (d *Def) read(text string) (v any, problem string) {
 	v, problem = parse(d.Type, text)
 	if items, ok := v.([]string); ok {
@@ -57,7 +57,7 @@ func (d *Def) read(text string) (v any, problem string) {
 	return v, problem
 }
 
-// once leaves out items that came before.
+// once removes duplicates from items, keeping the first of each.
 func once(items []string) (out []string) {
 	seen := make(map[string]bool)
 	for _, item := range items {
@@ -115,7 +115,7 @@ func splitList(text string) []string {
 	return items
 }
 
-// hidden stands for every value of type Password.
+// hidden is shown in place of every value of type Password.
 const hidden = "[hidden]"
 
 // format renders a parsed value as Kafka does in DescribeConfigs.
@@ -165,7 +165,7 @@ func javaDouble(f float64) string {
 	return mantissa + "E" + strconv.Itoa(n)
 }
 
-// shown is the text of a value as Kafka shows it; what is not of the key's type is shown as it is.
+// shown formats a value as Kafka does. Text that does not parse as the key's type is returned unchanged.
 func (d *Def) shown(text string) string {
 	v, problem := d.read(text)
 	if problem != "" {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// vendorPrefixes begin the keys that other distributions of Kafka and their plugins add to a broker's file.
+// vendorPrefixes are the prefixes of keys that other distributions of Kafka and their plugins add.
 var vendorPrefixes = []string{
 	"confluent.", "kafka.rest.", "ldap.", // Confluent Platform
 	"strimzi.", "opa.authorizer.", "cruise.control.", "client.quota.callback.static.", "prometheus.metrics.reporter.", // Strimzi
@@ -17,7 +17,7 @@ var vendorPrefixes = []string{
 	"external.kafka.metrics.", "metrics.jmx.", // metrics reporters
 }
 
-// vendorKeys are such keys without a prefix of their own.
+// vendorKeys are the vendor keys that have no such prefix.
 var vendorKeys = []string{"enable.fips", "broker.interceptor.class", "elasticstream.enable", "kraft.version", bitnamiLogs}
 
 // bitnamiLogs is where Bitnami's chart puts the server's own log files. It is also an easy misspelling of log.dirs.
@@ -25,7 +25,8 @@ const bitnamiLogs = "logs.dir"
 
 const noteVendor = "it belongs to another distribution of Kafka, or to a plugin"
 
-// safeguards are the vendors' keys that protect something, with what would be lost. They are refused unless their value is off.
+// safeguards are the vendor keys that enable a protection, each with what would be lost by ignoring
+// it. They are refused unless their value turns the feature off.
 var safeguards = []struct {
 	keys func() *regexp.Regexp
 	loss string
@@ -62,7 +63,7 @@ func vendorKey(key string) (*Def, bool) {
 	return inert(Password, key, null, nil, ReadOnly, noteVendor, ""), true
 }
 
-// switchedOff reports whether a vendor's key asks for nothing that is missing here.
+// switchedOff reports whether the value of a vendor key enables nothing that kserver lacks.
 func switchedOff(key, text string) bool {
 	if strings.HasSuffix(key, ".access.rule.providers") { // Kafka's own ACLs are enforced
 		return !slices.ContainsFunc(splitList(text), func(provider string) bool { return provider != "KRAFT_ACL" })
@@ -74,8 +75,8 @@ func switchedOff(key, text string) bool {
 // maxVendorKeysNamed bounds the length of the warning.
 const maxVendorKeysNamed = 20
 
-// takeVendorKeys refuses the safeguards of other vendors, and gives one warning for all their other keys. It returns the
-// remaining settings.
+// takeVendorKeys refuses the safeguards of other vendors, and adds one notice for all their other
+// keys. It returns the remaining settings.
 func (p *parser) takeVendorKeys(settings []Setting) (rest []Setting) {
 	hasDirs := slices.ContainsFunc(settings, func(s Setting) bool { return s.Key == "log.dirs" || s.Key == "log.dir" })
 	var ignored []string
