@@ -8,21 +8,21 @@ import (
 	"kserver/protocol"
 )
 
-// answer is told NONE when the event's writes are durable, else why not.
+// answer is a response callback. It gets NONE when the event's writes are durable, or else the error code.
 type answer func(code protocol.ErrorCode)
 
-// entry is one event in the queue: its answers, and how many of its writes
-// (plus the event itself, while it runs) are still undecided.
+// entry is one event in the queue: its response callbacks and the number of its pending writes. The
+// event itself counts as one more while it runs.
 type entry struct {
 	waits    int
-	running  bool // the event has not ended: its answers are not known yet
+	running  bool // the event has not ended, so its callbacks are not known yet
 	answers  []answer
 	deadline time.Time
 }
 
-// answers holds back the answers of a shard until the log has caught up, and
-// releases them in event order. Events enter under the shard's mutex, so the
-// order is that of the log.
+// answers is a shard's queue of deferred responses. It holds each response until the preceding
+// writes are durable, and releases responses in event order. Events are queued under the shard's
+// mutex, so their order is the order of the log.
 type answers struct {
 	clock   Clock
 	timer   Timer
@@ -31,7 +31,7 @@ type answers struct {
 
 	mu       sync.Mutex
 	entries  []*entry           // guarded by mu; oldest first
-	draining bool               // guarded by mu; one goroutine releases at a time
+	draining bool               // guarded by mu; only one goroutine runs callbacks at a time
 	failed   protocol.ErrorCode // guarded by mu; set once, final
 	armed    bool               // guarded by mu; a timeout check is pending
 }
@@ -50,7 +50,7 @@ func (q *answers) failure() protocol.ErrorCode {
 	return q.failed
 }
 
-// push enters a running event with its first write, or, with running unset, a load.
+// push queues an entry with one wait: for an event at its first write (running is true), or for a load.
 func (q *answers) push(now time.Time, running bool) *entry {
 	e := &entry{waits: 1, running: running, deadline: now.Add(q.timeout)}
 	q.mu.Lock()
@@ -59,14 +59,14 @@ func (q *answers) push(now time.Time, running bool) *entry {
 	return e
 }
 
-// hold adds one undecided write to e.
+// hold adds one pending write to e.
 func (q *answers) hold(e *entry) {
 	q.mu.Lock()
 	e.waits++
 	q.mu.Unlock()
 }
 
-// settle takes one undecided write off e and releases what became ready.
+// settle marks one pending write of e as complete and releases the responses that are now ready.
 func (q *answers) settle(e *entry) {
 	q.mu.Lock()
 	e.waits--
@@ -74,8 +74,8 @@ func (q *answers) settle(e *entry) {
 	q.drain()
 }
 
-// finish ends the event: e (nil when it wrote nothing) takes its answers.
-// The caller drains once it has let go of the shard.
+// finish ends an event and attaches its callbacks to e, which is nil if the event wrote nothing.
+// The caller must call drain after it unlocks the shard.
 func (q *answers) finish(e *entry, list []answer, now time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -93,13 +93,13 @@ func (q *answers) finish(e *entry, list []answer, now time.Time) {
 	}
 }
 
-// drain releases the answers at the front of the queue that need not wait.
-// Answers run without a lock; they may start further events.
+// drain runs the callbacks of the ready entries at the front of the queue. Callbacks run without a
+// lock and may start further events.
 func (q *answers) drain() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.draining {
-		return // the goroutine that is releasing sees the new ones too
+		return // the draining goroutine also sees the new entries
 	}
 	q.draining = true
 	q.releaseReady()
@@ -119,7 +119,7 @@ func (q *answers) releaseReady() {
 	}
 }
 
-// release runs e's answers without the lock; called and returns with it held.
+// release runs e's callbacks with mu unlocked. mu is held on entry and on return.
 func (q *answers) release(e *entry, code protocol.ErrorCode) {
 	list := e.answers
 	e.answers = nil
@@ -130,8 +130,7 @@ func (q *answers) release(e *entry, code protocol.ErrorCode) {
 	}
 }
 
-// fail fails all waiting answers and all that still come. It reports whether
-// this was the first failure.
+// fail fails all queued and future responses with code. It reports whether this was the first failure.
 func (q *answers) fail(code protocol.ErrorCode) bool {
 	q.mu.Lock()
 	first := q.failed == protocol.None
@@ -142,7 +141,7 @@ func (q *answers) fail(code protocol.ErrorCode) bool {
 	return first
 }
 
-// arm schedules a look at the deadlines; called with mu held.
+// arm schedules a timeout check unless one is pending; called with mu held.
 func (q *answers) arm(d time.Duration) {
 	if q.armed {
 		return
@@ -151,8 +150,8 @@ func (q *answers) arm(d time.Duration) {
 	q.timer.After(d, q.expire)
 }
 
-// expire fails the answers whose writes took too long. Their entries keep
-// their place: the writes may still succeed, and later answers depend on them.
+// expire fails the responses whose writes have timed out. Their entries stay in the queue, because
+// the writes may still succeed and later responses depend on them.
 func (q *answers) expire() {
 	code := AppendError(&protocol.Error{Code: protocol.RequestTimedOut})
 	q.mu.Lock()
@@ -166,7 +165,7 @@ func (q *answers) expire() {
 	}
 	q.draining = true
 	now := q.clock.Now()
-	for _, e := range slices.Clone(q.entries) { // release lets go of mu
+	for _, e := range slices.Clone(q.entries) { // release unlocks mu
 		if now.Before(e.deadline) {
 			q.arm(e.deadline.Sub(now))
 			break

@@ -2,7 +2,7 @@ package coordinator
 
 import "time"
 
-// Clock tells the time; tests inject their own.
+// Clock provides the current time. Tests inject their own.
 type Clock interface {
 	Now() time.Time
 }
@@ -13,16 +13,16 @@ type SystemClock struct{}
 // Now returns time.Now.
 func (SystemClock) Now() time.Time { return time.Now() }
 
-// Timer runs functions later. The Wheel is the real one.
+// Timer runs functions after a delay. Wheel is the production implementation.
 type Timer interface {
-	// After arranges for f to be called once, on a goroutine of the Timer's,
-	// when d has passed; never on the caller's. It does not block.
+	// After schedules f to be called once, after d, on a goroutine of the Timer and never on the
+	// caller's. It does not block.
 	After(d time.Duration, f func()) Handle
 }
 
-// Handle is one pending After.
+// Handle cancels a call that After has scheduled.
 type Handle interface {
-	// Stop prevents the call and reports whether it did: false when f has
-	// been called, is about to be, or was stopped before.
+	// Stop cancels the call and reports whether it succeeded. It returns false if f has been called,
+	// is about to be called, or was already stopped.
 	Stop() bool
 }

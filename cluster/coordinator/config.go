@@ -19,30 +19,29 @@ const (
 type Config struct {
 	// Topic is the internal topic's name, for logs and errors.
 	Topic string
-	// Storage is the log of the topic's partitions that are led here.
+	// Storage is the log of the topic's partitions that this broker leads.
 	Storage Storage
 	Clock   Clock // nil: SystemClock
 	Timer   Timer // required
 	Logger  *slog.Logger
-	// NewState makes the empty state of a partition; it is then replayed into.
+	// NewState returns the empty state of a partition, into which the log is replayed.
 	NewState func(partition int32) State
-	// WriteTimeout is how long an answer waits for its writes before it fails
-	// with REQUEST_TIMED_OUT, mapped by AppendError. Kafka:
-	// offsets.commit.timeout.ms for the group coordinator. Default 5 s.
+	// WriteTimeout is how long a response waits for its writes before it fails with
+	// REQUEST_TIMED_OUT, mapped by AppendError. Kafka: offsets.commit.timeout.ms for the group
+	// coordinator. Default 5 s.
 	WriteTimeout time.Duration
 	// Loaders bounds the partitions loaded at the same time. Kafka:
 	// group.coordinator.threads. Default 4.
 	Loaders int
-	// Background, when set, loads partitions one after another in place of goroutines, and Close
+	// Background, if set, loads partitions sequentially and replaces the loader goroutines. Close
 	// does not wait for it.
 	Background serial.Executor
-	// MaxWaiting bounds the events of one shard whose answers wait for the
-	// log; further requests get COORDINATOR_NOT_AVAILABLE. Timers and
-	// Runtime.Continue are exempt. Default 65536.
+	// MaxWaiting limits the events per shard whose responses wait for the log. Further requests get
+	// COORDINATOR_NOT_AVAILABLE. Timers and Runtime.Continue are exempt. Default 65536.
 	MaxWaiting int
 }
 
-// EnsureDefaults fills in what is unset.
+// EnsureDefaults sets unset fields to their defaults.
 func (c *Config) EnsureDefaults() {
 	if c.Clock == nil {
 		c.Clock = SystemClock{}
@@ -61,7 +60,7 @@ func (c *Config) EnsureDefaults() {
 	}
 }
 
-// Validate reports the first field that cannot work.
+// Validate returns an error for the first invalid field.
 func (c *Config) Validate() error {
 	switch {
 	case c.Topic == "":

@@ -6,12 +6,11 @@ import (
 	"kserver/protocol"
 )
 
-// ErrUnloaded ends a replay whose shard was unloaded meanwhile.
+// ErrUnloaded aborts a replay whose shard was unloaded while it was loading.
 var ErrUnloaded = errors.New("coordinator: shard was unloaded")
 
-// AppendError maps the error of a write to what coordinator clients understand
-// (Kafka's CoordinatorOperationExceptionHelper): they retry, or look for the
-// coordinator again. nil gives NONE.
+// AppendError maps a write error to a code that makes clients retry or find the coordinator again,
+// where that can help (Kafka's CoordinatorOperationExceptionHelper). A nil error maps to NONE.
 func AppendError(err error) protocol.ErrorCode {
 	switch code := protocol.CodeOf(err); code {
 	case protocol.NetworkException:

@@ -8,8 +8,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Event is one step of a shard's state machine, handed to the function that
-// takes it. It is valid until that function returns, and only there.
+// Event is one step of a shard's state machine. It is valid only inside the function that receives
+// it, until that function returns.
 type Event struct {
 	sh      *shard
 	now     time.Time
@@ -23,22 +23,22 @@ func (ev *Event) Now() time.Time { return ev.now }
 // NowMs is Now in milliseconds since the epoch, the unit of Kafka's records.
 func (ev *Event) NowMs() int64 { return ev.now.UnixMilli() }
 
-// Write appends the records, at least one, as one batch to the shard's log and applies them to the
-// state, by State.Replay: what is written and what is loaded later take the same way. After an
-// error, whose code AppendError maps, nothing was written and the state is as it was. Records too
-// large for one batch give MESSAGE_TOO_LARGE. Nothing is appended that State.Check cannot decode.
+// Write appends one or more records to the shard's log as one batch, and applies them to the state
+// with State.Replay, exactly as a later load does. If the append fails, nothing is written and the
+// state is unchanged; AppendError maps the error to a code. Records that exceed the batch size
+// limit fail with MESSAGE_TOO_LARGE. Nothing is appended unless State.Check decodes every record.
 func (ev *Event) Write(records ...Record) error {
 	return ev.writeAndReplay(nil, records)
 }
 
-// Upper bounds of what a batch, and each record in it, takes besides keys and values.
+// Upper bounds, in bytes, of the overhead per batch and per record, excluding keys and values.
 const (
 	batchOverhead  = recordbatch.HeaderSize
 	recordOverhead = 32
 )
 
-// CheckSize gives MESSAGE_TOO_LARGE if records of at least this many bytes cannot be one batch. It
-// lets a caller refuse them before it encodes them.
+// CheckSize returns MESSAGE_TOO_LARGE if bytes exceeds the batch size limit. A caller can pass a
+// lower bound of the size to reject records before it encodes them.
 func (ev *Event) CheckSize(bytes int) error {
 	sh := ev.sh
 	if limit := sh.storage.MaxBatchBytes(sh.partition); bytes > limit {
@@ -47,17 +47,16 @@ func (ev *Event) CheckSize(bytes int) error {
 	return nil
 }
 
-// Fits reports whether a batch of the record alone could still be written if the record grew by
-// spare bytes.
+// Fits reports whether r would still fit in a batch of its own if it grew by spare bytes.
 func (ev *Event) Fits(r Record, spare int) bool {
 	return ev.CheckSize(batchOverhead+r.size()+spare) == nil
 }
 
-// size bounds the bytes that the record takes in a batch.
+// size returns an upper bound of the record's size in a batch, in bytes.
 func (r Record) size() int { return recordOverhead + len(r.Key) + len(r.Value) }
 
-// WriteInParts is Write for any number of records that need not take effect together. It writes
-// them in order, in as many batches as they need. After an error the first ones may be written.
+// WriteInParts is like Write, but not atomic: it writes any number of records in order, in as many
+// batches as needed. After an error, a prefix of the records may have been written.
 func (ev *Event) WriteInParts(records []Record) error {
 	for len(records) > 0 {
 		n, room := 1, ev.sh.storage.MaxBatchBytes(ev.sh.partition)-batchOverhead-records[0].size()
@@ -72,7 +71,7 @@ func (ev *Event) WriteInParts(records []Record) error {
 	return nil
 }
 
-// WriteTransactional is Write within the open transaction of a producer.
+// WriteTransactional is like Write, but writes within the producer's open transaction.
 func (ev *Event) WriteTransactional(producerID int64, producerEpoch int16, records ...Record) error {
 	return ev.writeAndReplay(&recordbatch.Producer{ID: producerID, Epoch: producerEpoch, BaseSequence: recordbatch.NoSequence}, records)
 }
@@ -99,8 +98,8 @@ func (ev *Event) writeAndReplay(producer *recordbatch.Producer, records []Record
 	return nil
 }
 
-// Save appends the records as Write does, and leaves the state alone. It is for states that hold
-// more than their records say, and say in them what they are already.
+// Save appends the records like Write, but does not apply them to the state. Use it when the state
+// holds more than its records contain and the records are a snapshot of that state.
 func (ev *Event) Save(records ...Record) error {
 	batch, err := ev.buildBatch(nil, records)
 	if err != nil {
@@ -111,8 +110,8 @@ func (ev *Event) Save(records ...Record) error {
 }
 
 // EndTransaction appends the marker that ends a producer's transaction on this partition, and
-// applies it to the state by State.ReplayEndTransaction. coordinatorEpoch is that of the
-// transaction coordinator that asks. Errors are those of Write.
+// applies it with State.ReplayEndTransaction. coordinatorEpoch is the epoch of the transaction
+// coordinator that sent the marker. It returns the same errors as Write.
 func (ev *Event) EndTransaction(producerID int64, producerEpoch int16, coordinatorEpoch int32, commit bool) error {
 	batch, err := recordbatch.NewTxnMarker(ev.NowMs(), producerID, producerEpoch,
 		recordbatch.TxnMarker{Commit: commit, CoordinatorEpoch: coordinatorEpoch})
@@ -128,14 +127,15 @@ func (ev *Event) EndTransaction(producerID int64, producerEpoch int16, coordinat
 	return nil
 }
 
-// disagree gives the shard up after its state refused what the log has taken: it is loaded anew.
+// disagree fails the shard because its state rejected a record that is already in the log. The
+// runtime then reloads the shard.
 func (ev *Event) disagree(err error) error {
 	err = fmt.Errorf("coordinator: the state refuses its own record: %w", err)
 	ev.sh.fail(err)
 	return err
 }
 
-// append appends one batch and holds the event's answers until it is durable.
+// append appends one batch and defers the event's responses until the batch is durable.
 func (ev *Event) append(batch recordbatch.Batch) (firstOffset int64, err error) {
 	sh := ev.sh
 	if err := ev.CheckSize(len(batch)); err != nil {
@@ -159,23 +159,23 @@ func (ev *Event) append(batch recordbatch.Batch) (firstOffset int64, err error) 
 	return firstOffset, nil
 }
 
-// Answer queues f until everything written so far in the shard is durable;
-// then f is called with NONE, on any goroutine and without locks. If that
-// fails f is called with the code to answer instead.
+// Answer defers a response until all writes to the shard so far are durable. It then calls f with
+// NONE, on any goroutine and with no lock held. If a write fails or times out, f gets the error
+// code to respond with.
 func (ev *Event) Answer(f func(code protocol.ErrorCode)) {
 	ev.answers = append(ev.answers, f)
 }
 
-// After runs f as an event of the same shard once d has passed, unless it is
-// stopped or the shard is unloaded first. A Stop that comes too late to
-// prevent the call is harmless only if f checks the state; f always should.
+// After runs f as an event of the same shard after d, unless the timer is stopped or the shard is
+// unloaded first. Stop can come too late to prevent the call, so f must check that it still
+// applies.
 func (ev *Event) After(d time.Duration, f func(ev *Event)) Handle {
 	sh := ev.sh
 	return sh.timer.After(d, func() { sh.step(f) })
 }
 
-// buildBatch checks records and encodes them into one uncompressed batch, part of the producer's
-// transaction if there is one.
+// buildBatch checks the records and encodes them as one uncompressed batch. The batch is
+// transactional if producer is not nil.
 func (ev *Event) buildBatch(producer *recordbatch.Producer, records []Record) (recordbatch.Batch, error) {
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: producer, Transactional: producer != nil})
 	for _, r := range records {
@@ -194,6 +194,6 @@ func (ev *Event) buildBatch(producer *recordbatch.Producer, records []Record) (r
 	return batch, nil
 }
 
-// LeaderEpoch is the epoch in which this broker leads the shard's partition. Transaction markers carry it as the epoch
-// of their coordinator.
+// LeaderEpoch returns the leader epoch of the shard's partition. Transaction markers carry it as
+// their coordinator epoch.
 func (ev *Event) LeaderEpoch() int32 { return ev.sh.epoch.Load() }

@@ -18,21 +18,20 @@ const (
 	KeyShare       KeyType = 2
 )
 
-// Endpoint is a broker as one listener's clients reach it.
+// Endpoint is a broker's address on one listener.
 type Endpoint struct {
 	NodeID int32
 	Host   string
 	Port   int32
 }
 
-// Directory is what Finder needs to know of the cluster; the metadata image
-// satisfies it through an adapter. Methods may be called concurrently and must
-// not block.
+// Directory is the cluster metadata that Finder needs. The metadata image implements it through an
+// adapter. Methods may be called concurrently and must not block.
 type Directory interface {
 	// Partitions is the number of partitions of topic, 0 if it does not exist.
 	Partitions(topic string) int32
-	// Leader is the endpoint, on the named listener, of the broker that leads
-	// the partition; false when there is none now.
+	// Leader returns the endpoint of the partition's leader on the named listener, or false if there
+	// is none.
 	Leader(topic string, partition int32, listener string) (Endpoint, bool)
 	// Create creates an internal topic unless it exists or its creation is
 	// under way, and calls done once the outcome is visible in the Directory,
@@ -40,19 +39,18 @@ type Directory interface {
 	Create(topic string, done func(error))
 }
 
-// Finder answers FindCoordinator: which broker leads the partition that a key
-// belongs to. Its fields are set once, before use.
+// Finder serves FindCoordinator: it maps a key to its partition and returns the partition's leader.
+// Its fields are set once, before use.
 type Finder struct {
 	Directory Directory
 	// Topics holds the internal topic of each key type that is served.
 	Topics map[KeyType]string
 }
 
-// Find looks up the coordinator of each key and calls reply once, with one
-// result per key, on this goroutine or, when the internal topic had to be
-// created first, on another. Codes: INVALID_REQUEST for a key type that is not
-// known, and for a key of its kind that names no share partition; COORDINATOR_NOT_AVAILABLE
-// while the topic or the partition's leader is missing.
+// Find looks up the coordinator of each key and calls reply once, with one result per key. reply
+// runs on the caller's goroutine unless the internal topic must be created first. The error codes
+// are INVALID_REQUEST for an unknown key type or a malformed share partition key, and
+// COORDINATOR_NOT_AVAILABLE while the topic or the partition's leader is missing.
 func (f *Finder) Find(kind KeyType, keys []string, listener string, reply func([]Found)) {
 	topic, served := f.Topics[kind]
 	if !served {
@@ -74,7 +72,7 @@ type Found struct {
 	Endpoint Endpoint
 }
 
-// noEndpoint is what Kafka answers beside an error.
+// noEndpoint is the endpoint that Kafka returns with an error.
 var noEndpoint = Endpoint{NodeID: -1, Port: -1}
 
 func (f *Finder) lookup(kind KeyType, topic string, keys []string, listener string) []Found {
@@ -99,8 +97,8 @@ func (f *Finder) lookup(kind KeyType, topic string, keys []string, listener stri
 	return out
 }
 
-// isSharePartition reports whether key is that of a share group's partition: group, topic id and number, with colons
-// between. The group may have colons, too.
+// isSharePartition reports whether key has the form group:topicID:partition. The group id may
+// contain colons.
 func isSharePartition(key string) bool {
 	parts := strings.Split(key, ":")
 	n := len(parts)
@@ -112,7 +110,7 @@ func isSharePartition(key string) bool {
 	return err == nil && len(id) == 16 && indexErr == nil && index >= 0
 }
 
-// NotFound answers every key with code.
+// NotFound returns a result with the given error code for every key.
 func NotFound(keys []string, code protocol.ErrorCode) []Found {
 	out := make([]Found, len(keys))
 	for i, key := range keys {

@@ -6,12 +6,12 @@ import (
 	"regexp/syntax"
 )
 
-// Bounds of a pattern.
+// Size limits of a pattern.
 const (
 	MaxPatternBytes = 4096
 	maxPatternSize  = 10_000
-	// maxFoldedRanges bounds the character ranges beyond ASCII in a pattern that ignores case. The
-	// parser visits each of their characters, which takes milliseconds for one range.
+	// maxFoldedRanges limits the non-ASCII character ranges in a case-insensitive pattern. The
+	// parser visits every character of such a range, which takes milliseconds per range.
 	maxFoldedRanges = 8
 )
 
@@ -20,15 +20,15 @@ var (
 	wideRange   = regexp.MustCompile(`-(?:[^[:ascii:]]|\\x\{)`)
 )
 
-// Pattern is a client's regular expression (RE2) that matches whole names. It is matched while a
-// shard is locked, so callers bound the sum of Size times the length of each name.
+// Pattern is a client's regular expression (RE2) that matches whole names. Matching runs with a
+// shard locked, so callers must limit its cost: Size times the total length of the names.
 type Pattern struct {
 	*regexp.Regexp
-	// Size is about the number of instructions, each of which may run for each byte of a name.
+	// Size estimates the number of instructions. Each may run once per byte of a name.
 	Size int
 }
 
-// CompilePattern compiles text, unless it is invalid or too large. The error tells a client why.
+// CompilePattern compiles text. If text is invalid or too large, it returns an error meant for the client.
 func CompilePattern(text string) (Pattern, error) {
 	if len(text) > MaxPatternBytes {
 		return Pattern{}, errors.New("it is too long")
@@ -50,8 +50,8 @@ func CompilePattern(text string) (Pattern, error) {
 	return Pattern{expr, size}, err
 }
 
-// programSize estimates the instructions of an expression without compiling it: repetitions turn a
-// kilobyte of text into a million of them.
+// programSize estimates the instruction count of an expression without compiling it. With
+// repetitions, a kilobyte of text can compile to a million instructions.
 func programSize(re *syntax.Regexp) int {
 	size := 0
 	for _, sub := range re.Sub {

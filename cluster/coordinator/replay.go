@@ -6,12 +6,12 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// maxReplayBatchBytes bounds what one compressed batch may expand to.
+// maxReplayBatchBytes limits the decompressed size of one batch.
 const maxReplayBatchBytes = 1 << 30
 
-// replay builds a new state from the shard's log and activates it. It returns
-// the number of records read. Answers wait until all of them are committed: a
-// failover could take them back.
+// replay builds a new state from the shard's log, activates it, and returns the number of records
+// read. Responses wait until all these records are committed, because a failover could still
+// truncate them.
 func (r *Runtime) replay(sh *shard) (n int, err error) {
 	state := r.cfg.NewState(sh.partition)
 	read := sh.answers.push(r.cfg.Clock.Now(), false)
@@ -63,7 +63,7 @@ func replayBatch(state State, b recordbatch.Batch) (n int, err error) {
 	return n, nil
 }
 
-// replayControl applies a transaction marker. Other control records, like a change of leaders, mean nothing here.
+// replayControl applies a transaction marker. It ignores other control records, such as leader changes.
 func replayControl(state State, b recordbatch.Batch) (n int, err error) {
 	for _, err := range b.Records(maxReplayBatchBytes) {
 		if err != nil {

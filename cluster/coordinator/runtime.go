@@ -8,23 +8,22 @@ import (
 	"kserver/protocol"
 )
 
-// State is one shard's state machine. Its methods are called by the runtime
-// with the shard locked, or before anyone else can see it; they must not
-// block and must not call the Runtime back.
+// State is one shard's state machine. The runtime calls its methods with the shard locked, or
+// during the load, before the state is shared. They must not block or call the Runtime.
 type State interface {
 	// Check decodes a record that is about to be appended, and changes nothing.
 	// Replay must accept every record that Check accepts.
 	Check(r Record) error
-	// Replay applies one record that was read from the log. A record of a
-	// type that is not known is no error: a newer broker may have written it.
+	// Replay applies one record of the log. An unknown record type is not an error: a newer broker
+	// may have written it.
 	Replay(r ReplayedRecord) error
 	// ReplayEndTransaction applies a transaction marker found in the log.
 	ReplayEndTransaction(producerID int64, producerEpoch int16, commit bool) error
-	// Loaded follows the last record: the shard now takes events. Timers start
-	// here.
+	// Loaded is called after the last record is replayed, when the shard starts to accept events.
+	// The state starts its timers here.
 	Loaded(ev *Event)
-	// Unloaded precedes the end of the state: whoever is parked in it is
-	// answered with code. It must not write.
+	// Unloaded is called before the state is discarded. It fails all parked requests with code, and
+	// must not write.
 	Unloaded(ev *Event, code protocol.ErrorCode)
 }
 
@@ -42,7 +41,7 @@ type Runtime struct {
 	idle    sync.WaitGroup   // running loader goroutines
 }
 
-// NewRuntime makes a runtime that owns no partition yet.
+// NewRuntime returns a runtime that owns no partitions yet.
 func NewRuntime(cfg Config) (*Runtime, error) {
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -51,18 +50,18 @@ func NewRuntime(cfg Config) (*Runtime, error) {
 	return &Runtime{cfg: cfg, shards: make(map[int32]*shard)}, nil
 }
 
-// Do runs fn as an event of the partition's shard, on this goroutine. If the
-// shard takes no events it calls refused, and not fn, with
-// COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR or COORDINATOR_NOT_AVAILABLE
-// (the runtime is closed, or too many answers wait). It does not wait for the
-// disk; answers given to Event.Answer may run before or after Do returns.
+// Do runs fn as an event of the partition's shard, on the caller's goroutine. If the shard does not
+// accept events, Do calls refused instead, with COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR or
+// COORDINATOR_NOT_AVAILABLE (the runtime is closed, or too many responses are queued). Do does not
+// wait for the disk. Callbacks passed to Event.Answer may run before or after Do returns.
 func (r *Runtime) Do(partition int32, fn func(ev *Event, s State), refused func(code protocol.ErrorCode)) {
 	r.run(partition, true, fn, refused)
 }
 
-// Continue is Do for the next step of work that the coordinator has begun, such as the response
-// of another broker. Config.MaxWaiting does not apply, because nobody would repeat the step. It is
-// refused only if the state that began the work is gone, or about to be replaced.
+// Continue is like Do, for the next step of an operation that the coordinator has started, such as
+// handling another broker's response. Config.MaxWaiting does not apply, because no client would
+// retry the step. The event is rejected only if the state that started the operation is gone or
+// about to be replaced.
 func (r *Runtime) Continue(partition int32, fn func(ev *Event, s State), refused func(code protocol.ErrorCode)) {
 	r.run(partition, false, fn, refused)
 }
@@ -86,8 +85,8 @@ func (r *Runtime) run(partition int32, limited bool, fn func(ev *Event, s State)
 	r.metrics.Events.Add(1)
 }
 
-// Partitions lists the partitions that have a shard here, loading ones and
-// failed ones included, in ascending order.
+// Partitions returns the partitions that have a shard, including loading and failed shards, in
+// ascending order.
 func (r *Runtime) Partitions() []int32 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -99,10 +98,10 @@ func (r *Runtime) Partitions() []int32 {
 	return out
 }
 
-// Load starts the shard of a partition that is led here from leaderEpoch on:
-// its log is replayed in the background. A partition already loading or active
-// only takes note of the next epoch, and is loaded anew when epochs lie between:
-// another broker may have led it meanwhile. A failed one is tried again.
+// Load starts the shard of a partition that this broker leads as of leaderEpoch, and replays its
+// log in the background. If the shard is already loading or active, Load only updates its epoch. If
+// epochs were skipped, Load reloads the shard, because another broker may have been the leader in
+// between. A failed shard is also reloaded.
 func (r *Runtime) Load(partition, leaderEpoch int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,10 +122,9 @@ func (r *Runtime) Load(partition, leaderEpoch int32) {
 	})
 }
 
-// Unload ends the shard of a partition that is no longer led here as of
-// leaderEpoch; -1 means whatever the epoch (the topic was deleted). A shard
-// that was loaded for a newer epoch stays. Parked requests are answered with
-// NOT_COORDINATOR.
+// Unload closes the shard of a partition that this broker no longer leads as of leaderEpoch. A
+// shard with a newer epoch is kept, unless leaderEpoch is -1 (the topic was deleted). Parked
+// requests fail with NOT_COORDINATOR.
 func (r *Runtime) Unload(partition, leaderEpoch int32) {
 	r.mu.Lock()
 	sh := r.shards[partition]
@@ -158,7 +156,7 @@ func (r *Runtime) Close() {
 	r.idle.Wait()
 }
 
-// Metrics gives the runtime's counters.
+// Metrics returns the runtime's counters.
 func (r *Runtime) Metrics() *Metrics { return &r.metrics }
 
 // newShard puts a loading shard in the map; called with mu held.
@@ -177,7 +175,7 @@ func (r *Runtime) newShard(partition, epoch int32) *shard {
 	return sh
 }
 
-// enqueue sees that a loader runs job; called with mu held.
+// enqueue queues job for a loader, and starts a loader if the limit allows; called with mu held.
 func (r *Runtime) enqueue(job func()) {
 	if r.cfg.Background != nil {
 		r.cfg.Background.Post(job)
@@ -190,7 +188,7 @@ func (r *Runtime) enqueue(job func()) {
 	}
 }
 
-// next takes a job, nil when none is left and the loader ends.
+// next dequeues a job. It returns nil if the queue is empty, and the loader must then exit.
 func (r *Runtime) next() func() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -203,19 +201,19 @@ func (r *Runtime) next() func() {
 	return job
 }
 
-// loadAll is a loader: it runs jobs until none waits.
+// loadAll is the loader goroutine. It runs jobs until the queue is empty.
 func (r *Runtime) loadAll() {
 	for job := r.next(); job != nil; job = r.next() {
 		job()
 	}
 }
 
-// failed replaces a shard whose writes were lost by one that is loaded from
-// the log, unless the log itself is gone. It may be called within one of the
-// shard's events, so whatever locks the shard is left to a loader.
+// failed replaces a shard whose writes were lost with a new shard loaded from the log, unless the
+// log is no longer available on this broker. It may be called within an event of the shard, so
+// every step that locks the shard runs on a loader.
 func (r *Runtime) failed(old *shard, err error) {
 	code := AppendError(err)
-	if code == protocol.NotCoordinator { // another broker leads, or the log directory has said more
+	if code == protocol.NotCoordinator { // leadership was lost, or the log directory failed and has logged the error
 		r.cfg.Logger.Info("this broker no longer coordinates a partition: another one leads its log, or the log directory has failed",
 			"topic", old.topic, "partition", old.partition, "err", err)
 	} else {
@@ -239,7 +237,7 @@ func (r *Runtime) failed(old *shard, err error) {
 	})
 }
 
-// load replays one shard and puts it in service.
+// load replays one shard and activates it.
 func (r *Runtime) load(sh *shard) {
 	start := r.cfg.Clock.Now()
 	n, err := r.replay(sh)

@@ -8,7 +8,7 @@ import (
 	"kserver/protocol"
 )
 
-// status is where a shard is in its life; see the package comment's diagram.
+// status is a shard's lifecycle state; see the diagram in the package comment.
 type status int32
 
 const (
@@ -18,16 +18,16 @@ const (
 	statusClosed // unloaded or replaced; its timers and events do nothing
 )
 
-// shard is one partition's state machine. After a failure the Runtime puts a
-// new shard in its place, so a closed shard stays closed.
+// shard is one partition's state machine. A closed shard is never reopened: the Runtime replaces it
+// with a new shard.
 type shard struct {
 	topic     string
 	partition int32
 	storage   Storage
 	timer     Timer
 	clock     Clock
-	// onFailure tells the Runtime, once, that durability failed. It must not
-	// lock the shard: it may be called from within one of its events.
+	// onFailure notifies the Runtime, once, that a write failed to become durable. It must not lock
+	// the shard, because it may be called within one of the shard's events.
 	onFailure func(sh *shard, err error)
 
 	answers answers
@@ -39,7 +39,7 @@ type shard struct {
 	state  State        // guarded by mu; nil unless active
 }
 
-// refuse gives the code for events in the present status, NONE if they may
+// refuse returns the error code that rejects events in the current status, or NONE if events may
 // run; called with mu held.
 func (sh *shard) refuse() protocol.ErrorCode {
 	switch sh.getStatus() {
@@ -55,8 +55,8 @@ func (sh *shard) refuse() protocol.ErrorCode {
 	}
 }
 
-// do runs fn as an event on the state, or reports why it cannot. A limited
-// event is refused while too many answers wait.
+// do runs fn as an event, or returns the error code that rejects it. If limited is set, the event
+// is also rejected while the response queue is full.
 func (sh *shard) do(limited bool, fn func(ev *Event, s State)) protocol.ErrorCode {
 	code := sh.locked(limited, fn)
 	sh.answers.drain()
@@ -76,7 +76,7 @@ func (sh *shard) locked(limited bool, fn func(ev *Event, s State)) protocol.Erro
 	return protocol.None
 }
 
-// step runs a timer's function; a shard that is not active ignores it.
+// step runs a timer's function as an event. It does nothing unless the shard is active.
 func (sh *shard) step(f func(ev *Event)) {
 	sh.stepLocked(f)
 	sh.answers.drain()
@@ -97,16 +97,16 @@ func (sh *shard) run(f func(ev *Event)) {
 	sh.answers.finish(ev.entry, ev.answers, ev.now)
 }
 
-// fail makes everything that waits, or will wait, fail, and hands the shard
-// to the Runtime. It may run inside an event or on any other goroutine.
+// fail fails all queued and future responses and reports the failure to the Runtime. It may be
+// called inside an event or from any other goroutine.
 func (sh *shard) fail(err error) {
 	if sh.answers.fail(AppendError(err)) {
 		sh.onFailure(sh, err)
 	}
 }
 
-// close ends the shard: requests parked in the state are answered with code,
-// then all that waits fails with it.
+// close shuts the shard down. It fails the requests parked in the state, and then all queued
+// responses, with code.
 func (sh *shard) close(to status, code protocol.ErrorCode) {
 	sh.mu.Lock()
 	if sh.getStatus() == statusActive {
@@ -119,8 +119,8 @@ func (sh *shard) close(to status, code protocol.ErrorCode) {
 	sh.answers.drain()
 }
 
-// activate puts a replayed state in service. It reports false if the shard
-// was closed meanwhile.
+// activate installs a replayed state and starts to accept events. It returns false if the shard was
+// closed during the load.
 func (sh *shard) activate(s State) bool {
 	sh.mu.Lock()
 	if sh.getStatus() != statusLoading {
@@ -135,15 +135,15 @@ func (sh *shard) activate(s State) bool {
 	return true
 }
 
-// broken reports whether the shard has failed, or is about to be closed for it.
+// broken reports whether the shard has failed, or is about to be closed because of a failure.
 func (sh *shard) broken() bool {
 	return sh.getStatus() == statusFailed || sh.answers.failure() != protocol.None
 }
 
-// getStatus may be read without the lock; it may be stale then.
+// getStatus may be called without the lock, but the result may then be stale.
 func (sh *shard) getStatus() status { return status(sh.status.Load()) }
 
-// newAnswers prepares a shard's queue.
+// newAnswers returns an empty response queue.
 func newAnswers(clock Clock, timer Timer, timeout time.Duration, limit int) answers {
 	return answers{clock: clock, timer: timer, timeout: timeout, limit: limit}
 }

@@ -10,11 +10,11 @@ import (
 type Record struct {
 	Key   []byte
 	Value []byte
-	// Err says why the record could not be encoded. A write that includes it fails with Err.
+	// Err is set if the record could not be encoded. A write that includes the record fails with Err.
 	Err error
 }
 
-// CheckStrings gives INVALID_REQUEST if a string is too long for a field with a 16-bit length. An
+// CheckStrings returns INVALID_REQUEST if a string is too long for a field with a 16-bit length. An
 // encoder calls it for all such fields, and returns the error in Record.Err.
 func CheckStrings(fields ...string) error {
 	for _, s := range fields {
@@ -38,21 +38,20 @@ type ReplayedRecord struct {
 	Value         []byte // nil: tombstone
 }
 
-// Storage is the log behind the shards: the partitions of one internal topic
-// that this broker leads. It may be called for several partitions at once, but
-// is called for one partition by one goroutine at a time.
+// Storage is the log of the shards: the partitions of one internal topic that this broker leads. It
+// may be called concurrently for different partitions, but by one goroutine at a time for each
+// partition.
 //
-// Errors carry a Kafka code (protocol.CodeOf): NOT_LEADER_OR_FOLLOWER when the
-// partition is not led here in leaderEpoch, KAFKA_STORAGE_ERROR when its log
-// directory failed, NOT_ENOUGH_REPLICAS below min.insync.replicas.
+// Errors carry a Kafka code (protocol.CodeOf): NOT_LEADER_OR_FOLLOWER if this broker does not lead
+// the partition in leaderEpoch, KAFKA_STORAGE_ERROR if its log directory failed,
+// NOT_ENOUGH_REPLICAS if the ISR is smaller than min.insync.replicas.
 type Storage interface {
-	// Append appends one batch to the log of partition, as its leader in
-	// leaderEpoch, and returns without waiting for the disk. It stamps the
-	// batch in place, keeps no reference to it, and returns the offset of its
-	// first record. An error means that nothing was appended. Otherwise done is
-	// called exactly once, from any goroutine and possibly before Append
-	// returns, with nil when the batch is durable (below the high watermark),
-	// and with an error when it is lost or its fate cannot be known.
+	// Append appends one batch to the partition's log, as its leader in leaderEpoch, and returns the
+	// offset of the first record without waiting for the disk. It sets the batch's header fields in
+	// place and keeps no reference to the batch. An error means that nothing was appended. Otherwise
+	// done is called exactly once, from any goroutine and possibly before Append returns: with nil
+	// when the batch is durable (below the high watermark), or with an error if the batch is lost or
+	// its outcome is unknown.
 	Append(partition, leaderEpoch int32, batch recordbatch.Batch, done func(error)) (firstOffset int64, err error)
 
 	// Replay calls fn for every batch of the partition's log up to its end, control
@@ -60,9 +59,9 @@ type Storage interface {
 	// stops at fn's first error and returns it. It may block on the disk, but not on
 	// other brokers.
 	//
-	// A new leader may hold records that are not committed yet. If Replay returns nil,
-	// committed is called exactly once, from any goroutine and possibly before that: with
-	// nil when all that fn saw is committed, and with an error when it may never be.
+	// A new leader may hold uncommitted records. If Replay returns nil, committed is called exactly
+	// once, from any goroutine and possibly before Replay returns: with nil when all replayed
+	// batches are committed, or with an error if they may never be.
 	Replay(partition int32, fn func(b recordbatch.Batch) error, committed func(error)) error
 
 	// MaxBatchBytes is the largest batch, in bytes, that Append accepts for

@@ -8,9 +8,9 @@ import (
 	"kserver/internal/clock"
 )
 
-// The wheel's shape: levels of 64 slots, each slot of a level spanning the
-// whole level below. Five levels of 5 ms ticks reach 62 days; later timers
-// wait in the top level and are placed again when they come round.
+// The wheel has levels of 64 slots, and each slot spans the whole level below it. Five levels of 5
+// ms ticks cover 62 days. A timer with a longer delay waits in the top level and is reinserted when
+// the wheel reaches its slot.
 const (
 	wheelTick   = 5 * time.Millisecond
 	wheelBits   = 6
@@ -18,26 +18,25 @@ const (
 	wheelLevels = 5
 )
 
-// Wheel is a hierarchical timing wheel (Varghese and Lauck, 1987): After and
-// Stop take constant time, however many timers are pending. One timer of the
-// clock serves all of them, at the next occupied slot; with nothing pending
-// there is none. Functions run one after another, so they must be short.
-// Precision is one tick of 5 ms, never early.
+// Wheel is a hierarchical timing wheel (Varghese and Lauck, 1987): After and Stop take constant
+// time, however many timers are pending. The wheel uses one clock timer, set for the next occupied
+// slot, and none while it is empty. Functions run sequentially, so they must be short. Precision is
+// one tick of 5 ms, and a timer never fires early.
 type Wheel struct {
 	clock clock.Clock
 	start time.Time // tick 0
 
 	mu       sync.Mutex
-	now      uint64                               // ticks before this one have been served
+	now      uint64                               // all earlier ticks have been processed
 	slots    [wheelLevels][wheelSlots]*wheelTimer // doubly linked lists
 	occupied [wheelLevels]uint64                  // bit per slot
-	nextTick uint64                               // what the clock's timer is set for; never without one
-	stop     func()                               // of that timer
+	nextTick uint64                               // when the clock timer fires; never if it is not set
+	stop     func()                               // cancels the clock timer
 	serving  sync.Mutex                           // held while functions run; taken before mu
 	closed   bool
 }
 
-// never is a nextTick without a timer.
+// never is the value of nextTick while no clock timer is set.
 const never = ^uint64(0)
 
 // wheelTimer is one pending function, linked into its slot.
@@ -52,8 +51,7 @@ type wheelTimer struct {
 // NewWheel returns a wheel without timers.
 func NewWheel(c clock.Clock) *Wheel { return &Wheel{clock: c, start: c.Now(), nextTick: never} }
 
-// Close drops all pending timers. It waits for a function that is running, and
-// must not be called from one.
+// Close drops all pending timers. It waits for running timer functions, and must not be called from one.
 func (w *Wheel) Close() {
 	w.serving.Lock()
 	defer w.serving.Unlock()
@@ -65,7 +63,7 @@ func (w *Wheel) Close() {
 
 // After implements Timer.
 func (w *Wheel) After(d time.Duration, f func()) Handle {
-	// Rounded up twice: a started tick has not passed yet.
+	// Round up and add a tick, so that the timer never fires early.
 	due := uint64((w.clock.Now().Sub(w.start)+max(d, 0)+wheelTick-1)/wheelTick) + 1
 	t := &wheelTimer{wheel: w, due: due, f: f}
 	w.mu.Lock()
@@ -94,7 +92,7 @@ func (t *wheelTimer) Stop() bool {
 	return true
 }
 
-// place links t into the slot its remaining time asks for; called with mu held.
+// place links t into the slot for its remaining time; called with mu held.
 func (w *Wheel) place(t *wheelTimer) {
 	due := max(t.due, w.now)
 	level := 0
@@ -103,7 +101,7 @@ func (w *Wheel) place(t *wheelTimer) {
 	}
 	at := due >> (wheelBits * level)
 	if top := w.now>>(wheelBits*level) + wheelSlots - 1; at > top {
-		at = top // beyond the wheel: comes round and is placed again
+		at = top // beyond the wheel's range: reinserted when this slot is reached
 	}
 	t.level, t.slot = uint8(level), uint8(at%wheelSlots)
 	head := &w.slots[t.level][t.slot]
@@ -131,8 +129,8 @@ func (w *Wheel) unlink(t *wheelTimer) {
 	t.next, t.prev = nil, nil
 }
 
-// next is the first tick at which a slot must be served or cascaded, or never;
-// called with mu held.
+// next returns the first tick at which a slot must be expired or cascaded, or never if the wheel is
+// empty; called with mu held.
 func (w *Wheel) next() uint64 {
 	first := never
 	for level := range wheelLevels {
@@ -141,7 +139,7 @@ func (w *Wheel) next() uint64 {
 		}
 		shift := wheelBits * level
 		cur := w.now >> shift
-		// Distance to the next occupied slot, going round from the current one.
+		// Distance from the current slot to the next occupied slot, with wraparound.
 		rotated := bits.RotateLeft64(w.occupied[level], -int(cur%wheelSlots))
 		at := (cur + uint64(bits.TrailingZeros64(rotated))) << shift
 		first = min(first, max(at, w.now))
@@ -149,8 +147,8 @@ func (w *Wheel) next() uint64 {
 	return first
 }
 
-// advance serves every tick up to and including to, and returns the functions
-// that are due, by tick; called with mu held.
+// advance processes every tick up to and including to, and returns the functions that are due, in
+// tick order; called with mu held.
 func (w *Wheel) advance(to uint64) (due []func()) {
 	for {
 		tick := w.next()
@@ -168,8 +166,8 @@ func (w *Wheel) advance(to uint64) (due []func()) {
 	return due
 }
 
-// cascade places the timers of the current slot of level again, lower down.
-// That slot is empty unless the wheel has just come to it.
+// cascade moves the timers in the level's current slot to lower levels. That slot is empty unless
+// the wheel has just reached it.
 func (w *Wheel) cascade(level int) {
 	slot := (w.now >> (wheelBits * level)) % wheelSlots
 	t := w.slots[level][slot]
@@ -194,14 +192,14 @@ func (w *Wheel) expire(due []func()) []func() {
 		due = append(due, t.f)
 		t.f = nil
 	}
-	// A slot is a stack; run what was added first, first.
+	// A slot is a stack: reverse it to run the timers in insertion order.
 	for i, j := first, len(due)-1; i < j; i, j = i+1, j-1 {
 		due[i], due[j] = due[j], due[i]
 	}
 	return due
 }
 
-// setTimer has serve called at a tick, instead of at the one before; called with mu held.
+// setTimer schedules serve for the given tick and cancels the previous clock timer; called with mu held.
 func (w *Wheel) setTimer(tick uint64) {
 	if w.stop != nil {
 		w.stop()
@@ -212,7 +210,7 @@ func (w *Wheel) setTimer(tick uint64) {
 	}
 }
 
-// serve runs what is due.
+// serve runs the functions that are due.
 func (w *Wheel) serve() {
 	w.serving.Lock()
 	defer w.serving.Unlock()

@@ -7,8 +7,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Storage is a coordinator.Storage in memory. Writes become durable at once,
-// unless Hold says that they wait for Release or Lose.
+// Storage is an in-memory coordinator.Storage. Writes become durable at once, except after Hold,
+// when they wait for Release or Lose.
 type Storage struct {
 	// MaxBytes is the largest batch; 0 means 1 MiB.
 	MaxBytes int
@@ -32,7 +32,7 @@ type waiter struct {
 	done  func(error)
 }
 
-// NewStorage makes an empty one.
+// NewStorage returns an empty Storage.
 func NewStorage() *Storage { return &Storage{logs: make(map[int32]*log)} }
 
 func (s *Storage) log(partition int32) *log {
@@ -69,8 +69,8 @@ func (s *Storage) Append(partition, leaderEpoch int32, batch recordbatch.Batch, 
 	return first, nil
 }
 
-// Replay implements coordinator.Storage. What fn was given is overwritten after it returns, so that nobody keeps it.
-// While writes wait, so does committed.
+// Replay implements coordinator.Storage. It overwrites each batch after fn returns, to detect code
+// that keeps a reference. While writes are held, the call to committed is held too.
 func (s *Storage) Replay(partition int32, fn func(b recordbatch.Batch) error, committed func(error)) error {
 	s.mu.Lock()
 	l := s.log(partition)
@@ -106,20 +106,19 @@ func (s *Storage) MaxBatchBytes(int32) int {
 	return s.MaxBytes
 }
 
-// Hold makes further writes wait.
+// Hold keeps later writes pending until Release or Lose.
 func (s *Storage) Hold() {
 	s.mu.Lock()
 	s.held = true
 	s.mu.Unlock()
 }
 
-// Release makes all waiting writes, and further ones, durable.
+// Release makes all held writes durable. Later writes become durable at once.
 func (s *Storage) Release() {
 	s.settle(nil)
 }
 
-// Lose takes the waiting writes back out of the log and fails them with err.
-// Further writes become durable at once.
+// Lose truncates the held writes from the log and fails them with err. Later writes become durable at once.
 func (s *Storage) Lose(err error) {
 	s.settle(err)
 }
@@ -165,7 +164,7 @@ func (s *Storage) AppendRaw(partition int32, batch recordbatch.Batch) {
 	l.batches = append(l.batches, batch)
 }
 
-// Batches is what the partition's log holds.
+// Batches returns the batches in the partition's log.
 func (s *Storage) Batches(partition int32) []recordbatch.Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()

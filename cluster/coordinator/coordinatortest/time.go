@@ -1,6 +1,5 @@
-// Package coordinatortest has a manual clock and an in-memory log for tests of
-// coordinators: both do nothing on their own, so that a test decides when time
-// passes, when a write becomes durable and when it is lost.
+// Package coordinatortest provides a manual clock and an in-memory log for coordinator tests. The
+// test decides when time passes, when a write becomes durable and when a write is lost.
 package coordinatortest
 
 import (
@@ -10,9 +9,8 @@ import (
 	"kserver/cluster/coordinator"
 )
 
-// Time is a coordinator.Clock and coordinator.Timer that a test moves. Timers
-// run on the goroutine that calls Advance, by due time, then in the order in
-// which they were set.
+// Time is a manual coordinator.Clock and coordinator.Timer. Timers run on the goroutine that calls
+// Advance, ordered by due time and then by creation.
 type Time struct {
 	mu     sync.Mutex
 	now    time.Time // guarded by mu
@@ -25,7 +23,7 @@ type timer struct {
 	f   func()
 }
 
-// NewTime starts at Unix second 1,000,000.
+// NewTime returns a clock that starts at Unix second 1,000,000.
 func NewTime() *Time { return &Time{now: time.Unix(1_000_000, 0)} }
 
 // Now implements coordinator.Clock.
@@ -61,7 +59,7 @@ func (t *Time) remove(tm *timer) bool {
 	return false
 }
 
-// Advance moves the time by d and runs what falls due, each at its time.
+// Advance moves the clock forward by d and runs each expired timer at its due time.
 func (t *Time) Advance(d time.Duration) {
 	t.mu.Lock()
 	end := t.now.Add(d)
@@ -87,7 +85,8 @@ func (t *Time) Advance(d time.Duration) {
 	t.mu.Unlock()
 }
 
-// Pause moves the time by d and runs nothing, as in a frozen process. The next Advance runs what fell due.
+// Pause moves the clock forward by d without running timers, as in a frozen process. The next
+// Advance runs the overdue timers.
 func (t *Time) Pause(d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
