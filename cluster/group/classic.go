@@ -7,7 +7,7 @@ import (
 	"kserver/protocol"
 )
 
-// This file has what every kind of group answers, for classic groups.
+// This file implements the group interface for classic groups.
 
 // listed implements group.
 func (g *classicGroup) listed() kmsg.ListGroupsResponseGroup {
@@ -19,14 +19,15 @@ func (g *classicGroup) listed() kmsg.ListGroupsResponseGroup {
 // size implements group.
 func (g *classicGroup) size() int { return len(g.members) }
 
-// isEmpty implements group. A member id that was handed out and not used keeps no group.
+// isEmpty implements group. Pending member ids do not count as members.
 func (g *classicGroup) isEmpty() bool { return g.state == stateEmpty }
 
 // expires implements group.
 func (g *classicGroup) expires() bool { return g.state == stateEmpty && len(g.pending) == 0 }
 
-// unusedSince implements group. Retention counts from when an Empty group lost its last member, else from the commit;
-// groups that the coordinator cannot judge keep all (KIP-211).
+// unusedSince implements group. Retention starts when an Empty group lost its last member, or
+// otherwise at the commit. If the coordinator cannot tell which topics are in use, no offset
+// expires (KIP-211).
 func (g *classicGroup) unusedSince(topic string, commitMs int64) (ms int64, ok bool) {
 	judged := g.protocolType == "" || g.state == stateEmpty ||
 		g.state == stateStable && g.protocolType == consumerProtocol && g.subscribedKnown
@@ -39,14 +40,15 @@ func (g *classicGroup) unusedSince(topic string, commitMs int64) (ms int64, ok b
 	return commitMs, true
 }
 
-// checkCommit implements group (Kafka's ClassicGroup.validateOffsetCommit); it keeps the member's session alive. For
-// transactions a rebalance that is not complete is no reason: they fence who has lost its partitions.
+// checkCommit implements group (Kafka's ClassicGroup.validateOffsetCommit), and extends the
+// member's session. Transactional commits are accepted during CompletingRebalance: transactions
+// fence a member that has lost its partitions.
 func (g *classicGroup) checkCommit(ev *coordinator.Event, s *shard, c *committer) (commitCheck, protocol.ErrorCode) {
 	switch {
 	case g.state == stateEmpty && c.epoch < 0:
 		return nil, protocol.None
 	case c.anonymous():
-		return nil, protocol.UnknownMemberID // members are at work; nobody else commits
+		return nil, protocol.UnknownMemberID // only members may commit to an active group
 	}
 	if code := g.checkMember(c.memberID, c.instanceID); code != protocol.None {
 		return nil, code
@@ -69,7 +71,7 @@ func (g *classicGroup) tombstones() []coordinator.Record {
 	return []coordinator.Record{tombstone(keyGroupMetadata, g.id)}
 }
 
-// loaded implements group: every member has a whole session timeout to be heard of.
+// loaded implements group. Every member gets a full session timeout.
 func (g *classicGroup) loaded(ev *coordinator.Event, s *shard) {
 	for _, m := range g.order {
 		s.extendSession(ev, g, m)

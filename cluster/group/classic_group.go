@@ -11,49 +11,50 @@ import (
 	"kserver/protocol"
 )
 
-// consumerProtocol is the protocol type of consumers: the coordinator reads
-// their subscriptions, and of no other type.
+// consumerProtocol is the protocol type of consumers, the only type whose subscriptions the
+// coordinator parses.
 const consumerProtocol = "consumer"
 
-// noTimestamp is Kafka's "no time".
+// noTimestamp is Kafka's value for a missing timestamp.
 const noTimestamp = -1
 
-// classicGroup is a group of the classic rebalance protocol (Kafka's
-// ClassicGroup). It is guarded by its shard. What survives a restart is what
-// groupRecord stores; the rest is rebuilt by the members' next requests.
+// classicGroup is a group that uses the classic rebalance protocol (Kafka's ClassicGroup). It is
+// guarded by its shard's lock. Only what groupRecord stores survives a restart; the members' next
+// requests rebuild the rest.
 type classicGroup struct {
 	id           string
 	state        state
 	previous     state
 	stateSinceMs int64 // when state was entered; -1 in records of old brokers
-	// protocolType is "" in a simple group: one that only stores offsets.
+	// protocolType is "" for a simple group, which only stores offsets.
 	protocolType string
 	protocol     string // chosen for this generation, "" if none
 	generation   int32
 	leader       string // member id, "" if none
 
 	members map[string]*member
-	order   []*member         // members by time of joining
+	order   []*member         // members in join order
 	static  map[string]string // instance id -> member id
-	// pending holds the member ids that were handed out with
-	// MEMBER_ID_REQUIRED and not used yet, with their expiry.
+	// pending holds the member ids that were returned with MEMBER_ID_REQUIRED and are not used yet,
+	// with their expiry timers.
 	pending map[string]coordinator.Handle
-	// unsynced are the members that joined this generation and did not sync.
+	// unsynced holds the members of this generation that have not sent SyncGroup yet.
 	unsynced     map[string]struct{}
 	awaitingJoin int            // members with a parked JoinGroup
 	supported    map[string]int // protocol name -> members that list it
-	// subscribed are the topics of a consumer group's members, valid if
-	// subscribedKnown: unreadable subscriptions leave it unknown.
+	// subscribed holds the topics that the members subscribe to. It is valid only if subscribedKnown
+	// is set, which requires consumers whose subscriptions can all be parsed.
 	subscribed      map[string]struct{}
 	subscribedKnown bool
-	// newMemberAdded says that the first rebalance may wait once more.
+	// newMemberAdded is set when a member joins during the initial rebalance delay, which is then extended.
 	newMemberAdded bool
 	joinTimer      coordinator.Handle // rebalance timeout or initial delay
 	syncTimer      coordinator.Handle
-	// stored says that a group record may be in the log; unstored that the
-	// log's is older than the group's last change that should be there.
+	// stored is set if the log may contain a group record. unstored is set if that record is
+	// outdated and must be written again.
 	stored, unstored bool
-	// downgraded says that the replayed record has members but no leader, as downgrade writes it: a rebalance is due.
+	// downgraded is set if the replayed record has members but no leader. downgrade writes such a
+	// record to request a rebalance.
 	downgraded bool
 }
 
@@ -71,7 +72,7 @@ func newClassicGroup(id string, nowMs int64) *classicGroup {
 	}
 }
 
-// transition enters to; a step that the diagram does not have is a bug.
+// transition changes the group's state. It panics on a transition that the state diagram does not allow.
 func (g *classicGroup) transition(to state, nowMs int64) {
 	if !to.mayFollow(g.state) {
 		panic(fmt.Sprintf("group %q: transition from %v to %v", g.id, g.state, to))
@@ -99,8 +100,8 @@ func (g *classicGroup) add(m *member) {
 	g.dropPending(m.id)
 }
 
-// remove forgets a member or pending member. The caller has answered its
-// parked requests. If it led, the member that joined first leads.
+// remove removes a member or pending member. The caller must have completed the member's parked
+// requests. If the member was the leader, the oldest remaining member becomes the leader.
 func (g *classicGroup) remove(id string) {
 	if m := g.members[id]; m != nil {
 		delete(g.members, id)
@@ -124,7 +125,7 @@ func (g *classicGroup) remove(id string) {
 	delete(g.unsynced, id)
 }
 
-// dropPending forgets a pending member id.
+// dropPending removes a pending member id and stops its timer.
 func (g *classicGroup) dropPending(id string) {
 	if h, ok := g.pending[id]; ok {
 		h.Stop()
@@ -132,8 +133,8 @@ func (g *classicGroup) dropPending(id string) {
 	}
 }
 
-// replaceStatic gives a static member a new id and keeps everything else of
-// it, its place included. The caller has answered the old id's parked requests.
+// replaceStatic gives a static member a new id and keeps its metadata, assignment and position in
+// the join order. The caller must have completed the old id's parked requests.
 func (g *classicGroup) replaceStatic(old *member, newID string) *member {
 	m := &member{
 		id:                 newID,
@@ -158,7 +159,7 @@ func (g *classicGroup) replaceStatic(old *member, newID string) *member {
 	return m
 }
 
-// update takes over what a rejoining member says of itself.
+// update stores the protocols and timeouts of a rejoining member.
 func (g *classicGroup) update(m *member, protocols []memberProtocol, rebalanceMs, sessionMs int32) {
 	g.countProtocols(m, -1)
 	m.protocols = protocols
@@ -176,8 +177,8 @@ func (g *classicGroup) countProtocols(m *member, by int) {
 	}
 }
 
-// park leaves m waiting for its JoinGroup answer; a request it had parked
-// before is superseded and will not be answered by the group.
+// park stores m's JoinGroup callback until the join phase ends. It replaces an earlier callback
+// without calling it.
 func (g *classicGroup) park(m *member, reply joinReply) {
 	if m.join == nil {
 		g.awaitingJoin++
@@ -185,7 +186,7 @@ func (g *classicGroup) park(m *member, reply joinReply) {
 	m.join = reply
 }
 
-// unpark takes m's parked JoinGroup, nil if there is none.
+// unpark removes and returns m's parked JoinGroup callback, or nil if there is none.
 func (g *classicGroup) unpark(m *member) joinReply {
 	reply := m.join
 	if reply != nil {
@@ -206,9 +207,8 @@ func (g *classicGroup) supports(protocolType string, protocols []kmsg.JoinGroupR
 		})
 }
 
-// selectProtocol counts one vote per member, for the first of its protocols
-// that all members support. Of equal ones the one voted for first wins (Kafka
-// leaves that to its hash map).
+// selectProtocol returns the protocol with the most votes. Each member votes for the first of its
+// protocols that all members support. Ties are broken by join order (in Kafka, by hash map order).
 func (g *classicGroup) selectProtocol() string {
 	votes := make(map[string]int, 2)
 	best := ""
@@ -230,8 +230,8 @@ func (g *classicGroup) selectProtocol() string {
 	return best
 }
 
-// nextGeneration ends the join phase: Empty without members, else
-// CompletingRebalance with a protocol chosen.
+// nextGeneration ends the join phase. A group without members becomes Empty; any other group
+// selects a protocol and enters CompletingRebalance.
 func (g *classicGroup) nextGeneration(nowMs int64) {
 	g.generation++
 	clear(g.unsynced)
@@ -249,8 +249,8 @@ func (g *classicGroup) nextGeneration(nowMs int64) {
 	g.transition(stateCompletingRebalance, nowMs)
 }
 
-// electJoinedLeader makes sure that the leader is among those who rejoined.
-// It reports false if nobody did.
+// electJoinedLeader ensures that the leader is a member that has rejoined. It returns false if no
+// member has.
 func (g *classicGroup) electJoinedLeader() bool {
 	leader := g.members[g.leader]
 	if leader == nil {
@@ -268,12 +268,12 @@ func (g *classicGroup) electJoinedLeader() bool {
 	return false
 }
 
-// allJoined reports whether the join phase need not wait for anybody.
+// allJoined reports whether all members have joined and no member id is pending.
 func (g *classicGroup) allJoined() bool {
 	return len(g.members) == g.awaitingJoin && len(g.pending) == 0
 }
 
-// rebalanceTimeout is the longest any member asks for.
+// rebalanceTimeout returns the largest rebalance timeout of any member.
 func (g *classicGroup) rebalanceTimeout() time.Duration {
 	var ms int32
 	for _, m := range g.order {
@@ -282,8 +282,8 @@ func (g *classicGroup) rebalanceTimeout() time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// checkMember gives the error for a request of a member: FENCED_INSTANCE_ID
-// if its instance id belongs to another, UNKNOWN_MEMBER_ID, or NONE.
+// checkMember validates the member of a request. It returns FENCED_INSTANCE_ID if the instance id
+// belongs to another member, UNKNOWN_MEMBER_ID, or NONE.
 func (g *classicGroup) checkMember(memberID string, instanceID *string) protocol.ErrorCode {
 	if instanceID != nil {
 		owner, ok := g.static[*instanceID]
@@ -300,14 +300,15 @@ func (g *classicGroup) checkMember(memberID string, instanceID *string) protocol
 	return protocol.None
 }
 
-// knows reports whether a member names its generation.
+// knows reports whether generation is valid for the member: the group's generation, or the member's
+// epoch from before a downgrade.
 func (g *classicGroup) knows(memberID string, generation int32) bool {
 	return generation == g.generation || generation != 0 && generation == g.members[memberID].epoch
 }
 
-// accepts reports whether a joining member finds room (group.max.size).
-// While preparing only those who rejoined count, so that the last to come stay
-// out when the limit was lowered.
+// accepts reports whether a joining member fits within limit (group.max.size). During
+// PreparingRebalance only rejoined members count, so that the last members to rejoin are rejected
+// if the limit was lowered.
 func (g *classicGroup) accepts(memberID string, limit int) bool {
 	switch m := g.members[memberID]; g.state {
 	case statePreparingRebalance:
@@ -319,7 +320,7 @@ func (g *classicGroup) accepts(memberID string, limit int) bool {
 	}
 }
 
-// memberMetadata lists the members for the leader's JoinGroup answer.
+// memberMetadata lists the members for the leader's JoinGroup response.
 func (g *classicGroup) memberMetadata() []kmsg.JoinGroupResponseMember {
 	out := make([]kmsg.JoinGroupResponseMember, 0, len(g.order))
 	for _, m := range g.order {

@@ -17,7 +17,7 @@ import (
 // TopicName is the internal topic that holds groups and offsets.
 const TopicName = "__consumer_offsets"
 
-// Defaults of Config; Kafka's.
+// Defaults of Config, which are Kafka's, and fixed limits.
 const (
 	DefaultMinSessionTimeout      = 6 * time.Second
 	DefaultMaxSessionTimeout      = 30 * time.Minute
@@ -46,14 +46,13 @@ type Config struct {
 	MinSessionTimeout time.Duration
 	// MaxSessionTimeout is group.max.session.timeout.ms: int ms, default 1800000.
 	MaxSessionTimeout time.Duration
-	// InitialRebalanceDelay is group.initial.rebalance.delay.ms: int ms,
-	// default 3000. Zero is a valid value: negative means unset here.
+	// InitialRebalanceDelay is group.initial.rebalance.delay.ms: int ms, default 3000. Zero is
+	// valid; a negative value selects the default.
 	InitialRebalanceDelay time.Duration
 	// MaxSize is group.max.size: members, at least 1, default 2147483647.
 	MaxSize int
-	// OffsetMetadataMaxBytes is offset.metadata.max.bytes: default 4096. As in
-	// Kafka it counts UTF-16 code units. Zero is a valid value: negative means
-	// unset here.
+	// OffsetMetadataMaxBytes is offset.metadata.max.bytes: default 4096. As in Kafka, it counts
+	// UTF-16 code units. Zero is valid; a negative value selects the default.
 	OffsetMetadataMaxBytes int
 	// OffsetsRetention is offsets.retention.minutes: at least 1 minute,
 	// default 10080 minutes.
@@ -61,18 +60,19 @@ type Config struct {
 	// OffsetsRetentionCheckInterval is offsets.retention.check.interval.ms: at
 	// least 1 ms, default 600000.
 	OffsetsRetentionCheckInterval time.Duration
-	// OffsetsTopicPartitions is offsets.topic.num.partitions: at least 1,
-	// default 50. It counts until SetPartitions says what the topic has.
+	// OffsetsTopicPartitions is offsets.topic.num.partitions: at least 1, default 50. It applies
+	// until SetPartitions sets the topic's actual partition count.
 	OffsetsTopicPartitions int32
 	// Consumer has the settings of consumer groups.
 	Consumer ConsumerConfig
 	// ShareMaxSize is group.share.max.size: members of a share group, default 200.
 	ShareMaxSize int
-	// ShareStates stores what share groups did with records. Required to serve share groups.
+	// ShareStates stores the delivery state of share partitions. Required to serve share groups.
 	ShareStates ShareStates
 	// Streams has the settings of streams groups.
 	Streams StreamsConfig
-	// Times gives the times of a modern group as the settings of the broker and of the group are now. Default Kafka's.
+	// Times returns the current timeouts and intervals of a modern group, from the broker and group
+	// configs. If nil, Kafka's defaults apply.
 	Times func(kind Kind, group string) configs.GroupTimes
 	// OffsetsCommitTimeout is offsets.commit.timeout.ms: at least 1 ms,
 	// default 5000. It bounds every wait for the log, as in Kafka 4.
@@ -89,25 +89,26 @@ type Config struct {
 	Storage coordinator.Storage
 	// Topics resolves topic names and ids. Required.
 	Topics Topics
-	// Enlist asks the coordinator of a transaction, wherever it is; done is called once, perhaps at once. Without it
-	// no offsets are committed within transactions.
+	// Enlist asks the transaction coordinator, on any broker, to add a partition to a transaction or
+	// to verify it. It calls done once, possibly before it returns. If nil, transactional offset
+	// commits fail.
 	Enlist func(e Enlistment, done func(protocol.ErrorCode))
 	Timer  coordinator.Timer // required
-	Clock  coordinator.Clock // nil: the system's
+	Clock  coordinator.Clock // nil: the system clock
 	Logger *slog.Logger
-	// NewID makes the unique part of member ids; nil: random UUIDs.
+	// NewID generates the unique part of member ids; nil: random UUIDs.
 	NewID func() string
 }
 
-// DefaultConfig returns Kafka's defaults; Storage, Topics and Timer are still
-// to be set.
+// DefaultConfig returns Kafka's defaults. The caller must set Storage, Topics and Timer.
 func DefaultConfig() Config {
 	c := Config{InitialRebalanceDelay: -1, OffsetMetadataMaxBytes: -1}
 	c.EnsureDefaults()
 	return c
 }
 
-// EnsureDefaults fills in what is unset (see the fields for what unset is).
+// EnsureDefaults sets unset fields to their defaults. For most fields, unset means zero; see the
+// field comments.
 func (c *Config) EnsureDefaults() {
 	setDuration := func(d *time.Duration, def time.Duration) {
 		if *d == 0 {
@@ -177,7 +178,7 @@ func (c *Config) EnsureDefaults() {
 	}
 }
 
-// Validate reports the first property that is out of range, by Kafka's name.
+// Validate returns an error for the first property that is out of range, using its Kafka name.
 func (c *Config) Validate() error {
 	const longest = maxConfigMs * time.Millisecond
 	switch {
@@ -222,19 +223,20 @@ type ConsumerConfig struct {
 type StreamsConfig struct {
 	// MaxSize is group.streams.max.size: members, at least 1, default 2147483647.
 	MaxSize int
-	// Settings gives what a group may set for itself, beyond its times, as it is now. Default Kafka's.
+	// Settings returns a group's current streams configs, other than those in Config.Times. If nil,
+	// Kafka's defaults apply.
 	Settings func(group string) configs.StreamsSettings
-	// CreateTopic creates an internal topic of an application, unless it is there. done hears the end, once, perhaps at
-	// once. Required by applications that need internal topics; without it these are refused.
+	// CreateTopic creates an internal topic of an application, unless it exists. It calls done once,
+	// possibly before it returns. If nil, every creation fails with TOPIC_AUTHORIZATION_FAILED.
 	CreateTopic func(t streams.InternalTopic, done func(error))
 }
 
-// defaultTimes are those of Kafka's settings, for all kinds of groups.
+// defaultTimes returns Kafka's default timeouts and intervals, for every group type.
 func defaultTimes(Kind, string) configs.GroupTimes {
 	return configs.GroupTimes{Session: 45 * time.Second, Heartbeat: 5 * time.Second, Assignment: time.Second}
 }
 
-// TopicInfo is what the coordinator knows of a topic.
+// TopicInfo is the topic metadata that the coordinator needs.
 type TopicInfo struct {
 	Name       string
 	ID         [16]byte
@@ -246,8 +248,8 @@ type TopicInfo struct {
 type Topics interface {
 	TopicByName(name string) (TopicInfo, bool)
 	TopicByID(id [16]byte) (TopicInfo, bool)
-	// TopicsFrom gives the topics from that name on, in order of name.
+	// TopicsFrom iterates over the topics in name order, starting at name.
 	TopicsFrom(name string) iter.Seq[TopicInfo]
-	// Version is another one whenever there are other topics, or a topic has changed.
+	// Version changes whenever a topic is created, deleted or changed.
 	Version() int64
 }

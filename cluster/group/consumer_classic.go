@@ -11,9 +11,9 @@ import (
 	"kserver/protocol"
 )
 
-// This file serves members of the classic protocol in consumer groups. To them each step towards their target is a
-// rebalance of which they are told by REBALANCE_IN_PROGRESS: they join to say what they own, and sync to get what they
-// may read.
+// This file serves classic protocol members in consumer groups. These members see each
+// reconciliation step as a rebalance, announced by REBALANCE_IN_PROGRESS. They report their owned
+// partitions in JoinGroup and receive their assignment from SyncGroup.
 
 // joinConsumer handles JoinGroup for a consumer group that has members (Kafka's classicGroupJoinToConsumerGroup).
 func (s *shard) joinConsumer(ev *coordinator.Event, g *consumerGroup, r joinRequest) {
@@ -21,7 +21,7 @@ func (s *shard) joinConsumer(ev *coordinator.Event, g *consumerGroup, r joinRequ
 	if err != nil {
 		resp = joinError(r.MemberID, coordinator.AppendError(err))
 	}
-	if resp != nil { // else it waits in a classic group
+	if resp != nil { // nil: the group was downgraded and handles the request as a classic group
 		answerJoin(ev, r.reply, resp)
 	}
 }
@@ -55,7 +55,7 @@ func (s *shard) joinClassicMember(ev *coordinator.Event, g *consumerGroup, r joi
 	}
 	m := g.members[req.MemberID]
 	g.awaitHeartbeat(ev, m, s.sessionTimeout(g, m), s.consumerFence(g))
-	if s.mayDowngrade(g, nil) && s.downgrade(ev, g, nil) { // it took the place of the last instance that spoke the consumer protocol
+	if s.mayDowngrade(g, nil) && s.downgrade(ev, g, nil) { // it replaced the last static member that used the consumer protocol
 		r.MemberID = m.id
 		s.joinKnown(ev, s.classic(g.id), r)
 		return nil, nil
@@ -70,7 +70,8 @@ func (s *shard) joinClassicMember(ev *coordinator.Event, g *consumerGroup, r joi
 	return m.joined(), nil
 }
 
-// findClassicMember finds who joins, nil if it is new. A dynamic member id may be one that was handed out.
+// findClassicMember returns the joining member, or nil if it is new. An unknown dynamic member id
+// is accepted, because it may have been returned with MEMBER_ID_REQUIRED.
 func (s *shard) findClassicMember(g *consumerGroup, req *kmsg.ConsumerGroupHeartbeatRequest, unknown bool) (*consumerMember, error) {
 	m := g.members[req.MemberID]
 	if req.InstanceID != nil {
@@ -88,7 +89,8 @@ func (s *shard) findClassicMember(g *consumerGroup, req *kmsg.ConsumerGroupHeart
 	return m, nil
 }
 
-// joined is the answer to JoinGroup: a follower's, for the coordinator assigns.
+// joined builds the JoinGroup response. The member is never the leader, because the coordinator
+// computes the assignment.
 func (m *consumerMember) joined() *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.MemberID, resp.Generation = m.id, m.epoch
@@ -96,8 +98,8 @@ func (m *consumerMember) joined() *kmsg.JoinGroupResponse {
 	return resp
 }
 
-// supports reports whether a classic member with these protocols can be in the group: all such members must have one in
-// common, should they be left among themselves.
+// supports reports whether a classic member with these protocols can join. All classic members must
+// have a protocol in common, in case the group is downgraded.
 func (g *consumerGroup) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	classic, supported := 0, map[string]int{} // a member lists a protocol once
 	for _, m := range g.members {
@@ -112,7 +114,8 @@ func (g *consumerGroup) supports(protocolType string, protocols []kmsg.JoinGroup
 		slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return supported[p.Name] >= classic })
 }
 
-// awaitClassic gives a classic member its rebalance timeout for its next request.
+// awaitClassic fences a classic member unless its next JoinGroup or SyncGroup arrives within its
+// rebalance timeout.
 func (s *shard) awaitClassic(ev *coordinator.Event, g *consumerGroup, m *consumerMember, why string) {
 	stopTimer(&m.classicTimer)
 	var h coordinator.Handle
@@ -125,7 +128,7 @@ func (s *shard) awaitClassic(ev *coordinator.Event, g *consumerGroup, m *consume
 	m.classicTimer = h
 }
 
-// findClassic finds a classic member of a consumer group as its requests name it.
+// findClassic looks up a classic member of a consumer group and validates its instance id and generation.
 func (g *consumerGroup) findClassic(memberID string, instanceID *string, generation int32) (*consumerMember, protocol.ErrorCode) {
 	m := g.members[memberID]
 	if instanceID != nil {
@@ -168,8 +171,9 @@ func (s *shard) syncConsumer(ev *coordinator.Event, g *consumerGroup, req *kmsg.
 	return resp
 }
 
-// heartbeatConsumer handles Heartbeat for a consumer group. The member is to join again if there is a new target
-// assignment, if it has partitions to give up, and if those it waits for are free.
+// heartbeatConsumer handles Heartbeat for a consumer group. It tells the member to rejoin if there
+// is a new target assignment, if the member must revoke partitions, or if the partitions it waits
+// for have been released.
 func (s *shard) heartbeatConsumer(ev *coordinator.Event, g *consumerGroup, req *kmsg.HeartbeatRequest) protocol.ErrorCode {
 	m, code := g.findClassic(req.MemberID, req.InstanceID, req.Generation)
 	if code != protocol.None {
@@ -186,8 +190,9 @@ func (s *shard) heartbeatConsumer(ev *coordinator.Event, g *consumerGroup, req *
 	return protocol.None
 }
 
-// assignClassicOnly brings the target assignment up to date in a group that has only classic members, as when it cannot
-// be downgraded. They do not join again until there is a new one, and no ConsumerGroupHeartbeat comes to compute it.
+// assignClassicOnly updates the target assignment of a group that has only classic members, for
+// example because it cannot be downgraded. These members do not rejoin until there is a new target,
+// and no ConsumerGroupHeartbeat arrives to compute it.
 func (s *shard) assignClassicOnly(ev *coordinator.Event, g *consumerGroup) error {
 	version := s.cfg.Topics.Version()
 	if g.epoch <= g.assignmentEpoch && version == g.topicsVersion {
@@ -207,14 +212,15 @@ func (s *shard) assignClassicOnly(ev *coordinator.Event, g *consumerGroup) error
 	return s.assignConsumers(ev, g)
 }
 
-// awaitRejoin has the member join again within its rebalance timeout, counted from when it was first told to.
+// awaitRejoin requires the member to rejoin within its rebalance timeout, counted from the first
+// time it was told to rejoin.
 func (s *shard) awaitRejoin(ev *coordinator.Event, g *consumerGroup, m *consumerMember) {
 	if m.classicTimer == nil {
 		s.awaitClassic(ev, g, m, "the classic member failed to join within its rebalance timeout")
 	}
 }
 
-// awaitsOthers reports whether another member still has a partition of m's target.
+// awaitsOthers reports whether another member still owns a partition of m's target assignment.
 func (g *consumerGroup) awaitsOthers(m *consumerMember) bool {
 	for _, p := range m.target {
 		if owner := g.owners[p]; owner != nil && owner != m {
@@ -224,8 +230,8 @@ func (g *consumerGroup) awaitsOthers(m *consumerMember) bool {
 	return false
 }
 
-// leaveClassic handles one member of a LeaveGroup for a consumer group. An administrator may name a static member by its
-// instance alone, whatever protocol it speaks.
+// leaveClassic handles one member of a LeaveGroup request for a consumer group. An administrator
+// may identify a static member of either protocol by its instance id alone.
 func (s *shard) leaveClassic(ev *coordinator.Event, g *consumerGroup, l *kmsg.LeaveGroupRequestMember) protocol.ErrorCode {
 	m := g.members[l.MemberID]
 	if l.InstanceID != nil {
@@ -240,7 +246,8 @@ func (s *shard) leaveClassic(ev *coordinator.Event, g *consumerGroup, l *kmsg.Le
 	return coordinator.AppendError(s.removeConsumer(ev, g, m))
 }
 
-// sessionTimeout is the member's own if it speaks the classic protocol, else that of the group.
+// sessionTimeout returns the member's own session timeout if it uses the classic protocol, or else
+// the group's.
 func (s *shard) sessionTimeout(g *consumerGroup, m *consumerMember) time.Duration {
 	if m.classic != nil {
 		return time.Duration(m.classic.sessionTimeoutMs) * time.Millisecond
@@ -248,7 +255,7 @@ func (s *shard) sessionTimeout(g *consumerGroup, m *consumerMember) time.Duratio
 	return s.cfg.Times(KindConsumer, g.id).Session
 }
 
-// equal reports whether two members say the same, nil being one that does not speak the classic protocol.
+// equal reports whether c and o have the same session timeout and protocols. Either may be nil.
 func (c *classicMember) equal(o *classicMember) bool {
 	if c == nil || o == nil {
 		return c == o

@@ -15,26 +15,26 @@ import (
 	"kserver/protocol"
 )
 
-// consumerGroup is a group of the protocol of KIP-848.
+// consumerGroup is a group that uses the consumer rebalance protocol (KIP-848).
 type consumerGroup struct {
 	modernGroup[*consumerMember]
 	static        map[string]*consumerMember // by instance id
 	subscriptions subscriptions
-	// owners are the members that may be reading a partition: it is theirs, or they were asked to give it up and have
-	// not said that they did.
+	// owners maps each partition to the member that may be reading it: the partition is assigned to
+	// the member, or its revocation is not yet acknowledged.
 	owners map[assign.Partition]*consumerMember
-	// patterns are the subscribed patterns whose topics are known.
+	// patterns holds the subscribed patterns that have been resolved to topics.
 	patterns map[string]*resolvedPattern
-	// topicsVersion is that of the topics which topicsHash was last compared with. Like what follows, it is not stored: a
-	// new coordinator compares and searches again.
+	// topicsVersion is the Topics.Version at which topicsHash was last checked. This field and the
+	// search fields are not persisted: a new coordinator checks and searches again.
 	topicsVersion   int64
-	search          *patternSearch // under way
+	search          *patternSearch // nil unless a search is in progress
 	searchedMs      int64
 	searchedVersion int64
-	// origin are the records that make the group what it is, if the log has another in its place still: the next write has
-	// to begin with them.
+	// origin holds the records that replace a classic group with this group, while the log still
+	// contains the classic group. The next write must start with them.
 	origin []coordinator.Record
-	// oldTopics says that the log has a record of the type that topicsHash took the place of.
+	// oldTopics is set if the log contains a typeConsumerTopics record, which topicsHash supersedes.
 	oldTopics bool
 }
 
@@ -43,29 +43,29 @@ type consumerMember struct {
 	modernMember
 	consumerMetadata
 	target   assign.Partitions
-	assigned []heldPartition // what it may read
-	revoking []heldPartition // what it was asked to give up
+	assigned []heldPartition // partitions it may read
+	revoking []heldPartition // partitions pending revocation
 
-	classicTimer coordinator.Handle // running while a classic member is to join or sync
+	classicTimer coordinator.Handle // runs while a classic member's JoinGroup or SyncGroup is due
 }
 
-// consumerMetadata is what a member says of itself, besides what all modern groups know.
+// consumerMetadata is the member metadata that is specific to consumer groups.
 type consumerMetadata struct {
 	instanceID         *string // static members
 	rebalanceTimeoutMs int32
 	assignor           string // "" for any
 	subscription       *subscription
-	classic            *classicMember // nil if it speaks the consumer protocol
+	classic            *classicMember // nil if it uses the consumer protocol
 }
 
-// classicMember is what is known of a member that speaks the classic protocol in a consumer group.
+// classicMember is the metadata of a consumer group member that uses the classic protocol.
 type classicMember struct {
 	sessionTimeoutMs int32
 	protocols        []memberProtocol
 }
 
-// heldPartition is a partition that a member has, with the member epoch from which on it had it. Commits of older epochs
-// come from a time when it was another's.
+// heldPartition is a partition that a member owns, with the member epoch at which it was assigned.
+// A commit with an older epoch predates this ownership.
 type heldPartition struct {
 	assign.Partition
 	since int32
@@ -82,13 +82,13 @@ func newConsumerGroup(id string) *consumerGroup {
 	}
 }
 
-// rebalanceTimeout is how long the member may take to give up partitions.
+// rebalanceTimeout returns how long the member may take to revoke partitions.
 func (m *consumerMember) rebalanceTimeout() time.Duration {
 	return time.Duration(m.rebalanceTimeoutMs) * time.Millisecond
 }
 
-// memberOrNew finds a member. Records that survived compaction may come in any order, so each of them can be the first
-// that is heard of one.
+// memberOrNew returns the member, and creates it if needed. After compaction, a member's records
+// may be in any order, so any of them can be the first.
 func (g *consumerGroup) memberOrNew(id string) *consumerMember {
 	m := g.members[id]
 	if m == nil {
@@ -99,7 +99,7 @@ func (g *consumerGroup) memberOrNew(id string) *consumerMember {
 	return m
 }
 
-// describe replaces what m says of itself.
+// describe replaces m's metadata.
 func (g *consumerGroup) describe(m *consumerMember, rackID *string, clientID, clientHost string, said consumerMetadata) {
 	g.subscriptions.leave(m.subscription)
 	g.dropInstance(m)
@@ -109,14 +109,14 @@ func (g *consumerGroup) describe(m *consumerMember, rackID *string, clientID, cl
 	}
 }
 
-// dropInstance forgets that m is a static member, unless another one has taken its place.
+// dropInstance removes m from the static members, unless another member has replaced it.
 func (g *consumerGroup) dropInstance(m *consumerMember) {
 	if m.instanceID != nil && g.static[*m.instanceID] == m {
 		delete(g.static, *m.instanceID)
 	}
 }
 
-// hold replaces the partitions that m has.
+// hold replaces m's assigned and revoking partitions, and updates owners.
 func (g *consumerGroup) hold(m *consumerMember, assigned, revoking []heldPartition) {
 	for _, list := range [][]heldPartition{m.assigned, m.revoking} {
 		for _, p := range list {
@@ -133,7 +133,7 @@ func (g *consumerGroup) hold(m *consumerMember, assigned, revoking []heldPartiti
 	}
 }
 
-// drop ends m's membership.
+// drop removes m from the group.
 func (g *consumerGroup) drop(m *consumerMember) {
 	g.hold(m, nil, nil)
 	g.dropInstance(m)
@@ -142,7 +142,8 @@ func (g *consumerGroup) drop(m *consumerMember) {
 	g.remove(m)
 }
 
-// assignorName is the assignor that most members ask for, of equals the first by name.
+// assignorName returns the assignor that most members request, or def if none does. Ties are broken
+// by name.
 func (g *consumerGroup) assignorName(def string) string {
 	votes := make(map[string]int)
 	best := ""
@@ -159,7 +160,8 @@ func (g *consumerGroup) assignorName(def string) string {
 	return cmp.Or(best, def)
 }
 
-// topicNames lists the names that a subscription stands for, some perhaps twice.
+// topicNames returns the subscribed topic names, including the pattern's matches. It may contain
+// duplicates.
 func (sub *subscription) topicNames(patterns map[string]*resolvedPattern) []string {
 	if p := patterns[sub.pattern]; p != nil {
 		return slices.Concat(sub.topics, p.topics)
@@ -167,8 +169,8 @@ func (sub *subscription) topicNames(patterns map[string]*resolvedPattern) []stri
 	return sub.topics
 }
 
-// hashTopics sums up the topics that subscribers read, as far as they exist. It changes when one appears, goes, is
-// created again or gets more partitions.
+// hashTopics hashes the subscribed topics that exist. The hash changes when a topic is created,
+// deleted or recreated, or gets more partitions.
 func hashTopics(topics Topics, subscribers []*subscription, patterns map[string]*resolvedPattern) int64 {
 	var names []string
 	for _, sub := range subscribers {
@@ -177,7 +179,8 @@ func hashTopics(topics Topics, subscribers []*subscription, patterns map[string]
 	return hashNames(topics, names)
 }
 
-// hashNames sums up the topics with some names, which may come twice, as far as they exist.
+// hashNames hashes the id and partition count of each named topic that exists. names may contain
+// duplicates.
 func hashNames(topics Topics, names []string) int64 {
 	slices.Sort(names)
 	h := fnv.New64a()
@@ -190,12 +193,12 @@ func hashNames(topics Topics, names []string) int64 {
 		}
 	}
 	if !found {
-		return 0 // as of a group without topics
+		return 0 // the initial topicsHash of a group
 	}
 	return int64(h.Sum64())
 }
 
-// dropPatterns deletes from the log the patterns that nobody subscribes to any more.
+// dropPatterns returns tombstones for the patterns that no longer have a subscriber.
 func (g *consumerGroup) dropPatterns(subscribers []*subscription) (records []coordinator.Record) {
 	for _, text := range slices.Sorted(maps.Keys(g.patterns)) {
 		if !slices.ContainsFunc(subscribers, func(sub *subscription) bool { return sub.pattern == text }) {
@@ -246,7 +249,7 @@ func (g *consumerGroup) checkCommit(_ *coordinator.Event, _ *shard, c *committer
 	if m == nil || m.classic == nil {
 		return g.admit(c, find)
 	}
-	// Classic members may use older versions, and call the epoch their generation.
+	// Classic members may use older request versions, and send the member epoch as their generation.
 	classic := *c
 	classic.version = commitMemberEpoch
 	check, code := g.admit(&classic, find)

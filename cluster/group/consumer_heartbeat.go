@@ -13,10 +13,11 @@ import (
 	"kserver/protocol"
 )
 
-// consumerHeartbeat handles ConsumerGroupHeartbeat (Kafka's GroupMetadataManager.consumerGroupHeartbeat). Each step
-// stores what it changed and leaves a group from which the next heartbeat goes on, should the one after it fail:
+// consumerHeartbeat handles ConsumerGroupHeartbeat (Kafka's
+// GroupMetadataManager.consumerGroupHeartbeat). Each step persists its own changes, so if a step
+// fails, the next heartbeat continues from there:
 //
-//	the member, and with it the group epoch -> topics of patterns -> target assignment -> what the member has
+//	member and group epoch -> pattern resolution -> target assignment -> current assignment
 func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 	if req.MemberEpoch < 0 {
 		return s.leaveConsumer(ev, req)
@@ -53,8 +54,8 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	return resp, nil
 }
 
-// findConsumer finds the group and the member of a heartbeat. Who joins may be new, and so may the group: it is made by
-// the replay of the member's first record.
+// findConsumer returns the group and the member of a heartbeat. The member is nil if it is new. A
+// new group is not in the shard yet: the replay of its first record creates it.
 func (s *shard) findConsumer(req *kmsg.ConsumerGroupHeartbeatRequest) (*consumerGroup, *consumerMember, error) {
 	joins := req.MemberEpoch == epochJoin
 	g, err := s.consumerGroup(req.Group, joins)
@@ -82,7 +83,7 @@ func (s *shard) findConsumer(req *kmsg.ConsumerGroupHeartbeatRequest) (*consumer
 		return nil, nil, protocol.Errorf(protocol.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the "+
 			"instance id is owned by %s member.", req.MemberID, *req.InstanceID, m.id)
 	default:
-		return g, m, nil // it takes the place of m
+		return g, m, nil // the new member replaces m
 	}
 	if err := m.checkEpoch(KindConsumer, req.MemberEpoch, func() bool { return m.hasAll(req.Topics) }); err != nil {
 		return nil, nil, err
@@ -94,7 +95,8 @@ func fencedInstance(req *kmsg.ConsumerGroupHeartbeatRequest, by *consumerMember)
 	return protocol.Errorf(protocol.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, *req.InstanceID, by.id)
 }
 
-// consumerGroup finds a consumer group; joins says that it may be a new one, or take the place of a classic group.
+// consumerGroup looks up a consumer group. If joins is set, it may return a new group, or a group
+// that will replace a classic group.
 func (s *shard) consumerGroup(id string, joins bool) (*consumerGroup, error) {
 	switch g := s.groups[id].(type) {
 	case *consumerGroup:
@@ -117,7 +119,7 @@ func (s *shard) consumerGroup(id string, joins bool) (*consumerGroup, error) {
 	return nil, protocol.Errorf(protocol.GroupIDNotFound, "Group %s is not a consumer group.", id)
 }
 
-// knownConsumers finds a consumer group for who does not join it.
+// knownConsumers looks up an existing consumer group, for requests other than a join.
 func (s *shard) knownConsumers(id string) (*consumerGroup, error) {
 	if s.groups[id] == nil {
 		return nil, protocol.Errorf(protocol.GroupIDNotFound, "Group %s not found.", id)
@@ -125,14 +127,15 @@ func (s *shard) knownConsumers(id string) (*consumerGroup, error) {
 	return s.consumerGroup(id, false)
 }
 
-// updateConsumer stores what a member says of itself, if it is new or has changed. old is the member as it was: nil if it
-// is new, with another id if it is an instance that has come back. The group epoch rises if the subscription differs, or
-// the topics themselves do. classic is set for a member that speaks the classic protocol.
+// updateConsumer persists a member's metadata if it is new or has changed. old is the previous
+// member: nil for a new member, and a member with a different id for a returning static member. The
+// group epoch is bumped if the subscription or the subscribed topics have changed. classic is set
+// for a member that uses the classic protocol.
 func (s *shard) updateConsumer(ev *coordinator.Event, g *consumerGroup, old *consumerMember, client Client, req *kmsg.ConsumerGroupHeartbeatRequest, classic *classicMember) (resubscribed bool, err error) {
 	m := modernMember{id: req.MemberID, rackID: req.RackID, clientID: client.ID, clientHost: client.Host}
 	said := consumerMetadata{instanceID: req.InstanceID, rebalanceTimeoutMs: req.RebalanceTimeoutMillis, assignor: deref(req.ServerAssignor), classic: classic}
 	subscribed := newSubscription(nil, "")
-	if old != nil { // what the request leaves out stays
+	if old != nil { // fields that the request omits keep their values
 		subscribed = old.subscription
 		m.rackID = cmp.Or(m.rackID, old.rackID)
 		said.instanceID = cmp.Or(said.instanceID, old.instanceID)
@@ -190,15 +193,16 @@ func (s *shard) updateConsumer(ev *coordinator.Event, g *consumerGroup, old *con
 	return resubscribed, nil
 }
 
-// is reports whether the member says of itself what is known.
+// is reports whether m already has the given id and metadata.
 func (m *consumerMember) is(o *modernMember, said *consumerMetadata) bool {
 	return m.id == o.id && deref(m.rackID) == deref(o.rackID) && m.clientID == o.clientID && m.clientHost == o.clientHost &&
 		deref(m.instanceID) == deref(said.instanceID) && m.rebalanceTimeoutMs == said.rebalanceTimeoutMs && m.assignor == said.assignor &&
 		m.subscription.equal(said.subscription) && m.classic.equal(said.classic)
 }
 
-// assignConsumers computes the target assignment if the group epoch has risen since, and the last time was long enough
-// ago. Only targets that changed are stored; the epoch comes last, so that what was cut short is done again.
+// assignConsumers computes the target assignment if the group epoch is ahead of it and the
+// assignment interval has passed. It writes only the targets that changed. The assignment epoch is
+// written last, so that an interrupted write is repeated.
 func (s *shard) assignConsumers(ev *coordinator.Event, g *consumerGroup) error {
 	if g.epoch <= g.assignmentEpoch || !g.mayAssign(ev.NowMs(), s.cfg.Times(KindConsumer, g.id).Assignment) {
 		return nil
@@ -221,10 +225,10 @@ func (s *shard) assignConsumers(ev *coordinator.Event, g *consumerGroup) error {
 	return nil
 }
 
-// assignors are those that members of consumer groups may ask for.
+// assignors holds the server-side assignors that consumer group members may request.
 var assignors = map[string]func(*assign.Group) []assign.Partitions{"uniform": assign.Uniform, "range": assign.Range}
 
-// assignable is the group as assignors see it.
+// assignable builds the assignor's input for the group.
 func (g *consumerGroup) assignable(topics Topics) *assign.Group {
 	subscribed := make(map[*subscription]*assign.Subscription, len(g.subscriptions))
 	for _, sub := range g.subscriptions {
@@ -244,7 +248,7 @@ func (g *consumerGroup) assignable(topics Topics) *assign.Group {
 	return spec
 }
 
-// reconcile brings m a step nearer to its target.
+// reconcile moves m one step toward its target assignment and persists the result.
 func (s *shard) reconcile(ev *coordinator.Event, g *consumerGroup, m *consumerMember, owned *assign.Partitions, resubscribed bool) error {
 	if !resubscribed && m.state == memberStable && m.epoch == g.assignmentEpoch {
 		return nil
@@ -272,13 +276,13 @@ func (s *shard) reconcile(ev *coordinator.Event, g *consumerGroup, m *consumerMe
 	if err := ev.Write(g.currentRecord(m.id, next)); err != nil {
 		return err
 	}
-	if m.classic == nil { // others have a deadline for each request
+	if m.classic == nil { // classic members have a timeout per request instead
 		g.awaitRevocation(ev, m, m.rebalanceTimeout(), s.consumerFence(g))
 	}
 	return nil
 }
 
-// hasAll reports whether the member names what it has, and nothing that it has not been given.
+// hasAll reports whether the request lists the member's owned partitions and all of them are assigned to m.
 func (m *consumerMember) hasAll(owned []kmsg.ConsumerGroupHeartbeatRequestTopic) bool {
 	set := ownedPartitions(owned)
 	return set != nil && !slices.ContainsFunc(*set, func(p assign.Partition) bool {
@@ -287,7 +291,7 @@ func (m *consumerMember) hasAll(owned []kmsg.ConsumerGroupHeartbeatRequestTopic)
 	})
 }
 
-// ownedPartitions is what a member says it has, nil if it says nothing.
+// ownedPartitions returns the partitions that a heartbeat reports as owned, or nil if the field is null.
 func ownedPartitions(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) *assign.Partitions {
 	if topics == nil {
 		return nil
@@ -302,7 +306,7 @@ func ownedPartitions(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) *assign.P
 	return &set
 }
 
-// response is what the member may read, as the heartbeat's answer has it.
+// response returns the member's assignment for the heartbeat response.
 func (m *consumerMember) response() *kmsg.ConsumerGroupHeartbeatResponseAssignment {
 	out := &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{}}
 	for _, p := range m.assigned {

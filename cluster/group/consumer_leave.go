@@ -10,8 +10,8 @@ import (
 	"kserver/protocol"
 )
 
-// leaveConsumer handles the heartbeat of a member that leaves. A static one may be about to come back: it keeps its
-// partitions until its session ends.
+// leaveConsumer handles the heartbeat of a leaving member. A static member that leaves temporarily
+// keeps its partitions until its session expires.
 func (s *shard) leaveConsumer(ev *coordinator.Event, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 	g, err := s.knownConsumers(req.Group)
 	if err != nil {
@@ -42,8 +42,8 @@ func (s *shard) leaveConsumer(ev *coordinator.Event, req *kmsg.ConsumerGroupHear
 	return resp, nil
 }
 
-// parkConsumer keeps the place of a static member that has left for a while. The instance that comes back has the
-// partitions as if it always had them.
+// parkConsumer reserves the partitions of a static member that has left temporarily. Their
+// assignment epochs are reset to 0, so the returning instance can commit at any epoch.
 func (s *shard) parkConsumer(ev *coordinator.Event, g *consumerGroup, m *consumerMember) error {
 	s.log.Info("static member leaves the consumer group for a while", "group", g.id, "member", m.id, "instance", deref(m.instanceID))
 	parked := holding{progress: progress{epoch: epochLeaveStatic, previousEpoch: m.epoch}}
@@ -57,7 +57,8 @@ func (s *shard) parkConsumer(ev *coordinator.Event, g *consumerGroup, m *consume
 	return nil
 }
 
-// removeConsumer ends a member's membership. The others hear of it when the target assignment is next computed.
+// removeConsumer removes a member. The other members are affected when the target assignment is
+// next computed.
 func (s *shard) removeConsumer(ev *coordinator.Event, g *consumerGroup, m *consumerMember) error {
 	if s.mayDowngrade(g, m) && s.downgrade(ev, g, m) {
 		return nil
@@ -68,7 +69,7 @@ func (s *shard) removeConsumer(ev *coordinator.Event, g *consumerGroup, m *consu
 	return ev.Write(append(records, g.epochRecord(g.epoch+1, hash))...)
 }
 
-// consumerFence removes members that kept a deadline not.
+// consumerFence returns the function that removes a member after a timeout.
 func (s *shard) consumerFence(g *consumerGroup) fence[*consumerMember] {
 	return func(ev *coordinator.Event, m *consumerMember, why string) {
 		s.log.Info("member fenced from the consumer group", "group", g.id, "member", m.id, "reason", why)
@@ -81,8 +82,8 @@ func (s *shard) consumerFence(g *consumerGroup) fence[*consumerMember] {
 	}
 }
 
-// loaded implements group: every member has a whole session to be heard of, and those that are to give up partitions
-// their whole rebalance timeout.
+// loaded implements group. Every member gets a full session timeout, and members that are revoking
+// partitions get a full rebalance timeout.
 func (g *consumerGroup) loaded(ev *coordinator.Event, s *shard) {
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]

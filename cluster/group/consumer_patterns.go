@@ -9,18 +9,18 @@ import (
 	"kserver/protocol"
 )
 
-// Bounds of subscribed patterns. Matching takes time in proportion to the length of a name and the size of a pattern,
-// and every group can bring patterns of its own.
+// Limits on subscribed patterns. Matching time is proportional to name length times pattern size,
+// and every group can have its own patterns.
 const (
-	maxGroupPatterns  = 100     // different patterns of one group
-	patternStepCost   = 500_000 // instructions times bytes of names that one event may take: some milliseconds
+	maxGroupPatterns  = 100     // distinct patterns per group
+	patternStepCost   = 500_000 // budget per event, in instructions times name bytes: a few milliseconds
 	patternMinRefresh = 10 * time.Second
 )
 
-// resolvedPattern is what a subscribed pattern matches.
+// resolvedPattern holds the topics that a subscribed pattern matches.
 type resolvedPattern struct {
 	topics  []string // sorted
-	version int64    // of the topics that were looked through
+	version int64    // Topics.Version at the start of the search
 	atMs    int64
 }
 
@@ -36,7 +36,8 @@ type pattern struct {
 	coordinator.Pattern
 }
 
-// compilePattern gives Kafka's error for what is no pattern, and one of ours for those that cost too much.
+// compilePattern compiles text. It returns INVALID_REGULAR_EXPRESSION if the pattern is invalid or,
+// unlike in Kafka, too expensive.
 func compilePattern(text string) (pattern, *protocol.Error) {
 	compiled, err := coordinator.CompilePattern(text)
 	if err != nil {
@@ -46,20 +47,20 @@ func compilePattern(text string) (pattern, *protocol.Error) {
 	return pattern{text, compiled}, nil
 }
 
-// patternSearch looks through the topics for patterns of a group, a part in each event.
+// patternSearch matches a group's patterns against all topic names, spread over several events.
 type patternSearch struct {
 	patterns []pattern
 	found    [][]string              // by pattern
-	next     string                  // the name to go on with
-	version  int64                   // of the topics when it began
-	cost     int                     // of one byte of a name
-	partial  bool                    // it leaves out patterns of the group, which are then as stale as before
-	maySee   func(topic string) bool // of the client that began it; nil: all
+	next     string                  // topic name at which to resume
+	version  int64                   // Topics.Version at the start
+	cost     int                     // instructions per byte of a name
+	partial  bool                    // some patterns of the group are not refreshed
+	maySee   func(topic string) bool // ACL check for the client that started it; nil: allow all
 }
 
-// refreshPatterns starts a search if the group has patterns without topics yet, or there may be other topics by now.
-// If that takes longer than one event, later heartbeats find what comes out. It finds what the client may see whose
-// heartbeat began it, as in Kafka.
+// refreshPatterns starts a search if the group has unresolved patterns, or if the resolved patterns
+// may be stale. If the search takes more than one event, later heartbeats see its result. As in
+// Kafka, it finds only topics visible to the client whose heartbeat started it.
 func (s *shard) refreshPatterns(ev *coordinator.Event, g *consumerGroup, client Client) {
 	if g.search != nil {
 		return
@@ -89,7 +90,7 @@ func (s *shard) refreshPatterns(ev *coordinator.Event, g *consumerGroup, client 
 	search := &patternSearch{version: version, partial: len(missing) < len(all), maySee: client.MaySee}
 	for _, text := range slices.Compact(missing) {
 		p, err := compilePattern(text)
-		if err != nil { // another release, or Kafka, took it; it matches nothing
+		if err != nil { // accepted by another release or by Kafka; it matches nothing here
 			s.log.Warn("pattern of a consumer group not used", "group", g.id, "err", err)
 			p.text = text
 		}
@@ -101,7 +102,7 @@ func (s *shard) refreshPatterns(ev *coordinator.Event, g *consumerGroup, client 
 	s.searchTopics(ev, g)
 }
 
-// searchTopics does one part of g's search.
+// searchTopics runs one step of g's search, and schedules the next step if topics remain.
 func (s *shard) searchTopics(ev *coordinator.Event, g *consumerGroup) {
 	search, left := g.search, patternStepCost
 	for t := range s.cfg.Topics.TopicsFrom(search.next) {
@@ -131,7 +132,7 @@ func (s *shard) searchTopics(ev *coordinator.Event, g *consumerGroup) {
 	}
 }
 
-// storePatterns stores what a search found, and raises the group epoch if that is new.
+// storePatterns persists the result of a search and bumps the group epoch, if the result has changed.
 func (s *shard) storePatterns(ev *coordinator.Event, g *consumerGroup, search *patternSearch) error {
 	patterns := maps.Clone(g.patterns)
 	var records []coordinator.Record
@@ -151,7 +152,7 @@ func (s *shard) storePatterns(ev *coordinator.Event, g *consumerGroup, search *p
 	return ev.Write(append(records, g.epochRecord(g.epoch+1, hash))...)
 }
 
-// checkPattern gives the error for a pattern that a member wants to subscribe to.
+// checkPattern validates a pattern that a member wants to subscribe to.
 func (g *consumerGroup) checkPattern(text string) *protocol.Error {
 	if text == "" || g.patterns[text] != nil {
 		return nil

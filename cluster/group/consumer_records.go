@@ -12,7 +12,7 @@ const (
 	typeConsumerPattern = 16 // a subscribed pattern and the topics it matches
 )
 
-// epochRecord stores the group epoch and the hash of the topics it was made for.
+// epochRecord returns the record of the group epoch and its topics hash.
 func (g *consumerGroup) epochRecord(epoch int32, topicsHash int64) coordinator.Record {
 	value := flexible.AppendInt32(newValue(), epoch)
 	var tags flexible.TagWriter
@@ -22,7 +22,7 @@ func (g *consumerGroup) epochRecord(epoch int32, topicsHash int64) coordinator.R
 	return newRecord(tags.AppendTo(value), consumerTypes.group, g.id)
 }
 
-// memberRecord stores what a member says of itself.
+// memberRecord returns the record of a member's metadata.
 func (g *consumerGroup) memberRecord(m *modernMember, said *consumerMetadata) coordinator.Record {
 	v := flexible.AppendNullableString(newValue(), said.instanceID)
 	v = flexible.AppendNullableString(v, m.rackID)
@@ -45,12 +45,12 @@ func (g *consumerGroup) memberRecord(m *modernMember, said *consumerMetadata) co
 	return newRecord(tags.AppendTo(v), consumerTypes.member, g.id, m.id)
 }
 
-// targetMemberRecord stores the target of a member.
+// targetMemberRecord returns the record of a member's target assignment.
 func (g *consumerGroup) targetMemberRecord(member string, target assign.Partitions) coordinator.Record {
 	return newRecord(flexible.NoTags(appendPartitions(newValue(), target)), consumerTypes.targetMember, g.id, member)
 }
 
-// currentRecord stores how far a member is and what it has.
+// currentRecord returns the record of a member's epochs, state and current assignment.
 func (g *consumerGroup) currentRecord(member string, h holding) coordinator.Record {
 	v := flexible.AppendInt32(newValue(), h.epoch)
 	v = flexible.AppendInt32(v, h.previousEpoch)
@@ -60,7 +60,7 @@ func (g *consumerGroup) currentRecord(member string, h holding) coordinator.Reco
 	return newRecord(flexible.NoTags(v), consumerTypes.current, g.id, member)
 }
 
-// patternRecord stores the topics that a pattern matches.
+// patternRecord returns the record of the topics that a pattern matches.
 func (g *consumerGroup) patternRecord(pattern string, p *resolvedPattern) coordinator.Record {
 	v := flexible.AppendStrings(newValue(), p.topics)
 	v = flexible.AppendInt64(v, p.version)
@@ -68,7 +68,7 @@ func (g *consumerGroup) patternRecord(pattern string, p *resolvedPattern) coordi
 	return newRecord(flexible.NoTags(v), typeConsumerPattern, g.id, pattern)
 }
 
-// appendHeld appends partitions topic by topic, with the epochs since when the member has them.
+// appendHeld appends partitions by topic, with their assignment epochs.
 func appendHeld(dst []byte, list []heldPartition) []byte {
 	set := make(assign.Partitions, len(list))
 	for i := range list {
@@ -92,7 +92,8 @@ func appendHeld(dst []byte, list []heldPartition) []byte {
 	return dst
 }
 
-// readHeld reads what appendHeld wrote. Records from before Kafka 4.3 lack the epochs; the member's counts for all then.
+// readHeld reads what appendHeld wrote. Records from before Kafka 4.3 have no assignment epochs;
+// memberEpoch is used instead.
 func readHeld(r *flexible.Reader, memberEpoch int32) []heldPartition {
 	var list []heldPartition
 	for range r.Length(18) {
@@ -116,7 +117,7 @@ func readHeld(r *flexible.Reader, memberEpoch int32) []heldPartition {
 	return sortHeld(list)
 }
 
-// replayConsumer applies a record of a consumer group. One that deletes something which is not there says nothing.
+// replayConsumer applies a record of a consumer group. Tombstones for missing entries are ignored.
 func (s *shard) replayConsumer(key, value []byte) error {
 	r := flexible.NewReader(key)
 	kind, id := r.Int16(), r.ClassicString()
@@ -128,7 +129,8 @@ func (s *shard) replayConsumer(key, value []byte) error {
 	case !ok && value == nil:
 		return nil
 	case !ok:
-		// The record comes after all of another kind's, so that group has gone, or holds only offsets.
+		// An existing group of another type is older than this record, so it was deleted or holds
+		// only offsets.
 		g = newConsumerGroup(id)
 		s.groups[id] = g
 	case kind == consumerTypes.group && value == nil:
@@ -138,7 +140,7 @@ func (s *shard) replayConsumer(key, value []byte) error {
 	return g.replay(key, value)
 }
 
-// replay applies a record to the group, unless it deletes the whole of it.
+// replay applies a record to the group. The caller handles the tombstone of the group itself.
 func (g *consumerGroup) replay(key, value []byte) error {
 	kind, err := keyType(key)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"kserver/protocol"
 )
 
-// heartbeatClientID is the ConsumerGroupHeartbeat version from which on the member makes its id (KIP-1082).
+// heartbeatClientID is the first ConsumerGroupHeartbeat version in which the client generates its
+// member id (KIP-1082).
 const heartbeatClientID = 1
 
 // ConsumerGroupHeartbeat handles ConsumerGroupHeartbeat v0-1.
@@ -37,8 +38,8 @@ func (c *Coordinator) ConsumerGroupHeartbeat(client Client, req *kmsg.ConsumerGr
 	}, func(code protocol.ErrorCode) { fail(&protocol.Error{Code: code}) })
 }
 
-// answerModern answers an event of a modern group once what it rests on is durable: with failed if that fails, or if the
-// event has the error err.
+// answerModern completes a request to a modern group once the preceding writes are durable. It
+// calls failed if a write fails or err is not nil, and done otherwise.
 func answerModern(ev *coordinator.Event, err error, failed func(error), done func()) {
 	ev.Answer(func(code protocol.ErrorCode) {
 		switch {
@@ -52,7 +53,8 @@ func answerModern(ev *coordinator.Event, err error, failed func(error), done fun
 	})
 }
 
-// answerError is an error as the answers of modern groups have it. Codes have a message only if it says more.
+// answerError converts err to the error code and message of a response. The message is nil unless
+// err has its own message and AppendError leaves its code unchanged.
 func answerError(err error) (code int16, message *string) {
 	code = int16(coordinator.AppendError(err))
 	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Message != "" && int16(e.Code) == code {
@@ -61,7 +63,7 @@ func answerError(err error) (code int16, message *string) {
 	return code, message
 }
 
-// checkHeartbeat checks what needs no group.
+// checkHeartbeat runs the request checks that need no group state.
 func (c *Coordinator) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	invalid := func(message string) error { return protocol.Errorf(protocol.InvalidRequest, "%s", message) }
 	empty := func(s *string) bool { return s != nil && *s == "" }
@@ -115,7 +117,7 @@ func (c *Coordinator) ConsumerGroupDescribe(req *kmsg.ConsumerGroupDescribeReque
 	})
 }
 
-// describeConsumers answers ConsumerGroupDescribe for one group, members by id.
+// describeConsumers builds the ConsumerGroupDescribe result for one group, with members sorted by id.
 func (s *shard) describeConsumers(id string) (kmsg.ConsumerGroupDescribeResponseGroup, error) {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	g, err := s.knownConsumers(id)
@@ -143,7 +145,8 @@ func (s *shard) describeConsumers(id string) (kmsg.ConsumerGroupDescribeResponse
 	return out, nil
 }
 
-// describePartitions names the partitions of topics that exist.
+// describePartitions groups partitions by topic and adds the topic names. It omits topics that no
+// longer exist.
 func (s *shard) describePartitions(set assign.Partitions) (out kmsg.Assignment) {
 	for _, t := range byTopic(set) {
 		info, ok := s.cfg.Topics.TopicByID(t[0].Topic)

@@ -6,35 +6,36 @@ import (
 	"kserver/cluster/group/assign"
 )
 
-// holding is how far a member of a consumer group is, and what it has.
+// holding is the current assignment of a consumer group member, with its epochs and reconciliation state.
 type holding struct {
 	progress
 	assigned, revoking []heldPartition // sorted
 }
 
-// consumerTarget is where a member is to come.
+// consumerTarget is the target with which a member is reconciled.
 type consumerTarget struct {
 	epoch int32 // of the target assignment
-	// partitions are those of the target assignment whose topics the member subscribes to now.
+	// partitions is the target assignment, limited to the topics that the member currently subscribes to.
 	partitions assign.Partitions
-	// free says whether no other member has a partition.
+	// free reports whether no other member owns the partition.
 	free func(assign.Partition) bool
-	// resubscribed says that the member's subscription has changed: it must give up at once what it does not name any
-	// more, even while its epoch stays.
+	// resubscribed is set if the member's subscription has changed. The member must then revoke the
+	// partitions of unsubscribed topics at once, even if its epoch does not change.
 	resubscribed bool
 }
 
-// step brings a member nearer to its target (Kafka's CurrentAssignmentBuilder). owned is what the member says it has, or
-// nil if it says nothing.
+// step computes a member's next assignment on the way to its target (Kafka's
+// CurrentAssignmentBuilder). owned holds the partitions that the member reports as owned, or nil if
+// it sent none.
 //
-//	          to give up: ask, and keep the epoch
+//	          partitions to revoke: keep the epoch
 //	Stable ----------------------------------> Unrevoked
-//	  ^ |                                         | it has given up all of it
-//	  | | nothing to give up: take the target's epoch and all that is free
+//	  ^ |                                         | all revoked
+//	  | | nothing to revoke: take the target epoch and all free partitions
 //	  | v                                         v
-//	  +---------------- all here -------------- Unreleased, while others still have some of it
+//	  +-------------- all assigned ------------ Unreleased, while others still own some partitions
 //
-// It returns the holding as it was if there is nothing to do.
+// It returns h unchanged if there is nothing to do.
 func (h holding) step(owned *assign.Partitions, t consumerTarget) holding {
 	waits := h.state == memberUnrevoked && stillHas(owned, h.revoking)
 	if !t.resubscribed && (waits || h.state == memberStable && h.epoch == t.epoch) {
@@ -71,7 +72,7 @@ func (h holding) step(owned *assign.Partitions, t consumerTarget) holding {
 	}
 	next := holding{progress{epoch: t.epoch, previousEpoch: h.epoch, state: state}, mergeHeld(keep, add), nil}
 	if h.epoch == next.epoch && h.state == next.state && len(add) == 0 && len(revoke) == 0 && len(h.revoking) == 0 {
-		return h // it waits on
+		return h // still waiting
 	}
 	return next
 }
@@ -81,7 +82,8 @@ func (h *holding) equal(o *holding) bool {
 	return h.progress == o.progress && slices.Equal(h.assigned, o.assigned) && slices.Equal(h.revoking, o.revoking)
 }
 
-// stillHas reports whether a member has any of list; one that does not say what it has is taken to have all.
+// stillHas reports whether the member owns any partition in list. If owned is nil, the member is
+// assumed to own them all.
 func stillHas(owned *assign.Partitions, list []heldPartition) bool {
 	if owned == nil {
 		return len(list) > 0
@@ -89,7 +91,7 @@ func stillHas(owned *assign.Partitions, list []heldPartition) bool {
 	return slices.ContainsFunc(list, func(p heldPartition) bool { return owned.Has(p.Partition) })
 }
 
-// mergeHeld unites two sorted lists that have nothing in common.
+// mergeHeld merges two sorted, disjoint lists.
 func mergeHeld(a, b []heldPartition) []heldPartition {
 	if len(a) == 0 {
 		return b
@@ -106,7 +108,7 @@ func sortHeld(list []heldPartition) []heldPartition {
 	return list
 }
 
-// sameHeld reports whether two lists have the same partitions, whenever they were assigned.
+// sameHeld reports whether two lists have the same partitions, ignoring assignment epochs.
 func sameHeld(a, b []heldPartition) bool {
 	return slices.EqualFunc(a, b, func(a, b heldPartition) bool { return a.Partition == b.Partition })
 }

@@ -10,11 +10,12 @@ import (
 	"kserver/protocol"
 )
 
-// Client is what a connection knows of the client that sends a request.
+// Client describes the client that sent a request.
 type Client struct {
 	ID   string // client.id of the request, "" if none; may alias the request
 	Host string // as Kafka shows it: "/127.0.0.1"
-	// MaySee and MayCreate say what the client may do with a topic; nil is true for all. Any goroutine may call them.
+	// MaySee and MayCreate check the client's ACLs for a topic; nil allows every topic. They may be
+	// called from any goroutine.
 	MaySee, MayCreate func(topic string) bool
 }
 
@@ -22,10 +23,10 @@ type Client struct {
 // __consumer_offsets that the broker leads. All methods may be called from any
 // goroutine and none waits for the disk.
 //
-// The request methods call reply exactly once, perhaps before they return,
-// from any goroutine. A request must stay unchanged, with the memory its
-// strings alias, until then; nothing of it is kept longer. Responses belong to
-// reply, except for byte slices, which must not be changed.
+// The request methods call reply exactly once, from any goroutine and possibly before they return.
+// Until then, the caller must not modify the request or the memory that its strings alias; the
+// coordinator keeps no reference afterwards. reply owns the response, but must not modify its byte
+// slices.
 type Coordinator struct {
 	cfg        Config
 	runtime    *coordinator.Runtime
@@ -33,7 +34,7 @@ type Coordinator struct {
 	partitions atomic.Int32 // of __consumer_offsets
 }
 
-// New makes a coordinator that owns no partition yet; see Load.
+// New returns a coordinator that owns no partitions yet; see Load.
 func New(cfg Config) (*Coordinator, error) {
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -60,8 +61,8 @@ func New(cfg Config) (*Coordinator, error) {
 	return c, nil
 }
 
-// SetPartitions says how many partitions __consumer_offsets really has. Call it
-// before the first Load; a topic that exists wins over the configuration.
+// SetPartitions sets the actual partition count of __consumer_offsets, which overrides the
+// configured count. Call it before the first Load.
 func (c *Coordinator) SetPartitions(n int32) { c.partitions.Store(n) }
 
 // PartitionFor is the partition of __consumer_offsets that holds a group.
@@ -69,24 +70,24 @@ func (c *Coordinator) PartitionFor(group string) int32 {
 	return protocol.CoordinatorPartition(group, c.partitions.Load())
 }
 
-// Load takes charge of a partition that this broker leads as of leaderEpoch;
-// its groups answer COORDINATOR_LOAD_IN_PROGRESS until they are read.
+// Load starts to coordinate a partition that this broker leads as of leaderEpoch. Requests for its
+// groups fail with COORDINATOR_LOAD_IN_PROGRESS until the log is replayed.
 func (c *Coordinator) Load(partition, leaderEpoch int32) { c.runtime.Load(partition, leaderEpoch) }
 
-// Unload gives up a partition that another broker leads as of leaderEpoch, or
-// whose topic was deleted (-1). Parked requests get NOT_COORDINATOR.
+// Unload stops coordinating a partition that another broker leads as of leaderEpoch, or whose topic
+// was deleted (leaderEpoch -1). Parked requests get NOT_COORDINATOR.
 func (c *Coordinator) Unload(partition, leaderEpoch int32) { c.runtime.Unload(partition, leaderEpoch) }
 
-// Close gives up all partitions. Later requests get COORDINATOR_NOT_AVAILABLE.
+// Close unloads all partitions. Later requests get COORDINATOR_NOT_AVAILABLE.
 func (c *Coordinator) Close() { c.runtime.Close() }
 
-// Metrics gives the coordinator's counters.
+// Metrics returns the coordinator's counters.
 func (c *Coordinator) Metrics() *Metrics { return &c.metrics }
 
-// RuntimeMetrics gives the counters of the machinery below.
+// RuntimeMetrics returns the counters of the underlying coordinator.Runtime.
 func (c *Coordinator) RuntimeMetrics() *coordinator.Metrics { return c.runtime.Metrics() }
 
-// TopicsDeleted removes the offsets of deleted topics from every group here.
+// TopicsDeleted removes the offsets of deleted topics from every group on this broker.
 func (c *Coordinator) TopicsDeleted(deleted []TopicInfo) {
 	for _, p := range c.runtime.Partitions() {
 		c.resume(p, func(ev *coordinator.Event, s *shard) {
@@ -102,7 +103,7 @@ func (c *Coordinator) do(partition int32, fn func(*coordinator.Event, *shard), r
 	c.runtime.Do(partition, func(ev *coordinator.Event, s coordinator.State) { fn(ev, s.(*shard)) }, refused)
 }
 
-// resume is do for a step that no client would repeat; see coordinator.Runtime.Continue.
+// resume is like do, for a step that no client would retry; see coordinator.Runtime.Continue.
 func (c *Coordinator) resume(partition int32, fn func(*coordinator.Event, *shard), refused func(protocol.ErrorCode)) {
 	c.runtime.Continue(partition, func(ev *coordinator.Event, s coordinator.State) { fn(ev, s.(*shard)) }, refused)
 }
@@ -149,8 +150,8 @@ func (c *Coordinator) SyncGroup(req *kmsg.SyncGroupRequest, reply func(*kmsg.Syn
 	}, func(code protocol.ErrorCode) { reply(syncError(code)) })
 }
 
-// Heartbeat handles Heartbeat v0-4. While the group is loading it answers NONE,
-// as Kafka does: a member need not rejoin for that.
+// Heartbeat handles Heartbeat v0-4. While the group is loading, it returns NONE, as Kafka does, so
+// that members do not rejoin.
 func (c *Coordinator) Heartbeat(req *kmsg.HeartbeatRequest, reply func(*kmsg.HeartbeatResponse)) {
 	answer := func(code protocol.ErrorCode) {
 		resp := kmsg.NewPtrHeartbeatResponse()
@@ -210,9 +211,8 @@ func (c *Coordinator) LeaveGroup(req *kmsg.LeaveGroupRequest, reply func(*kmsg.L
 	}, fail)
 }
 
-// OffsetCommit handles OffsetCommit v2-10. Partitions that do not exist are
-// answered without the group; so is a request that has no others. An empty
-// group id is a group like any other here.
+// OffsetCommit handles OffsetCommit v2-10. Unknown partitions get their error without a group
+// lookup, and if all are unknown, the request never reaches the shard. An empty group id is valid.
 func (c *Coordinator) OffsetCommit(req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
 	resp, items := c.commitResponse(req)
 	if len(items) == 0 {
@@ -302,8 +302,8 @@ func (c *Coordinator) DescribeGroups(req *kmsg.DescribeGroupsRequest, reply func
 	}
 }
 
-// ListGroups handles ListGroups v0-5: the groups of all partitions here. If one
-// of them cannot be read now the answer is its error and no group.
+// ListGroups handles ListGroups v0-5 for all partitions that this broker coordinates. If a
+// partition is temporarily unavailable, the response has its error and no groups.
 func (c *Coordinator) ListGroups(req *kmsg.ListGroupsRequest, reply func(*kmsg.ListGroupsResponse)) {
 	partitions := c.runtime.Partitions()
 	lists := make([][]kmsg.ListGroupsResponseGroup, len(partitions))
@@ -338,13 +338,13 @@ func listResponse(lists [][]kmsg.ListGroupsResponseGroup, codes []protocol.Error
 	return resp
 }
 
-// gather calls f when n parts are done.
+// gather is a countdown latch: it calls f when all parts are done.
 type gather struct {
 	left atomic.Int64
 	f    func()
 }
 
-// newGather calls f at once when there is nothing to wait for.
+// newGather returns a latch for n parts. If n is 0, it calls f at once.
 func newGather(n int, f func()) *gather {
 	g := &gather{f: f}
 	g.left.Store(int64(n))
@@ -360,11 +360,11 @@ func (g *gather) done() {
 	}
 }
 
-// validName reports whether a group id can be stored and is not empty. Strings
-// of flexible requests may be longer than those of records.
+// validName reports whether a group id is not empty and fits in a record. Flexible requests allow
+// longer strings than records do.
 func validName(s string) bool { return s != "" && len(s) <= math.MaxInt16 }
 
-// validJoin reports whether what a member says of itself can be stored.
+// validJoin reports whether the strings of a JoinGroup request fit in a group record.
 func validJoin(req *kmsg.JoinGroupRequest) bool {
 	if len(deref(req.InstanceID)) > math.MaxInt16 || len(req.ProtocolType) > math.MaxInt16 {
 		return false

@@ -7,7 +7,7 @@ import (
 	"kserver/protocol"
 )
 
-// groupStates are the states that groups of any kind can be in, but for Dead.
+// groupStates lists the states that CountGroups always reports, even with a count of zero.
 var groupStates = [...]string{"Assigning", "CompletingRebalance", "Empty", "PreparingRebalance", "Reconciling", "Stable"}
 
 // CountGroups counts the groups by state, and their members, for metrics. Partitions that are not loaded are left out.

@@ -9,9 +9,8 @@ import (
 	"kserver/protocol"
 )
 
-// DeleteGroups handles DeleteGroups v0-3: each group by itself, one answer for
-// a group named more than once. The empty group id is a group like any other
-// here, as it is for commits.
+// DeleteGroups handles DeleteGroups v0-3. Each group is deleted independently, and a duplicate id
+// gets only one result. An empty group id is valid, as it is for commits.
 func (c *Coordinator) DeleteGroups(req *kmsg.DeleteGroupsRequest, reply func(*kmsg.DeleteGroupsResponse)) {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	seen := make(map[string]bool, len(req.Groups))
@@ -46,7 +45,7 @@ func (c *Coordinator) DeleteGroups(req *kmsg.DeleteGroupsRequest, reply func(*km
 	}
 }
 
-// deleteByRequest deletes a group that nobody is in, with its offsets.
+// deleteByRequest deletes an empty group and its offsets.
 func (s *shard) deleteByRequest(ev *coordinator.Event, id string) protocol.ErrorCode {
 	g := s.groups[id]
 	switch {
@@ -64,8 +63,7 @@ func (s *shard) deleteByRequest(ev *coordinator.Event, id string) protocol.Error
 	return protocol.None
 }
 
-// offsetKeys lists all offsets of a group, those of open transactions too,
-// sorted.
+// offsetKeys returns the sorted keys of a group's offsets, including those of open transactions.
 func (s *shard) offsetKeys(group string) []offsetKey {
 	var keys []offsetKey
 	add := func(offsets topicOffsets) {
@@ -83,9 +81,8 @@ func (s *shard) offsetKeys(group string) []offsetKey {
 	return slices.Compact(keys)
 }
 
-// OffsetDelete handles OffsetDelete v0. Partitions that do not exist get their
-// error without the group being asked, unless the group's own error takes the
-// place of all. What has no offset is deleted successfully.
+// OffsetDelete handles OffsetDelete v0. Unknown partitions get a partition error, unless a group
+// error replaces all partition results. Deleting a missing offset succeeds.
 func (c *Coordinator) OffsetDelete(req *kmsg.OffsetDeleteRequest, reply func(*kmsg.OffsetDeleteResponse)) {
 	fail := func(code protocol.ErrorCode) {
 		resp := kmsg.NewPtrOffsetDeleteResponse()
@@ -112,8 +109,8 @@ func (c *Coordinator) OffsetDelete(req *kmsg.OffsetDeleteRequest, reply func(*km
 	}, fail)
 }
 
-// offsetDeleteResponse lays out the response to req, in the request's order,
-// with the errors of partitions that do not exist.
+// offsetDeleteResponse builds the response in the request's order, and sets the errors of unknown
+// partitions.
 func (c *Coordinator) offsetDeleteResponse(req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	for i := range req.Topics {
@@ -131,9 +128,8 @@ func (c *Coordinator) offsetDeleteResponse(req *kmsg.OffsetDeleteRequest) *kmsg.
 	return resp
 }
 
-// deleteOffsetsByRequest deletes the offsets of the partitions that have no
-// error yet, and gives those an error that members subscribe to. The code is
-// the answer for the whole request.
+// deleteOffsetsByRequest deletes the offsets of the partitions that have no error yet. Partitions
+// of subscribed topics get GROUP_SUBSCRIBED_TO_TOPIC instead. It returns the top-level error code.
 func (s *shard) deleteOffsetsByRequest(ev *coordinator.Event, group string, topics []kmsg.OffsetDeleteResponseTopic) protocol.ErrorCode {
 	g := s.groups[group]
 	if g == nil {

@@ -11,16 +11,15 @@ import (
 	"kserver/protocol"
 )
 
-// describeNotFound is the DescribeGroups version that says GROUP_ID_NOT_FOUND
-// instead of describing a Dead group (KIP-1043).
+// describeNotFound is the first DescribeGroups version that returns GROUP_ID_NOT_FOUND instead of a
+// Dead group (KIP-1043).
 const describeNotFound = 6
 
-// groupOperations are the operations that exist on a group, as the bit field of
-// authorized_operations: read, delete, describe, describe and alter configs.
-// Without an authorizer all are allowed.
+// groupOperations is the authorized_operations bit field with every ACL operation on a group: Read,
+// Delete, Describe, DescribeConfigs and AlterConfigs. Without an authorizer all are allowed.
 const groupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
-// describe answers DescribeGroups for one group.
+// describe builds the DescribeGroups result for one group.
 func (s *shard) describe(id string, version int16) kmsg.DescribeGroupsResponseGroup {
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group = id
@@ -59,7 +58,7 @@ func (s *shard) describe(id string, version int16) kmsg.DescribeGroupsResponseGr
 	return out
 }
 
-// describeError is the description of a group that could not be looked up.
+// describeError returns the result for a group that could not be looked up.
 func describeError(id string, code protocol.ErrorCode) kmsg.DescribeGroupsResponseGroup {
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group = id
@@ -67,7 +66,7 @@ func describeError(id string, code protocol.ErrorCode) kmsg.DescribeGroupsRespon
 	return out
 }
 
-// listFilter is what ListGroups asks for; names are compared without case.
+// listFilter holds the filters of a ListGroups request. Matching is case-insensitive.
 type listFilter struct {
 	states, types []string
 }
@@ -81,7 +80,7 @@ func (f listFilter) matches(g kmsg.ListGroupsResponseGroup) bool {
 	return has(f.states, g.GroupState) && has(f.types, g.GroupType)
 }
 
-// list answers ListGroups for this shard, sorted by id.
+// list returns this shard's groups that match f, sorted by id.
 func (s *shard) list(f listFilter) []kmsg.ListGroupsResponseGroup {
 	var out []kmsg.ListGroupsResponseGroup
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
@@ -92,8 +91,8 @@ func (s *shard) list(f listFilter) []kmsg.ListGroupsResponseGroup {
 	return out
 }
 
-// describeModern has the shard of each group describe it, and calls done when all have their answer. failed is the
-// answer of one that has an error.
+// describeModern runs describe on each group's shard and calls done with all results. failed builds
+// the result for a group with an error.
 func describeModern[G any](c *Coordinator, ids []string, describe func(*shard, string) (G, error), failed func(id string, code int16, message *string) G, done func([]G)) {
 	groups := make([]G, len(ids))
 	all := newGather(len(ids), func() { done(groups) })

@@ -1,10 +1,11 @@
-// Package group is the group coordinator: groups of every kind and committed offsets, kept in __consumer_offsets in
-// Kafka's record formats. It follows Kafka's GroupMetadataManager, ClassicGroup, ConsumerGroup and
-// OffsetMetadataManager (KIP-62, 134, 211, 345, 394, 559, 814, 848, 1071, 1263).
+// Package group is the group coordinator. It manages classic, consumer, share and streams groups
+// and their committed offsets, and stores them in __consumer_offsets in Kafka's record formats. It
+// follows Kafka's GroupMetadataManager, ClassicGroup, ConsumerGroup and OffsetMetadataManager
+// (KIP-62, 134, 211, 345, 394, 559, 814, 848, 932, 1071, 1263).
 //
-// # Shape
+// # Structure
 //
-//	handlers -> Coordinator: checks what needs no group, finds the partition
+//	handlers -> Coordinator: validates the request, finds the partition
 //	              |
 //	              v
 //	    coordinator.Runtime: one shard per partition, one event at a time
@@ -13,48 +14,49 @@
 //	       shard: groups, offsets        file
 //	         commit, fetch, expiry       offset_*.go, expiry.go
 //	         list, describe, delete      describe.go, delete.go
-//	         records in and out          records.go, shard.go (Replay)
+//	         encoding and replay         records.go, shard.go (Replay)
 //
-// # Kinds of groups
+// # Group types
 //
-// An id names one group, whatever its kind: shard.groups is one map. What requests for all kinds need is the interface
-// group (group.go). Two families implement it.
+// All group types share one id namespace: shard.groups is a single map. The group interface
+// (group.go) has the operations common to all types. Two families implement it.
 //
-// Classic groups let their members assign partitions (JoinGroup, SyncGroup, Heartbeat, LeaveGroup): classic_group.go and
-// member.go hold the data, join.go, sync.go, leave.go, rebalance.go and session.go decide, classic.go implements group.
+// In a classic group, the leader member assigns the partitions (JoinGroup, SyncGroup, Heartbeat,
+// LeaveGroup). classic_group.go and member.go hold the data; join.go, sync.go, leave.go,
+// rebalance.go and session.go hold the logic; classic.go implements the group interface.
 //
-// Modern groups are assigned to by the coordinator, and speak by heartbeats. modernGroup (modern.go) is what they have
-// in common, and each kind embeds it: the group epoch, the epoch and time of the target assignment, members with their
-// epochs, the state that follows from these, the checks of heartbeats, commits and fetches by member epoch, the interval
-// between assignments. modern_timers.go has the session and the rebalance timeout, modern_records.go the records that
-// all kinds write alike, subscriptions.go who reads which topics, package assign the assignors. What is left to a kind is
-// its own heartbeat, its targets and how a member gets there:
+// In a "modern" group (consumer, share or streams), the coordinator computes the assignment and
+// members send only heartbeats. Each type embeds modernGroup (modern.go), which has the group
+// epoch, the epoch and time of the target assignment, the members and their epochs, the derived
+// group state, the member epoch checks for heartbeats, commits and fetches, and the assignment
+// interval. modern_timers.go has the session and rebalance timeouts, modern_records.go the common
+// records, subscriptions.go the topic subscriptions, and package assign the assignors. Each type
+// adds its own heartbeat, target assignment and reconciliation:
 //
-//	share      share_*.go      topics by name; members may share a partition, whose state has to begin first (ShareStates)
+//	share      share_*.go      topics by name; members may share a partition once its state is initialized (ShareStates)
 //	consumer   consumer_*.go   topics by name or pattern, static members
 //	streams    streams_*.go    the tasks of a Kafka Streams application, and its internal topics; package streams
 //
-// A group of consumers changes its kind while its members stay: migrate.go turns one into the other, and
-// consumer_classic.go serves those who speak the classic protocol in a consumer group.
+// A group of consumers can migrate online between the classic and consumer protocols. migrate.go
+// converts the group, and consumer_classic.go serves classic members in a consumer group.
 //
-// All state of a modern group is stored. A request changes it only by Event.Write, which applies the records it writes
-// with Replay, so a failover finds the group exactly as its members know it.
+// The members, epochs and assignments of a modern group are all persisted. A request changes them
+// only through Event.Write, which replays the records it writes, so after a failover the group is
+// exactly as its members know it.
 //
 // # Classic groups
 //
-// What a group does next is decided in shard; classicGroup and member hold the
-// data and keep it consistent (state.go has the state diagram). Members that
-// wait for others are parked: their reply functions are kept in member, and a
-// later event answers them. Every answer goes through Event.Answer and so
-// leaves only when the log holds what it rests on.
+// The methods of shard drive a group's state machine; classicGroup and member hold the data and
+// keep it consistent (state.go has the state diagram). A request that waits for other members is
+// parked: member stores its reply callback, and a later event completes it. Every response goes
+// through Event.Answer, so it is sent only when the writes it depends on are durable.
 //
 // # What is durable
 //
-// One group record per completed rebalance, per replaced static member and per
-// group that became Empty; one offset record per committed partition. A group
-// that is not Stable exists in memory as of its next generation: after a
-// restart it is what the last record says, its members have a session timeout
-// to be heard of, and whoever was joining joins again.
+// A classic group writes one group record when a rebalance completes, when a static member is
+// replaced, and when it becomes Empty. A commit writes one offset record per partition. A rebalance
+// in progress exists only in memory. After a restart, the group is restored from its last record,
+// each member gets a full session timeout, and members that were joining must join again.
 //
 // A record that does not decode is logged and skipped when the partition is loaded (skipDamaged); Kafka fails the load.
 //
@@ -62,35 +64,36 @@
 //
 //   - A group's first record is written when its first generation is complete,
 //     not when its first member asks for an id.
-//   - The group is Stable when the leader's assignment is in the log; answers
-//     wait until it is durable, and fail if it does not become so. Kafka stays
-//     in CompletingRebalance meanwhile.
-//   - A parked request that its member repeats, or that a leaving member left
-//     behind, is answered (REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID) instead of
-//     never.
+//   - The group becomes Stable when the leader's assignment is appended to the log. Responses wait
+//     until the record is durable, and fail if the write fails. Kafka stays in CompletingRebalance
+//     until then.
+//   - A parked request gets a response if its member repeats it (REBALANCE_IN_PROGRESS) or leaves
+//     (UNKNOWN_MEMBER_ID). Kafka never responds to it.
 //   - With group.initial.rebalance.delay.ms=0 the first join phase ends within
 //     the request, not by a timer.
-//   - Offsets of a topic that was deleted and created again are not shown under
-//     its name, even if the coordinator missed the deletion.
-//   - A rejoining member that group.max.size keeps out no longer holds up the
-//     join phase.
-//   - Of equal protocol votes the order of joining decides, and members are
-//     listed in that order, where Kafka has hash order.
+//   - Offsets of a deleted topic are not returned for a new topic of the same name, even if the
+//     coordinator missed the deletion.
+//   - A rejoining member that is rejected because of group.max.size does not delay the join phase.
+//   - Join order breaks ties between protocol votes and orders the member list. Kafka uses hash order.
 //
 // # Where consumer groups differ from Kafka's
 //
-//   - For half a minute after a change of a large group its members are asked for heartbeats more often, and so learn of the
-//     next change sooner (group.series.heartbeat.interval.ms). Share and streams groups do the same.
-//   - A target assignment that is larger than one batch is written in parts, its epoch last.
-//   - The topics of a pattern are looked up within the heartbeat that brings it, if there are not too many; Kafka answers
-//     first. A pattern has a largest size, and a group a largest number of them.
-//   - A static member may join again with the same id; Kafka tells it that its instance is in use, by itself.
-//   - A classic group is upgraded although its assignor added data to the assignment, if it is one that comes with clients.
-//   - The uniform assignor gives the partitions of one topic to different members, where Kafka gives neighbouring ones to
-//     the same.
+//   - For 30 seconds after a large group's assignment changes, its members get a shorter heartbeat
+//     interval, so that they learn of the next change sooner (group.series.heartbeat.interval.ms).
+//     Share and streams groups do the same.
+//   - A target assignment that exceeds one batch is written in several batches, with its epoch last.
+//   - A new pattern is resolved within the heartbeat that subscribes to it, unless there are too
+//     many topics; Kafka responds first. The size of a pattern and the number of patterns per group
+//     are limited.
+//   - A static member may rejoin with the same member id. Kafka rejects this because the instance
+//     id is still in use.
+//   - A classic group is upgraded even if its assignment has user data, provided that the assignor
+//     is a standard client assignor.
+//   - The uniform assignor spreads a topic's partitions over different members. Kafka assigns
+//     adjacent partitions to the same member.
 //
 // # Concurrency
 //
-// Coordinator is safe for concurrent use. A shard and all it holds is guarded
-// by its runtime shard's lock; nothing here has a lock or goroutine of its own.
+// Coordinator is safe for concurrent use. The runtime's shard lock guards a shard and all its
+// groups. Shards and groups have no locks or goroutines of their own.
 package group

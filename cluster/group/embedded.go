@@ -7,15 +7,16 @@ import (
 	"kserver/protocol"
 )
 
-// This file reads and writes what consumers of the classic protocol put into its opaque fields (Kafka's ConsumerProtocol):
-// the coordinator must understand it when such members are in a consumer group.
+// This file encodes and decodes the subscriptions and assignments that consumers embed in the
+// opaque fields of the classic protocol (Kafka's ConsumerProtocol). The coordinator needs them to
+// serve classic members in a consumer group.
 
 var (
 	embeddedSubscription = protocol.NewRecordSchema("ConsumerProtocolSubscription", 3, 4, `[s] y [{s [i]}]@1+ i@2+ s@3+`)
 	embeddedAssignment   = protocol.NewRecordSchema("ConsumerProtocolAssignment", 3, 4, `[{s [i]}] y`)
 )
 
-// embedded is what a classic consumer says of itself.
+// embedded is the decoded subscription of a classic consumer.
 type embedded struct {
 	version int16
 	topics  []string
@@ -49,8 +50,9 @@ func appendByName(dst []assign.Partition, topics Topics, name string, partitions
 	return dst
 }
 
-// readEmbeddedAssignment reads an assignment that a classic leader made. custom says that its assignor added data of its
-// own, which nobody else can make. A member that has never synced has none.
+// readEmbeddedAssignment decodes an assignment computed by a classic leader. custom is true if it
+// has user data, which only the client's assignor can produce. A member that has never synced has
+// an empty assignment.
 func readEmbeddedAssignment(topics Topics, assignment []byte) (set assign.Partitions, custom bool, err error) {
 	if len(assignment) == 0 {
 		return nil, false, nil
@@ -66,7 +68,8 @@ func readEmbeddedAssignment(topics Topics, assignment []byte) (set assign.Partit
 	return assign.SetOf(list), len(a.UserData) > 0, nil
 }
 
-// embeddedAssignmentOf is set as classic consumers read it, in the version of their own subscription.
+// embeddedAssignmentOf encodes set for a classic consumer. version is the version of the consumer's
+// subscription.
 func embeddedAssignmentOf(topics Topics, version int16, set assign.Partitions) []byte {
 	a := kmsg.ConsumerMemberAssignment{Version: version}
 	for _, t := range byTopic(set) {

@@ -16,8 +16,8 @@ func (s *shard) scheduleExpiry(ev *coordinator.Event) {
 	})
 }
 
-// expire checks the groups, a bounded number per event so that others get at
-// the shard between.
+// expire runs the expiry check on the groups. It handles a limited number per event, so that
+// requests can lock the shard in between.
 func (s *shard) expire(ev *coordinator.Event, ids []string) {
 	n := min(len(ids), maxGroupsPerExpiryStep)
 	for _, id := range ids[:n] {
@@ -62,13 +62,13 @@ func (s *shard) deleteGroup(ev *coordinator.Event, id string, g group) error {
 	if err := ev.Write(g.tombstones()...); err != nil {
 		return err
 	}
-	g.unloaded(ev, s, protocol.GroupIDNotFound) // nobody waits in it, but timers may run
+	g.unloaded(ev, s, protocol.GroupIDNotFound) // no request is parked, but timers may be running
 	s.metrics.GroupsDeleted.Add(1)
 	s.log.Info("group removed", "group", id)
 	return nil
 }
 
-// expiredOffsets lists what may go, sorted.
+// expiredOffsets returns the sorted keys of the group's expired offsets.
 func (s *shard) expiredOffsets(id string, g group, nowMs int64) []offsetKey {
 	var gone []offsetKey
 	for topic, partitions := range s.offsets[id] {
@@ -83,7 +83,7 @@ func (s *shard) expiredOffsets(id string, g group, nowMs int64) []offsetKey {
 	return gone
 }
 
-// deleteOffsets removes the offsets by tombstones, in bounded batches.
+// deleteOffsets writes tombstones for the offsets, in batches of limited size.
 func (s *shard) deleteOffsets(ev *coordinator.Event, group string, keys []offsetKey) error {
 	for chunk := range slices.Chunk(keys, maxExpiryRecordsPerWrite) {
 		records := make([]coordinator.Record, len(chunk))

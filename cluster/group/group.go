@@ -18,35 +18,35 @@ const (
 	KindStreams  Kind = "streams"
 )
 
-// group is a group of any kind, as the shard and the requests for all kinds see it.
+// group is the interface that the shard and the type-independent requests use for groups of every type.
 type group interface {
-	// listed is the group's line in ListGroups: id, type, protocol type and state.
+	// listed returns the group's ListGroups entry: id, type, protocol type and state.
 	listed() kmsg.ListGroupsResponseGroup
 	// size is the number of its members.
 	size() int
-	// isEmpty reports whether nobody is in it, so that it may be deleted.
+	// isEmpty reports whether the group has no members and may be deleted.
 	isEmpty() bool
-	// expires reports whether the group goes when its last offset has gone.
+	// expires reports whether the group should be removed once it has no offsets.
 	expires() bool
 	// subscribes reports whether members read the topic, so that its offsets are in use.
 	subscribes(topic string) bool
-	// unusedSince gives the time in ms from which the retention of an offset of topic counts that was committed at
-	// commitMs; ok is false while it is in use.
+	// unusedSince returns the time, in Unix ms, at which retention starts for an offset of topic
+	// that was committed at commitMs. ok is false while the offset is in use.
 	unusedSince(topic string, commitMs int64) (ms int64, ok bool)
-	// checkCommit says whether c may commit offsets, and which.
+	// checkCommit validates an offset commit by c. It may return a further check to run on each partition.
 	checkCommit(ev *coordinator.Event, s *shard, c *committer) (commitCheck, protocol.ErrorCode)
-	// checkFetch says whether a member may fetch offsets. Who names none, memberID being nil and the epoch negative,
-	// always may.
+	// checkFetch validates an offset fetch. A request without a member (nil memberID and negative
+	// epoch) is always allowed.
 	checkFetch(memberID *string, epoch int32) protocol.ErrorCode
-	// tombstones delete the group from the log; its offsets have their own.
+	// tombstones returns the records that delete the group, but not its offsets.
 	tombstones() []coordinator.Record
-	// loaded starts the timers: the last record was replayed.
+	// loaded starts the group's timers after the last record has been replayed.
 	loaded(ev *coordinator.Event, s *shard)
-	// unloaded ends the timers, and answers those who wait in the group with code.
+	// unloaded stops the group's timers and fails its parked requests with code.
 	unloaded(ev *coordinator.Event, s *shard, code protocol.ErrorCode)
 }
 
-// committer is who commits offsets, as OffsetCommit and TxnOffsetCommit name it.
+// committer identifies the sender of an OffsetCommit or TxnOffsetCommit request.
 type committer struct {
 	memberID      string
 	instanceID    *string
@@ -55,10 +55,10 @@ type committer struct {
 	version       int16 // of OffsetCommit
 }
 
-// anonymous reports whether the committer claims to be no member.
+// anonymous reports whether the request has no member id, instance id or epoch.
 func (c *committer) anonymous() bool {
 	return c.epoch < 0 && c.memberID == "" && c.instanceID == nil
 }
 
-// commitCheck gives the error for one partition of a commit; nil accepts all.
+// commitCheck validates one partition of a commit. A nil commitCheck accepts all partitions.
 type commitCheck func(topic [16]byte, partition int32) protocol.ErrorCode

@@ -16,14 +16,14 @@ const (
 	joinSkipAssignment   = 9 // KIP-814
 )
 
-// joinRequest is a JoinGroup request with what its connection adds.
+// joinRequest is a JoinGroup request with its client and reply callback.
 type joinRequest struct {
 	*kmsg.JoinGroupRequest
 	client Client
 	reply  joinReply
 }
 
-// rebalanceTimeoutMs is the member's rebalance timeout; v0 has none.
+// rebalanceTimeoutMs returns the member's rebalance timeout. v0 has none and uses the session timeout.
 func (r *joinRequest) rebalanceTimeoutMs() int32 {
 	if r.Version == 0 {
 		return r.SessionTimeoutMillis
@@ -31,7 +31,7 @@ func (r *joinRequest) rebalanceTimeoutMs() int32 {
 	return r.RebalanceTimeoutMillis
 }
 
-// reason is the client's (KIP-800), for the log.
+// reason returns the client's reason for joining (KIP-800), for logging.
 func (r *joinRequest) reason() string {
 	if r.Reason == nil || *r.Reason == "" {
 		return "not provided"
@@ -71,8 +71,9 @@ func (s *shard) joinGroup(ev *coordinator.Event, r joinRequest) {
 	}
 }
 
-// makeRoom handles a join to a group of another kind. An empty one gives its id to a classic group, and makeRoom reports
-// true; else the join is answered.
+// makeRoom handles a JoinGroup for a group of another type. It deletes an empty consumer or streams
+// group, so that a classic group can take the id, and returns true. Otherwise it handles the
+// request itself and returns false.
 func (s *shard) makeRoom(ev *coordinator.Event, other group, r joinRequest) bool {
 	if g, ok := other.(*consumerGroup); ok && !g.isEmpty() {
 		s.joinConsumer(ev, g, r)
@@ -128,7 +129,7 @@ func (s *shard) joinKnown(ev *coordinator.Event, g *classicGroup, r joinRequest)
 	case statePreparingRebalance:
 		s.rejoin(ev, g, m, r, "a member joins while the group prepares")
 	case stateCompletingRebalance:
-		if m.offers(r.Protocols) { // the first answer was lost
+		if m.offers(r.Protocols) { // the first response was lost
 			answerJoin(ev, r.reply, joinAnswer(g, m))
 			return
 		}
@@ -147,7 +148,7 @@ func (s *shard) joinKnown(ev *coordinator.Event, g *classicGroup, r joinRequest)
 	}
 }
 
-// addMember takes a new member in, parks its request and sees to a rebalance.
+// addMember adds a new member, parks its request, and starts or continues a rebalance.
 func (s *shard) addMember(ev *coordinator.Event, g *classicGroup, id string, r joinRequest) {
 	m := &member{
 		id:                 id,
@@ -165,16 +166,15 @@ func (s *shard) addMember(ev *coordinator.Event, g *classicGroup, id string, r j
 		g.newMemberAdded = true
 	}
 	g.add(m)
-	// A new member knows no id to heartbeat with, and a client that goes away
-	// while its request is parked is not noticed: a retrying one would leave a
-	// trail of dead members. So the request itself times out.
+	// A new member may not know its id yet, so it cannot send heartbeats, and the coordinator does
+	// not notice a disconnect while a request is parked. A retrying client would leave dead members
+	// in the group, so the request itself has a timeout.
 	s.extendSessionBy(ev, g, m, newMemberJoinTimeout)
 	s.log.Info("member joins", "group", g.id, "member", m.id, "state", g.state, "reason", r.reason())
 	s.rebalanceOrComplete(ev, g, "a member was added")
 }
 
-// rejoin takes over what m now says of itself, parks its request and sees to a
-// rebalance.
+// rejoin updates m's metadata, parks its request, and starts or continues a rebalance.
 func (s *shard) rejoin(ev *coordinator.Event, g *classicGroup, m *member, r joinRequest, why string) {
 	g.update(m, copyProtocols(r.Protocols), r.rebalanceTimeoutMs(), r.SessionTimeoutMillis)
 	s.supersede(ev, m)
@@ -183,15 +183,15 @@ func (s *shard) rejoin(ev *coordinator.Event, g *classicGroup, m *member, r join
 	s.rebalanceOrComplete(ev, g, why)
 }
 
-// supersede answers what m has parked when it asks again, so that the older
-// connection is not held for ever.
+// supersede fails m's parked JoinGroup when m sends another, so that the older connection is not
+// blocked forever.
 func (s *shard) supersede(ev *coordinator.Event, m *member) {
 	if m.join != nil {
 		answerJoin(ev, m.join, joinError(m.id, protocol.RebalanceInProgress))
 	}
 }
 
-// expect hands out a member id and keeps it for one session timeout.
+// expect registers a pending member id, which expires after timeout.
 func (s *shard) expect(ev *coordinator.Event, g *classicGroup, id string, timeout time.Duration) {
 	g.pending[id] = ev.After(timeout, func(ev *coordinator.Event) {
 		if _, ok := g.pending[id]; !ok || !s.isCurrent(g) {
@@ -206,7 +206,7 @@ func (s *shard) expect(ev *coordinator.Event, g *classicGroup, id string, timeou
 	})
 }
 
-// evict removes a member that finds no room when it rejoins.
+// evict removes a rejoining member that does not fit within group.max.size.
 func (s *shard) evict(ev *coordinator.Event, g *classicGroup, id string) {
 	if m := g.members[id]; m != nil {
 		s.failJoin(ev, g, m, "", protocol.UnknownMemberID)
@@ -216,9 +216,9 @@ func (s *shard) evict(ev *coordinator.Event, g *classicGroup, id string) {
 	s.maybeCompleteJoin(ev, g)
 }
 
-// replaceStaticMember gives the instance a new member id. In a Stable group
-// whose protocol stays the same nothing else changes, and no rebalance starts
-// (KIP-345); from v9 on the leader is told to leave the assignment alone.
+// replaceStaticMember gives a static member a new member id. If the group is Stable and its
+// protocol is unchanged, no rebalance starts (KIP-345). From v9 on, the response tells the leader
+// to skip the assignment.
 func (s *shard) replaceStaticMember(ev *coordinator.Event, g *classicGroup, old *member, id string, r joinRequest) {
 	oldLeader := g.leader
 	s.failJoin(ev, g, old, old.id, protocol.FencedInstanceID)
@@ -245,8 +245,8 @@ func (s *shard) replaceStaticMember(ev *coordinator.Event, g *classicGroup, old 
 	}
 }
 
-// storeReplacement persists a replaced static member and answers it, or takes
-// the replacement back.
+// storeReplacement persists a replaced static member and responds to its JoinGroup. If the write
+// fails, it rolls the replacement back.
 func (s *shard) storeReplacement(ev *coordinator.Event, g *classicGroup, old, m *member, oldLeader string, r joinRequest) {
 	if err := s.writeGroup(ev, g, (*member).currentAssignment); err != nil {
 		back := g.replaceStatic(m, old.id)
@@ -262,7 +262,7 @@ func (s *shard) storeReplacement(ev *coordinator.Event, g *classicGroup, old, m 
 	if r.Version >= joinSkipAssignment {
 		resp.SkipAssignment = g.leader == m.id
 	} else {
-		// Naming the old leader keeps a replaced leader from assigning again.
+		// Return the old leader id, so that a replaced leader does not compute a new assignment.
 		resp.LeaderID, resp.Members = oldLeader, nil
 	}
 	answerJoin(ev, r.reply, resp)
@@ -273,7 +273,7 @@ func (s *shard) newMemberID(prefix string) string {
 	return prefix[:min(len(prefix), maxMemberIDPrefixBytes)] + "-" + s.cfg.NewID()
 }
 
-// joinAnswer is the answer to m in the present generation.
+// joinAnswer builds m's JoinGroup response for the current generation.
 func joinAnswer(g *classicGroup, m *member) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.Generation = g.generation
@@ -287,7 +287,7 @@ func joinAnswer(g *classicGroup, m *member) *kmsg.JoinGroupResponse {
 	return resp
 }
 
-// joinError is an answer that only says code, and to whom.
+// joinError builds a JoinGroup response with only a member id and an error code.
 func joinError(memberID string, code protocol.ErrorCode) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.MemberID = memberID
@@ -295,7 +295,7 @@ func joinError(memberID string, code protocol.ErrorCode) *kmsg.JoinGroupResponse
 	return resp
 }
 
-// answerJoin sends resp once what it rests on is durable.
+// answerJoin sends resp once the preceding writes are durable.
 func answerJoin(ev *coordinator.Event, reply joinReply, resp *kmsg.JoinGroupResponse) {
 	ev.Answer(func(code protocol.ErrorCode) {
 		if code != protocol.None {
@@ -305,7 +305,7 @@ func answerJoin(ev *coordinator.Event, reply joinReply, resp *kmsg.JoinGroupResp
 	})
 }
 
-// failJoin answers m's parked JoinGroup, if any, with code.
+// failJoin fails m's parked JoinGroup, if any, with code.
 func (s *shard) failJoin(ev *coordinator.Event, g *classicGroup, m *member, memberID string, code protocol.ErrorCode) {
 	if reply := g.unpark(m); reply != nil {
 		answerJoin(ev, reply, joinError(memberID, code))

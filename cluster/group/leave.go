@@ -7,19 +7,18 @@ import (
 	"kserver/protocol"
 )
 
-// leaveBatch is the LeaveGroup version that names several members and answers
-// each (KIP-345).
+// leaveBatch is the first LeaveGroup version with a list of members and one result per member (KIP-345).
 const leaveBatch = 3
 
-// leaveGroup handles LeaveGroup (Kafka's classicGroupLeaveToClassicGroup). It
-// answers with one code per member of the request.
+// leaveGroup handles LeaveGroup (Kafka's classicGroupLeaveToClassicGroup). It returns one result
+// per member in the request.
 func (s *shard) leaveGroup(ev *coordinator.Event, group string, leaving []kmsg.LeaveGroupRequestMember) []kmsg.LeaveGroupResponseMember {
 	out := make([]kmsg.LeaveGroupResponseMember, len(leaving))
 	left := 0 // from a classic group
 	for i := range leaving {
 		l := &leaving[i]
 		code := protocol.UnknownMemberID
-		switch g := s.groups[group].(type) { // a consumer group may become a classic one on the way
+		switch g := s.groups[group].(type) { // a consumer group may be downgraded during the loop
 		case *consumerGroup:
 			code = s.leaveClassic(ev, g, l)
 		case *classicGroup:
@@ -43,8 +42,7 @@ func (s *shard) leaveGroup(ev *coordinator.Event, group string, leaving []kmsg.L
 	return out
 }
 
-// leave removes one member. A static member may be named by its instance id
-// alone: that is how an administrator removes it.
+// leave removes one member. An administrator may identify a static member by its instance id alone.
 func (s *shard) leave(ev *coordinator.Event, g *classicGroup, l *kmsg.LeaveGroupRequestMember) protocol.ErrorCode {
 	id := l.MemberID
 	if id == "" {

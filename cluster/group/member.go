@@ -18,10 +18,11 @@ type member struct {
 	protocolType       string
 	protocols          []memberProtocol // in order of preference
 	assignment         []byte
-	// isNew until its first generation is complete: such a member may expire
-	// even while it waits, for nobody would notice that its client is gone.
+	// isNew is set until the member's first join phase ends. A new member may expire even while its
+	// request is parked, because nothing else detects that its client is gone.
 	isNew bool
-	// epoch is what the member still takes for its generation after a consumer group became this one, 0 if it knows better.
+	// epoch is the member epoch from before a downgrade, which the member still sends as its
+	// generation. It is 0 otherwise, and is reset when the member rejoins.
 	epoch   int32
 	join    joinReply // parked JoinGroup
 	sync    syncReply // parked SyncGroup
@@ -39,7 +40,7 @@ type (
 	syncReply func(*kmsg.SyncGroupResponse)
 )
 
-// metadata is what the member says for the named protocol, nil if nothing.
+// metadata returns the member's metadata for the named protocol, or nil.
 func (m *member) metadata(protocol string) []byte {
 	for i := range m.protocols {
 		if m.protocols[i].name == protocol {
@@ -56,14 +57,13 @@ func (m *member) offers(protocols []kmsg.JoinGroupRequestProtocol) bool {
 	})
 }
 
-// awaitsCoordinator reports whether the member waits for an answer, and is not
-// to be heard of meanwhile: its session does not end. New members are excepted.
+// awaitsCoordinator reports whether the member has a parked request. It cannot send heartbeats
+// then, so its session does not expire. New members are excluded.
 func (m *member) awaitsCoordinator() bool {
 	return !m.isNew && (m.join != nil || m.sync != nil)
 }
 
-// copyProtocols detaches a request's protocols from its body. A name listed
-// twice counts once, as in Kafka's collection.
+// copyProtocols copies the protocols out of the request buffer. As in Kafka, a duplicate name is ignored.
 func copyProtocols(in []kmsg.JoinGroupRequestProtocol) []memberProtocol {
 	out := make([]memberProtocol, 0, len(in))
 	seen := make(map[string]bool, len(in))

@@ -10,15 +10,16 @@ import (
 	"kserver/protocol"
 )
 
-// This file turns classic groups of consumers into consumer groups and back while their members stay (KIP-848). A
-// classic group is upgraded by the first member that joins it with a ConsumerGroupHeartbeat; the others go on with
-// JoinGroup, SyncGroup and Heartbeat (consumer_classic.go). A consumer group whose last member of the new protocol has
-// gone is downgraded. In both directions one batch deletes the group as it was and stores what it becomes.
+// This file migrates groups online between the classic and consumer protocols (KIP-848). A classic
+// group is upgraded when the first member joins with ConsumerGroupHeartbeat; the other members keep
+// using JoinGroup, SyncGroup and Heartbeat (consumer_classic.go). A consumer group is downgraded
+// when only classic members remain. In both directions, one batch deletes the old group and writes
+// the new group.
 
-// Migration says which moves are allowed: group.consumer.migration.policy, in lower case.
+// Migration is the allowed direction of migration: group.consumer.migration.policy, in lower case.
 type Migration string
 
-// The policies of migration.
+// The migration policies.
 const (
 	MigrateBoth Migration = "bidirectional"
 	MigrateUp   Migration = "upgrade"
@@ -29,8 +30,8 @@ const (
 func (m Migration) up() bool   { return m == MigrateBoth || m == MigrateUp }
 func (m Migration) down() bool { return m == MigrateBoth || m == MigrateDown }
 
-// upgrade makes the consumer group that g can become; the next write to it stores that. Every member keeps what the leader
-// assigned to it.
+// upgrade builds the consumer group that replaces g. The new group is persisted with its next
+// write. Every member keeps the partitions that the leader assigned to it.
 func (s *shard) upgrade(g *classicGroup) (*consumerGroup, error) {
 	refuse := func(why string) (*consumerGroup, error) {
 		s.log.Info("classic group not upgraded to a consumer group", "group", g.id, "reason", why)
@@ -94,10 +95,11 @@ func (s *shard) upgrade(g *classicGroup) (*consumerGroup, error) {
 	return next, nil
 }
 
-// knownAssignors are those that come with clients. Librdkafka's sticky one adds data to an assignment that nobody misses.
+// knownAssignors lists the standard client assignors. Their user data, which librdkafka's sticky
+// assignor adds, is safe to drop.
 var knownAssignors = []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
 
-// partitionsOf is what is held, whenever it came.
+// partitionsOf returns the partitions in list without their assignment epochs.
 func partitionsOf(list []heldPartition) assign.Partitions {
 	set := make(assign.Partitions, len(list))
 	for i := range list {
@@ -106,8 +108,8 @@ func partitionsOf(list []heldPartition) assign.Partitions {
 	return set
 }
 
-// mayDowngrade reports whether the group becomes a classic one when without, which may be nil, leaves: only classic members are
-// left then.
+// mayDowngrade reports whether g should become a classic group once the member without (which may
+// be nil) has left: only classic members remain, and the policy and size limit allow it.
 func (s *shard) mayDowngrade(g *consumerGroup, without *consumerMember) bool {
 	left := 0
 	for _, m := range g.members {
@@ -129,8 +131,9 @@ func (s *shard) mayDowngrade(g *consumerGroup, without *consumerMember) bool {
 	return true
 }
 
-// downgrade makes g a classic group without one of its members. The others keep their partitions and join again. It reports
-// false if the classic group cannot be stored, as when it is too large for one record: g then goes on serving its members.
+// downgrade replaces g with a classic group that excludes the member without. The other members
+// keep their partitions and rejoin. It returns false if the classic group cannot be written, for
+// example because it is too large for one record; g then keeps serving its members.
 func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *consumerMember) bool {
 	next := newClassicGroup(g.id, ev.NowMs())
 	next.state, next.generation = stateStable, g.epoch
@@ -152,7 +155,8 @@ func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *cons
 		})
 	}
 	next.protocol = next.selectProtocol()
-	// The record has no field for a pending rebalance. One without a leader tells every coordinator that loads it to start one.
+	// The record has no field for a pending rebalance. A missing leader tells any coordinator that
+	// loads the record to start a rebalance.
 	next.leader = ""
 	records := append(g.tombstones(), groupRecord(next, func(m *member) []byte { return assigned[m.id] }))
 	if err := ev.Write(records...); err != nil {
@@ -162,7 +166,7 @@ func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *cons
 	g.unloaded(ev, s, protocol.None)
 	stored := s.classic(g.id)
 	for _, m := range stored.order {
-		m.epoch = epochs[m.id] // one that has not caught up with the group still commits, and hears of the rebalance
+		m.epoch = epochs[m.id] // so that a member with an older epoch can still commit and learn of the rebalance
 	}
 	s.log.Info("consumer group downgraded to a classic group", "group", g.id, "members", len(stored.members))
 	stored.loaded(ev, s)

@@ -10,29 +10,29 @@ import (
 	"kserver/protocol"
 )
 
-// Member epochs with a meaning of their own, in heartbeats of all modern groups.
+// Special member epochs in the heartbeats of modern groups.
 const (
 	epochJoin        = 0
 	epochLeave       = -1
-	epochLeaveStatic = -2 // the instance is to come back
+	epochLeaveStatic = -2 // a static member leaves temporarily
 )
 
-// modernGroup is what groups have in common whose members the coordinator assigns to (KIP-848): consumer, share and
-// streams groups. M is the type of their members, a pointer to a struct that embeds modernMember.
+// modernGroup is the state common to groups with server-side assignment (KIP-848): consumer, share
+// and streams groups. M is the member type, a pointer to a struct that embeds modernMember.
 //
-//	a member or a topic changes    ->  epoch rises
-//	the target is computed again   ->  assignmentEpoch becomes epoch, at most once per interval
-//	a member has what it is to     ->  its epoch becomes assignmentEpoch
+//	a member or a topic changes    ->  epoch is bumped
+//	the target is recomputed       ->  assignmentEpoch becomes epoch, at most once per interval
+//	a member is reconciled         ->  its epoch becomes assignmentEpoch
 //
-// All of it is stored: the fields change by the replay of records only.
+// The state is persisted: the fields change only through the replay of records.
 type modernGroup[M modernMemberOf] struct {
 	id string
 	// epoch is the group epoch.
 	epoch int32
-	// topicsHash tells whether the topics are still those that epoch was made for.
+	// topicsHash is the hash of the subscribed topics at epoch. It detects topic changes.
 	topicsHash int64
-	// assignmentEpoch is the group epoch that the target assignment was made for, and assignedMs the time when; 0 when
-	// there is none or it is not known.
+	// assignmentEpoch is the group epoch for which the target assignment was computed. assignedMs is
+	// the time of that computation, or 0 if there was none or the time is unknown.
 	assignmentEpoch int32
 	assignedMs      int64
 
@@ -41,13 +41,13 @@ type modernGroup[M modernMemberOf] struct {
 	settled map[int32]int
 }
 
-// modernMemberOf is a pointer to a kind of member.
+// modernMemberOf is the constraint for member types: pointers to structs that embed modernMember.
 type modernMemberOf interface {
 	comparable
 	common() *modernMember
 }
 
-// modernMember is what the members of modern groups have in common.
+// modernMember is the state common to the members of all modern groups.
 type modernMember struct {
 	id         string
 	rackID     *string
@@ -56,34 +56,34 @@ type modernMember struct {
 	progress
 
 	session    session
-	revocation coordinator.Handle // running while partitions or tasks are to be given up
+	revocation coordinator.Handle // rebalance timeout; runs while a revocation is pending
 }
 
 func (m *modernMember) common() *modernMember { return m }
 
-// progress is how far a member is on its way to its target.
+// progress holds a member's epochs and reconciliation state.
 type progress struct {
 	epoch int32
-	// previousEpoch is the one before, which a member still names when it missed the answer with the new one.
+	// previousEpoch is the epoch that the member still sends if it missed the response with the new epoch.
 	previousEpoch int32
 	state         memberState
 }
 
-// memberState is the state of a member (Kafka's MemberState, and its numbers).
+// memberState is a member's reconciliation state (Kafka's MemberState, with the same values).
 type memberState int8
 
 const (
-	memberStable     memberState = 0 // has all that its epoch gives it
-	memberUnrevoked  memberState = 1 // still has what it was asked to give up
-	memberUnreleased memberState = 2 // waits for what other members still have
+	memberStable     memberState = 0 // owns its full assignment for its epoch
+	memberUnrevoked  memberState = 1 // has not yet acknowledged a revocation
+	memberUnreleased memberState = 2 // waits for other members to revoke
 )
 
-// newModernGroup makes a group that nobody has joined yet. As in Kafka the first member raises its epoch to 2.
+// newModernGroup returns an empty group. As in Kafka, the first member bumps its epoch to 2.
 func newModernGroup[M modernMemberOf](id string) modernGroup[M] {
 	return modernGroup[M]{id: id, epoch: 1, members: make(map[string]M), settled: make(map[int32]int)}
 }
 
-// state names the state of the group as ListGroups shows it.
+// state returns the group state as ListGroups shows it.
 func (g *modernGroup[M]) state() string {
 	switch {
 	case len(g.members) == 0:
@@ -103,7 +103,7 @@ func (g *modernGroup[M]) size() int { return len(g.members) }
 // isEmpty implements group.
 func (g *modernGroup[M]) isEmpty() bool { return len(g.members) == 0 }
 
-// listedAs is the group's line in ListGroups.
+// listedAs returns the group's ListGroups entry.
 func (g *modernGroup[M]) listedAs(k Kind, protocolType string) kmsg.ListGroupsResponseGroup {
 	return kmsg.ListGroupsResponseGroup{Group: g.id, ProtocolType: protocolType, GroupState: g.state(), GroupType: string(k)}
 }
@@ -114,7 +114,7 @@ func (g *modernGroup[M]) add(m M) {
 	g.count(m, +1)
 }
 
-// remove ends m's membership and its timers.
+// remove removes m from the group and stops its timers.
 func (g *modernGroup[M]) remove(m M) {
 	c := m.common()
 	delete(g.members, c.id)
@@ -122,7 +122,7 @@ func (g *modernGroup[M]) remove(m M) {
 	c.stopTimers()
 }
 
-// advance brings m to p.
+// advance sets m's epochs and state, and updates settled.
 func (g *modernGroup[M]) advance(m M, p progress) {
 	g.count(m, -1)
 	m.common().progress = p
@@ -137,21 +137,22 @@ func (g *modernGroup[M]) count(m M, by int) {
 	}
 }
 
-// mayAssign reports whether the target assignment may be computed at nowMs: interval after the last time. A time that is
-// still to come was told by the clock of another coordinator.
+// mayAssign reports whether interval has passed at nowMs since the target assignment was last
+// computed. It also returns true if that time is in the future, because it then came from another
+// coordinator's clock.
 func (g *modernGroup[M]) mayAssign(nowMs int64, interval time.Duration) bool {
 	return g.assignedMs == 0 || interval == 0 || nowMs < g.assignedMs || nowMs >= g.assignedMs+interval.Milliseconds()
 }
 
-// Changes of a large group come in series, as when all of its members are restarted one after the other.
+// Changes to a large group come in series, as in a rolling restart of its members.
 const (
 	largeGroup      = 20               // members
-	seriesPause     = 30 * time.Second // without a change, after which a series is over
-	heartbeatsShare = time.Millisecond // for each member, so that a series brings no more than 1,000 heartbeats a second
+	seriesPause     = 30 * time.Second // a series ends after this long without a change
+	heartbeatsShare = time.Millisecond // interval per member, which limits a series to 1,000 heartbeats a second
 )
 
-// heartbeatInterval is how soon members are to be heard of again. They learn of a change by a heartbeat, so they come more
-// often while others are likely.
+// heartbeatInterval returns the interval until a member's next heartbeat. Members learn of changes
+// only through heartbeats, so the interval is shorter while more changes are likely.
 func (g *modernGroup[M]) heartbeatInterval(nowMs int64, times configs.GroupTimes) time.Duration {
 	since := time.Duration(nowMs-g.assignedMs) * time.Millisecond
 	if times.Series == 0 || len(g.members) < largeGroup || since < 0 || since >= seriesPause {
@@ -160,8 +161,9 @@ func (g *modernGroup[M]) heartbeatInterval(nowMs int64, times configs.GroupTimes
 	return min(times.Heartbeat, max(times.Series, time.Duration(len(g.members))*heartbeatsShare))
 }
 
-// checkEpoch gives the error for a heartbeat of m that names epoch. An answer may have been lost, so the epoch before is
-// good, too, if the member has nothing but what the coordinator thinks; keeps tells that.
+// checkEpoch returns FENCED_MEMBER_EPOCH if a heartbeat's epoch is invalid for m. A response may
+// have been lost, so the previous epoch is also valid if keeps reports that the member owns only
+// what is assigned to it.
 func (m *modernMember) checkEpoch(k Kind, epoch int32, keeps func() bool) *protocol.Error {
 	relation := "greater"
 	switch {
@@ -174,8 +176,9 @@ func (m *modernMember) checkEpoch(k Kind, epoch int32, keeps func() bool) *proto
 		"the group coordinator (%d). The member must abandon all its partitions and rejoin.", k, relation, epoch, m.epoch)
 }
 
-// admit says whether c may commit offsets in a group where offsets belong to members. find gives the epoch from which on
-// a partition is m's, ok false if it is not: a member that missed the newest epoch still commits what it had before.
+// admit validates an offset commit by c in a group whose members own partitions. find returns the
+// epoch at which a partition was assigned to m, or false if m does not own it. A member that missed
+// the latest epoch may still commit the partitions that it already owned.
 func (g *modernGroup[M]) admit(c *committer, find func(m M, topic [16]byte, partition int32) (since int32, ok bool)) (commitCheck, protocol.ErrorCode) {
 	if c.epoch < 0 && len(g.members) == 0 || c.transactional && c.anonymous() {
 		return nil, protocol.None

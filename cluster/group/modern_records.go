@@ -10,13 +10,13 @@ import (
 	"kserver/protocol/flexible"
 )
 
-// recordTypes are the types of the records that a kind of modern group is stored in.
+// recordTypes holds the record types of one type of modern group.
 type recordTypes struct {
 	group        int16 // group epoch
-	member       int16 // what a member says of itself
+	member       int16 // member metadata
 	target       int16 // epoch of the target assignment
-	targetMember int16 // target of a member
-	current      int16 // what a member has
+	targetMember int16 // a member's target assignment
+	current      int16 // a member's current assignment
 }
 
 var (
@@ -25,7 +25,8 @@ var (
 	streamsTypes  = recordTypes{group: 17, member: 19, target: 20, targetMember: 21, current: 22}
 )
 
-// newRecord makes a record. Its key has the type, the group, and for the types that have one a member (or a pattern).
+// newRecord builds a record. Its key has the record type, the group id and, for some types, a
+// member id or a pattern.
 func newRecord(value []byte, kind int16, names ...string) coordinator.Record {
 	if err := coordinator.CheckStrings(names...); err != nil {
 		return coordinator.Record{Err: err}
@@ -40,7 +41,7 @@ func newRecord(value []byte, kind int16, names ...string) coordinator.Record {
 // tombstone makes the record that deletes a key; see newRecord.
 func tombstone(kind int16, names ...string) coordinator.Record { return newRecord(nil, kind, names...) }
 
-// readRecordKey takes the names of a key apart, of which there are n.
+// readRecordKey decodes the n strings that follow the type in a key.
 func readRecordKey(key []byte, n int) ([]string, error) {
 	r := flexible.NewReader(key)
 	r.Int16() // its type
@@ -51,7 +52,7 @@ func readRecordKey(key []byte, n int) ([]string, error) {
 	return names, r.Finish()
 }
 
-// readKey takes the names of a key apart: the group and, in records of a member, its id.
+// readKey decodes the group id from a key and, for member records, the member id.
 func (t *recordTypes) readKey(kind int16, key []byte) ([]string, error) {
 	if kind == t.member || kind == t.targetMember || kind == t.current {
 		return readRecordKey(key, 2)
@@ -59,7 +60,7 @@ func (t *recordTypes) readKey(kind int16, key []byte) ([]string, error) {
 	return readRecordKey(key, 1)
 }
 
-// memberTombstones delete a member from the log.
+// memberTombstones returns the records that delete a member.
 func (t *recordTypes) memberTombstones(group, member string) []coordinator.Record {
 	return []coordinator.Record{
 		tombstone(t.current, group, member),
@@ -68,7 +69,7 @@ func (t *recordTypes) memberTombstones(group, member string) []coordinator.Recor
 	}
 }
 
-// groupTombstones delete a group without members.
+// groupTombstones returns the records that delete a group without members.
 func (t *recordTypes) groupTombstones(group string) []coordinator.Record {
 	return []coordinator.Record{tombstone(t.target, group), tombstone(t.group, group)}
 }
@@ -76,10 +77,10 @@ func (t *recordTypes) groupTombstones(group string) []coordinator.Record {
 // valueVersion is the version of all records of modern groups.
 const valueVersion = 0
 
-// newValue begins a value.
+// newValue returns a new record value that contains only the version.
 func newValue() []byte { return flexible.AppendInt16(nil, valueVersion) }
 
-// openValue begins to read a value.
+// openValue checks the version of a record value and returns a reader for the rest.
 func openValue(b []byte) (*flexible.Reader, error) {
 	r := flexible.NewReader(b)
 	if version := r.Int16(); r.Err() == nil && version != valueVersion {
@@ -88,7 +89,7 @@ func openValue(b []byte) (*flexible.Reader, error) {
 	return r, r.Err()
 }
 
-// targetRecord says for which group epoch the target assignment was made, and when.
+// targetRecord returns the record of the target assignment's epoch and timestamp.
 func (t *recordTypes) targetRecord(group string, epoch int32, atMs int64) coordinator.Record {
 	value := flexible.AppendInt32(newValue(), epoch)
 	var tags flexible.TagWriter
@@ -98,7 +99,7 @@ func (t *recordTypes) targetRecord(group string, epoch int32, atMs int64) coordi
 	return newRecord(tags.AppendTo(value), t.target, group)
 }
 
-// replayTarget applies the record; a tombstone has no value.
+// replayTarget applies a record built by targetRecord. value is nil for a tombstone.
 func (g *modernGroup[M]) replayTarget(value []byte) error {
 	if value == nil {
 		g.assignmentEpoch, g.assignedMs = -1, 0
@@ -150,7 +151,7 @@ func readPartitions(r *flexible.Reader) assign.Partitions {
 	return assign.SetOf(set)
 }
 
-// byTopic cuts a set into the partitions of each topic.
+// byTopic splits a set by topic.
 func byTopic(set assign.Partitions) []assign.Partitions {
 	var topics []assign.Partitions
 	for len(set) > 0 {

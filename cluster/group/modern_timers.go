@@ -7,14 +7,15 @@ import (
 	"kserver/protocol"
 )
 
-// fence removes a member that did not keep a deadline; why goes to the log.
+// fence removes a member after a timeout. why is the reason to log.
 type fence[M modernMemberOf] func(ev *coordinator.Event, m M, why string)
 
-// fenceBackoff is the pause before another attempt to remove a member that keeps its partitions.
+// fenceBackoff is the retry delay after a failed write that should have removed a member whose
+// revocation timed out.
 const fenceBackoff = time.Second
 
-// awaitHeartbeat gives m a whole session timeout from now to be heard of again. Call it as soon as a member is
-// stored: a later step of its request may fail, and nothing removes a member that has no session.
+// awaitHeartbeat restarts m's session timeout. Call it as soon as a member is persisted: a later
+// step of the request may fail, and a member without a session timer is never removed.
 func (g *modernGroup[M]) awaitHeartbeat(ev *coordinator.Event, m M, timeout time.Duration, f fence[M]) {
 	c := m.common()
 	c.session.extend(ev, timeout, func(ev *coordinator.Event) {
@@ -24,8 +25,8 @@ func (g *modernGroup[M]) awaitHeartbeat(ev *coordinator.Event, m M, timeout time
 	})
 }
 
-// awaitRevocation gives m its rebalance timeout, from now, to give up what it was asked for. Called after each step of m,
-// it stops the timer of one that has.
+// awaitRevocation restarts m's rebalance timeout if m has a pending revocation, and stops it
+// otherwise. Call it after each reconciliation step.
 func (g *modernGroup[M]) awaitRevocation(ev *coordinator.Event, m M, timeout time.Duration, f fence[M]) {
 	c := m.common()
 	stopTimer(&c.revocation)
@@ -43,13 +44,13 @@ func (g *modernGroup[M]) awaitRevocation(ev *coordinator.Event, m M, timeout tim
 	})
 }
 
-// stopTimers ends both.
+// stopTimers stops the session and revocation timers.
 func (m *modernMember) stopTimers() {
 	m.session.stop()
 	stopTimer(&m.revocation)
 }
 
-// unloaded implements group. Nobody waits in a modern group: all is answered at once.
+// unloaded implements group. A modern group never parks requests, so only timers need to be stopped.
 func (g *modernGroup[M]) unloaded(*coordinator.Event, *shard, protocol.ErrorCode) {
 	for _, m := range g.members {
 		m.common().stopTimers()

@@ -12,13 +12,12 @@ import (
 
 // Versions of OffsetCommit at which its behaviour changes.
 const (
-	commitRetentionLast = 4  // the last that names a retention time
+	commitRetentionLast = 4  // the last version with a retention time
 	commitMemberEpoch   = 9  // the generation may be a member epoch (KIP-848)
 	commitTopicIDs      = 10 // KIP-848
 )
 
-// commitItem is one partition of a commit that may be written, and where its
-// result goes.
+// commitItem is one partition of an offset commit, with a pointer to its error code in the response.
 type commitItem struct {
 	topic   string
 	topicID [16]byte
@@ -26,8 +25,8 @@ type commitItem struct {
 	code    *int16
 }
 
-// commitResponse lays out the response to req, in the request's order, and
-// lists the partitions that exist; the others have their error already.
+// commitResponse builds the response in the request's order, and returns an item for each partition
+// that exists. Unknown partitions already have their error set.
 func (c *Coordinator) commitResponse(req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, []commitItem) {
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
@@ -47,8 +46,7 @@ func (c *Coordinator) commitResponse(req *kmsg.OffsetCommitRequest) (*kmsg.Offse
 				result.ErrorCode = int16(protocol.UnknownTopicOrPartition)
 			case c.metadataTooLarge(deref(p.Metadata)):
 				result.ErrorCode = int16(protocol.OffsetMetadataTooLarge)
-				// It is still a partition the group is asked about: a fenced
-				// member is told so rather than this.
+				// The group still validates this partition, so that a fencing error takes precedence.
 				fallthrough
 			default:
 				items = append(items, commitItem{topic: info.Name, topicID: info.ID, from: p, code: &result.ErrorCode})
@@ -58,7 +56,7 @@ func (c *Coordinator) commitResponse(req *kmsg.OffsetCommitRequest) (*kmsg.Offse
 	return resp, items
 }
 
-// resolve finds a topic as the request names it.
+// resolve looks up a topic by id or by name.
 func (c *Coordinator) resolve(byID bool, name string, id [16]byte) (TopicInfo, protocol.ErrorCode) {
 	if byID {
 		if info, ok := c.cfg.Topics.TopicByID(id); ok {
@@ -72,8 +70,8 @@ func (c *Coordinator) resolve(byID bool, name string, id [16]byte) (TopicInfo, p
 	return TopicInfo{}, protocol.UnknownTopicOrPartition
 }
 
-// metadataTooLarge compares as Kafka does, in UTF-16 code units; a longer
-// string than the record's format takes is too large whatever the limit.
+// metadataTooLarge checks the length in UTF-16 code units, as Kafka does. A string that does not
+// fit the record format is too large regardless of the limit.
 func (c *Coordinator) metadataTooLarge(metadata string) bool {
 	limit := c.cfg.OffsetMetadataMaxBytes
 	if len(metadata) > math.MaxInt16 {
@@ -117,8 +115,8 @@ func (s *shard) commitOffsets(ev *coordinator.Event, req *kmsg.OffsetCommitReque
 	s.metrics.OffsetCommits.Add(int64(len(records)))
 }
 
-// refuseTooMany fails a commit that cannot be one batch. Each record repeats the names of group and topic, so the records can
-// be far larger than the request.
+// refuseTooMany fails a commit that cannot fit in one batch. Each record repeats the group id and
+// topic name, so the records can be far larger than the request.
 func refuseTooMany(ev *coordinator.Event, group string, items []commitItem) {
 	bytes := 0
 	for _, it := range items {
@@ -131,7 +129,7 @@ func refuseTooMany(ev *coordinator.Event, group string, items []commitItem) {
 	}
 }
 
-// checkItems sets the codes of the items that c may not commit.
+// checkItems validates the commit by c, and sets the error code of all items if it is rejected.
 func (s *shard) checkItems(ev *coordinator.Event, group string, items []commitItem, c *committer) {
 	check, code := s.checkCommit(ev, group, c)
 	if code != protocol.None {
@@ -141,7 +139,7 @@ func (s *shard) checkItems(ev *coordinator.Event, group string, items []commitIt
 	if check == nil {
 		return
 	}
-	for _, it := range items { // as in Kafka one refused partition fails the whole commit
+	for _, it := range items { // as in Kafka, one rejected partition fails the whole commit
 		if code := check(it.topicID, it.from.Partition); code != protocol.None {
 			setCodes(items, code)
 			return
@@ -149,8 +147,8 @@ func (s *shard) checkItems(ev *coordinator.Event, group string, items []commitIt
 	}
 }
 
-// checkCommit asks the group whether it accepts a commit. One that is not known is no error for a commit without
-// generation: it becomes a simple group.
+// checkCommit validates a commit against its group. A commit without a generation is valid for an
+// unknown group, and creates a simple group.
 func (s *shard) checkCommit(ev *coordinator.Event, group string, c *committer) (commitCheck, protocol.ErrorCode) {
 	g := s.groups[group]
 	switch {

@@ -12,12 +12,12 @@ import (
 
 // Versions of OffsetFetch at which its behaviour changes.
 const (
-	fetchTopLevelError = 2  // and null topics mean all
+	fetchTopLevelError = 2  // also the first version in which null topics means all topics
 	fetchBatch         = 8  // several groups (KIP-709)
 	fetchTopicIDs      = 10 // KIP-848
 )
 
-// noOffset is the answer for a partition without a committed offset.
+// noOffset is returned for a partition without a committed offset.
 const noOffset = -1
 
 // fetchTopic is one topic of an OffsetFetch.
@@ -25,11 +25,11 @@ type fetchTopic struct {
 	name       string
 	id         [16]byte // zero: not known
 	partitions []int32
-	code       protocol.ErrorCode // set: the topic is answered with it
+	code       protocol.ErrorCode // if set, the error for all partitions of the topic
 }
 
-// fetchOffsets answers one group of an OffsetFetch for the given topics; nil
-// topics means all that have offsets. Groups that are not known have none.
+// fetchOffsets returns one group's offsets for the given topics, or all its offsets if topics is
+// nil. An unknown group has no offsets.
 func (s *shard) fetchOffsets(group string, topics []fetchTopic, requireStable bool) []kmsg.OffsetFetchResponseGroupTopic {
 	committed := s.offsets[group]
 	all := topics == nil
@@ -63,14 +63,13 @@ func (s *shard) fetchOffsets(group string, topics []fetchTopic, requireStable bo
 	return out
 }
 
-// isOfOther reports whether the offset was committed for another topic of the
-// same name, one that was deleted.
+// isOfOther reports whether the offset was committed for a different topic with the same name.
 func (o *committedOffset) isOfOther(id [16]byte) bool {
 	var zero [16]byte
 	return id != zero && o.topicID != zero && o.topicID != id
 }
 
-// allTopics lists what has offsets, sorted, with the ids the topics have now.
+// allTopics lists the topics and partitions that have offsets, sorted, with the current topic ids.
 func (s *shard) allTopics(committed topicOffsets) []fetchTopic {
 	topics := make([]fetchTopic, 0, len(committed))
 	for name, partitions := range committed {
@@ -90,7 +89,7 @@ func fetchedPartition(p int32, o *committedOffset) kmsg.OffsetFetchResponseGroup
 	return out
 }
 
-// noMetadata is shared by all answers, which only read it.
+// noMetadata is shared by all responses and must not be modified.
 var noMetadata = ""
 
 func failedPartition(p int32, code protocol.ErrorCode) kmsg.OffsetFetchResponseGroupTopicPartition {
@@ -103,8 +102,8 @@ func failedPartition(p int32, code protocol.ErrorCode) kmsg.OffsetFetchResponseG
 	}
 }
 
-// fetchTopics finds the names of the topics a group's OffsetFetch asks for;
-// nil when it asks for all.
+// fetchTopics resolves the topics that an OffsetFetch requests for a group. It returns nil for a
+// request for all topics.
 func (c *Coordinator) fetchTopics(version int16, g *kmsg.OffsetFetchRequestGroup) []fetchTopic {
 	if g.Topics == nil {
 		return nil
@@ -114,7 +113,7 @@ func (c *Coordinator) fetchTopics(version int16, g *kmsg.OffsetFetchRequestGroup
 		t := &g.Topics[i]
 		info, code := c.resolve(version >= fetchTopicIDs, t.Topic, t.TopicID)
 		ft := fetchTopic{name: t.Topic, id: info.ID, partitions: t.Partitions}
-		if version >= fetchTopicIDs { // by name, a topic need not exist
+		if version >= fetchTopicIDs { // a topic requested by name need not exist
 			ft.name, ft.id, ft.code = info.Name, t.TopicID, code
 		}
 		out = append(out, ft)
@@ -122,7 +121,7 @@ func (c *Coordinator) fetchTopics(version int16, g *kmsg.OffsetFetchRequestGroup
 	return out
 }
 
-// singleGroup turns an OffsetFetch before v8 into the form of the later ones.
+// singleGroup converts an OffsetFetch request before v8 to the batched form.
 func singleGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group = req.Group
@@ -138,8 +137,8 @@ func singleGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	return g
 }
 
-// failFetch answers a group with code: as a whole, or before v2, where there is
-// no place for that, per partition.
+// failFetch sets a group's error code. Versions before v2 have no top-level error, so each
+// partition gets the code.
 func failFetch(version int16, result *kmsg.OffsetFetchResponseGroup, g *kmsg.OffsetFetchRequestGroup, code protocol.ErrorCode) {
 	code = fetchError(code)
 	if version >= fetchTopLevelError {
@@ -155,8 +154,8 @@ func failFetch(version int16, result *kmsg.OffsetFetchResponseGroup, g *kmsg.Off
 	}
 }
 
-// dropUnnamed leaves out, from v10 on, topics of a fetch of all that have no id:
-// there is no way to name them.
+// dropUnnamed removes topics without an id from the result of a fetch for all topics. From v10 on,
+// the response identifies topics only by id.
 func dropUnnamed(version int16, topics []kmsg.OffsetFetchResponseGroupTopic) []kmsg.OffsetFetchResponseGroupTopic {
 	if version < fetchTopicIDs {
 		return topics
@@ -171,7 +170,7 @@ func dropUnnamed(version int16, topics []kmsg.OffsetFetchResponseGroupTopic) []k
 	return out
 }
 
-// fetchResponse puts the groups' results where the version has its place.
+// fetchResponse builds the response for the given version from the groups' results.
 func fetchResponse(version int16, results []kmsg.OffsetFetchResponseGroup) *kmsg.OffsetFetchResponse {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if version >= fetchBatch {

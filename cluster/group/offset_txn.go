@@ -9,28 +9,30 @@ import (
 
 // Versions of TxnOffsetCommit at which its behaviour changes.
 const (
-	txnCommitAbortable = 4 // TRANSACTION_ABORTABLE may be answered
-	txnCommitEnlists   = 5 // it adds the offsets to the transaction: the client has not done so (KIP-890)
+	txnCommitAbortable = 4 // the client understands TRANSACTION_ABORTABLE
+	txnCommitEnlists   = 5 // the broker, not the client, adds the partition to the transaction (KIP-890)
 )
 
-// Enlistment asks the coordinator of a transaction about a partition of __consumer_offsets.
+// Enlistment is a request to the transaction coordinator to add a partition of __consumer_offsets
+// to a transaction, or to verify that it was added.
 type Enlistment struct {
 	TransactionalID string
 	ProducerID      int64
 	ProducerEpoch   int16
 	Partition       int32
-	// VerifyOnly asks whether the partition belongs to the transaction. Else it is added.
+	// VerifyOnly only checks that the partition is in the transaction, without adding it.
 	VerifyOnly bool
 }
 
-// enlisting is a producer whose coordinator is being asked. If its transactions have no epochs of their own, a marker
-// that comes meanwhile ends what the answer is about: nothing would end a transaction that begins after it.
+// enlisting tracks a producer's in-flight Enlistment requests. If the producer's epoch is not
+// bumped per transaction, a marker that arrives in the meantime invalidates the verification: a
+// write after the marker would start a hanging transaction.
 type enlisting struct {
 	users int
 	ended bool
 }
 
-// enlist takes note that the producer's coordinator is asked; enlisted ends that.
+// enlist registers an in-flight Enlistment for the producer. enlisted unregisters it.
 func (s *shard) enlist(producerID int64) *enlisting {
 	e := s.enlisting[producerID]
 	if e == nil {
@@ -50,7 +52,7 @@ func (s *shard) enlisted(producerID int64, e *enlisting) {
 	}
 }
 
-// endEnlisting follows a marker of the producer.
+// endEnlisting marks the producer's in-flight Enlistments as outdated by a transaction marker.
 func (s *shard) endEnlisting(producerID int64) {
 	if e := s.enlisting[producerID]; e != nil {
 		e.ended = true
@@ -58,8 +60,9 @@ func (s *shard) endEnlisting(producerID int64) {
 	}
 }
 
-// TxnOffsetCommit handles TxnOffsetCommit v0-5: the offsets wait for the end of the producer's transaction. The first
-// ones of a transaction on a partition wait until its coordinator knows of that.
+// TxnOffsetCommit handles TxnOffsetCommit v0-5. The offsets stay pending until the producer's
+// transaction ends. A transaction's first commit on a partition waits until the transaction
+// coordinator has added or verified the partition.
 func (c *Coordinator) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) {
 	resp, items := c.txnCommitResponse(req)
 	if len(items) == 0 {
@@ -113,7 +116,8 @@ func (c *Coordinator) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, reply fu
 	})
 }
 
-// enlistCode turns the code of a transaction coordinator into one that clients of the version know here.
+// enlistCode maps a transaction coordinator's error to a code that clients of this TxnOffsetCommit
+// version understand.
 func enlistCode(code protocol.ErrorCode, version int16) protocol.ErrorCode {
 	switch code {
 	case protocol.ProducerFenced:
@@ -123,13 +127,15 @@ func enlistCode(code protocol.ErrorCode, version int16) protocol.ErrorCode {
 			return protocol.InvalidTxnState
 		}
 	case protocol.ConcurrentTransactions, protocol.NetworkException, protocol.CoordinatorNotAvailable, protocol.NotCoordinator:
-		// It is the other coordinator that cannot answer now: this one will be right again.
+		// The transaction coordinator is unavailable, not the group coordinator: the client should
+		// retry here.
 		return protocol.CoordinatorLoadInProgress
 	}
 	return code
 }
 
-// txnCommitResponse lays out the response to req, in the request's order, and lists the partitions that exist.
+// txnCommitResponse builds the response in the request's order, and returns an item for each
+// partition that exists.
 func (c *Coordinator) txnCommitResponse(req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, []commitItem) {
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
@@ -181,8 +187,8 @@ func (s *shard) commitTxnOffsets(ev *coordinator.Event, req *kmsg.TxnOffsetCommi
 	s.metrics.OffsetCommits.Add(int64(len(records)))
 }
 
-// checkTxnItems sets the codes of the items that the group does not accept. Clients before version 3 do not say who they
-// are.
+// checkTxnItems sets the error codes of the items if the group rejects the commit. Requests before
+// v3 do not identify the member and are not checked.
 func (s *shard) checkTxnItems(ev *coordinator.Event, req *kmsg.TxnOffsetCommitRequest, items []commitItem) {
 	c := committer{memberID: req.MemberID, instanceID: req.InstanceID, epoch: req.Generation, transactional: true, version: commitMemberEpoch}
 	if c.anonymous() {
@@ -197,24 +203,26 @@ func (s *shard) checkTxnItems(ev *coordinator.Event, req *kmsg.TxnOffsetCommitRe
 	}
 }
 
-// Ending says how a producer's transaction ends.
+// Ending describes the marker that ends a producer's transaction.
 type Ending struct {
 	ProducerID       int64
 	ProducerEpoch    int16
 	Commit           bool
 	CoordinatorEpoch int32 // of the transaction's coordinator
-	Version          int16 // of transactions, by which the end was decided
+	Version          int16 // transaction version under which the transaction ended
 }
 
-// bumpingTransactions is the first version of transactions whose markers have a later epoch than their records.
+// bumpingTransactions is the first transaction version whose markers have a higher producer epoch
+// than their records.
 const bumpingTransactions = 2
 
-// EndTransaction writes the marker that ends a producer's transaction on a partition of __consumer_offsets: its offsets
-// are committed, or gone. done is called once, when the marker is durable or refused.
+// EndTransaction writes the marker that ends a producer's transaction on a partition of
+// __consumer_offsets. The pending offsets are committed or discarded. done is called once, when the
+// marker is durable or has failed.
 func (c *Coordinator) EndTransaction(partition int32, e Ending, done func(protocol.ErrorCode)) {
 	c.do(partition, func(ev *coordinator.Event, s *shard) {
 		if e.Version >= bumpingTransactions && s.pending.open(e.ProducerID, e.ProducerEpoch) {
-			// It is the marker of the transaction before (KIP-1228).
+			// This is a late marker of the previous transaction (KIP-1228).
 			ev.Answer(func(code protocol.ErrorCode) { done(either(code, protocol.InvalidProducerEpoch)) })
 			return
 		}
@@ -223,7 +231,7 @@ func (c *Coordinator) EndTransaction(partition int32, e Ending, done func(protoc
 	}, done)
 }
 
-// either is the first of two codes that is an error.
+// either returns a if it is an error, and b otherwise.
 func either(a, b protocol.ErrorCode) protocol.ErrorCode {
 	if a != protocol.None {
 		return a

@@ -19,13 +19,13 @@ type committedOffset struct {
 	leaderEpoch int32 // -1: not given
 	metadata    string
 	commitMs    int64
-	expireMs    int64    // noTimestamp unless the commit named a retention time
+	expireMs    int64    // noTimestamp unless the commit set a retention time
 	topicID     [16]byte // zero: not known, from records before Kafka 4.1
 	logOffset   int64    // offset of the commit's record
 }
 
-// expired reports whether the offset is past its retention: by its own expiry
-// time if it has one, else when base is retention ago.
+// expired reports whether the offset has expired: at its own expiry time if it has one, or else at
+// baseMs plus retention.
 func (o *committedOffset) expired(nowMs, baseMs int64, retention time.Duration) bool {
 	if o.expireMs != noTimestamp {
 		return nowMs >= o.expireMs
@@ -40,7 +40,7 @@ func (t topicOffsets) get(topic string, partition int32) *committedOffset {
 	return t[topic][partition]
 }
 
-// set reports whether the partition had no offset before.
+// set stores an offset and reports whether the partition had none before.
 func (t topicOffsets) set(topic string, partition int32, o *committedOffset) bool {
 	byPartition := t[topic]
 	if byPartition == nil {
@@ -52,7 +52,7 @@ func (t topicOffsets) set(topic string, partition int32, o *committedOffset) boo
 	return !had
 }
 
-// remove reports whether there was an offset.
+// remove deletes an offset and reports whether it existed.
 func (t topicOffsets) remove(topic string, partition int32) bool {
 	byPartition := t[topic]
 	if _, ok := byPartition[partition]; !ok {
@@ -82,7 +82,7 @@ func (s *shard) setOffset(group, topic string, partition int32, o *committedOffs
 	}
 }
 
-// countOffsets keeps the gauge: a shard counts from Loaded to Unloaded.
+// countOffsets updates the offset count. A shard contributes to the gauge only between Loaded and Unloaded.
 func (s *shard) countOffsets(by int64) {
 	s.offsetCount += by
 	if s.loaded {
@@ -90,7 +90,7 @@ func (s *shard) countOffsets(by int64) {
 	}
 }
 
-// removeOffset applies a tombstone: it takes pending offsets along.
+// removeOffset applies a tombstone, which also removes the partition's pending offsets.
 func (s *shard) removeOffset(group, topic string, partition int32) {
 	if t := s.offsets[group]; t != nil && t.remove(topic, partition) {
 		s.countOffsets(-1)
@@ -116,8 +116,8 @@ func readOffset(k, v []byte) (key kmsg.OffsetCommitKey, value kmsg.OffsetCommitV
 	return key, value, err
 }
 
-// replayOffset applies an offset commit record. Those of a producer wait for
-// the end of its transaction. A group that is not known is a simple one.
+// replayOffset applies an offset commit record. A transactional offset stays pending until its
+// transaction ends. An unknown group is created as a simple group.
 func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 	key, value, err := readOffset(r.Key, r.Value)
 	if err != nil {
@@ -153,9 +153,9 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 	return nil
 }
 
-// ReplayEndTransaction implements coordinator.State: the producer's pending
-// offsets become committed, or go away. A plain commit that was written after a
-// pending one stays: the later record wins, whatever compaction does.
+// ReplayEndTransaction implements coordinator.State. It commits or discards the producer's pending
+// offsets. A pending offset does not overwrite a commit that is later in the log, so the result is
+// the same after compaction.
 func (s *shard) ReplayEndTransaction(producerID int64, _ int16, commit bool) error {
 	s.endEnlisting(producerID)
 	for group, topics := range s.pending.end(producerID) {

@@ -1,7 +1,7 @@
 package group
 
-// pendingOffsets are the offsets of open transactions: committed when the transaction is, and until then nobody knows
-// whether the offsets before them still count.
+// pendingOffsets holds the offsets of open transactions. They take effect when their transaction
+// commits. Until then, the committed offsets of the same partitions are unstable.
 type pendingOffsets struct {
 	groups    map[string]map[int64]topicOffsets // by group, then producer id
 	producers map[int64]*openTxn
@@ -10,14 +10,14 @@ type pendingOffsets struct {
 // openTxn is a producer's open transaction on the partition.
 type openTxn struct {
 	epoch  int16
-	groups map[string]struct{} // that it has offsets of
+	groups map[string]struct{} // groups with offsets in this transaction
 }
 
 func newPendingOffsets() pendingOffsets {
 	return pendingOffsets{groups: make(map[string]map[int64]topicOffsets), producers: make(map[int64]*openTxn)}
 }
 
-// of are the pending offsets of a group, by producer id.
+// of returns the pending offsets of a group, by producer id.
 func (p *pendingOffsets) of(group string) map[int64]topicOffsets { return p.groups[group] }
 
 // has reports whether an open transaction has an offset for the group.
@@ -59,7 +59,8 @@ func (p *pendingOffsets) set(producerID int64, epoch int16, group, topic string,
 	byProducer[producerID].set(topic, partition, o)
 }
 
-// remove takes a partition's offset out of all transactions. They stay open: their markers are still to come.
+// remove deletes a partition's offset from all transactions. The transactions stay open until their
+// markers arrive.
 func (p *pendingOffsets) remove(group, topic string, partition int32) {
 	for producer, offsets := range p.groups[group] {
 		if offsets.remove(topic, partition) && len(offsets) == 0 {
@@ -76,7 +77,7 @@ func (p *pendingOffsets) drop(group string, producer int64) {
 	}
 }
 
-// end takes out what the producer's transaction has, by group.
+// end removes the producer's transaction and returns its offsets, by group.
 func (p *pendingOffsets) end(producerID int64) map[string]topicOffsets {
 	t := p.producers[producerID]
 	if t == nil {

@@ -8,8 +8,7 @@ import (
 	"kserver/protocol"
 )
 
-// rebalanceOrComplete starts a rebalance, or sees whether the running one can
-// go on.
+// rebalanceOrComplete starts a rebalance, or tries to complete the join phase if it is already running.
 func (s *shard) rebalanceOrComplete(ev *coordinator.Event, g *classicGroup, why string) {
 	if g.state.canRebalance() {
 		s.prepareRebalance(ev, g, why)
@@ -18,8 +17,8 @@ func (s *shard) rebalanceOrComplete(ev *coordinator.Event, g *classicGroup, why 
 	}
 }
 
-// prepareRebalance starts a rebalance: all members are to join again. The
-// first one of a group waits for more members to come.
+// prepareRebalance starts a rebalance, in which all members must rejoin. The first rebalance of an
+// Empty group waits for the initial rebalance delay.
 func (s *shard) prepareRebalance(ev *coordinator.Event, g *classicGroup, why string) {
 	if g.state == stateCompletingRebalance {
 		s.propagate(ev, g, protocol.RebalanceInProgress, func(*member) []byte { return nil })
@@ -42,8 +41,8 @@ func (s *shard) prepareRebalance(ev *coordinator.Event, g *classicGroup, why str
 	}
 }
 
-// awaitFirstMembers ends the join phase after delay, unless members came
-// meanwhile and remaining time allows to wait on.
+// awaitFirstMembers ends the join phase after delay. It waits again if new members have joined and
+// time remains.
 func (s *shard) awaitFirstMembers(ev *coordinator.Event, g *classicGroup, delay, remaining time.Duration) {
 	if delay <= 0 {
 		s.completeJoin(ev, g)
@@ -59,8 +58,7 @@ func (s *shard) awaitFirstMembers(ev *coordinator.Event, g *classicGroup, delay,
 	})
 }
 
-// staticMembersWait is the least time between two looks whether one of a group's
-// static members has come back.
+// staticMembersWait is the minimum interval between checks whether a static member has rejoined.
 const staticMembersWait = time.Second
 
 // awaitMembers ends the join phase after the rebalance timeout, or after least if that is longer.
@@ -82,17 +80,17 @@ func (s *shard) setJoinTimer(ev *coordinator.Event, g *classicGroup, d time.Dura
 	g.joinTimer = h
 }
 
-// maybeCompleteJoin ends the join phase if everybody is there; the first
-// rebalance of a group ends by its timer only.
+// maybeCompleteJoin ends the join phase if all members have joined. A group's first join phase ends
+// only by its timer.
 func (s *shard) maybeCompleteJoin(ev *coordinator.Event, g *classicGroup) {
 	if g.state == statePreparingRebalance && g.previous != stateEmpty && g.allJoined() {
 		s.completeJoin(ev, g)
 	}
 }
 
-// completeJoin ends the join phase. Dynamic members that did not rejoin are
-// out; static ones stay until their session ends. With members left the
-// generation begins and all parked JoinGroups are answered.
+// completeJoin ends the join phase. Dynamic members that did not rejoin are removed; static members
+// stay until their session expires. If members remain, the next generation starts and all parked
+// JoinGroup requests get their response.
 func (s *shard) completeJoin(ev *coordinator.Event, g *classicGroup) {
 	stopTimer(&g.joinTimer)
 	g.newMemberAdded = false
@@ -103,9 +101,8 @@ func (s *shard) completeJoin(ev *coordinator.Event, g *classicGroup) {
 		}
 	}
 	if len(g.members) > 0 && !g.electJoinedLeader() {
-		// Only static members are left and none has come back: wait on until
-		// one does, or their sessions end. A member may ask for a rebalance
-		// timeout of 0.
+		// Only static members remain and none has rejoined. Wait until one does or their sessions
+		// expire. The minimum wait is needed because a rebalance timeout can be 0.
 		s.awaitMembers(ev, g, staticMembersWait)
 		return
 	}
@@ -156,7 +153,7 @@ func (s *shard) awaitSyncs(ev *coordinator.Event, g *classicGroup) {
 	g.syncTimer = h
 }
 
-// synced notes that a member has sent SyncGroup.
+// synced records that a member has sent SyncGroup.
 func (g *classicGroup) synced(id string) {
 	delete(g.unsynced, id)
 	if len(g.unsynced) == 0 {
@@ -164,7 +161,7 @@ func (g *classicGroup) synced(id string) {
 	}
 }
 
-// extendSession gives m a whole session timeout from now.
+// extendSession restarts m's session timeout.
 func (s *shard) extendSession(ev *coordinator.Event, g *classicGroup, m *member) {
 	s.extendSessionBy(ev, g, m, time.Duration(m.sessionTimeoutMs)*time.Millisecond)
 }
@@ -177,7 +174,7 @@ func (s *shard) extendSessionBy(ev *coordinator.Event, g *classicGroup, m *membe
 	})
 }
 
-// sessionExpired removes a member that was not heard of.
+// sessionExpired removes a member whose session has timed out.
 func (s *shard) sessionExpired(ev *coordinator.Event, g *classicGroup, m *member) {
 	s.log.Info("member's session expired", "group", g.id, "member", m.id, "state", g.state)
 	s.metrics.SessionsExpired.Add(1)
@@ -194,7 +191,7 @@ func (s *shard) sessionExpired(ev *coordinator.Event, g *classicGroup, m *member
 	}
 }
 
-// writeGroup stores the group as it is.
+// writeGroup persists the group's current state, with the member assignments that assign returns.
 func (s *shard) writeGroup(ev *coordinator.Event, g *classicGroup, assign func(*member) []byte) error {
 	if err := ev.Save(groupRecord(g, assign)); err != nil {
 		return err
@@ -203,5 +200,5 @@ func (s *shard) writeGroup(ev *coordinator.Event, g *classicGroup, assign func(*
 	return nil
 }
 
-// currentAssignment is the assignment the member has.
+// currentAssignment returns the member's assignment, for use with writeGroup.
 func (m *member) currentAssignment() []byte { return m.assignment }

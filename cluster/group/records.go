@@ -14,16 +14,16 @@ import (
 // (GroupCoordinatorRecordHelpers). The first int16 of a key is the type; the
 // first int16 of a value is its version.
 const (
-	keyOffsetCommitV0 = 0 // read only; differs from 1 in nothing
+	keyOffsetCommitV0 = 0 // read only; same layout as type 1
 	keyOffsetCommit   = 1
 	keyGroupMetadata  = 2
 
 	offsetValueExpiring  = 1 // carries the expiry of OffsetCommit v2-4; no epoch, no topic id
-	offsetValueCurrent   = 4 // flexible; topic id as tag 0 (KAFKA-19141)
+	offsetValueCurrent   = 4 // flexible; topic id as tag 0
 	groupMetadataCurrent = 3
 )
 
-// The layouts of the values, in all the versions there are.
+// The schemas of the record values, for all versions.
 var (
 	offsetCommitSchema  = protocol.NewRecordSchema("OffsetCommitValue", 4, 4, `l i@3+ s l l@1-1 #0u@4+`)
 	groupMetadataSchema = protocol.NewRecordSchema("GroupMetadataValue", 4, 4, `s i s s l@2+ [{s s@3+ s s i@1+ i y y}]`)
@@ -66,8 +66,8 @@ func offsetRecord(group, topic string, partition int32, o *committedOffset) coor
 	return rec
 }
 
-// groupRecord makes the record that stores g as it is, with the members'
-// assignments taken from assign. A group with members must have a protocol.
+// groupRecord builds the record of g's current state, with the member assignments that assign
+// returns. A group with members must have a protocol.
 func groupRecord(g *classicGroup, assign func(*member) []byte) coordinator.Record {
 	if err := coordinator.CheckStrings(g.protocolType, g.protocol, g.leader); err != nil {
 		return coordinator.Record{Err: err}

@@ -6,19 +6,18 @@ import (
 	"kserver/cluster/coordinator"
 )
 
-// session is a member's session timer. A heartbeat only moves the deadline:
-// the timer, when it goes off early, is set again for the rest. So a heartbeat
-// costs no timer operation.
+// session is a member's session timer. A heartbeat only moves the deadline, so it costs no timer
+// operation. If the timer fires before the deadline, it is set again for the remaining time.
 type session struct {
 	deadline time.Time
 	timerDue time.Time
 	timer    coordinator.Handle // nil: none pending
-	// excused: since the last heartbeat, the deadline has been moved for a pause of the coordinator.
+	// excused is set if the deadline was extended for a coordinator pause since the last heartbeat.
 	excused bool
 }
 
-// longestTimerDelay is how late a timer may fire. A later one shows that this process was frozen or
-// the shard blocked, and that heartbeats may wait unread.
+// longestTimerDelay is how late a timer may normally fire. A longer delay means that the process
+// was paused or the shard was blocked, so heartbeats may be waiting unread.
 const longestTimerDelay = 500 * time.Millisecond
 
 // extend moves the deadline to timeout from now; expired runs when it passes.
@@ -53,7 +52,7 @@ func (s *session) arm(ev *coordinator.Event, timeout time.Duration, expired func
 	s.timer = h
 }
 
-// stop ends the session.
+// stop cancels the session timer.
 func (s *session) stop() {
 	if s.timer != nil {
 		s.timer.Stop()

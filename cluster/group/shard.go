@@ -27,7 +27,8 @@ type shard struct {
 	groups  map[string]group
 	offsets map[string]topicOffsets // by group
 	pending pendingOffsets
-	// enlisting are producers whose coordinator is being asked about a commit.
+	// enlisting holds the producers with in-flight requests to their transaction coordinator, by
+	// producer id.
 	enlisting map[int64]*enlisting
 
 	offsetCount int64 // committed offsets held
@@ -46,8 +47,8 @@ func newShard(partition int32, cfg *Config, metrics *Metrics) *shard {
 	}
 }
 
-// Check implements coordinator.State. Records of groups are decoded as they are applied, so it applies them to an empty
-// shard.
+// Check implements coordinator.State. Group records are decoded while they are applied, so Check
+// applies them to a scratch shard.
 func (s *shard) Check(r coordinator.Record) error {
 	if kind, _ := keyType(r.Key); kind == keyOffsetCommit {
 		_, _, err := readOffset(r.Key, r.Value)
@@ -57,8 +58,8 @@ func (s *shard) Check(r coordinator.Record) error {
 	return scratch.apply(coordinator.ReplayedRecord{Key: r.Key, Value: r.Value})
 }
 
-// Replay implements coordinator.State. While the partition loads, a record that does not decode is skipped, so that it
-// does not take the other groups down.
+// Replay implements coordinator.State. During a load it skips undecodable records, so that one
+// corrupt record does not make all groups of the partition unavailable.
 func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	err := s.apply(r)
 	if err != nil && !s.loaded {
@@ -68,9 +69,10 @@ func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	return err
 }
 
-// skipDamaged reports a record that does not decode. What the record would have changed stays as it was, and members that
-// are ahead of that are fenced and join again. The record of a classic group replaces the whole group, so the group
-// becomes Empty. It keeps its offsets, and the next expiry check stores it over the damaged record.
+// skipDamaged logs and skips an undecodable record. The state stays unchanged, so members that are
+// ahead of it are fenced and rejoin. A classic group's record describes the whole group, so that
+// group becomes Empty. It keeps its offsets, and the next expiry check writes a record that
+// supersedes the corrupt record.
 func (s *shard) skipDamaged(r coordinator.ReplayedRecord, err error) {
 	key := flexible.NewReader(r.Key)
 	kind, id := key.Int16(), key.ClassicString()
@@ -84,7 +86,7 @@ func (s *shard) skipDamaged(r coordinator.ReplayedRecord, err error) {
 	}
 }
 
-// apply decodes a record and changes the state. Types that are not known here are skipped.
+// apply decodes a record and applies it to the state. It skips unknown record types.
 func (s *shard) apply(r coordinator.ReplayedRecord) error {
 	kind, err := keyType(r.Key)
 	if err != nil {
@@ -108,17 +110,17 @@ func (s *shard) apply(r coordinator.ReplayedRecord) error {
 	}
 }
 
-// replayGroup applies a group record: the group becomes what it says, Stable
-// or, without members, Empty. Others than this program may have written it: of
-// two members with one id the first counts, and a leader that is no member
-// leaves its place to the first.
+// replayGroup replaces a classic group with the contents of its record. The group is Stable, or
+// Empty if it has no members. Other software may have written the record, so inconsistencies are
+// tolerated: of two members with the same id the first is kept, and if the leader is not a member,
+// the first member becomes the leader.
 func (s *shard) replayGroup(r coordinator.ReplayedRecord) error {
 	var key kmsg.GroupMetadataKey
 	if err := key.ReadFrom(r.Key); err != nil {
 		return fmt.Errorf("group key: %w", err)
 	}
 	if r.Value == nil {
-		if s.classic(key.Group) != nil { // one of another kind has taken the id over
+		if s.classic(key.Group) != nil { // a group of another type may have taken over the id
 			delete(s.groups, key.Group)
 		}
 		return nil
@@ -149,7 +151,7 @@ func (s *shard) replayGroup(r coordinator.ReplayedRecord) error {
 	return nil
 }
 
-// has reports whether a member of m's id, or of its instance, is in the group.
+// has reports whether the group has a member with m's member id or instance id.
 func (g *classicGroup) has(m *member) bool {
 	if m.instanceID != nil {
 		if _, ok := g.static[*m.instanceID]; ok {
@@ -159,9 +161,9 @@ func (g *classicGroup) has(m *member) bool {
 	return g.members[m.id] != nil
 }
 
-// loadMember makes the member that a group record describes. Only the chosen
-// protocol is stored, so it is the only one the member offers. Nothing of it
-// refers to the record, whose bytes are lent for the replay.
+// loadMember builds a member from a group record. The record stores only the selected protocol, so
+// the member supports no other. The member does not alias the record's bytes, which are valid only
+// during the replay.
 func loadMember(value *kmsg.GroupMetadataValue, v *kmsg.GroupMetadataValueMember) *member {
 	m := &member{
 		id:                 v.MemberID,
@@ -198,8 +200,8 @@ func (s *shard) Loaded(ev *coordinator.Event) {
 	}
 }
 
-// Unloaded implements coordinator.State: parked members look for the new
-// coordinator.
+// Unloaded implements coordinator.State. It fails parked requests, so that their members find the
+// new coordinator.
 func (s *shard) Unloaded(ev *coordinator.Event, code protocol.ErrorCode) {
 	s.loaded = false
 	s.metrics.Offsets.Add(-s.offsetCount)
@@ -208,20 +210,20 @@ func (s *shard) Unloaded(ev *coordinator.Event, code protocol.ErrorCode) {
 	}
 }
 
-// classic finds a classic group, nil if there is none.
+// classic returns the classic group with the given id, or nil.
 func (s *shard) classic(id string) *classicGroup {
 	g, _ := s.groups[id].(*classicGroup)
 	return g
 }
 
-// newClassic makes an Empty classic group, which the log does not know yet.
+// newClassic creates an Empty classic group in memory, without writing a record.
 func (s *shard) newClassic(ev *coordinator.Event, id string) *classicGroup {
 	g := newClassicGroup(cloneString(id), ev.NowMs())
 	s.groups[g.id] = g
 	return g
 }
 
-// dropIfVacant forgets a group that nobody is in and the log does not know.
+// dropIfVacant removes a group that has no members, pending member ids, offsets or record in the log.
 func (s *shard) dropIfVacant(g *classicGroup) {
 	if g.state == stateEmpty && !g.stored && len(g.pending) == 0 &&
 		!s.hasOffsets(g.id) && s.groups[g.id] == g {
@@ -230,8 +232,7 @@ func (s *shard) dropIfVacant(g *classicGroup) {
 	}
 }
 
-// isCurrent reports whether g is still the shard's group of its id: a timer
-// may outlive it.
+// isCurrent reports whether g is still in the shard. A timer may outlive its group.
 func (s *shard) isCurrent(g *classicGroup) bool { return s.groups[g.id] == g }
 
 func stopTimer(h *coordinator.Handle) {
@@ -241,7 +242,7 @@ func stopTimer(h *coordinator.Handle) {
 	}
 }
 
-// cloneString detaches a string from the request body it may alias.
+// cloneString copies a string, which may alias the request buffer.
 func cloneString(s string) string { return strings.Clone(s) }
 
 func cloneStringPtr(s *string) *string {

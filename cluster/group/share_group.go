@@ -11,16 +11,17 @@ import (
 	"kserver/protocol"
 )
 
-// shareGroup is a group whose members share partitions, record by record (KIP-932). What becomes of the records is not
-// known here: the leaders of the partitions decide, and a share coordinator stores it. Before members get a partition,
-// that state has to begin; states has how far that is.
+// shareGroup is a group whose members consume the same partitions cooperatively, record by record
+// (KIP-932). The partition leaders manage the delivery state of the records, and the share
+// coordinator stores it. A partition's state must be initialized before the partition is assigned;
+// states tracks this.
 type shareGroup struct {
 	modernGroup[*shareMember]
 	subscriptions subscriptions
 	states        shareStates
-	// initializing says that states are being begun now. Like what follows, it is not stored.
+	// initializing is set while share partition states are being initialized. It is not persisted.
 	initializing bool
-	// topicsVersion is that of the topics which topicsHash was last compared with.
+	// topicsVersion is the Topics.Version at which topicsHash was last checked. It is not persisted.
 	topicsVersion int64
 }
 
@@ -29,10 +30,11 @@ type shareMember struct {
 	modernMember
 	subscription *subscription
 	target       assign.Partitions
-	assigned     assign.Partitions // what it reads
+	assigned     assign.Partitions // current assignment
 }
 
-// shareStates are the partitions whose state begins, has begun, or is being deleted with all others of its topic.
+// shareStates lists the partitions whose share state is initializing (beginning) or initialized
+// (begun), and the topics whose share state is being deleted.
 type shareStates struct {
 	beginning, begun assign.Partitions
 	deleting         []assign.TopicID
@@ -42,7 +44,7 @@ func newShareGroup(id string) *shareGroup {
 	return &shareGroup{modernGroup: newModernGroup[*shareMember](id), subscriptions: make(subscriptions), topicsVersion: -1}
 }
 
-// memberOrNew finds a member; see consumerGroup.memberOrNew.
+// memberOrNew returns the member, and creates it if needed; see consumerGroup.memberOrNew.
 func (g *shareGroup) memberOrNew(id string) *shareMember {
 	m := g.members[id]
 	if m == nil {
@@ -52,13 +54,13 @@ func (g *shareGroup) memberOrNew(id string) *shareMember {
 	return m
 }
 
-// drop ends m's membership.
+// drop removes m from the group.
 func (g *shareGroup) drop(m *shareMember) {
 	g.subscriptions.leave(m.subscription)
 	g.remove(m)
 }
 
-// subscribed lists the partitions that members subscribe to, as far as they exist.
+// subscribed returns the partitions of all subscribed topics that exist.
 func (g *shareGroup) subscribed(topics Topics) assign.Partitions {
 	var list []assign.Partition
 	for _, sub := range g.subscriptions {
@@ -73,7 +75,8 @@ func (g *shareGroup) subscribed(topics Topics) assign.Partitions {
 	return assign.SetOf(list)
 }
 
-// assignable is the group as the assignor sees it: only with partitions whose state has begun.
+// assignable builds the assignor's input for the group. It includes only partitions whose state is
+// initialized.
 func (g *shareGroup) assignable(topics Topics) *assign.Group {
 	spec := &assign.Group{Members: make([]assign.Member, 0, len(g.members))}
 	subscribed := make(map[*subscription]*assign.Subscription, len(g.subscriptions))
@@ -111,7 +114,8 @@ func (g *shareGroup) listed() kmsg.ListGroupsResponseGroup {
 // shareProtocol is the protocol type of share groups in ListGroups.
 const shareProtocol = "share"
 
-// state names the state of the group: members take a new target with their next heartbeat, so there is nothing in between.
+// state returns Empty or Stable. There is no intermediate state, because members adopt a new target
+// with their next heartbeat.
 func (g *shareGroup) state() string {
 	if g.isEmpty() {
 		return "Empty"
@@ -128,12 +132,12 @@ func (g *shareGroup) subscribes(topic string) bool { return g.subscriptions.name
 // unusedSince implements group.
 func (g *shareGroup) unusedSince(_ string, commitMs int64) (int64, bool) { return commitMs, true }
 
-// checkCommit implements group: its offsets are not committed.
+// checkCommit implements group. Share groups do not accept offset commits.
 func (g *shareGroup) checkCommit(*coordinator.Event, *shard, *committer) (commitCheck, protocol.ErrorCode) {
 	return nil, protocol.GroupIDNotFound
 }
 
-// checkFetch implements group. Nothing was ever committed, which is no error.
+// checkFetch implements group. A fetch succeeds and finds no offsets.
 func (g *shareGroup) checkFetch(*string, int32) protocol.ErrorCode { return protocol.None }
 
 // tombstones implements group.

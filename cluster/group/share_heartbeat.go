@@ -11,8 +11,8 @@ import (
 	"kserver/protocol"
 )
 
-// shareHeartbeat handles ShareGroupHeartbeat (Kafka's GroupMetadataManager.shareGroupHeartbeat). Its steps are those of
-// consumerHeartbeat. Members give up nothing before others get it: they may have the same partitions.
+// shareHeartbeat handles ShareGroupHeartbeat (Kafka's GroupMetadataManager.shareGroupHeartbeat). It
+// has the same steps as consumerHeartbeat, but no revocation, because members may share partitions.
 func (s *shard) shareHeartbeat(ev *coordinator.Event, client Client, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, error) {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch = &req.MemberID, req.MemberEpoch
@@ -63,7 +63,7 @@ func (s *shard) shareHeartbeat(ev *coordinator.Event, client Client, req *kmsg.S
 	return resp, nil
 }
 
-// knownShares is shareGroup for requests of others than members. Kafka words their error so.
+// knownShares is like shareGroup, but with the error message that Kafka uses for admin and leave requests.
 func (s *shard) knownShares(id string, create bool) (*shareGroup, error) {
 	if s.groups[id] == nil && !create {
 		return nil, protocol.Errorf(protocol.GroupIDNotFound, "Group %s not found.", id)
@@ -71,7 +71,7 @@ func (s *shard) knownShares(id string, create bool) (*shareGroup, error) {
 	return s.shareGroup(id, create)
 }
 
-// shareGroup finds a share group; joins says that it may be a new one.
+// shareGroup looks up a share group. If joins is set, it may return a new group.
 func (s *shard) shareGroup(id string, joins bool) (*shareGroup, error) {
 	switch g := s.groups[id].(type) {
 	case *shareGroup:
@@ -85,8 +85,9 @@ func (s *shard) shareGroup(id string, joins bool) (*shareGroup, error) {
 	return nil, protocol.Errorf(protocol.GroupIDNotFound, "Group %s is not a share group.", id)
 }
 
-// updateShare stores what a member says of itself, if it is new or has changed; old is nil for a new member. The group
-// epoch rises if the subscription differs, the topics do, or other partitions can be assigned than are.
+// updateShare persists a member's metadata if it is new or has changed; old is nil for a new
+// member. The group epoch is bumped if the member is new, or if its subscription or the subscribed
+// topics have changed.
 func (s *shard) updateShare(ev *coordinator.Event, g *shareGroup, old *shareMember, client Client, req *kmsg.ShareGroupHeartbeatRequest) error {
 	m := modernMember{id: req.MemberID, rackID: req.RackID, clientID: client.ID, clientHost: client.Host}
 	var subscribed *subscription
@@ -121,7 +122,8 @@ func (s *shard) updateShare(ev *coordinator.Event, g *shareGroup, old *shareMemb
 	return nil
 }
 
-// assignShares computes the target assignment if the group epoch has risen since, and the last time was long enough ago.
+// assignShares computes the target assignment if the group epoch is ahead of it and the assignment
+// interval has passed.
 func (s *shard) assignShares(ev *coordinator.Event, g *shareGroup) error {
 	if g.epoch <= g.assignmentEpoch || !g.mayAssign(ev.NowMs(), s.cfg.Times(KindShare, g.id).Assignment) {
 		return nil
@@ -137,13 +139,13 @@ func (s *shard) assignShares(ev *coordinator.Event, g *shareGroup) error {
 	return ev.WriteInParts(append(records, shareTypes.targetRecord(g.id, g.epoch, ev.NowMs())))
 }
 
-// removeShare ends a member's membership.
+// removeShare removes a member and bumps the group epoch.
 func (s *shard) removeShare(ev *coordinator.Event, g *shareGroup, m *shareMember) error {
 	hash := hashTopics(s.cfg.Topics, g.subscriptions.after(m.subscription, nil), nil)
 	return ev.Write(append(shareTypes.memberTombstones(g.id, m.id), g.epochRecord(g.epoch+1, hash))...)
 }
 
-// shareFence removes members that were silent for too long.
+// shareFence returns the function that removes a member whose session has expired.
 func (s *shard) shareFence(g *shareGroup) fence[*shareMember] {
 	return func(ev *coordinator.Event, m *shareMember, why string) {
 		s.log.Info("member fenced from the share group", "group", g.id, "member", m.id, "reason", why)
@@ -156,7 +158,7 @@ func (s *shard) shareFence(g *shareGroup) fence[*shareMember] {
 	}
 }
 
-// response is what the member reads, as the heartbeat's answer has it.
+// response returns the member's assignment for the heartbeat response.
 func (m *shareMember) response() *kmsg.ShareGroupHeartbeatResponseAssignment {
 	out := &kmsg.ShareGroupHeartbeatResponseAssignment{TopicPartitions: []kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{}}
 	for _, t := range byTopic(m.assigned) {

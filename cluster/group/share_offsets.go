@@ -13,8 +13,8 @@ import (
 	"kserver/protocol"
 )
 
-// onShare runs f on the group of an id, which it may change, and then has next called once, when that is durable, with the
-// error of either.
+// onShare runs f on the shard of group id. When the preceding writes are durable, it calls next
+// once, with the shard's error if there is one, or else with f's result.
 func (c *Coordinator) onShare(id string, f func(ev *coordinator.Event, s *shard) error, next func(error)) {
 	c.do(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 		err := f(ev, s)
@@ -65,7 +65,7 @@ func (c *Coordinator) DescribeShareGroupOffsets(req *kmsg.DescribeShareGroupOffs
 	}
 }
 
-// offsetsToDescribe lays out the answer for a topic.
+// offsetsToDescribe builds the response entry for a topic, with unknown offsets and lag.
 func (c *Coordinator) offsetsToDescribe(name string, partitions []int32) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	out := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
 	info, _ := c.cfg.Topics.TopicByName(name)
@@ -78,7 +78,7 @@ func (c *Coordinator) offsetsToDescribe(name string, partitions []int32) kmsg.De
 	return out
 }
 
-// describeOffsets fills in how far the group has come.
+// describeOffsets fills in the start offset, leader epoch and lag of each partition, and then calls done.
 func (c *Coordinator) describeOffsets(out *kmsg.DescribeShareGroupOffsetsResponseGroup, done func()) {
 	all := newGather(1, done)
 	for i := range out.Topics {
@@ -105,7 +105,7 @@ func (c *Coordinator) describeOffsets(out *kmsg.DescribeShareGroupOffsetsRespons
 
 var errNoGroupID = protocol.Errorf(protocol.InvalidGroupID, "The group id is invalid.")
 
-// emptyShareGroup finds a share group whose offsets may be changed.
+// emptyShareGroup looks up a share group and checks that it is empty, so that its offsets may be changed.
 func (s *shard) emptyShareGroup(id string, create bool) (*shareGroup, error) {
 	if id == "" {
 		return nil, errNoGroupID
@@ -117,13 +117,15 @@ func (s *shard) emptyShareGroup(id string, create bool) (*shareGroup, error) {
 	return g, err
 }
 
-// topicError is the error of a topic or partition alone, which says nothing of the coordinator.
+// topicError converts a topic or partition error for a response. Unlike answerError, it does not
+// map the code to a coordinator error.
 func topicError(err *protocol.Error) (code int16, message *string) {
 	text := err.Text()
 	return int16(err.Code), &text
 }
 
-// AlterShareGroupOffsets handles AlterShareGroupOffsets v0: a group without members begins anew at other offsets.
+// AlterShareGroupOffsets handles AlterShareGroupOffsets v0, which resets the start offsets of an
+// empty group.
 func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsRequest, reply func(*kmsg.AlterShareGroupOffsetsResponse)) {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	var list []assign.Partition
@@ -143,7 +145,8 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 	}
 	altered := assign.SetOf(list)
 	epoch, initializing := int32(0), false
-	// Until the group has stored that the states have begun, the next member would begin them again, at other offsets.
+	// The request fails unless the group persists the partitions as initialized. Otherwise the next
+	// member would initialize them again, at other offsets.
 	fail := func(err error) {
 		resp.Topics = nil
 		resp.ErrorCode, resp.ErrorMessage = answerError(err)
@@ -164,7 +167,7 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 		return nil
 	}, func(err error) {
 		if err != nil {
-			if initializing { // a write that timed out leaves the group as it is
+			if initializing { // a write timeout does not reload the group, so clear the flag
 				c.endInitializing(req.GroupID, nil)
 			}
 			fail(err)
@@ -179,7 +182,8 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 	})
 }
 
-// alterOffsets begins states at the offsets asked for, and tells which have.
+// alterOffsets initializes the share states at the requested offsets, and calls done with the
+// partitions that succeeded.
 func (c *Coordinator) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse, epoch int32, done func(assign.Partitions)) {
 	var mu sync.Mutex
 	var begun []assign.Partition
@@ -208,7 +212,8 @@ func (c *Coordinator) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp
 	all.done()
 }
 
-// DeleteShareGroupOffsets handles DeleteShareGroupOffsets v0: a group without members forgets topics.
+// DeleteShareGroupOffsets handles DeleteShareGroupOffsets v0, which deletes an empty group's state
+// for the given topics.
 func (c *Coordinator) DeleteShareGroupOffsets(req *kmsg.DeleteShareGroupOffsetsRequest, reply func(*kmsg.DeleteShareGroupOffsetsResponse)) {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	ending := make(map[assign.TopicID]assign.Partitions)
@@ -274,7 +279,8 @@ func topicIDs(set map[assign.TopicID]assign.Partitions) []assign.TopicID {
 	return slices.SortedFunc(maps.Keys(set), func(a, b assign.TopicID) int { return bytes.Compare(a[:], b[:]) })
 }
 
-// endStates notes that the states of topics are being deleted, so that this is done again should it be cut short.
+// endStates persists that the topics' share states are being deleted, so that an interrupted
+// deletion can be repeated.
 func (s *shard) endStates(ev *coordinator.Event, g *shareGroup, ending map[assign.TopicID]assign.Partitions) error {
 	if len(ending) == 0 {
 		return nil
@@ -292,12 +298,12 @@ func (s *shard) endStates(ev *coordinator.Event, g *shareGroup, ending map[assig
 	return ev.Write(g.statesRecord(s.cfg.Topics, next))
 }
 
-// deleteStates deletes the states that endStates has noted. done gets the errors by topic.
+// deleteStates deletes the share states that endStates has marked. done gets the errors by topic.
 func (c *Coordinator) deleteStates(id string, ending map[assign.TopicID]assign.Partitions, done func(map[assign.TopicID]*protocol.Error)) {
 	var mu sync.Mutex
 	failed := make(map[assign.TopicID]*protocol.Error)
 	all := newGather(1, func() {
-		// A topic that stays noted is deleted again with the group, which does no harm.
+		// A topic that stays marked is deleted again with the group, which is harmless.
 		end := func(protocol.ErrorCode) { done(failed) }
 		c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 			if g, ok := s.groups[id].(*shareGroup); ok && len(ending) > 0 {
@@ -328,8 +334,9 @@ func (c *Coordinator) deleteStates(id string, ending map[assign.TopicID]assign.P
 	all.done()
 }
 
-// endShareGroup deletes the states of a share group that is to be deleted. next is called once, with the reason why the
-// group has to stay; a group of another kind has none.
+// endShareGroup deletes the share states of a group that is about to be deleted. It calls next
+// once, with NONE or the error that prevents the deletion. It does nothing unless the group is an
+// empty share group.
 func (c *Coordinator) endShareGroup(id string, next func(protocol.ErrorCode)) {
 	var ending map[assign.TopicID]assign.Partitions
 	c.onShare(id, func(ev *coordinator.Event, s *shard) error {
@@ -350,7 +357,7 @@ func (c *Coordinator) endShareGroup(id string, next func(protocol.ErrorCode)) {
 		}
 		c.deleteStates(id, ending, func(failed map[assign.TopicID]*protocol.Error) {
 			for _, err := range failed {
-				if err.Code != protocol.UnknownTopicOrPartition { // with its topic the state has gone
+				if err.Code != protocol.UnknownTopicOrPartition { // the state was deleted with its topic
 					next(err.Code)
 					return
 				}
@@ -360,7 +367,7 @@ func (c *Coordinator) endShareGroup(id string, next func(protocol.ErrorCode)) {
 	})
 }
 
-// forgetTopics takes deleted topics out of the group. Their states go with them.
+// forgetTopics removes deleted topics from g.states. Their share states are deleted with the topics.
 func (g *shareGroup) forgetTopics(ev *coordinator.Event, topics Topics, deleted []TopicInfo) error {
 	gone := func(id assign.TopicID) bool {
 		return slices.ContainsFunc(deleted, func(t TopicInfo) bool { return t.ID == id })

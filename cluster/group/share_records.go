@@ -8,16 +8,16 @@ import (
 	"kserver/protocol/flexible"
 )
 
-// typeShareStates is the type of the record that says which partitions of a share group have a state.
+// typeShareStates is the type of the record that lists the partitions for which a share group has state.
 const typeShareStates = 15
 
-// epochRecord stores the group epoch and the hash of the topics it was made for.
+// epochRecord returns the record of the group epoch and its topics hash.
 func (g *shareGroup) epochRecord(epoch int32, topicsHash int64) coordinator.Record {
 	value := flexible.AppendInt64(flexible.AppendInt32(newValue(), epoch), topicsHash)
 	return newRecord(flexible.NoTags(value), shareTypes.group, g.id)
 }
 
-// memberRecord stores what a member says of itself.
+// memberRecord returns the record of a member's metadata.
 func (g *shareGroup) memberRecord(m *modernMember, sub *subscription) coordinator.Record {
 	v := flexible.AppendNullableString(newValue(), m.rackID)
 	v = flexible.AppendString(v, m.clientID)
@@ -26,12 +26,12 @@ func (g *shareGroup) memberRecord(m *modernMember, sub *subscription) coordinato
 	return newRecord(flexible.NoTags(v), shareTypes.member, g.id, m.id)
 }
 
-// targetMemberRecord stores the target of a member.
+// targetMemberRecord returns the record of a member's target assignment.
 func (g *shareGroup) targetMemberRecord(member string, target assign.Partitions) coordinator.Record {
 	return newRecord(flexible.NoTags(appendPartitions(newValue(), target)), shareTypes.targetMember, g.id, member)
 }
 
-// currentRecord stores the epoch of a member and what it reads.
+// currentRecord returns the record of a member's epochs and current assignment.
 func (g *shareGroup) currentRecord(member string, p progress, assigned assign.Partitions) coordinator.Record {
 	v := flexible.AppendInt32(newValue(), p.epoch)
 	v = flexible.AppendInt32(v, p.previousEpoch)
@@ -39,13 +39,14 @@ func (g *shareGroup) currentRecord(member string, p progress, assigned assign.Pa
 	return newRecord(flexible.NoTags(v), shareTypes.current, g.id, member)
 }
 
-// statesRecord stores which partitions have a state.
+// statesRecord returns the record of the initializing and initialized partitions, and of the topics
+// being deleted.
 func (g *shareGroup) statesRecord(topics Topics, states shareStates) coordinator.Record {
 	name := func(id assign.TopicID) string {
 		if t, ok := topics.TopicByID(id); ok {
 			return t.Name
 		}
-		return "<UNKNOWN>" // as Kafka has it
+		return "<UNKNOWN>" // Kafka's placeholder
 	}
 	v := newValue()
 	for _, set := range []assign.Partitions{states.beginning, states.begun} {
@@ -89,7 +90,7 @@ func readStates(r *flexible.Reader) (out shareStates) {
 	return out
 }
 
-// replayShare applies a record of a share group. One that deletes something which is not there says nothing.
+// replayShare applies a record of a share group. Tombstones for missing entries are ignored.
 func (s *shard) replayShare(kind int16, key, value []byte) error {
 	id, err := shareTypes.readKey(kind, key)
 	if err != nil {
@@ -189,10 +190,10 @@ func (g *shareGroup) replayMember(m *shareMember, kind int16, value []byte) erro
 	return r.Err()
 }
 
-// without is set without what is in o.
+// without returns the partitions of set that are not in o.
 func without(set, o assign.Partitions) assign.Partitions {
 	return slices.DeleteFunc(slices.Clone(set), o.Has)
 }
 
-// union is what is in either set.
+// union returns the partitions that are in a or b.
 func union(a, b assign.Partitions) assign.Partitions { return assign.SetOf(slices.Concat(a, b)) }

@@ -34,7 +34,7 @@ func (c *Coordinator) ShareGroupHeartbeat(client Client, req *kmsg.ShareGroupHea
 		}
 		id := cloneString(req.GroupID)
 		answerModern(ev, err, func(err error) {
-			if len(missing) > 0 { // a write that timed out leaves the group as it is
+			if len(missing) > 0 { // a write timeout does not reload the group, so clear the flag
 				c.endInitializing(id, nil)
 			}
 			fail(err)
@@ -45,10 +45,10 @@ func (c *Coordinator) ShareGroupHeartbeat(client Client, req *kmsg.ShareGroupHea
 	}, func(code protocol.ErrorCode) { fail(&protocol.Error{Code: code}) })
 }
 
-// mostMemberIDBytes is the length of a UUID as text, which ids of members are in ShareFetch.
+// mostMemberIDBytes is the maximum length of a member id: a UUID in text form, as in ShareFetch.
 const mostMemberIDBytes = 36
 
-// checkShareHeartbeat checks what needs no group.
+// checkShareHeartbeat runs the request checks that need no group state.
 func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) error {
 	invalid := func(message string) error { return protocol.Errorf(protocol.InvalidRequest, "%s", message) }
 	switch {
@@ -88,7 +88,7 @@ func (c *Coordinator) ShareGroupDescribe(req *kmsg.ShareGroupDescribeRequest, re
 	})
 }
 
-// describeShares answers ShareGroupDescribe for one group, members by id.
+// describeShares builds the ShareGroupDescribe result for one group, with members sorted by id.
 func (s *shard) describeShares(id string) (kmsg.ShareGroupDescribeResponseGroup, error) {
 	out := kmsg.NewShareGroupDescribeResponseGroup()
 	g, err := s.knownShares(id, false)

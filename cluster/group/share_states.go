@@ -8,27 +8,27 @@ import (
 	"kserver/protocol"
 )
 
-// ShareStates is where the state of a share group's records is stored. Methods call done once, on any goroutine.
+// ShareStates stores the delivery state of share partitions. Each method calls done once, on any goroutine.
 type ShareStates interface {
-	// Initialize begins a state at an offset, -1 for where the settings of the group say. A larger epoch replaces a state
-	// that is there.
+	// Initialize creates a partition's state with the given start offset. If start is -1, the
+	// group's offset reset config decides. A higher epoch replaces an existing state.
 	Initialize(group string, p assign.Partition, epoch int32, start int64, done func(*protocol.Error))
-	// Delete ends a state. One that is not there is no error.
+	// Delete deletes a partition's state. A missing state is not an error.
 	Delete(group string, p assign.Partition, done func(*protocol.Error))
-	// Read tells how far the group has come.
+	// Read returns the group's progress in a partition.
 	Read(group string, p assign.Partition, done func(ShareProgress, *protocol.Error))
 }
 
-// ShareProgress is how far a share group has come in a partition.
+// ShareProgress is a share group's position in a partition.
 type ShareProgress struct {
-	Start       int64 // the first record that may still be delivered; -1 if nobody has read from the partition yet
-	Done        int32 // records from there on that are never delivered again, -1 unknown
+	Start       int64 // first offset that may still be delivered; -1 if the group has not read the partition yet
+	Done        int32 // records from Start on whose delivery is complete; -1 if unknown
 	LeaderEpoch int32
-	End         int64 // of the partition, -1 unknown
+	End         int64 // end offset of the partition; -1 if unknown
 }
 
-// statesToBegin are the partitions that members subscribe to and that have no state yet. If there are any,
-// the caller must see that endInitializing is called.
+// statesToBegin marks the subscribed partitions without an initialized state as initializing, and
+// returns them. If it returns any, the caller must ensure that endInitializing is called.
 func (s *shard) statesToBegin(ev *coordinator.Event, g *shareGroup) (assign.Partitions, error) {
 	if g.initializing {
 		return nil, nil
@@ -38,7 +38,7 @@ func (s *shard) statesToBegin(ev *coordinator.Event, g *shareGroup) (assign.Part
 		return nil, nil
 	}
 	next := g.states
-	next.beginning = union(next.beginning, missing) // those of earlier attempts may have begun
+	next.beginning = union(next.beginning, missing) // keep earlier attempts: they may have succeeded
 	if err := ev.Write(g.statesRecord(s.cfg.Topics, next)); err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (s *shard) statesToBegin(ev *coordinator.Event, g *shareGroup) (assign.Part
 	return missing, nil
 }
 
-// beginStates begins the states of partitions, of a group whose epoch is given.
+// beginStates initializes the share states of the partitions at the given group epoch.
 func (c *Coordinator) beginStates(id string, epoch int32, missing assign.Partitions) {
 	if len(missing) == 0 {
 		return
@@ -68,7 +68,8 @@ func (c *Coordinator) beginStates(id string, epoch int32, missing assign.Partiti
 	}
 }
 
-// endInitializing ends the attempt that statesToBegin started. The next heartbeat tries again for states that have not begun.
+// endInitializing ends the attempt that statesToBegin started. The next heartbeat retries the
+// partitions that failed.
 func (c *Coordinator) endInitializing(id string, begun assign.Partitions) {
 	c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 		if err := s.statesBegun(ev, id, begun); err != nil {
@@ -77,7 +78,8 @@ func (c *Coordinator) endInitializing(id string, begun assign.Partitions) {
 	}, func(protocol.ErrorCode) {}) // the next coordinator makes its own attempt
 }
 
-// statesBegun ends an attempt to begin states, and lets the group's members have the partitions whose states have begun.
+// statesBegun ends an initialization attempt. It persists the partitions in begun as initialized
+// and bumps the group epoch, so that they get assigned.
 func (s *shard) statesBegun(ev *coordinator.Event, id string, begun assign.Partitions) error {
 	g, ok := s.groups[id].(*shareGroup)
 	if !ok {

@@ -14,7 +14,7 @@ package group
 //	  |                leader's SyncGroup  v             |
 //	  |                                 Stable ----------+
 //	  v
-//	Dead: unloaded or deleted, from any state; nobody finds the group any more
+//	Dead: unloaded or deleted, from any state; the group can no longer be looked up
 type state int8
 
 const (
@@ -25,7 +25,7 @@ const (
 	stateDead
 )
 
-// String gives the name that ListGroups and DescribeGroups show.
+// String returns the name that ListGroups and DescribeGroups show.
 func (s state) String() string {
 	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}[s]
 }

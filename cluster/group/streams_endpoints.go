@@ -9,12 +9,12 @@ import (
 	"kserver/cluster/group/streams"
 )
 
-// endpoints tells the members of a streams group which instance has the state of which partitions, for those of them that
-// answer queries (KIP-1071's PartitionsByUserEndpoint). It is made once for each epoch.
+// endpoints caches which instance of a Streams application hosts the state of which partitions, for
+// interactive queries (KIP-1071's PartitionsByUserEndpoint). The list is built once per epoch.
 type endpoints struct {
-	// epoch rises whenever something may have changed. Members name the last one they heard of.
+	// epoch is bumped whenever the list may have changed. Members send the last epoch they received.
 	epoch int32
-	list  []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint // nil until somebody asks
+	list  []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint // nil until first requested
 }
 
 func (e *endpoints) changed() {
@@ -22,7 +22,7 @@ func (e *endpoints) changed() {
 	e.list = nil
 }
 
-// userEndpoints lists the endpoints of the members, in their order. The list must not be changed.
+// userEndpoints returns the members' endpoints, ordered by member id. The caller must not modify the list.
 func (s *shard) userEndpoints(g *streamsGroup) []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint {
 	if g.endpoints.list != nil {
 		return g.endpoints.list
@@ -47,7 +47,7 @@ func (s *shard) userEndpoints(g *streamsGroup) []kmsg.StreamsGroupHeartbeatRespo
 	return list
 }
 
-// sourcePartitions gives the partitions that tasks read, topic by topic.
+// sourcePartitions iterates over the topics and partitions that the tasks read.
 func (s *shard) sourcePartitions(g *streamsGroup, tasks streams.Tasks) func(yield func(string, []int32) bool) {
 	return func(yield func(string, []int32) bool) {
 		for id, tasks := range tasks.BySubtopology() {
@@ -59,7 +59,7 @@ func (s *shard) sourcePartitions(g *streamsGroup, tasks streams.Tasks) func(yiel
 				var partitions []int32
 				count := s.topicPartitions(topic)
 				for _, t := range tasks {
-					if t.Partition >= count { // sources need not have equally many, and tasks are in order
+					if t.Partition >= count { // source topics may differ in partition count; tasks are sorted
 						break
 					}
 					partitions = append(partitions, t.Partition)

@@ -13,26 +13,28 @@ import (
 	"kserver/protocol"
 )
 
-// streamsGroup is the group of an application of Kafka Streams (KIP-1071). Its members are the threads of the
-// application's instances.
+// streamsGroup is the group of a Kafka Streams application (KIP-1071). Its members are the stream
+// threads of the application's instances.
 type streamsGroup struct {
 	modernGroup[*streamsMember]
-	// topology is nil only while the first records of the group are read.
+	// topology is nil only while the group's first records are replayed.
 	topology *streams.Topology
-	// validated is the epoch of the topology if its topics were all right when the group epoch last rose, else -1.
+	// validated is the topology epoch if the topology's topics were ready at the last group epoch
+	// bump, or else -1.
 	validated int32
-	// settings are those of the group that the target assignment depends on, as of the group epoch.
+	// settings holds the group configs that affect the target assignment, as of the group epoch.
 	settings []streams.Config
 	holders  *streams.Holders
 
-	// What follows is not stored. A new coordinator looks again.
+	// The following fields are not persisted. A new coordinator rebuilds them.
 
-	plan          *streams.Plan // of the topology, with the topics as of topicsVersion; nil at first
+	plan          *streams.Plan // the topology resolved at topicsVersion; nil at first
 	topicsVersion int64
-	// firstAssignment runs while a group that was empty waits for more members.
+	// firstAssignment is the timer of the initial rebalance delay, during which a group that was
+	// empty waits for more members.
 	firstAssignment coordinator.Handle
 	internal        internalTopics
-	// shutdownBy is the member that asked the whole application to end, "" for none.
+	// shutdownBy is the member that requested a shutdown of the application, or "".
 	shutdownBy string
 	endpoints  endpoints
 }
@@ -42,21 +44,21 @@ type streamsMember struct {
 	modernMember
 	streamsMetadata
 	target   streams.Assignment
-	assigned streams.Assignment // what it may run
-	revoking streams.Assignment // what it was asked to give up
+	assigned streams.Assignment // tasks it may run
+	revoking streams.Assignment // tasks pending revocation
 }
 
-// streamsMetadata is what a member says of itself, besides what all modern groups know.
+// streamsMetadata is the member metadata that is specific to streams groups.
 type streamsMetadata struct {
-	instanceID         *string // the format has it, but there are no static members yet
+	instanceID         *string // in the record format, but static membership is not supported yet
 	rebalanceTimeoutMs int32
 	topologyEpoch      int32
-	processID          string // of its instance of the application
+	processID          string // identifies the application instance
 	endpoint           *streamsEndpoint
-	tags               []streams.Config // by key
+	tags               []streams.Config // sorted by key
 }
 
-// streamsEndpoint is where an instance answers queries for its state.
+// streamsEndpoint is the address at which an instance serves interactive queries.
 type streamsEndpoint struct {
 	host string
 	port uint16
@@ -68,7 +70,7 @@ func newStreamsGroup(id string) *streamsGroup {
 	return g
 }
 
-// state names the state of the group as ListGroups shows it.
+// state returns the group state as ListGroups shows it.
 func (g *streamsGroup) state() string {
 	if len(g.members) > 0 && (g.topology == nil || g.topology.Epoch != g.validated) {
 		return "NotReady"
@@ -76,7 +78,7 @@ func (g *streamsGroup) state() string {
 	return g.modernGroup.state()
 }
 
-// current is what m has, in the form that steps towards its target are made from.
+// current returns m's epochs, state and tasks as a streams.Current, for reconciliation.
 func (m *streamsMember) current() streams.Current {
 	return streams.Current{
 		Epoch: m.epoch, PreviousEpoch: m.previousEpoch, State: streams.State(m.state) + streams.Stable,
@@ -84,13 +86,13 @@ func (m *streamsMember) current() streams.Current {
 	}
 }
 
-// rebalanceTimeout is how long the member may take to give up tasks.
+// rebalanceTimeout returns how long the member may take to revoke tasks.
 func (m *streamsMember) rebalanceTimeout() time.Duration {
 	return time.Duration(m.rebalanceTimeoutMs) * time.Millisecond
 }
 
-// memberOrNew finds a member. Records that survived compaction may come in any order, so each of them can be the first
-// that is heard of one.
+// memberOrNew returns the member, and creates it if needed. After compaction, a member's records
+// may be in any order, so any of them can be the first.
 func (g *streamsGroup) memberOrNew(id string) *streamsMember {
 	m := g.members[id]
 	if m == nil {
@@ -101,14 +103,14 @@ func (g *streamsGroup) memberOrNew(id string) *streamsMember {
 	return m
 }
 
-// change lets f change m while holders knows nothing of it.
+// change calls f, which may change m's tasks or process id, and keeps holders consistent.
 func (g *streamsGroup) change(m *streamsMember, f func()) {
 	g.holders.Remove(m.processID, m.current())
 	f()
 	g.holders.Add(m.processID, m.current())
 }
 
-// drop ends m's membership.
+// drop removes m from the group.
 func (g *streamsGroup) drop(m *streamsMember) {
 	g.holders.Remove(m.processID, m.current())
 	g.remove(m)
@@ -175,8 +177,8 @@ func (g *streamsGroup) tombstones() []coordinator.Record {
 	return append(records, tombstone(typeStreamsTopology, g.id))
 }
 
-// loaded implements group: every member has a whole session to be heard of, and those that are to give up tasks their
-// whole rebalance timeout.
+// loaded implements group. Every member gets a full session timeout, and members that are revoking
+// tasks get a full rebalance timeout.
 func (g *streamsGroup) loaded(ev *coordinator.Event, s *shard) {
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
@@ -191,7 +193,7 @@ func (g *streamsGroup) unloaded(ev *coordinator.Event, s *shard, code protocol.E
 	g.modernGroup.unloaded(ev, s, code)
 }
 
-// standbyKey names the setting as Kafka stores it with the group.
+// standbyKey is the key under which Kafka stores the number of standby replicas in the group's record.
 const standbyKey = "num.standby.replicas"
 
 func standbySettings(n int) []streams.Config {

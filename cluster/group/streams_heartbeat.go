@@ -14,12 +14,13 @@ import (
 	"kserver/protocol"
 )
 
-// streamsHeartbeat handles StreamsGroupHeartbeat (Kafka's GroupMetadataManager.streamsGroupHeartbeat). Each step stores
-// what it changed and leaves a group from which the next heartbeat goes on, should the one after it fail:
+// streamsHeartbeat handles StreamsGroupHeartbeat (Kafka's
+// GroupMetadataManager.streamsGroupHeartbeat). Each step persists its own changes, so if a step
+// fails, the next heartbeat continues from there:
 //
-//	the member and the topology, and with them the group epoch -> target assignment -> what the member has
+//	member, topology and group epoch -> target assignment -> current assignment
 //
-// create has the internal topics that the caller is to create.
+// The caller must create the internal topics returned in create.
 func (s *shard) streamsHeartbeat(ev *coordinator.Event, client Client, req *kmsg.StreamsGroupHeartbeatRequest) (resp *kmsg.StreamsGroupHeartbeatResponse, create []streams.InternalTopic, err error) {
 	if req.MemberEpoch < 0 {
 		resp, err = s.leaveStreams(ev, req)
@@ -55,8 +56,9 @@ func (s *shard) streamsHeartbeat(ev *coordinator.Event, client Client, req *kmsg
 	r := kmsg.NewStreamsGroupHeartbeatResponse()
 	r.MemberID, r.MemberEpoch = m.id, m.epoch
 	r.HeartbeatIntervalMillis = int32(g.heartbeatInterval(ev.NowMs(), times).Milliseconds())
-	// Kafka tells a member of its tasks once. If that answer is lost, the member neither gives up tasks nor takes new ones. So
-	// the member is told again when it says that it runs others.
+	// Kafka sends an assignment only once. If that response is lost, the member neither revokes
+	// tasks nor takes new tasks. So send the assignment again whenever the member reports different
+	// tasks.
 	if req.MemberEpoch == epochJoin || !before.SameTasks(m.assigned) || reported != nil && !reported.SameTasks(m.assigned) {
 		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = taskIDs(m.assigned.Active), taskIDs(m.assigned.Standby), taskIDs(m.assigned.Warmup)
 	}
@@ -68,8 +70,8 @@ func (s *shard) streamsHeartbeat(ev *coordinator.Event, client Client, req *kmsg
 	return &r, create, nil
 }
 
-// findStreams finds the group and the member of a heartbeat. Who joins may be new, and so may the group: it is made by
-// the replay of its first record.
+// findStreams returns the group and the member of a heartbeat. The member is nil if it is new. A
+// new group is not in the shard yet: the replay of its first record creates it.
 func (s *shard) findStreams(req *kmsg.StreamsGroupHeartbeatRequest) (*streamsGroup, *streamsMember, error) {
 	joins := req.MemberEpoch == epochJoin
 	g, err := s.streamsGroup(req.Group, joins)
@@ -94,7 +96,8 @@ func (s *shard) findStreams(req *kmsg.StreamsGroupHeartbeatRequest) (*streamsGro
 	return g, m, nil
 }
 
-// streamsGroup finds a streams group; joins says that it may be a new one, or take the place of an empty classic group.
+// streamsGroup looks up a streams group. If joins is set, it may return a new group, which may
+// replace an empty classic group.
 func (s *shard) streamsGroup(id string, joins bool) (*streamsGroup, error) {
 	switch g := s.groups[id].(type) {
 	case *streamsGroup:
@@ -112,8 +115,9 @@ func (s *shard) streamsGroup(id string, joins bool) (*streamsGroup, error) {
 	return nil, protocol.Errorf(protocol.GroupIDNotFound, "Group %s is not a streams group.", id)
 }
 
-// updateStreams stores what is new: what the member says of itself, a first topology, and a group epoch if the target
-// assignment may have to be another one. old is nil if the member is new. It returns the group that is in the shard then.
+// updateStreams persists changed member metadata and the group's first topology, and bumps the
+// group epoch if the target assignment may have to change. old is nil for a new member. It returns
+// the group that is in the shard after the write.
 func (s *shard) updateStreams(ev *coordinator.Event, g *streamsGroup, old *streamsMember, client Client, req *kmsg.StreamsGroupHeartbeatRequest, reported *streams.Assignment) (*streamsGroup, error) {
 	topology, err := g.newTopology(req)
 	if err != nil {
@@ -170,14 +174,15 @@ func (s *shard) updateStreams(ev *coordinator.Event, g *streamsGroup, old *strea
 	}
 	if g.plan != plan {
 		g.plan, g.topicsVersion = plan, version
-		if len(g.endpoints.list) > 0 { // else nobody knows what it said before
+		if len(g.endpoints.list) > 0 { // otherwise no member has a list to invalidate
 			g.endpoints.changed()
 		}
 	}
 	return g, nil
 }
 
-// newTopology is the topology that the group has with the request: the one it has already, or the first.
+// newTopology returns the group's topology after the request: the existing topology, or the
+// request's if the group has none. Topology updates are rejected.
 func (g *streamsGroup) newTopology(req *kmsg.StreamsGroupHeartbeatRequest) (*streams.Topology, error) {
 	if req.Topology == nil {
 		if g.topology == nil {
@@ -195,13 +200,14 @@ func (g *streamsGroup) newTopology(req *kmsg.StreamsGroupHeartbeatRequest) (*str
 	}
 }
 
-// topicPartitions is how many partitions a topic has, 0 if it does not exist.
+// topicPartitions returns a topic's partition count, or 0 if the topic does not exist.
 func (s *shard) topicPartitions(name string) int32 {
 	t, _ := s.cfg.Topics.TopicByName(name)
 	return t.Partitions
 }
 
-// after is what is known of a member after a heartbeat. What the request leaves out stays.
+// after returns m's metadata with a heartbeat applied; m may be nil. Fields that the request omits
+// keep their values.
 func (m *streamsMember) after(client Client, req *kmsg.StreamsGroupHeartbeatRequest) (modernMember, streamsMetadata) {
 	common := modernMember{id: req.MemberID}
 	said := streamsMetadata{rebalanceTimeoutMs: -1, topologyEpoch: -1}
@@ -234,7 +240,7 @@ func (m *streamsMember) after(client Client, req *kmsg.StreamsGroupHeartbeatRequ
 	return common, said
 }
 
-// is reports whether the member says of itself what is known.
+// is reports whether m already has the given metadata.
 func (m *streamsMember) is(o *modernMember, said *streamsMetadata) bool {
 	sameEndpoint := m.endpoint == said.endpoint || m.endpoint != nil && said.endpoint != nil && *m.endpoint == *said.endpoint
 	return deref(m.rackID) == deref(o.rackID) && m.clientID == o.clientID && m.clientHost == o.clientHost && sameEndpoint &&
@@ -242,7 +248,8 @@ func (m *streamsMember) is(o *modernMember, said *streamsMetadata) bool {
 		slices.Equal(m.tags, said.tags)
 }
 
-// delayFirstAssignment has a group that was empty wait for more members, so that tasks are not moved as each one joins.
+// delayFirstAssignment starts the initial rebalance delay of a group that was empty, so that tasks
+// do not move each time a member joins.
 func (s *shard) delayFirstAssignment(ev *coordinator.Event, g *streamsGroup) {
 	delay := s.cfg.Streams.Settings(g.id).InitialDelay
 	if delay <= 0 || g.firstAssignment != nil {
@@ -262,9 +269,10 @@ func (s *shard) delayFirstAssignment(ev *coordinator.Event, g *streamsGroup) {
 	})
 }
 
-// assignStreams computes the target assignment if the group epoch has risen since, and the last time was long enough
-// ago; if not, the status says so. Only targets that changed are stored; the epoch comes last, so that what was cut short
-// is done again.
+// assignStreams computes the target assignment if the group epoch is ahead of it. If the initial
+// delay or the assignment interval has not passed, it returns an AssignmentDelayed status instead.
+// It writes only the targets that changed. The assignment epoch is written last, so that an
+// interrupted write is repeated.
 func (s *shard) assignStreams(ev *coordinator.Event, g *streamsGroup) (*streams.Status, error) {
 	switch {
 	case g.firstAssignment != nil:
@@ -302,7 +310,7 @@ func (s *shard) assignStreams(ev *coordinator.Event, g *streamsGroup) (*streams.
 	return nil, nil
 }
 
-// stepStreams brings m a step nearer to its target.
+// stepStreams moves m one step toward its target assignment and persists the result.
 func (s *shard) stepStreams(ev *coordinator.Event, g *streamsGroup, m *streamsMember, reported *streams.Assignment) error {
 	now, holders := m.current(), g.holders
 	if planted.Is(planted.TaskTwice) {
@@ -319,7 +327,7 @@ func (s *shard) stepStreams(ev *coordinator.Event, g *streamsGroup, m *streamsMe
 	return nil
 }
 
-// statuses is all that m is told about the group.
+// statuses returns the statuses for m's heartbeat response.
 func (g *streamsGroup) statuses(m *streamsMember, delayed *streams.Status) []kmsg.StreamsGroupHeartbeatResponseStatus {
 	out := []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	tell := func(s streams.Status) {
@@ -342,7 +350,8 @@ func (g *streamsGroup) statuses(m *streamsMember, delayed *streams.Status) []kms
 	return out
 }
 
-// shutDownStreams has all members told to end, until none is left.
+// shutDownStreams records a shutdown request. Heartbeat responses then tell every member to shut
+// down, until the group is empty.
 func (s *shard) shutDownStreams(g *streamsGroup, member string) {
 	if g.shutdownBy == "" {
 		s.log.Info("a member asks the whole application to shut down", "group", g.id, "member", member)
@@ -350,7 +359,7 @@ func (s *shard) shutDownStreams(g *streamsGroup, member string) {
 	}
 }
 
-// reportedTasks is what a member says it runs, nil if it says nothing.
+// reportedTasks returns the tasks that a heartbeat reports as owned, or nil if the fields are null.
 func reportedTasks(req *kmsg.StreamsGroupHeartbeatRequest) *streams.Assignment {
 	if req.ActiveTasks == nil || req.StandbyTasks == nil || req.WarmupTasks == nil {
 		return nil
@@ -367,7 +376,7 @@ func reportedTasks(req *kmsg.StreamsGroupHeartbeatRequest) *streams.Assignment {
 	return &streams.Assignment{Active: read(req.ActiveTasks), Standby: read(req.StandbyTasks), Warmup: read(req.WarmupTasks)}
 }
 
-// taskIDs lists tasks as answers have them.
+// taskIDs converts tasks to the response format.
 func taskIDs(tasks streams.Tasks) []kmsg.TaskIDs {
 	out := []kmsg.TaskIDs{}
 	for id, tasks := range tasks.BySubtopology() {

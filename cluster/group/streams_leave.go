@@ -29,13 +29,14 @@ func (s *shard) leaveStreams(ev *coordinator.Event, req *kmsg.StreamsGroupHeartb
 	return resp, nil
 }
 
-// removeStreams ends a member's membership. The others hear of it when the target assignment is next computed.
+// removeStreams removes a member. The other members are affected when the target assignment is next
+// computed.
 func (s *shard) removeStreams(ev *coordinator.Event, g *streamsGroup, m *streamsMember) error {
 	epoch := g.epochRecord(streamsEpoch{g.epoch + 1, g.topicsHash, g.validated, g.settings})
 	return ev.Write(append(streamsTypes.memberTombstones(g.id, m.id), epoch)...)
 }
 
-// streamsFence removes members that did not keep a deadline.
+// streamsFence returns the function that removes a member after a timeout.
 func (s *shard) streamsFence(g *streamsGroup) fence[*streamsMember] {
 	return func(ev *coordinator.Event, m *streamsMember, why string) {
 		s.log.Info("member fenced from the streams group", "group", g.id, "member", m.id, "reason", why)

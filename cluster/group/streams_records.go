@@ -11,7 +11,7 @@ import (
 // typeStreamsTopology is the type of the record with the topology of a streams group.
 const typeStreamsTopology = 23
 
-// streamsEpoch is what the record of the group epoch has.
+// streamsEpoch holds the fields of the group epoch record.
 type streamsEpoch struct {
 	epoch      int32
 	topicsHash int64
@@ -19,7 +19,8 @@ type streamsEpoch struct {
 	settings   []streams.Config
 }
 
-// epochRecord stores the group epoch and what it was made for.
+// epochRecord returns the record of the group epoch, with its topics hash, validated topology epoch
+// and settings.
 func (g *streamsGroup) epochRecord(e streamsEpoch) coordinator.Record {
 	value := flexible.AppendInt32(newValue(), e.epoch)
 	value = flexible.AppendInt64(value, e.topicsHash)
@@ -31,7 +32,7 @@ func (g *streamsGroup) epochRecord(e streamsEpoch) coordinator.Record {
 	return newRecord(tags.AppendTo(value), streamsTypes.group, g.id)
 }
 
-// memberRecord stores what a member says of itself.
+// memberRecord returns the record of a member's metadata.
 func (g *streamsGroup) memberRecord(m *modernMember, said *streamsMetadata) coordinator.Record {
 	v := flexible.AppendNullableString(newValue(), said.instanceID)
 	v = flexible.AppendNullableString(v, m.rackID)
@@ -50,22 +51,22 @@ func (g *streamsGroup) memberRecord(m *modernMember, said *streamsMetadata) coor
 	return newRecord(flexible.NoTags(v), streamsTypes.member, g.id, m.id)
 }
 
-// targetMemberRecord stores the target of a member.
+// targetMemberRecord returns the record of a member's target assignment.
 func (g *streamsGroup) targetMemberRecord(member string, target streams.Assignment) coordinator.Record {
 	return newRecord(target.Append(newValue()), streamsTypes.targetMember, g.id, member)
 }
 
-// currentRecord stores how far a member is and what it has.
+// currentRecord returns the record of a member's epochs, state and current assignment.
 func (g *streamsGroup) currentRecord(member string, c streams.Current) coordinator.Record {
 	return newRecord(c.Append(newValue()), streamsTypes.current, g.id, member)
 }
 
-// topologyRecord stores the topology.
+// topologyRecord returns the record of the group's topology.
 func (g *streamsGroup) topologyRecord(t *streams.Topology) coordinator.Record {
 	return newRecord(t.Append(newValue()), typeStreamsTopology, g.id)
 }
 
-// replayStreams applies a record of a streams group. One that deletes something which is not there says nothing.
+// replayStreams applies a record of a streams group. Tombstones for missing entries are ignored.
 func (s *shard) replayStreams(kind int16, key, value []byte) error {
 	id, err := streamsTypes.readKey(kind, key)
 	if err != nil {
@@ -76,7 +77,8 @@ func (s *shard) replayStreams(kind int16, key, value []byte) error {
 		if value == nil {
 			return nil
 		}
-		// The record comes after all of another kind's, so that group has gone, or holds only offsets.
+		// An existing group of another type is older than this record, so it was deleted or holds
+		// only offsets.
 		g = newStreamsGroup(id[0])
 		s.groups[g.id] = g
 	}

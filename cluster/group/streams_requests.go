@@ -37,11 +37,11 @@ func (c *Coordinator) StreamsGroupHeartbeat(client Client, req *kmsg.StreamsGrou
 	}
 }
 
-// checkStreamsHeartbeat checks what needs no group, in Kafka's order.
+// checkStreamsHeartbeat runs the request checks that need no group state, in Kafka's order.
 func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) error {
 	invalid := func(message string) error { return protocol.Errorf(protocol.InvalidRequest, "%s", message) }
 	joins := req.MemberEpoch == epochJoin
-	tasks := 0 // roles that are given
+	tasks := 0 // number of non-null task lists
 	for _, list := range [][]kmsg.TaskIDs{req.ActiveTasks, req.StandbyTasks, req.WarmupTasks} {
 		if list != nil {
 			tasks++
@@ -108,7 +108,7 @@ func (c *Coordinator) StreamsGroupDescribe(req *kmsg.StreamsGroupDescribeRequest
 	})
 }
 
-// describeStreams answers StreamsGroupDescribe for one group, members by id.
+// describeStreams builds the StreamsGroupDescribe result for one group, with members sorted by id.
 func (s *shard) describeStreams(id string) (kmsg.StreamsGroupDescribeResponseGroup, error) {
 	out := kmsg.NewStreamsGroupDescribeResponseGroup()
 	if s.groups[id] == nil {
@@ -142,7 +142,8 @@ func describeTasks(a streams.Assignment) kmsg.StreamsAssignment {
 	return kmsg.StreamsAssignment{ActiveTasks: taskIDs(a.Active), StandbyTasks: taskIDs(a.Standby), WarmupTasks: taskIDs(a.Warmup)}
 }
 
-// describeTopology shows the topology, with the numbers of partitions when all its topics are there.
+// describeTopology converts the topology to the response format. It includes the resolved partition
+// counts once all topics exist.
 func (g *streamsGroup) describeTopology() *kmsg.StreamsGroupDescribeResponseGroupTopology {
 	if g.topology == nil {
 		return nil

@@ -10,17 +10,19 @@ import (
 	"kserver/protocol"
 )
 
-// internalTopics is what becomes of the internal topics that a streams group lacks.
+// internalTopics tracks the creation of a streams group's missing internal topics.
 type internalTopics struct {
 	creating bool
-	refused  map[string]string // why topics could not be created, by name
-	retryMs  int64             // no new attempt before
+	refused  map[string]string // error message by topic name
+	retryMs  int64             // earliest time of the next attempt
 }
 
-// maxCreatedAtOnce bounds the topics that a group has created at the same time. The next heartbeat asks for more.
+// maxCreatedAtOnce limits the topics that a group creates in one attempt. A later heartbeat starts
+// the next attempt.
 const maxCreatedAtOnce = 200
 
-// missingTopics gives the internal topics to create now. Each attempt has to end, with topicsCreated, before the next.
+// missingTopics starts a creation attempt and returns its topics. It returns nil during the retry
+// backoff, and until topicsCreated has ended the previous attempt.
 func (g *streamsGroup) missingTopics(nowMs int64) []streams.InternalTopic {
 	if len(g.plan.Missing) == 0 || g.internal.creating || nowMs < g.internal.retryMs {
 		return nil
@@ -29,13 +31,13 @@ func (g *streamsGroup) missingTopics(nowMs int64) []streams.InternalTopic {
 	return g.plan.Missing[:min(len(g.plan.Missing), maxCreatedAtOnce)]
 }
 
-// createTopics creates the internal topics of a group, all at the same time, and tells its shard what came of it.
+// createTopics creates a group's internal topics concurrently and reports the results to its shard.
 func (c *Coordinator) createTopics(id string, topics []streams.InternalTopic, client Client) {
 	refused := make([]string, len(topics))
 	all := newGather(len(topics), func() {
 		c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 			s.topicsCreated(ev, id, topics, refused)
-		}, func(protocol.ErrorCode) {}) // the next coordinator looks for itself
+		}, func(protocol.ErrorCode) {}) // the next coordinator makes its own attempt
 	})
 	for i, t := range topics {
 		if client.MayCreate != nil && !client.MayCreate(t.Name) {
@@ -52,8 +54,8 @@ func (c *Coordinator) createTopics(id string, topics []streams.InternalTopic, cl
 	}
 }
 
-// topicsCreated ends an attempt to create topics. After a failure the members are told the reason for two heartbeats,
-// and then there is another attempt.
+// topicsCreated ends a creation attempt. After a failure, the next attempt waits for two heartbeat
+// intervals, and responses report the reason to the members.
 func (s *shard) topicsCreated(ev *coordinator.Event, id string, topics []streams.InternalTopic, refused []string) {
 	g, ok := s.groups[id].(*streamsGroup)
 	if !ok {
@@ -71,7 +73,8 @@ func (s *shard) topicsCreated(ev *coordinator.Event, id string, topics []streams
 	}
 }
 
-// refusals is the end of a status about missing topics: why the first of them could not be created.
+// refusals returns the suffix of the status about missing topics: the creation errors of the first
+// few topics.
 func (g *streamsGroup) refusals() string {
 	const shown = 3
 	var why []string

@@ -5,13 +5,13 @@ import (
 	"errors"
 )
 
-// errSubscription says that a consumer's metadata is not what
-// ConsumerProtocolSubscription starts with.
+// errSubscription means that a consumer's metadata does not start with a valid
+// ConsumerProtocolSubscription.
 var errSubscription = errors.New("group: malformed consumer subscription")
 
-// readSubscriptions works out which topics the group's members subscribe to,
-// from what they said for the chosen protocol. It is known only for consumers
-// whose metadata can be read; an empty consumer group subscribes to nothing.
+// readSubscriptions computes the group's subscribed topics from the members' metadata for the
+// selected protocol. The result is known only for consumers whose metadata can be parsed. An empty
+// group of consumers subscribes to nothing.
 func (g *classicGroup) readSubscriptions() {
 	g.subscribed, g.subscribedKnown = nil, false
 	if g.protocolType != consumerProtocol {
@@ -26,8 +26,8 @@ func (g *classicGroup) readSubscriptions() {
 	g.subscribed, g.subscribedKnown = topics, true
 }
 
-// subscribes reports whether offsets of topic are in use by members. Not
-// knowing counts as yes for consumers, and as no for other types.
+// subscribes reports whether members use the topic's offsets. If the subscriptions are unknown, it
+// returns true for consumers and false for other protocol types.
 func (g *classicGroup) subscribes(topic string) bool {
 	if g.subscribedKnown {
 		_, ok := g.subscribed[topic]

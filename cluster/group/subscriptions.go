@@ -6,12 +6,13 @@ import (
 	"kserver/protocol/flexible"
 )
 
-// subscription says which topics a member of a consumer or share group reads. It is never changed. Members that say the
-// same share one, so that a large group costs no more to look at than the differences within it.
+// subscription holds the topics that a member of a consumer or share group subscribes to. topics
+// and pattern are immutable. Members with equal subscriptions share one value, so the cost of a
+// scan depends on the number of distinct subscriptions, not on the group size.
 type subscription struct {
 	topics  []string // by name, sorted
 	pattern string   // a regular expression for further names, "" for none
-	members int      // that share it; kept by subscriptions
+	members int      // reference count, maintained by subscriptions
 }
 
 func newSubscription(topics []string, pattern string) *subscription {
@@ -20,7 +21,8 @@ func newSubscription(topics []string, pattern string) *subscription {
 	return &subscription{topics: slices.Compact(topics), pattern: pattern}
 }
 
-// with is sub, which may be nil, with what a member says anew; what it leaves out, being nil, stays.
+// with returns sub, which may be nil, with the given topics and pattern. A nil argument keeps the
+// current value.
 func (sub *subscription) with(topics []string, pattern *string) *subscription {
 	switch {
 	case sub == nil:
@@ -35,20 +37,21 @@ func (sub *subscription) with(topics []string, pattern *string) *subscription {
 	return newSubscription(topics, *pattern)
 }
 
-// equal reports whether o asks for the same.
+// equal reports whether sub and o have the same topics and pattern.
 func (sub *subscription) equal(o *subscription) bool {
 	return sub == o || sub.pattern == o.pattern && slices.Equal(sub.topics, o.topics)
 }
 
-// key is the same for equal subscriptions only. Members may send any bytes as names, so each has its length before it.
+// key returns a map key that is unique per distinct subscription. Names may contain any bytes, so
+// each is length-prefixed.
 func (sub *subscription) key() string {
 	return string(flexible.AppendString(flexible.AppendStrings(nil, sub.topics), sub.pattern))
 }
 
-// subscriptions are those of a group's members.
+// subscriptions holds the distinct subscriptions of a group's members, by key.
 type subscriptions map[string]*subscription
 
-// join counts a member that subscribes to what sub says, and returns the one that is shared.
+// join adds a reference to the subscription equal to sub, and returns the shared value.
 func (s subscriptions) join(sub *subscription) *subscription {
 	key := sub.key()
 	if known := s[key]; known != nil {
@@ -60,15 +63,15 @@ func (s subscriptions) join(sub *subscription) *subscription {
 	return sub
 }
 
-// leave takes back a join.
+// leave releases a reference that join added.
 func (s subscriptions) leave(sub *subscription) {
 	if sub.members--; sub.members == 0 {
 		delete(s, sub.key())
 	}
 }
 
-// after lists the different subscriptions once a member has changed from one to another; either is nil for a member that
-// comes or goes.
+// after returns the subscriptions that the group would have if one member changed its subscription.
+// from is nil for a joining member, and to is nil for a leaving member.
 func (s subscriptions) after(from, to *subscription) []*subscription {
 	var out []*subscription
 	for _, sub := range s {
@@ -82,7 +85,7 @@ func (s subscriptions) after(from, to *subscription) []*subscription {
 	return out
 }
 
-// names reports whether a member asked for topic by name.
+// names reports whether any member subscribes to topic by name.
 func (s subscriptions) names(topic string) bool {
 	for _, sub := range s {
 		if _, ok := slices.BinarySearch(sub.topics, topic); ok {

@@ -9,8 +9,7 @@ import (
 	"kserver/protocol"
 )
 
-// syncNamesProtocol is the SyncGroup version that must name type and protocol
-// (KIP-559).
+// syncNamesProtocol is the first SyncGroup version that requires the protocol type and name (KIP-559).
 const syncNamesProtocol = 5
 
 // syncGroup handles SyncGroup (Kafka's classicGroupSyncToClassicGroup).
@@ -45,7 +44,7 @@ func (s *shard) syncGroup(ev *coordinator.Event, req *kmsg.SyncGroupRequest, rep
 	}
 }
 
-// checkSync gives the error for a SyncGroup that does not fit the group.
+// checkSync validates the member, generation and protocol of a SyncGroup request.
 func checkSync(g *classicGroup, req *kmsg.SyncGroupRequest) protocol.ErrorCode {
 	if code := g.checkMember(req.MemberID, req.InstanceID); code != protocol.None {
 		return code
@@ -60,8 +59,8 @@ func checkSync(g *classicGroup, req *kmsg.SyncGroupRequest) protocol.ErrorCode {
 	return protocol.None
 }
 
-// assign stores the leader's assignment and gives it to the members: the group
-// is Stable. Members that it leaves out get an empty one.
+// assign persists the leader's assignment, sends it to the members, and makes the group Stable.
+// Members that the leader omitted get an empty assignment.
 func (s *shard) assign(ev *coordinator.Event, g *classicGroup, list []kmsg.SyncGroupRequestGroupAssignment) {
 	byMember := make(map[string][]byte, len(list))
 	for i := range list {
@@ -80,8 +79,8 @@ func (s *shard) assign(ev *coordinator.Event, g *classicGroup, list []kmsg.SyncG
 	s.metrics.RebalancesCompleted.Add(1)
 }
 
-// propagate sets every member's assignment and answers the parked SyncGroups.
-// Sessions of members that waited start anew: they did not run meanwhile.
+// propagate sets every member's assignment and responds to the parked SyncGroup requests. It
+// restarts the sessions of the waiting members, which could not expire while they waited.
 func (s *shard) propagate(ev *coordinator.Event, g *classicGroup, code protocol.ErrorCode, assign func(*member) []byte) {
 	for _, m := range g.order {
 		m.assignment = assign(m)
@@ -99,7 +98,7 @@ func (s *shard) propagate(ev *coordinator.Event, g *classicGroup, code protocol.
 	}
 }
 
-// heartbeat handles Heartbeat and gives its error code.
+// heartbeat handles Heartbeat and returns its error code.
 func (s *shard) heartbeat(ev *coordinator.Event, req *kmsg.HeartbeatRequest) protocol.ErrorCode {
 	if c, ok := s.groups[req.Group].(*consumerGroup); ok {
 		return s.heartbeatConsumer(ev, c, req)
@@ -135,7 +134,7 @@ func syncError(code protocol.ErrorCode) *kmsg.SyncGroupResponse {
 	return resp
 }
 
-// answerSync sends resp once what it rests on is durable.
+// answerSync sends resp once the preceding writes are durable.
 func answerSync(ev *coordinator.Event, reply syncReply, resp *kmsg.SyncGroupResponse) {
 	ev.Answer(func(code protocol.ErrorCode) {
 		if code != protocol.None {
@@ -145,7 +144,7 @@ func answerSync(ev *coordinator.Event, reply syncReply, resp *kmsg.SyncGroupResp
 	})
 }
 
-// failSync answers m's parked SyncGroup, if any, with code.
+// failSync fails m's parked SyncGroup, if any, with code.
 func (s *shard) failSync(ev *coordinator.Event, m *member, code protocol.ErrorCode) {
 	if reply := m.sync; reply != nil {
 		m.sync = nil

@@ -5,11 +5,10 @@ import (
 	"encoding/hex"
 )
 
-// randomUUID is a version 4 UUID in its text form (RFC 9562), as Java's
-// UUID.randomUUID().toString() gives.
+// randomUUID returns a version 4 UUID in text form (RFC 9562), like Java's UUID.randomUUID().toString().
 func randomUUID() string {
 	var u [16]byte
-	rand.Read(u[:]) // never fails: crypto/rand ends the program instead
+	rand.Read(u[:]) // never returns an error: crypto/rand crashes the program instead
 	u[6] = u[6]&0x0f | 0x40
 	u[8] = u[8]&0x3f | 0x80
 	out := make([]byte, 0, 36)

@@ -1,9 +1,11 @@
-// Package assign distributes the partitions of topics among the members of a group (KIP-848's server-side assignors).
-// It is pure: a Group goes in, one set of partitions for each member comes out, and the same Group always gives the
-// same answer.
+// Package assign implements the server-side assignors of KIP-848 and KIP-932, which distribute
+// partitions among the members of a group. An assignor is a pure, deterministic function from a
+// Group to one set of partitions per member.
 //
-//	Uniform   as many partitions for each member as for any other, and as few moves as that allows
-//	Range     neighbouring partitions of each topic, the same ones of topics with as many partitions
+//	Uniform   balances the partition counts of members, and moves as few partitions as that allows
+//	Range     assigns contiguous ranges, the same range of all topics with equal partition counts
+//	Simple    for share groups: like Uniform, but several members may share a partition
 //
-// Both take time in proportion to members, partitions and different subscriptions, not to their product.
+// Uniform and Range take time proportional to the sum, not the product, of the numbers of members,
+// partitions and distinct subscriptions.
 package assign

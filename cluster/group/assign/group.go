@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Group is what an assignor works on. It stays as it is.
+// Group is the input of an assignor. Assignors do not modify it.
 type Group struct {
 	Members []Member
 }
@@ -15,9 +15,9 @@ type Group struct {
 type Member struct {
 	ID       string
 	Instance string // "" unless it is a static member
-	// Subscription names the topics it reads. Members that share one are handled together.
+	// Subscription holds the member's topics. Members with the same pointer are processed together.
 	Subscription *Subscription
-	// Owned are the partitions that the last assignment gave it.
+	// Owned holds the member's partitions in the previous assignment.
 	Owned Partitions
 }
 
@@ -26,7 +26,7 @@ type Subscription struct {
 	Topics []Topic
 }
 
-// NewSubscription makes one of the topics, which it may reorder; it takes one that is listed twice once.
+// NewSubscription returns a subscription to the topics, without duplicates. It may reorder topics.
 func NewSubscription(topics []Topic) *Subscription {
 	slices.SortFunc(topics, func(a, b Topic) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 	return &Subscription{slices.CompactFunc(topics, func(a, b Topic) bool { return a.ID == b.ID })}
@@ -38,7 +38,7 @@ type Topic struct {
 	Partitions int32
 }
 
-// find gives the topic of that id, if the subscription has it.
+// find returns the topic with the given id, if the subscription includes it.
 func (s *Subscription) find(id TopicID) (Topic, bool) {
 	i, ok := slices.BinarySearchFunc(s.Topics, id, func(t Topic, id TopicID) int { return bytes.Compare(t.ID[:], id[:]) })
 	if !ok {
@@ -47,8 +47,8 @@ func (s *Subscription) find(id TopicID) (Topic, bool) {
 	return s.Topics[i], true
 }
 
-// byIdentity orders the members so that the order outlives a restart of as many of them as possible: static members
-// first, by instance, then the others by id. It gives their places in Members.
+// byIdentity returns the indexes of Members in an order that is as stable as possible across member
+// restarts: static members first, by instance id, then the others by member id.
 func (g *Group) byIdentity() []int {
 	order := make([]int, len(g.Members))
 	for i := range order {

@@ -20,10 +20,10 @@ func (p Partition) Compare(o Partition) int {
 	return cmp.Or(bytes.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.Index, o.Index))
 }
 
-// Partitions is a set of partitions: sorted, each of them once.
+// Partitions is a set of partitions: sorted and without duplicates.
 type Partitions []Partition
 
-// SetOf makes a set of what is in list, which it may reorder.
+// SetOf returns the set of the partitions in list. It sorts and compacts list in place.
 func SetOf(list []Partition) Partitions {
 	slices.SortFunc(list, Partition.Compare)
 	return slices.Compact(list)

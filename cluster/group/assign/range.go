@@ -1,12 +1,13 @@
 package assign
 
-// Range gives each member neighbouring partitions of every topic it subscribes to, the first members one more where the
-// number does not divide. Members that subscribe to the same topics get the same partitions of those that have equally
-// many, which is what joins of topics need.
+// Range assigns each member a contiguous range of partitions of every topic it subscribes to. If
+// the partitions do not divide evenly, the first members get one more. Members with equal
+// subscriptions get the same partition numbers in all topics that have equal partition counts, as
+// joins of co-partitioned topics require.
 func Range(g *Group) []Partitions {
 	type split struct {
-		members int32 // that subscribe to the topic
-		served  int32 // of those, the ones that have their part
+		members int32 // subscribers of the topic
+		served  int32 // subscribers that already have their range
 	}
 	splits := make(map[TopicID]*split)
 	count := make(map[*Subscription]int32)

@@ -2,13 +2,14 @@ package assign
 
 import "slices"
 
-// Simple gives every partition to a member at least, and every member a partition if there is one for it: a partition may
-// have several (KIP-932). With fewer members than partitions it is Uniform. Of more members, equally many share a partition,
-// and those who had one keep it as far as that allows.
+// Simple is the share group assignor (KIP-932). Every partition gets at least one member, and every
+// member gets a partition if its topics have any. With fewer members than partitions, the result is
+// that of Uniform. Extra members are spread evenly over the partitions, and keep a previous
+// partition where the balance allows it.
 func Simple(g *Group) []Partitions {
 	alone := &Group{Members: slices.Clone(g.Members)}
 	taken := make(map[Partition]bool)
-	for i := range alone.Members { // Uniform takes a partition to have one owner
+	for i := range alone.Members { // Uniform assumes one owner per partition
 		m := &alone.Members[i]
 		m.Owned = slices.DeleteFunc(slices.Clone(m.Owned), func(p Partition) bool {
 			had := taken[p]
@@ -30,7 +31,7 @@ func Simple(g *Group) []Partitions {
 	if len(users) == 0 {
 		return out
 	}
-	// Most a partition may have of those who keep it.
+	// A member keeps a previous partition only if that partition has fewer members than this.
 	most := (len(g.Members) + len(users) - 1) / len(users)
 	var moved []int
 	for _, i := range rest {
@@ -52,12 +53,12 @@ func Simple(g *Group) []Partitions {
 	return out
 }
 
-// has reports whether p is one of the partitions subscribed to.
+// has reports whether the subscription includes p.
 func (s *Subscription) has(p Partition) bool {
 	return slices.ContainsFunc(s.Topics, func(t Topic) bool { return t.ID == p.Topic && p.Index < t.Partitions })
 }
 
-// leastUsed is the partition subscribed to with the fewest users; ok is false if there is none.
+// leastUsed returns the subscribed partition with the fewest members; ok is false if there is none.
 func (s *Subscription) leastUsed(users map[Partition]int) (best Partition, ok bool) {
 	for _, t := range s.Topics {
 		for i := range t.Partitions {

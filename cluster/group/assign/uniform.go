@@ -6,13 +6,14 @@ import (
 	"slices"
 )
 
-// maxPasses bounds how often Uniform looks at all bundles again. Two are enough for most groups; one stopped early has
-// all partitions assigned, but less evenly than could be.
+// maxPasses limits Uniform's balancing passes over the bundles. Two are enough for most groups. If
+// the limit is reached, all partitions are assigned, but the balance may not be optimal.
 const maxPasses = 16
 
-// Uniform gives the members as equally many partitions as their subscriptions allow, and of all such assignments one
-// that moves few partitions away from who owned them: no single partition could go to a member that would then still
-// have fewer than the one that gave it. If all subscribe to the same topics, no member has two more than another.
+// Uniform balances the members' partition counts as far as their subscriptions allow, and moves few
+// partitions away from their previous owners. In the result, no partition could move to another
+// member that would then still have fewer partitions than the previous owner. If all members
+// subscribe to the same topics, their counts differ by at most one.
 func Uniform(g *Group) []Partitions {
 	u := uniform{load: make([]int, len(g.Members)), topics: make(map[TopicID]*topicState)}
 	u.bundle(g)
@@ -29,31 +30,32 @@ func Uniform(g *Group) []Partitions {
 	return u.result()
 }
 
-// uniform is an assignment on its way.
+// uniform is the working state of Uniform.
 type uniform struct {
-	load    []int // partitions of each member
+	load    []int // partition count per member
 	bundles []*bundle
 	topics  map[TopicID]*topicState
 }
 
-// bundle is a set of topics that the same members subscribe to. To these members their partitions are all alike, so
-// they are shared out together; a group whose members agree has one bundle.
+// bundle is a set of topics with the same subscribers. Their partitions are interchangeable for
+// these members, so they are distributed together. A group with identical subscriptions has one
+// bundle.
 type bundle struct {
 	topics  []Topic
-	members []int         // who subscribes, ascending
-	held    [][]Partition // what each of members has, parallel to it
-	pool    []Partition   // what nobody has
+	members []int         // indexes of the subscribers, ascending
+	held    [][]Partition // partitions per subscriber, parallel to members
+	pool    []Partition   // unassigned partitions
 }
 
-// topicState finds the bundle of a topic, and says which of its partitions somebody has.
+// topicState holds a topic's bundle and marks the partitions that stay with their previous owner.
 type topicState struct {
 	Topic
-	subscriptions []byte // the numbers of those that list the topic, 4 bytes each
+	subscriptions []byte // indexes of the subscriptions that include the topic, 4 bytes each
 	bundle        *bundle
 	taken         []bool
 }
 
-// bundle sorts the topics by who subscribes to them.
+// bundle groups the topics by their subscribers.
 func (u *uniform) bundle(g *Group) {
 	number := make(map[*Subscription]int)
 	var subscribers [][]int // by subscription
@@ -93,11 +95,12 @@ func (u *uniform) bundle(g *Group) {
 		b.topics = append(b.topics, t.Topic)
 		t.bundle = b
 	}
-	// Those with the least choice go first.
+	// Bundles with the fewest subscribers go first.
 	slices.SortStableFunc(u.bundles, func(a, b *bundle) int { return cmp.Compare(len(a.members), len(b.members)) })
 }
 
-// keepOwned leaves the members what they own and still subscribe to. Of two that own a partition the first has it.
+// keepOwned lets each member keep the partitions that it owns and still subscribes to. If two
+// members own a partition, the first keeps it.
 func (u *uniform) keepOwned(g *Group) {
 	for i := range g.Members {
 		m := &g.Members[i]
@@ -126,8 +129,8 @@ func (u *uniform) keepOwned(g *Group) {
 	}
 }
 
-// level shares out the partitions of one bundle, given what its members have of the others, as water would settle on
-// uneven ground. It reports whether it moved any.
+// level balances the partitions of one bundle by water filling, taking into account the members'
+// load from other bundles. It reports whether it moved any partition.
 func (u *uniform) level(b *bundle) (moved bool) {
 	total := len(b.pool)
 	base := make([]int, len(b.members)) // load from other bundles
@@ -145,7 +148,7 @@ func (u *uniform) level(b *bundle) (moved bool) {
 	if len(b.pool) == 0 {
 		return false
 	}
-	// Dealt out one by one, the partitions of a topic come to different members.
+	// Assign round-robin, so that the partitions of a topic go to different members.
 	for len(b.pool) > 0 {
 		for at, i := range b.members {
 			if len(b.held[at]) < want[at] && len(b.pool) > 0 {
@@ -159,8 +162,9 @@ func (u *uniform) level(b *bundle) (moved bool) {
 	return true
 }
 
-// fill says how many of n partitions each place gets, so that base and share together are as level as can be. What is
-// left after the last full layer goes to places that hold more than they would keep, then to the first.
+// fill returns how many of n partitions each member gets, so that the totals of base load and share
+// are as equal as possible. The remainder goes first to members that would otherwise lose a
+// partition, then to the others in order.
 func fill(base []int, n int, held func(at int) int) []int {
 	volume := func(level int) (v int) {
 		for _, b := range base {
@@ -192,7 +196,7 @@ func fill(base []int, n int, held func(at int) int) []int {
 	return want
 }
 
-// release takes partitions from held until keep are left, evenly from its topics, and appends them to pool.
+// release moves all but keep partitions from held to pool, taking evenly from each topic.
 func release(held []Partition, keep int, pool []Partition) (kept, grown []Partition) {
 	n := len(held)
 	kept = make([]Partition, 0, keep)
@@ -207,7 +211,7 @@ func release(held []Partition, keep int, pool []Partition) (kept, grown []Partit
 	return kept, pool
 }
 
-// result gathers what each member has.
+// result collects each member's partitions from all bundles.
 func (u *uniform) result() []Partitions {
 	out := make([]Partitions, len(u.load))
 	for _, b := range u.bundles {

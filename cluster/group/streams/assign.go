@@ -7,20 +7,20 @@ import (
 	"strings"
 )
 
-// Candidate is a member as Assign sees it.
+// Candidate is the input of Assign for one member.
 type Candidate struct {
 	MemberID string
-	// ProcessID names the instance of the application that the member is a thread of. A process
-	// has use for one copy of a task only.
+	// ProcessID identifies the application instance in which the member is a thread. A process gets
+	// at most one copy of a task.
 	ProcessID string
-	Previous  Assignment // the member's last target
+	Previous  Assignment // the member's previous target assignment
 }
 
-// Assign distributes the tasks of the subtopologies over the members, one assignment for each
-// candidate, in their order. It does what Kafka's sticky assignor does: a task stays where it was
-// active, or else goes where its standby was, as long as that keeps the members' loads equal; the
-// rest goes to the least loaded process. Standby tasks follow by the same rules. short is the
-// number of standby tasks for which there are too few processes.
+// Assign distributes the tasks of the subtopologies and returns one assignment per candidate, in
+// the same order. It follows Kafka's sticky assignor: a task stays where it was active, or else
+// moves to where it had a standby, as long as the load stays balanced. The remaining tasks go to
+// the least loaded process. Standby tasks are placed in the same way. short is the number of
+// standby tasks left unassigned because there are too few processes.
 func Assign(candidates []Candidate, subtopologies []ReadySubtopology, standbys int) (assigned []Assignment, short int) {
 	a := newAssigner(candidates)
 	if len(a.workers) == 0 {
@@ -49,15 +49,15 @@ func Assign(candidates []Candidate, subtopologies []ReadySubtopology, standbys i
 	return assigned, short
 }
 
-// worker is a member while tasks are being assigned.
+// worker is a member's working state during assignment.
 type worker struct {
 	id              string
 	process         *process
-	count           int // tasks of both kinds
+	count           int // active and standby tasks
 	active, standby []Task
 }
 
-// process is a set of workers that share their state. load is in tasks for each worker.
+// process is a set of workers that share their state stores. Its load is the number of tasks per worker.
 type process struct {
 	id      string
 	workers byLoad[*worker]
@@ -88,8 +88,8 @@ func (h *byLoad[T]) Pop() any {
 	return x
 }
 
-// quota is the number of tasks that a member may keep for being their last owner. When a member
-// has its share, the others divide what is left, so that no two loads differ by more than one.
+// quota limits how many tasks a member may keep through stickiness. When a member reaches its
+// quota, the remaining tasks are divided among the others, so that loads differ by at most one.
 type quota struct{ tasks, members, each int }
 
 func newQuota(tasks, members int) quota {
@@ -105,7 +105,7 @@ func (q *quota) divide() {
 	}
 }
 
-// reached is called with the new count of a member that got a task.
+// reached updates the quota after a member got a task. count is the member's new task count.
 func (q *quota) reached(count int) {
 	if count == q.each {
 		q.members--
@@ -157,7 +157,8 @@ func (a *assigner) give(w *worker, id TaskID, active bool) {
 	a.total.reached(w.count)
 }
 
-// byPartition orders tasks so that those a range assignment put together are seen in turn.
+// byPartition orders tasks by partition first, so that tasks which a range assignment placed
+// together are adjacent.
 func byPartition(x, y TaskID) int {
 	return cmp.Or(cmp.Compare(x.Partition, y.Partition), strings.Compare(x.Subtopology, y.Subtopology))
 }
@@ -178,10 +179,11 @@ func (a *assigner) assignActive(tasks []TaskID) {
 	}
 }
 
-// assignStandby returns how many standby tasks found no process without a copy.
+// assignStandby places the standby tasks and returns how many could not be placed, because every
+// process already has a copy.
 func (a *assigner) assignStandby(tasks []TaskID, standbys int) (short int) {
 	slices.SortFunc(tasks, func(x, y TaskID) int { return byPartition(y, x) })
-	var rest []TaskID // once for each copy that is still to be placed
+	var rest []TaskID // one entry per copy that is still to be placed
 	for _, id := range tasks {
 		for range standbys {
 			if !a.keep(a.wasActive[id], id, false) && !a.keep(a.lightest(a.wasStandby[id], id), id, false) {
@@ -199,8 +201,8 @@ func (a *assigner) assignStandby(tasks []TaskID, standbys int) (short int) {
 	return short
 }
 
-// keep leaves a task with w, if there is such a member, its process has no copy of the task and
-// the member is below its share.
+// keep assigns the task to w and returns true if w is not nil, is below its quota, and its process
+// has no copy of the task.
 func (a *assigner) keep(w *worker, id TaskID, active bool) bool {
 	if w == nil || w.process.has(id) {
 		return false
@@ -221,7 +223,7 @@ func (p *process) has(id TaskID) bool {
 	return ok
 }
 
-// lightest is the least loaded of some members whose process has no copy of a task; nil for none.
+// lightest returns the least loaded worker whose process has no copy of the task, or nil.
 func (a *assigner) lightest(workers []*worker, id TaskID) *worker {
 	var best *worker
 	for _, w := range workers {
@@ -235,7 +237,7 @@ func (a *assigner) lightest(workers []*worker, id TaskID) *worker {
 	return best
 }
 
-// order prepares the heaps for giveToLightest. They are out of order after keep.
+// order rebuilds the heaps for giveToLightest, because keep does not maintain them.
 func (a *assigner) order() {
 	heap.Init(&a.processes)
 	for _, p := range a.processes {
@@ -245,7 +247,7 @@ func (a *assigner) order() {
 
 // giveToLightest gives a task to the least loaded process without a copy of it.
 func (a *assigner) giveToLightest(id TaskID, active bool) bool {
-	var passed []*process // no more than there are copies
+	var passed []*process // skipped processes, at most one per copy
 	for len(a.processes) > 0 && a.processes[0].has(id) {
 		passed = append(passed, heap.Pop(&a.processes).(*process))
 	}

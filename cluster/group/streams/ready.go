@@ -10,7 +10,7 @@ import (
 	"kserver/protocol"
 )
 
-// Status codes of a group, as heartbeats carry them (StreamsGroupHeartbeatResponse.Status).
+// Status codes of a group in heartbeat responses (StreamsGroupHeartbeatResponse.Status).
 const (
 	StaleTopology int8 = iota
 	MissingSourceTopics
@@ -20,32 +20,32 @@ const (
 	AssignmentDelayed
 )
 
-// Status tells the members of a group why it does not do all that it could.
+// Status tells the members why their group is not fully operational.
 type Status struct {
 	Code   int8
 	Detail string
 }
 
-// Plan is what a topology comes to with the topics that the cluster has now.
+// Plan is a topology resolved against the topics that currently exist.
 type Plan struct {
-	// Subtopologies are those of the topology, in its order. There are none while source topics
-	// are missing or have the wrong numbers of partitions.
+	// Subtopologies is in the topology's order. It is empty while source topics are missing or
+	// topics have the wrong partition counts.
 	Subtopologies []ReadySubtopology
-	Missing       []InternalTopic // internal topics to create, with their numbers of partitions
+	Missing       []InternalTopic // internal topics to create, with their partition counts
 	Problem       *Status         // nil when tasks can be assigned
 }
 
-// ReadySubtopology is a subtopology with the numbers of partitions filled in.
+// ReadySubtopology is a subtopology with its partition counts resolved.
 type ReadySubtopology struct {
 	Subtopology
 	Tasks int32 // at least 1
 }
 
-// Partitions tells how many partitions a topic has, 0 if it does not exist.
+// Partitions returns the partition count of a topic, or 0 if the topic does not exist.
 type Partitions func(topic string) int32
 
-// Plan decides how many tasks each subtopology has, and how many partitions each internal topic
-// needs. An error, STREAMS_INVALID_TOPOLOGY, means that no set of topics would do.
+// Plan computes the task count of each subtopology and the partition count of each internal topic.
+// It returns STREAMS_INVALID_TOPOLOGY if the topology is malformed or too large.
 func (t *Topology) Plan(existing Partitions) (*Plan, error) {
 	if err := t.validate(); err != nil {
 		return nil, err
@@ -80,11 +80,12 @@ func (t *Topology) Plan(existing Partitions) (*Plan, error) {
 	return plan, nil
 }
 
-// MaxTasks bounds the tasks of one group. More would not fit into the records of a few members.
+// MaxTasks limits the tasks of one group. More tasks would not fit in the records of a group with
+// few members.
 const MaxTasks = 100_000
 
-// maxInputs bounds the partitions that the tasks of one group read, counted as often as the topology
-// names their topic. Heartbeat responses list them by endpoint.
+// maxInputs limits the partitions that the tasks of one group read, because heartbeat responses
+// list them by endpoint. A topic counts once for each time the topology names it.
 const maxInputs = 1_000_000
 
 func (t *Topology) missingSources(existing Partitions) []string {
@@ -100,7 +101,7 @@ func (t *Topology) missingSources(existing Partitions) []string {
 	return slices.Compact(missing)
 }
 
-// summary names the first of some topics.
+// summary formats the first few topic names for a status message.
 func summary(topics []string) string {
 	const shown = 3
 	if len(topics) <= shown {
@@ -109,21 +110,21 @@ func summary(topics []string) string {
 	return fmt.Sprintf("%s and %d additional topics", strings.Join(topics[:shown], ", "), len(topics)-shown)
 }
 
-// planner decides the numbers of partitions of repartition topics.
+// planner computes the partition counts of repartition topics.
 type planner struct {
 	topology *Topology
 	existing Partitions
 	decided  map[string]int32
 }
 
-// partitions is what a topic has, or will have.
+// partitions returns a topic's actual partition count, or its planned count if it does not exist yet.
 func (p *planner) partitions(topic string) int32 {
 	return cmp.Or(p.existing(topic), p.decided[topic])
 }
 
-// repartition gives every repartition topic as many partitions as the largest source of those who
-// write it, however many steps away that source is. The largest numbers spread first, so each
-// topic is decided once.
+// repartition gives every repartition topic without a fixed count as many partitions as its largest
+// direct or indirect upstream source. The largest counts propagate first, so each topic is set only
+// once.
 func (p *planner) repartition() error {
 	subs := p.topology.Subtopologies
 	readers := make(map[string][]int) // of repartition topics
@@ -176,10 +177,10 @@ func (p *planner) repartition() error {
 	return nil
 }
 
-// copartition makes the repartition topics of a group equal to its other topics.
+// copartition gives the repartition topics of a copartition group the partition count of its other topics.
 func (p *planner) copartition(s *Subtopology, g CopartitionGroup) *Status {
 	counts := make(map[string]int32)
-	var partitions int32 // that all must have; 0 while nothing demands a number
+	var partitions int32 // the required count; 0 until a topic sets it
 	demand := func(topic string, n int32) bool {
 		counts[topic] = n
 		partitions = cmp.Or(partitions, n)
@@ -198,7 +199,7 @@ func (p *planner) copartition(s *Subtopology, g CopartitionGroup) *Status {
 		return &Status{IncorrectlyPartitionedTopics,
 			"Following topics do not have the same number of partitions: " + describe(counts)}
 	}
-	if partitions == 0 { // repartition topics only, none with a number of its own
+	if partitions == 0 { // only repartition topics, none with a fixed count
 		for _, i := range g.RepartitionSources {
 			partitions = max(partitions, p.partitions(s.RepartitionSources[i].Name))
 		}
@@ -217,7 +218,7 @@ func describe(counts map[string]int32) string {
 	return "[{" + strings.Join(out, ", ") + "}]"
 }
 
-// plan fills the decided numbers in and compares them with the internal topics that exist.
+// plan fills in the computed partition counts and checks them against the existing internal topics.
 func (p *planner) plan() *Plan {
 	out := &Plan{Subtopologies: make([]ReadySubtopology, len(p.topology.Subtopologies))}
 	var wrong *Status
@@ -262,7 +263,7 @@ func (p *planner) plan() *Plan {
 	return out
 }
 
-// Subtopology finds one by its id.
+// Subtopology returns the subtopology with the given id.
 func (p *Plan) Subtopology(id string) (*ReadySubtopology, bool) {
 	i, ok := slices.BinarySearchFunc(p.Subtopologies, id, func(s ReadySubtopology, id string) int {
 		return strings.Compare(s.ID, id)
@@ -273,7 +274,7 @@ func (p *Plan) Subtopology(id string) (*ReadySubtopology, bool) {
 	return &p.Subtopologies[i], true
 }
 
-// CheckTasks refuses tasks that the plan does not have. A member that reported none, nil, is right.
+// CheckTasks returns INVALID_REQUEST if a reported task is not in the plan. A nil report is valid.
 func (p *Plan) CheckTasks(reported *Assignment) error {
 	if reported == nil {
 		return nil

@@ -1,48 +1,49 @@
 package streams
 
-// State is the state of a member (Kafka's MemberState, and its numbers):
+// State is a member's reconciliation state (Kafka's MemberState, with the same values):
 //
-//	            the target takes tasks away            they are given up
+//	            the target removes tasks               tasks are revoked
 //	Stable ----------------------------> Unrevoked ---------------------+
 //	  ^  |                                    ^                         |
-//	  |  | the target gives tasks             | the target              |
-//	  |  | that others still have             | takes tasks away        |
-//	  |  +----------------------------> Unreleased <--------------------+ others still have some
-//	  |            others give them up      |                           |
+//	  |  | the target adds tasks              | the target              |
+//	  |  | that others still own              | removes tasks           |
+//	  |  +----------------------------> Unreleased <--------------------+ others still own some
+//	  |            others revoke them       |                           |
 //	  +-------------------------------------+---------------------------+
 type State int8
 
 const (
 	Stable     State = 1
-	Unrevoked  State = 2 // still has tasks that it was asked to give up
-	Unreleased State = 3 // waits for tasks that others still have
+	Unrevoked  State = 2 // has not yet revoked the tasks it was asked to revoke
+	Unreleased State = 3 // waits for tasks that other members still own
 )
 
-// Current is what a member has, as of its epoch.
+// Current is a member's current assignment at its member epoch.
 type Current struct {
 	Epoch, PreviousEpoch int32
 	State                State
 	Assigned             Assignment
-	Revoking             Assignment // taken from it, but perhaps still running there
+	Revoking             Assignment // pending revocation: the member may still run these tasks
 }
 
-// Target is what a member is to have when it has reached an assignment epoch.
+// Target is a member's target assignment at an assignment epoch.
 type Target struct {
 	Epoch int32
 	Assignment
 }
 
-// Step brings a member as near to its target as possible now. reported is what the member says it
-// runs, nil if it did not say. holders knows where tasks are, of this member too.
+// Step reconciles a member with its target as far as is possible now. reported holds the tasks that
+// the member reports as owned, or nil if it sent none. holders tracks the tasks of all members,
+// including this one.
 func (c Current) Step(process string, target Target, reported *Assignment, holders *Holders) Current {
 	runs := func(tasks Assignment) bool { return reported == nil || reported.intersects(tasks) }
 	epoch := c.Epoch
-	var released Assignment // given up, though holders does not know it yet
+	var released Assignment // revoked, but still counted in holders
 	switch {
 	case c.State == Stable && c.Epoch == target.Epoch, c.State == Unrevoked && runs(c.Revoking):
 		return c
 	case c.State == Unrevoked:
-		epoch++ // Kafka gives a member that obeyed an epoch of its own
+		epoch++ // as in Kafka, a completed revocation bumps the member epoch
 		released = c.Revoking
 	}
 	keeps, loses := c.Assigned.split(target.Assignment)
@@ -64,7 +65,7 @@ func (c Current) Step(process string, target Target, reported *Assignment, holde
 	return c.become(Current{Epoch: target.Epoch, State: state, Assigned: keeps.union(gets)})
 }
 
-// become fills in the epoch before, which a member still names when it missed an answer.
+// become sets next.PreviousEpoch, which the member still sends if it missed a response.
 func (c Current) become(next Current) Current {
 	next.PreviousEpoch = c.Epoch
 	if next.Epoch == c.Epoch {
@@ -73,14 +74,14 @@ func (c Current) become(next Current) Current {
 	return next
 }
 
-// Same reports whether nothing has changed.
+// Same reports whether c and o have the same epochs, state and tasks.
 func (c Current) Same(o Current) bool {
 	return c.Epoch == o.Epoch && c.PreviousEpoch == o.PreviousEpoch && c.State == o.State &&
 		c.Assigned.SameTasks(o.Assigned) && c.Revoking.SameTasks(o.Revoking)
 }
 
-// Holders counts where tasks are held, including those that members are giving up. A task is active
-// in one place only, and a process has one copy of it, whatever the role.
+// Holders counts the owners of each task, including tasks pending revocation. A task may be active
+// on only one member, and a process may have only one copy of it, in any role.
 type Holders struct {
 	active  map[TaskID]int
 	process map[copyOf]int
@@ -96,7 +97,7 @@ func NewHolders() *Holders {
 	return &Holders{active: make(map[TaskID]int), process: make(map[copyOf]int)}
 }
 
-// Add records what a member of a process holds, Remove that it does so no more.
+// Add counts the tasks of a member of the given process.
 func (h *Holders) Add(process string, c Current) { h.count(process, c, +1) }
 
 // Remove undoes Add.
@@ -119,8 +120,8 @@ func add[K comparable](counts map[K]int, k K, by int) {
 	}
 }
 
-// free gives those of some tasks that a process can get now. It may itself have released others, or
-// the same in another role.
+// free returns the wanted tasks that the process can take now. released holds tasks that the member
+// has just revoked, possibly the same tasks in another role; they do not count as owned.
 func (h *Holders) free(process string, wanted, released Assignment) Assignment {
 	available := func(wanted Tasks, active bool) (out Tasks) {
 		for _, t := range wanted {

@@ -2,8 +2,8 @@ package streams
 
 import "kserver/protocol/flexible"
 
-// The bodies of the values of records, as Kafka's schemas have them, after the version: Append writes one, and Read gives
-// back the same. A Reader keeps the error of a value that is damaged.
+// This file encodes and decodes record values in Kafka's schemas, without the leading version. If a
+// value is corrupt, the Read functions leave the error in the Reader.
 
 // Append writes the value of StreamsGroupTopology.
 func (t *Topology) Append(dst []byte) []byte {
@@ -44,7 +44,8 @@ func appendInternalTopics(dst []byte, topics []InternalTopic) []byte {
 	return dst
 }
 
-// ReadTopology reads what Append wrote. What Kafka wrote may have its subtopologies in another order.
+// ReadTopology reads what Append wrote. It sorts the subtopologies, because Kafka may write them in
+// another order.
 func ReadTopology(r *flexible.Reader) *Topology {
 	t := &Topology{Epoch: r.Int32(), Subtopologies: make([]Subtopology, r.Length(8))}
 	for i := range t.Subtopologies {
@@ -104,7 +105,7 @@ func (a Assignment) Append(dst []byte) []byte {
 	return flexible.NoTags(a.appendTasks(dst, false))
 }
 
-// appendTasks writes the tasks of each role; epochs are those of active tasks.
+// appendTasks writes the tasks of each role. If epochs is set, it includes the epochs of the active tasks.
 func (a Assignment) appendTasks(dst []byte, epochs bool) []byte {
 	dst = appendTasks(dst, a.Active, epochs)
 	dst = appendTasks(dst, a.Standby, false)
@@ -145,7 +146,7 @@ func readAssignment(r *flexible.Reader, memberEpoch int32) Assignment {
 	return Assignment{Active: readTasks(r, memberEpoch), Standby: readTasks(r, 0), Warmup: readTasks(r, 0)}
 }
 
-// readTasks reads one role. Where the epochs of tasks are missing, epoch is that of all.
+// readTasks reads the tasks of one role. Tasks without a stored epoch get epoch.
 func readTasks(r *flexible.Reader, epoch int32) Tasks {
 	var tasks []Task
 	for range r.Length(3) {

@@ -17,18 +17,19 @@ func (t TaskID) compare(other TaskID) int {
 	return cmp.Or(strings.Compare(t.Subtopology, other.Subtopology), cmp.Compare(t.Partition, other.Partition))
 }
 
-// Task is a task in the hands of a member. Epoch is the assignment epoch in which the member got
-// it, for active tasks; it tells late offset commits from those of a member that lost the task.
+// Task is a task assigned to a member. For an active task, Epoch is the assignment epoch in which
+// the member got it. It distinguishes late offset commits from commits of a member that lost the
+// task.
 type Task struct {
 	TaskID
 	Epoch int32
 }
 
-// Tasks is a set of tasks, ordered by subtopology and partition. It is never changed: operations
-// make new sets, which may share memory with the old ones.
+// Tasks is an immutable set of tasks, ordered by subtopology and partition. Operations return new
+// sets, which may share memory with their inputs.
 type Tasks []Task
 
-// NewTasks orders tasks into a set and drops what comes twice. It takes over the slice.
+// NewTasks sorts tasks and removes duplicates. It takes ownership of the slice.
 func NewTasks(tasks []Task) Tasks {
 	slices.SortStableFunc(tasks, compareTasks)
 	return slices.CompactFunc(tasks, func(a, b Task) bool { return a.TaskID == b.TaskID })
@@ -36,7 +37,7 @@ func NewTasks(tasks []Task) Tasks {
 
 func compareTasks(a, b Task) int { return a.compare(b.TaskID) }
 
-// Find returns the task with an id.
+// Find returns the task with the given id.
 func (t Tasks) Find(id TaskID) (Task, bool) {
 	i, ok := slices.BinarySearchFunc(t, id, func(a Task, id TaskID) int { return a.compare(id) })
 	if !ok {
@@ -51,7 +52,7 @@ func (t Tasks) Has(id TaskID) bool {
 	return ok
 }
 
-// split divides the set by whether its tasks are in another one.
+// split returns the tasks of t that are in other, and those that are not.
 func (t Tasks) split(other Tasks) (in, out Tasks) {
 	for _, task := range t {
 		if other.Has(task.TaskID) {
@@ -63,7 +64,7 @@ func (t Tasks) split(other Tasks) (in, out Tasks) {
 	return in, out
 }
 
-// union adds the tasks of another set, which has none of t.
+// union merges two disjoint sets.
 func (t Tasks) union(other Tasks) Tasks {
 	if len(other) == 0 {
 		return t
@@ -75,12 +76,12 @@ func (t Tasks) intersects(other Tasks) bool {
 	return slices.ContainsFunc(t, func(task Task) bool { return other.Has(task.TaskID) })
 }
 
-// sameIDs compares without the epochs.
+// sameIDs reports whether both sets have the same tasks, ignoring epochs.
 func (t Tasks) sameIDs(other Tasks) bool {
 	return slices.EqualFunc(t, other, func(a, b Task) bool { return a.TaskID == b.TaskID })
 }
 
-// BySubtopology gives the partitions of each subtopology in turn.
+// BySubtopology iterates over the subtopologies and their tasks.
 func (t Tasks) BySubtopology() iter.Seq2[string, Tasks] {
 	return func(yield func(string, Tasks) bool) {
 		for len(t) > 0 {
@@ -97,8 +98,8 @@ func (t Tasks) BySubtopology() iter.Seq2[string, Tasks] {
 	}
 }
 
-// Assignment is the work of a member, by role: active tasks process records, standby tasks keep a
-// copy of their state, and warm-up tasks build one before they become active elsewhere.
+// Assignment holds a member's tasks by role. Active tasks process records, standby tasks keep a
+// copy of the state, and warm-up tasks restore the state before an active task moves to the member.
 type Assignment struct {
 	Active, Standby, Warmup Tasks
 }
@@ -136,7 +137,7 @@ func (a Assignment) union(b Assignment) Assignment {
 	return Assignment{a.Active.union(b.Active), a.Standby.union(b.Standby), a.Warmup.union(b.Warmup)}
 }
 
-// All gives the tasks of all roles.
+// All iterates over the tasks of all roles.
 func (a Assignment) All() iter.Seq[Task] {
 	return func(yield func(Task) bool) {
 		for _, tasks := range []Tasks{a.Active, a.Standby, a.Warmup} {

@@ -9,11 +9,11 @@ import (
 	"kserver/protocol"
 )
 
-// Topology is what the members of a group say of their application: which topics its parts read,
-// and which internal topics they need. It is never changed once made.
+// Topology describes a Streams application, as its members report it: the topics that each
+// subtopology reads and the internal topics that it needs. Its exported fields are immutable.
 type Topology struct {
 	Epoch         int32
-	Subtopologies []Subtopology // by id
+	Subtopologies []Subtopology // sorted by id
 
 	readers map[string]*Subtopology // by source topic; nil until the first call of Reader
 }
@@ -27,14 +27,14 @@ type Subtopology struct {
 	SourcePatterns     []string
 	Changelogs         []InternalTopic // of its state stores; the broker creates them
 	RepartitionSinks   []string        // the repartition topics it writes
-	RepartitionSources []InternalTopic // those it reads; the broker creates them
+	RepartitionSources []InternalTopic // the repartition topics it reads; the broker creates them
 	Copartitioned      []CopartitionGroup
 }
 
 // InternalTopic is a topic that the broker creates for an application.
 type InternalTopic struct {
 	Name              string
-	Partitions        int32 // 0: as many as the topics it is made from have
+	Partitions        int32 // 0: derived from the upstream topics
 	ReplicationFactor int16 // 0: the broker's default
 	Configs           []Config
 }
@@ -42,13 +42,13 @@ type InternalTopic struct {
 // Config is a setting of a topic.
 type Config struct{ Key, Value string }
 
-// CopartitionGroup names source topics that must have equally many partitions, by their places in
-// the lists of the subtopology.
+// CopartitionGroup lists source topics that must have equal partition counts, as indexes into the
+// subtopology's lists.
 type CopartitionGroup struct {
 	SourceTopics, SourcePatterns, RepartitionSources []int16
 }
 
-// NewTopology takes the topology of a request over, without keeping anything of the request's memory.
+// NewTopology returns a deep copy of a request's topology, which shares no memory with the request.
 func NewTopology(t *kmsg.StreamsGroupHeartbeatRequestTopology) *Topology {
 	out := &Topology{Epoch: t.Epoch, Subtopologies: make([]Subtopology, len(t.Subtopologies))}
 	for i := range t.Subtopologies {
@@ -100,7 +100,7 @@ func invalid(format string, args ...any) error {
 	return protocol.Errorf(protocol.StreamsInvalidTopology, format, args...)
 }
 
-// validate checks what needs no knowledge of the cluster. All its errors are STREAMS_INVALID_TOPOLOGY.
+// validate runs the checks that need no cluster metadata. All its errors are STREAMS_INVALID_TOPOLOGY.
 func (t *Topology) validate() error {
 	if t.Epoch < 0 {
 		return invalid("The topology epoch is %d, but must not be negative.", t.Epoch)
@@ -159,7 +159,7 @@ func (g CopartitionGroup) equal(o CopartitionGroup) bool {
 		slices.Equal(g.RepartitionSources, o.RepartitionSources)
 }
 
-// Sources are the topics that the subtopology reads: those of the user, then repartition topics.
+// Sources returns the topics that the subtopology reads: user topics first, then repartition topics.
 func (s *Subtopology) Sources() []string {
 	out := slices.Clone(s.SourceTopics)
 	for _, t := range s.RepartitionSources {
@@ -168,7 +168,7 @@ func (s *Subtopology) Sources() []string {
 	return out
 }
 
-// Topics are the names of all topics that must exist for the application to run, sorted.
+// Topics returns the sorted names of all topics that must exist for the application to run.
 func (t *Topology) Topics() []string {
 	var out []string
 	for i := range t.Subtopologies {
