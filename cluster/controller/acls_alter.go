@@ -11,8 +11,8 @@ import (
 	"kserver/security/acl"
 )
 
-// CreateACLs adds rules about who may do what, each independently of the others, and returns one result for each in the order
-// given: nil for a rule that is in force, also when it was there before.
+// CreateACLs creates ACLs, each independently of the others. done gets one result per ACL, in request
+// order: nil if the ACL is in effect, even if it already existed.
 func (c *Controller) CreateACLs(timeout time.Duration, rules []acl.Rule, done func([]*protocol.Error)) {
 	changeEach(c, timeout, false,
 		func(image *metadata.MetadataImage) ([]*protocol.Error, []metadata.Record) {
@@ -47,7 +47,7 @@ func (c *Controller) planACLs(image *metadata.MetadataImage, rules []acl.Rule) (
 	return results, records
 }
 
-// checkACL refuses what is no rule.
+// checkACL rejects an invalid ACL.
 func checkACL(r *acl.Rule) *protocol.Error {
 	switch {
 	case r.Resource == acl.Cluster && r.Name != acl.ClusterName:
@@ -68,19 +68,20 @@ func checkACL(r *acl.Rule) *protocol.Error {
 	return nil
 }
 
-// DeletedACLs are the rules that one filter selected, or why none is deleted.
+// DeletedACLs is the result for one filter: the ACLs that it matched, or an error.
 type DeletedACLs struct {
 	Rules []acl.Rule
 	Err   *protocol.Error
 }
 
 const (
-	// maxDeletedACLBytes bounds the answer to DeleteACLs, in which each ACL counts listedACLBytes besides its strings.
+	// maxDeletedACLBytes limits the size of a DeleteACLs response. Each ACL counts as listedACLBytes
+	// plus the length of its strings.
 	maxDeletedACLBytes = 16 << 20
 	listedACLBytes     = 64
 )
 
-// DeleteACLs takes back the rules that filters select, all or none of a request, and returns one result for each filter.
+// DeleteACLs atomically deletes the ACLs that match the filters. done gets one result per filter.
 func (c *Controller) DeleteACLs(timeout time.Duration, filters []acl.Filter, done func([]DeletedACLs)) {
 	fail := func(err error) []DeletedACLs { return slices.Repeat([]DeletedACLs{{Err: asError(err)}}, len(filters)) }
 	changeEach(c, timeout, false,
@@ -92,7 +93,7 @@ func (c *Controller) DeleteACLs(timeout time.Duration, filters []acl.Filter, don
 				}
 			}
 			var records []metadata.Record
-			answer := 0 // bytes; an ACL is listed once for each filter that selects it
+			answer := 0 // response size in bytes; an ACL is listed once for each filter that matches it
 			for id, r := range image.ACLs().All() {
 				selected := false
 				for i := range filters {

@@ -9,8 +9,8 @@ import (
 	"kserver/protocol"
 )
 
-// alterPartition answers AlterPartition (key 56, KIP-497): leaders say which replicas are in sync. Each
-// partition is answered with its state afterwards.
+// alterPartition handles AlterPartition (key 56, KIP-497), with which leaders change the ISR. The
+// response has the new state of each partition.
 func (c *Controller) alterPartition(req *kmsg.AlterPartitionRequest, done func(*kmsg.AlterPartitionResponse)) {
 	resp := kmsg.NewPtrAlterPartitionResponse()
 	var refused *protocol.Error
@@ -47,7 +47,8 @@ func (c *Controller) alterPartition(req *kmsg.AlterPartitionRequest, done func(*
 	})
 }
 
-// planISR checks what a leader says of one partition and returns the answer with the record it needs.
+// planISR validates a leader's request for one partition. It returns the partition's response and the
+// record to write, if any. room is false when the batch is full.
 func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic [16]byte, req *kmsg.AlterPartitionRequestTopicPartition, room bool) (kmsg.AlterPartitionResponseTopicPartition, metadata.Record) {
 	out := kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition = req.Partition
@@ -75,7 +76,7 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 	case !room:
 		return refuse(protocol.RequestTimedOut)
 	case req.LeaderEpoch > p.LeaderEpoch || req.PartitionEpoch > p.PartitionEpoch:
-		return refuse(protocol.NotController) // the broker knows more than this controller
+		return refuse(protocol.NotController) // the broker has newer metadata than this controller
 	case req.LeaderEpoch < p.LeaderEpoch:
 		return refuse(protocol.FencedLeaderEpoch)
 	case broker != p.Leader:
@@ -85,7 +86,7 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 	case !slices.Contains(isr, p.Leader) || len(isr) == 0:
 		return refuse(protocol.InvalidRequest)
 	case req.LeaderRecoveryState != 0 && (req.LeaderRecoveryState != p.RecoveryState || len(isr) > 1):
-		return refuse(protocol.InvalidRequest) // a leader can only end its recovery, and is alone until then (KIP-704)
+		return refuse(protocol.InvalidRequest) // a leader can only end its recovery, and is the whole ISR until then (KIP-704)
 	}
 	for i, m := range members {
 		at := slices.Index(p.Replicas, m.BrokerID)
@@ -93,7 +94,7 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 			return refuse(protocol.InvalidRequest)
 		}
 		b, _ := image.Broker(m.BrokerID)
-		// A replica that was in sync before its broker started anew may have lost its disk (KIP-903).
+		// A replica that caught up before its broker restarted may have lost its disk since (KIP-903).
 		if !eligible(image, p, at) || m.BrokerEpoch >= 0 && m.BrokerEpoch != b.Epoch {
 			return refuse(protocol.IneligibleReplica)
 		}

@@ -9,8 +9,8 @@ import (
 	"kserver/protocol"
 )
 
-// assignDirs answers AssignReplicasToDirs (key 73, KIP-858): a broker with several log directories says
-// in which one it keeps a replica, so that a failed directory is no failed broker.
+// assignDirs handles AssignReplicasToDirs (key 73, KIP-858). A broker with several log directories reports which
+// directory holds a replica, so that a disk failure affects only the replicas on that disk.
 func (c *Controller) assignDirs(req *kmsg.AssignReplicasToDirsRequest, done func(*kmsg.AssignReplicasToDirsResponse)) {
 	resp := kmsg.NewPtrAssignReplicasToDirsResponse()
 	var refused *protocol.Error
@@ -54,7 +54,7 @@ func (c *Controller) assignDirs(req *kmsg.AssignReplicasToDirsRequest, done func
 	})
 }
 
-// assignDir returns the record that puts a replica into a directory, nil when it is there.
+// assignDir returns the record that assigns a replica to a directory, or nil if it is already there.
 func assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, index int32, dir [16]byte) (metadata.Record, *protocol.Error) {
 	t, ok := image.TopicByID(topic)
 	if !ok {
@@ -81,7 +81,8 @@ func assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, inde
 	change := &metadata.PartitionChangeRecord{TopicID: topic, Index: index, Directories: dirs}
 	b, _ := image.Broker(broker)
 	if lost := !dirs[at].Reserved() && !slices.Contains(b.LogDirs, dirs[at]); lost && len(p.Replicas) > 1 {
-		// The replica was on a disk that is gone. Without its records it must not lead: the others would drop theirs.
+		// The replica's disk is gone. It must not lead without its records: the followers would
+		// truncate their logs.
 		if slices.Equal(slices.Concat(p.ISR, p.ELR), []int32{broker}) {
 			return nil, &protocol.Error{Code: protocol.KafkaStorageError} // until an unclean election
 		}
@@ -93,7 +94,7 @@ func assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, inde
 	return change, nil
 }
 
-// code is the field of an answer.
+// code returns the error code of err for a response, or 0 if err is nil.
 func code(err *protocol.Error) int16 {
 	if err == nil {
 		return 0

@@ -7,8 +7,8 @@ import (
 	"kserver/protocol"
 )
 
-// UnregisterBroker forgets a broker that is gone for good; the replicas assigned to
-// it stay so. This broker, which runs, is refused.
+// UnregisterBroker removes the registration of a broker that is permanently gone. Its replica
+// assignments do not change. The broker that runs in this process cannot be unregistered.
 func (c *Controller) UnregisterBroker(timeout time.Duration, id int32, done func(*protocol.Error)) {
 	var refused *protocol.Error
 	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {

@@ -8,9 +8,9 @@ import (
 	"kserver/protocol"
 )
 
-// Permit is asked before a change creates or deletes so many partitions; an error
-// is the answer instead (KIP-599). It runs on the controller's goroutine, also
-// after the request it is for has timed out. A nil Permit allows all.
+// Permit enforces the controller mutation quota (KIP-599). It is called before a change creates or
+// deletes the given number of partitions, and an error rejects that change. It runs on the
+// controller's goroutine, possibly after the request has timed out. A nil Permit allows everything.
 type Permit func(partitions int) *protocol.Error
 
 func (p Permit) ask(partitions int) *protocol.Error {
@@ -20,11 +20,10 @@ func (p Permit) ask(partitions int) *protocol.Error {
 	return p(partitions)
 }
 
-// changeEach carries out a request whose parts succeed or fail one by one. plan
-// returns their results and the records of those in order, and fail the results
-// when all fail for one reason: records beyond a batch, a lost change, or the timeout,
-// after which the change may still be made. With validateOnly nothing is changed.
-// done gets the results, once, and must not block.
+// changeEach executes a request whose items succeed or fail independently. plan returns the results of
+// all items and the records of the valid ones. fail builds the results when the whole request fails:
+// the records exceed a batch, the proposal is lost, or the timeout expires (the change may then still
+// be committed). With validateOnly nothing is changed. done is called once and must not block.
 func changeEach[R any](c *Controller, timeout time.Duration, validateOnly bool, plan func(*metadata.MetadataImage) ([]R, []metadata.Record), fail func(error) []R, done func([]R)) {
 	var results []R
 	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
@@ -45,8 +44,7 @@ func changeEach[R any](c *Controller, timeout time.Duration, validateOnly bool, 
 	})
 }
 
-// allFail answers n parts, of which nothing but the error is told, with the same
-// one.
+// allFail returns a fail function for changeEach that gives all n items the same error.
 func allFail(n int) func(error) []*protocol.Error {
 	return func(err error) []*protocol.Error { return slices.Repeat([]*protocol.Error{asError(err)}, n) }
 }

@@ -15,80 +15,78 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Config is what a Controller is made from.
+// Config configures a Controller.
 type Config struct {
-	// Propose commits a batch at the offset and in the epoch that its header names, or not at all: see
-	// quorum.Quorum.
+	// Propose commits a batch at the offset and epoch in its header, or not at all. See quorum.Quorum.
 	Propose func(batch recordbatch.Batch, done func(error))
-	// Await calls done when the image that requests see on this node has reached offset: with an error
-	// when this node could not carry out the change, as when a disk is full. done must not block.
+	// Await calls done when the image visible to requests on this node has reached offset. done gets an error if
+	// this node could not apply the change, for example because a disk is full. done must not block.
 	Await func(offset int64, done func(error))
-	// Resign gives up the lead of the quorum in an epoch.
+	// Resign gives up the quorum leadership of the given epoch.
 	Resign func(epoch int32)
 
 	// NodeID is this node (node.id).
 	NodeID int32
-	// Dedicated says that no broker runs in this process (process.roles=controller).
+	// Dedicated is true if no broker runs in this process (process.roles=controller).
 	Dedicated bool
-	// InQuorum reports whether a node is a controller, voter or not; nil knows of none.
+	// InQuorum reports whether a node is a controller, voter or not. If nil, no node is.
 	InQuorum func(id int32) bool
-	// ClusterID names a new cluster. Called once, when the log is empty.
+	// ClusterID returns the id for a new cluster. It is called once, when the log is empty.
 	ClusterID func() string
 	// InitialUsers returns the SCRAM credentials that a new cluster starts with; nil for none.
 	InitialUsers func() []metadata.ScramCredential
 
-	// NumPartitions (num.partitions) and ReplicationFactor
-	// (default.replication.factor) are used where a request leaves them open;
-	// default 1, at least 1.
+	// NumPartitions (num.partitions) and ReplicationFactor (default.replication.factor) apply when a
+	// request does not specify them. Default 1, minimum 1.
 	NumPartitions     int32
 	ReplicationFactor int16
 	// DisableDelete refuses to delete topics (delete.topic.enable=false).
 	DisableDelete bool
-	// ValidateTopic checks the settings of a topic to be created. Its error is
-	// the answer, a *protocol.Error as a rule. Required.
+	// ValidateTopic validates the configs of a new topic. Its error, usually a *protocol.Error, is
+	// returned to the client. Required.
 	ValidateTopic func(overrides map[string]string) error
-	// Settings knows what may be set by AlterConfigs. Required.
+	// Settings validates the changes made by AlterConfigs. Required.
 	Settings SettingRules
-	// Unclean says whether a topic may get a leader that misses records
-	// (unclean.leader.election.enable); nil is never.
+	// Unclean reports whether a topic allows unclean leader elections
+	// (unclean.leader.election.enable). If nil, no topic does.
 	Unclean func(image *metadata.MetadataImage, t *metadata.Topic) bool
-	// MinISR is how many replicas of a topic have to be in sync for records to be committed
-	// (min.insync.replicas); nil is 1.
+	// MinISR returns the ISR size that a topic needs to commit records (min.insync.replicas). If nil,
+	// the size is 1.
 	MinISR func(image *metadata.MetadataImage, t *metadata.Topic) int
-	// SessionTimeout is how long a broker may be silent before others lead its partitions
+	// SessionTimeout is how long a broker may send no heartbeat before it is fenced
 	// (broker.session.timeout.ms). Default 1.5 s.
 	SessionTimeout time.Duration
-	// ExtendSessions says that SessionTimeout is a default: brokers whose heartbeats are too rare for it get
-	// a longer session.
+	// ExtendSessions is true if SessionTimeout is a default value. Brokers whose heartbeat interval is
+	// too long for it then get a longer session.
 	ExtendSessions bool
-	// Blocked reports whether this node may be unable to read heartbeats, because it waits for a disk. The controller then
-	// fences no silent broker, and calls HandOver to make another voter active. Neither may block. Default never.
+	// Blocked reports whether this node may be unable to read heartbeats because it is waiting for a disk. The
+	// controller then does not fence brokers with expired sessions, and calls HandOver to transfer leadership to
+	// another voter. Neither function may block. By default Blocked returns false.
 	Blocked  func() bool
 	HandOver func()
 
-	// RebalanceInterval is the time between two looks for partitions that their preferred replica could
-	// lead (leader.imbalance.check.interval.seconds); 0 never looks (auto.leader.rebalance.enable=false).
+	// RebalanceInterval is the time between automatic preferred leader elections
+	// (leader.imbalance.check.interval.seconds). 0 disables them (auto.leader.rebalance.enable=false).
 	RebalanceInterval time.Duration
 
-	// Tokens says how delegation tokens are made.
+	// Tokens configures delegation tokens.
 	Tokens TokenConfig
 
-	// MaxACLs bounds the number of ACLs in the cluster, and MaxACLBytes their names, principals and hosts
-	// together: every node keeps all of them in memory. Defaults 250,000 and 64 MiB.
+	// MaxACLs limits the number of ACLs in the cluster, and MaxACLBytes the total size of their names,
+	// principals and hosts, because every node keeps all ACLs in memory. Defaults 250,000 and 64 MiB.
 	MaxACLs, MaxACLBytes int
 
-	// MaxPending bounds the changes that wait for the log; default 1024, range
-	// 1..65536. Beyond it they are refused.
+	// MaxPending limits the number of changes that wait to be committed; further changes are rejected.
+	// Default 1024, range 1..65536.
 	MaxPending int
 	// FirstLeaderEpoch is the leader epoch of a new topic's partitions: 0, except in simulations.
 	FirstLeaderEpoch int32
-	// Clock tells how long brokers are silent; Executor runs the controller. Both are required.
+	// Clock times broker sessions, and Executor runs the controller. Both are required.
 	Clock    clock.Clock
 	Executor serial.Executor
-	// Random makes identifiers; default crypto/rand.Reader. It is read by one
-	// goroutine at a time.
+	// Random is the source of random ids; default crypto/rand.Reader. Only one goroutine reads it at a time.
 	Random io.Reader
-	// Logger; default discards.
+	// Logger receives the log messages; by default they are discarded.
 	Logger *slog.Logger
 }
 
@@ -149,10 +147,10 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Answers for a change that was not made, or not in time.
+// Errors for a change that failed or timed out.
 var (
 	errTimedOut = &protocol.Error{Code: protocol.RequestTimedOut}
-	// errNotController sends clients to another broker, or to this one again.
+	// errNotController makes clients retry, on this broker or another.
 	errNotController = &protocol.Error{Code: protocol.NotController}
 	errStorage       = &protocol.Error{Code: protocol.KafkaStorageError}
 	errNoSpace       = protocol.Errorf(protocol.KafkaStorageError, "The disk of the cluster's metadata is full.")

@@ -9,15 +9,15 @@ import (
 	"kserver/protocol"
 )
 
-// ConfigOp is what a change does to one setting (KIP-339), with Kafka's codes.
+// ConfigOp is an operation on one config (KIP-339). The values are Kafka's.
 type ConfigOp int8
 
-// The changes of a setting.
+// The operations of IncrementalAlterConfigs.
 const (
 	ConfigSet      ConfigOp = 0
 	ConfigDelete   ConfigOp = 1 // back to the default
 	ConfigAppend   ConfigOp = 2 // add items to a list
-	ConfigSubtract ConfigOp = 3 // take items from a list
+	ConfigSubtract ConfigOp = 3 // remove items from a list
 )
 
 // String returns Kafka's name of the operation.
@@ -29,31 +29,32 @@ func (o ConfigOp) String() string {
 type ConfigChange struct {
 	Name string
 	Op   ConfigOp
-	// Value is the new value, or the items to add or take away; unused by ConfigDelete.
+	// Value is the new value, or the items to add or remove. ConfigDelete ignores it.
 	Value string
 }
 
-// ConfigAlteration changes the settings of one resource, all of them or none.
+// ConfigAlteration changes the configs of one resource atomically.
 type ConfigAlteration struct {
 	Resource metadata.ConfigResource
 	Changes  []ConfigChange
-	// Replace takes back every setting that Changes do not name (AlterConfigs).
+	// Replace deletes every config that is not in Changes, as the AlterConfigs request does.
 	Replace bool
 }
 
-// SettingRules says what may be set. The composer of the broker implements it. It is called on the controller's
-// goroutine and must not block; its errors are *protocol.Error.
+// SettingRules validates config changes. The code that assembles the broker implements it. Its methods
+// run on the controller's goroutine, must not block, and return errors of type *protocol.Error.
 type SettingRules interface {
-	// ListDefault returns the items a list has where nobody set it. The error is the answer to op on a key that
-	// is no list.
+	// ListDefault returns the default items of a list config. If key is not a list, it returns the
+	// error that the client gets for op.
 	ListDefault(t metadata.ResourceType, key string, op ConfigOp) (items string, err error)
-	// Check refuses settings that cannot be; image is the state so far, with the settings before.
+	// Check rejects invalid configs. after holds the new configs of r; image still has the old ones.
 	Check(image *metadata.MetadataImage, r metadata.ConfigResource, after map[string]string) error
 }
 
-// AlterConfigs changes settings, of each resource independently of the others, and returns one result for each in
-// the order given: nil for a change that is made and in force. No resource may come twice. With validateOnly nothing
-// is changed. When ctx ends first, every answer is REQUEST_TIMED_OUT and settings may still be changed.
+// AlterConfigs changes the configs of each resource independently. done gets one result per resource,
+// in request order: nil if the change is in effect. A resource must not appear twice. With
+// validateOnly nothing is changed. After the timeout every result is REQUEST_TIMED_OUT, but the change
+// may still be committed.
 func (c *Controller) AlterConfigs(timeout time.Duration, alterations []ConfigAlteration, validateOnly bool, done func([]*protocol.Error)) {
 	changeEach(c, timeout, validateOnly,
 		func(image *metadata.MetadataImage) ([]*protocol.Error, []metadata.Record) {
@@ -62,7 +63,7 @@ func (c *Controller) AlterConfigs(timeout time.Duration, alterations []ConfigAlt
 		allFail(len(alterations)), done)
 }
 
-// planConfigs checks a request and returns its results and the records of the changes that are in order.
+// planConfigs validates a request and returns its results and the records of the valid changes.
 func (c *Controller) planConfigs(image *metadata.MetadataImage, alterations []ConfigAlteration) ([]*protocol.Error, []metadata.Record) {
 	results := make([]*protocol.Error, len(alterations))
 	var records []metadata.Record
@@ -76,7 +77,7 @@ func (c *Controller) planConfigs(image *metadata.MetadataImage, alterations []Co
 	return results, records
 }
 
-// planSettings checks the change of one resource and returns its records: none for settings that stay as they are.
+// planSettings validates the changes to one resource and returns their records. Unchanged configs get no record.
 func (c *Controller) planSettings(image *metadata.MetadataImage, a *ConfigAlteration) ([]metadata.Record, *protocol.Error) {
 	before := image.Configs(a.Resource)
 	after := make(map[string]string, len(before)+len(a.Changes))
@@ -108,7 +109,8 @@ func (c *Controller) planSettings(image *metadata.MetadataImage, a *ConfigAltera
 	return records, nil
 }
 
-// maxSettingBytes bounds a value (Java's Short.MAX_VALUE, which Kafka's records bound it to).
+// maxSettingBytes limits the length of a config value. Kafka's records have the same limit
+// (Short.MAX_VALUE).
 const maxSettingBytes = 32767
 
 // applyChange makes one change to the settings of a resource.
@@ -135,7 +137,7 @@ func (c *Controller) applyChange(t metadata.ResourceType, settings map[string]st
 	return nil
 }
 
-// changeList adds items to a list that does not have them yet, or takes them away.
+// changeList appends the missing items to a comma-separated list, or removes items from it.
 func changeList(list string, change *ConfigChange) string {
 	var items []string
 	for item := range strings.SplitSeq(list, ",") {

@@ -14,45 +14,46 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Controller plans the changes of the metadata while this node leads the quorum. Its methods may be
-// called from any goroutine.
+// Controller plans metadata changes while this node is the quorum leader. Its methods may be called
+// from any goroutine.
 type Controller struct {
 	cfg     Config
 	log     *slog.Logger
 	metrics Metrics
-	pending atomic.Int64 // changes that are not answered; at most Config.MaxPending
+	pending atomic.Int64 // changes submitted but not finished; at most Config.MaxPending
 
-	// What follows belongs to the executor.
-	epoch int32 // of the lead; 0 while another node leads
+	// The fields below are owned by the executor.
+	epoch int32 // quorum epoch in which this node leads; 0 while it is not the leader
 	// draft is the image with everything planned so far, committed or not. Its Version is the offset
 	// of the last record planned.
 	draft *metadata.MetadataImage
-	// inFlight is the last proposal, until its outcome is known; nil when the draft is all committed.
+	// inFlight is the last proposal, until its outcome is known. It is nil when the whole draft is committed.
 	inFlight *proposal
 	sessions sessions
 	load     clusterLoad
-	// awake measures the sessions: a pause of this process is not the silence of brokers.
+	// awake is the clock for sessions. It skips pauses of this process, so they do not expire sessions.
 	awake *clock.Awake
 }
 
-// operation is one change, or one question that wants an answer consistent with the changes before it.
+// operation is one metadata change, or one read that must be consistent with all earlier changes.
 type operation struct {
-	// plan looks at the draft and returns the records it needs: none where there is nothing to change.
+	// plan reads the draft and returns the records to write, or none if nothing changes.
 	plan func(*metadata.MetadataImage) []metadata.Record
-	// atomic records go into one batch, or are refused. Others take as many batches as they need, so
-	// each prefix of them has to leave a valid state.
+	// atomic requires the records to fit in one batch; otherwise the operation fails. Without it, the
+	// records may span several batches, so every prefix of them must leave a valid state.
 	atomic bool
 	// propose replaces Config.Propose when it is not nil.
 	propose func(batch recordbatch.Batch, done func(error))
-	// done hears, once, when the records are committed; an error is a *protocol.Error. It does not block.
+	// done is called once, when the records are committed or the operation fails with a
+	// *protocol.Error. It must not block.
 	done func(err error)
-	// visible has done wait until requests on this node see the change, too.
+	// visible delays done until the change is also visible to requests on this node.
 	visible bool
-	// abandoned says that nobody waits for the answer any more.
+	// abandoned is set when the caller has timed out.
 	abandoned atomic.Bool
 }
 
-// New makes a controller that waits for the lead.
+// New returns a controller that is inactive until Lead is called.
 func New(cfg Config) (*Controller, error) {
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -61,8 +62,8 @@ func New(cfg Config) (*Controller, error) {
 	return &Controller{cfg: cfg, log: cfg.Logger, awake: clock.NewAwake(cfg.Clock)}, nil
 }
 
-// Lead begins the controller's work: this node leads the quorum in epoch, and image is the state that
-// the whole log leads to.
+// Lead activates the controller. This node is the quorum leader in epoch, and image is the result of
+// replaying the whole log.
 func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 	c.cfg.Executor.Post(func() {
 		if level, ok := image.Features()[metadata.MetadataVersionFeature]; ok && level != metadata.MetadataVersion {
@@ -79,8 +80,8 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 	})
 }
 
-// firstRecords are what a log needs before anything else: the name, features and users of a new
-// cluster, and the end of a transaction that Kafka's controller left open.
+// firstRecords returns the records that a newly active controller writes first: the abort of a
+// transaction that Kafka's controller left open, and the id, features and users of a new cluster.
 func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []metadata.Record) {
 	if image.OpenTransaction() {
 		records = append(records, &metadata.AbortTransactionRecord{Reason: new("The controller that began it has gone")})
@@ -101,10 +102,10 @@ func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []meta
 	return records
 }
 
-// Follow ends the controller's work: another node leads, or nobody.
+// Follow deactivates the controller, because this node is no longer the quorum leader.
 func (c *Controller) Follow() { c.cfg.Executor.Post(c.resign) }
 
-// Close ends the controller's work for good. done is called on the executor when nothing of it is under way.
+// Close stops the controller permanently. done is called on the executor when the controller has stopped.
 func (c *Controller) Close(done func()) {
 	c.cfg.Executor.Post(func() {
 		c.resign()
@@ -121,7 +122,7 @@ func (c *Controller) resign() {
 	c.stopSessions()
 }
 
-// logFailure is the end of a change that nobody waits for.
+// logFailure returns a done callback that only logs errors, for changes that no caller waits for.
 func (c *Controller) logFailure(what string) func(error) {
 	return func(err error) {
 		if err != nil {
@@ -130,10 +131,10 @@ func (c *Controller) logFailure(what string) func(error) {
 	}
 }
 
-// Metrics gives the controller's counters.
+// Metrics returns the controller's counters.
 func (c *Controller) Metrics() *Metrics { return &c.metrics }
 
-// submit hands a change to the executor, unless too many wait.
+// submit posts an operation to the executor, or rejects it if too many are pending.
 func (c *Controller) submit(op *operation) {
 	if c.pending.Add(1) > int64(c.cfg.MaxPending) {
 		c.pending.Add(-1)
@@ -149,8 +150,9 @@ func (c *Controller) submit(op *operation) {
 	c.cfg.Executor.Post(func() { c.start(op) })
 }
 
-// execute makes an atomic change and calls done, once, when requests on this node see it, or after timeout. done must
-// not block. After an error plan may still run: done must not look at what it writes.
+// execute makes an atomic change. It calls done once: when the change is visible to requests on this
+// node, fails, or times out. done must not block. After an error plan may still be running, so done
+// must not read the variables that plan writes.
 func (c *Controller) execute(timeout time.Duration, plan func(*metadata.MetadataImage) []metadata.Record, done func(error)) {
 	if timeout <= 0 {
 		done(errTimedOut)
@@ -169,7 +171,7 @@ func (c *Controller) execute(timeout time.Duration, plan func(*metadata.Metadata
 	c.submit(op)
 }
 
-// answer makes the error clients see.
+// answer converts err to the error that clients get.
 func (c *Controller) answer(err error) error {
 	if err == nil {
 		return nil

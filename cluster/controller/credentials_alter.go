@@ -8,19 +8,19 @@ import (
 	"kserver/security/sasl"
 )
 
-// CredentialChange sets a user's password for one SCRAM mechanism, or takes it back.
+// CredentialChange sets or deletes a user's credential for one SCRAM mechanism.
 type CredentialChange struct {
 	User       string
 	Mechanism  int8
 	Remove     bool
 	Iterations int32
-	// Salt and SaltedPassword are of no meaning with Remove. Of the latter only hashes are stored.
+	// Salt and SaltedPassword are ignored if Remove is set. Only hashes of SaltedPassword are stored.
 	Salt, SaltedPassword []byte
 }
 
-// AlterCredentials changes passwords, of each user independently of the others, and returns a result for
-// each change in the order given: nil for one that is made and in force. When the time is over first, every
-// answer is REQUEST_TIMED_OUT, and passwords may still be changed.
+// AlterCredentials changes the SCRAM credentials of each user independently. done gets one result per
+// change, in request order: nil if the change is in effect. After the timeout every result is
+// REQUEST_TIMED_OUT, but the changes may still be committed.
 func (c *Controller) AlterCredentials(timeout time.Duration, changes []CredentialChange, done func([]*protocol.Error)) {
 	changeEach(c, timeout, false,
 		func(image *metadata.MetadataImage) ([]*protocol.Error, []metadata.Record) {
@@ -29,12 +29,12 @@ func (c *Controller) AlterCredentials(timeout time.Duration, changes []Credentia
 		allFail(len(changes)), done)
 }
 
-// planCredentials checks a request and returns its results and the records of the changes that are in
-// order. One user's password can be changed once in a request, for all mechanisms together: a second change is the mistake,
-// unless the first was one.
+// planCredentials validates a request and returns its results and the records of the valid changes. A
+// request may have only one change per user, across all mechanisms. If it has more, they all fail:
+// with the error of the first change if that is invalid, otherwise with DUPLICATE_RESOURCE.
 func planCredentials(image *metadata.MetadataImage, changes []CredentialChange) ([]*protocol.Error, []metadata.Record) {
 	results := make([]*protocol.Error, len(changes))
-	first := make(map[string]int, len(changes)) // of each user
+	first := make(map[string]int, len(changes)) // index of each user's first change
 	for i := range changes {
 		ch := &changes[i]
 		at, again := first[ch.User]

@@ -9,8 +9,8 @@ import (
 // noBroker is an id that no broker has.
 const noBroker = -1
 
-// localBroker is the id of the broker that runs in this controller's process and so needs no
-// session. A dedicated controller has none, even if an earlier start left a registration with its id.
+// localBroker returns the id of the broker in this process, which needs no session. On a dedicated
+// controller it returns noBroker, even if an earlier run registered a broker with this node's id.
 func (c *Controller) localBroker() int32 {
 	if c.cfg.Dedicated {
 		return noBroker
@@ -18,8 +18,8 @@ func (c *Controller) localBroker() int32 {
 	return c.cfg.NodeID
 }
 
-// misregistered reports whether a broker is a dedicated controller that an earlier release
-// registered. It has no listeners, so it could neither serve nor fetch the replicas that it got.
+// misregistered reports whether b is a dedicated controller that an earlier release registered as a
+// broker. It has no listeners, so it could neither serve nor fetch the replicas assigned to it.
 func (c *Controller) misregistered(b *metadata.Broker) bool {
 	return len(b.Endpoints) == 0 && c.cfg.InQuorum != nil && c.cfg.InQuorum(b.ID)
 }
@@ -29,8 +29,9 @@ func (c *Controller) takesReplicas(b *metadata.Broker) bool {
 	return b.TakesReplicas() && !c.misregistered(b)
 }
 
-// retireMisregistered gives the replicas of misregistered controllers to brokers, and unregisters
-// the controllers that have none left. It waits until they are fenced, which they stay once upgraded.
+// retireMisregistered moves the replicas of misregistered controllers to brokers, and unregisters the
+// controllers that have no replicas left. It handles only fenced controllers; they stay fenced after
+// the upgrade.
 func (c *Controller) retireMisregistered() {
 	if c.epoch == 0 {
 		return
@@ -66,7 +67,7 @@ type retirement struct {
 	placer  *placer
 }
 
-// plan returns the changes of partitions, and unregisters the controllers that have no replicas in image.
+// plan returns the partition changes, and the records that unregister the controllers without replicas in image.
 func (r *retirement) plan(image *metadata.MetadataImage) (moves, unregistered []metadata.Record) {
 	unused := r.retired
 	for t := range image.Topics() {
@@ -126,7 +127,7 @@ func (r *retirement) move(image *metadata.MetadataImage, t *metadata.Topic, inde
 	if after.Leader == metadata.NoLeader || len(after.Removing) == len(after.Replicas) {
 		return nil
 	}
-	leader := after.Leader // also if it is the same: see fence
+	leader := after.Leader // set even if unchanged, to bump the leader epoch: see fence
 	change := &metadata.PartitionChangeRecord{
 		TopicID: t.ID, Index: index, Leader: &leader, ISR: after.ISR,
 		Replicas: after.Replicas, Adding: after.Adding, Removing: after.Removing, Directories: after.Directories,

@@ -1,57 +1,60 @@
-// Package controller plans the changes of the cluster's metadata: topics, partitions and who leads them,
-// brokers, settings, quotas, features and producer ids. It works on the node that leads the quorum; on the
-// others it waits.
+// Package controller plans all changes to the cluster metadata: topics, partitions and their leaders,
+// brokers, configs, ACLs, SCRAM credentials, delegation tokens, quotas, features and producer ids. The
+// controller is active on the quorum leader and idle on all other nodes.
 //
-//	request -> plan(draft) -> records -> Config.Propose -> a majority has them -> answer
+//	request -> plan(draft) -> records -> Config.Propose -> committed -> response
 //	             ^   |
-//	             +---+ the draft has them at once: the next change is planned on it
+//	             +---+ the records are applied to the draft at once; the next change builds on them
 //
-// A change that an administrator asks for is answered when requests on this node see it (Config.Await), so
-// that the next request on any connection does, and a topic that is visible can be produced to. Nothing
-// waits for that but a callback.
+// An admin request gets its response only when the change is visible to requests on this node
+// (Config.Await). So the next request on any connection sees the change, and a client can produce to a
+// topic as soon as the topic is visible. The wait is a callback and blocks no goroutine.
 //
-// # Leading
+// # The active controller
 //
-// Lead begins with the state that the whole log leads to. The draft is that state and everything planned
-// since, committed or not. When a proposal is lost, so is what was planned on it: the controller drops the
-// draft and gives up the lead. Each proposal names its epoch and offset, so the quorum rejects those that
-// follow a lost one.
+// Lead starts from the image of the whole log. The draft is that image plus all changes planned since,
+// committed or not. When a proposal is lost, every change planned on top of it is invalid, so the
+// controller drops the draft and resigns. Each proposal carries its epoch and offset, so the quorum
+// rejects the proposals that follow a lost one.
 //
 // Records are encoded, decoded and applied before the draft changes. A request whose records exceed one
 // batch is refused. The controller's own changes, such as fencing a broker, take several batches instead.
 //
 // # Brokers
 //
-// Brokers register, send heartbeats, and tell which replicas are in sync, all by Kafka's own requests. One
-// that is silent, or whose port takes no connections any more, is fenced: others lead its partitions.
-// session_timeout.go says how long a broker may be silent; time in which this process was frozen does not
-// count. An election follows every change that allows one.
-// leadership.go says who may lead, eligible.go who may when nobody is in sync, and leaders_balance.go
-// brings the lead back to the preferred replicas.
+// Brokers register, send heartbeats and report ISR changes with Kafka's standard requests. A broker is
+// fenced when its session expires or its port refuses connections, and its partitions get new leaders.
+// session_timeout.go computes the session timeout; time during which this process was paused does not
+// count. Leader elections run after every change that makes one possible. leadership.go decides which
+// replicas may lead, eligible.go handles partitions with an empty ISR, and leaders_balance.go moves
+// leadership back to the preferred replicas.
 //
 // # Concurrency
 //
-// All state belongs to the functions that run on Config.Executor. The methods post to it, do not block, and
-// may be called from any goroutine. A bounded number of changes waits (Config.MaxPending).
+// All state is owned by Config.Executor. The methods post work to the executor, do not block, and may
+// be called from any goroutine. Config.MaxPending limits the number of pending changes.
 //
-// # What it does not know
+// # Out of scope
 //
-// No sockets and no files, nothing of how voters agree, and nothing of what a partition is made of.
+// The package uses no sockets or files, and knows nothing about Raft or about how partitions are stored.
 //
-// # Where it leaves Kafka
+// # Differences from Kafka
 //
-//   - Answers come in the order of the request. Kafka's DeleteTopics shuffles them, and others follow a
-//     hash table.
-//   - Of the features only metadata.version, at the level of Kafka 4.3, and eligible.leader.replicas.version
-//     are finalized in a new cluster. A metadata log of another level is refused: records of another level
-//     are not written.
-//   - A broker that crashed stays an eligible leader replica unless it reports a loss (losses.go): what it
-//     has synced is on its disk. A replica that may be short stays only as the last candidate; Kafka elects
-//     the last known leader then. An empty one is elected only uncleanly.
-//   - Internal topics with fewer replicas than the brokers' settings ask for grow by themselves (topics_grow.go).
-//   - The leader of an unclean election has nothing to recover, so no recovery state is written for it.
-//   - A setting of a broker that is set to what it is writes no record; Kafka writes it again, to have
-//     certificates read anew.
-//   - A request whose records exceed the bytes of a batch gets POLICY_VIOLATION, as one of too many records
-//     does. Kafka has no error of its own for it.
+//   - Results are in request order. Kafka shuffles them for DeleteTopics, and uses hash table order
+//     for other requests.
+//   - A new cluster finalizes only two features: metadata.version, at the level of Kafka 4.3, and
+//     eligible.leader.replicas.version. The controller cannot write records of another
+//     metadata.version, so it refuses a log at another level.
+//   - A broker that crashed stays an eligible leader replica unless it reports lost records
+//     (losses.go), because the data it flushed is still on disk. A replica that may have lost records
+//     stays only if it is the last candidate; Kafka elects the last known leader in that case. An
+//     empty replica needs an unclean election.
+//   - Internal topics with fewer replicas than configured get more replicas automatically
+//     (topics_grow.go).
+//   - A leader from an unclean election has nothing to recover, so no leader recovery state is
+//     written.
+//   - Setting a broker config to its current value writes no record. Kafka writes the record again, to
+//     make the broker reload its certificates.
+//   - A request whose records exceed the byte limit of a batch gets POLICY_VIOLATION, like a request
+//     with too many records. Kafka has no specific error for this case.
 package controller

@@ -6,17 +6,18 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// Eligible leader replicas (KIP-966) have every committed record, although they are not in sync: nothing is
-// committed while fewer than min.insync.replicas are, so whoever was in sync when it came to that has all.
-// With the feature finalized they are kept beside the ISR, which may then be empty, and one of them leads
-// when nobody in the ISR can.
+// Eligible leader replicas (ELR, KIP-966) are outside the ISR but have every committed record. Nothing
+// is committed while the ISR is smaller than min.insync.replicas, so a replica that was in the ISR
+// when it became too small misses no committed record. When the feature is enabled, the controller
+// tracks the ELR next to the ISR, the ISR may become empty, and an ELR member is elected if no ISR
+// member can lead.
 
-// keepsEligible reports whether the feature is in force.
+// keepsEligible reports whether the ELR feature is enabled.
 func keepsEligible(image *metadata.MetadataImage) bool {
 	return image.Features()[metadata.EligibleReplicasFeature] > 0
 }
 
-// noteEligible adds to changes of partitions what they mean for the eligible leader replicas.
+// noteEligible adds the resulting ELR updates to the partition changes in records.
 func (c *Controller) noteEligible(image *metadata.MetadataImage, records []metadata.Record) {
 	keeps := keepsEligible(image)
 	for _, r := range records {
@@ -26,7 +27,7 @@ func (c *Controller) noteEligible(image *metadata.MetadataImage, records []metad
 		}
 		t, ok := image.TopicByID(change.TopicID)
 		if !ok || int(change.Index) >= len(t.Partitions) {
-			continue // start finds the mistake
+			continue // start rejects the invalid record
 		}
 		switch p := t.Partitions[change.Index]; {
 		case keeps:
@@ -37,7 +38,7 @@ func (c *Controller) noteEligible(image *metadata.MetadataImage, records []metad
 	}
 }
 
-// setEligible completes the change of p, as Kafka's PartitionChangeBuilder does.
+// setEligible sets the ELR fields of a change to p, as Kafka's PartitionChangeBuilder does.
 func setEligible(p *metadata.Partition, change *metadata.PartitionChangeRecord, minISR int) {
 	replicas, isr := p.Replicas, p.ISR
 	if change.Replicas != nil {
@@ -48,14 +49,14 @@ func setEligible(p *metadata.Partition, change *metadata.PartitionChangeRecord, 
 	}
 	eligible := []int32{}
 	had := func(id int32) bool { return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id) }
-	clean := len(isr) == 0 || slices.ContainsFunc(isr, had) // after an unclean election nobody else has what counts
+	clean := len(isr) == 0 || slices.ContainsFunc(isr, had) // after an unclean election only the new leader's log is valid
 	if clean && len(isr) < min(minISR, len(replicas)) {
 		eligible = selected(replicas, func(id int32) bool { return had(id) && !slices.Contains(isr, id) })
 	}
 	if !sameMembers(eligible, p.ELR) {
 		change.ELR = eligible
 	}
-	// The last known ELR has the last leader of a partition without one, and see afterLoss.
+	// The last known ELR holds the last leader of a leaderless partition. afterLoss also adds replicas to it.
 	switch loses := change.Leader != nil && *change.Leader == metadata.NoLeader; {
 	case loses && p.Leader != metadata.NoLeader && !slices.Contains(p.LastKnownELR, p.Leader):
 		change.LastKnownELR = append([]int32{p.Leader}, p.LastKnownELR...)
@@ -64,7 +65,7 @@ func setEligible(p *metadata.Partition, change *metadata.PartitionChangeRecord, 
 	}
 }
 
-// fromEligible finds a replica that can lead because it has all that is committed, when nobody is in sync.
+// fromEligible returns an ELR member that can lead, or NoLeader. It is used when no ISR member can.
 func fromEligible(image *metadata.MetadataImage, p *metadata.Partition) int32 {
 	for at, id := range p.Replicas {
 		if slices.Contains(p.ELR, id) && eligible(image, p, at) {
@@ -74,8 +75,8 @@ func fromEligible(image *metadata.MetadataImage, p *metadata.Partition) int32 {
 	return metadata.NoLeader
 }
 
-// dropOutdatedELR returns the change that ends an ELR which a controller with a larger min.insync.replicas
-// has left, nil for none. The leader commits nothing until then.
+// dropOutdatedELR returns the change that clears an ELR left by a controller with a larger
+// min.insync.replicas, or nil if there is no such ELR. The leader commits nothing until it is cleared.
 func (c *Controller) dropOutdatedELR(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
 	if p := t.Partitions[index]; len(p.ELR) == 0 || len(p.ISR) < min(c.cfg.MinISR(image, t), len(p.Replicas)) {
 		return nil
@@ -83,8 +84,8 @@ func (c *Controller) dropOutdatedELR(image *metadata.MetadataImage, t *metadata.
 	return &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(index), ELR: []int32{}, LastKnownELR: []int32{}}
 }
 
-// forgetEligible goes with changes of min.insync.replicas: leaders may commit more from then on, which the
-// eligible replicas do not have. Where nobody is in sync nothing is committed, and they stay.
+// forgetEligible clears the ELRs affected by changes to min.insync.replicas: leaders may then commit records
+// that the ELR members do not have. A partition with an empty ISR commits nothing, so it keeps its ELR.
 func forgetEligible(image *metadata.MetadataImage, settings []metadata.Record) (changes []metadata.Record) {
 	all, topics := false, map[string]bool{}
 	for _, r := range settings {

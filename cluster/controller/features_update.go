@@ -9,11 +9,10 @@ import (
 	"kserver/protocol"
 )
 
-// UpgradeType says which way a feature's level may change (KIP-584), with Kafka's
-// codes.
+// UpgradeType is the direction in which a feature level may change (KIP-584). The values are Kafka's.
 type UpgradeType int8
 
-// The ways a level may change.
+// The upgrade types.
 const (
 	Upgrade         UpgradeType = 1
 	SafeDowngrade   UpgradeType = 2
@@ -27,8 +26,8 @@ type FeatureUpdate struct {
 	Type  UpgradeType
 }
 
-// UpdateFeatures finalizes features at other levels, all of them or none. The
-// answer is nil when they are in force. With validateOnly nothing is changed.
+// UpdateFeatures changes finalized feature levels atomically. done gets nil when the new levels are in
+// effect. With validateOnly nothing is changed.
 func (c *Controller) UpdateFeatures(timeout time.Duration, updates []FeatureUpdate, validateOnly bool, done func(*protocol.Error)) {
 	var refused *protocol.Error
 	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
@@ -54,8 +53,8 @@ func (c *Controller) UpdateFeatures(timeout time.Duration, updates []FeatureUpda
 	})
 }
 
-// checkFeature refuses a level this release has not, or that the type of the
-// update does not lead to.
+// checkFeature rejects a level that this controller or a registered broker does not support, or that
+// contradicts the upgrade type.
 func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate) *protocol.Error {
 	refuse := func(format string, args ...any) *protocol.Error {
 		return protocol.Errorf(protocol.InvalidUpdateVersion, "Invalid update version %d for feature %s. %s", u.Level, u.Name, fmt.Sprintf(format, args...))

@@ -2,11 +2,12 @@ package controller
 
 import "kserver/cluster/metadata"
 
-// maxBalanced bounds the elections of one look (Kafka's ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE).
+// maxBalanced limits the elections of one rebalance (Kafka's
+// ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE).
 const maxBalanced = 1000
 
-// rebalance has the preferred replicas lead again after their brokers were away, when it is time. As in Kafka
-// it elects all of them: leader.imbalance.per.broker.percentage is no more.
+// rebalance runs preferred leader elections once per Config.RebalanceInterval. As in Kafka, it covers
+// all partitions: there is no leader.imbalance.per.broker.percentage threshold.
 func (c *Controller) rebalance() {
 	now := c.cfg.Clock.Now()
 	if c.epoch == 0 || c.cfg.RebalanceInterval <= 0 || now.Sub(c.sessions.balanced) < c.cfg.RebalanceInterval {
@@ -24,12 +25,12 @@ func (c *Controller) rebalance() {
 	if elected > 0 {
 		c.log.Info("preferred replicas lead again", "partitions", elected)
 	}
-	if c.epoch != 0 && elected < maxBalanced { // else the next look comes with the next check
+	if c.epoch != 0 && elected < maxBalanced { // otherwise continue at the next session check
 		c.sessions.balanced = now
 	}
 }
 
-// preferredElections are the elections, at most limit, that bring partitions back to their preferred replicas.
+// preferredElections returns at most limit records that make preferred replicas the leaders again.
 func preferredElections(image *metadata.MetadataImage, limit int) (records []metadata.Record) {
 	for t := range image.Topics() {
 		for i := range t.Partitions {

@@ -8,15 +8,14 @@ import (
 	"kserver/protocol"
 )
 
-// ElectionType says which replicas may become leader (KIP-460), with Kafka's codes.
+// ElectionType selects which replicas may become leader (KIP-460). The values are Kafka's.
 type ElectionType int8
 
 // The kinds of elections.
 const (
 	// ElectPreferred makes the first replica the leader, if it is in sync.
 	ElectPreferred ElectionType = 0
-	// ElectUnclean makes any replica the leader of a partition without one; records
-	// may be lost.
+	// ElectUnclean lets any replica become the leader of a leaderless partition. Records may be lost.
 	ElectUnclean ElectionType = 1
 )
 
@@ -26,28 +25,27 @@ type TopicPartitions struct {
 	Partitions []int32
 }
 
-// Outcomes is the answer to a whole request; with an Err nothing was done, as far as is known.
+// Outcomes is the result of a whole request. If Err is set, no change is known to have been made.
 type Outcomes struct {
 	Topics []PartitionsOutcome
 	Err    *protocol.Error
 }
 
-// PartitionsOutcome is the answer for some partitions of one topic.
+// PartitionsOutcome holds the results for partitions of one topic.
 type PartitionsOutcome struct {
 	Topic      string
 	Partitions []PartitionOutcome
 }
 
-// PartitionOutcome is the answer for one partition; Err is nil for success.
+// PartitionOutcome is the result for one partition; Err is nil on success.
 type PartitionOutcome struct {
 	Index int32
 	Err   *protocol.Error
 }
 
-// ElectLeaders elects leaders of the partitions named, each independently of the
-// others. done gets one outcome for each in the order given. With nil it does so
-// for all there are, and leaves out those that need no election. The error is that
-// of the whole request; after the timeout leaders may still be elected.
+// ElectLeaders elects a leader for each given partition independently. done gets one outcome per
+// partition, in request order. If topics is nil, it covers all partitions and omits those that need no
+// election. Outcomes.Err applies to the whole request; after a timeout leaders may still be elected.
 func (c *Controller) ElectLeaders(timeout time.Duration, kind ElectionType, topics []TopicPartitions, done func(Outcomes)) {
 	var outcomes []PartitionsOutcome
 	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
@@ -122,16 +120,16 @@ func planElection(image *metadata.MetadataImage, kind ElectionType, topic string
 		return nil, unknown(none)
 	}
 	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index, Leader: &leader}
-	if !inSync { // nothing any other replica has counts from now on
+	if !inSync { // the new leader's log now overrides those of all other replicas
 		change.ISR = []int32{leader}
 		finishByElection(image, p, change)
 	}
 	return change, nil
 }
 
-// chooseLeader finds the broker to lead p: an active one in sync, the preferred
-// replica first; else an eligible one; in an unclean election else any active
-// replica. inSync is false when the leader is the only one in sync from now on.
+// chooseLeader picks a leader for p. It tries the active ISR members, the preferred replica first;
+// then the ELR; then, in an unclean election, any active replica. inSync is false if the leader comes
+// from outside the ISR, and so becomes its only member.
 func chooseLeader(image *metadata.MetadataImage, kind ElectionType, p *metadata.Partition) (leader int32, inSync bool) {
 	for at, id := range p.Replicas {
 		if eligible(image, p, at) && slices.Contains(p.ISR, id) && (id == p.Replicas[0] || p.Leader == metadata.NoLeader) {

@@ -7,8 +7,8 @@ import (
 	"kserver/internal/planted"
 )
 
-// eligible reports whether a replica of p may be in the ISR and lead: its broker is there and stays,
-// and so is the log directory that holds it. Position at is that in p.Replicas.
+// eligible reports whether p.Replicas[at] may be in the ISR and lead: its broker is registered,
+// unfenced and not shutting down, and its log directory is online.
 func eligible(image *metadata.MetadataImage, p *metadata.Partition, at int) bool {
 	b, ok := image.Broker(p.Replicas[at])
 	if !ok || !b.Active() && !planted.Is(planted.FencedLeads) {
@@ -21,8 +21,8 @@ func eligible(image *metadata.MetadataImage, p *metadata.Partition, at int) bool
 	return dir.IsZero() || dir == metadata.DirectoryUnassigned || slices.Contains(b.LogDirs, dir)
 }
 
-// sound reports whether a partition needs no repair: it has a leader, and all in sync may stay. Most are sound whenever brokers
-// come or go.
+// sound reports whether a partition needs no repair: it has a leader, and every ISR member may stay in
+// the ISR. This is the common case when a broker joins or leaves.
 func sound(image *metadata.MetadataImage, p *metadata.Partition) bool {
 	if p.Leader == metadata.NoLeader {
 		return false
@@ -35,10 +35,11 @@ func sound(image *metadata.MetadataImage, p *metadata.Partition) bool {
 	return slices.Contains(p.ISR, p.Leader)
 }
 
-// repair returns the change that a partition needs after brokers came or went, nil for none: replicas
-// that cannot be in sync leave the ISR, and a partition whose leader is gone gets the next one. The
-// last replica in sync stays, because nobody else has all records, unless those that do are kept beside
-// the ISR: without it the partition has no leader, unless unclean allows one that may miss some.
+// repair returns the change that a partition needs after brokers joined or left, or nil. Unavailable
+// replicas leave the ISR, and an unavailable leader is replaced by the next ISR member or by an ELR
+// member. Without the ELR feature the ISR never becomes empty, because only its last members have all
+// records. If no candidate is available, the partition has no leader, unless unclean allows a leader
+// that may miss records.
 func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean bool) *metadata.PartitionChangeRecord {
 	p := t.Partitions[index]
 	isr := make([]int32, 0, len(p.ISR))
@@ -84,8 +85,8 @@ func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean
 	return change
 }
 
-// finishByElection lets a change that elects a replica from outside the ISR end a reassignment too: if
-// the other replicas never return, no later change of the ISR would.
+// finishByElection completes a reassignment, if possible, in a change that elects a replica from
+// outside the ISR. If the other replicas never return, there is no later ISR change to complete it.
 func finishByElection(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord) {
 	if p.Reassigning() && change.Leader != nil && change.ISR != nil {
 		after := *p
@@ -110,7 +111,7 @@ func uncleanLeader(image *metadata.MetadataImage, p *metadata.Partition) int32 {
 	return leader
 }
 
-// sameMembers reports whether two sets of replicas, each without doubles, are equal.
+// sameMembers reports whether a and b hold the same replicas, in any order. Neither may have duplicates.
 func sameMembers(a, b []int32) bool {
 	if len(a) != len(b) {
 		return false
@@ -148,11 +149,11 @@ func (c *Controller) repairAll() {
 	c.start(&operation{plan: c.repairs, done: c.logFailure("elect leaders")})
 }
 
-// UncleanElectionKey is the setting, of topics and of brokers, behind Config.Unclean.
+// UncleanElectionKey is the topic and broker config that Config.Unclean reads.
 const UncleanElectionKey = "unclean.leader.election.enable"
 
-// needsRepair reports whether records, which have led to image, may allow or require an election. It is
-// asked after every change, so that no planner has to remember elections.
+// needsRepair reports whether records, already applied to image, may allow or require an election. It
+// is called after every change, so that plan functions need not handle elections themselves.
 func (c *Controller) needsRepair(image *metadata.MetadataImage, records []metadata.Record) bool {
 	return slices.ContainsFunc(records, func(r metadata.Record) bool {
 		switch r := r.(type) {
@@ -161,7 +162,7 @@ func (c *Controller) needsRepair(image *metadata.MetadataImage, records []metada
 		case *metadata.ConfigRecord:
 			return r.Name == UncleanElectionKey
 		case *metadata.PartitionChangeRecord:
-			if r.Leader != nil && r.Replicas == nil { // an election itself
+			if r.Leader != nil && r.Replicas == nil { // the record is itself an election
 				return false
 			}
 			t, ok := image.TopicByID(r.TopicID)
@@ -171,8 +172,8 @@ func (c *Controller) needsRepair(image *metadata.MetadataImage, records []metada
 	})
 }
 
-// changeBroker proposes a record about a broker together with what it means for the partitions. done
-// hears when all of it is committed.
+// changeBroker proposes a broker record together with the resulting partition changes. done is called
+// when all of them are committed.
 func (c *Controller) changeBroker(change func(*metadata.MetadataImage) metadata.Record, done func(error)) {
 	c.start(&operation{
 		plan: func(image *metadata.MetadataImage) []metadata.Record {
@@ -182,7 +183,7 @@ func (c *Controller) changeBroker(change func(*metadata.MetadataImage) metadata.
 			}
 			d := metadata.NewDelta(image)
 			if d.ApplyAll([]metadata.Record{r}) != nil {
-				return []metadata.Record{r} // start finds the same mistake
+				return []metadata.Record{r} // start rejects the invalid record
 			}
 			return append([]metadata.Record{r}, c.repairs(d.Image())...)
 		},

@@ -10,13 +10,15 @@ import (
 	"kserver/protocol"
 )
 
-// A replica that has lost records must not be elected: the others would truncate theirs. Only its broker
-// knows what happened on its disks, so the broker reports its losses in the heartbeat that asks to be
-// unfenced. Where that report cannot be relied on, all its replicas count as possibly short.
+// A replica that has lost records must not be elected, because the followers would truncate their logs
+// to match. Only the broker knows what happened to its disks, so it reports its losses in the
+// heartbeat that asks to be unfenced. If that report is not reliable, the controller assumes that all
+// replicas of the broker may have lost records.
 
-// mayHideLosses reports whether a broker that registers may have lost records that it will not report.
-// That is so unless its last registration ended in a clean stop, or it has tracked how it wrote under that
-// one. Kafka's brokers and earlier releases track nothing. old is that registration, nil if it is not known.
+// mayHideLosses reports whether a registering broker may have lost records that it will not report.
+// This is true unless the broker shut down cleanly, or tracked its writes, under its previous
+// registration. Kafka brokers and earlier releases do not track writes. old is the previous
+// registration, or nil if unknown.
 func mayHideLosses(old *metadata.Broker, req *kmsg.BrokerRegistrationRequest) bool {
 	if old == nil {
 		return true
@@ -26,7 +28,8 @@ func mayHideLosses(old *metadata.Broker, req *kmsg.BrokerRegistrationRequest) bo
 	return !tracked && req.PreviousBrokerEpoch != old.Epoch
 }
 
-// suspectAll treats every replica of a broker as possibly short. done hears when that is committed.
+// suspectAll treats every replica of a broker as if it may have lost records. done is called when the
+// changes are committed.
 func (c *Controller) suspectAll(id int32, done func(error)) {
 	c.start(&operation{
 		plan: func(image *metadata.MetadataImage) (changes []metadata.Record) {
@@ -46,8 +49,8 @@ func (c *Controller) suspectAll(id int32, done func(error)) {
 	})
 }
 
-// takeLosses commits the report in a heartbeat, and then answers the rest of the heartbeat. So every
-// answer without an error tells the broker that it may forget its evidence.
+// takeLosses commits the loss report of a heartbeat, and then handles the rest of the heartbeat. So
+// after any successful response the broker may discard its evidence of the losses.
 func (c *Controller) takeLosses(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg.BrokerHeartbeatResponse)) {
 	report, found := protocol.Tag(&req.UnknownTags, protocol.TagLosses)
 	if !found {
@@ -67,7 +70,7 @@ func (c *Controller) takeLosses(req *kmsg.BrokerHeartbeatRequest, done func(*kms
 	c.start(&operation{
 		plan: func(image *metadata.MetadataImage) []metadata.Record {
 			if b, err := registered(image, req.BrokerID, req.BrokerEpoch); err != nil || !b.Fenced {
-				return nil // the heartbeat is refused, or repeats one whose answer was lost
+				return nil // the heartbeat will be rejected, or is a retry after a lost response
 			}
 			return c.planLosses(image, req.BrokerID, losses)
 		},
@@ -81,7 +84,7 @@ func (c *Controller) takeLosses(req *kmsg.BrokerHeartbeatRequest, done func(*kms
 	})
 }
 
-// planLosses lists the changes that a broker's report needs. Partitions that are gone are skipped.
+// planLosses returns the partition changes for a broker's loss report. It skips deleted partitions.
 func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses []metadata.Loss) (changes []metadata.Record) {
 	planned := map[*metadata.Partition]bool{}
 	for _, l := range losses {
@@ -99,12 +102,13 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 	return changes
 }
 
-// afterLoss returns the change of a partition whose replica on a broker that does not lead it is empty or
-// possibly short; nil for none.
+// afterLoss returns the change to a partition whose replica on broker id is empty or may have lost
+// records. It returns nil if no change is needed or the broker is the leader.
 //
-// A possibly short replica stays if it is the last candidate: no other is known to have more. Otherwise it
-// moves to the last known ELR. An empty replica always leaves. If it was the last candidate, the last known
-// ELR takes its place; without one only an unclean election helps, and see emptied.
+// A replica that may have lost records stays if it is the last leader candidate, because no other
+// replica is known to have more. Otherwise it moves to the last known ELR. An empty replica always
+// leaves the ISR and ELR. If it was the last candidate, the last known ELR becomes the ELR; if that is
+// empty too, the partition needs an unclean election (see emptied).
 func afterLoss(image *metadata.MetadataImage, t *metadata.Topic, index, id int32, empty bool) *metadata.PartitionChangeRecord {
 	p := t.Partitions[index]
 	inISR, inELR, wasKnown := slices.Contains(p.ISR, id), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id)

@@ -2,8 +2,8 @@ package controller
 
 import "sync/atomic"
 
-// Metrics counts what the controller did since the start.
+// Metrics holds the controller's counters since the process started.
 type Metrics struct {
-	Commits   atomic.Int64 // changes that were proposed
-	QueueFull atomic.Int64 // changes that were refused because too many waited
+	Commits   atomic.Int64 // batches proposed
+	QueueFull atomic.Int64 // changes rejected because too many were pending
 }

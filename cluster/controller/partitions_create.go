@@ -7,27 +7,25 @@ import (
 	"kserver/protocol"
 )
 
-// NewPartitions asks for a topic to have more partitions, as CreatePartitions
-// does.
+// NewPartitions is one topic of a CreatePartitions request.
 type NewPartitions struct {
 	Name string
-	// Count is how many the topic has afterwards.
+	// Count is the total number of partitions after the change.
 	Count int32
-	// Assignments places the new ones, in order, by hand; nil leaves it to the
-	// broker. Empty is not nil: it is a mistake.
+	// Assignments lists the replicas of each new partition, in order. If it is nil, the controller
+	// places them. An empty, non-nil slice is an error.
 	Assignments [][]int32
 }
 
-// PartitionsResult is the answer for one topic.
+// PartitionsResult is the result for one topic.
 type PartitionsResult struct {
 	Name string
 	Err  *protocol.Error
 }
 
-// CreatePartitions adds partitions to topics, each independently of the others,
-// and returns their results in the order given; names given twice have one, an
-// error. With validateOnly nothing is changed. When ctx ends first, every answer
-// is REQUEST_TIMED_OUT and partitions may still be created.
+// CreatePartitions adds partitions to each topic independently. done gets the results in request
+// order; a duplicate topic name gets a single result, an error. With validateOnly nothing is changed.
+// After the timeout every result is REQUEST_TIMED_OUT, but the partitions may still be created.
 func (c *Controller) CreatePartitions(timeout time.Duration, topics []NewPartitions, validateOnly bool, permit Permit, done func([]PartitionsResult)) {
 	changeEach(c, timeout, validateOnly,
 		func(image *metadata.MetadataImage) ([]PartitionsResult, []metadata.Record) {
@@ -36,7 +34,7 @@ func (c *Controller) CreatePartitions(timeout time.Duration, topics []NewPartiti
 		func(err error) []PartitionsResult { return failNewPartitions(topics, err) }, done)
 }
 
-// failNewPartitions answers every topic of a request with the same error.
+// failNewPartitions returns the same error for every topic of a request.
 func failNewPartitions(topics []NewPartitions, err error) []PartitionsResult {
 	results := make([]PartitionsResult, len(topics))
 	for i := range topics {
@@ -56,7 +54,7 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 	for i := range topics {
 		t := &topics[i]
 		switch n := times[t.Name]; {
-		case n == 0: // answered before
+		case n == 0: // duplicate, already has a result
 			continue
 		case n > 1:
 			times[t.Name] = 0
@@ -73,8 +71,8 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 	return results, records
 }
 
-// planMore checks one topic and returns the records of its new partitions, at
-// most room.
+// planMore validates one topic and returns the records of its new partitions. It returns errTooLarge
+// if there would be more than room records.
 func planMore(image *metadata.MetadataImage, pl *placer, t *NewPartitions, room int, permit Permit) ([]metadata.Record, *protocol.Error) {
 	topic, ok := image.Topic(t.Name)
 	if !ok {

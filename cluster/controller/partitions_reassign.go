@@ -8,24 +8,22 @@ import (
 	"kserver/protocol"
 )
 
-// Reassignment asks for the replicas of partitions of one topic to move, as
-// AlterPartitionReassignments does.
+// Reassignment is one topic of an AlterPartitionReassignments request.
 type Reassignment struct {
 	Topic      string
 	Partitions []PartitionReassignment
 }
 
-// PartitionReassignment names the brokers a partition is to move to; nil cancels
-// a move under way. Empty is not nil: it is a mistake.
+// PartitionReassignment gives the target replicas of a partition. Nil Replicas cancels the
+// reassignment in progress. An empty, non-nil slice is an error.
 type PartitionReassignment struct {
 	Index    int32
 	Replicas []int32
 }
 
-// AlterReassignments moves replicas, of each partition independently of the
-// others. done gets one outcome for each in the order given: a success when the move
-// has begun. It ends when the new replicas are in sync. The error is that of the whole
-// request.
+// AlterReassignments starts or cancels the reassignment of each partition independently. done gets one
+// outcome per partition, in request order. Success means that the reassignment has started; it
+// completes when the new replicas are in the ISR. Outcomes.Err applies to the whole request.
 func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassignment, done func(Outcomes)) {
 	var outcomes []PartitionsOutcome
 	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
@@ -55,7 +53,7 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 	})
 }
 
-// planReassignment checks the move of one partition; the record is nil when
+// planReassignment validates the reassignment of one partition and returns its record, or nil if
 // nothing changes.
 func (c *Controller) planReassignment(image *metadata.MetadataImage, topic string, r PartitionReassignment) (metadata.Record, *protocol.Error) {
 	t, ok := image.Topic(topic)
@@ -78,8 +76,8 @@ func (c *Controller) planReassignment(image *metadata.MetadataImage, topic strin
 	return beginReassignment(image, t, r.Index, p, r.Replicas), nil
 }
 
-// beginReassignment adds the replicas a partition is to have to those it has. Nobody leaves before the new ones
-// are in sync, unless there is nobody to wait for.
+// beginReassignment adds the target replicas to the current ones. Old replicas are removed only when
+// the new ones are in the ISR, or at once if there is no replica to wait for.
 func beginReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32, p *metadata.Partition, target []int32) metadata.Record {
 	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index, Replicas: slices.Clone(target), Adding: []int32{}, Removing: []int32{}}
 	for _, id := range target {
@@ -102,7 +100,7 @@ func beginReassignment(image *metadata.MetadataImage, t *metadata.Topic, index i
 	return change
 }
 
-// directoriesOf are the log directories of replicas, some of which p has.
+// directoriesOf returns the log directory of each of replicas. Existing replicas of p keep their directory.
 func directoriesOf(image *metadata.MetadataImage, p *metadata.Partition, replicas []int32) []metadata.UUID {
 	dirs := make([]metadata.UUID, len(replicas))
 	for i, id := range replicas {
@@ -115,9 +113,10 @@ func directoriesOf(image *metadata.MetadataImage, p *metadata.Partition, replica
 	return dirs
 }
 
-// finishReassignment ends a move whose new replicas are all in the ISR of p: the replicas that were to leave do. It
-// changes p and the record alike, and reports whether it did. A move to fewer replicas also waits for all
-// that stay, as Kafka's PartitionReassignmentReplicas does: else it could leave a single good copy.
+// finishReassignment completes a reassignment if all new replicas are in the ISR of p, by removing the
+// old replicas. It updates both p and change, and reports whether it did. A reassignment that lowers
+// the replication factor also waits until all remaining replicas are in the ISR, as Kafka's
+// PartitionReassignmentReplicas does. Otherwise it could leave a single in-sync copy.
 func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord) bool {
 	if !p.Reassigning() {
 		return false
@@ -152,7 +151,7 @@ func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, ch
 	return true
 }
 
-// selected are the members of ids that keep says yes to.
+// selected returns a new slice of the ids for which keep returns true.
 func selected(ids []int32, keep func(int32) bool) []int32 {
 	out := make([]int32, 0, len(ids))
 	for _, id := range ids {
@@ -163,8 +162,8 @@ func selected(ids []int32, keep func(int32) bool) []int32 {
 	return out
 }
 
-// cancelReassignment takes the replicas that were being added off again (Kafka's
-// PartitionReassignmentRevert). If no other replica is in sync, that takes an unclean election.
+// cancelReassignment removes the replicas that were being added (Kafka's PartitionReassignmentRevert).
+// If no other replica is in the ISR, this needs an unclean election.
 func cancelReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32, unclean bool) (metadata.Record, *protocol.Error) {
 	p := t.Partitions[index]
 	if !p.Reassigning() {
@@ -207,8 +206,9 @@ func cancelReassignment(image *metadata.MetadataImage, t *metadata.Topic, index 
 	return change, nil
 }
 
-// fence begins a new leader epoch with the same leader, if the change has no other. It is for changes that take replicas away: a
-// broker that has not heard of it must not go on with its old replica once it has been given a new, empty one.
+// fence makes change bump the leader epoch, keeping the same leader unless change sets another.
+// Changes that remove replicas need this: a broker that has not seen the removal must not keep using
+// its old replica after it has been assigned a new, empty one.
 func fence(change *metadata.PartitionChangeRecord, leader int32) {
 	if change.Leader == nil {
 		change.Leader = &leader

@@ -8,9 +8,8 @@ import (
 	"kserver/protocol"
 )
 
-// newPartition returns a partition on the given brokers that never had a leader
-// before: its in-sync replicas are the active ones, and the first of them leads.
-// It keeps replicas.
+// newPartition returns a new partition on the given brokers. The active brokers form the ISR, and the
+// first of them is the leader. The partition takes ownership of replicas.
 func newPartition(image *metadata.MetadataImage, replicas []int32) *metadata.Partition {
 	p := &metadata.Partition{Leader: metadata.NoLeader, Replicas: replicas, Directories: make([]metadata.UUID, len(replicas))}
 	active := 0
@@ -35,7 +34,8 @@ func newPartition(image *metadata.MetadataImage, replicas []int32) *metadata.Par
 	return p
 }
 
-// firstDirectory is the log directory of a new replica. A broker with several chooses by itself.
+// firstDirectory returns the log directory of a new replica. A broker with several directories chooses
+// one itself, so the result is then DirectoryUnassigned.
 func firstDirectory(image *metadata.MetadataImage, broker int32) metadata.UUID {
 	if b, ok := image.Broker(broker); ok && len(b.LogDirs) == 1 {
 		return b.LogDirs[0]
@@ -54,13 +54,13 @@ type placer struct {
 type clusterLoad struct {
 	placement.Load
 	partitions int   // at the time of counting
-	version    int64 // of the image that was counted
-	uses       int64 // since then
+	version    int64 // version of the image that was counted
+	uses       int64 // placers created since then
 }
 
-// recountPartitions is how many partitions are counted, on average, for each placement or metadata record.
-// A cluster with more partitions is not counted every time. Its load may be slightly out of date, which
-// affects only the choice between brokers that are equally good for the topic.
+// recountPartitions limits the cost of recounting the load: on average, this many partitions are counted per
+// placement or metadata record. A larger cluster is not recounted every time. Its load may be slightly out of
+// date, which affects only the choice between brokers that are equally good for the topic.
 const recountPartitions = 512
 
 // newPlacer returns a placer for a change of image.
@@ -102,8 +102,8 @@ func (pl *placer) count(state placement.State) (n int) {
 	return n
 }
 
-// add places count new partitions of a topic that has the existing ones. The error's message is
-// Kafka's, without its beginning.
+// add places count new partitions of a topic, given its existing partitions. The error message is
+// Kafka's, without the prefix.
 func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*metadata.Partition, *protocol.Error) {
 	refuse := func(format string, args ...any) ([]*metadata.Partition, *protocol.Error) {
 		return nil, protocol.Errorf(protocol.InvalidReplicationFactor, format, args...)
@@ -132,7 +132,7 @@ func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*met
 	return added, nil
 }
 
-// extend returns replicas followed by more brokers, up to factor in all if there are enough.
+// extend returns replicas with brokers appended until there are factor replicas or no broker is left.
 func (pl *placer) extend(replicas []int32, factor int) []int32 {
 	if factor <= len(replicas) {
 		return replicas

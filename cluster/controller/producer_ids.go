@@ -9,11 +9,11 @@ import (
 	"kserver/protocol"
 )
 
-// producerIDBlock is how many producer ids a broker takes at a time (Kafka's
-// ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE). What a broker does not use before it stops is lost.
+// producerIDBlock is the number of producer ids that a broker gets at a time (Kafka's
+// ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE). Ids that are unused when the broker stops are never used.
 const producerIDBlock = 1000
 
-// allocateProducerIDs answers AllocateProducerIds (key 67): ids that nobody ever got or will get again.
+// allocateProducerIDs handles AllocateProducerIds (key 67). No id is ever allocated twice.
 func (c *Controller) allocateProducerIDs(req *kmsg.AllocateProducerIDsRequest, done func(*kmsg.AllocateProducerIDsResponse)) {
 	resp := kmsg.NewPtrAllocateProducerIDsResponse()
 	var refused *protocol.Error

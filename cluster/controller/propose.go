@@ -12,12 +12,12 @@ import (
 // into one record, which still has to fit into a batch.
 const maxRecordBytes = metadata.MaxBatchBytes / 4
 
-// errTooLarge is Kafka's answer to a request whose records do not fit into a batch.
+// errTooLarge is Kafka's error for a request whose records do not fit in a batch.
 var errTooLarge = protocol.Errorf(protocol.PolicyViolation, "Unable to perform excessively large batch operation.")
 
 // proposal is a batch that the quorum has not committed yet.
 type proposal struct {
-	// waiting are the operations that were planned on it and have no records of their own.
+	// waiting holds the callbacks of operations that were planned on top of this proposal and wrote no records.
 	waiting []func(error)
 }
 
@@ -38,7 +38,7 @@ func (c *Controller) start(op *operation) {
 		op.done(errTooLarge)
 		return
 	}
-	// What follows from a request does not count against its size. It goes first, in batches of its own.
+	// ELR changes caused by a request do not count toward its size limit. They go first, in separate batches.
 	batches, next, err := c.encode(forgetEligible(c.draft, records), records)
 	if err != nil {
 		c.log.Error("a metadata change is refused: its records would not replay", "err", err)
@@ -53,7 +53,7 @@ func (c *Controller) start(op *operation) {
 		}
 		c.cfg.Await(next.Version, func(err error) {
 			if len(batches) == 0 {
-				err = nil // this node failed to carry out the change of another operation
+				err = nil // the error is about the change of another operation
 			}
 			op.done(c.answer(err))
 		})
@@ -61,10 +61,10 @@ func (c *Controller) start(op *operation) {
 	switch {
 	case len(batches) > 0:
 		for _, b := range batches[:len(batches)-1] {
-			c.propose(op, b, func(error) {}) // the last one is lost with any of these
+			c.propose(op, b, func(error) {}) // if one of these batches is lost, so is the last
 		}
 		c.propose(op, batches[len(batches)-1], finish)
-	case c.inFlight != nil: // the answer is true only if the draft that it rests on is committed
+	case c.inFlight != nil: // the result is valid only if the draft it was planned on is committed
 		c.inFlight.waiting = append(c.inFlight.waiting, finish)
 	default:
 		finish(nil)
@@ -80,8 +80,8 @@ func tooLarge(records []metadata.Record, atomic bool) bool {
 		slices.ContainsFunc(records, func(r metadata.Record) bool { return metadata.RecordBytes(r) > maxRecordBytes })
 }
 
-// encode returns the batches of groups of records, which follow the draft, and the image that they lead to.
-// Each group starts a batch. The image is built from the encoded bytes, as every node will build it.
+// encode encodes groups of records as batches that follow the draft, and returns the resulting image.
+// Each group starts a new batch. The image is built from the encoded bytes, as on every other node.
 func (c *Controller) encode(groups ...[]metadata.Record) (batches []recordbatch.Batch, next *metadata.MetadataImage, err error) {
 	d := metadata.NewDelta(c.draft)
 	for _, records := range groups {
@@ -125,7 +125,8 @@ func (c *Controller) propose(op *operation, b recordbatch.Batch, done func(error
 	})
 }
 
-// settle handles the outcome of a proposal. If it was lost, so is the draft of its epoch.
+// settle handles the outcome of a proposal. If the proposal was lost, the draft of its epoch is
+// invalid and the controller resigns.
 func (c *Controller) settle(p *proposal, epoch int32, err error) {
 	if c.inFlight == p {
 		c.inFlight = nil

@@ -5,9 +5,9 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// ChangeQuorum gives a change of the controllers its place among the changes of the metadata: change has it
-// written as one record, which means nothing to the metadata. done hears when it is committed; an error is a
-// *protocol.Error. It does not block.
+// ChangeQuorum orders a quorum membership change among the metadata changes. It reserves one offset,
+// at which change must write a single record that does not affect the metadata. done is called when
+// the record is committed, or with a *protocol.Error. ChangeQuorum does not block.
 func (c *Controller) ChangeQuorum(change func(epoch int32, offset int64, committed func(error)), done func(error)) {
 	c.submit(&operation{
 		plan: func(*metadata.MetadataImage) []metadata.Record { return []metadata.Record{metadata.NoOpRecord{}} },

@@ -9,7 +9,7 @@ import (
 	"kserver/protocol"
 )
 
-// The quotas there are (Kafka's QuotaConfig).
+// The quota keys (Kafka's QuotaConfig).
 const (
 	QuotaProducerBytes       = "producer_byte_rate"
 	QuotaConsumerBytes       = "consumer_byte_rate"
@@ -18,11 +18,11 @@ const (
 	QuotaConnections         = "connection_creation_rate"
 )
 
-// quotaKey is what is known of a quota.
+// quotaKey describes the entities and values that a quota key accepts.
 type quotaKey struct {
 	ofIP     bool
-	integral string  // Kafka's name of the type with its article, "" for a fraction
-	most     float64 // with integral
+	integral string  // Kafka's name of the integer type, with its article; "" if fractions are allowed
+	most     float64 // maximum value, if integral is set
 }
 
 var quotaKeys = map[string]quotaKey{
@@ -33,26 +33,25 @@ var quotaKeys = map[string]quotaKey{
 	QuotaConnections:         {ofIP: true, integral: "an INT", most: math.MaxInt32},
 }
 
-// QuotaChange sets one quota, or takes it back.
+// QuotaChange sets or removes one quota.
 type QuotaChange struct {
 	Key    string
 	Value  float64
 	Remove bool
 }
 
-// QuotaAlteration changes the quotas of one entity, all of them or none.
+// QuotaAlteration changes the quotas of one entity atomically.
 type QuotaAlteration struct {
 	Parts   []metadata.QuotaPart
 	Changes []QuotaChange
 }
 
-// AlterClientQuotas changes quotas, of each entity independently of the others,
-// and returns one result for each in the order given: nil for a change that is
-// made and in force. With validateOnly nothing is changed. When ctx ends first,
-// every answer is REQUEST_TIMED_OUT and quotas may still be changed.
+// AlterClientQuotas changes the quotas of each entity independently. done gets one result per entity,
+// in request order: nil if the change is in effect. With validateOnly nothing is changed. After the
+// timeout every result is REQUEST_TIMED_OUT, but the quotas may still be changed.
 //
-// Unlike Kafka's controller it resolves no host names, and changes nothing for an
-// entity that comes twice.
+// Unlike Kafka's controller, it does not resolve host names, and it changes nothing for an entity that
+// appears twice.
 func (c *Controller) AlterClientQuotas(timeout time.Duration, alterations []QuotaAlteration, validateOnly bool, done func([]*protocol.Error)) {
 	changeEach(c, timeout, validateOnly,
 		func(image *metadata.MetadataImage) ([]*protocol.Error, []metadata.Record) {
@@ -61,8 +60,7 @@ func (c *Controller) AlterClientQuotas(timeout time.Duration, alterations []Quot
 		allFail(len(alterations)), done)
 }
 
-// planQuotas checks a request and returns its results and the records of the
-// changes that are in order.
+// planQuotas validates a request and returns its results and the records of the valid changes.
 func planQuotas(image *metadata.MetadataImage, alterations []QuotaAlteration) ([]*protocol.Error, []metadata.Record) {
 	times := make(map[metadata.QuotaEntity]int, len(alterations))
 	for i := range alterations {
@@ -89,8 +87,7 @@ func planQuotas(image *metadata.MetadataImage, alterations []QuotaAlteration) ([
 	return results, records
 }
 
-// planEntity checks the changes of one entity and returns their records: none for
-// quotas that stay as they are.
+// planEntity validates the changes to one entity and returns their records. Unchanged quotas get no record.
 func planEntity(image *metadata.MetadataImage, e metadata.QuotaEntity, changes []QuotaChange) ([]metadata.Record, *protocol.Error) {
 	if err := checkEntity(e); err != nil {
 		return nil, err
@@ -120,7 +117,7 @@ func planEntity(image *metadata.MetadataImage, e metadata.QuotaEntity, changes [
 	return records, nil
 }
 
-// checkEntity refuses what can have no quota.
+// checkEntity rejects an entity that cannot have quotas.
 func checkEntity(e metadata.QuotaEntity) *protocol.Error {
 	for _, p := range e.Parts() {
 		if p.Name != nil && *p.Name == "" {
@@ -140,15 +137,14 @@ func checkEntity(e metadata.QuotaEntity) *protocol.Error {
 	return nil
 }
 
-// checkQuota refuses a quota that the entity cannot have, or that would bound
-// nothing.
+// checkQuota rejects a key that does not apply to the entity, and a value that is out of range.
 func checkQuota(e metadata.QuotaEntity, key string, value float64) *protocol.Error {
 	k, ok := quotaKeys[key]
 	_, fraction := math.Modf(value)
 	switch {
 	case !ok || k.ofIP != e.IP.Set:
 		return protocol.Errorf(protocol.InvalidRequest, "Invalid configuration key %s", key)
-	case !(value > 0): // not a number neither
+	case !(value > 0): // also catches NaN
 		return protocol.Errorf(protocol.InvalidRequest, "Quota %s must be greater than 0", key)
 	case k.integral != "" && value > k.most:
 		return protocol.Errorf(protocol.InvalidRequest, "Proposed value for %s is too large for %s.", key, k.integral)

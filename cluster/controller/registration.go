@@ -10,9 +10,10 @@ import (
 	"kserver/protocol"
 )
 
-// register answers BrokerRegistration (key 62). The epoch of a broker is the offset of its
-// registration. A broker begins fenced, so that others lead what it led and it comes back as a follower.
-// A broker alone, beside its controller, has nothing to catch up with.
+// register handles BrokerRegistration (key 62). The broker epoch is the offset of the registration
+// record. A broker starts fenced, so that its partitions get other leaders and it returns as a
+// follower. The exception is the only broker of a cluster that runs in this process: it has nothing to
+// catch up with.
 func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*kmsg.BrokerRegistrationResponse)) {
 	resp := kmsg.NewPtrBrokerRegistrationResponse()
 	resp.BrokerEpoch = -1
@@ -70,10 +71,10 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 			answer(err)
 			return
 		}
-		// Before the answer: without its epoch the broker stays fenced, and cannot be elected.
+		// Do this before responding: without its epoch the broker stays fenced and cannot be elected.
 		c.cfg.Executor.Post(func() { c.suspectAll(b.ID, answer) })
 	})
-	if c.epoch == 0 { // the lead was lost with the proposal
+	if c.epoch == 0 { // the proposal failed and the controller resigned
 		return
 	}
 	if c.sessions.heard[b.ID] = c.awake.Now(); c.sessions.stop == nil {
@@ -81,13 +82,14 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	}
 }
 
-// restarted reports whether b is the node that was registered as old, after a crash: only one process has a log
-// directory. If old comes back nevertheless, one of the two is a copy of the other, and the one that came last stays.
+// restarted reports whether b is the broker registered as old, restarted after a crash. A shared log
+// directory shows this, because only one process can use a directory. If old registers again anyway,
+// one node is a copy of the other, and the newer incarnation keeps the registration.
 func (c *Controller) restarted(old, b *metadata.Broker) bool {
 	return c.sessions.replaced[b.ID] != b.Incarnation && slices.ContainsFunc(b.LogDirs, func(dir metadata.UUID) bool { return slices.Contains(old.LogDirs, dir) })
 }
 
-// replicated reports whether any partition has several replicas, be they of brokers that are not registered.
+// replicated reports whether any partition has several replicas, including replicas on unregistered brokers.
 func replicated(image *metadata.MetadataImage) bool {
 	for t := range image.Topics() {
 		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) > 1 }) {
@@ -107,7 +109,7 @@ func alone(image *metadata.MetadataImage, id int32) bool {
 	return true
 }
 
-// brokerOf is the registration that a request asks for.
+// brokerOf converts a request to a broker registration.
 func brokerOf(req *kmsg.BrokerRegistrationRequest) metadata.Broker {
 	b := metadata.Broker{ID: req.BrokerID, Incarnation: req.IncarnationID, Rack: req.Rack}
 	for _, l := range req.Listeners {
@@ -122,8 +124,9 @@ func brokerOf(req *kmsg.BrokerRegistrationRequest) metadata.Broker {
 	return b
 }
 
-// Serve answers a request of a broker to its controller: BrokerRegistration, BrokerHeartbeat,
-// AlterPartition, AllocateProducerIds, AssignReplicasToDirs, or CreateTopics for a topic it needs. done is called once and must not block.
+// Serve handles a request from a broker to the controller: BrokerRegistration, BrokerHeartbeat,
+// AlterPartition, AllocateProducerIds, AssignReplicasToDirs, or CreateTopics for a topic that the
+// broker needs. done is called once and must not block.
 func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 	c.cfg.Executor.Post(func() {
 		switch req := req.(type) {

@@ -9,22 +9,23 @@ import (
 // kafkaHeartbeat is Kafka's default of broker.heartbeat.interval.ms.
 const kafkaHeartbeat = 2 * time.Second
 
-// slowHeartbeats is how many heartbeats in a row must miss their session to be blamed on the broker's
-// settings, and not on a pause.
+// slowHeartbeats is the number of consecutive late heartbeats after which the controller assumes that
+// the cause is the broker's heartbeat interval, not a pause.
 const slowHeartbeats = 2
 
-// pace is what this controller has seen of the heartbeats of one registration.
+// pace tracks the heartbeat timing of one broker registration.
 type pace struct {
 	epoch int64
 	last  time.Time     // on Controller.awake
-	late  int           // heartbeats in a row that came after the end of the session
-	gap   time.Duration // the shortest time between those
-	// interval is gap, once slowHeartbeats were late; 0 before.
+	late  int           // consecutive heartbeats that arrived after the session expired
+	gap   time.Duration // the shortest interval between the late heartbeats
+	// interval is the estimated heartbeat interval: 0 until slowHeartbeats heartbeats were late, then gap.
 	interval time.Duration
 }
 
-// sessionTimeout is how long a broker may be silent. A default timeout is extended for a broker whose
-// heartbeats are too rare for it, to the ratio of Kafka's defaults: 9 s for a heartbeat every 2 s.
+// sessionTimeout returns the session timeout of a broker. A default timeout is extended if the
+// broker's heartbeat interval is too long for it, using the ratio of Kafka's defaults: 9 s for a
+// heartbeat every 2 s.
 func (c *Controller) sessionTimeout(b *metadata.Broker) time.Duration {
 	if !c.cfg.ExtendSessions {
 		return c.cfg.SessionTimeout
@@ -44,7 +45,7 @@ func (c *Controller) sessionTimeout(b *metadata.Broker) time.Duration {
 	return interval * 9 / 2
 }
 
-// notePace records a heartbeat, and warns once if the broker's heartbeats are too rare for its session.
+// notePace records a heartbeat, and warns once if the broker's heartbeat interval exceeds its session timeout.
 func (c *Controller) notePace(b *metadata.Broker) {
 	now, timeout := c.awake.Now(), c.sessionTimeout(b)
 	p, ok := c.sessions.paces[b.ID]

@@ -10,29 +10,30 @@ import (
 	"kserver/protocol"
 )
 
-// sessions are the brokers that send heartbeats to this controller. A broker that is silent for
-// its sessionTimeout is fenced: others lead what it led.
+// sessions tracks the brokers that send heartbeats to this controller. A broker that sends none for
+// its sessionTimeout is fenced, and its partitions get new leaders.
 type sessions struct {
 	heard map[int32]time.Time // the last heartbeat, by broker, on Controller.awake
 	paces map[int32]pace
-	// unanswered counts the heartbeats of a broker whose answers wait for a commit.
+	// unanswered counts, by broker, the heartbeats whose responses are waiting for a commit.
 	unanswered map[int32]int
-	// published is the offset of the metadata that a broker's requests see, as it said last.
+	// published is the metadata offset visible to each broker's requests, from its last heartbeat.
 	published map[int32]int64
-	// left is, for a broker that stops, the offset of the last change that took a partition from it.
+	// left holds, for each broker in controlled shutdown, the offset of the last change that moved a
+	// partition away from it.
 	left     map[int32]int64
-	stop     func()    // ends the next look at them
-	balanced time.Time // the last look at who leads
+	stop     func()    // cancels the next session check
+	balanced time.Time // time of the last complete leader rebalance
 	changed  time.Time // when a broker was last fenced or unfenced, on Controller.awake
-	// repaired: repairInherited has run.
+	// repaired is true once repairInherited has run.
 	repaired bool
-	// replaced is the start of a broker that another start took the place of.
+	// replaced holds, by broker, the incarnation that a newer registration displaced.
 	replaced map[int32]metadata.UUID
-	// stalled is true for a broker whose last heartbeat reported a hung disk. It joins no ISR.
+	// stalled is true for a broker whose last heartbeat reported a hung disk. Such a broker cannot join an ISR.
 	stalled map[int32]bool
 }
 
-// startSessions gives every broker that serves a new session: it has until its end to find this controller.
+// startSessions gives every unfenced broker a full session, in which it must find this controller.
 func (c *Controller) startSessions() {
 	c.sessions = sessions{
 		balanced: c.cfg.Clock.Now(), changed: c.awake.Now(), heard: map[int32]time.Time{}, unanswered: map[int32]int{},
@@ -55,8 +56,9 @@ func (c *Controller) stopSessions() {
 	c.sessions = sessions{}
 }
 
-// Heard tells when a broker was heard of last before this controller led: its session goes on from there. At least half of
-// it is left, in which a broker that had no controller for a while finds this one.
+// Heard reports when a broker was last heard from before this controller became active. The broker's
+// session then counts from that time. At least half of the session remains, so that a broker that had
+// no controller for a while can find this one.
 func (c *Controller) Heard(id int32, at time.Time) {
 	c.cfg.Executor.Post(func() {
 		at := c.awake.Now().Add(at.Sub(c.cfg.Clock.Now()))
@@ -76,8 +78,8 @@ func (c *Controller) Heard(id int32, at time.Time) {
 	})
 }
 
-// nextSessionCheck has the silent brokers looked for when the next session may be over, if there are others than
-// this node's.
+// nextSessionCheck schedules a session check for the earliest time at which a session can expire. It
+// schedules none if the local broker is the only broker.
 func (c *Controller) nextSessionCheck() {
 	if c.sessions.stop != nil {
 		c.sessions.stop()
@@ -107,7 +109,7 @@ func (c *Controller) nextSessionCheck() {
 	})
 }
 
-// fenceSilent fences the brokers whose session is over.
+// fenceSilent fences the brokers whose session has expired.
 func (c *Controller) fenceSilent() {
 	now := c.awake.Now()
 	for _, b := range c.draft.Brokers() {
@@ -126,8 +128,8 @@ func (c *Controller) fenceSilent() {
 	}
 }
 
-// repairInherited makes, once, the elections that the controller before has not finished or that its
-// settings did not allow. It waits for the first session check, by which live brokers have been heard.
+// repairInherited runs, once, the elections that the previous controller did not finish or that its
+// configs did not allow. It runs at the first session check, when live brokers have sent a heartbeat.
 func (c *Controller) repairInherited() {
 	if c.epoch != 0 && !c.sessions.repaired {
 		c.sessions.repaired = true
@@ -135,8 +137,8 @@ func (c *Controller) repairInherited() {
 	}
 }
 
-// holdSession keeps a broker's session alive until release is called, on any goroutine. A broker sends
-// its next heartbeat after the answer to the last one, so a slow commit is not its silence.
+// holdSession keeps a broker's session alive until release is called, on any goroutine. A broker sends its next
+// heartbeat only after the response to the last one, so a slow commit must not expire its session.
 func (c *Controller) holdSession(id int32) (release func()) {
 	c.sessions.unanswered[id]++
 	epoch := c.epoch
@@ -154,8 +156,9 @@ func (c *Controller) holdSession(id int32) (release func()) {
 	}
 }
 
-// Unreachable tells that a broker's connections were closed and that it takes no others: it is gone,
-// whatever is left of its session. epoch is that of the registration that was looked for: the broker may have started anew since.
+// Unreachable reports that a broker has closed its connections and refuses new ones. The broker is
+// fenced without waiting for its session to expire. epoch is the broker epoch that was probed; the
+// call is ignored if the broker has registered again since.
 func (c *Controller) Unreachable(id int32, epoch int64) {
 	c.cfg.Executor.Post(func() {
 		if c.epoch == 0 || id == c.localBroker() {
@@ -174,7 +177,7 @@ func (c *Controller) fence(id int32, epoch int64, done func(error)) {
 	c.changeFence(id, epoch, true, done)
 }
 
-// changeFence fences a broker or lifts its fence, unless it has registered anew meanwhile.
+// changeFence fences or unfences a broker, unless it has registered again in the meantime.
 func (c *Controller) changeFence(id int32, epoch int64, fenced bool, done func(error)) {
 	c.sessions.changed = c.awake.Now()
 	c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
@@ -185,8 +188,8 @@ func (c *Controller) changeFence(id int32, epoch int64, fenced bool, done func(e
 	}, done)
 }
 
-// heartbeat answers BrokerHeartbeat (key 63): it keeps the session, lifts the fence of a broker that
-// has caught up with its own registration, and leads a broker through its shutdown.
+// heartbeat handles BrokerHeartbeat (key 63). It renews the session, unfences a broker that has caught
+// up with its own registration record, and drives controlled shutdown.
 func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg.BrokerHeartbeatResponse)) {
 	resp := kmsg.NewPtrBrokerHeartbeatResponse()
 	if c.epoch == 0 {
@@ -216,7 +219,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 	}
 	dirs := onlineDirs(b, req.OfflineLogDirs)
 	demoted := c.demoteStalled(b, req)
-	if c.epoch == 0 { // the lead was lost with the proposal
+	if c.epoch == 0 { // a proposal failed and the controller resigned
 		resp.ErrorCode = int16(protocol.NotController)
 		done(resp)
 		return
@@ -274,11 +277,12 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 	done(resp)
 }
 
-// replaced reports whether a broker that stops may go: it leads nothing, and the others know that.
+// replaced reports whether a broker in controlled shutdown may exit: it leads no partition, and all
+// active brokers have seen the leader changes.
 func (c *Controller) replaced(id int32) bool {
 	_, known := c.sessions.left[id]
 	leads := leads(c.draft, id)
-	if leads || !known { // another controller began this
+	if leads || !known { // another controller began the shutdown
 		c.sessions.left[id] = c.draft.Version
 	}
 	for _, b := range c.draft.Brokers() {
@@ -289,7 +293,7 @@ func (c *Controller) replaced(id int32) bool {
 	return !leads
 }
 
-// onlineDirs are the log directories of a broker without those it says are offline.
+// onlineDirs returns the log directories of a broker, except those reported offline.
 func onlineDirs(b *metadata.Broker, offline [][16]byte) []metadata.UUID {
 	dirs := []metadata.UUID{}
 	for _, d := range b.LogDirs {
@@ -309,7 +313,7 @@ func sameDirs(known []metadata.UUID, told [][16]byte) bool {
 	return slices.EqualFunc(known, told, func(a metadata.UUID, b [16]byte) bool { return a == b })
 }
 
-// registered finds the registration that a broker's request speaks of.
+// registered returns a broker's registration, or an error if the id is unknown or the epoch does not match.
 func registered(image *metadata.MetadataImage, id int32, epoch int64) (*metadata.Broker, *protocol.Error) {
 	b, ok := image.Broker(id)
 	switch {

@@ -9,12 +9,12 @@ import (
 	"kserver/protocol"
 )
 
-// A broker whose disk hangs asks to be fenced, and gives the reason in protocol.TagStalled. If it is
-// the only in-sync replica of a partition, a fence would take that partition offline, or lose records
-// in an unclean election. Then the broker stays unfenced, and only leaves the ISRs that have other members.
+// A broker whose disk hangs asks to be fenced, and gives the reason in protocol.TagStalled. If it is the only
+// ISR member of a partition, fencing would take that partition offline, or lose records in an unclean election.
+// In that case the broker stays unfenced, and only leaves the ISRs that have other members.
 
-// demoteStalled notes whether a heartbeat reports a stalled disk. It returns true if the broker is
-// not to be fenced for it. Each heartbeat demotes the broker again, because it may have got new partitions.
+// demoteStalled records whether a heartbeat reports a stalled disk. It returns true if the broker is demoted
+// instead of fenced. Each heartbeat demotes the broker again, because it may have new partitions.
 func (c *Controller) demoteStalled(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
 	_, stalled := protocol.Tag(&req.UnknownTags, protocol.TagStalled)
 	known := c.sessions.stalled[b.ID]
@@ -35,8 +35,8 @@ func (c *Controller) demoteStalled(b *metadata.Broker, req *kmsg.BrokerHeartbeat
 	return true
 }
 
-// demotions are the changes that take a broker out of every ISR in which another replica can lead.
-// kept counts the ISRs in which none can.
+// demotions returns the changes that remove a broker from every ISR in which another replica can lead.
+// kept counts the ISRs in which no other replica can.
 func demotions(image *metadata.MetadataImage, broker int32) (changes []metadata.Record, kept int) {
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {

@@ -10,28 +10,28 @@ import (
 	"kserver/security/sasl"
 )
 
-// TokenConfig is how delegation tokens are made.
+// TokenConfig configures delegation tokens.
 type TokenConfig struct {
-	// Secret signs them (delegation.token.secret.key); without it there are none.
+	// Secret signs tokens (delegation.token.secret.key). If it is empty, tokens are disabled.
 	Secret string
-	// Lifetime is how long a token is good unless it is renewed (delegation.token.expiry.time.ms), and
-	// MaxLifetime how long it can be at all (delegation.token.max.lifetime.ms).
+	// Lifetime is how long a token is valid without renewal (delegation.token.expiry.time.ms).
+	// MaxLifetime is the limit with renewals (delegation.token.max.lifetime.ms).
 	Lifetime, MaxLifetime time.Duration
 }
 
-// NewToken says what a new token is to be. Principals are written Type:Name.
+// NewToken describes a token to create. Principals have the form Type:Name.
 type NewToken struct {
 	Owner, Requester string
 	Renewers         []string
-	// MaxLifetime bounds the token's life; the configured one does unless this is positive and shorter.
+	// MaxLifetime overrides TokenConfig.MaxLifetime if it is positive and shorter.
 	MaxLifetime time.Duration
 }
 
 const (
-	// maxExpired bounds the expired tokens that go when a new one is made.
+	// maxExpired limits how many expired tokens one CreateToken call deletes.
 	maxExpired = 1000
-	// maxRequesterBytes bounds the unexpired tokens that one user has requested, as tokenBytes counts
-	// them: about 50,000 ordinary ones. Requesting one needs no permission.
+	// maxRequesterBytes limits the total tokenBytes of the unexpired tokens that one user has requested: about
+	// 50,000 typical tokens. The limit exists because requesting a token needs no permission.
 	maxRequesterBytes = 16 << 20
 )
 
@@ -53,8 +53,8 @@ func tokenBytes(t *metadata.DelegationToken) int {
 	return n
 }
 
-// CreateToken makes a token. Tokens that have expired go with the same change: so their number is bounded
-// without anybody looking for them.
+// CreateToken creates a delegation token. The same change deletes expired tokens, which bounds their
+// number without a background task.
 func (c *Controller) CreateToken(timeout time.Duration, t NewToken, done func(metadata.DelegationToken, *protocol.Error)) {
 	c.changeToken(timeout, func(image *metadata.MetadataImage, now int64) (token metadata.DelegationToken, records []metadata.Record, err *protocol.Error) {
 		id, randomErr := metadata.NewUUID(c.cfg.Random)
@@ -86,8 +86,8 @@ func (c *Controller) CreateToken(timeout time.Duration, t NewToken, done func(me
 	}, done)
 }
 
-// RenewToken has the token with this HMAC end later: after period, or as configured unless that is positive
-// and shorter. who is its owner or one of its renewers.
+// RenewToken sets the token with this HMAC to expire after period, or after TokenConfig.Lifetime if
+// period is longer or not positive. who must be the token's owner or one of its renewers.
 func (c *Controller) RenewToken(timeout time.Duration, hmac []byte, who string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error)) {
 	c.changeToken(timeout, func(image *metadata.MetadataImage, now int64) (metadata.DelegationToken, []metadata.Record, *protocol.Error) {
 		token, err := c.tokenOf(image, hmac, who)
@@ -106,8 +106,8 @@ func (c *Controller) RenewToken(timeout time.Duration, hmac []byte, who string, 
 	}, done)
 }
 
-// ExpireToken has the token with this HMAC end after period, at once if that is negative. who is its owner
-// or one of its renewers.
+// ExpireToken sets the token with this HMAC to expire after period, or deletes it if period is
+// negative. who must be the token's owner or one of its renewers.
 func (c *Controller) ExpireToken(timeout time.Duration, hmac []byte, who string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error)) {
 	c.changeToken(timeout, func(image *metadata.MetadataImage, now int64) (metadata.DelegationToken, []metadata.Record, *protocol.Error) {
 		token, err := c.tokenOf(image, hmac, who)
@@ -125,7 +125,7 @@ func (c *Controller) ExpireToken(timeout time.Duration, hmac []byte, who string,
 	}, done)
 }
 
-// changeToken carries out a change of one token; now is in milliseconds since 1970.
+// changeToken executes a change to one token. now is Unix time in milliseconds.
 func (c *Controller) changeToken(timeout time.Duration,
 	plan func(image *metadata.MetadataImage, now int64) (metadata.DelegationToken, []metadata.Record, *protocol.Error),
 	done func(metadata.DelegationToken, *protocol.Error),
@@ -143,7 +143,7 @@ func (c *Controller) changeToken(timeout time.Duration,
 	}, func(err error) []outcome { return []outcome{{err: asError(err)}} }, func(o []outcome) { done(o[0].token, o[0].err) })
 }
 
-// tokenOf finds a token by its HMAC for one who may renew it.
+// tokenOf finds a token by its HMAC, and checks that who is its owner or one of its renewers.
 func (c *Controller) tokenOf(image *metadata.MetadataImage, shown []byte, who string) (metadata.DelegationToken, *protocol.Error) {
 	for _, t := range image.DelegationTokens() {
 		if hmac.Equal(sasl.TokenHMAC(c.cfg.Tokens.Secret, t.ID), shown) {

@@ -14,42 +14,41 @@ import (
 // ReplicationControlManager.MAX_PARTITIONS_PER_BATCH).
 const maxPartitionsPerRequest = 10_000
 
-// CreatableTopic is a topic to be created, as CreateTopics has it.
+// CreatableTopic is one topic of a CreateTopics request.
 type CreatableTopic struct {
 	Name string
-	// NumPartitions and ReplicationFactor; -1 is the broker's default, and
-	// required where Assignments says both.
+	// NumPartitions and ReplicationFactor are -1 for the broker's default. Both must be -1 if
+	// Assignments is set.
 	NumPartitions     int32
 	ReplicationFactor int16
 	Assignments       []Assignment
 	Configs           []TopicSetting
 }
 
-// Assignment places the replicas of one partition by hand.
+// Assignment is the manual replica assignment of one partition.
 type Assignment struct {
 	Partition int32
 	Brokers   []int32
 }
 
-// TopicSetting is one setting of a topic; a nil value is a mistake.
+// TopicSetting is one topic config. A nil Value is an error.
 type TopicSetting struct {
 	Name  string
 	Value *string
 }
 
-// TopicResult is the answer for one topic.
+// TopicResult is the result for one topic.
 type TopicResult struct {
 	Name string
-	// Topic is what was, or with validate-only would be, created; nil on error.
+	// Topic is the topic that was created, or would be without validateOnly. It is nil on error.
 	Topic *metadata.Topic
 	Err   *protocol.Error
 }
 
-// CreateTopics creates topics, each independently of the others. done gets one
-// result for each in the order given; names given twice have one, an error.
-// With validateOnly nothing is changed. After the timeout every answer is
-// REQUEST_TIMED_OUT and topics may still be created. Here and in all that
-// administrators ask for, done is called once and must not block.
+// CreateTopics creates each topic independently. done gets the results in request order; a duplicate
+// topic name gets a single result, an error. With validateOnly nothing is changed. After the timeout
+// every result is REQUEST_TIMED_OUT, but the topics may still be created. As in all admin methods,
+// done is called once and must not block.
 func (c *Controller) CreateTopics(timeout time.Duration, topics []CreatableTopic, validateOnly bool, permit Permit, done func([]TopicResult)) {
 	changeEach(c, timeout, validateOnly,
 		func(image *metadata.MetadataImage) ([]TopicResult, []metadata.Record) {
@@ -58,7 +57,7 @@ func (c *Controller) CreateTopics(timeout time.Duration, topics []CreatableTopic
 		func(err error) []TopicResult { return failTopics(topics, err) }, done)
 }
 
-// failTopics answers every topic of a request with the same error.
+// failTopics returns the same error for every topic of a request.
 func failTopics(topics []CreatableTopic, err error) []TopicResult {
 	results := make([]TopicResult, len(topics))
 	for i := range topics {
@@ -67,7 +66,7 @@ func failTopics(topics []CreatableTopic, err error) []TopicResult {
 	return results
 }
 
-// asError returns err as the answer to a client.
+// asError converts err to a protocol error for a client.
 func asError(err error) *protocol.Error {
 	if err == nil {
 		return nil
@@ -78,8 +77,8 @@ func asError(err error) *protocol.Error {
 	return &protocol.Error{Code: protocol.CodeOf(err)}
 }
 
-// planTopics checks a request and returns its results and the records that
-// create what is in order, in Kafka's order: topic, settings, partitions.
+// planTopics validates a request and returns its results and the records that create the valid topics,
+// in Kafka's order: topic, configs, partitions.
 func (c *Controller) planTopics(image *metadata.MetadataImage, topics []CreatableTopic, permit Permit) ([]TopicResult, []metadata.Record) {
 	if c.countPartitions(topics) > maxPartitionsPerRequest {
 		return failTopics(topics, protocol.Errorf(protocol.PolicyViolation, "Excessively large number of partitions per request.")), nil
@@ -94,7 +93,7 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 	for i := range topics {
 		t := &topics[i]
 		switch n := times[t.Name]; {
-		case n == 0: // answered before
+		case n == 0: // duplicate, already has a result
 			continue
 		case n > 1:
 			times[t.Name] = 0
@@ -115,7 +114,7 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 	return results, records
 }
 
-// countPartitions is the most partitions a request can create.
+// countPartitions returns the maximum number of partitions that a request can create.
 func (c *Controller) countPartitions(topics []CreatableTopic) int64 {
 	var n int64
 	for i := range topics {
@@ -145,7 +144,7 @@ func appendTopic(records []metadata.Record, t *metadata.Topic) []metadata.Record
 	return records
 }
 
-// planTopic checks one topic and returns it as it will be.
+// planTopic validates one topic and returns the topic to create.
 func (c *Controller) planTopic(image *metadata.MetadataImage, pl *placer, t *CreatableTopic) (*metadata.Topic, *protocol.Error) {
 	if err := checkNewName(image, t.Name); err != nil {
 		return nil, err
@@ -234,7 +233,7 @@ func (c *Controller) planPartitions(image *metadata.MetadataImage, pl *placer, t
 	return placed, nil
 }
 
-// planAssignments checks the partitions of a new topic that were placed by hand.
+// planAssignments validates the manual assignments of a new topic and returns its partitions.
 func planAssignments(image *metadata.MetadataImage, t *CreatableTopic) ([]*metadata.Partition, *protocol.Error) {
 	const manual = "A manual partition assignment was specified, but "
 	if t.ReplicationFactor != -1 {
@@ -273,8 +272,8 @@ func sortedKeys(m map[string]string) []string {
 	return keys
 }
 
-// assign checks one partition placed by hand, and returns it. factor is the
-// number of replicas the topic's other partitions have, 0 for the first.
+// assign validates one manual assignment and returns the partition. factor is the replication factor
+// of the topic's other partitions, or 0 for the first partition.
 func assign(image *metadata.MetadataImage, a Assignment, factor int) (*metadata.Partition, *protocol.Error) {
 	const manual = "The manual partition assignment includes "
 	refuse := func(format string, args ...any) (*metadata.Partition, *protocol.Error) {

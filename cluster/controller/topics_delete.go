@@ -7,25 +7,23 @@ import (
 	"kserver/protocol"
 )
 
-// TopicRef names a topic by name or by id, as DeleteTopics v6 does: exactly one
-// is to be given.
+// TopicRef identifies a topic by name or by id, as in DeleteTopics v6. Exactly one must be set.
 type TopicRef struct {
 	Name *string
 	ID   metadata.UUID
 }
 
-// DeleteResult is the answer for one TopicRef. Name and ID are both set for a
-// topic that was found; otherwise they are the request's.
+// DeleteResult is the result for one TopicRef. Name and ID are both set if the topic was found;
+// otherwise they are copied from the request.
 type DeleteResult struct {
 	Name *string
 	ID   metadata.UUID
 	Err  *protocol.Error
 }
 
-// DeleteTopics deletes topics, each independently of the others, and returns
-// their results in the order given; what is given twice has one, an error. When
-// ctx ends first, every answer is REQUEST_TIMED_OUT and topics may still be
-// deleted.
+// DeleteTopics deletes each topic independently. done gets the results in request order; a duplicate
+// topic gets a single result, an error. After the timeout every result is REQUEST_TIMED_OUT, but the
+// topics may still be deleted.
 func (c *Controller) DeleteTopics(timeout time.Duration, refs []TopicRef, permit Permit, done func([]DeleteResult)) {
 	if c.cfg.DisableDelete {
 		done(failRefs(refs, &protocol.Error{Code: protocol.TopicDeletionDisabled}))
@@ -38,7 +36,7 @@ func (c *Controller) DeleteTopics(timeout time.Duration, refs []TopicRef, permit
 		func(err error) []DeleteResult { return failRefs(refs, err) }, done)
 }
 
-// failRefs answers every topic of a request with the same error.
+// failRefs returns the same error for every topic of a request.
 func failRefs(refs []TopicRef, err error) []DeleteResult {
 	results := make([]DeleteResult, len(refs))
 	for i, ref := range refs {
@@ -47,8 +45,7 @@ func failRefs(refs []TopicRef, err error) []DeleteResult {
 	return results
 }
 
-// planDeletes checks a request and returns its results and the records that
-// delete what is in order.
+// planDeletes validates a request and returns its results and the records of the valid deletions.
 func planDeletes(image *metadata.MetadataImage, refs []TopicRef, permit Permit) ([]DeleteResult, []metadata.Record) {
 	names, ids := make(map[string]int, len(refs)), make(map[metadata.UUID]int, len(refs))
 	for _, ref := range refs {
@@ -63,7 +60,7 @@ func planDeletes(image *metadata.MetadataImage, refs []TopicRef, permit Permit) 
 	var records []metadata.Record
 	for _, ref := range refs {
 		if ref.Name != nil && names[*ref.Name] < 0 || ref.Name == nil && ids[ref.ID] < 0 {
-			continue // a duplicate that was answered before
+			continue // duplicate, already has a result
 		}
 		t, err := findDeletable(image, ref, names, ids)
 		if err == nil {
@@ -82,9 +79,9 @@ func planDeletes(image *metadata.MetadataImage, refs []TopicRef, permit Permit) 
 	return results, records
 }
 
-// findDeletable finds the topic ref names. names and ids count how often the
-// request names each; it makes the count of what is given twice negative, as a
-// sign that it has been answered. The topic may be found and still be refused.
+// findDeletable looks up the topic of ref. names and ids count how often the request mentions each
+// name and id. It makes the count of a duplicate negative, to mark that the duplicate has its result.
+// It may return both a topic and an error.
 func findDeletable(image *metadata.MetadataImage, ref TopicRef, names map[string]int, ids map[metadata.UUID]int) (*metadata.Topic, *protocol.Error) {
 	switch {
 	case ref.Name == nil && ref.ID.IsZero():
@@ -121,11 +118,11 @@ func findDeletable(image *metadata.MetadataImage, ref TopicRef, names map[string
 	return t, nil
 }
 
-// unknown is the answer for a topic that is not there, which, unlike others,
-// Kafka gives with the code's own message.
+// unknown returns an error with the default message of its code. Kafka includes that message for some
+// errors, such as an unknown topic.
 func unknown(code protocol.ErrorCode) *protocol.Error {
 	return &protocol.Error{Code: code, Message: code.Message()}
 }
 
-// errNameAndID refuses a topic that one request names in both ways.
+// errNameAndID is the error for a topic that a request lists both by name and by id.
 var errNameAndID = protocol.Errorf(protocol.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")

@@ -6,7 +6,7 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// TopicOf is a topic as a CreateTopics request describes it.
+// TopicOf converts a topic of a CreateTopics request.
 func TopicOf(rt *kmsg.CreateTopicsRequestTopic) CreatableTopic {
 	t := CreatableTopic{Name: rt.Topic, NumPartitions: rt.NumPartitions, ReplicationFactor: rt.ReplicationFactor}
 	for _, a := range rt.ReplicaAssignment {
@@ -18,8 +18,8 @@ func TopicOf(rt *kmsg.CreateTopicsRequestTopic) CreatableTopic {
 	return t
 }
 
-// ensureTopics answers the CreateTopics request of a broker that needs topics for itself or a client:
-// nobody's quota is asked.
+// ensureTopics handles the CreateTopics request that a broker sends to auto-create topics, for itself
+// or for a client. No quota applies.
 func (c *Controller) ensureTopics(req *kmsg.CreateTopicsRequest, done func(*kmsg.CreateTopicsResponse)) {
 	topics := make([]CreatableTopic, len(req.Topics))
 	for i := range req.Topics {

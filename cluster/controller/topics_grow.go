@@ -10,20 +10,21 @@ import (
 	"kserver/internal/placement"
 )
 
-// An internal topic that has fewer replicas than the brokers' settings ask for grows in these steps:
+// An internal topic with fewer replicas than the brokers' configs require grows in these steps:
 //
-//  1. addReplicas begins ordinary reassignments. New replicas count towards min.insync.replicas at once,
-//     so it first lowers that setting to the old number of replicas, if it is higher.
-//  2. restoreMinISR takes that back when enough of the new replicas are in sync.
-//  3. raiseMinISR raises a min.insync.replicas that was cut to the number of replicas at creation.
+// 1. addReplicas starts ordinary reassignments. New replicas count toward min.insync.replicas at
+//    once, so it first lowers that config to the old number of replicas, if it is higher.
+// 2. restoreMinISR restores the config when enough of the new replicas are in the ISR.
+// 3. raiseMinISR raises a min.insync.replicas that was capped at the number of replicas at creation.
 //
 // Each step follows from the metadata alone, so the next active controller continues the work.
 
 const (
-	// growthDelay is how long no broker must have come or gone before replicas are added, so that the
-	// brokers that start together are all considered.
+	// growthDelay is how long the set of unfenced brokers must be stable before replicas are added, so
+	// that brokers that start together are all considered.
 	growthDelay = 2 * time.Second
-	// growthDelayFenced replaces it while a broker is down. It may be the only one in its rack.
+	// growthDelayFenced replaces growthDelay while a broker is down, because that broker may be the
+	// only one in its rack.
 	growthDelayFenced = 30 * time.Second
 	// maxGrownPartitions bounds the reassignments of one step.
 	maxGrownPartitions = 1000
@@ -57,9 +58,9 @@ func (c *Controller) planGrowth(image *metadata.MetadataImage, t *metadata.Topic
 	return c.raiseMinISR(t, notes, wanted(image, keys.MinISRKey))
 }
 
-// wanted is the lowest value that a broker has declared for key. The brokers create the internal topics, so
-// as in Kafka the settings of a dedicated controller do not count. It is 0 while an early release serves,
-// whose settings may be lower than all others.
+// wanted returns the lowest value that any broker has declared for key. Brokers create the internal
+// topics, so, as in Kafka, the configs of a dedicated controller do not count. It returns 0 while a
+// broker of an early release is unfenced, because its undeclared value may be the lowest.
 func wanted(image *metadata.MetadataImage, key string) (lowest int) {
 	for _, b := range image.Brokers() {
 		n, ok := b.Declared(key)
@@ -73,7 +74,8 @@ func wanted(image *metadata.MetadataImage, key string) (lowest int) {
 	return lowest
 }
 
-// addReplicas begins to move the partitions that have fewer than factor replicas, and are not being moved, to more brokers.
+// addReplicas starts reassignments that add replicas to the partitions with fewer than factor. It
+// skips partitions that are already being reassigned.
 func (c *Controller) addReplicas(image *metadata.MetadataImage, t *metadata.Topic, notes topicNotes, factor int) []metadata.Record {
 	if !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) < factor }) {
 		return nil
@@ -98,7 +100,7 @@ func (c *Controller) addReplicas(image *metadata.MetadataImage, t *metadata.Topi
 		if !grows(p) || len(moves) == maxGrownPartitions {
 			continue
 		}
-		// The preferred leaders are spread too, or the first broker would coordinate everything for good.
+		// Spread the preferred leaders too; otherwise the first broker would remain the only coordinator.
 		target := slices.Clone(pl.extend(p.Replicas, factor))
 		first := slices.Index(target, slices.MinFunc(target, func(a, b int32) int { return leaders[a] - leaders[b] }))
 		target[0], target[first] = target[first], target[0]
@@ -147,7 +149,8 @@ func (c *Controller) strictestMinISR(image *metadata.MetadataImage, t *metadata.
 	return n
 }
 
-// restoreMinISR gives the topic the min.insync.replicas that it had before addReplicas, "" for none of its own.
+// restoreMinISR restores the topic's min.insync.replicas to before, its value before addReplicas. ""
+// means that the topic had no override.
 func (c *Controller) restoreMinISR(image *metadata.MetadataImage, t *metadata.Topic, notes topicNotes, before string) []metadata.Record {
 	restored := *t
 	if restored.Configs = nil; before != "" {

@@ -8,19 +8,20 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// topicNotes are what the growth of an internal topic must remember: its own progress, and the decisions
-// of operators that it must not undo. They are stored as settings of a metadata.ResourceNotes.
+// topicNotes holds the state for growing an internal topic: the progress so far, and the operator
+// decisions that growth must not undo. The notes are stored as configs of type metadata.ResourceNotes.
 type topicNotes struct {
 	resource metadata.ConfigResource
 	values   map[string]string
 }
 
 const (
-	// noteMinISRBefore exists while addReplicas keeps min.insync.replicas low. It holds the value before.
+	// noteMinISRBefore exists while addReplicas keeps min.insync.replicas low. It holds the original value.
 	noteMinISRBefore = "min.insync.replicas.before"
-	// noteMinISRChosen says that an operator has set or removed the topic's min.insync.replicas.
+	// noteMinISRChosen records that an operator has set or removed the topic's min.insync.replicas.
 	noteMinISRChosen = "min.insync.replicas.chosen"
-	// noteDeclined, followed by an id, says that the broker was registered when an operator took replicas away.
+	// noteDeclined, followed by a broker id, records that the broker was registered when an operator
+	// removed replicas.
 	noteDeclined = "declined."
 )
 
@@ -44,8 +45,9 @@ func (n topicNotes) declined(broker int32) bool {
 	return ok
 }
 
-// noteFewerReplicas goes with an operator's reassignments. If they take replicas from an internal topic or
-// cancel its growth, it grows again only onto brokers that join later. A drained broker thus stays empty.
+// noteFewerReplicas returns the notes to write with an operator's reassignments. If these remove
+// replicas from an internal topic or cancel its growth, the topic later grows only onto brokers that
+// join afterwards. So a drained broker stays empty.
 func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record) (records []metadata.Record) {
 	noted := map[metadata.UUID]bool{}
 	for _, r := range changes {
@@ -66,7 +68,8 @@ func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record)
 	return records
 }
 
-// forgetDeclined goes with the removal of a broker: the next one with its id is a new broker.
+// forgetDeclined removes the notes about a broker that is being unregistered, because the next broker
+// with that id is a new one.
 func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []metadata.Record) {
 	for _, keys := range configs.InternalTopics {
 		if t, ok := image.Topic(keys.Name); ok {
@@ -78,8 +81,8 @@ func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []meta
 	return records
 }
 
-// noteChosenMinISR goes with an operator's change of settings. If it names min.insync.replicas of an
-// internal topic, that value stays.
+// noteChosenMinISR returns the notes to write with an operator's config change. If the change covers
+// min.insync.replicas of an internal topic, growth no longer modifies that config.
 func noteChosenMinISR(image *metadata.MetadataImage, a *ConfigAlteration) []metadata.Record {
 	t, ok := image.Topic(a.Resource.Name)
 	if a.Resource.Type != metadata.ResourceTopic || !ok || !t.Internal {
