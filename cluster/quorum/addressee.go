@@ -2,11 +2,11 @@ package quorum
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// toField is the number of raftpb.Message.To, which only the type precedes.
+// toField is the protobuf field number of raftpb.Message.To. Only the type field comes before it.
 const toField = 2
 
-// Addressee returns the node that the first of Message.Raft is for, without decoding its entries.
-// It returns false for no message, a fragment and a damaged message.
+// Addressee returns the destination node of the first message in Message.Raft, without decoding its
+// entries. ok is false if there is no message, or if it is a fragment or damaged.
 func Addressee(raft [][]byte) (node int32, ok bool) {
 	if len(raft) == 0 {
 		return 0, false

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Change is a change of one controller. There is one at a time.
+// Change is a membership change of one controller. Only one runs at a time.
 type Change struct {
 	Kind ChangeKind
-	// Member is the controller as it is to be. RemoveVoter and Forget need its ID and Directory only.
+	// Member describes the controller after the change. RemoveVoter and Forget use only its ID and Directory.
 	Member Member
 }
 
@@ -25,47 +25,48 @@ type ChangeKind uint8
 //	   ^                 |    ^                  |
 //	   +-----Forget------+    +---RemoveVoter----+
 const (
-	// Follow has a controller get the metadata log, without a vote.
+	// Follow adds a controller as a follower, which replicates the metadata log but does not vote.
 	Follow ChangeKind = iota
-	// AddVoter gives a vote to a follower that has caught up.
+	// AddVoter promotes a follower that has caught up to voter.
 	AddVoter
-	// RemoveVoter takes the vote of a controller, which may go on as a follower.
+	// RemoveVoter demotes a voter to follower.
 	RemoveVoter
-	// Update tells where a controller is reached now, and which directory it has.
+	// Update records a controller's new address or directory id.
 	Update
-	// Forget ends the part of a follower.
+	// Forget removes a follower from the members.
 	Forget
 )
 
-// Why a change is refused.
+// Reasons for rejecting a Change.
 var (
-	// ErrChanging says that another change is under way.
+	// ErrChanging means that another change is in progress.
 	ErrChanging = errors.New("another change of the controllers is under way")
-	// ErrLagging says that the new voter does not follow the log yet, or is behind.
+	// ErrLagging means that the new voter is not a follower yet, or has not caught up.
 	ErrLagging = errors.New("the controller does not run, or has not caught up with the metadata")
-	// ErrNoMajority says that the voters after the change could not commit anything.
+	// ErrNoMajority means that no majority of the voters would be reachable after the change.
 	ErrNoMajority = errors.New("less than a majority of the controllers would be left that answer")
-	// ErrIsVoter says that a new voter has its vote already, or another node with its id has it.
+	// ErrIsVoter means that a voter with this id already exists.
 	ErrIsVoter = errors.New("a controller with this id votes already")
-	// ErrNoVoter says that there is no such voter.
+	// ErrNoVoter means that there is no such voter.
 	ErrNoVoter = errors.New("no controller with this id and directory votes")
-	// ErrLastVoter says that the cluster would be left without a voter.
+	// ErrLastVoter means that the change would remove the only voter.
 	ErrLastVoter = errors.New("it is the only controller that votes")
-	// ErrTooMany says that there are maxMembers controllers.
+	// ErrTooMany means that the cluster already has maxMembers controllers.
 	ErrTooMany = fmt.Errorf("a cluster has at most %d controllers", maxMembers)
 )
 
-// Change has one controller added, removed or changed. It takes the place of one record in the log,
-// refused or not, so that whoever plans the metadata knows the offsets of what follows; epoch and offset
-// are checked as by Propose. done is called once, on the executor: refused is the reason why nothing was
-// changed, err as for Propose.
+// Change adds, removes or updates one controller. It uses exactly one offset in the log, even if it is
+// rejected, so that the controller can predict the offsets of later records. epoch and offset are
+// checked as in Propose. done is called once, on the executor: refused is the reason if the change was
+// rejected, and err is as in Propose.
 func (q *Quorum) Change(c Change, epoch int32, offset int64, done func(refused, err error)) {
 	p := &proposal{epoch: epoch, base: offset, end: offset + 1, change: &c}
 	p.done = func(err error) { done(p.refused, err) }
 	q.enqueue(p)
 }
 
-// proposeChange gives raft the change of a proposal whose entry is the next one, or an empty entry.
+// proposeChange proposes the membership change of p as entry next. If the change is rejected, it
+// proposes an empty entry instead.
 func (q *Quorum) proposeChange(p *proposal, next uint64) error {
 	change, err := q.planChange(*p.change)
 	if err != nil {
@@ -76,7 +77,8 @@ func (q *Quorum) proposeChange(p *proposal, next uint64) error {
 	return q.node.ProposeConfChange(change)
 }
 
-// planChange returns the change that raft is to make. Its context is the list of all members afterwards.
+// planChange validates c and converts it to a Raft configuration change, whose context is the full
+// member list after the change.
 func (q *Quorum) planChange(c Change) (*pb.ConfChangeV2, error) {
 	if q.changing > q.applied {
 		return nil, ErrChanging
@@ -142,7 +144,7 @@ func (q *Quorum) planChange(c Change) (*pb.ConfChangeV2, error) {
 	}, nil
 }
 
-// confVoters counts those who vote.
+// confVoters counts the voters in list.
 func confVoters(list []Member) (n int) {
 	for _, m := range list {
 		if m.Votes {
@@ -152,8 +154,8 @@ func confVoters(list []Member) (n int) {
 	return n
 }
 
-// changeMembers puts a committed change in force. One that was in the list this controller began with is
-// known already.
+// changeMembers applies a committed membership change. It skips changes that were already part of the
+// member list this controller started with.
 func (q *Quorum) changeMembers(e *pb.Entry) error {
 	if e.GetIndex() <= q.state.Since {
 		return nil
@@ -175,7 +177,7 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 	at := position(list, q.cfg.Self.ID)
 	leads := q.role.leader == q.cfg.Self.ID
 	if leads && (at < 0 || !list[at].Votes) {
-		q.transfer(q.cfg.Self.ID) // or the others would wait for a sign of this one first
+		q.transfer(q.cfg.Self.ID) // otherwise the other voters would wait for an election timeout
 	}
 	q.reconfigure(list)
 	before, solitary := q.state.Members, q.solitary()
@@ -192,7 +194,7 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 	q.cfg.Changed()
 	if leads {
 		for _, m := range list {
-			if position(before, m.ID) < 0 { // it waits for that
+			if position(before, m.ID) < 0 { // a new member is waiting for the list
 				q.cfg.Send(m, q.membership())
 			}
 		}
@@ -200,14 +202,15 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 	return nil
 }
 
-// reconfigure brings raft from the present members to a list. That is one step, except on a controller with a
-// new disk: it replays the changes on top of the voters in its configuration, which need not be the first ones.
+// reconfigure changes Raft's configuration from the current members to list. This is a single step,
+// except on a controller with a new disk: it replays the changes on top of its configured voters,
+// which may differ from the cluster's initial voters.
 func (q *Quorum) reconfigure(list []Member) {
 	apply := func(kind pb.ConfChangeType, id int32) {
 		q.node.ApplyConfChange(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: kind.Enum(), NodeId: new(raftID(id))}}})
 	}
 	before := q.state.Members
-	for _, m := range list { // first, because raft always needs a voter
+	for _, m := range list { // add voters first, because Raft always needs at least one
 		if at := position(before, m.ID); m.Votes && (at < 0 || !before[at].Votes) {
 			apply(pb.ConfChangeAddNode, m.ID)
 		}

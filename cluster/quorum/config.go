@@ -19,93 +19,95 @@ import (
 // Clock is the source of time.
 type Clock interface {
 	Now() time.Time
-	// AfterFunc calls f after d; stop prevents that if it has not begun.
+	// AfterFunc calls f after d. stop cancels the call if it has not started.
 	AfterFunc(d time.Duration, f func()) (stop func())
 }
 
 // Executor runs the functions posted to it one at a time, in order.
 type Executor interface{ Post(f func()) }
 
-// Log is the log of partition 0 of __cluster_metadata. It belongs to the quorum's executor.
+// Log is the log of partition 0 of __cluster_metadata. Only the quorum's executor uses it.
 type Log interface {
-	// Append writes whole batches behind all others, with the offsets and epochs they have, and
-	// returns when they are on stable storage.
+	// Append appends whole batches, keeping their offsets and epochs, and returns when they are
+	// flushed to disk.
 	Append(batches []byte) error
-	// Truncate removes, durably, all records from offset on.
+	// Truncate durably removes all records at or after offset.
 	Truncate(offset int64) error
-	// Read returns whole batches from the one at offset on: at least one, and about maxBytes.
+	// Read returns whole batches, starting at offset: at least one batch, and about maxBytes in total.
 	Read(offset int64, maxBytes int) ([]byte, error)
-	// Start is the offset of the first record, and End that of the next one.
+	// Start returns the log start offset, and End the log end offset.
 	Start() int64
 	End() int64
-	// Size is what the log takes on the disk, in bytes.
+	// Size returns the size of the log on disk, in bytes.
 	Size() int64
-	// DropBefore removes, in time, the records before offset, which are committed.
+	// DropBefore deletes the records before offset, possibly later. They must be committed.
 	DropBefore(offset int64) error
-	// BeginAnew removes, durably, all records: the next one gets offset.
+	// BeginAnew durably removes all records and restarts the log at offset.
 	BeginAnew(offset int64) error
 }
 
-// Config is what a Quorum is made from.
+// Config configures a Quorum.
 type Config struct {
-	// Self is this controller, and where the others reach it. Self.ID is node.id.
+	// Self is this controller and its advertised address. Self.ID is node.id.
 	Self Member
-	// Voters are all voters of a new cluster, this one included; a cluster that exists knows its own, and
-	// takes only addresses from here. Without any, a controller with an empty log asks at Addresses for the
-	// cluster to follow; their ids are below 0. A sole voter asks there before it forms a cluster.
+	// Voters lists all voters of a new cluster, including this node. An existing cluster has its own
+	// list and takes only the addresses from Voters. Addresses are the bootstrap servers, with
+	// negative ids. Without Voters, a controller with an empty log contacts them to find a cluster to
+	// join. A sole voter contacts them before it forms a new cluster.
 	Voters    []Member
 	Addresses []Member
-	// InitialVoters says that the addresses in Voters count only until the log has a list of the controllers.
+	// InitialVoters means that the addresses in Voters apply only until the log has a member list.
 	InitialVoters bool
-	// Founder, unless zero, has the address under which this controller may form a cluster with those at Addresses.
+	// Founder, if set, is this controller's own entry among the bootstrap servers. It allows the
+	// controller to form a new cluster with those at Addresses.
 	Founder Member
-	// JoinOnly says that this controller is meant to wait until others have formed a cluster.
+	// JoinOnly means that this controller is expected to wait until others have formed a cluster.
 	JoinOnly bool
-	// AutoJoin has this controller ask for a vote by itself.
+	// AutoJoin makes this controller ask to become a voter automatically.
 	AutoJoin bool
-	// Dedicated says that this node does not register as a broker.
+	// Dedicated means that this node does not register as a broker.
 	Dedicated bool
-	// Partitions says that this node has partitions of a cluster: it does not agree to begin another one.
+	// Partitions means that this node holds partitions of an existing cluster, so it refuses to form a new one.
 	Partitions bool
-	// TailCut says that recovery has cut off the end of Log, which may have held confirmed entries.
+	// TailCut means that recovery truncated Log, which may have lost acknowledged entries.
 	TailCut bool
 
 	Log Log
-	// StatePath is the file that keeps the vote and the voters, on FS.
+	// StatePath is the file on FS that stores the vote and the member list.
 	StatePath string
 	// Dir is the directory of the log, where snapshots are kept.
 	Dir string
 	FS  vfs.FS
 
-	// Send takes messages to another controller, in order, or loses them.
+	// Send sends a message to another controller. Messages arrive in order, but may be lost.
 	Send func(to Member, m Message)
-	// MaxMessageBytes is the size of the largest request that another controller reads
-	// (socket.request.max.bytes), until Quorum.SetLimit says otherwise. Default 100 MiB.
+	// MaxMessageBytes is the largest request that other controllers accept (socket.request.max.bytes).
+	// Quorum.SetLimit overrides it per node. Default 100 MiB.
 	MaxMessageBytes int
-	// Suggest asks for a call of Change among the changes of the metadata. It runs on the executor.
+	// Suggest asks the owner to call Quorum.Change, ordered with the metadata changes. It runs on the executor.
 	Suggest func(Change)
-	// Changed tells that controllers have come or gone. It runs on the executor.
+	// Changed is called on the executor when the members have changed.
 	Changed func()
-	// Committed gets every batch that is committed, in order, from the start of the log on. It runs
-	// on the executor.
+	// Committed is called on the executor for every committed batch, in order, from the start of the log.
 	Committed func(metadata.Committed)
-	// Image is the metadata that all batches given to Committed lead to. Restored gets it instead of the
-	// batches before a snapshot. Both run on the executor.
+	// Image returns the image built from all batches passed to Committed. Restored receives the image
+	// of a snapshot, in place of the batches before it. Both run on the executor.
 	Image    func() *metadata.MetadataImage
 	Restored func(*metadata.MetadataImage)
-	// Leading tells that this voter leads in epoch, and that everything committed before has gone to
-	// Committed. Following tells that it does not, and who leads: NoLeader when nobody is known.
-	// Both run on the executor.
+	// Leading is called when this voter leads in epoch and all earlier entries have been passed to
+	// Committed. Following is called when it does not lead, with the current leader or NoLeader. Both
+	// run on the executor.
 	Leading   func(epoch int32)
 	Following func(leader, epoch int32)
-	// Current tells, once, that this voter has what was committed when it found the cluster. It runs on
-	// the executor.
+	// Current is called once, on the executor, when this controller has everything that was committed
+	// when it found the cluster.
 	Current func()
-	// Failed tells, once, that the log or the state cannot be written: this voter takes part no more.
+	// Failed is called once if the log or the state file cannot be written. The controller then stops
+	// participating.
 	Failed func(error)
 
-	// LeaderTimeout is how long a voter waits at least for a sign of the leader before it asks for
-	// votes; at most a quarter longer. Default 600 ms.
+	// LeaderTimeout is the election timeout: how long a voter waits for a message from the leader
+	// before it starts an election. Up to 25% of random jitter is added. Default 600 ms.
 	LeaderTimeout time.Duration
 
 	// Snapshots says when snapshots are taken and how much of the log is kept.
@@ -113,21 +115,21 @@ type Config struct {
 
 	Clock    Clock
 	Executor Executor
-	// Background runs what takes long, in order: writing snapshots.
+	// Background runs slow work in order: it writes the snapshots.
 	Background Executor
-	// Random spreads the elections.
+	// Random provides the jitter of election timeouts.
 	Random io.Reader
 	Logger *slog.Logger
 }
 
-// NoLeader is the leader while none is known.
+// NoLeader is the leader id while no leader is known.
 const NoLeader int32 = -1
 
-// heartbeats is how many heartbeats a leader sends at least within Config.LeaderTimeout.
+// heartbeats is the minimum number of heartbeats that a leader sends per Config.LeaderTimeout.
 const heartbeats = 3
 
-// heartbeatInterval is the time between two heartbeats of a leader: a second at most, because a voter that comes back
-// learns by them where the log ends.
+// heartbeatInterval returns the time between a leader's heartbeats. It is at most one second, because
+// a returning voter learns from heartbeats where the log ends.
 func (c *Config) heartbeatInterval() time.Duration {
 	return min(c.LeaderTimeout/heartbeats, time.Second)
 }
@@ -161,8 +163,7 @@ func (c *Config) check() error {
 	return errors.Join(errs...)
 }
 
-// LogConfig is the configuration of the metadata log: nothing is ever removed by retention, and every
-// append is durable before it counts.
+// LogConfig returns the configuration of the metadata log: retention is disabled, and every append is flushed.
 func LogConfig() engine.LogConfig {
 	c := engine.DefaultLogConfig()
 	c.Delete = false

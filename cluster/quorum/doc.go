@@ -1,59 +1,63 @@
-// Package quorum keeps the metadata log equal on all voters: it runs go.etcd.io/raft on the engine's
-// log of __cluster_metadata.
+// Package quorum replicates the metadata log among the controllers. It runs go.etcd.io/raft on top of
+// the engine's log of __cluster_metadata.
 //
 //	Propose -> raft -> Log.Append, synced -> messages to the other voters
 //	                                              |
 //	Config.Committed <- a majority has it <-------+
 //
-// One entry of raft is one batch of the log. The index of an entry counts batches from 1 on; the
-// offset of a batch counts records, as Kafka does. storage keeps the table from one to the other.
-// The leader epoch of a batch is the term of its entry.
+// One Raft entry is one record batch in the log. Entry indexes count batches, starting at 1; offsets
+// count records, as in Kafka. The storage type maps between the two. The leader epoch of a batch is
+// the term of its entry.
 //
-// # Who leads
+// # Elections
 //
-// One voter alone leads at once. With more, a voter that has not heard from a leader for a random
-// time asks the others for their votes. A voter that hears of a closed connection to the leader
-// does not wait for that time. One that gives its vote waits for the outcome. Raft's own clock runs on
-// the leader only: time and chance of elections come from Config, so that a simulator repeats them.
+// A sole voter becomes leader at once. Otherwise a voter starts an election when it has not heard from
+// a leader for a randomized timeout, or sooner if its connection to the leader closes. A voter that
+// has granted a vote waits for the outcome of that election. Only the leader ticks the Raft library.
+// Election timers and randomness come from Config, so that a simulation is reproducible.
 //
-// A leader whose controller has lost its draft resigns: only a new epoch makes a controller active again.
+// A leader whose controller has dropped its draft resigns, because a controller becomes active again
+// only in a new epoch.
 //
-// # A voter that lost its disk, or has an older one
+// # A voter with a lost or outdated disk
 //
-// It has forgotten what it voted for and which entries it had promised to keep. Until it has all
-// that the leader had committed when they met, it gives no vote. At the first start of a cluster
-// nobody has anything: then all voters have to see each other once. So two nodes with new disks
-// never elect a leader beside a third one that holds the data.
+// Such a voter has forgotten its vote and the entries that it acknowledged. It does not vote until it
+// has all entries that were committed when it first reached the leader. When a cluster starts for the
+// first time, all logs are empty, and every voter must hear from every other voter once. So two nodes
+// with new disks never elect a leader while a third node holds the data.
 //
-// Its configuration may name other voters than the cluster has by now. It takes the leader's list, which the
-// leader also sends unasked to a member that does not answer. Controllers that have only addresses, and no
-// list of voters, can form a cluster too: founding.go says when that is safe.
+// The voters in its configuration may be out of date. It adopts the leader's member list, which the
+// leader also sends to any member that does not respond. Controllers that have only bootstrap
+// addresses and no voter list can also form a cluster; founding.go explains when that is safe.
 //
-// A voter whose log was cut by recovery cannot tell a torn write from damage to entries that it had
-// confirmed. It leaves elections to the others until it has caught up, or until they have held none
-// for a few timeouts: after a power loss all voters may have a torn write, and must still elect a leader.
+// A voter whose log was truncated by recovery cannot tell a torn write from damage to entries that it
+// acknowledged. It abstains from elections until it has caught up, or until the other voters have held
+// no election for a few timeouts. The time limit is needed because after a power loss all voters may
+// have a torn write, and they must still elect a leader.
 //
-// # Controllers that come and go
+// # Membership changes
 //
 //	unknown --Follow--> follower --AddVoter--> voter
 //	   ^                 |    ^                  |
 //	   +-----Forget------+    +---RemoveVoter----+
 //
-// A controller that knows of no others asks at the addresses it was given. The leader lets it follow the
-// log, and it votes when an administrator says so, or when it is configured to ask for that. Changes are
-// made one at a time. Each is a record of the metadata log that lists all controllers with their
-// addresses; raft decides when it is in force. A change after which no majority would answer is refused.
+// A controller that knows no other members contacts its bootstrap addresses. The leader adds it as a
+// follower: a member that replicates the log but does not vote (a learner in Raft). It becomes a voter
+// on an administrator's request, or automatically with Config.AutoJoin. Only one change runs at a
+// time. Each change is a record in the metadata log that lists all controllers and their addresses;
+// Raft decides when it takes effect. A change is rejected if it would leave no reachable majority.
 //
 // # Snapshots
 //
-// Every controller writes a snapshot of the metadata from time to time, in Kafka's format, and drops the log
-// before the older ones. It starts from the newest and what follows it. Another controller that lacks
-// what was dropped gets the snapshot of the leader, in fragments if it exceeds a request. Both verify its
-// checksums: the leader replaces a damaged file with a new snapshot, and the receiver ignores a damaged one.
+// Every controller periodically writes a metadata snapshot in Kafka's format, and deletes the log
+// before its older snapshots. At startup it loads the newest snapshot and replays the log after it. A
+// controller that needs deleted entries gets the leader's snapshot, in fragments if it exceeds the
+// request size limit. Both sides verify the checksums: the leader replaces a damaged file with a new
+// snapshot, and the receiver ignores a damaged snapshot.
 //
 // # Concurrency
 //
-// All state belongs to the functions that run on Config.Executor. The methods of Quorum post to it
-// and may be called from any goroutine. The disk is waited for on the executor; only snapshots are written
-// on Config.Background.
+// All state is owned by Config.Executor. The methods of Quorum post work to the executor and may be
+// called from any goroutine. Disk I/O blocks the executor; only snapshots are written on
+// Config.Background.
 package quorum

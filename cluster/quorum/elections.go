@@ -11,21 +11,22 @@ import (
 	"kserver/internal/clock"
 )
 
-// leaderGoneDelay is the most that a voter waits with its election after the connection to the
-// leader was closed: enough for two voters not to ask at the same time.
+// leaderGoneDelay is the maximum delay before an election after the connection to the leader closed.
+// It is long enough for the voters to campaign at different times.
 const leaderGoneDelay = 50 * time.Millisecond
 
-// electionPause is the longest pause of a voter before its second election; a random time up to the same comes on top.
+// electionPause caps the backoff before a voter's second election. Random jitter of up to the same
+// length is added.
 const electionPause = 500 * time.Millisecond
 
-// startTiming lets time pass for this voter.
+// startTiming starts the election timer.
 func (q *Quorum) startTiming() {
 	q.timing.heard, q.timing.leader = q.cfg.Clock.Now(), NoLeader
 	q.timing.term = q.state.Term
 	q.after(q.randomUpTo(q.cfg.LeaderTimeout))
 }
 
-// after calls turn after d, instead of whenever it was due before.
+// after schedules turn to run after d, replacing any earlier timer.
 func (q *Quorum) after(d time.Duration) {
 	q.stopTiming()
 	over := false
@@ -49,8 +50,8 @@ func (q *Quorum) stopTiming() {
 	}
 }
 
-// turn is what a voter does when its time has come: a leader says that it is there, any other voter
-// looks whether there is one.
+// turn runs when the timer fires. A leader sends heartbeats; any other controller checks whether it
+// still has a leader.
 func (q *Quorum) turn() {
 	switch {
 	case q.role.leader == q.cfg.Self.ID:
@@ -78,7 +79,7 @@ func (q *Quorum) turn() {
 		q.after(q.cfg.heartbeatInterval())
 		return
 	}
-	spread := q.cfg.LeaderTimeout / 4 // two may ask at the same time: they wait differently long
+	spread := q.cfg.LeaderTimeout / 4 // jitter, so that two voters do not keep campaigning at the same time
 	wait, heard := q.cfg.LeaderTimeout, q.heardFromLeader()
 	if !heard {
 		q.remind(q.voters)
@@ -91,16 +92,15 @@ func (q *Quorum) turn() {
 		spread = q.electionTime()
 		wait = spread
 	}
-	// A controller that is not current may refuse the leader until it has asked for the newest ACLs.
+	// A controller that has not caught up may reject the leader because of outdated ACLs, so it must ask first.
 	if !heard && (!q.votes || !q.current) || q.outdated() || q.cfg.AutoJoin && !q.votes {
 		q.join()
 	}
 	q.after(wait + q.randomUpTo(spread))
 }
 
-// electionTime is what an election is given at least before the next one. It doubles with each term
-// that passes without a leader, up to LeaderTimeout: votes may take longer to arrive than the first
-// election is given.
+// electionTime returns the minimum time between two elections. It doubles with each term that has no
+// leader, up to LeaderTimeout, because votes may take longer to arrive than the first election allows.
 func (q *Quorum) electionTime() time.Duration {
 	d := min(q.cfg.LeaderTimeout/4, electionPause)
 	for term := q.timing.term + 1; term < q.state.Term && d < q.cfg.LeaderTimeout; term++ {
@@ -109,13 +109,15 @@ func (q *Quorum) electionTime() time.Duration {
 	return min(d, q.cfg.LeaderTimeout)
 }
 
-// awaitCandidate has a voter that has given its vote wait with an election of its own, which would depose the winner.
+// awaitCandidate delays this voter's own election after it granted a vote, so that it does not depose
+// the winner.
 func (q *Quorum) awaitCandidate() { q.after(q.electionTime() + q.randomUpTo(q.electionTime())) }
 
-// LastLeader is the voter that led before this one, NoLeader if none was heard of, and when that was. Leading may call it.
+// LastLeader returns the previous leader, or NoLeader, and the time of its last message.
+// Config.Leading may call it.
 func (q *Quorum) LastLeader() (id int32, heard time.Time) { return q.timing.leader, q.timing.heard }
 
-// beat begins the heartbeats of a leader.
+// beat starts a new leader's heartbeats.
 func (q *Quorum) beat() {
 	q.timing.waited, q.timing.term = 0, q.state.Term
 	if !q.solitary() {
@@ -123,22 +125,22 @@ func (q *Quorum) beat() {
 	}
 }
 
-// nextBeat has a leader wait for its next heartbeat.
+// nextBeat schedules the leader's next heartbeat.
 func (q *Quorum) nextBeat() {
 	wait := clock.InStep(q.cfg.Clock, q.cfg.heartbeatInterval())
 	q.timing.waited += wait
 	q.after(wait)
 }
 
-// checkMajority has a leader that a majority does not answer step down.
+// checkMajority makes the leader step down if no majority has responded recently.
 func (q *Quorum) checkMajority() {
 	m := &pb.Message{Type: pb.MsgCheckQuorum.Enum(), From: new(uint64(raft.LocalAppendThread))}
 	if err := q.node.Step(m); err != nil {
-		panic(err) // a message that never comes from outside
+		panic(err) // a local message cannot be invalid
 	}
 }
 
-// campaign asks for the votes of the others.
+// campaign starts an election.
 func (q *Quorum) campaign() {
 	if err := q.node.Campaign(); err != nil {
 		q.cfg.Logger.Debug("no election", "err", err)
@@ -146,8 +148,8 @@ func (q *Quorum) campaign() {
 	q.work()
 }
 
-// campaignAgain ends this leader's epoch and stands for the next. Raft has no call for stepping down, so
-// it restarts from what is on disk.
+// campaignAgain ends this leader's epoch and starts an election for the next. The Raft library has no
+// call to step down, so the node is recreated from the state on disk.
 func (q *Quorum) campaignAgain() {
 	q.role = role{leader: NoLeader, epoch: q.role.epoch}
 	q.cfg.Following(NoLeader, q.role.epoch)
@@ -159,26 +161,26 @@ func (q *Quorum) campaignAgain() {
 	q.campaign()
 }
 
-// heardFromLeader reports whether a leader was there a moment ago: then nobody else gets a vote.
+// heardFromLeader reports whether a leader has been active recently. If so, this voter grants no votes.
 func (q *Quorum) heardFromLeader() bool {
 	if q.role.leader == q.cfg.Self.ID {
 		return true
 	}
-	// What a leader sent before its connection was closed may arrive after that.
+	// Messages that the leader sent before its connection closed may still arrive afterwards.
 	return q.role.leader != NoLeader && q.timing.heard.Sub(q.timing.gone) > leaderGoneDelay &&
 		q.cfg.Clock.Now().Sub(q.timing.heard) < q.cfg.LeaderTimeout
 }
 
-// stillHeard restarts the election timeout if the node is the leader. The time that this voter needs to
-// receive, write and apply a large batch is not silence of the leader, whose heartbeats wait behind it.
+// stillHeard resets the election timeout if node is the leader. Receiving, writing and applying a
+// large batch delays the heartbeats queued after it, and that time must not count against the leader.
 func (q *Quorum) stillHeard(node int32) {
 	if node == q.role.leader {
 		q.timing.heard = q.cfg.Clock.Now()
 	}
 }
 
-// Disconnected tells that a connection with another node was closed. If that one led, its place is
-// free sooner than after the timeout.
+// Disconnected reports that a connection to node was closed. If node was the leader, an election
+// starts without waiting for the full timeout.
 func (q *Quorum) Disconnected(node int32) {
 	q.cfg.Executor.Post(func() {
 		if p := q.progress[node]; p != nil {
@@ -192,8 +194,9 @@ func (q *Quorum) Disconnected(node int32) {
 	})
 }
 
-// ownMoment is when this voter asks for votes after all have learned at once that nobody leads. Each has its part of
-// leaderGoneDelay, in the order of their ids, and leaves half of it free for the messages: two that ask at once split the votes.
+// ownMoment returns this voter's election delay when all voters learn at the same time that there is
+// no leader. leaderGoneDelay is divided into one slot per voter, in id order, to avoid split votes.
+// The second half of each slot is left free for the messages.
 func (q *Quorum) ownMoment() time.Duration {
 	others := slices.DeleteFunc(slices.Clone(q.voters), func(id int32) bool { return id == q.role.leader })
 	place, _ := slices.BinarySearch(others, q.cfg.Self.ID)

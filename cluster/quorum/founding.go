@@ -8,43 +8,47 @@ import (
 	"time"
 )
 
-// Controllers that have only a list of addresses form a new cluster in two steps:
+// Controllers that have only a list of bootstrap addresses form a new cluster in two steps:
 //
-//  1. Each empty controller sends a Claim: its list, and which entry is its own. A controller that has
-//     a claim with the same list for every entry, from distinct node ids, takes these nodes as the voters.
-//  2. It votes once every other voter has answered that it is empty and has taken the same voters.
+// 1. Each empty controller sends a Claim with its list and its own entry in that list. When a
+//    controller has a claim for every entry, all with the same list and from distinct node ids, it
+//    takes these nodes as the voters.
+// 2. It starts voting when every other voter has reported an empty log and the same set of voters.
 //
 // This is as safe as a configured list of voters:
 //
-//   - Only the node whose own settings name an address claims it. Which node a connection happens to reach
-//     decides nothing, so a name that leads to several nodes (a Service, round-robin DNS) has no claim, and
-//     no cluster forms.
-//   - Different lists never add up, and step 2 keeps two sets of voters from sharing a member.
-//   - Every entry is needed, not a majority. A member of an existing cluster makes no claim, whether it is
-//     up or down, so new nodes and nodes with lost disks wait for it.
+//   - A node claims an address only if its own configuration names it. It does not matter which node a
+//     connection happens to reach. So no node claims a name that resolves to several nodes (a
+//     Kubernetes Service, round-robin DNS), and no cluster forms.
+//   - Claims with different lists are never combined, and step 2 prevents two voter sets from sharing
+//     a member.
+//   - Every entry is needed, not just a majority. A member of an existing cluster makes no claim,
+//     whether it is up or down, so new nodes and nodes with lost disks wait for it.
 //
-// The list may name only some controllers of a cluster, and these may all have lost their disks. So each waits
-// before step 1 for a call from the others. If none comes, a second cluster does form; see Status.Formed.
+// The list may name only some controllers of a cluster, and all of those may have lost their disks. So
+// before step 1, each waits for a message from the existing cluster. If none arrives, a second cluster
+// does form; see Status.Formed.
 
 // Claim is an empty controller's offer to form a new cluster. The zero value is no offer.
 type Claim struct {
-	// Servers are the addresses of all first voters, sorted and separated by commas. Address is the sender's.
+	// Servers lists the addresses of all initial voters, sorted and comma-separated. Address is the
+	// sender's entry.
 	Servers, Address string
 }
 
-// founding is what an empty controller knows before it has voters.
+// founding is the state of an empty controller that has no voter list yet.
 type founding struct {
 	claimed map[string]int32 // node ids by address
-	// exists says that a controller with metadata has called, so this one must not form a cluster.
+	// exists is set when a controller with metadata has made contact, so this one must not form a cluster.
 	exists bool
-	// notBefore ends the wait for such a call; zero if this controller does not wait.
+	// notBefore is the end of the wait for such contact, or zero if this controller does not wait.
 	notBefore time.Time
 	formed    bool // see Status.Formed
 	warned    bool
 }
 
-// askTimeouts is for how many Config.LeaderTimeout a controller without data asks at Config.Addresses, and
-// waits to be called, before it forms a cluster.
+// askTimeouts is how long, in units of Config.LeaderTimeout, an empty controller looks for an existing
+// cluster before it forms a new one.
 const askTimeouts = 4
 
 // Address returns host:port.
@@ -53,7 +57,7 @@ func (m Member) Address() string { return net.JoinHostPort(m.Host, strconv.Itoa(
 // isFounder reports whether this controller may form a cluster with those at Config.Addresses.
 func (q *Quorum) isFounder() bool { return q.cfg.Founder.Host != "" }
 
-// claim is what this controller offers while it is empty.
+// claim returns this controller's claim, or the zero value if it is not an empty founder.
 func (q *Quorum) claim() Claim {
 	if !q.isFounder() || !q.empty() {
 		return Claim{}
@@ -67,7 +71,7 @@ func (q *Quorum) claim() Claim {
 	return Claim{Servers: strings.Join(all, ","), Address: own}
 }
 
-// noteClaim takes the first step with what a message says about its sender.
+// noteClaim records the claim in m, and completes step 1 when all claims have arrived.
 func (q *Quorum) noteClaim(m Message) {
 	f := &q.founding
 	if f.exists = f.exists || !m.Empty; f.exists || q.takesPart() || !q.empty() {
@@ -107,7 +111,7 @@ func (q *Quorum) noteClaim(m Message) {
 const FormingAdvice = "to form a new cluster, set cluster.initial.controllers=ID@HOST:PORT,... (or controller.quorum.voters) on all " +
 	"controllers, or cluster.initial.controllers=standalone on exactly one"
 
-// warnNotFounding says, once, why two empty controllers do not form a cluster.
+// warnNotFounding logs, once, why two empty controllers cannot form a cluster.
 func (q *Quorum) warnNotFounding(m Message, own Claim) {
 	if q.founding.warned || len(q.cfg.Voters) > 0 || q.cfg.JoinOnly {
 		return
@@ -129,7 +133,8 @@ func (q *Quorum) agrees(m Message) bool {
 	return !q.isFounder() || sameVoters(m.Members, q.state.Members)
 }
 
-// foundAlone makes this controller the only voter, once it has asked for an existing cluster in vain.
+// foundAlone forms a cluster with this controller as the only voter, if the search for an existing
+// cluster has timed out. It reports whether it did.
 func (q *Quorum) foundAlone() bool {
 	f := &q.founding
 	if q.isFounder() || f.notBefore.IsZero() || f.exists || !q.empty() || q.cfg.Clock.Now().Before(f.notBefore) {

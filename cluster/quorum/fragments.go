@@ -7,30 +7,30 @@ import (
 	"slices"
 )
 
-// A batch or a snapshot may be larger than the requests that another controller reads. Its raft message
-// then travels in fragments, each in a Message of its own:
+// A batch or a snapshot may exceed the request size limit of another controller. Its Raft message is
+// then split into fragments, each sent in its own Message:
 //
 //	0 | CRC-32 of the whole message | its size | position of the fragment | bytes
 //
-// The numbers have 32 bits. No raft message begins with 0. If a fragment is lost, so is the message, and
-// raft sends it again.
+// The numbers are 32 bits wide. No Raft message starts with a 0 byte. If a fragment is lost, the whole
+// message is lost, and Raft sends it again.
 const fragmentHeaderBytes = 13
 
-// envelopeBytes is more than a request needs around its raft messages.
+// envelopeBytes is an upper bound on the size of a request without its Raft messages.
 const envelopeBytes = 1 << 10
 
-// SetLimit records the size of the largest request that another controller reads; 0 means that it has not
-// said so. It may be called from any goroutine.
+// SetLimit records the largest request size that another controller accepts; 0 means unknown. It may
+// be called from any goroutine.
 func (q *Quorum) SetLimit(node int32, bytes int) { q.limits.Store(node, bytes) }
 
-// room is how many bytes of raft messages fit into one Message for a node.
+// room returns how many bytes of Raft messages fit in one Message to node.
 func (q *Quorum) room(node int32) int {
 	stored, _ := q.limits.Load(node)
 	limit, _ := stored.(int)
 	return max(cmp.Or(limit, q.cfg.MaxMessageBytes)-envelopeBytes, envelopeBytes)
 }
 
-// wireBytes is at least what raft messages take in a request, with their lengths.
+// wireBytes returns an upper bound on the encoded size of Raft messages, including their length prefixes.
 func wireBytes(raft [][]byte) (n int) {
 	for _, b := range raft {
 		n += binary.MaxVarintLen32 + len(b)
@@ -67,7 +67,7 @@ func fragments(whole []byte, size int) (out [][]byte) {
 	return out
 }
 
-// assembly is the start of the message whose fragments are arriving. One is enough: only the leader sends any.
+// assembly buffers the fragments received so far. One buffer is enough, because only the leader sends fragments.
 type assembly []byte
 
 // add takes an element of Message.Raft, and returns a raft message when one is complete.

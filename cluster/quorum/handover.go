@@ -1,7 +1,7 @@
 package quorum
 
-// Resign ends an epoch in which this voter leads. It asks another voter to take over. If none has done so
-// after Config.LeaderTimeout, it steps down and leaves the choice to an election.
+// Resign gives up the leadership of epoch and asks another voter to take over. If none has done so
+// after Config.LeaderTimeout, this voter steps down and starts an election.
 func (q *Quorum) Resign(epoch int32) {
 	leads := func() bool { return !q.stopped() && q.role.leader == q.cfg.Self.ID && q.role.epoch == epoch }
 	q.cfg.Executor.Post(func() {
@@ -20,8 +20,9 @@ func (q *Quorum) Resign(epoch int32) {
 	})
 }
 
-// HandOver asks another voter to lead, if this one does, before it goes. done is called once, on the
-// executor: when another one leads, or when none has taken over in Config.LeaderTimeout.
+// HandOver transfers leadership to another voter, for example before a shutdown. done is called once,
+// on the executor: when another voter leads, after Config.LeaderTimeout, or at once if there is
+// nothing to transfer.
 func (q *Quorum) HandOver(done func()) {
 	q.cfg.Executor.Post(func() {
 		if q.stopped() || q.alone() || q.role.leader != q.cfg.Self.ID || q.handed != nil {
@@ -34,7 +35,7 @@ func (q *Quorum) HandOver(done func()) {
 	})
 }
 
-// handedOver answers HandOver.
+// handedOver calls the pending callback of HandOver, if any.
 func (q *Quorum) handedOver() {
 	if done := q.handed; done != nil {
 		q.handed = nil
@@ -42,12 +43,12 @@ func (q *Quorum) handedOver() {
 	}
 }
 
-// resign gives the lead to the voter that has most of the log, but not to except.
+// resign transfers leadership to the most up-to-date voter other than except.
 func (q *Quorum) resign(except int32) {
 	if q.stopped() || q.role.leader != q.cfg.Self.ID {
 		return
 	}
-	if q.alone() { // nobody else could: it leads again
+	if q.alone() { // the only voter is reelected in a new epoch
 		q.campaignAgain()
 		return
 	}
@@ -55,13 +56,13 @@ func (q *Quorum) resign(except int32) {
 	q.work()
 }
 
-// transfer has raft send the rest of the log to another voter, and then the word to lead.
+// transfer starts a Raft leadership transfer: the target gets the rest of the log, and then starts an election.
 func (q *Quorum) transfer(except int32) {
 	next := NoLeader
 	most := uint64(0)
 	progress := q.node.Status().Progress
 	for _, id := range q.voters {
-		// One that did not answer lately would not notice.
+		// Skip voters that have not responded recently: they would miss the transfer.
 		if p, ok := progress[raftID(id)]; ok && id != except && p.RecentActive && p.Match > most {
 			next, most = id, p.Match
 		}

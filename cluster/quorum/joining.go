@@ -11,16 +11,18 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// joining is a voter without a memory: at the first start of a cluster, or with a new disk, or an older one.
+// joining is the state of a voter that may not vote yet, because the cluster is new or its disk is new
+// or outdated.
 type joining struct {
-	empty  map[int32]bool // voters that said that they have nothing either
-	target uint64         // the entry that was committed when the leader was met first
-	forgot uint64         // the term whose leader counts on entries that are not here
+	empty  map[int32]bool // voters that reported an empty log
+	target uint64         // commit index at first contact with the leader
+	forgot uint64         // the term whose leader relies on entries that this log has lost
 }
 
-// hadCompany reports whether a log without a state file may be that of a quorum of several. Then the vote
-// was lost. A combined node that is alone writes no such file, and leads on, whatever the configuration
-// says now. Its log shows that: it is the only broker there, or the only controller of a snapshot.
+// hadCompany reports whether a log without a state file may belong to a quorum of several nodes, in
+// which case the vote has been lost. A single combined node writes no state file, and stays leader
+// whatever its configuration says now. Its log identifies it: it is the only registered broker, or the
+// only controller in the snapshot.
 func (q *Quorum) hadCompany() (bool, error) {
 	if len(q.cfg.Voters)+len(q.cfg.Addresses) == 1 {
 		return false, nil
@@ -48,8 +50,8 @@ func (q *Quorum) registersAnother(c metadata.Committed) bool {
 	})
 }
 
-// noteCompany makes a sole controller write its state when it gets its first broker, or at once if it is
-// dedicated. Without the file, hadCompany would take its log for that of a controller that lost its vote.
+// noteCompany makes a sole controller write its state file when another broker registers, or at once if it is
+// dedicated. Without the file, hadCompany would conclude that the controller has lost its vote.
 func (q *Quorum) noteCompany(c metadata.Committed) {
 	if q.hasStateFile || !q.solitary() || !q.cfg.Dedicated && !q.registersAnother(c) {
 		return
@@ -60,18 +62,19 @@ func (q *Quorum) noteCompany(c metadata.Committed) {
 	}
 }
 
-// empty reports whether this node has nothing of a cluster.
+// empty reports whether this node has neither metadata nor partitions.
 func (q *Quorum) empty() bool { return q.store.last() == 0 && !q.cfg.Partitions }
 
-// mayCommit reports whether the commit index in a heartbeat of a term's leader applies to this log.
-// The leader relies on what this voter has confirmed, which an older disk may not hold. The logs are
-// known to match if an append of that leader has fitted since the start, or the last entry is its own.
+// mayCommit reports whether the commit index in a heartbeat from the leader of term applies to this
+// log. The leader relies on the entries that this voter acknowledged, which an outdated disk may lack.
+// The logs are known to match if an append from that leader has matched since startup, or if the last
+// entry has that term.
 func (q *Quorum) mayCommit(index, term uint64) bool {
 	last := q.store.last()
 	return index <= q.applied || index <= last && (term < q.state.Term || q.matchedIn == term || q.hasEntry(last, term))
 }
 
-// forgot takes the vote from a voter whose disk was replaced by an older one, until it has caught up.
+// forgot stops this voter from voting until it has caught up, because its disk was replaced by an older copy.
 func (q *Quorum) forgot(term uint64) {
 	if !q.state.Remembers {
 		return
@@ -85,10 +88,10 @@ func (q *Quorum) forgot(term uint64) {
 	q.after(0)
 }
 
-// join asks the others whether there is a cluster, and tells them where this controller is.
+// join asks the other controllers for the member list, and sends them this controller's address.
 func (q *Quorum) join() {
 	self := q.self()
-	self.Votes = self.Votes || q.cfg.AutoJoin && q.takesPart() // as it should be
+	self.Votes = self.Votes || q.cfg.AutoJoin && q.takesPart() // the desired role
 	m := Message{
 		From: q.cfg.Self.ID, Empty: q.empty(), Ask: true, Sender: self, Claim: q.claim(),
 		Forgot: !q.state.Remembers && (q.store.last() == 0 || q.joining.forgot == q.state.Term),
@@ -106,12 +109,12 @@ func (q *Quorum) join() {
 	}
 }
 
-// assumesVoters reports whether this controller has its voters only from the configuration. The cluster
-// may have others by now.
+// assumesVoters reports whether this controller knows the voters only from its configuration, which
+// may be out of date.
 func (q *Quorum) assumesVoters() bool { return q.takesPart() && !q.changed() && !q.state.Remembers }
 
-// remind sends the list of the controllers to those that do not answer. One that has lost its disk may not
-// know any of the present controllers, or may take itself for the only one.
+// remind sends the member list to those of ids that do not respond. A controller that has lost its
+// disk may know none of the current members, or may believe that it is the only one.
 func (q *Quorum) remind(ids []int32) {
 	if !q.changed() || !q.takesPart() {
 		return
@@ -123,7 +126,8 @@ func (q *Quorum) remind(ids []int32) {
 	}
 }
 
-// asked answers another controller, and has it follow if it is new, or has moved.
+// asked handles a join message. It replies with the member list. A leader also adds a new sender as a
+// follower, records a changed address, or promotes a follower that wants to vote.
 func (q *Quorum) asked(m Message) {
 	leads, at := q.role.leading, position(q.state.Members, m.From)
 	if q.isAnother(m) {
@@ -141,10 +145,11 @@ func (q *Quorum) asked(m Message) {
 	wantsVote := m.Sender.Votes
 	m.Sender.Votes = at >= 0 && q.state.Members[at].Votes
 	if leads && at >= 0 {
-		// It waits to hear what is committed. Raft tells a controller that has everything only after this.
+		// The sender is waiting for the commit index. Raft sends it to an up-to-date follower only
+		// after this call.
 		q.node.ReportUnreachable(raftID(m.From))
 	}
-	// A voter that does not know that it is one takes only a list of the controllers that is in the log.
+	// A voter that does not know that it is a voter accepts only a member list that is in the log.
 	unaware := m.Sender.Votes && !wantsVote
 	switch {
 	case !leads:
@@ -155,10 +160,10 @@ func (q *Quorum) asked(m Message) {
 	}
 }
 
-// impostors are the controllers that asked a moment ago with the id of another one that runs.
+// impostors holds the controllers that recently tried to join with the id of another running controller.
 type impostors struct {
 	mu sync.Mutex
-	at map[Member]time.Time // of the last question
+	at map[Member]time.Time // time of the last attempt
 }
 
 func (i *impostors) add(m Member, now time.Time, lifetime time.Duration) {
@@ -173,8 +178,8 @@ func (i *impostors) add(m Member, now time.Time, lifetime time.Duration) {
 	}
 }
 
-// IsImpostor reports whether a controller was found a moment ago to have the id of another one that runs. It may be
-// called from any goroutine.
+// IsImpostor reports whether sender was recently found to use the id of another running controller. It
+// may be called from any goroutine.
 func (q *Quorum) IsImpostor(sender Member) bool {
 	if sender.ID == q.cfg.Self.ID {
 		return true
@@ -185,7 +190,7 @@ func (q *Quorum) IsImpostor(sender Member) bool {
 	return found && q.cfg.Clock.Now().Sub(at) < 2*q.cfg.LeaderTimeout
 }
 
-// membership tells another controller who takes part.
+// membership returns a message with the member list.
 func (q *Quorum) membership() Message {
 	m := Message{From: q.cfg.Self.ID, Empty: q.empty(), Claim: q.claim(), Members: q.state.Members}
 	if q.role.leading {
@@ -194,13 +199,13 @@ func (q *Quorum) membership() Message {
 	return m
 }
 
-// learn takes over the list of the controllers from a leader: when this one has come into it, or was
-// taken out while it was away. Until it is in the list, it knows whom to ask by it.
+// learn adopts a leader's member list if this controller has been added to it, or was removed while it was away.
+// Until this controller is in the list, it uses the list only to know which nodes to contact.
 func (q *Quorum) learn(m Message) {
 	in := position(m.Members, q.cfg.Self.ID) >= 0
 	others := slices.DeleteFunc(slices.Clone(m.Members), func(o Member) bool { return o.ID == q.cfg.Self.ID })
 	switch part := q.takesPart(); {
-	case m.Empty: // it has its list from its configuration
+	case m.Empty: // the sender's list comes only from its configuration
 		return
 	case part && !in && q.empty() && !q.changed():
 		q.cfg.Logger.Warn("the cluster has other controllers than this node's configuration names: this one follows them without a vote", "told_by", m.From)
@@ -229,7 +234,7 @@ func (q *Quorum) learn(m Message) {
 	}
 }
 
-// met notes that another voter has nothing. When no voter has anything, this is a new cluster.
+// met records that another voter is empty. If all voters are empty, they form a new cluster.
 func (q *Quorum) met(node int32) {
 	if q.joining.empty == nil {
 		q.joining.empty = map[int32]bool{}
@@ -247,8 +252,9 @@ func (q *Quorum) met(node int32) {
 	}
 }
 
-// caughtUp ends the joining of a voter that has all that was committed when it met the leader. A new leader's
-// commit index may be lower than that, until an entry of its own term is committed.
+// caughtUp lets a joining voter vote once it has all entries that were committed when it first reached
+// the leader. It also waits for an entry of the current term, because until then a new leader's commit
+// index may be too low.
 func (q *Quorum) caughtUp(m *pb.Message) {
 	if q.state.Remembers || q.failed || m.GetType() != pb.MsgApp && m.GetType() != pb.MsgHeartbeat {
 		return
@@ -262,7 +268,7 @@ func (q *Quorum) caughtUp(m *pb.Message) {
 	}
 }
 
-// becomeMember lets this voter vote, in every term after the present one: in that it may have voted.
+// becomeMember allows this voter to vote in all later terms. It may already have voted in the current term.
 func (q *Quorum) becomeMember() {
 	q.state.Remembers, q.state.JoinedIn = true, q.state.Term
 	if err := q.writeState(); err != nil {
@@ -276,34 +282,36 @@ func (q *Quorum) becomeMember() {
 	q.publishStatus()
 }
 
-// mayVote reports whether this voter's vote in a term is still its own to give.
+// mayVote reports whether this voter can safely vote in term.
 func (q *Quorum) mayVote(term uint64) bool {
 	return q.state.Remembers && term > q.state.JoinedIn && !q.abstains()
 }
 
-// abstainTimeouts is for how many Config.LeaderTimeout a voter with a cut log leaves elections to the
-// others. They need two, unless their votes split; the time starts again with each of their elections.
+// abstainTimeouts is how long, in units of Config.LeaderTimeout, a voter with a truncated log abstains
+// from elections. The other voters need two timeouts, unless the vote is split. Each of their
+// elections restarts the period.
 const abstainTimeouts = 5
 
-// abstain keeps a voter whose log was cut out of elections for a while. Its vote could elect a leader
-// without an entry that only this voter and a minority had.
+// abstain keeps a voter whose log was truncated by recovery out of elections for a while. Its vote
+// could elect a leader that lacks a committed entry which this voter has lost.
 func (q *Quorum) abstain() {
 	wait := q.prolongAbstention()
 	q.cfg.Logger.Warn("the end of the metadata log was cut off: this controller votes when it has caught up, or after a wait", "wait", wait)
 }
 
-// prolongAbstention starts that time now, and returns its length.
+// prolongAbstention restarts the abstention period and returns its length.
 func (q *Quorum) prolongAbstention() time.Duration {
 	wait := abstainTimeouts * q.cfg.LeaderTimeout
 	q.abstainsUntil = q.cfg.Clock.Now().Add(wait)
 	return wait
 }
 
-// abstains reports whether that time goes on. It ends early when the voter has caught up with a leader.
+// abstains reports whether the abstention period is running. It ends early when the voter has caught
+// up with a leader.
 func (q *Quorum) abstains() bool { return !q.current && q.cfg.Clock.Now().Before(q.abstainsUntil) }
 
-// startOver has the log sent anew to a voter that lost what it had. A leader never takes
-// back what it knows of a voter; the next leader begins without such knowledge.
+// startOver resigns the leadership if a voter has lost entries that it acknowledged. A Raft leader
+// never lowers a follower's match index, so only a new leader can send those entries again.
 func (q *Quorum) startOver(m Message) {
 	if !m.Forgot || q.role.leader != q.cfg.Self.ID {
 		return

@@ -5,7 +5,8 @@ import (
 	"log/slog"
 )
 
-// raftLogger takes the raft library's log lines: what matters to a user is logged by this package.
+// raftLogger adapts the Raft library's logging. It logs most lines at debug level, because this
+// package logs the events that matter to users.
 type raftLogger struct{ log *slog.Logger }
 
 func (l raftLogger) Debug(v ...any)                 {}

@@ -10,10 +10,10 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// Member is a controller of the cluster: one that votes, or one that only follows the metadata log.
+// Member is a controller of the cluster: a voter, or a follower that replicates the log without voting.
 type Member struct {
 	ID int32 `json:"id"`
-	// Directory is the id of the log directory that holds its metadata log, zero while nobody knows.
+	// Directory is the id of the log directory that holds the controller's metadata log, or zero if unknown.
 	Directory metadata.UUID `json:"directory"`
 	// Host and Port are where other nodes reach the controller.
 	Host  string `json:"host"`
@@ -21,8 +21,8 @@ type Member struct {
 	Votes bool   `json:"votes,omitempty"`
 }
 
-// maxMembers bounds the controllers of a cluster: a change of them lists all, and has to fit into
-// membershipBytes.
+// maxMembers limits the number of controllers, because a membership change lists them all and must fit
+// in membershipBytes.
 const maxMembers = 32
 
 // decodeMembers reads the list that encodeMembers wrote.
@@ -36,17 +36,17 @@ func decodeMembers(b []byte) (list []Member, err error) {
 func encodeMembers(list []Member) []byte {
 	b, err := json.Marshal(list)
 	if err != nil {
-		panic(err) // plain values
+		panic(err) // plain values always encode
 	}
 	return b
 }
 
-// position is that of a node in a list of members, -1 when it is not there.
+// position returns the index of a node in list, or -1.
 func position(list []Member, id int32) int {
 	return slices.IndexFunc(list, func(m Member) bool { return m.ID == id })
 }
 
-// confState is the list as the raft library has it.
+// confState converts list to the Raft library's form.
 func confState(list []Member) *pb.ConfState {
 	c := &pb.ConfState{}
 	for _, m := range list {
@@ -61,7 +61,7 @@ func confState(list []Member) *pb.ConfState {
 	return c
 }
 
-// setMembers takes note of who takes part.
+// setMembers sets the member list and the fields derived from it.
 func (q *Quorum) setMembers(list []Member) {
 	q.state.Members = list
 	q.voters, q.followers, q.votes = q.voters[:0], q.followers[:0], false
@@ -79,7 +79,7 @@ func (q *Quorum) setMembers(list []Member) {
 	slices.Sort(q.followers)
 }
 
-// logMembers says who the controllers are.
+// logMembers logs the voters and followers.
 func (q *Quorum) logMembers(what string) {
 	voters, followers := []int32{}, []int32{}
 	for _, m := range q.state.Members {
@@ -92,23 +92,23 @@ func (q *Quorum) logMembers(what string) {
 	q.cfg.Logger.Info(what, "voters", voters, "followers", followers)
 }
 
-// takesPart reports whether this controller is one of those that it knows of.
+// takesPart reports whether this controller is in its own member list.
 func (q *Quorum) takesPart() bool { return position(q.state.Members, q.cfg.Self.ID) >= 0 }
 
 // alone reports whether this voter is the only one.
 func (q *Quorum) alone() bool { return q.votes && len(q.voters) == 0 }
 
-// solitary reports whether no other controller takes part, with or without a vote.
+// solitary reports whether this controller is the only member, counting followers too.
 func (q *Quorum) solitary() bool { return q.alone() && len(q.followers) == 0 }
 
-// alwaysAlone reports whether no other controller has ever taken part.
+// alwaysAlone reports whether this controller has always been the only member.
 func (q *Quorum) alwaysAlone() bool { return q.solitary() && !q.changed() }
 
-// sameVoters reports whether the same nodes vote in two lists.
+// sameVoters reports whether two lists have the same voters.
 func sameVoters(a, b []Member) bool { return slices.Equal(confState(a).Voters, confState(b).Voters) }
 
-// configured gives a member the address that the configuration has for it: who names the voters there
-// changes their addresses there.
+// configured returns m with its address from Config.Voters, if that applies. An operator who lists the
+// voters in the configuration also changes their addresses there.
 func (q *Quorum) configured(m Member) Member {
 	if at := position(q.cfg.Voters, m.ID); at >= 0 && !(q.cfg.InitialVoters && q.changed()) {
 		m.Host, m.Port = q.cfg.Voters[at].Host, q.cfg.Voters[at].Port
@@ -116,7 +116,7 @@ func (q *Quorum) configured(m Member) Member {
 	return m
 }
 
-// member finds where a controller is reached.
+// member returns a controller with its current address.
 func (q *Quorum) member(id int32) Member {
 	if at := position(q.state.Members, id); at >= 0 {
 		return q.configured(q.state.Members[at])
@@ -124,21 +124,22 @@ func (q *Quorum) member(id int32) Member {
 	return Member{ID: id}
 }
 
-// self is this controller as the others should know it.
+// self returns this controller as it advertises itself to the others.
 func (q *Quorum) self() Member {
 	own := q.configured(q.cfg.Self)
 	own.Votes = q.votes
 	return own
 }
 
-// changed reports whether the log has a list of the controllers. Before their first change the
-// configuration says who they are.
+// changed reports whether the log contains a member list. Before the first membership change, the
+// members come from the configuration.
 func (q *Quorum) changed() bool { return max(q.state.Applied, q.state.Since) > 0 }
 
-// recordsMembers reports whether the log, and not the configuration, is to have the addresses of the controllers.
+// recordsMembers reports whether the controllers' addresses are kept in the log instead of the
+// configuration.
 func (q *Quorum) recordsMembers() bool { return q.changed() || q.isFounder() || q.cfg.InitialVoters }
 
-// outdated reports whether the others know this controller by another address or directory.
+// outdated reports whether the member list has an old address or directory for this controller.
 func (q *Quorum) outdated() bool {
 	at := position(q.state.Members, q.cfg.Self.ID)
 	return q.recordsMembers() && at >= 0 && q.state.Members[at] != q.self()

@@ -10,15 +10,15 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// Position tracks what a controller needs in a snapshot besides the metadata, on a node that only copies
-// the log. With it, that node can start as a controller after it has trimmed its log. The zero value is
-// the start of a log.
+// Position tracks the Raft state that a controller needs in a snapshot, on a node that only copies the
+// log. It lets that node start as a controller after it has trimmed its log. The zero value is the
+// start of a log.
 type Position struct {
 	state   snapshotState
-	unknown bool // the log continues a snapshot of Kafka's, which does not count entries
+	unknown bool // the log continues a snapshot written by Kafka, which has no entry index
 }
 
-// PositionOf is the position at the end of a snapshot.
+// PositionOf returns the position at the end of a snapshot.
 func PositionOf(s metadata.Snapshot) (p Position, err error) {
 	if s.Quorum != nil {
 		if err := json.Unmarshal(s.Quorum, &p.state); err != nil {
@@ -47,14 +47,14 @@ func (p *Position) Advance(c metadata.Committed) error {
 	return nil
 }
 
-// Snapshot is the snapshot of an image at this position.
+// Snapshot returns a snapshot of image at this position.
 func (p Position) Snapshot(image *metadata.MetadataImage) metadata.Snapshot {
 	if p.unknown {
 		return metadata.Snapshot{Image: image}
 	}
 	state, err := json.Marshal(p.state)
 	if err != nil {
-		panic(err) // plain values
+		panic(err) // plain values always encode
 	}
 	return metadata.Snapshot{Image: image, Quorum: state}
 }

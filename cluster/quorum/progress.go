@@ -6,25 +6,26 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// progress is what this controller knows of another one, beside what raft does.
+// progress tracks another controller, in addition to Raft's own progress tracking.
 type progress struct {
-	heard time.Time // its last message
-	gone  bool      // its connection was closed since
-	holds time.Time // the last message that said that it has metadata
-	// While this controller leads: an earlier answer, this one's last entry at that time, and the last
-	// time at which the other had all that this one had.
+	heard time.Time // time of its last message
+	gone  bool      // its connection has closed since then
+	holds time.Time // time of its last message with Holds set
+	// These fields are used while this controller leads. answered is the time of an earlier response,
+	// and last was the leader's last index at that time. caughtUp is the latest time at which the
+	// other controller had the leader's whole log.
 	answered time.Time
 	last     uint64
 	caughtUp time.Time
-	// snapshot is when it was sent a snapshot, zero when that has ended.
+	// snapshot is the time when a snapshot was sent to the controller. sendAgain resets it to zero.
 	snapshot time.Time
 }
 
-// followerTimeout is how long a controller without a vote may be silent before it is forgotten (Kafka's
+// followerTimeout is how long a non-voting controller may be silent before it is removed (Kafka's
 // LeaderState.OBSERVER_SESSION_TIMEOUT_MS).
 const followerTimeout = 5 * time.Minute
 
-// heardFrom notes a sign of life of another controller.
+// heardFrom records that a message from another controller has arrived.
 func (q *Quorum) heardFrom(id int32) *progress {
 	p := q.progress[id]
 	if p == nil {
@@ -35,8 +36,8 @@ func (q *Quorum) heardFrom(id int32) *progress {
 	return p
 }
 
-// answered notes how far another controller is. It has caught up when it has what this leader had at an
-// earlier answer (KIP-836).
+// answered updates a controller's progress after a response. The controller counts as caught up when
+// it has all entries that the leader had at an earlier response (KIP-836).
 func (q *Quorum) answered(id int32) {
 	p, ok := q.node.Status().Progress[raftID(id)]
 	if !ok {
@@ -49,20 +50,20 @@ func (q *Quorum) answered(id int32) {
 	case one.last > 0 && p.Match >= one.last:
 		one.caughtUp = one.answered
 	case one.last > 0 && one.last <= last:
-		return // a distant controller answers several times before it has that entry
+		return // with high latency, several responses arrive before the controller has that entry
 	}
 	one.answered, one.last = one.heard, last
 }
 
-// answers reports whether another controller was there a moment ago.
+// answers reports whether another controller has sent a message recently and is still connected.
 func (q *Quorum) answers(id int32) bool {
 	p := q.progress[id]
 	return p != nil && !p.gone && q.cfg.Clock.Now().Sub(p.heard) < 2*q.cfg.LeaderTimeout
 }
 
-// isAnother reports whether a controller that asks is not the one that is known by its id, which is there: it has
-// another log directory, or nothing at all, while that one has metadata. Answers without metadata prove nothing:
-// after the loss of a disk, the controller that answers is the one that asks.
+// isAnother reports whether a join message uses the id of a different, running controller. That is so
+// if the known controller has metadata, and the sender has another log directory or is empty.
+// Responses without metadata prove nothing: after a disk loss, they come from the sender itself.
 func (q *Quorum) isAnother(m Message) bool {
 	p := q.progress[m.From]
 	if p == nil || !q.answers(m.From) {
@@ -71,20 +72,20 @@ func (q *Quorum) isAnother(m Message) bool {
 	holds := q.cfg.Clock.Now().Sub(p.holds) < 2*q.cfg.LeaderTimeout
 	if at := position(q.state.Members, m.From); at >= 0 && !q.state.Members[at].Directory.IsZero() {
 		known := q.member(m.From)
-		// One with metadata at the known address is the one that answers: it has caught up on a new disk.
+		// A sender with metadata at the known address is the same controller, which has caught up on a new disk.
 		same := !m.Empty && known.Host == m.Sender.Host && known.Port == m.Sender.Port
 		return holds && !same && known.Directory != m.Sender.Directory
 	}
 	return holds && m.Empty
 }
 
-// caughtUpNow reports whether another controller keeps up with this leader.
+// caughtUpNow reports whether another controller was recently caught up with this leader.
 func (q *Quorum) caughtUpNow(id int32) bool {
 	p := q.progress[id]
 	return p != nil && !p.caughtUp.IsZero() && q.cfg.Clock.Now().Sub(p.caughtUp) < 2*q.cfg.LeaderTimeout
 }
 
-// majorityAnswers reports whether a majority of the voters in a list is there.
+// majorityAnswers reports whether a majority of the voters in list is reachable.
 func (q *Quorum) majorityAnswers(list []Member) bool {
 	there := 0
 	for _, m := range list {
@@ -95,10 +96,10 @@ func (q *Quorum) majorityAnswers(list []Member) bool {
 	return there > confVoters(list)/2
 }
 
-// snapshotTimeout is how long a snapshot may take to another controller before it is sent again.
+// snapshotTimeout is how long the leader waits for a snapshot to arrive before it sends it again.
 const snapshotTimeout = 20 * time.Second
 
-// sendAgain has raft look anew at controllers that a snapshot may not have reached.
+// sendAgain reports timed-out snapshots to Raft as failed, so that Raft probes those controllers again.
 func (q *Quorum) sendAgain() {
 	for id, p := range q.progress {
 		if !p.snapshot.IsZero() && q.cfg.Clock.Now().Sub(p.snapshot) > snapshotTimeout {
@@ -108,11 +109,11 @@ func (q *Quorum) sendAgain() {
 	}
 }
 
-// forgetSilent ends the part of a follower that has said nothing for long.
+// forgetSilent suggests removing a follower that has been silent for followerTimeout.
 func (q *Quorum) forgetSilent() {
 	for _, id := range q.followers {
 		if p := q.progress[id]; p == nil {
-			q.heardFrom(id) // the time begins now
+			q.heardFrom(id) // start its timeout now
 		} else if q.cfg.Clock.Now().Sub(p.heard) > followerTimeout {
 			q.suggest(Change{Forget, q.member(id)})
 			return
@@ -120,7 +121,8 @@ func (q *Quorum) forgetSilent() {
 	}
 }
 
-// suggest has a change of the members made, soon, if none is under way.
+// suggest requests a membership change, unless one is in progress or was requested within the last
+// heartbeat interval.
 func (q *Quorum) suggest(c Change) {
 	if now := q.cfg.Clock.Now(); q.changing <= q.applied && now.Sub(q.suggested) >= q.cfg.heartbeatInterval() {
 		q.suggested = now

@@ -18,8 +18,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// ErrNotCommitted says that records are not known to be committed: this voter does not lead, lost
-// the lead, or cannot write. They may still be committed later.
+// ErrNotCommitted means that the records are not known to be committed: this voter is not the leader,
+// lost the leadership, or cannot write. The records may still be committed later.
 var ErrNotCommitted = errors.New("quorum: metadata not committed")
 
 var errNotLeader = errors.New("this voter does not lead")
@@ -27,81 +27,81 @@ var errNotLeader = errors.New("this voter does not lead")
 // Message is what controllers send each other.
 type Message struct {
 	From int32
-	// Empty says that the sender has no metadata at all; Ask wants to know the same of the receiver.
+	// Empty means that the sender has no metadata. Ask requests the receiver's Empty flag and member list.
 	Empty, Ask bool
-	// Holds says that the sender has metadata. Messages that say neither this nor Empty say nothing of it.
+	// Holds means that the sender has metadata. If neither Holds nor Empty is set, this is unknown.
 	Holds bool
-	// Forgot says that the sender's log may lack entries that it has confirmed.
+	// Forgot means that the sender's log may lack entries that it acknowledged.
 	Forgot bool
-	// Sender is the sender as the others should know it, and whether it should vote, in messages that ask.
+	// Sender is set with Ask. It has the sender's address and directory, and whether it wants to be a voter.
 	Sender Member
-	// Members is what the sender answers about the controllers: the list after the change in entry Index,
-	// which is 0 when the sender does not lead.
+	// Members is the sender's member list, as of the membership change in entry Index. Index is 0 if
+	// the sender is not the leader.
 	Members []Member
 	Index   uint64
-	// Claim is the sender's offer to form a cluster, in messages that ask and in their answers.
+	// Claim is the sender's offer to form a cluster. It is set with Ask and in the replies.
 	Claim Claim
-	// Raft are encoded messages of the raft library, or fragments of one.
+	// Raft holds encoded messages of the Raft library, or a fragment of one.
 	Raft [][]byte
 }
 
-// Quorum is one controller: a voter, or one that follows without a vote.
+// Quorum is one controller's part in the Raft quorum, as a voter or a non-voting follower.
 type Quorum struct {
 	cfg       Config
 	status    atomic.Pointer[Status]
 	impostors impostors
-	limits    sync.Map // by node id, the bytes that SetLimit was told
+	limits    sync.Map // request size limits from SetLimit, by node id
 
 	mu        sync.Mutex
-	proposals []*proposal // that raft has not got yet; guarded by mu
+	proposals []*proposal // not yet passed to Raft; guarded by mu
 	closed    bool        // guarded by mu
 
-	// What follows belongs to the executor.
+	// The fields below are owned by the executor.
 	store   *storage
 	state   state
 	node    *raft.RawNode
 	failed  bool
-	applied uint64      // the last entry that went to Committed
-	waiting []*proposal // that raft has, by index
-	// voters and followers are the others with and without a vote, sorted; votes says that this one has one.
+	applied uint64      // index of the last entry passed to Config.Committed
+	waiting []*proposal // passed to Raft and not yet committed, in index order
+	// voters and followers are the ids of the other members, sorted. votes is true if this node is a voter.
 	voters, followers []int32
 	votes             bool
 	role              role
 	timing            timing
 	joining           joining
 	founding          founding
-	// matchedIn is the latest term whose leader has sent an append that fitted this log; see mayCommit.
+	// matchedIn is the latest term whose leader sent an append that matched this log; see mayCommit.
 	matchedIn     uint64
-	abstainsUntil time.Time // zero unless the log was cut
+	abstainsUntil time.Time // zero unless recovery truncated the log
 	current       bool      // Current was called
-	handed        func()    // HandOver's done, while it waits
-	// changing is the entry of the last change of the controllers that this leader proposed, and suggested
-	// the time when it had one made by itself.
+	handed        func()    // the pending callback of HandOver
+	// changing is the index of the last membership change that this leader proposed. suggested is the
+	// time of the last call to Config.Suggest.
 	changing  uint64
 	suggested time.Time
-	progress  map[int32]*progress // of the others
+	progress  map[int32]*progress // of the other controllers, by id
 	saved     saved
 	arriving  assembly
-	// hasStateFile says that the state was found at the start, or written by noteCompany.
+	// hasStateFile is true if the state file existed at startup, or noteCompany has written it.
 	hasStateFile bool
-	// answering is the controller whose messages are at hand, if it waits for an answer, else NoLeader. answer is what
-	// there is for it.
+	// answering is the controller whose request is being handled, if it waits for a response;
+	// otherwise NoLeader. answer collects the Raft messages for that response.
 	answering int32
 	answer    [][]byte
 }
 
-// proposal is a batch on its way to a majority.
+// proposal is a batch that is waiting to be committed.
 type proposal struct {
-	epoch     int32 // in which it was planned
-	base, end int64 // the offset of its first record, and that after its last
+	epoch     int32 // the epoch in which it was planned
+	base, end int64 // its offsets; end is exclusive
 	data      []byte
 	change    *Change // instead of data
-	refused   error   // why change was not made
+	refused   error   // why change was rejected
 	index     uint64
 	done      func(error)
 }
 
-// role is what Leading and Following were told last.
+// role is the state last reported to Config.Leading or Config.Following.
 type role struct {
 	leader  int32
 	epoch   int32
@@ -109,7 +109,7 @@ type role struct {
 	first   uint64
 }
 
-// Open reads the log and the vote. Nothing is sent and nobody is told before Start.
+// Open reads the log and the state file. No message is sent and no callback is called before Start.
 func Open(cfg Config) (*Quorum, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -128,7 +128,8 @@ func Open(cfg Config) (*Quorum, error) {
 	return q, nil
 }
 
-// newNode gives this voter a raft node that knows what is on disk. The entries up to applied went to Committed.
+// newNode creates the Raft node from the state on disk. Entries up to applied have been passed to
+// Config.Committed.
 func (q *Quorum) newNode(applied uint64) (err error) {
 	q.store.hard = pb.HardState{Term: new(q.state.Term), Vote: new(q.state.Vote), Commit: new(applied)}
 	q.store.conf = confState(q.state.Members)
@@ -144,12 +145,12 @@ func (q *Quorum) newNode(applied uint64) (err error) {
 	return nil
 }
 
-// raftID is a node's id in the raft library, where 0 stands for none.
+// raftID converts a node id to an id of the Raft library, which reserves 0 for "none".
 func raftID(node int32) uint64 { return uint64(node) + 1 }
 
 func nodeID(raft uint64) int32 { return int32(raft) - 1 }
 
-// openLog finds the newest snapshot and reads the log behind it.
+// openLog loads the state file and the newest snapshot, and indexes the log after the snapshot.
 func (q *Quorum) openLog() error {
 	s, found, err := readState(q.cfg.FS, q.cfg.StatePath)
 	if err != nil {
@@ -165,7 +166,7 @@ func (q *Quorum) openLog() error {
 	return q.takeState(s, found)
 }
 
-// takeState begins with the state that was found, or that of a voter that has no file of it.
+// takeState initializes q.state from s, or derives an initial state if no state file was found.
 func (q *Quorum) takeState(s state, found bool) error {
 	last := q.store.last()
 	if !found {
@@ -205,7 +206,7 @@ func (q *Quorum) takeState(s state, found bool) error {
 	if n := q.saved.newest; n != nil && found && len(n.Members) > 0 && n.Index > max(s.Applied, s.Since) {
 		s.Members, s.Since = n.Members, n.Index
 	}
-	if s.Replaced { // or the next start would empty the log again
+	if s.Replaced { // clear it, or the next start would empty the log again
 		s.Replaced = false
 		if err := s.write(q.cfg.FS, q.cfg.StatePath); err != nil {
 			return err
@@ -217,8 +218,8 @@ func (q *Quorum) takeState(s state, found bool) error {
 	return nil
 }
 
-// Start begins to take part: a voter alone leads, and Leading was called, when the executor has run
-// what Start posts.
+// Start replays the committed log and joins the quorum. A sole voter is the leader, and has called
+// Config.Leading, as soon as the executor has run the function that Start posts.
 func (q *Quorum) Start() {
 	q.cfg.Executor.Post(func() {
 		if n := q.saved.newest; n != nil {
@@ -241,9 +242,10 @@ func (q *Quorum) Start() {
 	})
 }
 
-// Propose commits a batch and calls done, once, on the executor: with nil, or with ErrNotCommitted,
-// wrapped. It does not wait. The header of the batch says on which state it was planned: the batch is
-// rejected unless this voter leads in its epoch and the log ends at its base offset.
+// Propose proposes a batch without blocking. done is called once, on the executor, with nil when the
+// batch is committed, or with an error that wraps ErrNotCommitted. The batch header identifies the
+// state it was planned on: the batch is rejected unless this voter leads in its epoch and the log ends
+// at its base offset.
 func (q *Quorum) Propose(b recordbatch.Batch, done func(error)) {
 	q.enqueue(&proposal{epoch: b.PartitionLeaderEpoch(), base: b.BaseOffset(), end: b.NextOffset(), data: b, done: done})
 }
@@ -253,7 +255,7 @@ func (q *Quorum) enqueue(p *proposal) {
 	q.proposals = append(q.proposals, p)
 	first := len(q.proposals) == 1
 	q.mu.Unlock()
-	if first { // the others go with it: they share a wait for the disk
+	if first { // later proposals join this one and share its flush
 		q.cfg.Executor.Post(q.propose)
 	}
 }
@@ -287,8 +289,8 @@ func (q *Quorum) propose() {
 	q.work()
 }
 
-// Receive takes what another voter sent. It does not wait. answer gets the raft messages that this voter has for the
-// other one then, on the executor; with nil they go to Config.Send like all others.
+// Receive handles a message from another controller without blocking. answer is called on the executor
+// with the resulting Raft messages for the sender. If answer is nil, they are sent with Config.Send.
 func (q *Quorum) Receive(m Message, answer func(raft [][]byte)) {
 	q.cfg.Executor.Post(func() {
 		if answer == nil {
@@ -307,7 +309,7 @@ func (q *Quorum) receive(m Message) {
 		return
 	}
 	if len(m.Raft) > 0 && q.alwaysAlone() {
-		return // from another cluster with the same id, whose log must not mix with this one
+		return // from another cluster with the same id; the logs must not mix
 	}
 	q.noteClaim(m)
 	if m.Ask {
@@ -317,7 +319,7 @@ func (q *Quorum) receive(m Message) {
 		q.learn(m)
 	}
 	if !q.takesPart() {
-		return // raft needs to know who votes
+		return // Raft cannot run without the voter list
 	}
 	if !q.state.Remembers && m.Empty && q.agrees(m) {
 		q.met(m.From)
@@ -349,7 +351,7 @@ func (q *Quorum) receive(m Message) {
 	}
 }
 
-// step gives raft one message, unless it asks for a vote that must not be given or carries a damaged snapshot.
+// step passes one message to Raft. It drops vote requests that must not be granted, and damaged snapshots.
 func (q *Quorum) step(m *pb.Message) {
 	switch m.GetType() {
 	case pb.MsgPreVote, pb.MsgVote:
@@ -372,11 +374,11 @@ func (q *Quorum) step(m *pb.Message) {
 		q.matchedIn = max(q.matchedIn, m.GetTerm())
 	}
 	if m.GetType() == pb.MsgHeartbeat && !q.mayCommit(m.GetCommit(), m.GetTerm()) {
-		// The leader speaks of entries that were here. Those that are here instead may differ from its own.
+		// The leader refers to entries that this log has lost. The entries here may differ from the leader's.
 		q.forgot(m.GetTerm())
 		m.Commit = new(q.applied)
 	}
-	// A message that does not fit (of a node that was removed, say) is none of raft's errors that matter.
+	// An unexpected message, for example from a removed node, is harmless.
 	if err := q.node.Step(m); err != nil {
 		q.cfg.Logger.Debug("message between controllers ignored", "from", nodeID(m.GetFrom()), "type", m.GetType().String(), "err", err)
 	}
@@ -391,14 +393,15 @@ func (q *Quorum) step(m *pb.Message) {
 	q.checkCurrent(m)
 }
 
-// checkCurrent calls Current once a message of the leader proves that this controller has all that is committed.
+// checkCurrent calls Config.Current once a message from the leader proves that this controller has all
+// committed entries.
 func (q *Quorum) checkCurrent(m *pb.Message) {
 	if c := m.GetCommit(); q.current || q.failed || c == 0 || q.applied < c || !q.state.Remembers || m.GetTerm() != q.state.Term {
 		return
 	}
 	if m.GetType() == pb.MsgHeartbeat {
-		// Its commit index is capped at what this controller has confirmed. Asking makes the leader
-		// send an append, which has the real one.
+		// A heartbeat's commit index is capped at what this controller has acknowledged. A join
+		// message makes the leader send an append, which carries the real commit index.
 		q.join()
 		return
 	}
@@ -407,10 +410,11 @@ func (q *Quorum) checkCurrent(m *pb.Message) {
 	}
 }
 
-// appliedInTerm reports whether an entry of the present term is applied, and so all that earlier leaders have committed.
+// appliedInTerm reports whether an entry of the current term is applied, and thus all entries
+// committed by earlier leaders.
 func (q *Quorum) appliedInTerm() bool { return q.hasEntry(q.applied, q.state.Term) }
 
-// hasEntry reports whether the entry at an index of the log is of a term.
+// hasEntry reports whether the log has an entry with this index and term.
 func (q *Quorum) hasEntry(index, term uint64) bool {
 	stored, err := q.store.Term(index)
 	return err == nil && stored == term
@@ -419,17 +423,17 @@ func (q *Quorum) hasEntry(index, term uint64) bool {
 func (q *Quorum) nowCurrent() {
 	if !q.current {
 		q.current = true
-		q.publishStatus() // who is told asks the leader at once
+		q.publishStatus() // first, because the callback asks for the leader at once
 		q.cfg.Current()
 	}
 }
 
-// work does all that raft asks for: write, send, apply.
+// work processes Raft's Ready output: it persists state, sends messages and applies committed entries.
 func (q *Quorum) work() {
 	for !q.failed && q.node.HasReady() {
 		rd := q.node.Ready()
 		leads := q.node.BasicStatus().RaftState == raft.StateLeader
-		if leads { // its disk and those of the others work at the same time
+		if leads { // send first, so that the leader and its followers write in parallel
 			q.send(rd.Messages)
 		}
 		if err := q.persist(&rd); err != nil {
@@ -454,7 +458,7 @@ func (q *Quorum) work() {
 	q.publishStatus()
 }
 
-// persist makes durable what raft must not forget.
+// persist durably writes the term, vote, snapshot and entries of rd.
 func (q *Quorum) persist(rd *raft.Ready) error {
 	if h := rd.HardState; h != nil && (h.GetTerm() != q.state.Term || h.GetVote() != q.state.Vote) {
 		term, vote := q.state.Term, q.state.Vote
@@ -479,8 +483,8 @@ func (q *Quorum) persist(rd *raft.Ready) error {
 	return q.store.append(rd.Entries)
 }
 
-// writeState writes the vote. A voter without other controllers has nobody to deceive: its log says which
-// term comes next.
+// writeState writes the state file. The only member of a quorum skips this: no other node relies on
+// its vote, and its log gives the term.
 func (q *Quorum) writeState() error {
 	if q.solitary() {
 		return nil
@@ -503,7 +507,7 @@ func (q *Quorum) send(messages []*pb.Message) {
 			}
 			b, err := proto.Marshal(r)
 			if err != nil {
-				panic(fmt.Sprintf("quorum: %v", err)) // a message that raft made
+				panic(fmt.Sprintf("quorum: %v", err)) // messages built by Raft always encode
 			}
 			m.Raft = append(m.Raft, b)
 		}
@@ -516,7 +520,7 @@ func (q *Quorum) send(messages []*pb.Message) {
 	}
 }
 
-// apply hands on one committed entry and answers who proposed it.
+// apply passes one committed entry to Config.Committed and completes its proposal.
 func (q *Quorum) apply(e *pb.Entry) error {
 	index := e.GetIndex()
 	if e.GetType() != pb.EntryNormal {
@@ -540,7 +544,7 @@ func (q *Quorum) apply(e *pb.Entry) error {
 	return nil
 }
 
-// changeRole tells Leading and Following what has changed.
+// changeRole reports leader and epoch changes to Config.Leading and Config.Following.
 func (q *Quorum) changeRole() {
 	s := q.node.BasicStatus()
 	leader, epoch := NoLeader, int32(s.HardState.GetTerm())
@@ -570,12 +574,12 @@ func (q *Quorum) changeRole() {
 	if leader == q.cfg.Self.ID && !q.role.leading && q.applied >= q.role.first {
 		q.role.leading = true
 		q.cfg.Leading(epoch)
-		q.timing.leader = NoLeader // nobody is heard from while this voter leads
+		q.timing.leader = NoLeader // from now on there is no other leader to report
 		q.nowCurrent()
 	}
 }
 
-// abandon answers the proposals whose fate this voter will not learn.
+// abandon fails all waiting proposals, because this voter will not learn their outcome.
 func (q *Quorum) abandon(err error) {
 	waiting := q.waiting
 	q.waiting = nil
@@ -584,8 +588,8 @@ func (q *Quorum) abandon(err error) {
 	}
 }
 
-// fail ends the part of a voter that cannot write. A full disk is another matter: nothing was written,
-// and there may be room later.
+// fail stops this controller after a write error. A full disk is not fatal: nothing was written and
+// space may become free, so the controller steps down and retries.
 func (q *Quorum) fail(err error) {
 	if q.failed {
 		return
@@ -599,7 +603,7 @@ func (q *Quorum) fail(err error) {
 		q.cfg.Failed(err)
 		return
 	}
-	// As after a crash, raft begins with what is on disk.
+	// Restart Raft from the state on disk, as after a crash.
 	if err := q.newNode(q.applied); err != nil {
 		q.fail(err)
 		return
@@ -617,8 +621,8 @@ func (q *Quorum) stopped() bool {
 	return q.closed || q.failed
 }
 
-// Close ends this voter's part. Proposals under way are answered. done is called on the executor when the
-// quorum touches the log no more.
+// Close stops the quorum and fails pending proposals. done is called on the executor when the log is
+// no longer in use.
 func (q *Quorum) Close(done func()) {
 	q.mu.Lock()
 	q.closed = true
@@ -628,18 +632,18 @@ func (q *Quorum) Close(done func()) {
 		q.abandon(ErrNotCommitted)
 		q.stopTiming()
 		q.handedOver()
-		q.cfg.Background.Post(func() { q.cfg.Executor.Post(done) }) // behind a snapshot that is being written
+		q.cfg.Background.Post(func() { q.cfg.Executor.Post(done) }) // waits for a snapshot that is being written
 	})
 }
 
-// timing is when to beat and when to ask for votes.
+// timing is the state of the heartbeat and election timer.
 type timing struct {
-	heard  time.Time // a sign of the leader
-	leader int32     // who gave it
-	term   uint64    // the last one that had a leader, or that of the start
-	gone   time.Time // a connection with the leader of this epoch was closed
-	stop   func()    // the one timer
-	// waited is the time between beats since the last look at who answers, as it was planned: a leader that has stood
-	// still does not blame the others.
+	heard  time.Time // time of the last message from a leader
+	leader int32     // the sender of that message
+	term   uint64    // the last term that had a leader, or the term at startup
+	gone   time.Time // when a connection to this epoch's leader closed
+	stop   func()    // cancels the timer
+	// waited is the sum of the heartbeat intervals since the last quorum check. It counts scheduled
+	// time, not elapsed time, so that a leader that was paused does not blame its followers.
 	waited time.Duration
 }

@@ -14,35 +14,35 @@ import (
 	"kserver/cluster/snapshots"
 )
 
-// snapshot is one on disk. Its file has Kafka's format, and what a controller needs besides the metadata in
-// the record that Kafka skips.
+// snapshot describes a snapshot on disk. The file has Kafka's format. The Raft state is stored in a
+// record that Kafka skips.
 type snapshot struct {
 	id metadata.SnapshotID
 	snapshotState
-	image *metadata.MetadataImage // nil once it was handed on
+	image *metadata.MetadataImage // nil once passed to Config.Restored
 }
 
 // snapshotState is what metadata.Snapshot.Quorum holds, as JSON.
 type snapshotState struct {
-	Index   uint64   `json:"index"`   // of the last entry in the snapshot
+	Index   uint64   `json:"index"`   // index of the last entry in the snapshot
 	Members []Member `json:"members"` // empty in a broker's snapshot if the controllers never changed
 }
 
-// saved is what a controller knows of its snapshots.
+// saved tracks a controller's snapshots.
 type saved struct {
 	newest   *snapshot
-	at       time.Time // when it was taken, or this life began
+	at       time.Time // when newest was taken, or the startup time
 	appended int64     // storage.appended at that time
-	writing  bool      // another is being written
-	// markedReplaced says that the state file may have Replaced set. Quorum.state never has.
+	writing  bool      // a snapshot is being written
+	// markedReplaced is true if the state file may have Replaced set. Quorum.state never has it set.
 	markedReplaced bool
 }
 
-// errNoSnapshot says that the metadata log has lost its beginning.
+// errNoSnapshot means that the start of the metadata log is missing and no snapshot covers it.
 var errNoSnapshot = errors.New("quorum: the metadata log does not begin at its start, and no snapshot reaches to it")
 
-// openSnapshots finds the newest snapshot that the log goes on from, nil when the log is whole without one.
-// replaces says that the newest was about to take the place of the log.
+// openSnapshots returns the newest usable snapshot, or nil if the log is complete without one.
+// replaces means that this snapshot was about to replace the log when the process stopped.
 func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
 	q.saved.at = q.cfg.Clock.Now()
 	ids, err := q.dir().List()
@@ -58,7 +58,7 @@ func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
 			continue
 		case err != nil:
 			return nil, err
-		case s.Index == 0: // of Kafka's: the log has all that follows
+		case s.Index == 0: // written by Kafka; the log has all later records
 			continue
 		case log.Start() > id.EndOffset && !replaces:
 			return nil, errNoSnapshot
@@ -95,14 +95,14 @@ func decodeSnapshot(id metadata.SnapshotID, b []byte) (*snapshot, error) {
 	return &snapshot{id: id, snapshotState: position.state, image: whole.Image}, nil
 }
 
-// considerSnapshot takes a snapshot when enough is new since the last one.
+// considerSnapshot takes a snapshot if the snapshot policy says that one is due.
 func (q *Quorum) considerSnapshot() {
 	if q.cfg.Snapshots.Due(q.store.appended-q.saved.appended, q.cfg.Clock.Now().Sub(q.saved.at)) {
 		q.takeSnapshot()
 	}
 }
 
-// takeSnapshot writes what is committed to a snapshot, unless there is nothing new, or one is being written.
+// takeSnapshot writes a snapshot of the committed state, unless nothing has changed or one is being written.
 func (q *Quorum) takeSnapshot() {
 	if q.saved.writing || q.applied == 0 || q.saved.newest != nil && q.applied <= q.saved.newest.Index {
 		return
@@ -127,14 +127,14 @@ func (q *Quorum) takeSnapshot() {
 				q.cfg.Logger.Info("snapshot of the metadata taken", "offset", s.id.EndOffset, "bytes", size)
 				err = q.clean()
 			}
-			if err != nil { // the log has it all: the next one may succeed
+			if err != nil { // not fatal: the log still has the records, and the next snapshot may succeed
 				q.cfg.Logger.Error("snapshot of the metadata not taken", "offset", s.id.EndOffset, "err", err)
 			}
 		})
 	})
 }
 
-// clean deletes the snapshots and entries that retention does not keep.
+// clean deletes the snapshots and log entries that are past retention.
 func (q *Quorum) clean() error {
 	if q.stopped() {
 		return nil
@@ -148,8 +148,8 @@ func (q *Quorum) clean() error {
 	})
 }
 
-// snapshotForOther is what a controller gets that needs entries this one has dropped. One that came after
-// the newest snapshot was taken needs another, which has it among its members.
+// snapshotForOther returns the snapshot for a controller that needs deleted entries. If the members have changed
+// since the newest snapshot, it takes a new one first, because the snapshot must list its receiver.
 func (q *Quorum) snapshotForOther() (*pb.Snapshot, error) {
 	s := q.saved.newest
 	if s == nil || len(s.Members) == 0 || s.Index < max(q.state.Applied, q.state.Since) {
@@ -208,7 +208,7 @@ func (q *Quorum) intact(m *pb.Message) bool {
 	return err == nil
 }
 
-// install puts a snapshot of the leader in the place of the log.
+// install replaces the log with a snapshot from the leader.
 func (q *Quorum) install(from *pb.Snapshot) error {
 	id, b, err := unpackSnapshot(from)
 	if err != nil {
@@ -232,7 +232,8 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 		return err
 	}
 	if err := q.cfg.Log.BeginAnew(id.EndOffset); err != nil {
-		// Not wrapped: the log may be half removed, so even a full disk stops this controller. The next start finishes.
+		// Not wrapped: the log may be half deleted, so even a full disk must stop this controller. The
+		// next start completes the replacement.
 		return errors.New("quorum: cannot replace the metadata log with a snapshot: " + err.Error())
 	}
 	q.setMembers(s.Members)

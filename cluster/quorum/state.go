@@ -11,20 +11,20 @@ import (
 	"kserver/engine/vfs"
 )
 
-// state is what a voter must not forget. It is written, and synced, before a message says so.
+// state is a voter's persistent state. It is flushed before any message that depends on it is sent.
 type state struct {
 	Term uint64 `json:"term"`
 	Vote uint64 `json:"vote"` // raft's id of the node voted for in Term; 0 for none
-	// Members are the controllers after their last change that was committed here, in the entry Applied.
-	// A controller that came later began with the list after the entry Since.
+	// Members is the member list after the last membership change committed here, which is entry
+	// Applied. A controller that joined later started with the list as of entry Since.
 	Members []Member `json:"members"`
 	Applied uint64   `json:"applied"`
 	Since   uint64   `json:"since,omitempty"`
-	// Replaced says that a snapshot is about to take the place of the whole log.
+	// Replaced means that a snapshot is about to replace the whole log.
 	Replaced bool `json:"replaced,omitempty"`
-	// Remembers says that this node has what it once promised to keep: it may vote.
+	// Remembers means that this node has all entries it acknowledged, so it may vote.
 	Remembers bool `json:"remembers"`
-	// JoinedIn is the term in which that came true after a disk was lost: it votes in later ones only.
+	// JoinedIn is the term in which Remembers became true after a disk loss. The node votes only in later terms.
 	JoinedIn uint64 `json:"joined_in,omitempty"`
 }
 
@@ -34,13 +34,13 @@ type stateFile struct {
 	Checksum uint32          `json:"checksum"`
 }
 
-// StateFile is the name of the file with the state, in the log directory of the metadata log.
+// StateFile is the name of the state file, in the log directory that holds the metadata log.
 const StateFile = "kserver-quorum"
 
-// maxStateBytes bounds the file of the state.
+// maxStateBytes limits the size of the state file.
 const maxStateBytes = 64 << 10
 
-// ErrState says that the file with this voter's vote is damaged. Without it the voter could vote twice.
+// ErrState means that the state file is damaged. Without its stored vote, the voter could vote twice in a term.
 var ErrState = errors.New("quorum: the file with this voter's vote is damaged")
 
 // readState reads the state; found is false when there is no file.
@@ -62,8 +62,8 @@ func readState(fsys vfs.FS, path string) (s state, found bool, err error) {
 	return s, true, nil
 }
 
-// MarkCopy notes that the log beside the file is a copy of other controllers' log, unless a controller has
-// left its state there. Without that a controller would take the log for its own.
+// MarkCopy marks the metadata log as a copy of another quorum's log, by writing an empty state file at
+// path if there is none. Without the file, a controller would treat the log as its own.
 func MarkCopy(fsys vfs.FS, path string) error {
 	s, found, err := readState(fsys, path)
 	if err != nil || found {

@@ -5,36 +5,37 @@ import (
 	"time"
 )
 
-// Status is what a controller knows of the quorum.
+// Status is a controller's view of the quorum.
 type Status struct {
 	Leader int32 // NoLeader when none is known
 	Epoch  int32
-	// Active says that this node leads and has committed an entry of its epoch. Before that, a new leader
-	// does not know how much of its log is committed.
+	// Active means that this node is the leader and has committed an entry in its epoch. Before that,
+	// a new leader does not know how much of its log is committed.
 	Active bool
-	// Committed is the offset behind the last committed record, LogEnd that behind the last one here.
+	// Committed is the high watermark, and LogEnd the end offset of the local log. Both are exclusive.
 	Committed, LogEnd int64
-	// Voters and Followers, which have no vote, are by id.
+	// Voters and Followers (the non-voting members) are sorted by id.
 	Voters, Followers []MemberStatus
-	// Voting says that this node may vote: it has what it once promised to keep.
+	// Voting means that this node may vote: it is a voter and has all entries it acknowledged.
 	Voting bool
-	// AlwaysAlone says that this node is the only voter, and that no other controller has ever taken part.
+	// AlwaysAlone means that this node is the only voter and there has never been another member.
 	AlwaysAlone bool
-	// Formed says that this node has formed the cluster since its start, alone or from Config.Addresses. No list of
-	// this cluster then has the node with an earlier directory.
+	// Formed means that this node has formed the cluster since it started, alone or with Config.Addresses. In
+	// that case no member list of this cluster has an older directory id for the node.
 	Formed bool
 }
 
-// MemberStatus is one controller as the leader sees it; elsewhere LogEnd is -1 for all others.
+// MemberStatus is the leader's view of one controller. On other nodes, LogEnd is -1 for every member
+// but the node itself.
 type MemberStatus struct {
 	Member
 	LogEnd int64
-	// Heard is the time of its last answer, and CaughtUp the last one at which it had all that the leader
-	// had; zero when there was none, or another one leads.
+	// Heard is the time of the member's last response, and CaughtUp the last time it had the leader's
+	// whole log. They are zero if that never happened, or if this node is not the leader.
 	Heard, CaughtUp time.Time
 }
 
-// Status is what this controller knows of the quorum now.
+// Status returns this controller's current view of the quorum.
 func (q *Quorum) Status() Status { return *q.status.Load() }
 
 func (q *Quorum) publishStatus() {

@@ -15,11 +15,11 @@ import (
 const (
 	// readBytes is how much of the log is read at a time.
 	readBytes = 1 << 20
-	// membershipBytes bounds a batch that is looked into for a change of the voters.
+	// membershipBytes is the size of the largest batch that is checked for a membership change.
 	membershipBytes = 16 << 10
 )
 
-// entry says where the batch of one raft entry is in the log.
+// entry locates the batch of one Raft entry in the log.
 type entry struct {
 	base  int64 // offset of its first record
 	epoch int32
@@ -28,19 +28,19 @@ type entry struct {
 // storage is the log as raft sees it. It implements raft.Storage.
 type storage struct {
 	log Log
-	// base is the index of the last entry before those in entries, and baseEpoch its epoch: that of a
-	// snapshot, or of an entry that was dropped; both are 0 while the log is whole.
+	// base is the index just before the first of entries, and baseEpoch its epoch. They come from a
+	// snapshot or from the last deleted entry. Both are 0 while the log is complete.
 	base      uint64
 	baseEpoch int32
 	entries   []entry
-	appended  int64 // bytes behind base, ever
+	appended  int64 // bytes found at startup or appended since; never decreases
 	hard      pb.HardState
 	conf      *pb.ConfState
-	snapshot  func() (*pb.Snapshot, error) // for a voter that needs what was dropped
+	snapshot  func() (*pb.Snapshot, error) // for a controller that needs deleted entries
 	buf       []byte                       // for Append
 }
 
-// openStorage reads the headers of all batches behind a snapshot, or of all there are.
+// openStorage indexes the batches after the snapshot from, or all batches if from is nil.
 func openStorage(log Log, from *snapshot) (*storage, error) {
 	s := &storage{log: log}
 	next := int64(0)
@@ -70,10 +70,10 @@ func openStorage(log Log, from *snapshot) (*storage, error) {
 
 func (s *storage) last() uint64 { return s.base + uint64(len(s.entries)) }
 
-// at is the entry at an index, which is above base.
+// at returns the entry at index, which must be greater than base.
 func (s *storage) at(index uint64) entry { return s.entries[index-s.base-1] }
 
-// end is the offset behind the entry at index, 0 for one below base: nobody knows any more.
+// end returns the offset after the entry at index, or 0 if index is below base and the offset is unknown.
 func (s *storage) end(index uint64) int64 {
 	if index < s.base {
 		return 0
@@ -84,7 +84,7 @@ func (s *storage) end(index uint64) int64 {
 	return s.log.End()
 }
 
-// dropBefore forgets the entries of records before an offset.
+// dropBefore removes the entries that start before offset.
 func (s *storage) dropBefore(offset int64) {
 	n := 0
 	for n < len(s.entries) && s.entries[n].base < offset {
@@ -152,7 +152,7 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 	return out, nil
 }
 
-// membershipOf is the change of the voters that a batch stands for, nil for every other batch.
+// membershipOf returns the membership change that a batch encodes, or nil for any other batch.
 func membershipOf(b recordbatch.Batch) []byte {
 	if b.Count() != 1 || len(b) > membershipBytes {
 		return nil
@@ -167,7 +167,7 @@ func membershipOf(b recordbatch.Batch) []byte {
 	return nil
 }
 
-// append makes the entries durable. What the log has from the first one's index on gives way.
+// append durably writes entries. It first truncates any existing entries at or after the first new index.
 func (s *storage) append(entries []*pb.Entry) error {
 	first := entries[0].GetIndex()
 	if first <= s.base || first > s.last()+1 {
@@ -206,12 +206,12 @@ func (s *storage) append(entries []*pb.Entry) error {
 	return nil
 }
 
-// batchOf is the batch that stands for an entry in the log: the same on every voter.
+// batchOf returns the batch that represents an entry in the log. The result is the same on every voter.
 func batchOf(e *pb.Entry) ([]byte, error) {
 	if e.GetType() != pb.EntryNormal {
 		return metadata.EncodeBatch([]metadata.Record{&metadata.QuorumRecord{Membership: e.Data}}, 0)
 	}
-	if len(e.Data) == 0 { // the first of a leader
+	if len(e.Data) == 0 { // a new leader's first entry, or a rejected membership change
 		return metadata.EncodeBatch([]metadata.Record{metadata.NoOpRecord{}}, 0)
 	}
 	b, rest, err := recordbatch.Next(e.Data)
@@ -227,7 +227,7 @@ func batchOf(e *pb.Entry) ([]byte, error) {
 	return e.Data, nil
 }
 
-// batches calls fn for the committed entries from index on, up to and with last.
+// batches calls fn for each entry from index to last, inclusive.
 func (s *storage) batches(index, last uint64, fn func(metadata.Committed)) error {
 	for index <= last {
 		maxBytes := readBytes

@@ -1,4 +1,4 @@
-// Package quorumtest has what tests need instead of a quorum on disk.
+// Package quorumtest provides an in-memory metadata log and a single-voter quorum for tests.
 package quorumtest
 
 import (
@@ -10,15 +10,15 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Log is a metadata log in memory whose every write is durable. It implements quorum.Log.
+// Log is an in-memory metadata log that treats every write as durable. It implements quorum.Log.
 type Log struct {
 	Batches []recordbatch.Batch
-	start   int64 // of the first batch, and of the next one when there is none
-	// Err, when it is set, is the end of every write.
+	start   int64 // log start offset
+	// Err, if set, is returned by every Append.
 	Err atomic.Pointer[error]
 	// Appends counts the writes.
 	Appends int
-	// BytesRead counts what Read has returned.
+	// BytesRead counts the bytes that Read has returned.
 	BytesRead atomic.Int64
 }
 
@@ -99,5 +99,5 @@ func (l *Log) Read(offset int64, maxBytes int) (out []byte, _ error) {
 	return out, nil
 }
 
-// Copy is the log as a restart finds it. Nobody may be writing.
+// Copy returns the log as a restart would find it. It must not run concurrently with writes.
 func (l *Log) Copy() *Log { return &Log{Batches: slices.Clone(l.Batches), start: l.start} }

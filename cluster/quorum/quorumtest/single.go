@@ -13,20 +13,20 @@ import (
 	"kserver/internal/serial"
 )
 
-// Single is a quorum of one voter with the image that its log leads to.
+// Single is a single-voter quorum together with the image built from its log.
 type Single struct {
 	*publish.Follower
 	Quorum *quorum.Quorum
 }
 
-// Callbacks is what a Single tells; nil functions are told nothing.
+// Callbacks holds the optional callbacks of a Single.
 type Callbacks struct {
 	Leading func(epoch int32, image *metadata.MetadataImage)
 	Lost    func()
 	Publish func(*metadata.Delta, *metadata.MetadataImage) error
 }
 
-// New makes a voter on log; Quorum.Start begins. It ends with the test, or with Stop.
+// New creates a voter on log; call Quorum.Start to run it. It stops at the end of the test, or on Stop.
 func New(t testing.TB, log *Log, c Callbacks) *Single {
 	t.Helper()
 	failed := func(err error) { t.Logf("quorum: %v", err) }
@@ -65,7 +65,7 @@ func New(t testing.TB, log *Log, c Callbacks) *Single {
 	return s
 }
 
-// Stop ends the voter. Its log belongs to the caller again when Stop returns.
+// Stop stops the voter. When it returns, the caller owns the log again.
 func (s *Single) Stop() {
 	closed := make(chan struct{}, 1)
 	s.Quorum.Close(func() { s.Follower.Close(func() { closed <- struct{}{} }) })
