@@ -12,10 +12,10 @@ import (
 
 // An internal topic with fewer replicas than the brokers' configs require grows in these steps:
 //
-// 1. addReplicas starts ordinary reassignments. New replicas count toward min.insync.replicas at
-//    once, so it first lowers that config to the old number of replicas, if it is higher.
-// 2. restoreMinISR restores the config when enough of the new replicas are in the ISR.
-// 3. raiseMinISR raises a min.insync.replicas that was capped at the number of replicas at creation.
+//  1. addReplicas starts ordinary reassignments. New replicas count toward min.insync.replicas at
+//     once, so it first lowers that config to the old number of replicas, if it is higher.
+//  2. restoreMinISR restores the config when enough of the new replicas are in the ISR.
+//  3. raiseMinISR raises a min.insync.replicas that was capped at the number of replicas at creation.
 //
 // Each step follows from the metadata alone, so the next active controller continues the work.
 

@@ -10,10 +10,10 @@ import (
 
 // Controllers that have only a list of bootstrap addresses form a new cluster in two steps:
 //
-// 1. Each empty controller sends a Claim with its list and its own entry in that list. When a
-//    controller has a claim for every entry, all with the same list and from distinct node ids, it
-//    takes these nodes as the voters.
-// 2. It starts voting when every other voter has reported an empty log and the same set of voters.
+//  1. Each empty controller sends a Claim with its list and its own entry in that list. When a
+//     controller has a claim for every entry, all with the same list and from distinct node ids, it
+//     takes these nodes as the voters.
+//  2. It starts voting when every other voter has reported an empty log and the same set of voters.
 //
 // This is as safe as a configured list of voters:
 //
