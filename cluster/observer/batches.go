@@ -2,7 +2,7 @@ package observer
 
 import "kserver/protocol/recordbatch"
 
-// below returns the batches of b that end at an offset or before it.
+// below returns the leading batches of b whose records are all below offset.
 func below(b []byte, offset int64) []byte {
 	n := 0
 	for {

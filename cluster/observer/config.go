@@ -13,35 +13,37 @@ import (
 	"kserver/internal/serial"
 )
 
-// Log is this node's copy of partition 0 of __cluster_metadata. It belongs to the observer's executor.
+// Log is this node's copy of partition 0 of __cluster_metadata. Only the observer's executor uses it.
 type Log interface {
-	// Append writes whole batches behind all others, as the leader of an epoch has them.
+	// Append appends whole batches, unchanged, as fetched from the leader of epoch.
 	Append(batches []byte, epoch int32) error
-	// Truncate removes all records from offset on, and BeginAnew all: the next one gets that offset.
+	// Truncate removes all records at or after offset. BeginAnew removes all records and restarts the
+	// log at offset.
 	Truncate(offset int64) error
 	BeginAnew(offset int64) error
-	// Read returns whole batches from the one at offset on: at least one, and about maxBytes.
+	// Read returns whole batches, starting at offset: at least one batch, and about maxBytes in total.
 	Read(offset int64, maxBytes int) ([]byte, error)
-	// Start is the offset of the first record, End that of the next one.
+	// Start returns the log start offset, and End the log end offset.
 	Start() int64
 	End() int64
-	// Size is what the log takes on the disk, in bytes.
+	// Size returns the size of the log on disk, in bytes.
 	Size() int64
-	// DropBefore removes, in time, the records before offset, which are committed.
+	// DropBefore deletes the records before offset, possibly later. They must be committed.
 	DropBefore(offset int64) error
 	// LatestEpoch is the leader epoch of the last record, -1 when there is none.
 	LatestEpoch() int32
-	// EndOffsetForEpoch returns the largest epoch not above the asked one, and the offset behind it.
+	// EndOffsetForEpoch returns the largest epoch that is not above epoch, and its end offset.
 	EndOffsetForEpoch(epoch int32) (found int32, end int64)
 }
 
-// Config is what an Observer is made from.
+// Config configures an Observer.
 type Config struct {
-	// NodeID and DirectoryID, that of the log's directory, name this node to the controllers.
+	// NodeID and DirectoryID identify this node to the controllers. DirectoryID is the id of the log's
+	// directory.
 	NodeID      int32
 	DirectoryID metadata.UUID
-	// Voters are the controllers as far as they are known by id. Bootstrap are further addresses to
-	// ask; their ids do not matter, but have to differ.
+	// Voters lists the controllers whose ids are known. Bootstrap lists further addresses to try;
+	// their ids are arbitrary but must be distinct.
 	Voters    []peer.Node
 	Bootstrap []peer.Node
 
@@ -55,24 +57,24 @@ type Config struct {
 	// KnownCommitted is an offset below which Log was committed before this start, 0 if none is known.
 	KnownCommitted int64
 
-	// Found gets the id of the controllers' cluster before anything else. An error, when this node
-	// belongs to another cluster, ends the observer.
+	// Found is called with the controllers' cluster id before the first fetch. It returns an error if
+	// this node belongs to another cluster, which stops the observer.
 	Found func(clusterID string) error
-	// Committed gets every committed batch in order, from the start of the log or the last snapshot on.
+	// Committed is called for every committed batch, in order, from the start of the log or the last snapshot.
 	Committed func(metadata.Committed)
-	// Restored gets the state of a snapshot instead of the batches that led to it.
+	// Restored receives the image of a snapshot, in place of the batches before it.
 	Restored func(*metadata.MetadataImage)
-	// Image is the metadata that all calls of Committed and Restored lead to.
+	// Image returns the image built from all calls to Committed and Restored.
 	Image func() *metadata.MetadataImage
-	// Current tells, once, that this node has what was committed when it found the controllers.
+	// Current is called once, when this node has everything that was committed when it found the controllers.
 	Current func()
-	// Failed tells, once, that this node cannot follow the metadata any more.
+	// Failed is called once, if this node can no longer replicate the metadata.
 	Failed func(error)
 
-	// Wait is how long a fetch waits at the controller for something new. A controller that says
-	// nothing for Timeout longer is given up. Defaults 500 ms and 1 s.
+	// Wait is the maximum time that the controller holds a fetch. A fetch times out after Wait plus
+	// Timeout, and other requests after Timeout. Defaults 500 ms and 1 s.
 	Wait, Timeout time.Duration
-	// RetryPause is the time between two attempts when no controller knows the leader; default 20 ms.
+	// RetryPause is the backoff when no controller knows the leader; default 20 ms.
 	RetryPause time.Duration
 
 	Peers    peer.Client

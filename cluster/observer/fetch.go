@@ -11,14 +11,14 @@ import (
 	"kserver/protocol"
 )
 
-// clusterRequest asks a controller for the id of its cluster: Kafka's metadata log does not say it.
+// clusterRequest returns a request for the cluster id, which Kafka's metadata log does not contain.
 func clusterRequest() kmsg.Request {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.Version, req.EndpointType = 2, 2 // of controllers (KIP-919)
+	req.Version, req.EndpointType = 2, 2 // endpoint type 2 is controllers (KIP-919)
 	return req
 }
 
-// described takes the id of the cluster.
+// described handles the DescribeCluster response with the cluster id.
 func (o *Observer) described(from peer.Node, r kmsg.Response) {
 	resp := r.(*kmsg.DescribeClusterResponse)
 	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None || resp.ClusterID == "" {
@@ -31,15 +31,15 @@ func (o *Observer) described(from peer.Node, r kmsg.Response) {
 		return
 	}
 	o.clusterID = resp.ClusterID
-	o.asked-- // it may be the leader
+	o.asked-- // fetch from the same controller: it may be the leader
 	o.ask()
 }
 
-// maxFetchBytes bounds the answer to a fetch; one batch may exceed it (Kafka's
+// maxFetchBytes limits a fetch response; a single batch may exceed it (Kafka's
 // controller.quorum.fetch.max.bytes).
 const maxFetchBytes = 1 << 20
 
-// fetchRequest asks for what follows the end of the log.
+// fetchRequest returns a request that fetches from the log end offset.
 func (o *Observer) fetchRequest() *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 18
@@ -63,7 +63,7 @@ func (o *Observer) lastEpoch() int32 {
 	return o.snapshot.Epoch
 }
 
-// fetched takes the answer to a fetch.
+// fetched handles a fetch response.
 func (o *Observer) fetched(from peer.Node, r kmsg.Response) {
 	resp := r.(*kmsg.FetchResponse)
 	if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
@@ -112,15 +112,15 @@ func (o *Observer) fetched(from peer.Node, r kmsg.Response) {
 	o.ask()
 }
 
-// divergesTooEarly reports whether a divergence comes from a leader that has not committed in its epoch: else
-// its high watermark would be past the end of every earlier one. Such a leader of release 41a1711 takes
-// its high watermark for the end of its log.
+// divergesTooEarly reports whether a diverging epoch comes from a leader that has not yet committed in
+// its own epoch; otherwise its high watermark would be past the end of every earlier epoch. In release
+// 41a1711 such a leader reports its high watermark as its log end, so the divergence must be ignored.
 func divergesTooEarly(data *kmsg.FetchResponseTopicPartition) bool {
 	at := data.DivergingEpoch
 	return at.Epoch >= 0 && at.Epoch < data.CurrentLeader.LeaderEpoch && at.EndOffset == data.HighWatermark
 }
 
-// append copies records, and hands on what is committed.
+// append appends the fetched records and applies those that are committed.
 func (o *Observer) append(data *kmsg.FetchResponseTopicPartition) error {
 	if len(data.RecordBatches) > 0 {
 		if err := o.cfg.Log.Append(data.RecordBatches, o.epoch); err != nil {
@@ -136,10 +136,11 @@ func (o *Observer) append(data *kmsg.FetchResponseTopicPartition) error {
 	return o.commit()
 }
 
-// ErrOtherLog says that the active controller does not have what was committed here.
+// ErrOtherLog means that the active controller lacks records that this node knows to be committed.
 var ErrOtherLog = errors.New("the active controller does not have committed metadata of this node: it is of another cluster, or has lost its disk")
 
-// truncate cuts off what the leader does not have: all that follows the largest epoch that both know.
+// truncate removes the records that diverge from the leader: everything after the last epoch that both
+// logs share.
 func (o *Observer) truncate(epoch int32, end int64) error {
 	if found, own := o.cfg.Log.EndOffsetForEpoch(epoch); found == epoch || own >= 0 && own < end {
 		end = min(end, own)

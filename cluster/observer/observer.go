@@ -20,43 +20,45 @@ type Observer struct {
 	dir    snapshots.Dir
 	status atomic.Pointer[Status]
 
-	// What follows belongs to the executor.
+	// The fields below are owned by the executor.
 	closed bool
-	// leader is the active controller as far as it is known, and epoch the newest leader epoch that a
-	// controller has named.
+	// leader is the active controller, if hasLeader is set. epoch is the newest leader epoch that any
+	// controller has reported.
 	leader    peer.Node
 	hasLeader bool
 	epoch     int32
-	asked     int // controllers asked for the leader, ever: the next one follows from it
-	// request numbers the request under way, and stopWatch cancels the timer for when it is overdue.
+	asked     int // counts leader discovery attempts; selects the next controller to try
+	// request is the sequence number of the request in flight. stopWatch cancels its overdue timer.
 	request   int
 	stopWatch func()
-	// highWatermark is the offset behind the last committed record, as the leader told; -1 before.
+	// highWatermark is the high watermark reported by the leader, or -1 before the first report.
 	highWatermark int64
-	// applied is the offset behind the last record that went to Committed or Restored.
+	// applied is the offset after the last record passed to Config.Committed or Config.Restored.
 	applied int64
-	// clusterID is what Found accepted, "" before. Fetches carry it, so that other clusters refuse them.
+	// clusterID is the id that Config.Found accepted, or "". Fetches carry it, so that other clusters
+	// reject them.
 	clusterID string
-	// target is the high watermark when the leader was met first, -1 before; then Current is due.
+	// target is the first high watermark that the leader reported, or -1. Config.Current is called
+	// when applied reaches it.
 	target  int64
 	current bool
-	// snapshot is the last one on disk: the log begins at its end or before.
+	// snapshot is the newest snapshot on disk. The log starts at or before its end offset.
 	snapshot metadata.SnapshotID
 	since    sinceSnapshot
 	download *download // nil when no snapshot is being fetched
 }
 
-// Status is what an observer knows of the controllers.
+// Status is an observer's view of the quorum.
 type Status struct {
 	// Leader is the active controller; Known is false while there is none.
 	Leader peer.Node
 	Known  bool
 	Epoch  int32
-	// Committed is the offset behind the last committed record here.
+	// Committed is the offset after the last committed record on this node.
 	Committed int64
 }
 
-// Open reads what is on disk. Nothing is asked or told before Start.
+// Open reads the state on disk. No request is sent and no callback is called before Start.
 func Open(cfg Config) (*Observer, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -71,7 +73,7 @@ func Open(cfg Config) (*Observer, error) {
 	return o, nil
 }
 
-// Start begins to follow the controllers.
+// Start starts fetching from the controllers.
 func (o *Observer) Start() {
 	o.cfg.Executor.Post(func() {
 		if err := o.restoreAtStart(); err != nil {
@@ -82,7 +84,7 @@ func (o *Observer) Start() {
 	})
 }
 
-// Close ends that. done is called on the executor when the observer touches the log no more.
+// Close stops the observer. done is called on the executor when the log is no longer in use.
 func (o *Observer) Close(done func()) {
 	o.cfg.Executor.Post(func() {
 		o.closed = true
@@ -90,14 +92,14 @@ func (o *Observer) Close(done func()) {
 	})
 }
 
-// Status is what the observer knows now. Any goroutine may call it.
+// Status returns the observer's current status. It may be called from any goroutine.
 func (o *Observer) Status() Status { return *o.status.Load() }
 
 func (o *Observer) publishStatus() {
 	o.status.Store(&Status{Leader: o.leader, Known: o.hasLeader, Epoch: o.epoch, Committed: o.applied})
 }
 
-// fail ends the observer.
+// fail stops the observer and reports err to Config.Failed.
 func (o *Observer) fail(err error) {
 	if o.closed {
 		return
@@ -106,7 +108,7 @@ func (o *Observer) fail(err error) {
 	o.cfg.Failed(fmt.Errorf("this node cannot follow the cluster's metadata: %w", err))
 }
 
-// class is that of the connections to controllers.
+// class is the peer connection class for metadata fetches.
 const class = "metadata"
 
 // ask sends the next request: to the leader, or to a controller that may know it.
@@ -151,7 +153,7 @@ func (o *Observer) ask() {
 	})
 }
 
-// lost has the next controller asked who leads. After all of them there is a pause.
+// lost forgets the leader and tries the next controller. It backs off after trying all of them.
 func (o *Observer) lost() {
 	if o.hasLeader {
 		o.hasLeader = false
@@ -164,13 +166,13 @@ func (o *Observer) lost() {
 	o.later()
 }
 
-// later asks again after a pause.
+// later sends the next request after Config.RetryPause.
 func (o *Observer) later() {
 	o.cfg.Clock.AfterFunc(o.cfg.RetryPause, func() { o.cfg.Executor.Post(o.ask) })
 }
 
-// follow takes note of the leader that a controller names, and reports whether that controller is it.
-// An older epoch than the one known is no news: lead is false.
+// follow records the leader that a controller reports, and returns true. If the epoch is stale, or the
+// leader or its address is unknown, it calls lost and returns false.
 func (o *Observer) follow(from peer.Node, leader, epoch int32, endpoint func() (peer.Node, bool)) (leads bool) {
 	if epoch < o.epoch || leader < 0 {
 		o.lost()
@@ -196,7 +198,7 @@ func (o *Observer) follow(from peer.Node, leader, epoch int32, endpoint func() (
 	return true
 }
 
-// voter finds a controller that the configuration names.
+// voter looks up a controller in Config.Voters.
 func (o *Observer) voter(id int32) (peer.Node, bool) {
 	for _, v := range o.cfg.Voters {
 		if v.ID == id {
@@ -209,7 +211,7 @@ func (o *Observer) voter(id int32) (peer.Node, bool) {
 // readBytes is how much of the log is read at a time.
 const readBytes = 1 << 20
 
-// commit hands on what is committed by now.
+// commit passes newly committed batches to Config.Committed.
 func (o *Observer) commit() error {
 	end := min(o.highWatermark, o.cfg.Log.End())
 	for o.applied < end {

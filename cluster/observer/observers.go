@@ -9,25 +9,25 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// Follower is a node that fetches the metadata log from this controller, as far as it has said.
+// Follower is a node that fetches the metadata log from this controller, as of its last fetch.
 type Follower struct {
 	ID        int32
 	Directory metadata.UUID
-	// End is the offset that it asked for last, at the time Fetched; CaughtUp is the last time at which it
-	// had all that was committed.
+	// End is the offset of its last fetch, and Fetched the time of that fetch. CaughtUp is the last
+	// time it had all committed records.
 	End               int64
 	Fetched, CaughtUp time.Time
 }
 
 const (
-	// followerTimeout is how long a node that says nothing is listed (Kafka's
+	// followerTimeout is how long a node stays listed after its last fetch (Kafka's
 	// LeaderState.OBSERVER_SESSION_TIMEOUT_MS).
 	followerTimeout = 5 * time.Minute
-	// maxFollowers bounds the list: the oldest gives way.
+	// maxFollowers limits the list. The node with the oldest fetch is evicted first.
 	maxFollowers = 1000
 )
 
-// Followers lists the nodes that follow this controller, by id.
+// Followers returns the nodes that fetch from this controller, sorted by id.
 func (s *Source) Followers() []Follower {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -37,7 +37,7 @@ func (s *Source) Followers() []Follower {
 	return out
 }
 
-// note remembers who has fetched from where.
+// note records the sender and offset of a fetch.
 func (s *Source) note(req *kmsg.FetchRequest) {
 	id := req.ReplicaState.ID
 	if req.Version < 15 {

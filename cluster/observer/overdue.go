@@ -9,20 +9,20 @@ import (
 	"kserver/cluster/peer"
 )
 
-// A controller that hangs or is cut off closes no connection. The voters replace it long before a
-// fetch times out, and the new leader fences the brokers that do not find it within their session
-// timeout. So while a fetch is overdue, the observer asks the other controllers who leads. It keeps
-// waiting for the fetch, which may only be slow.
+// A controller that hangs or is partitioned away does not close its connections. The voters replace it
+// long before a fetch times out, and the new leader fences the brokers that do not find it within
+// their session timeout. So while a fetch is overdue, the observer asks the other controllers for the
+// current leader. It also keeps waiting for the fetch, which may only be slow.
 
 const (
-	// overduePause is how late a fetch must be, and the time between two questions after that.
+	// overduePause is how late a fetch must be before the first leader probe, and the interval between probes.
 	overduePause = 100 * time.Millisecond
-	// overdueClass is the class of the connections for these questions.
+	// overdueClass is the peer connection class for leader probes.
 	overdueClass = "metadata-leader"
 )
 
-// watch asks other controllers than the silent one, in turn, from after d until the request with this
-// number has ended.
+// watch probes the controllers other than silent, in turn. It starts after d, and stops when the given
+// request has ended.
 func (o *Observer) watch(request int, silent peer.Node, d time.Duration) {
 	o.stopWatch = o.cfg.Clock.AfterFunc(d, func() {
 		o.cfg.Executor.Post(func() {
@@ -37,7 +37,8 @@ func (o *Observer) watch(request int, silent peer.Node, d time.Duration) {
 	})
 }
 
-// askForLeader gives up a request if a controller knows of a leader that the observer does not.
+// askForLeader sends one leader probe. It abandons the request if the response names a leader that is
+// new to the observer.
 func (o *Observer) askForLeader(request int, to peer.Node) {
 	req := o.fetchRequest()
 	req.MaxWaitMillis = 0
@@ -55,7 +56,7 @@ func (o *Observer) askForLeader(request int, to peer.Node) {
 	})
 }
 
-// endRequest makes whatever still comes of the request under way count for nothing.
+// endRequest ends the request in flight, so that any later response to it is ignored.
 func (o *Observer) endRequest() {
 	o.request++
 	if o.stopWatch != nil {

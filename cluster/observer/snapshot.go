@@ -18,16 +18,16 @@ import (
 	"kserver/protocol"
 )
 
-// partSuffix ends the name of a snapshot that is on its way.
+// partSuffix is the file name suffix of a snapshot that is being downloaded.
 const partSuffix = ".part"
 
-// damagedSnapshotPause is the time before a snapshot that arrived damaged is fetched again.
+// damagedSnapshotPause is the backoff before a snapshot that arrived damaged is fetched again.
 const damagedSnapshotPause = time.Second
 
-// openSnapshots finds the newest snapshot, and removes what a crash has left of unfinished ones.
+// openSnapshots finds the newest snapshot, and deletes unfinished snapshot files left by a crash.
 func (o *Observer) openSnapshots() error {
 	entries, err := o.cfg.FS.List(o.cfg.Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a full disk has kept the log from being made
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the directory may be missing if the disk was full
 		return err
 	}
 	for _, e := range entries {
@@ -40,7 +40,7 @@ func (o *Observer) openSnapshots() error {
 		}
 	}
 	if o.snapshot.EndOffset == 0 && o.cfg.Log.Start() > 0 {
-		return o.cfg.Log.BeginAnew(0) // the controllers have what is missing
+		return o.cfg.Log.BeginAnew(0) // fetch the missing records from the controllers again
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func (o *Observer) removeOlderSnapshots() error {
 	return err
 }
 
-// restoreAtStart hands on the newest snapshot that is not damaged, if there is one.
+// restoreAtStart restores the newest undamaged snapshot, if there is one. It deletes newer, damaged snapshots.
 func (o *Observer) restoreAtStart() error {
 	for o.snapshot.EndOffset > 0 {
 		err := o.restore()
@@ -75,7 +75,8 @@ func (o *Observer) restoreAtStart() error {
 	return nil
 }
 
-// restore hands on the newest snapshot and lets the log continue after it.
+// restore passes the newest snapshot to Config.Restored, and resets the log if it does not continue
+// that snapshot.
 func (o *Observer) restore() error {
 	b, err := o.dir.Read(o.snapshot)
 	if err != nil {
@@ -100,14 +101,14 @@ func (o *Observer) restore() error {
 	return nil
 }
 
-// download is a snapshot on its way.
+// download is a snapshot download in progress.
 type download struct {
 	metadata.SnapshotID
 	file vfs.File
 	at   int64
 }
 
-// beginDownload fetches a snapshot from now on instead of the log.
+// beginDownload switches from fetching the log to fetching a snapshot.
 func (o *Observer) beginDownload(id metadata.SnapshotID) error {
 	if id.EndOffset < o.applied {
 		return fmt.Errorf("%w: its snapshot ends at offset %d, %d are committed", ErrOtherLog, id.EndOffset, o.applied)
@@ -121,7 +122,7 @@ func (o *Observer) beginDownload(id metadata.SnapshotID) error {
 	return nil
 }
 
-// snapshotRequest asks for the next piece of the snapshot.
+// snapshotRequest returns a request for the next chunk of the snapshot.
 func (o *Observer) snapshotRequest() kmsg.Request {
 	req := kmsg.NewPtrFetchSnapshotRequest()
 	req.Version = 0
@@ -136,7 +137,7 @@ func (o *Observer) snapshotRequest() kmsg.Request {
 	return req
 }
 
-// downloaded takes a piece of the snapshot.
+// downloaded handles a FetchSnapshot response.
 func (o *Observer) downloaded(from peer.Node, r kmsg.Response) {
 	resp := r.(*kmsg.FetchSnapshotResponse)
 	if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
@@ -146,7 +147,7 @@ func (o *Observer) downloaded(from peer.Node, r kmsg.Response) {
 	}
 	data, d := &resp.Topics[0].Partitions[0], o.download
 	if data.ErrorCode != 0 || data.SnapshotID.EndOffset != d.EndOffset || data.SnapshotID.Epoch != d.Epoch || data.Position != d.at {
-		// It has another one by now, or leads no more: the next fetch tells.
+		// The controller has a newer snapshot, or is no longer the leader. The next fetch shows which.
 		o.giveUpDownload("err", protocol.ErrorCode(data.ErrorCode), "position", data.Position)
 		o.later()
 		return
@@ -162,16 +163,18 @@ func (o *Observer) downloaded(from peer.Node, r kmsg.Response) {
 	}
 }
 
-// errDamagedDownload says that a snapshot was discarded before it replaced anything.
+// errDamagedDownload means that a downloaded snapshot was damaged, and was discarded before it
+// replaced anything.
 var errDamagedDownload = errors.New("download discarded")
 
 func (o *Observer) giveUpDownload(why ...any) {
 	o.cfg.Logger.Info("the controller does not go on with its snapshot of the metadata", why...)
-	_ = o.download.file.Close() // the next start removes it, or the next download writes it anew
+	_ = o.download.file.Close() // the next start deletes the file, or the next download overwrites it
 	o.download = nil
 }
 
-// saveSnapshot appends a piece to the snapshot on disk, and takes it over when it is whole.
+// saveSnapshot appends a chunk to the snapshot file. When the file is complete, it verifies and
+// installs the snapshot.
 func (o *Observer) saveSnapshot(piece []byte, size int64) error {
 	d := o.download
 	if _, err := d.file.WriteAt(piece, d.at); err != nil {
@@ -201,7 +204,7 @@ func (o *Observer) saveSnapshot(piece []byte, size int64) error {
 		return err
 	}
 	o.snapshot = d.SnapshotID
-	// What the log has behind that offset may be of a leader whose records were not committed.
+	// Log records after that offset may be uncommitted records from an old leader.
 	if err := o.cfg.Log.BeginAnew(o.snapshot.EndOffset); err != nil {
 		return err
 	}

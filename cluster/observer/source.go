@@ -22,17 +22,17 @@ type SourceLog interface {
 	EndOffsetForEpoch(epoch int32) (found int32, end int64)
 }
 
-// Leadership is what a controller knows of the quorum.
+// Leadership is a controller's view of the quorum leader.
 type Leadership struct {
-	// Leader leads the quorum, -1 when none is known. Here says that it is this controller, and that it has
-	// committed in its epoch: before that its high watermark may be behind that of an observer.
+	// Leader is the leader's id, or -1 if unknown. Here is true if this controller is the leader and
+	// has committed in its epoch. Before that, its high watermark may be lower than an observer's.
 	Leader int32
 	Here   bool
 	Epoch  int32
 }
 
-// Source is the controllers' end: it answers the fetches of observers. Only committed records leave,
-// so no observer has to give any back. Its methods may be called from any goroutine.
+// Source is the controller side: it serves the fetches of observers. It sends only committed records,
+// so its observers never need to truncate them. Its methods may be called from any goroutine.
 type Source struct {
 	Log SourceLog
 	// Dir is the directory on FS with the log's snapshots.
@@ -40,29 +40,30 @@ type Source struct {
 	FS  vfs.FS
 	// Damaged reports a snapshot that cannot be served, so that a new one is taken. It must not block.
 	Damaged func(id metadata.SnapshotID, err error)
-	// Leadership is what this controller knows now, and Node where another is reached.
+	// Leadership returns the current leader, and Node the address of a controller.
 	Leadership func() Leadership
 	Node       func(id int32) (peer.Node, bool)
 	ClusterID  func() string
 	Clock      clock.Clock
 
-	committed atomic.Int64 // the offset behind the last committed record
+	committed atomic.Int64 // the high watermark (exclusive)
 	checking  sync.Mutex   // held while a whole snapshot is in memory to be verified
 
 	mu        sync.Mutex
-	waiting   []*waitingFetch // for something new, in the order they came; guarded by mu
-	followers []Follower      // by their last fetch, the latest last; guarded by mu
+	waiting   []*waitingFetch // in arrival order; guarded by mu
+	followers []Follower      // ordered by last fetch, oldest first; guarded by mu
 }
 
-// waitingFetch is a fetch that has all there is.
+// waitingFetch is a fetch that waits for new records.
 type waitingFetch struct {
 	req  *kmsg.FetchRequest
 	done func(*kmsg.FetchResponse)
-	stop func() // the timer
+	stop func() // cancels the timer
 }
 
-// Fetch answers an observer: at once when there is something new to it, else when there is, or when the
-// observer does not want to wait any more, or now is called. done must not block.
+// Fetch serves an observer's fetch. It responds at once if it has anything new for the observer.
+// Otherwise it waits for new records, a leader change, the request's MaxWaitMillis, or a call to now.
+// done must not block.
 func (s *Source) Fetch(req *kmsg.FetchRequest, done func(*kmsg.FetchResponse)) (now func()) {
 	s.note(req)
 	resp, isNews := s.answer(req)
@@ -75,13 +76,13 @@ func (s *Source) Fetch(req *kmsg.FetchRequest, done func(*kmsg.FetchResponse)) (
 	s.waiting = append(s.waiting, w)
 	w.stop = s.Clock.AfterFunc(time.Duration(req.MaxWaitMillis)*time.Millisecond, func() { s.finish(w) })
 	s.mu.Unlock()
-	if _, isNews = s.answer(req); isNews { // it came before the fetch was in the list
+	if _, isNews = s.answer(req); isNews { // something changed before the fetch was in the list
 		s.finish(w)
 	}
 	return func() { s.finish(w) }
 }
 
-// finish answers a fetch that waits, unless that has been done.
+// finish responds to a waiting fetch, unless it already has a response.
 func (s *Source) finish(w *waitingFetch) {
 	s.mu.Lock()
 	at := slices.Index(s.waiting, w)
@@ -96,22 +97,22 @@ func (s *Source) finish(w *waitingFetch) {
 	}
 }
 
-// Committed tells that all records before an offset are committed.
+// Committed advances the high watermark to end and wakes the waiting fetches.
 func (s *Source) Committed(end int64) {
 	s.committed.Store(end)
 	s.Changed()
 }
 
-// Changed tells that this controller has become, or ceased to be, the active one.
+// Changed wakes the waiting fetches. Call it when this controller becomes active or inactive.
 func (s *Source) Changed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, w := range s.waiting {
-		s.Clock.AfterFunc(0, func() { s.finish(w) }) // on another goroutine: it reads and encodes
+		s.Clock.AfterFunc(0, func() { s.finish(w) }) // on another goroutine, because finish reads the log and encodes
 	}
 }
 
-// answer is what an observer can be told now; isNews is false when it has all that.
+// answer builds the response to a fetch. isNews is false if the response has nothing new for the observer.
 func (s *Source) answer(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, isNews bool) {
 	resp = kmsg.NewPtrFetchResponse()
 	known := s.ClusterID()
@@ -152,7 +153,7 @@ func asksForMetadata(req *kmsg.FetchRequest) bool {
 	return named && p.Partition == 0 && p.FetchOffset >= 0 && p.LastFetchedEpoch >= 0
 }
 
-// fill answers for the log, and reports whether that is news to the observer.
+// fill fills in the partition response, and reports whether it has anything new for the observer.
 func (s *Source) fill(out *kmsg.FetchResponseTopicPartition, p *kmsg.FetchRequestTopicPartition, now Leadership, maxBytes int) (isNews bool) {
 	committed := s.committed.Load()
 	fail := func(code protocol.ErrorCode) bool {
@@ -172,7 +173,7 @@ func (s *Source) fill(out *kmsg.FetchResponseTopicPartition, p *kmsg.FetchReques
 	if p.FetchOffset > 0 || p.LastFetchedEpoch > 0 || start > 0 {
 		epoch, end := s.Log.EndOffsetForEpoch(p.LastFetchedEpoch)
 		if start > 0 && (p.FetchOffset < start || epoch < 0) {
-			// The observer ends before the log here begins, or just there, with a snapshot.
+			// The observer's log ends before this log starts, or exactly there with a snapshot.
 			newest, known, err := s.snapshots(metadata.SnapshotID{EndOffset: p.FetchOffset, Epoch: p.LastFetchedEpoch})
 			if err != nil {
 				return fail(protocol.KafkaStorageError)

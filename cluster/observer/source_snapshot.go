@@ -14,7 +14,7 @@ import (
 	"kserver/protocol"
 )
 
-// snapshots finds the newest snapshot, and reports whether the asked one is there.
+// snapshots returns the newest snapshot, and reports whether the snapshot asked exists.
 func (s *Source) snapshots(asked metadata.SnapshotID) (newest metadata.SnapshotID, known bool, err error) {
 	ids, err := snapshots.Dir{FS: s.FS, Path: s.Dir}.List()
 	if err != nil {
@@ -29,10 +29,10 @@ func (s *Source) snapshots(asked metadata.SnapshotID) (newest metadata.SnapshotI
 	return newest, known, nil
 }
 
-// errNoSnapshot says that a log begins late, and nothing has what was before.
+// errNoSnapshot means that the start of the log is missing and no snapshot covers it.
 var errNoSnapshot = errors.New("observer: no snapshot of the metadata reaches to the log")
 
-// FetchSnapshot answers an observer that needs a snapshot: a piece of it. It reads from the disk.
+// FetchSnapshot returns one chunk of a snapshot to an observer. It blocks on disk reads.
 func (s *Source) FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapshotResponse {
 	resp := kmsg.NewPtrFetchSnapshotResponse()
 	if known := s.ClusterID(); req.ClusterID != nil && known != "" && *req.ClusterID != known {
@@ -79,7 +79,7 @@ func (s *Source) FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapsh
 	return resp
 }
 
-// errPosition says that a snapshot ends before the asked position.
+// errPosition means that the requested position is outside the snapshot.
 var errPosition = errors.New("observer: the snapshot ends before")
 
 // checkSnapshot verifies the file of a snapshot, and reports one that is damaged or unreadable.
@@ -93,7 +93,8 @@ func (s *Source) checkSnapshot(id metadata.SnapshotID) error {
 	return err
 }
 
-// readSnapshot reads a piece of a snapshot, and its whole size. The file is verified before its first piece.
+// readSnapshot returns a chunk of a snapshot and the total size. It verifies the file before serving
+// the first chunk.
 func (s *Source) readSnapshot(id metadata.SnapshotID, position int64, maxBytes int) (piece []byte, size int64, err error) {
 	if position == 0 {
 		if err := s.checkSnapshot(id); err != nil {

@@ -7,10 +7,10 @@ import (
 	"kserver/cluster/quorum"
 )
 
-// sinceSnapshot is what was committed after the last snapshot.
+// sinceSnapshot tracks what has been committed since the last snapshot.
 type sinceSnapshot struct {
-	at       time.Time // when that was begun or restored, or when the observer was opened
-	bytes    int64     // of the batches since
+	at       time.Time // when the last snapshot was started or restored, or when the observer was opened
+	bytes    int64     // size of the batches since then
 	epoch    int32     // of the last batch
 	position quorum.Position
 	writing  bool // a snapshot is being written on Config.Background
@@ -36,14 +36,14 @@ func (o *Observer) considerSnapshot() {
 				o.cfg.Logger.Info("snapshot of the metadata taken", "offset", id.EndOffset, "bytes", size)
 				err = o.trim(id)
 			}
-			if err != nil { // the log has it all: the next one may succeed
+			if err != nil { // not fatal: the log still has the records, and the next snapshot may succeed
 				o.cfg.Logger.Error("snapshot of the metadata not taken", "offset", id.EndOffset, "err", err)
 			}
 		})
 	})
 }
 
-// trim deletes the snapshots and records that retention does not keep, now that a snapshot is written.
+// trim deletes the snapshots and records that are past retention, after a new snapshot has been written.
 func (o *Observer) trim(written metadata.SnapshotID) error {
 	switch {
 	case o.closed:
