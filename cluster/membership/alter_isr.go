@@ -10,12 +10,13 @@ import (
 	"kserver/protocol"
 )
 
-// ISRs asks the active controller for other ISRs. It implements replica.ISRAlterer. One request is under way at a
-// time; what is asked meanwhile goes with the next one, since after a failover all partitions ask at once.
+// ISRs sends ISR changes to the active controller. It implements replica.ISRAlterer. One request is in
+// flight at a time, and changes made in the meantime are batched into the next, because after a
+// failover all partitions change at once.
 type ISRs struct {
 	Controller *ToController
 	NodeID     int32
-	// BrokerEpoch is that of this broker's registration.
+	// BrokerEpoch returns the epoch of this broker's registration.
 	BrokerEpoch func() int64
 
 	mu      sync.Mutex
@@ -23,7 +24,7 @@ type ISRs struct {
 	asking  bool
 }
 
-// isrChange is a partition that waits for an answer.
+// isrChange is an ISR change that waits for its result.
 type isrChange struct {
 	replica.ISRChange
 	done func(replica.ISRResult)
@@ -32,7 +33,7 @@ type isrChange struct {
 const (
 	// maxISRChanges bounds the partitions of one request.
 	maxISRChanges = 1000
-	// isrTimeout bounds a request; the partitions ask again after it.
+	// isrTimeout is the request timeout. Partitions retry after it.
 	isrTimeout = 10 * time.Second
 )
 
@@ -44,7 +45,7 @@ func (s *ISRs) AlterISR(c replica.ISRChange, done func(replica.ISRResult)) {
 	s.ask()
 }
 
-// ask sends what waits, unless a request is under way.
+// ask sends the queued changes, unless a request is in flight.
 func (s *ISRs) ask() {
 	s.mu.Lock()
 	if s.asking || len(s.waiting) == 0 {
@@ -91,7 +92,7 @@ func alterPartition(c *replica.ISRChange) kmsg.AlterPartitionRequestTopicPartiti
 	return p
 }
 
-// answered tells each partition what became of its change.
+// answered passes each partition the result of its change.
 func (s *ISRs) answered(asked []isrChange, resp kmsg.Response, err error) {
 	type partition struct {
 		topic [16]byte
@@ -102,7 +103,7 @@ func (s *ISRs) answered(asked []isrChange, resp kmsg.Response, err error) {
 	if err == nil {
 		r := resp.(*kmsg.AlterPartitionResponse)
 		if code = protocol.ErrorCode(r.ErrorCode); code == protocol.None {
-			code = protocol.UnknownServerError // of a partition without an answer
+			code = protocol.UnknownServerError // for partitions missing from the response
 		}
 		for i := range r.Topics {
 			for j := range r.Topics[i].Partitions {

@@ -1,17 +1,18 @@
-// Package membership is this broker's part in the cluster: it registers with the active controller,
-// sends heartbeats, and asks it for what only it can give: another ISR, producer ids, topics.
+// Package membership is the broker's client of the active controller. It registers the broker, sends
+// heartbeats, and requests ISR changes, producer ids, topic creation and log directory assignments.
 //
-//	Member -> ToController -> the controller here, or peer.Client -> the controller elsewhere
+//	Member -> ToController -> the local controller, or peer.Client -> a remote controller
 //
-// All of that goes by Kafka's own requests, so the controllers may be kserver's or Kafka's.
+// It uses Kafka's own requests, so the controllers may be kserver or Apache Kafka.
 //
-// # Life of a broker
+// # Broker lifecycle
 //
-//	registering --epoch--> catching up --own registration in the image, published--> serving
-//	     ^                                                                              |
-//	     +------------------ epoch is stale: registered anew --------------------------+
-//	                                                                                    |
-//	                          stopped <-- leads nothing any more -- leaving <--Leave----+
+//	registering --epoch--> catching up --own registration is in the published image--> serving
+//	     ^                                                                               |
+//	     +------------------- stale broker epoch: register again ------------------------+
+//	                                                                                     |
+//	                           stopped <-- leads no partitions -- leaving <--Leave-------+
 //
-// The heartbeat that ends the catching up names the replicas that may have lost records (Config.Losses).
+// The heartbeat that completes the catch-up lists the replicas that may have lost records
+// (Config.Losses).
 package membership

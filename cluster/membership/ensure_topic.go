@@ -10,7 +10,7 @@ import (
 	"kserver/protocol"
 )
 
-// Topic says how EnsureTopic makes a topic; -1 is the controller's default.
+// Topic describes a topic for EnsureTopic. A value of -1 selects the controller's default.
 type Topic struct {
 	Name              string
 	Partitions        int32
@@ -18,12 +18,12 @@ type Topic struct {
 	Configs           map[string]string
 }
 
-// ensureTimeout bounds the creation of a topic that somebody waits for.
+// ensureTimeout is the timeout of the CreateTopics request that EnsureTopic sends.
 const ensureTimeout = 30 * time.Second
 
-// EnsureTopic creates a topic unless it exists. Requests for the same topic share one creation. done
-// hears the end, once, perhaps at once, and must not block: nil when the topic is there and its
-// partitions here serve, else a *protocol.Error.
+// EnsureTopic creates a topic unless it exists. Concurrent calls for the same topic share one request.
+// done is called once, possibly before EnsureTopic returns, and must not block. It gets nil when the
+// topic exists and its local partitions are online, or else a *protocol.Error.
 func (m *Member) EnsureTopic(t Topic, done func(error)) {
 	m.mu.Lock()
 	waiting, started := m.ensured[t.Name]
@@ -58,7 +58,7 @@ func (m *Member) EnsureTopic(t Topic, done func(error)) {
 	})
 }
 
-// createdError is nil when the topic is there, whoever made it.
+// createdError returns the error for a topic, or nil if the topic was created or already existed.
 func createdError(t *kmsg.CreateTopicsResponseTopic) error {
 	code := protocol.ErrorCode(t.ErrorCode)
 	if code == protocol.None || code == protocol.TopicAlreadyExists {
@@ -71,7 +71,7 @@ func createdError(t *kmsg.CreateTopicsResponseTopic) error {
 	return err
 }
 
-// ensureEnded tells those who wait for a topic.
+// ensureEnded calls the callbacks that wait for a topic.
 func (m *Member) ensureEnded(name string, err error) {
 	m.mu.Lock()
 	waiting := m.ensured[name]

@@ -13,22 +13,22 @@ import (
 	"kserver/internal/clock"
 )
 
-// LogDirs tells the active controller in which log directory this broker keeps a replica
-// (AssignReplicasToDirs, KIP-858). Then the failure of one directory takes the lead only from the
-// partitions in it. One request is under way at a time.
+// LogDirs reports to the active controller which log directory holds each replica of this broker
+// (AssignReplicasToDirs, KIP-858). When a directory fails, only the partitions in it then lose their
+// leader. One request is in flight at a time.
 type LogDirs struct {
 	Controller *ToController
 	NodeID     int32
-	// BrokerEpoch is that of this broker's registration, -1 before it.
+	// BrokerEpoch returns the epoch of this broker's registration, or -1 before it has registered.
 	BrokerEpoch func() int64
 	Clock       clock.Clock
 
 	mu      sync.Mutex
-	waiting map[assignment][16]byte // to the directory's id
+	waiting map[assignment][16]byte // the directory id of each replica still to report
 	asking  bool
 }
 
-// assignment is a replica of this broker.
+// assignment identifies a replica on this broker.
 type assignment struct {
 	topic [16]byte
 	index int32
@@ -37,12 +37,12 @@ type assignment struct {
 const (
 	// maxAssignments bounds the replicas of one request.
 	maxAssignments = 2000
-	// assignTimeout bounds a request, and assignPause is the pause after one that failed.
+	// assignTimeout is the request timeout, and assignPause the backoff after a failed request.
 	assignTimeout = 10 * time.Second
 	assignPause   = time.Second
 )
 
-// Assign tells that a replica is in the directory with that id.
+// Assign queues a report that a replica is in directory dir.
 func (d *LogDirs) Assign(topic [16]byte, index int32, dir [16]byte) {
 	d.mu.Lock()
 	if d.waiting == nil {
@@ -55,10 +55,10 @@ func (d *LogDirs) Assign(topic [16]byte, index int32, dir [16]byte) {
 	}
 	d.asking = true
 	d.mu.Unlock()
-	d.Clock.AfterFunc(0, d.ask) // with the other partitions of the topic
+	d.Clock.AfterFunc(0, d.ask) // deferred, to batch the other partitions of the topic
 }
 
-// ask sends what waits.
+// ask sends the queued assignments.
 func (d *LogDirs) ask() {
 	epoch := d.BrokerEpoch()
 	d.mu.Lock()
@@ -121,7 +121,8 @@ func assignRequest(node int32, epoch int64, asked []assignment, in [][16]byte) *
 	return req
 }
 
-// answered forgets what the controller knows. It refuses what it knows nothing of: a replica that is gone.
+// answered removes the reported assignments from the queue. It ignores partition errors, because the
+// controller rejects replicas that no longer exist.
 func (d *LogDirs) answered(asked []assignment, dirs [][16]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

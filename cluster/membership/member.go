@@ -14,87 +14,89 @@ import (
 	"kserver/protocol"
 )
 
-// Config is what a Member is made from.
+// Config configures a Member.
 type Config struct {
-	// NodeID, Incarnation (of this start), Endpoints, Rack (nil for none) and LogDirs are what the
-	// broker registers with. ClusterID is "" while this node does not know it.
+	// NodeID, Incarnation (unique to this process start), Endpoints, Rack (nil for none) and LogDirs
+	// go into the broker's registration. ClusterID returns "" while the cluster id is unknown.
 	NodeID      int32
 	Incarnation metadata.UUID
 	Endpoints   []metadata.Endpoint
 	Rack        *string
 	LogDirs     []metadata.UUID
 	ClusterID   func() string
-	// Declared are further settings for the registration; see metadata.Declare.
+	// Declared lists further configs for the registration; see metadata.Declare.
 	Declared []metadata.FeatureRange
-	// MissingDirs are those of LogDirs that are not there. BeginAnew says that partitions begin without
-	// their records, or may have lost some: they get another leader epoch, by a fence that is lifted again.
+	// MissingDirs lists the LogDirs that are missing. BeginAnew means that some partitions start empty
+	// or may have lost records. The broker then asks to be fenced in its first heartbeat, so that they
+	// get a new leader epoch.
 	MissingDirs []metadata.UUID
 	BeginAnew   bool
-	// PreviousEpoch is that of the registration before this start, -1 if records may have been lost since
-	// (KIP-966).
+	// PreviousEpoch is the broker epoch before this start, or -1 if records may have been lost since
+	// then (KIP-966).
 	PreviousEpoch int64
-	// Losses are the replicas that may have lost records, known once the first image is published. They are
-	// complete if TrackedEpoch is that of the registration before this start. nil is none.
+	// Losses returns the replicas that may have lost records, which are known once the first image is
+	// published. The list is complete if TrackedEpoch is the broker epoch before this start. If Losses
+	// is nil, there are none.
 	Losses       func() []metadata.Loss
 	TrackedEpoch int64
-	// LossesReported tells, once for each registration, that the controller has taken the losses. It must not
-	// block or call the Member.
+	// LossesReported is called once per registration, when the controller has accepted the losses. It
+	// must not block or call the Member.
 	LossesReported func(epoch int64)
-	// OfflineDirs are the log directories that failed since the start.
+	// OfflineDirs returns the log directories that have failed since startup.
 	OfflineDirs func() []metadata.UUID
 
-	// WantFence reports whether others should take over for a while what this broker leads.
+	// WantFence reports whether the broker wants to be fenced temporarily, so that others lead its partitions.
 	WantFence func() bool
-	// Stalled is WantFence because a disk hangs: our controller then leaves the broker what nobody else can lead. nil is never.
+	// Stalled is like WantFence, but reports a hung disk. A kserver controller then lets the broker
+	// keep the partitions that no other broker can lead. Optional.
 	Stalled func() bool
 
-	// Controller reaches the active controller.
+	// Controller sends requests to the active controller.
 	Controller *ToController
-	// Published is the offset of the image that requests see here.
+	// Published returns the offset of the image that is visible to requests on this node.
 	Published func() int64
-	// AwaitTopic calls done when the image that requests see here has a topic, which was created.
+	// AwaitTopic calls done when a newly created topic is visible to requests on this node.
 	AwaitTopic func(name string, done func(error))
-	// Registered tells the epoch under which the controller knows this broker; it is called again
-	// after every registration. Once requests see the image of that offset, the node has caught up,
-	// and Beat is to be called.
+	// Registered is called with the broker epoch after every registration. When the image at that
+	// offset is visible to requests, the node has caught up, and the owner must call Beat.
 	Registered func(epoch int64)
-	// Serving tells, once, that the controller has lifted this broker's fence.
+	// Serving is called once, when the controller first unfences this broker.
 	Serving func()
 
-	// Alone says that this node is the only controller and the only broker: it needs no heartbeats.
+	// Alone reports whether this node is the only controller and the only broker, and so needs no heartbeats.
 	Alone func() bool
-	// HeartbeatInterval is the time between two signs of life (broker.heartbeat.interval.ms).
+	// HeartbeatInterval is the time between heartbeats (broker.heartbeat.interval.ms).
 	HeartbeatInterval time.Duration
 	Clock             clock.Clock
 	Logger            *slog.Logger
 }
 
-// Member is this broker as its controller knows it. Its methods may be called from any goroutine.
+// Member manages this broker's registration and heartbeats. Its methods may be called from any goroutine.
 type Member struct {
 	cfg Config
 
 	mu       sync.Mutex
 	epoch    int64  // -1 before the registration
-	previous int64  // the epoch before
-	tracked  int64  // Config.TrackedEpoch, or the epoch before
+	previous int64  // the previous broker epoch
+	tracked  int64  // Config.TrackedEpoch, or the previous broker epoch
 	reported int64  // the last epoch in which the losses were reported, -1 for none
-	refusal  string // why the controller has not registered it, as it was logged last
+	refusal  string // the last registration error that was logged
 	fenced   bool
-	heard    time.Time // when the controller answered a heartbeat last
-	yields   bool      // WantFence or Stalled said so last
-	stalled  bool      // Stalled said so last
+	heard    time.Time // time of the last successful heartbeat response
+	yields   bool      // WantFence or Stalled returned true for the last heartbeat
+	stalled  bool      // Stalled returned true for the last heartbeat
 	serving  bool      // Serving was called
-	begun    bool      // the first heartbeat was answered
+	begun    bool      // a heartbeat has succeeded
 	leaving  func()
 	closed   bool
-	asking   bool   // a heartbeat is under way
-	urgent   bool   // Beat was called meanwhile
-	stop     func() // ends the wait for the next heartbeat
+	asking   bool   // a heartbeat is in flight
+	urgent   bool   // Beat was called while a heartbeat was in flight
+	stop     func() // cancels the heartbeat timer
 	ids      producerIDs
 	ensured  map[string][]func(error)
 }
 
-// New makes a member that Start registers.
+// New returns an unregistered Member; Start registers it.
 func New(cfg Config) *Member {
 	return &Member{
 		cfg: cfg, epoch: -1, previous: cfg.PreviousEpoch, tracked: cfg.TrackedEpoch, reported: -1, fenced: true,
@@ -109,8 +111,9 @@ func (m *Member) Epoch() int64 {
 	return m.epoch
 }
 
-// Unready says why clients are not to come to this broker, as far as its controller has a say in it; "" if they are.
-// A controller fences a broker that it has not heard of for sessionTimeout.
+// Unready returns the reason why this broker is not ready for clients, based on its state with the
+// controller, or "" if it is ready. sessionTimeout is the time without heartbeats after which the
+// controller fences a broker.
 func (m *Member) Unready(sessionTimeout time.Duration) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -133,13 +136,13 @@ func (m *Member) Unready(sessionTimeout time.Duration) string {
 	return ""
 }
 
-// requestTimeout bounds a request to the controller; it is sent anew after that.
+// requestTimeout is the timeout of a request to the controller.
 const requestTimeout = 10 * time.Second
 
-// longestPause bounds the wait after a registration or a heartbeat that failed, however rare heartbeats are.
+// longestPause caps the backoff after a failed registration or heartbeat, even with a long heartbeat interval.
 const longestPause = time.Second
 
-// Start registers the broker, however long that takes.
+// Start registers the broker in the background, and retries until it succeeds.
 func (m *Member) Start() {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version = 4
@@ -195,15 +198,15 @@ func (m *Member) registered(resp kmsg.Response, err error) {
 	m.cfg.Registered(epoch)
 }
 
-// Beat sends a heartbeat now instead of at the next interval: something has changed that the
-// controller waits for.
+// Beat sends a heartbeat now instead of at the next interval. Call it after a change that the
+// controller is waiting for.
 func (m *Member) Beat() {
 	if req := m.heartbeat(); req != nil {
 		m.cfg.Controller.Send("control", req, requestTimeout, func(resp kmsg.Response, err error) { m.beaten(req, resp, err) })
 	}
 }
 
-// heartbeat is the next one to send, nil when none is due.
+// heartbeat builds the next heartbeat request, or returns nil if none may be sent now.
 func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -218,7 +221,8 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version = 1
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = m.cfg.NodeID, m.epoch, m.cfg.Published()
-	// After Published: the controller unfences only a broker that has caught up, and then the losses are known.
+	// Call Losses after Published: the controller unfences only a broker that has caught up, and by
+	// then the losses are known.
 	if m.reported < 0 && m.cfg.Losses != nil {
 		if losses := m.cfg.Losses(); len(losses) > 0 {
 			req.UnknownTags.Set(protocol.TagLosses, metadata.EncodeLosses(losses))
@@ -230,7 +234,7 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	}
 	m.yields = m.stalled || m.serving && m.cfg.WantFence()
 	req.WantFence = m.yields || m.cfg.BeginAnew && !m.begun
-	if !m.cfg.Alone() { // else nobody could take over what is in them, and the next start is to know of them
+	if !m.cfg.Alone() { // a single node has no failover, and its next start must still find the directories registered
 		for _, d := range append(m.cfg.OfflineDirs(), m.cfg.MissingDirs...) {
 			req.OfflineLogDirs = append(req.OfflineLogDirs, d)
 		}
@@ -265,7 +269,7 @@ func (m *Member) beaten(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, er
 				left, m.leaving, m.closed = m.leaving, nil, true
 			}
 			if r.IsFenced && !m.yields || m.leaving != nil {
-				again = min(again, 20*time.Millisecond) // the next step is near
+				again = min(again, 20*time.Millisecond) // a state change is expected soon
 			}
 		case protocol.StaleBrokerEpoch, protocol.BrokerIDNotRegistered:
 			m.cfg.Logger.Warn("the controller took this broker for gone: it registers anew", "epoch", m.epoch)
@@ -289,7 +293,8 @@ func (m *Member) beaten(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, er
 	}
 }
 
-// Leave has others take over what this broker leads. done is called once when they have; it must not block.
+// Leave starts a controlled shutdown. done is called once, when other brokers have taken over this
+// broker's partitions. It must not block.
 func (m *Member) Leave(done func()) {
 	m.mu.Lock()
 	if m.closed || m.epoch < 0 || m.leaving != nil {
@@ -302,14 +307,14 @@ func (m *Member) Leave(done func()) {
 	m.Beat()
 }
 
-// Left reports whether the controller let this broker go, or it is closed.
+// Left reports whether the controlled shutdown is complete or the Member is closed.
 func (m *Member) Left() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.closed
 }
 
-// Close ends the heartbeats.
+// Close stops the heartbeats.
 func (m *Member) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -6,14 +6,14 @@ import (
 	"kserver/protocol"
 )
 
-// producerIDs is the block of ids that this broker hands out. What is left of it at a stop is lost.
+// producerIDs is the block of producer ids that this broker hands out. Ids left at shutdown are never used.
 type producerIDs struct {
 	next, end int64
-	waiting   []func(int64, error) // for the next block, which is on its way
+	waiting   []func(int64, error) // callers waiting for the next block, which has been requested
 }
 
-// NewProducerID gives a producer id that no broker of the cluster gave out before. done is called once,
-// perhaps at once; an error is a *protocol.Error.
+// NewProducerID allocates a producer id that is unique in the cluster. done is called once, possibly
+// before NewProducerID returns; an error is a *protocol.Error.
 func (m *Member) NewProducerID(done func(id int64, err error)) {
 	m.mu.Lock()
 	if m.ids.next < m.ids.end {
@@ -40,7 +40,8 @@ func (m *Member) allocated(resp kmsg.Response, err error) {
 		err = &protocol.Error{Code: codeOf(resp)}
 	}
 	if err != nil {
-		// As in Kafka, clients try again. The controller's error is about this broker, and would be fatal to them.
+		// Return a retriable error, as Kafka does. The controller's error is about this broker, and
+		// clients would treat it as fatal.
 		m.cfg.Logger.Warn("the controller has not allocated producer ids", "err", err)
 		err = &protocol.Error{Code: protocol.CoordinatorLoadInProgress}
 	}

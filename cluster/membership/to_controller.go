@@ -14,48 +14,47 @@ import (
 	"kserver/protocol"
 )
 
-// ErrNoController says that no active controller answered in time.
+// ErrNoController means that no active controller responded before the timeout.
 var ErrNoController = errors.New("membership: no active controller answered in time")
 
 // ToController sends requests to the active controller, wherever it is.
 type ToController struct {
-	// Local answers on this node, when it has the active controller.
+	// Local handles a request when the active controller is on this node.
 	Local func(req kmsg.Request, done func(kmsg.Response))
-	// Active finds the active controller; here is true when it is this node. ok is false while none
-	// is known.
+	// Active returns the active controller. here is true if it is this node, and ok is false while
+	// none is known.
 	Active func() (node peer.Node, here, ok bool)
 	Peers  peer.Client
 	Clock  clock.Clock
-	// RetryPause is the time between two attempts while an election goes on
+	// RetryPause is the backoff between attempts, for example during an election
 	// (controller.quorum.retry.backoff.ms).
 	RetryPause time.Duration
 }
 
-// watchInterval is how often a request that waits looks whether its controller is still the active
-// one. One that was cut off says nothing.
+// watchInterval is how often a pending request checks that its controller is still the active one. A
+// controller that is partitioned away never responds.
 const watchInterval = 500 * time.Millisecond
 
-// The requests of all clients share one connection, in Envelopes. A client chooses the content and the
-// timeout of its own, and must not be able to keep that connection closed.
+// Forwarded requests from all clients share one connection, in Envelope requests. A client controls
+// the content and timeout of its request, and must not be able to keep that connection closed.
 const (
-	// maxForwardLosses is how often a forwarded request may lose its connection. It may be the cause: a
-	// controller closes the connection at a request that is too long for it.
+	// maxForwardLosses limits how often a forwarded request may lose its connection. The request
+	// itself may be the cause: a controller closes the connection if a request is too large.
 	maxForwardLosses = 5
-	// minForwardWait is how long the connection waits for a response at least. It closes when the wait
-	// is over, and the other requests on it are sent again.
+	// minForwardWait is the minimum response timeout on the connection. A timeout closes the
+	// connection, and the other requests on it are then sent again.
 	minForwardWait = 5 * time.Second
 )
 
-// Send has the active controller answer a request. When the controller moves or its connection is
-// lost, the next one is asked, until the timeout. done is called once, on any goroutine, and must
-// not block.
+// Send sends a request to the active controller. If the controller changes or the connection is lost,
+// it retries until the timeout. done is called once, on any goroutine, and must not block.
 func (t *ToController) Send(class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error)) {
 	a := &attempts{t: t, class: class, req: req, end: t.Clock.Now().Add(timeout), done: done}
 	_, a.forwarded = req.(*kmsg.EnvelopeRequest)
 	a.next(0)
 }
 
-// attempts is one request on its way.
+// attempts is the retry state of one request.
 type attempts struct {
 	t     *ToController
 	class string
@@ -63,17 +62,17 @@ type attempts struct {
 	end   time.Time
 	done  func(kmsg.Response, error)
 
-	forwarded bool         // it is a client's request
-	losses    atomic.Int32 // of the connection
+	forwarded bool         // a client's request in an Envelope
+	losses    atomic.Int32 // how often its connection was lost
 
 	mu sync.Mutex
-	// number is the attempt under way, from 1 on; what comes of an earlier one is too late. -1: it
-	// is over.
+	// number is the current attempt, starting at 1, or -1 when the request has finished. Results of
+	// earlier attempts are ignored.
 	number    int
 	stopWatch func() // nil if no attempt went to another node
 }
 
-// begin makes an attempt the next after the one that has ended, unless that was not the last.
+// begin starts the attempt after ended. It returns false if ended is not the current attempt.
 func (a *attempts) begin(ended int) (number int, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -84,7 +83,7 @@ func (a *attempts) begin(ended int) (number int, ok bool) {
 	return a.number, true
 }
 
-// finish ends the request, unless the attempt is not the last.
+// finish completes the request, if number is the current attempt.
 func (a *attempts) finish(number int, resp kmsg.Response, err error) {
 	a.mu.Lock()
 	last := a.number == number
@@ -100,7 +99,7 @@ func (a *attempts) finish(number int, resp kmsg.Response, err error) {
 	}
 }
 
-// next asks the active controller after an attempt has ended.
+// next sends the request to the active controller after attempt ended is over.
 func (a *attempts) next(ended int) {
 	number, ok := a.begin(ended)
 	if !ok {
@@ -117,27 +116,27 @@ func (a *attempts) next(ended int) {
 		a.t.Local(copyOf(a.req), func(r kmsg.Response) { a.answered(number, r, nil) })
 	default:
 		if a.forwarded {
-			left = max(left, minForwardWait) // watch ends the request in time
+			left = max(left, minForwardWait) // watch still enforces the request's own deadline
 		}
 		a.t.Peers.Send(node, a.class, copyOf(a.req), left, func(r kmsg.Response, err error) { a.answered(number, r, err) })
 		a.watch(number, node)
 	}
 }
 
-// copyOf lets an attempt have a request of its own: one that was given up may still be under way.
+// copyOf returns a shallow copy of req for one attempt, because an abandoned attempt may still be in flight.
 func copyOf(req kmsg.Request) kmsg.Request {
 	c := reflect.New(reflect.TypeOf(req).Elem())
 	c.Elem().Set(reflect.ValueOf(req).Elem())
 	return c.Interface().(kmsg.Request)
 }
 
-// later makes the next attempt after a pause, which ends with the time of the request at the latest.
+// later schedules the next attempt after the backoff, or at the request's deadline if that is sooner.
 func (a *attempts) later(number int) {
 	a.t.Clock.AfterFunc(min(a.t.RetryPause, a.end.Sub(a.t.Clock.Now())), func() { a.next(number) })
 }
 
-// watch gives an attempt up when another controller has become the active one, or when the time of a
-// forwarded request is over.
+// watch abandons an attempt when another controller becomes active, or when a forwarded request
+// reaches its deadline.
 func (a *attempts) watch(number int, asked peer.Node) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -175,7 +174,7 @@ func (a *attempts) answered(number int, r kmsg.Response, err error) {
 	}
 }
 
-// codeOf is the error of a whole answer.
+// codeOf returns the top-level error code of a response; for CreateTopics, that of the first topic.
 func codeOf(r kmsg.Response) protocol.ErrorCode {
 	switch r := r.(type) {
 	case *kmsg.BrokerRegistrationResponse:
