@@ -11,14 +11,15 @@ import (
 // Uuid.METADATA_TOPIC_ID).
 var MetadataTopicID = UUID{15: 1}
 
-// QuorumEpoch is the leader epoch of the metadata log of a quorum of one, which never elects again.
+// QuorumEpoch is the leader epoch of a metadata log that is written without a quorum, as package adopt
+// does. EncodeBatch uses it as the default.
 const QuorumEpoch int32 = 1
 
 const (
 	// MaxBatchBytes bounds one batch of the metadata log (Kafka's
 	// KafkaRaftClient.MAX_BATCH_SIZE_BYTES).
 	MaxBatchBytes = 8 << 20
-	// MaxRecordsPerBatch bounds the records one request may make (Kafka's
+	// MaxRecordsPerBatch limits the records that one request may generate (Kafka's
 	// QuorumController.MAX_RECORDS_PER_USER_OP).
 	MaxRecordsPerBatch = 10_000
 )
@@ -31,7 +32,7 @@ type Committed struct {
 	// but no Records.
 	LastOffset int64
 	Records    []Record
-	// Time is when the active controller made the batch, in ms by its clock; 0 if nobody knows.
+	// Time is when the active controller created the batch, in Unix milliseconds on its clock, or 0 if unknown.
 	Time int64
 }
 
@@ -41,7 +42,7 @@ func DecodeBatch(b recordbatch.Batch) (Committed, error) {
 	if b.IsControl() {
 		return c, nil
 	}
-	c.Records = make([]Record, 0, max(0, min(int(b.Count()), MaxRecordsPerBatch))) // a count below 0 is refused below
+	c.Records = make([]Record, 0, max(0, min(int(b.Count()), MaxRecordsPerBatch))) // the loop rejects a negative count
 	for r, err := range b.Records(MaxBatchBytes) {
 		if err != nil {
 			return c, fmt.Errorf("metadata batch at offset %d: %w", c.BaseOffset, err)
@@ -58,7 +59,7 @@ func DecodeBatch(b recordbatch.Batch) (Committed, error) {
 	return c, nil
 }
 
-// EncodeBatch makes a batch of the metadata log.
+// EncodeBatch encodes records as one batch of the metadata log.
 func EncodeBatch(records []Record, nowMs int64) (recordbatch.Batch, error) {
 	if len(records) > MaxRecordsPerBatch {
 		panic(fmt.Sprintf("metadata: batch of %d records", len(records)))
@@ -76,9 +77,8 @@ func EncodeBatch(records []Record, nowMs int64) (recordbatch.Batch, error) {
 	return b, err
 }
 
-// EncodeBatches makes batches of records, as many as their bounds need, for a log
-// that ends at offset base: the first record gets that offset. epoch is the leader
-// epoch and nowMs the timestamp of all of them.
+// EncodeBatches encodes records as one or more batches, as the batch limits require. The first record
+// gets offset base. All batches get the leader epoch epoch and the timestamp nowMs.
 func EncodeBatches(records []Record, base int64, epoch int32, nowMs int64) ([]byte, error) {
 	var out []byte
 	for len(records) > 0 {
@@ -98,7 +98,7 @@ func EncodeBatches(records []Record, base int64, epoch int32, nowMs int64) ([]by
 // Fits reports whether the records fit into one batch. It encodes no more of them than a batch holds.
 func Fits(records []Record) bool { return fitting(records) == len(records) }
 
-// fitting is how many of the records go into one batch: 0 if the first is too large by itself.
+// fitting returns how many of the leading records fit in one batch, or 0 if the first alone is too large.
 func fitting(records []Record) int {
 	size := recordbatch.HeaderSize
 	var value []byte

@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// A broker declares in its registration the settings that the controller needs to know of it. Each is a
-// feature range from 0 to the value, named after the key. Every controller, Kafka's included, accepts and
-// stores such a range, so the next active controller knows the value before it hears from the broker.
+// A broker declares in its registration the configs that the controller needs to know. Each config is
+// encoded as a feature range from 0 to its value, named after its key. Every controller, including
+// Kafka's, accepts and stores such a range, so a new active controller knows the value before the
+// broker contacts it.
 
 const (
 	declaredPrefix = "kserver."
@@ -16,7 +17,7 @@ const (
 	heartbeatUnit = 100 * time.Millisecond
 )
 
-// Declare returns the feature range that declares a setting. Values above math.MaxInt16 are cut to it.
+// Declare returns the feature range that declares a config. Values are capped at math.MaxInt16.
 func Declare(key string, value int) FeatureRange {
 	return FeatureRange{Name: declaredPrefix + key, Max: int16(min(value, math.MaxInt16))}
 }

@@ -8,17 +8,17 @@ import (
 	"slices"
 )
 
-// ErrInconsistent says that a record does not fit the state before it: the log
-// was damaged, or is not the log of this state.
+// ErrInconsistent means that a record contradicts the state before it: the log is damaged, or does not
+// belong to this image.
 var ErrInconsistent = errors.New("metadata: record contradicts the metadata before it")
 
-// Delta is the difference between two images. It is built by applying records
-// and read by the Publisher; nothing may be kept of it after Publish.
+// Delta is the difference between two images. It is built by applying records, and then passed to the
+// Publish callback, which must not keep any reference to it.
 type Delta struct {
 	base *MetadataImage
-	Next *MetadataImage // a draft: this delta's alone until image returns it
+	Next *MetadataImage // the image being built; private to this delta until Image returns it
 
-	// owned are the topics of next that this delta made and may still change.
+	// owned holds the topics of Next that this delta created or copied, and may change in place.
 	owned map[UUID]*Topic
 	// touched are the topics created, changed or deleted, in order of first touch.
 	touched []UUID
@@ -36,17 +36,17 @@ type Delta struct {
 
 type ownership struct {
 	quotas, scram, tokens bool
-	configs               map[ConfigResource]bool // nil until Next.configs is owned; then the resources whose settings are
+	configs               map[ConfigResource]bool // nil until Next.configs is copied; then marks the resources whose configs are copied too
 }
 
-// NewDelta starts a change of base.
+// NewDelta returns an empty delta on top of base.
 func NewDelta(base *MetadataImage) *Delta {
 	next := *base
 	return &Delta{base: base, Next: &next, owned: make(map[UUID]*Topic), seen: make(map[UUID]struct{}), seenConfigs: map[ConfigResource]bool{}}
 }
 
-// Apply makes the change that the record at offset stands for. A record that returns
-// an error has changed nothing, except for the end of a transaction.
+// Apply applies the record at offset. If it returns an error, nothing has changed, unless the record
+// is the end of a transaction.
 func (d *Delta) Apply(offset int64, r Record) error {
 	if d.Next.transaction {
 		switch r.(type) {
@@ -75,12 +75,12 @@ func (d *Delta) ApplyAll(records []Record) error {
 }
 
 // Replay applies a committed batch. It skips the records that contradict the state before them, and
-// returns their errors; every node skips the same ones. An earlier release could commit records that were
-// planned on a change that it then dropped, such as the deletion of a topic that was never created.
-// No client was told that they succeeded.
+// returns their errors; every node skips the same records. An earlier release could commit records
+// that were planned on a change that it then dropped, such as the deletion of a topic that was never
+// created. No client got a success response for them.
 //
-// A record of another cluster or a misplaced transaction marker has no such explanation. That is err,
-// after which the delta is unusable.
+// A record from another cluster or a misplaced transaction marker cannot be explained that way. Replay
+// returns it as err, and the delta is then unusable.
 func (d *Delta) Replay(c Committed) (skipped []error, err error) {
 	for i, r := range c.Records {
 		if err := d.Apply(c.BaseOffset+int64(i), r); err != nil {
@@ -95,13 +95,13 @@ func (d *Delta) Replay(c Committed) (skipped []error, err error) {
 	return skipped, nil
 }
 
-// Image ends the delta and returns the new image.
+// Image finishes the delta and returns the new image.
 func (d *Delta) Image() *MetadataImage {
 	d.owned = nil
 	return d.Next
 }
 
-// Continue has a delta take more records after Image. The image that was handed out stays as it is.
+// Continue lets the delta accept more records after Image. The image already returned does not change.
 func (d *Delta) Continue() {
 	next := *d.Next
 	d.Next, d.owned, d.owns = &next, make(map[UUID]*Topic), ownership{}
@@ -137,10 +137,10 @@ func (d *Delta) FeaturesChanged() bool { return d.featuresChanged }
 // Configs returns the resources, other than topics, whose settings changed.
 func (d *Delta) Configs() []ConfigResource { return d.configsChanged }
 
-// QuotasChanged reports whether a quota of clients changed.
+// QuotasChanged reports whether a client quota changed.
 func (d *Delta) QuotasChanged() bool { return d.quotasChanged }
 
-// topic returns a topic of the draft that may be changed.
+// topic returns a topic of Next that the delta may modify, copying it on first use.
 func (d *Delta) topic(id UUID) (*Topic, error) {
 	if t, ok := d.owned[id]; ok {
 		return t, nil
@@ -156,7 +156,7 @@ func (d *Delta) topic(id UUID) (*Topic, error) {
 	return &t, nil
 }
 
-// setTopic adds t, which the delta may change from now on, to the draft.
+// setTopic adds t to Next. The delta takes ownership of t.
 func (d *Delta) setTopic(t *Topic) {
 	d.touch(t.ID)
 	d.owned[t.ID] = t
@@ -240,8 +240,8 @@ func (d *Delta) setConfig(r ConfigResource, name string, value *string) error {
 	return nil
 }
 
-// withSetting sets, or with nil removes, one setting of a map that is the
-// caller's, and returns it.
+// withSetting sets one config, or deletes it if value is nil, and returns the map. It modifies
+// settings in place.
 func withSetting(settings map[string]string, name string, value *string) map[string]string {
 	if value == nil {
 		delete(settings, name)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Difference is the records that lead from one image to the other, in an order in
-// which they apply. Registrations of brokers are left out: a broker makes its own.
+// Difference returns the records that turn one image into the other, in an order in which they can be
+// applied. It omits broker registrations, because each broker registers itself.
 func Difference(from, to *MetadataImage) []Record {
 	var out []Record
 	for _, name := range sortedUnion(from.features, to.features) {
@@ -17,7 +17,7 @@ func Difference(from, to *MetadataImage) []Record {
 			out = append(out, &FeatureLevelRecord{Name: name, Level: to.features[name]})
 		}
 	}
-	// What goes comes first: a new topic may have the name of a deleted one.
+	// Deletions come first: a new topic may have the name of a deleted one.
 	for t := range from.Topics() {
 		if _, ok := to.TopicByID(t.ID); !ok {
 			out = append(out, &RemoveTopicRecord{t.ID})
@@ -48,8 +48,7 @@ func Difference(from, to *MetadataImage) []Record {
 	return out
 }
 
-// appendConfigs appends the records that lead a resource from one set of settings
-// to the other.
+// appendConfigs appends the records that change a resource's configs from one set to the other.
 func appendConfigs(out []Record, r ConfigResource, from, to map[string]string) []Record {
 	for _, name := range sortedUnion(from, to) {
 		before, was := from[name]
@@ -102,14 +101,14 @@ func appendQuotas(out []Record, from, to *MetadataImage) []Record {
 	return out
 }
 
-// sortedUnion is the keys of both maps, in order.
+// sortedUnion returns the sorted keys of both maps, without duplicates.
 func sortedUnion[V any](a, b map[string]V) []string {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
 	slices.Sort(keys)
 	return slices.Compact(keys)
 }
 
-// Changes is Difference with the id of the cluster and the registrations of brokers.
+// Changes is like Difference, but also covers the cluster id and broker registrations.
 func Changes(from, to *MetadataImage) []Record {
 	var out []Record
 	if to.ClusterID != "" && to.ClusterID != from.ClusterID { // Kafka's snapshots have none

@@ -1,12 +1,13 @@
-// Package metadata is the state of the cluster: topics, partitions, brokers, finalized features,
-// settings and quotas.
+// Package metadata defines the cluster metadata: topics, partitions, brokers, finalized features,
+// configs, quotas, ACLs, SCRAM credentials and delegation tokens.
 //
-// The state is written as records in Kafka's KRaft formats. Batches of them make the metadata log,
-// partition 0 of __cluster_metadata. MetadataImage is what the records lead to: immutable, and
-// shared freely among goroutines. Delta applies records to an image, makes the next one, and says
-// what differs. Difference is the way back: the records that lead from one image to another.
+// The metadata is stored as records in Kafka's KRaft formats. Batches of these records form the
+// metadata log, partition 0 of __cluster_metadata. A MetadataImage is the result of replaying the
+// records. It is immutable, so goroutines share it freely. Delta applies records to an image, builds
+// the next image, and reports what changed. Difference does the reverse: it computes the records that
+// turn one image into another.
 //
-// The package knows neither who writes the log nor where it is kept.
+// The package does not know how the log is replicated or stored.
 //
-// Records whose state is of no use to kserver are skipped.
+// Records with state that kserver does not use are skipped.
 package metadata

@@ -4,22 +4,20 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Draft leads the batches of a metadata log, or of a snapshot of one, to an image
-// without a controller: for tools that look at a log nobody uses. It belongs to
-// one goroutine.
+// Draft builds an image from the batches of a metadata log or snapshot, without a controller. It is
+// meant for tools that inspect an offline log. It is not safe for concurrent use.
 type Draft struct {
-	// Lenient makes Apply skip the records that a node skips: see Delta.Replay.
+	// Lenient makes Apply skip the same inconsistent records as a running node; see Delta.Replay.
 	Lenient bool
 
 	d *Delta
 }
 
-// NewDraft begins with the image of an empty log.
+// NewDraft returns a Draft with an empty image.
 func NewDraft(clusterID string) *Draft { return &Draft{d: NewDelta(NewImage(clusterID))} }
 
-// Apply makes the changes of the next batch; one of control records makes none.
-// After an error, which wraps ErrRecord, ErrRecordType or ErrInconsistent, or is
-// of package recordbatch, the draft is of no use.
+// Apply applies the next batch; control batches change nothing. An error wraps ErrRecord, ErrRecordType or
+// ErrInconsistent, or comes from package recordbatch. After an error the Draft is unusable.
 func (x *Draft) Apply(b recordbatch.Batch) error {
 	c, err := DecodeBatch(b)
 	if err != nil {
@@ -35,6 +33,5 @@ func (x *Draft) Apply(b recordbatch.Batch) error {
 	return err
 }
 
-// Image is what the batches have led to. The records of a transaction that was
-// not ended are not in it.
+// Image returns the image built so far. It excludes the records of an open transaction.
 func (x *Draft) Image() *MetadataImage { return x.d.Next }

@@ -5,28 +5,27 @@ import (
 	"slices"
 )
 
-// Feature levels of this release. Only what works is finalized: that of share
-// groups is left out, so that clients do not rely on it.
+// The features that this release supports, and their levels.
 const (
 	// MetadataVersionFeature names the version of the metadata log's records.
 	MetadataVersionFeature = "metadata.version"
-	// MetadataVersion is that of Kafka 4.3 (4.3-IV0).
+	// MetadataVersion is the metadata.version level of Kafka 4.3 (4.3-IV0).
 	MetadataVersion int16 = 30
-	// EligibleReplicasFeature has the controller keep eligible leader replicas (KIP-966).
+	// EligibleReplicasFeature enables eligible leader replicas (KIP-966).
 	EligibleReplicasFeature = "eligible.leader.replicas.version"
-	// TransactionFeature says by which protocol clients use transactions: 2 is that of KIP-890.
+	// TransactionFeature selects the transaction protocol of clients. Level 2 is the protocol of KIP-890.
 	TransactionFeature = "transaction.version"
 	TransactionVersion = 2
-	// GroupFeature has the coordinator serve consumer groups (KIP-848).
+	// GroupFeature enables the consumer group protocol of KIP-848.
 	GroupFeature = "group.version"
-	// ShareFeature has brokers serve share groups (KIP-932).
+	// ShareFeature enables share groups (KIP-932).
 	ShareFeature = "share.version"
-	// StreamsFeature has the coordinator serve streams groups (KIP-1071).
+	// StreamsFeature enables streams groups (KIP-1071).
 	StreamsFeature = "streams.version"
 )
 
-// SupportedFeatures are the features this release can work with, as brokers
-// register them and ApiVersions shows them.
+// SupportedFeatures returns the feature ranges that this release supports, as listed in broker
+// registrations and ApiVersions.
 func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{
 		{Name: MetadataVersionFeature, Min: MetadataVersion, Max: MetadataVersion},
@@ -38,8 +37,8 @@ func SupportedFeatures() []FeatureRange {
 	}
 }
 
-// BrokerFeatures are those that a broker registers: it can follow the controllers of a quorum whose
-// members change (kraft.version 1, KIP-853), too.
+// BrokerFeatures returns the features that a broker registers: SupportedFeatures plus kraft.version 1,
+// because a broker can also follow a dynamic quorum (KIP-853).
 func BrokerFeatures() []FeatureRange {
 	return append(SupportedFeatures(), FeatureRange{Name: "kraft.version", Min: 0, Max: 1})
 }

@@ -12,10 +12,9 @@ import (
 	"kserver/security/acl"
 )
 
-// MetadataImage is the state of the cluster at one offset of the metadata log.
-// It is immutable: a change makes a new image that shares everything it did not
-// touch. Any goroutine may use it, for as long as it likes; callers must change
-// nothing they reach through it.
+// MetadataImage is the cluster metadata at one offset of the metadata log. It is immutable: a change
+// creates a new image that shares all unchanged parts. Any goroutine may use and keep it. Callers must
+// not modify anything reachable from it.
 type MetadataImage struct {
 	// Version is the offset of the last record in the image, -1 for none.
 	Version int64
@@ -26,11 +25,11 @@ type MetadataImage struct {
 
 	byName    index[string]
 	byID      index[UUID]
-	colliding index[string] // topics whose name has '.' or '_', by unified name
+	colliding index[string] // topics whose name has '.' or '_', by collisionKey
 
 	brokers  []*Broker // by id
 	features map[string]int16
-	configs  map[ConfigResource]map[string]string // of everything but topics
+	configs  map[ConfigResource]map[string]string // for all resources except topics
 	quotas   map[QuotaEntity]map[string]float64
 	acls     acl.Set
 	scram    []*ScramCredential // by user and mechanism
@@ -69,20 +68,19 @@ func NewImage(clusterID string) *MetadataImage {
 	}
 }
 
-// Topic is one topic. It is replaced, never changed.
+// Topic is one topic. It is immutable: a change replaces it.
 type Topic struct {
 	Name string
 	ID   UUID
 	// Internal topics belong to the broker; clients may read but not write them.
 	Internal bool
-	// Partitions, by index. None is nil.
+	// Partitions is indexed by partition number. No element is nil.
 	Partitions []*Partition
-	// Configs are the topic's own settings; nil when it has none.
+	// Configs holds the topic's config overrides, or is nil if there are none.
 	Configs map[string]string
 }
 
-// Partition is one partition's place in the cluster. It is replaced, never
-// changed.
+// Partition is the replica assignment and leadership of one partition. It is immutable: a change replaces it.
 type Partition struct {
 	Leader         int32 // broker id, NoLeader for none
 	LeaderEpoch    int32
@@ -91,28 +89,28 @@ type Partition struct {
 	RecoveryState int8
 	Replicas      []int32 // in order of preference
 	ISR           []int32
-	// ELR are replicas that may lead although they left the ISR (KIP-966), and
-	// LastKnownELR the last known of them.
+	// ELR lists the eligible leader replicas, which may lead although they left the ISR (KIP-966).
+	// LastKnownELR lists the preferred candidates for an unclean election.
 	ELR          []int32
 	LastKnownELR []int32
-	// Adding and Removing are the replicas a reassignment moves.
+	// Adding and Removing are the replicas that a reassignment in progress adds and removes.
 	Adding   []int32
 	Removing []int32
-	// Directories are the log directories of Replicas, in the same order
-	// (KIP-858); nil when the log was written before Kafka knew them.
+	// Directories holds the log directory of each of Replicas, in the same order (KIP-858). It is nil
+	// in logs written before that KIP.
 	Directories []UUID
 }
 
 // String names the topic for log lines.
 func (t *Topic) String() string { return fmt.Sprintf("%s (%s)", t.Name, t.ID) }
 
-// Reassigning reports whether a move of the partition's replicas is under way.
+// Reassigning reports whether a reassignment of the partition is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 
 // NoLeader is the leader of a partition that has none.
 const NoLeader int32 = -1
 
-// Broker is one registered broker. It is replaced, never changed.
+// Broker is one registered broker. It is immutable: a change replaces it.
 type Broker struct {
 	ID int32
 	// Epoch is the offset of the registration's record.
@@ -121,14 +119,14 @@ type Broker struct {
 	Endpoints   []Endpoint
 	Rack        *string // nil for none
 	Fenced      bool
-	// InControlledShutdown brokers lead nothing new.
+	// InControlledShutdown is true while the broker shuts down. It is then not elected leader.
 	InControlledShutdown bool
 	Features             []FeatureRange
 	LogDirs              []UUID
 	CordonedLogDirs      []UUID
 }
 
-// Active reports whether the broker may host new leaders.
+// Active reports whether the broker may become a leader: it is neither fenced nor shutting down.
 func (b *Broker) Active() bool { return !b.Fenced && !b.InControlledShutdown }
 
 // TakesReplicas reports whether new replicas may be placed on the broker: it has a log directory that is
@@ -137,8 +135,7 @@ func (b *Broker) TakesReplicas() bool {
 	return len(b.CordonedLogDirs) == 0 || slices.ContainsFunc(b.LogDirs, func(d UUID) bool { return !slices.Contains(b.CordonedLogDirs, d) })
 }
 
-// Endpoint returns where the broker is reached through the listener of that
-// name.
+// Endpoint returns the broker's endpoint for a listener name.
 func (b *Broker) Endpoint(listener string) (Endpoint, bool) {
 	for _, e := range b.Endpoints {
 		if e.Name == listener {
@@ -153,7 +150,7 @@ type Endpoint struct {
 	Name             string
 	Host             string
 	Port             uint16
-	SecurityProtocol int16 // by Kafka's code, as configs.Protocol
+	SecurityProtocol int16 // Kafka's id of the protocol, as in configs.Protocol
 }
 
 // FeatureRange says which levels of a feature a broker can work with.
@@ -162,24 +159,24 @@ type FeatureRange struct {
 	Min, Max int16
 }
 
-// ConfigResource names what a setting belongs to.
+// ConfigResource identifies the resource that a config belongs to.
 type ConfigResource struct {
 	Type ResourceType
 	Name string
 }
 
-// ResourceType is Kafka's code of a kind of resource with settings.
+// ResourceType is the type of a ConfigResource. The values are Kafka's.
 type ResourceType int8
 
-// The kinds of resources the metadata log has settings for.
+// The resource types that can have configs.
 const (
 	ResourceTopic         ResourceType = 2
 	ResourceBroker        ResourceType = 4 // name "" is the default of all brokers
 	ResourceBrokerLogger  ResourceType = 8
 	ResourceClientMetrics ResourceType = 16
 	ResourceGroup         ResourceType = 32
-	// ResourceNotes is kserver's own: state of the controller that no request reads or changes. Kafka's
-	// brokers ignore it.
+	// ResourceNotes is specific to kserver. It stores controller state that no request can read or
+	// change. Kafka's brokers ignore it.
 	ResourceNotes ResourceType = 127
 )
 
@@ -198,12 +195,12 @@ func (m *MetadataImage) TopicsFrom(name string) iter.Seq[*Topic] { return m.byNa
 // TopicCount is the number of topics.
 func (m *MetadataImage) TopicCount() int { return m.byName.count }
 
-// Brokers are the registered brokers by id, fenced ones included.
+// Brokers returns the registered brokers, including fenced ones, sorted by id.
 func (m *MetadataImage) Brokers() []*Broker { return m.brokers }
 
 // Broker returns the broker with that id.
 func (m *MetadataImage) Broker(id int32) (*Broker, bool) {
-	// Ids mostly follow each other: then the first says where the others are.
+	// Fast path: ids are usually consecutive, so the index follows from the first id.
 	if len(m.brokers) > 0 {
 		if at := int(id) - int(m.brokers[0].ID); at >= 0 && at < len(m.brokers) && m.brokers[at].ID == id {
 			return m.brokers[at], true
@@ -216,10 +213,10 @@ func (m *MetadataImage) Broker(id int32) (*Broker, bool) {
 	return m.brokers[at], true
 }
 
-// Features are the finalized feature levels by name; absent is level 0.
+// Features returns the finalized feature levels by name. A missing feature has level 0.
 func (m *MetadataImage) Features() map[string]int16 { return m.features }
 
-// Configs are the settings of a resource; nil when it has none.
+// Configs returns the config overrides of a resource, or nil if it has none.
 func (m *MetadataImage) Configs(r ConfigResource) map[string]string {
 	if r.Type != ResourceTopic {
 		return m.configs[r]
@@ -253,8 +250,8 @@ func (m *MetadataImage) Collision(name string) (*Topic, bool) {
 	return nil, false
 }
 
-// withTopic returns m with t in the place of the topic of the same id; it is
-// part of building an image.
+// withTopic adds t to m, replacing the topic with the same id. It modifies m, so it is only for an
+// image being built.
 func (m *MetadataImage) withTopic(t *Topic) {
 	m.byName = m.byName.with(t)
 	m.byID = m.byID.with(t)
@@ -263,7 +260,7 @@ func (m *MetadataImage) withTopic(t *Topic) {
 	}
 }
 
-// withoutTopic takes t out of m; it is part of building an image.
+// withoutTopic removes t from m. It modifies m, so it is only for an image being built.
 func (m *MetadataImage) withoutTopic(t *Topic) {
 	m.byName = m.byName.without(t.Name)
 	m.byID = m.byID.without(t.ID)
@@ -276,7 +273,7 @@ func (m *MetadataImage) withoutTopic(t *Topic) {
 // in '.' for '_'.
 func hasCollisionChars(name string) bool { return strings.ContainsAny(name, "._") }
 
-// collisionKey orders topics by unified name and keeps colliding ones, which one
-// request can create together, apart. The separator sorts before every character
-// of a name.
+// collisionKey returns a key that sorts topics by protocol.CollisionKey, and is still distinct for
+// colliding topics, which one request can create together. The separator sorts before every character
+// of a topic name.
 func collisionKey(name string) string { return protocol.CollisionKey(name) + "\x00" + name }

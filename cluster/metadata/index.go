@@ -6,17 +6,16 @@ import (
 	"sort"
 )
 
-// maxChunk bounds a chunk of an index. Adding or removing one topic copies one
-// chunk and the list of chunks: with 10,000 topics some 3 KiB.
+// maxChunk limits the size of an index chunk. Adding or removing a topic copies one chunk and the list
+// of chunks: about 3 KiB with 10,000 topics.
 const maxChunk = 256
 
-// index is an immutable set of topics in the order of a key that is unique
-// among them: a list of sorted chunks. with and without return a new index that
-// shares all chunks but one.
+// index is an immutable set of topics, sorted by a unique key and stored as a list of chunks. The
+// methods with and without return a new index that shares all chunks but one.
 type index[K any] struct {
 	// compare orders a topic against a key.
 	compare func(t *Topic, key K) int
-	// key is a topic's own.
+	// key returns the key of a topic.
 	key    func(t *Topic) K
 	chunks [][]*Topic // none empty
 	count  int
@@ -24,7 +23,7 @@ type index[K any] struct {
 
 // chunk returns the position of the chunk that holds key, if any does.
 func (x index[K]) chunk(key K) int {
-	// The first chunk that begins beyond key, less one.
+	// Find the first chunk that starts after key; the chunk before it is the result.
 	i := sort.Search(len(x.chunks), func(i int) bool { return x.compare(x.chunks[i][0], key) > 0 })
 	return max(i-1, 0)
 }

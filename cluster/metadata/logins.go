@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// ScramCredential is what the cluster keeps of a user's password for one SCRAM mechanism. It is replaced, never changed.
+// ScramCredential is a user's stored credential for one SCRAM mechanism. It is immutable: a change replaces it.
 type ScramCredential struct {
 	User                       string
 	Mechanism                  int8 // 1 is SCRAM-SHA-256, 2 SCRAM-SHA-512
@@ -26,15 +26,16 @@ func compareCredentials(a, b *ScramCredential) int {
 	return cmp.Or(strings.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
 }
 
-// DelegationToken is a token that clients log in with instead of a password. It is replaced, never changed. Times are in
-// milliseconds since 1970.
+// DelegationToken is a token that clients use to authenticate instead of a password. It is immutable:
+// a change replaces it. Times are Unix milliseconds.
 type DelegationToken struct {
 	ID string
-	// Owner is who a client with the token is, and Requester who asked for it: Type:Name, as the Renewers.
+	// Owner is the principal that the token authenticates as, and Requester the principal that created
+	// it. These and Renewers have the form Type:Name.
 	Owner, Requester string
 	Renewers         []string
 	Issued           int64
-	// Expires is when the token ends unless it is renewed, which is possible until Max.
+	// Expires is the expiry time. Renewals can extend it up to Max.
 	Expires, Max int64
 }
 

@@ -5,19 +5,19 @@ import (
 	"fmt"
 )
 
-// Loss is a broker's report that its replica of a partition may lack committed records. It is no record
-// of the log: it goes to the controller in a heartbeat (protocol.TagLosses).
+// Loss is a broker's report that its replica of a partition may lack committed records. It is not a
+// metadata record: it is sent to the controller in a heartbeat (protocol.TagLosses).
 type Loss struct {
 	TopicID UUID
 	Index   int32
-	// Empty says that all records are gone. Otherwise the replica may still have all of them.
+	// Empty means that all records are gone. If it is false, the replica may still be complete.
 	Empty bool
 }
 
 // lossBytes is the size of an encoded Loss: topic id, index, and one byte for Empty.
 const lossBytes = 16 + 4 + 1
 
-// EncodeLosses puts losses one after the other.
+// EncodeLosses encodes losses as a sequence of fixed-size entries.
 func EncodeLosses(losses []Loss) []byte {
 	out := make([]byte, 0, len(losses)*lossBytes)
 	for _, l := range losses {

@@ -7,33 +7,32 @@ import (
 	"strings"
 )
 
-// The types of what has quotas (Kafka's ClientQuotaEntity).
+// The quota entity types (Kafka's ClientQuotaEntity).
 const (
 	QuotaUser     = "user"
 	QuotaClientID = "client-id"
 	QuotaIP       = "ip"
 )
 
-// QuotaName is one part of a QuotaEntity: absent, the default of all without a
-// name of their own, or a name.
+// QuotaName is one component of a QuotaEntity. It is unset, a specific name, or the default for all
+// names without their own quota.
 type QuotaName struct {
 	Set     bool
 	Default bool
 	Name    string // "" unless Set and not Default
 }
 
-// QuotaEntity is whose quota it is: a user, a client id, both, or an address.
+// QuotaEntity identifies what a quota applies to: a user, a client id, both, or an IP address.
 type QuotaEntity struct{ User, ClientID, IP QuotaName }
 
-// QuotaPart is one part of an entity as Kafka's formats have it; a nil Name is
-// the default.
+// QuotaPart is one component of an entity in Kafka's wire and record formats. A nil Name means the default.
 type QuotaPart struct {
 	Type string
 	Name *string
 }
 
-// QuotaEntityOf puts parts together; of two of a type the last counts. With ok
-// false, unknown is the first type that Kafka does not know.
+// QuotaEntityOf builds an entity from parts. If a type appears twice, the last part wins. If ok is
+// false, unknown is the first invalid type.
 func QuotaEntityOf(parts []QuotaPart) (e QuotaEntity, unknown string, ok bool) {
 	for _, p := range parts {
 		if !e.set(p.Type, p.Name) {

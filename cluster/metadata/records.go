@@ -9,10 +9,10 @@ import (
 )
 
 var (
-	// ErrRecord says that the bytes of a metadata record do not follow Kafka's format.
+	// ErrRecord means that a metadata record is malformed.
 	ErrRecord = flexible.ErrMalformed
-	// ErrRecordType says that a metadata record is of a type or a version that a
-	// newer release wrote. Skipping it could lose state, so the log stops there.
+	// ErrRecordType means that a metadata record has a type or version from a newer release. Skipping
+	// it could lose state, so replay stops there.
 	ErrRecordType = errors.New("metadata: metadata record of an unknown type or version")
 )
 
@@ -47,8 +47,7 @@ const (
 	typeRemoveDelegationToken    recordType = 26
 )
 
-// skippedTypes are the record types whose state the image does not hold, because
-// it is of no use to kserver. Reading one gives a SkippedRecord.
+// skippedTypes lists the record types that kserver ignores. They decode to a SkippedRecord.
 var skippedTypes = map[recordType]string{
 	21: "ZK_MIGRATION_STATE_RECORD",
 	27: "REGISTER_CONTROLLER_RECORD",
@@ -60,20 +59,18 @@ var skippedTypes = map[recordType]string{
 // AbstractApiMessageSerde).
 const frameVersion = 1
 
-// Record is one change of the metadata, in one of Kafka's record formats. The
-// types that implement it are plain values; what they point to must not be
-// changed once they were proposed.
+// Record is one metadata change, in one of Kafka's record formats. Implementations are plain values.
+// Data that a record points to must not be modified after the record is proposed.
 type Record interface {
-	// kind is the record's type and the version of its format to write.
+	// kind returns the record's type and the format version to write.
 	kind() (recordType, int16)
 	// appendFields appends the fields in that version.
 	appendFields(dst []byte) []byte
-	// apply makes the change; offset is the record's own.
+	// apply applies the record to d. offset is the record's offset.
 	apply(d *Delta, offset int64) error
 }
 
-// decoders read the fields of a record, and maxVersions are the newest versions
-// they know.
+// decoders holds, for each record type, the newest supported version and the function that reads the fields.
 var decoders = map[recordType]struct {
 	maxVersion int16
 	read       func(r *flexible.Reader, version int16) Record
@@ -112,8 +109,8 @@ func appendRecord(dst []byte, r Record) []byte {
 	return r.appendFields(dst)
 }
 
-// decodeRecord reads the value of a record of the metadata log. Nothing of the
-// result refers to b. Errors wrap ErrRecord or ErrRecordType.
+// decodeRecord decodes the value of a record in the metadata log. The result does not alias b. Errors
+// wrap ErrRecord or ErrRecordType.
 func decodeRecord(b []byte) (Record, error) {
 	r := flexible.NewReader(b)
 	if v := r.Uvarint(); r.Err() == nil && v != frameVersion {
@@ -140,11 +137,10 @@ func decodeRecord(b []byte) (Record, error) {
 	return rec, nil
 }
 
-// maxRecordVersion is above every version there is.
+// maxRecordVersion is higher than any real record version.
 const maxRecordVersion = 1 << 14
 
-// SkippedRecord stands for a record of Kafka's whose state the image does not
-// hold. It is only ever read.
+// SkippedRecord is a placeholder for a Kafka record that kserver ignores. It cannot be encoded.
 type SkippedRecord struct{ Name string }
 
 func (r *SkippedRecord) kind() (recordType, int16) { panic("metadata: write of skipped " + r.Name) }

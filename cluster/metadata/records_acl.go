@@ -7,7 +7,7 @@ import (
 	"kserver/security/acl"
 )
 
-// AccessControlEntryRecord adds a rule about who may do what.
+// AccessControlEntryRecord adds an ACL.
 type AccessControlEntryRecord struct {
 	ID   UUID
 	Rule acl.Rule
@@ -36,7 +36,7 @@ func (r *AccessControlEntryRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// RemoveAccessControlEntryRecord takes a rule back.
+// RemoveAccessControlEntryRecord deletes an ACL.
 type RemoveAccessControlEntryRecord struct{ ID UUID }
 
 func (r *RemoveAccessControlEntryRecord) kind() (recordType, int16) {
@@ -61,10 +61,10 @@ func (r *RemoveAccessControlEntryRecord) apply(d *Delta, _ int64) (err error) {
 	return nil
 }
 
-// ACLs are the rules about who may do what.
+// ACLs returns the cluster's ACLs.
 func (m *MetadataImage) ACLs() *acl.Set { return &m.acls }
 
-// appendACLs appends the records that lead from one set of rules to the other.
+// appendACLs appends the records that turn the ACLs of one image into those of the other.
 func appendACLs(out []Record, from, to *MetadataImage) []Record {
 	for id, rule := range from.acls.All() {
 		if same, ok := to.acls.Get(id); !ok || same != *rule {

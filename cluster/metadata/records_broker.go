@@ -110,13 +110,13 @@ func (r *UnregisterBrokerRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// BrokerRegistrationChangeRecord changes what a registration says. A nil field
-// leaves it as it is. Written in the lowest version that has the fields set.
+// BrokerRegistrationChangeRecord updates a broker registration. Nil fields are left unchanged. It is
+// written in the lowest version that supports the fields that are set.
 type BrokerRegistrationChangeRecord struct {
 	ID                   int32
 	Epoch                int64
 	Fenced               *bool
-	InControlledShutdown bool // true enters it; a new registration leaves it
+	InControlledShutdown bool // true starts controlled shutdown; only a new registration ends it
 	LogDirs              []UUID
 	CordonedLogDirs      []UUID
 }
@@ -151,7 +151,7 @@ func (r *BrokerRegistrationChangeRecord) appendFields(dst []byte) []byte {
 	return tags.AppendTo(dst)
 }
 
-// fencingChange is Kafka's code: 1 fences, -1 lifts the fence.
+// fencingChange returns Kafka's encoding: 1 fences a broker, -1 unfences it.
 func fencingChange(fenced bool) int8 {
 	if fenced {
 		return 1
@@ -225,7 +225,7 @@ func (r *BrokerRegistrationChangeRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// broker finds the registration a record speaks of; another epoch is an error.
+// broker returns the registration that a record refers to, or an error if the id or epoch does not match.
 func (d *Delta) broker(id int32, epoch int64) (*Broker, error) {
 	b, ok := d.Next.Broker(id)
 	if !ok || b.Epoch != epoch {

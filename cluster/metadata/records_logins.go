@@ -33,7 +33,7 @@ func (r *UserScramCredentialRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// RemoveUserScramCredentialRecord takes a credential back.
+// RemoveUserScramCredentialRecord deletes a credential.
 type RemoveUserScramCredentialRecord struct {
 	User      string
 	Mechanism int8
@@ -61,7 +61,7 @@ func (r *RemoveUserScramCredentialRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// DelegationTokenRecord makes a token, or changes when it ends.
+// DelegationTokenRecord creates a token, or changes its expiry time.
 type DelegationTokenRecord struct{ DelegationToken }
 
 func (r *DelegationTokenRecord) kind() (recordType, int16) { return typeDelegationToken, 0 }
@@ -85,7 +85,7 @@ func (r *DelegationTokenRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// RemoveDelegationTokenRecord ends a token.
+// RemoveDelegationTokenRecord deletes a token.
 type RemoveDelegationTokenRecord struct{ ID string }
 
 func (r *RemoveDelegationTokenRecord) kind() (recordType, int16) { return typeRemoveDelegationToken, 0 }
@@ -105,7 +105,7 @@ func (r *RemoveDelegationTokenRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// appendLogins appends the records that lead from the credentials and tokens of one image to those of the other.
+// appendLogins appends the records that turn the credentials and tokens of one image into those of the other.
 func appendLogins(out []Record, from, to *MetadataImage) []Record {
 	for _, c := range from.scram {
 		if _, ok := to.ScramCredential(c.User, c.Mechanism); !ok {

@@ -8,11 +8,11 @@ import (
 	"kserver/protocol/flexible"
 )
 
-// ClientQuotaRecord sets, or takes back, one quota of clients.
+// ClientQuotaRecord sets or removes one client quota.
 type ClientQuotaRecord struct {
 	Entity QuotaEntity
 	Key    string
-	Value  float64 // of no meaning with Remove
+	Value  float64 // ignored if Remove is set
 	Remove bool
 }
 
@@ -40,7 +40,7 @@ func readClientQuota(r *flexible.Reader, _ int16) Record {
 	}
 	out.Key = r.String()
 	if out.Value = math.Float64frombits(uint64(r.Int64())); math.IsNaN(out.Value) {
-		out.Value = math.Inf(1) // Kafka takes one, which then bounds nothing
+		out.Value = math.Inf(1) // Kafka accepts NaN, which then limits nothing
 	}
 	out.Remove = r.Bool()
 	r.Tags(nil)

@@ -7,7 +7,7 @@ import (
 	"kserver/protocol/flexible"
 )
 
-// ConfigRecord sets, or with a nil Value takes back, one setting.
+// ConfigRecord sets one config, or deletes it if Value is nil.
 type ConfigRecord struct {
 	Resource ConfigResource
 	Name     string
@@ -37,8 +37,8 @@ func (r *ConfigRecord) apply(d *Delta, _ int64) error {
 	return d.setConfig(r.Resource, r.Name, r.Value)
 }
 
-// FeatureLevelRecord finalizes a feature at a level; level 0 takes it back. The
-// first record of a log is that of metadata.version.
+// FeatureLevelRecord finalizes a feature at a level; level 0 disables it. The first feature record in
+// a log sets metadata.version.
 type FeatureLevelRecord struct {
 	Name  string
 	Level int16
@@ -96,7 +96,7 @@ func (NoOpRecord) kind() (recordType, int16) { return typeNoOp, 0 }
 
 func (NoOpRecord) appendFields(dst []byte) []byte { return flexible.NoTags(dst) }
 
-// readNoOp returns a QuorumRecord where the record has one of its fields.
+// readNoOp returns a QuorumRecord if the record has any of its tagged fields, and a NoOpRecord otherwise.
 func readNoOp(r *flexible.Reader, _ int16) Record {
 	var q QuorumRecord
 	r.Tags(func(tag uint64, f *flexible.Reader) bool {
@@ -120,18 +120,18 @@ func readNoOp(r *flexible.Reader, _ int16) Record {
 
 func (NoOpRecord) apply(*Delta, int64) error { return nil }
 
-// QuorumRecord is a record of kserver's own, for what Kafka keeps elsewhere. On disk it is a
+// QuorumRecord is specific to kserver, and holds state that Kafka stores elsewhere. On disk it is a
 // NoOpRecord with tagged fields that Kafka skips.
 type QuorumRecord struct {
-	// ClusterID names the cluster: the first batch of a new one has it.
+	// ClusterID is the cluster id. It is written in the controller's first batch in a new cluster.
 	ClusterID string
-	// Membership is a change of the voters, in the encoding of the raft library.
+	// Membership is a quorum membership change, in the encoding of the Raft library.
 	Membership []byte
-	// Snapshot is what a voter needs to go on from the snapshot that has this record.
+	// Snapshot is the Raft state that a controller needs to resume from the snapshot containing this record.
 	Snapshot []byte
 }
 
-// The tags of QuorumRecord's fields, far from those that Kafka may come to use.
+// The tags of QuorumRecord's fields, far above any that Kafka is likely to use.
 const (
 	tagClusterID  = 10000
 	tagMembership = 10001

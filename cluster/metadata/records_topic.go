@@ -63,8 +63,8 @@ func (r *RemoveTopicRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// PartitionRecord creates a partition, or replaces all that is known of it.
-// Written in version 1, or 2 where it has eligible leader replicas; read from 0.
+// PartitionRecord creates a partition, or replaces its whole state. It is written in version 1, or 2
+// if it has eligible leader replicas. All versions from 0 are read.
 type PartitionRecord struct {
 	TopicID UUID
 	Index   int32
@@ -157,8 +157,8 @@ func (r *PartitionRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// setPartition copies p to the place of index, which there is. One that is equal to the one before it is the same in
-// memory, too: nearly all of a node alone are. t is a draft.
+// setPartition stores a copy of p at index, which must exist. If p equals the previous partition, the two share
+// one value to save memory; on a single node nearly all partitions are equal. The delta must own t.
 func (t *Topic) setPartition(index int32, p *Partition) {
 	if index > 0 && t.Partitions[index-1].equal(p) {
 		t.Partitions[index] = t.Partitions[index-1]
@@ -167,7 +167,8 @@ func (t *Topic) setPartition(index int32, p *Partition) {
 	t.Partitions[index] = new(*p)
 }
 
-// equal reports whether p and o are the same to whoever reads them or writes them to a log, where nil is not empty.
+// equal reports whether p and o are identical. Nil and empty slices differ, because they are encoded
+// differently.
 func (p *Partition) equal(o *Partition) bool {
 	return p.Leader == o.Leader && p.LeaderEpoch == o.LeaderEpoch && p.PartitionEpoch == o.PartitionEpoch &&
 		p.RecoveryState == o.RecoveryState && same(p.Replicas, o.Replicas) && same(p.ISR, o.ISR) &&
@@ -177,8 +178,8 @@ func (p *Partition) equal(o *Partition) bool {
 
 func same[T comparable](a, b []T) bool { return (a == nil) == (b == nil) && slices.Equal(a, b) }
 
-// Check reports what cannot be of a partition: the invariants on both sides of
-// the log.
+// Check returns an error if p violates an invariant. It runs both before a record is written and when
+// it is replayed.
 func (p *Partition) Check() error {
 	switch {
 	case len(p.Replicas) == 0:
@@ -196,9 +197,8 @@ func (p *Partition) Check() error {
 	return nil
 }
 
-// PartitionChangeRecord changes a partition. A nil slice and a nil Leader leave
-// the field as it is; the epochs follow (a new leader or a new ISR raises the
-// partition epoch, a new leader the leader epoch too).
+// PartitionChangeRecord changes a partition. Nil fields are left unchanged. The epochs are implicit:
+// every change increments the partition epoch, and a non-nil Leader also increments the leader epoch.
 type PartitionChangeRecord struct {
 	TopicID       UUID
 	Index         int32

@@ -52,15 +52,15 @@ const (
 	snapshotFooter int16 = 4
 )
 
-// Snapshot is an image with what the quorum needs to go on from it.
+// Snapshot is an image plus the state that the quorum needs to resume from it.
 type Snapshot struct {
 	Image *MetadataImage
-	// Quorum is opaque here; nil in snapshots of Kafka's.
+	// Quorum is opaque to this package. It is nil in snapshots written by Kafka.
 	Quorum []byte
 }
 
-// Encode makes the batches of the snapshot, one after the other. A batch is valid during the call of
-// write, whose error ends the work. nowMs is the time of the last record in the snapshot.
+// Encode passes the batches of the snapshot to write, in order, and stops at the first error. A batch
+// is valid only during the call. nowMs is the timestamp of the last record in the snapshot.
 func (s Snapshot) Encode(id SnapshotID, nowMs int64, write func(recordbatch.Batch) error) error {
 	next := int64(0)
 	put := func(b recordbatch.Batch, err error) error {
@@ -87,7 +87,7 @@ func (s Snapshot) Encode(id SnapshotID, nowMs int64, write func(recordbatch.Batc
 	return put(controlBatch(snapshotFooter, []byte{0, 0, 0}, nowMs))
 }
 
-// records lead from an empty log to the image.
+// records returns the records that build the image from an empty log.
 func (s Snapshot) records() []Record {
 	records := Difference(NewImage(""), s.Image)
 	for _, b := range s.Image.Brokers() {
@@ -102,17 +102,19 @@ func controlBatch(kind int16, value []byte, nowMs int64) (recordbatch.Batch, err
 	return b.Build()
 }
 
-// SnapshotDecoder reads a snapshot batch by batch, one of Kafka's too. It belongs to one goroutine.
+// SnapshotDecoder decodes a snapshot, written by kserver or Kafka, batch by batch. It is not safe for
+// concurrent use.
 type SnapshotDecoder struct {
 	id     SnapshotID
 	draft  *Draft
 	quorum []byte
 	next   int64
-	kind   int16 // of the control record read last, 0 after others
+	kind   int16 // type of the last control record; 0 after a data batch
 	begun  bool
 }
 
-// NewSnapshotDecoder begins a snapshot of the cluster; clusterID may be "" when the snapshot names it.
+// NewSnapshotDecoder returns a decoder for snapshot id. clusterID may be "" if the snapshot contains
+// the cluster id.
 func NewSnapshotDecoder(id SnapshotID, clusterID string) *SnapshotDecoder {
 	return &SnapshotDecoder{id: id, draft: NewDraft(clusterID)}
 }

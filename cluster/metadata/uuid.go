@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// UUID is a 128-bit identifier as Kafka uses it for topics, directories, broker
-// incarnations and the cluster. The zero value stands for "none".
+// UUID is a 128-bit identifier, as Kafka uses for topics, directories, broker incarnations and the
+// cluster. The zero value means "none".
 type UUID [16]byte
 
 // String returns Kafka's form: url-safe base64 without padding, 22 characters.
@@ -34,13 +34,12 @@ func (u *UUID) UnmarshalText(text []byte) (err error) {
 // IsZero reports whether u is the zero UUID.
 func (u UUID) IsZero() bool { return u == UUID{} }
 
-// Reserved reports whether u is one of Kafka's directory ids that name no directory: unassigned,
-// lost, migrating and those kept for later.
+// Reserved reports whether u is one of Kafka's special directory ids: unassigned, lost, migrating, or
+// reserved for future use.
 func (u UUID) Reserved() bool { return [15]byte(u[:15]) == [15]byte{} && u[15] < 100 }
 
-// NewUUID makes a random (version 4) identifier from the bytes of random. Like
-// Kafka it avoids texts that begin with a dash, which command lines take for an
-// option; the identifiers Kafka reserves are not of version 4.
+// NewUUID returns a version 4 UUID read from random. Like Kafka, it avoids ids whose text starts with a dash,
+// which would look like a command-line option. Kafka's reserved ids are not version 4, so they never occur.
 func NewUUID(random io.Reader) (UUID, error) {
 	for {
 		var u UUID
@@ -55,9 +54,8 @@ func NewUUID(random io.Reader) (UUID, error) {
 	}
 }
 
-// DirectoryUnassigned stands for the directory of a replica that has not been
-// given one (KIP-858).
+// DirectoryUnassigned is the directory id of a replica that has no directory yet (KIP-858).
 var DirectoryUnassigned = UUID{15: 1}
 
-// DirectoryLost stands for the directory of a replica whose broker does not have it (KIP-858).
+// DirectoryLost is the directory id of a replica that its broker has lost (KIP-858).
 var DirectoryLost = UUID{15: 2}
