@@ -1,5 +1,6 @@
-// Package snapshots keeps the snapshot files of the metadata log, on controllers and on brokers: when one is due,
-// how it is read and written, and what is deleted after it. The format is in package metadata.
+// Package snapshots manages the snapshot files of the metadata log, on controllers and brokers. It
+// decides when a snapshot is due, reads and writes the files, and applies retention. Package metadata
+// defines the format.
 package snapshots
 
 import (
@@ -18,28 +19,30 @@ import (
 
 // Policy says when snapshots are taken and how long they are kept. Zero values are the defaults.
 type Policy struct {
-	// A snapshot is due after Bytes of records, or when there is any new record after Interval.
+	// A snapshot is due after Bytes of new records, or after Interval if there is any new record.
 	// Defaults 20 MiB and 1 h.
 	Bytes    int64
 	Interval time.Duration
-	// RetentionBytes bounds the log with its snapshots, and Retention the age of a snapshot; the newest
-	// snapshot and what follows it stay. Negative is no bound. Defaults 100 MiB and 7 days.
+	// RetentionBytes limits the total size of the log and its snapshots, and Retention the age of a
+	// snapshot. The newest snapshot and the log after it are always kept. A negative value means no
+	// limit. Defaults 100 MiB and 7 days.
 	RetentionBytes int64
 	Retention      time.Duration
 }
 
-// Due reports whether a snapshot is due, so many bytes of records and so long after the last.
+// Due reports whether a snapshot is due, given the bytes appended and the time elapsed since the last one.
 func (p Policy) Due(bytes int64, elapsed time.Duration) bool {
 	return bytes >= cmp.Or(p.Bytes, 20<<20) || elapsed >= cmp.Or(p.Interval, time.Hour)
 }
 
-// expired reports whether a snapshot of that age is deleted while log and snapshots take total bytes.
+// expired reports whether a snapshot is past retention, given its age and the total size of the log
+// and all snapshots.
 func (p Policy) expired(total int64, age time.Duration) bool {
 	return p.RetentionBytes >= 0 && total > cmp.Or(p.RetentionBytes, 100<<20) ||
 		p.Retention >= 0 && age > cmp.Or(p.Retention, 7*24*time.Hour)
 }
 
-// maxBytes bounds a snapshot, which is read as a whole.
+// maxBytes limits the size of a snapshot, because it is read into memory at once.
 const maxBytes = 2 << 30
 
 // Dir is the directory of a metadata log.
@@ -54,7 +57,7 @@ func (d Dir) File(id metadata.SnapshotID) string { return filepath.Join(d.Path, 
 // List returns the snapshots on disk, oldest first.
 func (d Dir) List() (ids []metadata.SnapshotID, err error) {
 	entries, err := d.FS.List(d.Path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a full disk has kept the log from being made
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the directory may be missing if the disk was full
 		return nil, err
 	}
 	for _, e := range entries {
@@ -138,8 +141,9 @@ func Decode(id metadata.SnapshotID, file []byte) (metadata.Snapshot, error) {
 	return d.End()
 }
 
-// Clean deletes the oldest snapshots while the policy says so; the newest stays. Before each it calls
-// dropBefore with the offset from which the log, of logBytes, is still needed.
+// Clean deletes the snapshots that are past retention, oldest first, and always keeps the newest.
+// logBytes is the size of the log. Before each deletion it calls dropBefore with the first log offset
+// that is still needed.
 func (d Dir) Clean(p Policy, now time.Time, logBytes int64, dropBefore func(offset int64) error) error {
 	ids, err := d.List()
 	if err != nil {
