@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Node is where another broker or controller is reached.
+// Node is the id and address of another broker or controller.
 type Node struct {
-	// ID is negative where any node of the cluster will do.
+	// ID is negative if any node of the cluster is acceptable.
 	ID   int32
 	Host string
 	Port int32
-	// Listener names the listener that the node is reached by, and so how the connection is protected.
+	// Listener is the name of the node's listener, which determines the security protocol.
 	Listener string
 }
 
@@ -24,34 +24,32 @@ func (n Node) Addr() string { return net.JoinHostPort(n.Host, strconv.Itoa(int(n
 
 // Client sends requests to other nodes. Any goroutine may call it.
 type Client interface {
-	// Send sends req to a node and calls done once, with the response or an error, on another
-	// goroutine; done must not block. Until then req belongs to the client.
+	// Send sends req to a node and calls done once, on another goroutine, with the response or an
+	// error. done must not block. The client owns req until then.
 	//
-	// The version is the newest that the other node knows, and at most the one set in req: the
-	// newest that the caller fills in. class separates connections: requests of one class to one
-	// node are answered in order, and one that takes long holds up no other class.
+	// The request uses the newest version that the node supports, up to the version set in req. Each
+	// class has its own connection: requests of one class to one node get their responses in order,
+	// and a slow request does not delay other classes.
 	//
 	// Errors: ErrUnreachable, ErrDisconnected, ErrTimeout, ErrUnsupported, ErrBusy, ErrClosed.
 	Send(to Node, class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error))
-	// Close fails what is under way and returns when no done runs any more.
+	// Close fails all pending requests and waits for their callbacks to return.
 	Close()
 }
 
 var (
-	// ErrUnreachable says that there is no connection to the node: the request was not sent.
+	// ErrUnreachable means that the node could not be reached. The request was not sent.
 	ErrUnreachable = errors.New("peer: cannot reach the node")
-	// ErrDisconnected says that the connection closed before the answer came: the node may have
-	// done what the request asks for.
+	// ErrDisconnected means that the connection closed before the response arrived. The node may have
+	// executed the request.
 	ErrDisconnected = errors.New("peer: the connection closed before the answer")
-	// ErrTimeout says that no answer came in time: the node may have done, or still do, what the
-	// request asks for.
+	// ErrTimeout means that no response arrived in time. The node may have executed the request, or
+	// may still do so.
 	ErrTimeout = errors.New("peer: no answer in time")
-	// ErrUnsupported says that the node does not know the request, or no version that the caller
-	// does.
+	// ErrUnsupported means that the node supports no version of the request that the caller can use.
 	ErrUnsupported = errors.New("peer: the node does not know the request")
-	// ErrBusy says that too many requests of this class wait for the node: the request was not
-	// sent.
+	// ErrBusy means that too many requests of this class are pending for the node. The request was not sent.
 	ErrBusy = errors.New("peer: too many requests wait for the node")
-	// ErrClosed says that the client was closed.
+	// ErrClosed means that the client was closed.
 	ErrClosed = errors.New("peer: closed")
 )

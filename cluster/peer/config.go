@@ -9,51 +9,50 @@ import (
 	"kserver/security/sasl"
 )
 
-// Config is what a Client with sockets is made from. The zero value of a field means its default.
+// Config configures the Client that New returns. The zero value of a field selects its default.
 type Config struct {
-	// ClientID names this node in the other's log and metrics, such as "broker-1".
+	// ClientID identifies this node in the logs and metrics of other nodes, for example "broker-1".
 	ClientID string
-	// SoftwareVersion is this release, as ApiVersions shows it to the other node; default
-	// "unknown".
+	// SoftwareVersion is the release that this node reports in ApiVersions; default "unknown".
 	SoftwareVersion string
 	// NodeID is this node's id. ClusterID returns its cluster id, "" while that is unknown; default "".
 	NodeID    int32
 	ClusterID func() string
-	// CarriesClusterID reports whether all requests of a class name their cluster. They are then sent to
-	// the wanted node id of another cluster, too, so that both ends learn of the mistake; default none.
+	// CarriesClusterID reports whether all requests of a class contain the cluster id. Such requests
+	// are sent even to a node of another cluster, if it has the expected node id, so that both ends
+	// detect the misconfiguration. Default false.
 	CarriesClusterID func(class string) bool
 
-	// Logger gets a line when a node is reached again, and when it cannot be reached unless Failed has
-	// handled that; default discards.
+	// Logger reports when a node becomes unreachable, unless Failed has handled the error, and when it
+	// is reachable again. By default messages are discarded.
 	Logger *slog.Logger
-	// Failed is told, if it is not nil, of each failed attempt to connect and of each request that is
-	// not authorized. It reports whether it has handled the error, and must not block.
+	// Failed, if not nil, is called for each failed connection attempt and each unauthorized request.
+	// It reports whether it has handled the error, and must not block.
 	Failed func(to Node, err error) bool
 
-	// Disconnected is told, if it is not nil, when a connection of this class has closed without a word
-	// from this side: the node may be gone. It must not block.
+	// Disconnected, if not nil, is called when a connection is lost that this side did not close, so
+	// the node may be down. It must not block.
 	Disconnected func(to Node, class string)
 
-	// ConnectTimeout is how long the first attempt to connect may take, the exchange of versions
-	// included. It doubles with each failure up to ConnectTimeoutMax. Defaults 1 s and 10 s.
+	// ConnectTimeout is the timeout of the first connection attempt, including the ApiVersions
+	// exchange. It doubles after each failure, up to ConnectTimeoutMax. Defaults 1 s and 10 s.
 	ConnectTimeout, ConnectTimeoutMax time.Duration
 	// Backoff is the pause after the first failed attempt. It doubles with each failure up to
 	// BackoffMax. Requests sent meanwhile wait for the next attempt. Defaults 50 ms and 500 ms.
 	Backoff, BackoffMax time.Duration
 
-	// MaxWaiting bounds the requests of one class that wait for one node; default 1024.
+	// MaxWaiting limits the pending requests per node and class; default 1024.
 	MaxWaiting int
-	// MaxResponseBytes bounds an answer; default 128 MiB.
+	// MaxResponseBytes limits the size of a response; default 128 MiB.
 	MaxResponseBytes int
 
-	// Login is how this node logs in at another, nil where it need not; default nil for all.
+	// Login returns the SASL client for a node, or nil if it needs no authentication. By default no node does.
 	Login func(to Node) sasl.Client
 
-	// Dial opens a connection; default that of a net.Dialer.
+	// Dial opens a connection; the default uses a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Protect makes a connection to a node what its listener asks for, before the first request: it
-	// encrypts. Default leaves it as it is. The connection is closed when ctx ends, and
-	// after an error.
+	// Protect wraps a new connection in TLS before the first request, if the node's listener requires it. The
+	// default returns conn unchanged. The connection is closed when ctx ends, and after an error.
 	Protect func(ctx context.Context, conn net.Conn, to Node) (net.Conn, error)
 }
 

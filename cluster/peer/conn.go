@@ -16,10 +16,10 @@ import (
 	"kserver/protocol"
 )
 
-// versions are the newest and oldest that a node knows, by API key.
+// versions holds the version range that a node supports, by API key.
 type versions map[int16]protocol.VersionRange
 
-// choose sets the version in which the node gets req.
+// choose sets req to the newest version that both sides support.
 func (v versions) choose(req kmsg.Request) error {
 	if req.Key() == protocol.KeyRaftMessages {
 		return nil // has one version, and is not advertised
@@ -33,11 +33,11 @@ func (v versions) choose(req kmsg.Request) error {
 	return nil
 }
 
-// apiVersionsVersion is the version in which nodes are asked what they know: every broker since
-// Kafka 2.4 has it.
+// apiVersionsVersion is the version of the initial ApiVersions request. Every broker since Kafka 2.4
+// supports it.
 const apiVersionsVersion = 3
 
-// connect opens a connection and asks the node what it knows.
+// connect opens a connection, performs the handshake, and returns the node's supported versions.
 func (l *link) connect(timeout time.Duration) (net.Conn, versions, error) {
 	ctx, cancel := context.WithTimeout(l.p.closing, timeout)
 	defer cancel()
@@ -61,7 +61,7 @@ func (l *link) connect(timeout time.Duration) (net.Conn, versions, error) {
 	return conn, known, nil
 }
 
-// greet exchanges versions, checks who the other end is, and logs in.
+// greet exchanges ApiVersions, verifies the node's identity, and authenticates.
 func (l *link) greet(ctx context.Context, conn net.Conn) (versions, error) {
 	ask := l.askDirectly(conn)
 	l.client, l.renewal, l.inquireAgain = l.p.cfg.Login(l.to), time.Time{}, false
@@ -111,7 +111,7 @@ func (l *link) versionsRequest(version int16) *kmsg.ApiVersionsRequest {
 	return req
 }
 
-// askDirectly asks on a connection that has no reader yet.
+// askDirectly returns an asker for a connection whose reader goroutine has not started.
 func (l *link) askDirectly(conn net.Conn) asker {
 	correlation := int32(-1)
 	return func(req kmsg.Request) (kmsg.Response, error) {
@@ -127,7 +127,7 @@ func (l *link) askDirectly(conn net.Conn) asker {
 	}
 }
 
-// askBetween asks between the requests of a connection. Only the goroutine that writes may use it.
+// askBetween returns an asker for a connection that is in use. Only the writer goroutine may call the asker.
 func (l *link) askBetween(conn net.Conn, correlation *int32, lost <-chan struct{}) asker {
 	return func(req kmsg.Request) (kmsg.Response, error) {
 		type result struct {
@@ -153,11 +153,11 @@ func (l *link) askBetween(conn net.Conn, correlation *int32, lost <-chan struct{
 	}
 }
 
-// readBufferBytes is how much is read ahead; the rest of a long answer goes straight to its place.
+// readBufferBytes is the size of the read buffer. The rest of a large response is read directly into its frame.
 const readBufferBytes = 16 << 10
 
-// read hands answers to their calls until the connection is lost; it reports whether the wanted
-// node sent any.
+// read passes responses to their calls until the connection is lost. It reports whether the expected
+// node sent any response.
 func (l *link) read(conn net.Conn) (answered bool, err error) {
 	r := bufio.NewReaderSize(conn, readBufferBytes)
 	for ; ; answered = true {
@@ -178,7 +178,7 @@ func (l *link) read(conn net.Conn) (answered bool, err error) {
 			l.p.cfg.Failed(l.to, fmt.Errorf("%w: the answer to %s is %s", ErrNotAuthorized, protocol.APIName(c.req.Key()), code))
 		}
 		if code == protocol.InconsistentClusterID {
-			l.setConn(nil) // dropped by this side, which says nothing about the wanted node
+			l.setConn(nil) // closed by this side, so Disconnected must not report the expected node
 			l.finish(c, resp, nil)
 			return false, &WrongNodeError{NodeID: -1}
 		}
@@ -186,7 +186,7 @@ func (l *link) read(conn net.Conn) (answered bool, err error) {
 	}
 }
 
-// next is the call that is to be answered next, nil if there is none.
+// next returns the oldest call in flight, or nil if there is none.
 func (l *link) next() *call {
 	l.p.mu.Lock()
 	defer l.p.mu.Unlock()
@@ -196,10 +196,11 @@ func (l *link) next() *call {
 	return l.inFlight[0]
 }
 
-// The first bytes of what a listener with TLS answers to a client without.
+// tlsAlert and tlsMajor are the first bytes that a TLS listener sends to a plaintext client.
 const tlsAlert, tlsMajor = 0x15, 0x03
 
-// readFrame reads an answer without its length. The caller owns it.
+// readFrame reads one response, up to the size limit most, and returns it without the length prefix.
+// The caller owns the result.
 func readFrame(r io.Reader, most int) ([]byte, error) {
 	var length [4]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {
@@ -217,7 +218,7 @@ func readFrame(r io.Reader, most int) ([]byte, error) {
 	return frame, err
 }
 
-// parse decodes the answer to req. It may refer to frame.
+// parse decodes the response to req. The result may alias frame.
 func parse(frame []byte, req kmsg.Request, correlation int32) (kmsg.Response, error) {
 	b := kbin.Reader{Src: frame}
 	if got := b.Int32(); b.Ok() && got != correlation {

@@ -1,16 +1,16 @@
-// Package peer calls other nodes of the cluster in Kafka's protocol. It knows connections, versions
-// and time limits; it knows neither what a request means nor whether it may be sent twice: that is
-// the caller's to decide.
+// Package peer sends Kafka protocol requests to other nodes of the cluster. It handles connections,
+// version negotiation and timeouts. It does not interpret or retry requests: only the caller knows
+// whether a request may be sent twice.
 //
 //	Send ──> queue ──> writer ──> connection ──> reader ──> done
 //
-// Each pair of node and class has a connection of its own, made when something is to be sent. While
-// it lives it has two goroutines: one connects and writes, the other reads, and so notices a lost
-// connection at once. Requests that come together are written together.
+// Each pair of node and class has its own connection, opened on demand. A connection has two
+// goroutines: one connects and writes; the other reads, and so detects a lost connection at once.
+// Queued requests are written together.
 //
-// A connection carries requests only after the node id and cluster id of its other end were checked
-// (identity.go). A wrong node is dropped, and the next attempt resolves the name again.
+// A connection carries requests only after the node id and cluster id of the remote end are verified
+// (identity.go). A connection to the wrong node is closed, and the next attempt resolves the name again.
 //
-// Rooms that talk to other nodes take a [Client]. Tests and the simulator pass one of package
-// peertest, whose network loses, delays and cuts in virtual time; [New] makes the one with sockets.
+// Packages that talk to other nodes take a [Client]. [New] returns one that uses sockets. Tests and the
+// simulator use package peertest, which simulates loss, delay and network partitions in virtual time.
 package peer

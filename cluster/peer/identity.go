@@ -10,8 +10,8 @@ import (
 	"kserver/protocol"
 )
 
-// A name may lead to the wrong node, as when pods swap addresses and DNS lags. So each new connection
-// is checked before it carries a request, in the best way that the other end supports:
+// A host name may resolve to the wrong node, for example when pods swap addresses and DNS is stale. So each new
+// connection is verified before it carries a request, with the best method that the remote end supports:
 //
 //	kserver                      protocol.NodeIdentity in ApiVersions, before the login
 //	earlier kserver, Kafka 4.4   ApiVersions version 5 (KIP-1242)
@@ -19,9 +19,9 @@ import (
 //
 // An id that either end does not know is not compared.
 
-// WrongNodeError says that another node than the wanted one answers at an address.
+// WrongNodeError means that the node at an address is not the expected node.
 type WrongNodeError struct {
-	// NodeID is the id of the node that answers, -1 if it does not say.
+	// NodeID is the id of the node that responded, or -1 if unknown.
 	NodeID int32
 	// OtherCluster is its cluster id, if that is known to differ from this node's.
 	OtherCluster string
@@ -40,7 +40,7 @@ func (e *WrongNodeError) Error() string {
 // asker sends a request on a connection and returns the response.
 type asker func(kmsg.Request) (kmsg.Response, error)
 
-// checkIdentity compares what a node says about itself with the wanted node.
+// checkIdentity compares the identity that a node reports with the expected node.
 func (l *link) checkIdentity(other protocol.NodeIdentity) error {
 	own := l.p.cfg.ClusterID()
 	otherNode := l.to.ID >= 0 && other.NodeID >= 0 && other.NodeID != l.to.ID
@@ -54,8 +54,8 @@ func (l *link) checkIdentity(other protocol.NodeIdentity) error {
 	return nil
 }
 
-// inquire checks a node that has not introduced itself. It follows the login, because Kafka allows one
-// request before that.
+// inquire verifies a node that sent no protocol.NodeIdentity. It runs after authentication, because
+// Kafka allows only one request before that.
 func (l *link) inquire(known versions, ask asker) error {
 	own := l.p.cfg.ClusterID()
 	l.inquireAgain = own == ""
@@ -87,7 +87,7 @@ func (l *link) inquire(known versions, ask asker) error {
 // expectingVersion is the first version of ApiVersions that names the expected node and cluster.
 const expectingVersion = 5
 
-// isNodeOf asks whether the other end is the wanted node of a cluster.
+// isNodeOf asks the remote end whether it is the expected node of the given cluster.
 func (l *link) isNodeOf(clusterID string, ask asker) (bool, error) {
 	req := l.versionsRequest(expectingVersion)
 	req.ClusterID, req.NodeID = &clusterID, l.to.ID
@@ -95,7 +95,7 @@ func (l *link) isNodeOf(clusterID string, ask asker) (bool, error) {
 	return err == nil && firstError(resp) != protocol.RebootstrapRequired, err
 }
 
-// describeCluster returns the cluster id of the other end, "" if it does not say.
+// describeCluster returns the cluster id of the remote end, or "" if it does not report one.
 func describeCluster(known versions, ask asker) (string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.Version = 1
@@ -112,8 +112,8 @@ func describeCluster(known versions, ask asker) (string, error) {
 	return resp.(*kmsg.DescribeClusterResponse).ClusterID, nil
 }
 
-// checkByConfigs uses that a Kafka node describes only its own settings, and calls a request for those
-// of another node invalid.
+// checkByConfigs verifies the node id with DescribeConfigs. A Kafka node describes only its own
+// configs, and returns INVALID_REQUEST for another node id.
 func (l *link) checkByConfigs(known versions, ask asker) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 4

@@ -12,26 +12,26 @@ import (
 	"kserver/security/sasl"
 )
 
-// link sends the requests of one class to one node. It begins with the first request and ends when
-// no request is left after its connection closed.
+// link sends the requests of one class to one node. It starts with the first request, and ends when
+// its connection has closed and its queue is empty.
 type link struct {
 	linkKey
 	p    *pool
-	wake chan struct{} // has a value after something was queued
+	wake chan struct{} // signaled after a call is queued
 
-	// Of the goroutine that connects and writes: how it logged in, nil without, and when it has to again.
+	// Owned by the writer goroutine: the SASL client (nil without SASL), and when to reauthenticate.
 	client  sasl.Client
 	renewal time.Time
-	// inquireAgain says that the other end is to be checked again once this node knows its cluster id.
+	// inquireAgain means that the remote end must be verified again once this node knows its own cluster id.
 	inquireAgain bool
 
 	// Guarded by pool.mu.
-	queue    []*call  // not written
-	inFlight []*call  // being written, or written, in the order of their answers
+	queue    []*call  // not yet written
+	inFlight []*call  // written or being written, in the order of their responses
 	conn     net.Conn // nil when there is none, or it is closed
 }
 
-// run connects and writes until nothing is to be sent.
+// run connects and writes until no request is left.
 func (l *link) run() {
 	timeout, backoff := l.p.cfg.ConnectTimeout, l.p.cfg.Backoff
 	for l.needed() {
@@ -51,8 +51,8 @@ func (l *link) run() {
 	}
 }
 
-// needed reports whether something is to be sent. If not, the link has ended and another takes its
-// place.
+// needed reports whether any request is queued. If not, it removes the link from the pool, and the
+// next request creates a new link.
 func (l *link) needed() bool {
 	l.p.mu.Lock()
 	if !l.p.closed && len(l.queue) > 0 {
@@ -65,7 +65,7 @@ func (l *link) needed() bool {
 	return false
 }
 
-// pause waits before the next attempt to connect.
+// pause waits for the backoff before the next connection attempt.
 func (l *link) pause(d time.Duration) {
 	select {
 	case <-time.After(d):
@@ -73,8 +73,7 @@ func (l *link) pause(d time.Duration) {
 	}
 }
 
-// serve writes requests to a new connection until it closes, and reports whether the node answered
-// any.
+// serve writes requests to a new connection until it closes, and reports whether the node sent any response.
 func (l *link) serve(conn net.Conn, versions versions) (answered bool) {
 	l.setConn(conn)
 	defer context.AfterFunc(l.p.closing, func() { _ = conn.Close() })()
@@ -96,7 +95,8 @@ func (l *link) serve(conn net.Conn, versions versions) (answered bool) {
 	return answered
 }
 
-// keptBufferBytes bounds the write buffer that a connection keeps for later.
+// keptBufferBytes is the size at which the write buffer is flushed. A buffer that has grown past four
+// times this size is not kept.
 const keptBufferBytes = 64 << 10
 
 // write sends what is queued until the connection is lost.
@@ -122,7 +122,7 @@ func (l *link) write(conn net.Conn, versions versions, lost <-chan struct{}) {
 				l.finish(c, nil, fmt.Errorf("%w: node %d at %s", err, l.to.ID, l.to.Addr()))
 				continue
 			}
-			// The formatter wants the start of a buffer: it gets the unused part of this one.
+			// The formatter needs an empty slice, so pass it the unused capacity of buf.
 			buf = append(buf, l.p.formatter.AppendRequest(buf[len(buf):], c.req, c.correlation)...)
 			if len(buf) >= keptBufferBytes {
 				if _, err := conn.Write(buf); err != nil {
@@ -147,12 +147,12 @@ func (l *link) write(conn net.Conn, versions versions, lost <-chan struct{}) {
 	}
 }
 
-// take moves what is queued to the calls in flight, each with a number that its answer repeats.
+// take moves the queued calls to inFlight, assigns their correlation ids, and returns them.
 func (l *link) take(correlation *int32) []*call {
 	l.p.mu.Lock()
 	defer l.p.mu.Unlock()
 	if l.conn == nil {
-		return nil // the next connection takes it
+		return nil // leave them for the next connection
 	}
 	taken := l.queue
 	l.queue = nil
@@ -164,7 +164,7 @@ func (l *link) take(correlation *int32) []*call {
 	return taken
 }
 
-// lost notes that the connection is closed, and tells unless this side did it.
+// lost records that the connection has closed, and calls Config.Disconnected unless this side closed it.
 func (l *link) lost() {
 	l.p.mu.Lock()
 	theirs := l.conn != nil && !l.p.closed
@@ -181,7 +181,7 @@ func (l *link) setConn(conn net.Conn) {
 	l.conn = conn
 }
 
-// finish ends a call that was not over.
+// finish completes a call, unless it has already ended.
 func (l *link) finish(c *call, resp kmsg.Response, err error) {
 	l.p.mu.Lock()
 	waiting := l.remove(c)
@@ -191,7 +191,7 @@ func (l *link) finish(c *call, resp kmsg.Response, err error) {
 	}
 }
 
-// remove takes a call from where it waits, and reports whether it did.
+// remove removes a call from the queue or from inFlight, and reports whether it was there.
 func (l *link) remove(c *call) bool {
 	for _, list := range []*[]*call{&l.inFlight, &l.queue} {
 		if i := slices.Index(*list, c); i >= 0 {
@@ -202,7 +202,7 @@ func (l *link) remove(c *call) bool {
 	return false
 }
 
-// fail ends all calls.
+// fail fails all calls with err.
 func (l *link) fail(err error) {
 	l.failInFlight(err)
 	l.p.mu.Lock()
@@ -214,7 +214,7 @@ func (l *link) fail(err error) {
 	}
 }
 
-// failInFlight ends the calls that went out, or were about to, with a connection.
+// failInFlight fails the calls that were written, or were about to be written, to the connection.
 func (l *link) failInFlight(err error) {
 	l.p.mu.Lock()
 	failed := l.inFlight
@@ -225,8 +225,8 @@ func (l *link) failInFlight(err error) {
 	}
 }
 
-// expire ends a call whose time is over. If it went out, the connection closes: answers come in
-// order, and a node that is silent for so long may have lost the connection without a word.
+// expire fails a call that has timed out. If the call was in flight, expire also closes the
+// connection: responses arrive in order, and such a long silence may mean that the connection is dead.
 func (l *link) expire(c *call) {
 	l.p.mu.Lock()
 	if l.p.closed {
@@ -242,7 +242,7 @@ func (l *link) expire(c *call) {
 		_ = l.conn.Close()
 		l.conn = nil
 	}
-	l.p.running.Add(1) // run has not ended: it would have ended the call
+	l.p.running.Add(1) // safe: run is still running, or it would have ended the call
 	l.p.mu.Unlock()
 	defer l.p.running.Done()
 	c.done(nil, fmt.Errorf("%w: node %d at %s", ErrTimeout, l.to.ID, l.to.Addr()))

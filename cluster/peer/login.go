@@ -12,14 +12,13 @@ import (
 	"kserver/security/sasl"
 )
 
-// ErrLogin says that the other node refuses the login of this one.
+// ErrLogin means that the other node rejected this node's SASL authentication.
 var ErrLogin = errors.New("peer: login refused")
 
-// maxLifetimeMillis is more than any session lasts: a year.
+// maxLifetimeMillis caps the session lifetime at one year.
 const maxLifetimeMillis = 365 * 24 * 60 * 60 * 1000
 
-// login logs in at the other node, and says how long the session lasts: 0 is without end. ask sends a request and returns
-// the answer.
+// login authenticates with SASL and returns the session lifetime; 0 means unlimited.
 func login(ctx context.Context, client sasl.Client, address string, known versions, ask asker) (lifetime time.Duration, err error) {
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
 	handshake.Version, handshake.Mechanism = 1, client.Name()
@@ -54,7 +53,7 @@ func login(ctx context.Context, client sasl.Client, address string, known versio
 			}
 			return 0, fmt.Errorf("%w: %s", ErrLogin, text)
 		}
-		last := done // some mechanisms are done with a message that is still to be sent
+		last := done // some mechanisms finish with a message that must still be sent
 		if !last {
 			done, message, err = session.Challenge(resp.SASLAuthBytes)
 		}
@@ -65,7 +64,7 @@ func login(ctx context.Context, client sasl.Client, address string, known versio
 	return 0, fmt.Errorf("%w: %s: %w", ErrLogin, client.Name(), err)
 }
 
-// login logs in, and schedules the renewal of the session before most of its life is over (KIP-368).
+// login authenticates, and schedules reauthentication at 80% of the session lifetime (KIP-368).
 func (l *link) login(ctx context.Context, known versions, ask asker) error {
 	lifetime, err := login(ctx, l.client, l.to.Addr(), known, ask)
 	if l.renewal = (time.Time{}); lifetime > 0 {

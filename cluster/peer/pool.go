@@ -15,9 +15,9 @@ import (
 type pool struct {
 	cfg       Config
 	formatter *kmsg.RequestFormatter
-	closing   context.Context // ends when Close is called
+	closing   context.Context // canceled by Close
 	close     context.CancelFunc
-	running   sync.WaitGroup // goroutines that may call a done
+	running   sync.WaitGroup // goroutines that may run a done callback
 
 	mu     sync.Mutex // guards what follows, and all fields of links and calls
 	closed bool
@@ -29,7 +29,7 @@ type pool struct {
 // outage is what has happened since a node was last reached.
 type outage struct {
 	logged      bool
-	misdirected bool // another node has answered at its address
+	misdirected bool // a different node has responded at its address
 }
 
 type linkKey struct {
@@ -48,13 +48,13 @@ func New(cfg Config) Client {
 	return p
 }
 
-// call is one request on its way. It is in the queue of its link, then in flight, then over.
+// call is one pending request. It starts in the queue of its link, and then moves to inFlight.
 type call struct {
 	req         kmsg.Request
 	done        func(kmsg.Response, error)
 	timer       *time.Timer
 	correlation int32
-	own         bool // the link asks, not a caller
+	own         bool // sent by the link itself, not by a caller of Send
 }
 
 // Send implements Client.
@@ -81,7 +81,7 @@ func (p *pool) Send(to Node, class string, req kmsg.Request, timeout time.Durati
 	c.timer = time.AfterFunc(timeout, func() { l.expire(c) })
 	select {
 	case l.wake <- struct{}{}:
-	default: // the writer will look anyway
+	default: // a wakeup is already pending
 	}
 }
 
@@ -94,7 +94,8 @@ func (p *pool) Close() {
 	p.running.Wait()
 }
 
-// reached notes the result of an attempt to connect, logs a change, and returns the error for the callers.
+// reached records the result of a connection attempt, logs state changes, and returns the error to
+// pass to the callers.
 func (p *pool) reached(to Node, err error) error {
 	_, wrong := errors.AsType[*WrongNodeError](err)
 	handled := err != nil && p.cfg.Failed(to, err)
@@ -119,7 +120,7 @@ func (p *pool) reached(to Node, err error) error {
 	return err
 }
 
-// end tells the outcome. The call must have been taken from its link.
+// end stops the timer and calls done. The call must already be removed from its link.
 func (c *call) end(resp kmsg.Response, err error) {
 	c.timer.Stop()
 	c.done(resp, err)

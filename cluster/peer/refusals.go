@@ -9,21 +9,22 @@ import (
 	"kserver/protocol"
 )
 
-// The mistakes in the settings of two nodes that Config.Failed is told of, besides ErrLogin,
+// Configuration mismatches between two nodes, reported to Config.Failed. It also gets ErrLogin,
 // WrongNodeError and the errors of Config.Protect.
 var (
-	// ErrSecurityProtocol says that only one of the two ends uses TLS, or SASL.
+	// ErrSecurityProtocol means that only one of the two ends uses TLS, or only one uses SASL.
 	ErrSecurityProtocol = errors.New("the listener may have another protocol in listener.security.protocol.map of that node than of this one")
-	// ErrMechanism says that the other node has not enabled the SASL mechanism of this one. It comes with ErrLogin.
+	// ErrMechanism means that the other node has not enabled this node's SASL mechanism. It is wrapped
+	// together with ErrLogin.
 	ErrMechanism = errors.New("SASL mechanism not enabled")
-	// ErrNotAuthorized says that the ACLs of the other node refuse a request of this one.
+	// ErrNotAuthorized means that the other node's ACLs deny a request from this node.
 	ErrNotAuthorized = errors.New("not authorized")
 )
 
-// firstError returns the error code of a response or, without one, that of its first entry. A refusal
-// of the sender applies to all entries.
+// firstError returns the top-level error code of a response or, if there is none, the code of its
+// first entry. That is enough, because a rejection of the sender applies to all entries.
 func firstError(resp kmsg.Response) protocol.ErrorCode {
-	switch r := resp.(type) { // the frequent ones, without reflection
+	switch r := resp.(type) { // fast path for frequent responses, without reflection
 	case *protocol.RaftMessagesResponse:
 		return protocol.ErrorCode(r.ErrorCode)
 	case *kmsg.FetchResponse:

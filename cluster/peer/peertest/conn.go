@@ -12,7 +12,7 @@ import (
 	"kserver/protocol"
 )
 
-// client implements peer.Client for one life of a node.
+// client implements peer.Client for one incarnation of a node.
 type client struct {
 	n    *Network
 	node *node
@@ -29,14 +29,14 @@ type conn struct {
 	class string
 
 	out, back pipe
-	calls     []*call // that wait for an answer
+	calls     []*call // waiting for a response
 	closed    bool    // at the client's end
 
-	server   *node // whom the connection reached, nil before the first request arrives
+	server   *node // the node that accepted the connection; nil until the first request arrives
 	handle   Handler
 	hungUp   func()  // tells the server that the connection is closed; may be nil
-	requests []*call // that wait for handle
-	busy     bool    // the Handler has not answered the request before
+	requests []*call // waiting to be passed to handle
+	busy     bool    // the Handler has not yet responded to the previous request
 }
 
 // call is one request.
@@ -44,7 +44,7 @@ type call struct {
 	req  kmsg.Request // the server's copy
 	kind kmsg.Response
 	done func(kmsg.Response, error)
-	stop func() // the timer
+	stop func() // cancels the timeout
 }
 
 // Send implements peer.Client.
@@ -75,7 +75,7 @@ func (cl *client) Send(to peer.Node, class string, req kmsg.Request, timeout tim
 	c.back.send(c.lost)
 }
 
-// Close implements peer.Client. It does not wait for a done that runs.
+// Close implements peer.Client. It does not wait for running callbacks.
 func (cl *client) Close() {
 	cl.n.mu.Lock()
 	cl.closed = true
@@ -105,7 +105,7 @@ func (n *Network) conn(from *node, to peer.Node, class string) *conn {
 	return c
 }
 
-// leave closes the connection for new requests: the next one has another. n.mu is held.
+// leave retires the connection, so that the next request opens a new one. n.mu is held.
 func (c *conn) leave() {
 	if i := slices.Index(c.n.conns, c); i >= 0 {
 		c.n.conns = slices.Delete(c.n.conns, i, i+1)
@@ -113,7 +113,7 @@ func (c *conn) leave() {
 	}
 }
 
-// hangUp is where the server sees that the connection is closed.
+// hangUp runs when the server sees that the connection is closed.
 func (c *conn) hangUp() {
 	c.n.mu.Lock()
 	there := c.server != nil && c.n.nodes[c.to.ID] == c.server
@@ -146,7 +146,7 @@ func (c *conn) close(err error) {
 	}
 }
 
-// lost is where the client sees that the server, or the network, has closed the connection.
+// lost runs when the client sees that the server or the network has closed the connection.
 func (c *conn) lost() {
 	c.n.mu.Lock()
 	open := !c.closed
@@ -157,7 +157,7 @@ func (c *conn) lost() {
 	}
 }
 
-// expire ends a call whose time is over, and the connection with it, as package peer does.
+// expire fails a call that has timed out and closes its connection, as package peer does.
 func (c *conn) expire(x *call) {
 	if c.take(x) {
 		x.end(c, nil, peer.ErrTimeout)
@@ -165,7 +165,7 @@ func (c *conn) expire(x *call) {
 	}
 }
 
-// take reports whether the call was waiting. From then on it is not.
+// take removes a call from the pending calls, and reports whether it was pending.
 func (c *conn) take(x *call) bool {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
@@ -184,10 +184,10 @@ func (x *call) end(c *conn, resp kmsg.Response, err error) {
 	x.done(resp, err)
 }
 
-// errRefused is what comes back from a machine on which nothing listens.
+// errRefused is the error for a connection to a node that is not running.
 var errRefused = fmt.Errorf("%w: %w", peer.ErrUnreachable, syscall.ECONNREFUSED)
 
-// arrived is where a request reaches the server.
+// arrived runs when a request reaches the server.
 func (c *conn) arrived(x *call) {
 	c.n.mu.Lock()
 	there := c.n.nodes[c.to.ID]
@@ -205,7 +205,7 @@ func (c *conn) arrived(x *call) {
 	c.serve()
 }
 
-// serve has the next request handled, unless the one before is not answered.
+// serve passes the next request to the Handler, unless the previous request has no response yet.
 func (c *conn) serve() {
 	c.n.mu.Lock()
 	if c.busy || len(c.requests) == 0 || c.n.nodes[c.to.ID] != c.server {
@@ -218,7 +218,7 @@ func (c *conn) serve() {
 	c.handle(x.req, func(resp kmsg.Response) { c.answer(x, resp) })
 }
 
-// answer sends what the Handler says.
+// answer sends the Handler's response to the client.
 func (c *conn) answer(x *call, resp kmsg.Response) {
 	c.n.mu.Lock()
 	if c.n.nodes[c.to.ID] != c.server {
@@ -241,7 +241,7 @@ func (c *conn) answer(x *call, resp kmsg.Response) {
 	c.serve()
 }
 
-// copyRequest sends a request through its encoding, so that nodes share no memory.
+// copyRequest copies a request by encoding and decoding it, so that nodes share no memory.
 func copyRequest(req kmsg.Request) kmsg.Request {
 	out := protocol.NewRequest(req.Key(), req.GetVersion())
 	if out == nil {

@@ -1,10 +1,10 @@
-// Package peertest is a network in memory. Nodes of one process call each other over it as over
-// sockets: it delays what they send, cuts them from each other, breaks connections and lets nodes
-// crash. With a manual clock and one seed, the same things happen in the same order each time.
+// Package peertest simulates a network in memory. Nodes in one process call each other as they would
+// over sockets. The network can delay messages, partition nodes, break connections and crash nodes.
+// With a manual clock and a fixed seed, it is deterministic.
 //
-// It behaves like TCP. What a node sends over one connection arrives in order, late or not at all;
-// after a cut it may still arrive, though its sender has given up long ago. The other node serves
-// the requests of a connection one after another.
+// It behaves like TCP. Messages on one connection arrive in order, but may be late or lost. After a
+// partition heals, a message may still arrive although its sender gave up long ago. The server handles
+// the requests of a connection one at a time.
 package peertest
 
 import (
@@ -19,11 +19,11 @@ import (
 	"kserver/internal/clock"
 )
 
-// Handler serves the requests a node gets. It calls answer once, then or later, on any goroutine.
+// Handler serves a node's requests. It must call answer once, immediately or later, on any goroutine.
 type Handler func(req kmsg.Request, answer func(kmsg.Response))
 
-// Network connects nodes. All methods are safe for concurrent use. Functions of nodes run on
-// goroutines of the clock, and never while the network holds its lock.
+// Network connects nodes. All methods are safe for concurrent use. The nodes' callbacks run on the
+// clock's goroutines and, except for Machine.Accept, never with the network's lock held.
 type Network struct {
 	clock clock.Clock
 
@@ -31,39 +31,39 @@ type Network struct {
 	rand     *rand.Rand
 	nodes    map[int32]*node
 	conns    []*conn                     // open ones, in the order they were made
-	cut      map[direction]bool          // where nothing passes
-	held     []*pipe                     // with messages that wait for the end of a cut
+	cut      map[direction]bool          // the partitioned directions
+	held     []*pipe                     // pipes with messages that wait for a partition to heal
 	min, max time.Duration               // delay of a message
-	slow     map[slowness]time.Duration  // added to it
-	distance map[direction]time.Duration // added to it, too
+	slow     map[slowness]time.Duration  // extra delay, from Slow
+	distance map[direction]time.Duration // extra delay, from SetDistance
 	loss     float64                     // probability that a request breaks its connection
 }
 
-// direction is a way from one node to another.
+// direction is a one-way path from one node to another.
 type direction struct{ from, to int32 }
 
-// slowness is of the messages to a node over connections of one class.
+// slowness identifies the messages to one node on connections of one class.
 type slowness struct {
 	class string
 	to    int32
 }
 
-// Machine is what a node does with connections. The functions may be nil.
+// Machine holds a node's connection callbacks. The functions may be nil.
 type Machine struct {
-	// Accept begins to serve a connection from a node to a port of this one. closed is called when
-	// the other end has closed it. Accept must not use the network.
+	// Accept accepts a connection from another node to a port of this node. closed is called when the
+	// client closes the connection. Accept must not use the network.
 	Accept func(from, port int32) (serve Handler, closed func())
-	// Disconnected is told of connections to other nodes that close, as peer.Config.Disconnected is.
+	// Disconnected is called when an outgoing connection is lost, like peer.Config.Disconnected.
 	Disconnected func(to peer.Node, class string)
 }
 
-// node is one life of a node, from Join to Crash.
+// node is one incarnation of a node, from Join to Crash.
 type node struct {
 	id int32
 	Machine
 }
 
-// NewNetwork returns a network without nodes, cuts, delay and loss.
+// NewNetwork returns an empty network with no partitions, delay or loss.
 func NewNetwork(c clock.Clock, seed uint64) *Network {
 	return &Network{
 		clock: c, rand: rand.New(rand.NewPCG(seed, 0)), nodes: map[int32]*node{},
@@ -71,13 +71,13 @@ func NewNetwork(c clock.Clock, seed uint64) *Network {
 	}
 }
 
-// Join adds a node that serves the same on all ports, see Add.
+// Join adds a node that uses the same Handler on all ports; see Add.
 func (n *Network) Join(id int32, serve Handler) peer.Client {
 	return n.Add(id, Machine{Accept: func(_, _ int32) (Handler, func()) { return serve, nil }})
 }
 
-// Add adds a node, or starts it again after Crash. It is reached by the ID of a peer.Node, whose
-// host does not matter. The client is how the node calls others.
+// Add adds a node, or restarts it after Crash, and returns the client for its requests. Nodes are
+// addressed by peer.Node.ID; the host is ignored.
 func (n *Network) Add(id int32, m Machine) peer.Client {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -88,8 +88,7 @@ func (n *Network) Add(id int32, m Machine) peer.Client {
 	return &client{n: n, node: n.nodes[id]}
 }
 
-// Crash ends a node without a word to its own functions: none runs any more. The others see their
-// connections to it close.
+// Crash stops a node abruptly: none of its callbacks runs again. Other nodes see their connections to it close.
 func (n *Network) Crash(id int32) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -119,7 +118,7 @@ func (n *Network) SetDistance(a, b int32, delay time.Duration) {
 	n.distance[direction{a, b}], n.distance[direction{b, a}] = delay, delay
 }
 
-// Slow adds a delay to what a node gets over connections of one class, until Heal.
+// Slow adds a delay to the messages that a node receives on connections of one class, until Heal.
 func (n *Network) Slow(class string, to int32, by time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -134,8 +133,8 @@ func (n *Network) SetLoss(p float64) {
 	n.loss = p
 }
 
-// Cut lets nothing pass from one node to another. What is sent waits for Heal. Call it twice to cut
-// both ways.
+// Cut blocks all messages from one node to another; they are held until Heal. Call it twice to block
+// both directions.
 func (n *Network) Cut(from, to int32) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -153,7 +152,7 @@ func (n *Network) Isolate(id int32) {
 	}
 }
 
-// Heal ends all cuts, and what Slow did.
+// Heal undoes Cut, Isolate and Slow.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -177,11 +176,11 @@ type pipe struct {
 	direction
 	class string
 	onWay []func()
-	held  []func()  // by a cut
+	held  []func()  // held back by a partition
 	last  time.Time // when the last of onWay arrives
 }
 
-// send has f run at the other end. n.mu is held.
+// send schedules f to run at the other end. n.mu is held.
 func (p *pipe) send(f func()) {
 	n := p.n
 	if n.cut[p.direction] || len(p.held) > 0 {
@@ -203,8 +202,8 @@ func (p *pipe) send(f func()) {
 	n.clock.AfterFunc(p.last.Sub(now), p.arrive)
 }
 
-// arrive runs what is next, which need not be what the timer was set for: timers of a system clock
-// that are due at the same time run in any order.
+// arrive delivers the oldest message, which may not be the one that this timer was set for: system
+// clock timers that are due at the same time run in any order.
 func (p *pipe) arrive() {
 	p.n.mu.Lock()
 	f := p.onWay[0]
