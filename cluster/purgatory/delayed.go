@@ -2,9 +2,9 @@ package purgatory
 
 import "sync/atomic"
 
-// Delayed is the state of one delayed operation: pending, then completed, once.
-// Signals, the deadline and the closing connection race for Complete; only the
-// winner answers. The zero value is pending.
+// Delayed is the state of one delayed operation, which goes from pending to completed once. Signals,
+// the deadline and a closing connection race to call Complete; only the winner sends the response. The
+// zero value is pending.
 type Delayed struct{ completed atomic.Bool }
 
 // Complete moves to completed and reports whether this call did it.

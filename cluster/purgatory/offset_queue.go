@@ -2,18 +2,18 @@ package purgatory
 
 import "sync"
 
-// Reached is told that a waiter's offset is reached (err nil) or will not be
-// (err says why). It runs on the signalling goroutine and must not block.
+// Reached is the callback of a waiter. err is nil if the offset was reached, and otherwise says why it
+// never will be. The callback runs on the signalling goroutine and must not block.
 type Reached interface {
 	Reached(token int32, err error)
 }
 
-// OffsetQueue holds waiters for an offset that rises. Waiters of one partition arrive in nearly
-// rising order, as appends do, so that Take looks at the due ones only. While nobody waits it holds
-// no memory for them: there are queues for each partition. Its owner's lock guards it; the waiters
-// that are taken are told when that lock is free.
+// OffsetQueue holds waiters for a rising offset, sorted so that Take visits only the due waiters.
+// Sorting is cheap, because waiters arrive almost in offset order, like their appends. An empty queue
+// holds no memory, because every partition has its own queues. The owner's lock guards the queue; the
+// owner notifies the waiters it has taken after releasing that lock.
 type OffsetQueue struct {
-	waiting *Waiters // nil while there is none
+	waiting *Waiters // nil while the queue is empty
 }
 
 type offsetWaiter struct {
@@ -22,19 +22,20 @@ type offsetWaiter struct {
 	w      Reached
 }
 
-// Waiters are waiters by offset; those before head are done. nil is none.
+// Waiters is a list of waiters sorted by offset. The entries before head were already taken. A nil
+// *Waiters is an empty list.
 type Waiters struct {
 	list []offsetWaiter
 	head int
 }
 
-// spareWaiters are lists without waiters, for the queues that get some.
+// spareWaiters is a pool of empty lists.
 var spareWaiters = sync.Pool{New: func() any { return new(Waiters) }}
 
-// maxSpareWaiters bounds the memory of a spare list.
+// maxSpareWaiters is the largest capacity of a pooled list.
 const maxSpareWaiters = 256
 
-// release gives the list back, with no waiter in it.
+// release empties the list and returns it to the pool.
 func (l *Waiters) release() {
 	if cap(l.list) > maxSpareWaiters {
 		return
@@ -44,7 +45,7 @@ func (l *Waiters) release() {
 	spareWaiters.Put(l)
 }
 
-// Wait adds a waiter for the moment that offset is reached.
+// Wait adds a waiter for offset.
 func (q *OffsetQueue) Wait(offset int64, w Reached, token int32) {
 	if q.waiting == nil {
 		q.waiting = spareWaiters.Get().(*Waiters)
@@ -59,7 +60,7 @@ func (q *OffsetQueue) Wait(offset int64, w Reached, token int32) {
 	l.list[i] = offsetWaiter{offset, token, w}
 }
 
-// Take removes the waiters up to reached and returns them.
+// Take removes and returns the waiters whose offset is at most reached.
 func (q *OffsetQueue) Take(reached int64) *Waiters {
 	l := q.waiting
 	if l == nil {
@@ -79,7 +80,7 @@ func (q *OffsetQueue) TakeAll() *Waiters {
 	return l
 }
 
-// Done tells the waiters that were taken, in order of their offsets. l is of no use after that.
+// Done notifies the waiters in offset order. l must not be used afterwards.
 func (l *Waiters) Done(err error) {
 	if l == nil {
 		return
@@ -98,7 +99,7 @@ func (q *OffsetQueue) Len() int {
 	return len(q.waiting.list) - q.waiting.head
 }
 
-// take removes the waiters before end, of which there may be none.
+// take removes and returns the waiters before the index end, or nil if there are none.
 func (q *OffsetQueue) take(end int) *Waiters {
 	l := q.waiting
 	switch end {

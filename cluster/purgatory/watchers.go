@@ -7,9 +7,8 @@ import (
 
 // Watcher is woken by a partition it watches.
 type Watcher interface {
-	// Signal is told that what token stands for has changed. It returns true
-	// when the watcher need not be told again. It runs on the signalling
-	// goroutine and must not block.
+	// Signal reports a change in the partition that token identifies. It returns true if the watcher
+	// needs no more signals. It runs on the signalling goroutine and must not block.
 	Signal(token int32) (done bool)
 }
 
@@ -33,8 +32,8 @@ func (s *Watchers) Watch(w Watcher, token int32) {
 	s.mu.Unlock()
 }
 
-// Signals is how often Signal has begun. Whoever reads it before what is watched, and
-// finds it the same after Watch, has missed nothing.
+// Signals returns the number of Signal calls that have started. A caller has missed no signal if it
+// reads the count before it reads the watched state, and finds the same count after Watch.
 func (s *Watchers) Signals() uint64 { return s.signals.Load() }
 
 // Forget removes w, which had the given token. It is a no-op when w is gone.

@@ -9,15 +9,15 @@ import (
 	"kserver/protocol"
 )
 
-// ToHighWatermark, as the offset of DeleteRecords, stands for the high watermark.
+// ToHighWatermark, passed as the offset to DeleteRecords, means the high watermark.
 const ToHighWatermark = -1
 
-// DeleteRecords takes the records below offset out of the partition. done is told the low watermark,
-// once: the smallest log start offset of the replicas whose brokers are alive, when it has reached
-// offset. After timeout it is told REQUEST_TIMED_OUT. Records that are there no more are no error.
+// DeleteRecords deletes the records below offset. It calls done once with the low watermark (the
+// lowest log start offset among the replicas on live brokers) when that reaches offset, or with
+// REQUEST_TIMED_OUT after timeout. Deleting records that are already gone is not an error.
 //
-// It waits for the disk, not for the other replicas. done may be called before it returns, or later on
-// any goroutine, and must not block.
+// DeleteRecords blocks on the disk, but not on the other replicas. done may be called before it
+// returns, or later on any goroutine, and must not block.
 func (p *Partition) DeleteRecords(offset int64, timeout time.Duration, done func(lowWatermark int64, err *protocol.Error)) {
 	start, err := p.deleteBelow(offset)
 	if err != nil {
@@ -31,7 +31,7 @@ func (p *Partition) DeleteRecords(offset int64, timeout time.Duration, done func
 		d.Reached(0, nil)
 		return
 	}
-	if p.state.others == nil { // a follower by now, whose log was truncated
+	if p.state.others == nil { // this broker has become a follower, and its log was truncated
 		p.mu.Unlock()
 		done(-1, errNotLeader)
 		return
@@ -41,7 +41,8 @@ func (p *Partition) DeleteRecords(offset int64, timeout time.Duration, done func
 	p.m.cfg.Clock.AfterFunc(timeout, func() { d.Reached(0, errDeletionTimedOut) })
 }
 
-// Prune deletes the records below offset from an internal topic whose coordinator does not need them. It waits for the disk.
+// Prune deletes the records below offset from an internal topic, once the coordinator no longer needs
+// them. It blocks on the disk.
 func (p *Partition) Prune(offset int64) error {
 	if _, err := p.checkLeader(AnyEpoch); err != nil {
 		return err
@@ -49,7 +50,8 @@ func (p *Partition) Prune(offset int64) error {
 	return p.log.SetLogStartOffset(offset)
 }
 
-// deleteBelow raises the leader's log start offset, and returns the offset that it was asked for.
+// deleteBelow raises the leader's log start offset. It returns the requested offset, with
+// ToHighWatermark resolved.
 func (p *Partition) deleteBelow(offset int64) (int64, *protocol.Error) {
 	if _, err := p.checkLeader(AnyEpoch); err != nil {
 		return -1, err
@@ -72,8 +74,8 @@ func (p *Partition) deleteBelow(offset int64) (int64, *protocol.Error) {
 	return offset, nil
 }
 
-// lowWatermark is the smallest log start offset of the replicas that are alive, -1 while one has not
-// told it. mu is held.
+// lowWatermark returns the lowest log start offset among the live replicas, or -1 if one of them has
+// not reported its offset yet. Called with mu held.
 func (p *Partition) lowWatermark() int64 {
 	low := p.log.LogStartOffset()
 	if p.state.others == nil {
@@ -89,7 +91,7 @@ func (p *Partition) lowWatermark() int64 {
 	return low
 }
 
-// startedAnew returns the deletions that have reached all replicas. mu is held.
+// startedAnew removes and returns the deletions that all live replicas have applied. Called with mu held.
 func (p *Partition) startedAnew() *purgatory.Waiters {
 	if p.state.others == nil || p.state.others.deletions.Len() == 0 {
 		return nil
@@ -97,7 +99,7 @@ func (p *Partition) startedAnew() *purgatory.Waiters {
 	return p.state.others.deletions.Take(p.lowWatermark())
 }
 
-// allDeletions takes all that wait for the replicas.
+// allDeletions removes and returns all pending deletions.
 func (o *others) allDeletions() *purgatory.Waiters {
 	if o == nil {
 		return nil
@@ -105,7 +107,7 @@ func (o *others) allDeletions() *purgatory.Waiters {
 	return o.deletions.TakeAll()
 }
 
-// deletion waits for the replicas to delete records.
+// deletion is a DeleteRecords request that waits for the followers.
 type deletion struct {
 	p    *Partition
 	once sync.Once
@@ -128,7 +130,7 @@ func (d *deletion) Reached(_ int32, err error) {
 	})
 }
 
-// Producers lists the producers whose sequences the partition knows, in no order.
+// Producers lists the producers whose sequence numbers the partition tracks, in no particular order.
 func (p *Partition) Producers() ([]engine.ProducerInfo, *protocol.Error) {
 	if _, err := p.checkLeader(AnyEpoch); err != nil {
 		return nil, err

@@ -1,37 +1,37 @@
-// Package replica is the broker's data plane: the Partition, which joins an
-// engine log to its leadership, high watermark and waiters, and the Manager,
-// which finds partitions and follows the metadata image.
+// Package replica is the broker's data plane. A Partition combines an engine log with its leadership,
+// its high watermark and the requests that wait for it. The Manager looks up partitions and applies
+// the metadata image to them.
 //
 // # Offsets
 //
 //	LogStartOffset <= LastStableOffset <= HighWatermark <= DurableEndOffset <= LogEndOffset
 //
-// A record is shown to consumers when it is below the high watermark, which is the least durable end
-// offset of the in-sync replicas; with one replica that is the log's own durable end. acks=all waits
-// for it, acks=1 for the leader's own disk.
+// Consumers see the records below the high watermark, which is the lowest durable end offset among the
+// in-sync replicas. With one replica it is the log's own durable end offset. acks=all waits for the
+// high watermark; acks=1 waits for the leader's own disk.
 //
 // # Replicas
 //
-// The metadata says which partitions this broker hosts, and which it leads (Manager.Apply). What a
-// leader knows of its followers, and decides from that, is a pure state: replication. The Partition
-// puts a lock around it, the log and those who wait. The log itself refuses appends of any leader
-// epoch but the current one, so appends need no lock of the Partition.
+// The metadata decides which partitions this broker hosts and which it leads (Manager.Apply). The
+// leader's view of its followers, and the decisions that depend on it, are in replication, a pure
+// state machine. Partition adds a lock, the log and the waiters. The log itself rejects appends from
+// any leader epoch but the current one, so appends do not need the Partition's lock.
 //
-// A follower's fetch offset says what it has synced. An append wakes the followers that wait before
-// the leader syncs it, so the disks of all replicas work at the same time.
+// A follower's fetch offset tells the leader how far the follower has synced. An append wakes waiting
+// followers before the leader syncs it, so the disks of all replicas work in parallel.
 //
 // Compaction removes expired tombstones and transaction markers only while all assigned replicas are in
 // sync (Partition.FullyReplicated). That holds on followers too, because any of them may lead later.
 // A replica that begins empty must copy such a partition within one leader epoch (Partition.mayContinue).
 //
-// # Who signals whom
+// # Notifications
 //
-// The log's committer tells the Partition that its durable end has moved; the
-// Partition raises the high watermark, serves the produce waiters in order and
-// signals the fetch watchers. All of that runs on the committer's goroutine;
-// waiters post to their event loop.
+// The log's committer notifies the Partition when the durable end offset moves. The Partition raises
+// the high watermark, signals the waiting fetches and completes the waiting produce requests in offset
+// order. All of this runs on the committer's goroutine; waiters post their work to their event loop.
 //
 // # Locks
 //
-// Manager.mu, then none. Partition.mu, then those of its log; waiters are told when it is free.
+// No other lock is taken while Manager.mu is held. Partition.mu is taken before the locks of its log.
+// Waiters are notified after Partition.mu is released.
 package replica

@@ -8,7 +8,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// The errors of the data plane that carry no detail.
+// Data plane errors with a fixed message.
 var (
 	errUnknownTopic         = protocol.Errorf(protocol.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 	errUnknownPartition     = errUnknownTopic
@@ -21,12 +21,12 @@ var (
 	errOffsetOutOfRange     = protocol.Errorf(protocol.OffsetOutOfRange, "The requested offset is not within the range of offsets maintained by the server.")
 )
 
-// ErrUnsupportedTimestamp is the answer to a ListOffsets of a position that there is not, or not in its version.
+// ErrUnsupportedTimestamp is returned when ListOffsets names a special timestamp that is unknown, or
+// not valid in the request's version.
 var ErrUnsupportedTimestamp = protocol.Errorf(protocol.UnsupportedVersion, "The timestamp names a position that this version of the request does not have.")
 
-// KafkaError maps an error of the engine, or one that carries a code already,
-// to the code and message a client gets. It is the one place where the data
-// plane's errors become Kafka's.
+// KafkaError maps an engine error, or an error that already has a code, to the code and message for
+// the client. It is the only place where data plane errors become Kafka errors.
 func KafkaError(err error) *protocol.Error {
 	var coded *protocol.Error
 	if errors.As(err, &coded) {
@@ -44,9 +44,9 @@ func KafkaError(err error) *protocol.Error {
 	return protocol.Errorf(protocol.KafkaStorageError, "%s", err.Error())
 }
 
-// engineCodes maps the engine's sentinels. What is not listed is a storage
-// error: retriable, and the fate of the record unknown. Produce never answers
-// UNKNOWN_SERVER_ERROR, which some clients take for a success (KAFKA-14034).
+// engineCodes maps the engine's sentinel errors to Kafka codes. Any other error is a storage error,
+// which is retriable and leaves open whether the record was written. Produce never returns
+// UNKNOWN_SERVER_ERROR, because some clients treat it as success (KAFKA-14034).
 var engineCodes = []struct {
 	err  error
 	code protocol.ErrorCode
@@ -59,6 +59,6 @@ var engineCodes = []struct {
 	{engine.ErrTransactionCoordinatorFenced, protocol.TransactionCoordinatorFenced},
 	{engine.ErrLogClosed, protocol.NotLeaderOrFollower},
 	{engine.ErrFencedEpoch, protocol.NotLeaderOrFollower},
-	{engine.ErrStorage, protocol.KafkaStorageError}, // also of a whole log that is damaged
-	{engine.ErrCorrupt, protocol.CorruptMessage},    // at an offset
+	{engine.ErrStorage, protocol.KafkaStorageError}, // also when a whole log is damaged
+	{engine.ErrCorrupt, protocol.CorruptMessage},    // damage at one offset
 }

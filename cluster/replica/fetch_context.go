@@ -6,22 +6,21 @@ import (
 	"kserver/protocol"
 )
 
-// FetchContext is one fetch request seen through its session. It can be used for one
-// request after another.
+// FetchContext combines one fetch request with its session. It can be reused for the next request.
 type FetchContext struct {
-	// Partitions to read, in order: of a session those that are not quiet.
+	// Partitions lists the partitions to read, in order. Quiet partitions of a session are left out.
 	Partitions []FetchPartition
 	told       []int
-	quiet      []*sessionWatch // of told, the partitions that have become quiet
-	awaited    []*sessionWatch // of those that Wait watches
+	quiet      []*sessionWatch // by result index: the watch if the partition became quiet, else nil
+	awaited    []*sessionWatch // the watches that Wait registers
 	cache      *SessionCache
 	session    *FetchSession // nil for a full fetch without a session
 	epoch      int32         // the session's next epoch after this request
 	full       bool
-	subscribed int // partitions of the session
+	subscribed int // number of partitions in the session
 }
 
-// FetchHead is what a fetch request says of its session and partitions.
+// FetchHead holds the session fields and the partitions of a fetch request.
 type FetchHead struct {
 	SessionID, SessionEpoch int32
 	UsesTopicID             bool // v13+
@@ -30,8 +29,8 @@ type FetchHead struct {
 	Forgotten               []SessionKey
 }
 
-// Begin resolves the session of a request for x, in place of what x was before. x has
-// copies of what it needs of h, but for the names of topics.
+// Begin looks up or creates the session of a request and resets x for that request. x copies what it
+// needs from h, except for the topic names, which it shares.
 func (c *SessionCache) Begin(h *FetchHead, x *FetchContext) *protocol.Error {
 	*x = FetchContext{Partitions: x.Partitions[:0], told: x.told[:0], quiet: x.quiet[:0], awaited: x.awaited[:0], cache: c}
 	if h.SessionEpoch == FinalEpoch || h.SessionEpoch == InitialEpoch {
@@ -64,7 +63,7 @@ func tooLarge(s *FetchSession) *protocol.Error {
 	return protocol.Errorf(protocol.FetchSessionIDNotFound, "fetch session %d has become too large", s.ID)
 }
 
-// beginFull is Begin for a request that names all its partitions.
+// beginFull is Begin for a full fetch, which lists all its partitions.
 func (c *SessionCache) beginFull(h *FetchHead, x *FetchContext) {
 	if h.SessionID != InvalidSessionID {
 		c.Close(h.SessionID)
@@ -83,7 +82,7 @@ func (c *SessionCache) beginFull(h *FetchHead, x *FetchContext) {
 	x.Partitions = append(x.Partitions, h.Partitions...)
 }
 
-// begin is Begin for a request that names what changed in the session.
+// begin is Begin for an incremental fetch, which lists only the changes to the session.
 func (s *FetchSession) begin(h *FetchHead, x *FetchContext) *protocol.Error {
 	s.mu.Lock()
 	if err := s.refuse(h); err != nil {
@@ -95,7 +94,7 @@ func (s *FetchSession) begin(h *FetchHead, x *FetchContext) *protocol.Error {
 	} else {
 		s.epoch++
 	}
-	s.endWait() // of a fetch that the client has given up
+	s.endWait() // complete an earlier fetch that the client has abandoned
 	if s.isolation != h.Isolation {
 		s.isolation = h.Isolation
 		for _, p := range s.parts {
@@ -123,7 +122,7 @@ func (s *FetchSession) begin(h *FetchHead, x *FetchContext) *protocol.Error {
 	return nil
 }
 
-// refuse says why a request does not go on with the session, nil if it does. mu is held.
+// refuse returns an error if the request may not continue the session. Called with mu held.
 func (s *FetchSession) refuse(h *FetchHead) *protocol.Error {
 	switch {
 	case s.epoch != h.SessionEpoch:
@@ -136,7 +135,7 @@ func (s *FetchSession) refuse(h *FetchHead) *protocol.Error {
 	return nil
 }
 
-// SessionID is the id the answer carries.
+// SessionID returns the session id for the response.
 func (x *FetchContext) SessionID() int32 {
 	if x.session == nil {
 		return InvalidSessionID
@@ -144,12 +143,11 @@ func (x *FetchContext) SessionID() int32 {
 	return x.session.ID
 }
 
-// InSession reports whether the fetch is of a session: then Wait, Unwait and Again are
-// there for one that waits.
+// InSession reports whether the fetch belongs to a session. Only such a fetch may call Wait, Unwait
+// and Again.
 func (x *FetchContext) InSession() bool { return x.session != nil }
 
-// Quiet is the number of partitions of the session that are not read because they have
-// nothing to tell.
+// Quiet returns the number of session partitions that are not read because they have not changed.
 func (x *FetchContext) Quiet() int {
 	if x.session == nil {
 		return 0
@@ -157,13 +155,13 @@ func (x *FetchContext) Quiet() int {
 	return x.subscribed - len(x.Partitions)
 }
 
-// Wait has w told of bytes that can be read, of Partitions, found in parts at the same
-// index, or nil, and of those that are quiet, or were when the fetch began.
+// Wait registers w to be notified of readable bytes, both in x.Partitions and in the partitions that
+// are quiet, or were when the fetch began. parts[i] is the replica for x.Partitions[i], or nil.
 func (x *FetchContext) Wait(w Waiter, parts []*Partition) {
 	s := x.session
 	s.mu.Lock()
 	s.waiting = w
-	if s.epoch != x.epoch || s.closed { // the client has gone on
+	if s.epoch != x.epoch || s.closed { // the client has sent a newer request or closed the session
 		s.endWait()
 		s.mu.Unlock()
 		return
@@ -188,12 +186,12 @@ func (x *FetchContext) Wait(w Waiter, parts []*Partition) {
 		if over {
 			break
 		}
-		watch.add(0, true) // what was appended since the read has signalled nobody
+		watch.add(0, true) // appends since the read did not signal this session
 	}
 	clear(x.awaited)
 }
 
-// Unwait ends Wait: w is not told of anything any more.
+// Unwait undoes Wait: w gets no more notifications.
 func (x *FetchContext) Unwait(w Waiter) {
 	s := x.session
 	s.mu.Lock()
@@ -203,8 +201,8 @@ func (x *FetchContext) Unwait(w Waiter) {
 	s.mu.Unlock()
 }
 
-// Again lists anew what is to be read, after a wait. It fails when the session has moved
-// on meanwhile.
+// Again rebuilds x.Partitions after a wait. It fails if another request has used the session in the
+// meantime.
 func (x *FetchContext) Again() *protocol.Error {
 	s := x.session
 	s.mu.Lock()
@@ -220,9 +218,8 @@ func (s *FetchSession) movedOn() *protocol.Error {
 	return protocol.Errorf(protocol.InvalidFetchSessionEpoch, "fetch session %d was used by another request meanwhile", s.ID)
 }
 
-// GiveUp says that the answer will be without partitions, and returns the session
-// id it carries. A session that this request would have begun is none: the client
-// begins anew.
+// GiveUp prepares a response without partitions and returns the session id for it. If this request
+// created the session, the session is closed, and the client starts again with a full fetch.
 func (x *FetchContext) GiveUp() int32 {
 	if x.full && x.session != nil {
 		x.cache.Close(x.session.ID)
@@ -231,9 +228,9 @@ func (x *FetchContext) GiveUp() int32 {
 	return x.SessionID()
 }
 
-// Finish decides which results the answer carries and remembers what it tells: the
-// partitions at these indexes, in order. parts are the partitions as for Wait. It fails
-// when the session has moved on while the fetch waited.
+// Finish returns the indexes of the results that belong in the response, in order, and records in the
+// session what the client is sent. parts is as for Wait. Finish fails if another request used the
+// session while the fetch waited.
 func (x *FetchContext) Finish(results []FetchResult, parts []*Partition) (told []int, err *protocol.Error) {
 	s := x.session
 	if s == nil {
@@ -252,7 +249,7 @@ func (x *FetchContext) Finish(results []FetchResult, parts []*Partition) (told [
 		if p.tell(r) || x.full {
 			x.told = append(x.told, i)
 		}
-		if r.Range != nil { // others are to have their turn
+		if r.Range != nil { // move it to the end of the read order, for fairness
 			s.lastTurn++
 			p.turn = s.lastTurn
 		}

@@ -8,26 +8,24 @@ import (
 	"time"
 )
 
-// Fetch sessions (KIP-227): a consumer names its partitions once; later
-// requests name what changed, and answers name what is new. The broker keeps
-// the list, with what it last told about each partition.
+// Fetch sessions (KIP-227): a client lists its partitions once. Later requests and responses contain
+// only what has changed. The broker keeps the list, with the offsets it last sent for each partition.
 //
-// A fetch costs what changed, not what is subscribed. Of the session's partitions it
-// reads those that may have something to tell. The others are quiet: when they were
-// last read there was nothing behind the fetch offset, nothing of that was new to the
-// client, and the partition has not signalled since.
+// The cost of a fetch depends on the number of changed partitions, not on the size of the session. A
+// fetch reads only the partitions that may have changed (FetchSession.news). The others are "quiet":
+// the last read found no records at the fetch offset, the client has the current offsets, and the
+// partition has not signalled since.
 //
-//	Begin: put   ---> news ---> read, told, at its end (Finish) ---> quiet
+//	Begin: put   ---> news ---> read, sent, at its end (Finish) ---> quiet
 //	                   ^                                               |
 //	                   +------------------ Signal ---------------------+
 //
-// A session watches its quiet partitions for good, and the others while a fetch waits;
-// who has been signalled, and has no fetch waiting, is not signalled again before
-// it has been read. So appends to a partition that is read anyway cost the session
-// nothing.
+// A session always watches its quiet partitions, and watches the others only while a fetch waits. If a
+// partition signals while no fetch waits, the session stops watching it until it has been read. So
+// appends to a partition that will be read anyway cost the session nothing.
 //
-// Order of locks: Watchers of a partition, then FetchSession.mu, then the log's.
-// SessionCache.mu is never held together with a session's.
+// Lock order: a partition's Watchers, then FetchSession.mu, then the log's locks. SessionCache.mu is
+// never held together with FetchSession.mu.
 
 const (
 	// FinalEpoch closes the session named by a request; it asks for a full
@@ -35,24 +33,25 @@ const (
 	FinalEpoch = -1
 	// InitialEpoch asks for a full fetch and a new session.
 	InitialEpoch = 0
-	// InvalidSessionID is the id of "no session".
+	// InvalidSessionID means "no session".
 	InvalidSessionID = 0
 
-	// sessionEvictionAge is how long a session must have been idle before any new
-	// one may take its place, and how long ago it must have been made before a
-	// larger one may (Kafka: FetchSession minIncrementalFetchSessionEvictionMs).
+	// sessionEvictionAge is the idle time after which any new session may evict a session, and the age
+	// after which a larger session may evict it (Kafka: FetchSession
+	// minIncrementalFetchSessionEvictionMs).
 	sessionEvictionAge = 120 * time.Second
 
-	// maxSessionPartitions is the most partitions of one session, and
-	// maxCachedPartitions of all together: a session costs its client one request
-	// and us memory for as long as it is kept. A fetch of more goes on without a
-	// session. Kafka bounds the number of sessions only.
+	// maxSessionPartitions limits the partitions of one consumer session, and maxCachedPartitions
+	// those of all consumer sessions together. A session costs the client one request, but costs the
+	// broker memory for as long as it exists. A fetch over the limit is served without a session.
+	// Kafka limits only the number of sessions.
 	maxSessionPartitions = 10_000
 	maxCachedPartitions  = 200_000
 
-	// The sessions of followers have spareFollowerPartitions together, and followerPartitionsPerReplica
-	// more for each replica on this broker: every follower of a partition has it in one or two sessions.
-	// Without an authorizer any client can claim to be a follower.
+	// All follower sessions together may hold spareFollowerPartitions partitions, plus
+	// followerPartitionsPerReplica for each replica on this broker: each follower has a partition in
+	// one or two sessions. The limits are needed because, without an authorizer, any client can claim
+	// to be a follower.
 	spareFollowerPartitions      = 50_000
 	followerPartitionsPerReplica = 8
 	maxFollowerSessions          = 10_000
@@ -66,8 +65,7 @@ type SessionKey struct {
 	Partition int32
 }
 
-// FetchPartition is one partition of a fetch, as the request, or its session,
-// has it.
+// FetchPartition is one partition of a fetch, taken from the request or from its session.
 type FetchPartition struct {
 	SessionKey
 	FetchRequest
@@ -77,58 +75,58 @@ type FetchPartition struct {
 // SameTopic reports whether both are partitions of one topic.
 func (k *SessionKey) SameTopic(o *SessionKey) bool { return k.Topic == o.Topic && k.ID == o.ID }
 
-// FetchSession is the list of partitions of one consumer, or of one follower's fetcher. A fetch takes a copy of what it
-// reads: a client that gave up a waiting fetch may send the next one on another
-// connection before the first has ended.
+// FetchSession holds the partitions of one consumer or of one replica fetcher. Each fetch works on a
+// copy of the partitions it reads, because a client that abandons a waiting fetch may send the next
+// fetch on another connection before the first has finished.
 type FetchSession struct {
 	ID          int32
 	usesTopicID bool
-	reads       Isolation // ReadLogEnd for a follower's session, or any other
+	reads       Isolation // ReadLogEnd in a follower's session, another value in a consumer's
 
 	mu        sync.Mutex
-	epoch     int32 // of the next request
+	epoch     int32 // expected in the next request
 	isolation Isolation
 	parts     map[SessionKey]*sessionPartition
-	news      []*sessionPartition // not quiet
-	peak      int                 // the most entries that parts has had
+	news      []*sessionPartition // the partitions to read: those that are not quiet
+	peak      int                 // the largest size that parts has reached
 	lastTurn  int64
-	waiting   Waiter // the fetch that waits, nil when none does
+	waiting   Waiter // the waiting fetch, or nil
 	closed    bool
 
 	// Guarded by SessionCache.mu.
 	created, lastUsed time.Time
-	size              int // partitions
+	size              int // number of partitions
 }
 
 // Waiter is a fetch that waits for bytes.
 type Waiter interface {
-	// Counted is told that more bytes could be read, or less if it is negative; over
-	// says that waiting is over whatever the sum. It reports whether the wait is over.
-	// It must not block, or call the session.
+	// Counted adds more, which may be negative, to the number of readable bytes. If over is true, the
+	// wait ends regardless of the total. Counted reports whether the wait has ended. It must not block
+	// or call the session.
 	Counted(more int64, over bool) (done bool)
 }
 
-// sessionPartition is what a session remembers of a partition. The session's mu guards
-// it, except for a partition that has left the session.
+// sessionPartition is a session's state for one partition. FetchSession.mu guards it until the
+// partition is removed from the session.
 type sessionPartition struct {
 	FetchPartition
 	session        *FetchSession
-	highWatermark  int64 // as last told; -1 never, or after an error
+	highWatermark  int64 // as last sent; -1 if never sent, or after an error
 	logStartOffset int64
-	turn           int64 // its place in the order: who has a lower one is read first
-	news           bool  // it is in FetchSession.news
-	gone           bool  // it has left the session
-	counted        int64 // bytes that the waiting fetch counts
+	turn           int64 // position in the read order; lower is read first
+	news           bool  // listed in FetchSession.news
+	gone           bool  // removed from the session
+	counted        int64 // bytes already reported to the waiting fetch
 	watch          *sessionWatch
 }
 
-// sessionWatch is the eye of a session on a partition: it goes with that partition when
-// another topic takes the name. The session's mu guards link and linked.
+// sessionWatch is a session's watcher on one Partition. It stays tied to that Partition, and is
+// replaced if a new topic takes the same name. FetchSession.mu guards link and linked.
 type sessionWatch struct {
 	of     *sessionPartition
 	on     *Partition
-	link   int32 // counts the times that it was added to the partition's watchers: the token
-	linked bool  // it is among them, or soon will be
+	link   int32 // number of times it was added to the partition's watchers; used as the token
+	linked bool  // it is among the watchers, or is about to be added
 }
 
 func newSession(id int32, usesTopicID bool, reads Isolation, parts []FetchPartition) *FetchSession {
@@ -139,8 +137,8 @@ func newSession(id int32, usesTopicID bool, reads Isolation, parts []FetchPartit
 	return s
 }
 
-// put adds p, or changes what the session has of it. Called with mu, or before
-// the session is shared.
+// put adds p to the session or updates its fetch parameters. Called with mu held, or before the
+// session is shared.
 func (s *FetchSession) put(p *FetchPartition) {
 	k := s.parts[p.SessionKey]
 	if k == nil {
@@ -151,13 +149,13 @@ func (s *FetchSession) put(p *FetchPartition) {
 		s.peak = max(s.peak, len(s.parts))
 	}
 	if s.follower() {
-		k.highWatermark = -1 // a follower takes none from an answer that makes it truncate, or that is older than this request
+		k.highWatermark = -1 // send it again: a follower ignores it in a response that is stale or makes it truncate
 	}
 	k.FetchRequest = p.FetchRequest
 	s.note(k)
 }
 
-// note has p read by the next fetch. Called with mu.
+// note marks p to be read by the next fetch. Called with mu held.
 func (s *FetchSession) note(p *sessionPartition) {
 	if !p.news && !p.gone {
 		p.news, p.counted = true, 0
@@ -165,27 +163,27 @@ func (s *FetchSession) note(p *sessionPartition) {
 	}
 }
 
-// noteAll has all partitions read by the next fetch. Called with mu.
+// noteAll marks all partitions to be read by the next fetch. Called with mu held.
 func (s *FetchSession) noteAll() {
 	for _, p := range s.parts {
 		s.note(p)
 	}
 }
 
-// settle drops from the news who is quiet. Called with mu.
+// settle removes quiet and removed partitions from the list to read. Called with mu held.
 func (s *FetchSession) settle() {
 	s.news = slices.DeleteFunc(s.news, func(p *sessionPartition) bool { return !p.news })
 }
 
-// shrink frees the room of partitions that have left, which a map would keep. Called with mu.
+// shrink frees the memory of removed partitions, which a Go map would keep. Called with mu held.
 func (s *FetchSession) shrink() {
 	if len(s.parts) < s.peak/2 {
 		s.parts, s.news, s.peak = maps.Collect(maps.All(s.parts)), slices.Clone(s.news), len(s.parts)
 	}
 }
 
-// leave takes a partition out of the session and returns its watch, to be forgotten when
-// mu is free; nil when there is none. Called with mu.
+// leave removes a partition from the session and returns its watch, or nil. Called with mu held; the
+// caller passes the watch to forget after releasing mu.
 func (s *FetchSession) leave(k SessionKey) *sessionWatch {
 	p := s.parts[k]
 	if p == nil {
@@ -206,8 +204,7 @@ func (s *FetchSession) list(out []FetchPartition) []FetchPartition {
 	return out
 }
 
-// close leaves the session's partitions, and ends the wait of its fetch. The session of
-// nothing, nil, may be closed, too.
+// close stops watching the session's partitions and ends the wait of its fetch. s may be nil.
 func (s *FetchSession) close() {
 	if s == nil {
 		return
@@ -225,7 +222,7 @@ func (s *FetchSession) close() {
 	forget(left)
 }
 
-// endWait has the fetch that waits answered. Called with mu.
+// endWait completes the waiting fetch, if there is one. Called with mu held.
 func (s *FetchSession) endWait() {
 	if s.waiting != nil {
 		s.waiting.Counted(0, true)
@@ -233,19 +230,19 @@ func (s *FetchSession) endWait() {
 	}
 }
 
-// forget ends watches of a session that has been closed, or that their partitions have
-// left. The session's mu must not be held.
+// forget unregisters the watches of a closed session, or of partitions removed from a session.
+// FetchSession.mu must not be held.
 func forget(left []*sessionWatch) {
 	for _, w := range left {
 		s := w.of.session
 		s.mu.Lock()
 		token := w.link
 		s.mu.Unlock()
-		w.on.Forget(s.reads, w, token) // whoever adds it after that sees that it has ended
+		w.on.Forget(s.reads, w, token) // a later add sees that the watch has ended, and removes it again
 	}
 }
 
-// watchOf is the watch of p on a partition. Called with mu.
+// watchOf returns p's watch on the given Partition, creating it if needed. Called with mu held.
 func (p *sessionPartition) watchOf(on *Partition) *sessionWatch {
 	if p.watch == nil || p.watch.on != on {
 		p.watch = &sessionWatch{of: p, on: on}
@@ -253,9 +250,9 @@ func (p *sessionPartition) watchOf(on *Partition) *sessionWatch {
 	return p.watch
 }
 
-// add adds w to its partition's watchers, unless it is among them. Then it signals w
-// itself if the partition has signalled since its count of signals was seen, or in any
-// case with look. mu must not be held.
+// add registers w with its partition, unless it is already registered. It then signals w directly if
+// look is true or the partition's signal count differs from seen, so that no signal is missed.
+// FetchSession.mu must not be held.
 func (w *sessionWatch) add(seen uint64, look bool) {
 	s := w.of.session
 	s.mu.Lock()
@@ -279,7 +276,7 @@ func (w *sessionWatch) add(seen uint64, look bool) {
 	}
 }
 
-// Signal implements purgatory.Watcher: the partition has something to tell.
+// Signal implements purgatory.Watcher: the partition has changed.
 func (w *sessionWatch) Signal(token int32) (done bool) {
 	p := w.of
 	s := p.session
@@ -291,16 +288,16 @@ func (w *sessionWatch) Signal(token int32) (done bool) {
 		s.note(p)
 		done = s.waiting == nil || s.count(p, w.on)
 	}
-	if done && token == w.link { // not one that was added anew meanwhile
+	if done && token == w.link { // unless the watch was registered again in the meantime
 		w.linked = false
 	}
 	return done
 }
 
-// count tells the waiting fetch what can be read of p: enough bytes, an error, or a read
-// position in an older segment than the end (more bytes of that segment will not come)
-// end its wait. So do, for a follower, another log start, and a higher watermark if consumers read from
-// it. Called with mu.
+// count reports the readable bytes of p to the waiting fetch. The wait ends when there are enough
+// bytes, on an error, or when the fetch offset is in an older segment, which will not grow. A
+// follower's wait also ends when the log start offset rises, and, if consumers may read from
+// followers, when the high watermark rises. Called with mu held.
 func (s *FetchSession) count(p *sessionPartition, on *Partition) (done bool) {
 	bytes, older, err := on.Available(&p.FetchRequest)
 	more := bytes - p.counted
@@ -312,11 +309,10 @@ func (s *FetchSession) count(p *sessionPartition, on *Partition) (done bool) {
 	return done
 }
 
-// tell records what the answer says of the partition and reports whether that
-// is news.
+// tell records the offsets in r as sent, and reports whether r has anything new for the client.
 func (p *sessionPartition) tell(r *FetchResult) bool {
 	if r.Err != nil {
-		// The recovery is then told whatever the watermark is.
+		// Make sure the partition is sent when it recovers, even with unchanged offsets.
 		p.highWatermark, p.logStartOffset = -1, -1
 		return true
 	}
@@ -326,8 +322,7 @@ func (p *sessionPartition) tell(r *FetchResult) bool {
 	return news
 }
 
-// quiet reports whether a partition of which r was told has nothing more to tell until it
-// signals.
+// quiet reports whether, once r is sent, the partition has nothing new until it signals.
 func (r *FetchResult) quiet() bool {
 	return r.AtEnd && r.Err == nil && r.Range == nil && r.Diverging == nil && !r.Elsewhere
 }

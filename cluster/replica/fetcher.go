@@ -18,47 +18,46 @@ import (
 	"kserver/protocol"
 )
 
-// fetcher copies partitions from one leader: all that this broker follows there, in one fetch
-// session (KIP-227).
+// fetcher is a replica fetcher: it replicates partitions from one leader, in one fetch session (KIP-227).
 //
 //	assign ──> fetch ──> append, truncate ──> synced ──> fetch ...
 //
-// A fetch leaves when all that the one before brought is synced, so that its offsets say what is
-// safe here. A fetch that waits at the leader for an append is overtaken by the next one when there
-// is something to tell, such as a partition that this broker has just come to follow: then two are
-// under way, and the leader answers the first at once.
+// A fetch is sent only after all records of the previous response are synced, so its offsets tell the
+// leader what is durable here. If something changes while a fetch waits at the leader, for example
+// when this broker starts to follow another partition, a second fetch overtakes the first. Two fetches
+// are then in flight, and the leader responds to the first immediately.
 //
-// Fetchers come in pairs. The twin has a session and connections of its own, and copies the
-// partitions that are behind the high watermark. So producers do not wait while the leader reads old
-// records from its disk and sends them.
+// Fetchers come in pairs. The catch-up fetcher has its own session and connections, and replicates the
+// partitions whose log ends below the leader's high watermark. So producers do not wait while the
+// leader reads old records from disk and sends them.
 //
-// All methods but Reached run on exec, and so does everything that they post.
+// All methods except Reached run on exec, as do all functions that they post.
 type fetcher struct {
 	m      *Manager
 	leader int32
-	index  int             // of the fetchers of that leader
-	exec   serial.Executor // the same as the twin's
+	index  int             // among the fetchers for this leader
+	exec   serial.Executor // shared by both fetchers of the pair
 
 	twin      *fetcher
-	catchesUp bool // of the two, this one has the partitions that are behind
+	catchesUp bool // this is the catch-up fetcher of the pair
 
 	parts   map[partitionKey]*fetched
-	changed []*fetched // that the leader has to be told about, each once
-	gone    []*fetched // that the session is to forget
-	behind  []*fetched // whose next record the leader has deleted
-	// longer are those that have records which the leader has not, with where those begin. They are
-	// truncated together.
+	changed []*fetched // partitions to list in the next request, each once
+	gone    []*fetched // partitions to remove from the session
+	behind  []*fetched // partitions whose next record the leader has deleted
+	// longer lists the partitions that have diverged from the leader, with the offsets to truncate to.
+	// They are truncated together.
 	longer []truncation
 
-	session int32 // 0 is none
-	epoch   int32 // of the session's next request
-	sent    int   // fetches, ever; every other one goes on a connection of its own
-	waiting int   // fetches under way
-	// brokerEpoch is this broker's when the session began.
+	session int32 // session id, 0 for none
+	epoch   int32 // session epoch of the next request
+	sent    int   // number of fetches sent; they alternate between two connections
+	waiting int   // number of fetches in flight
+	// brokerEpoch is this broker's epoch when the session was created.
 	brokerEpoch int64
-	// sessionless: the leader does not keep a session.
+	// sessionless is set when the leader did not create a session.
 	sessionless bool
-	paused      bool // after a failure
+	paused      bool // backing off after a failure
 	closed      bool
 
 	unsynced atomic.Int32 // partitions with fetched records that are not synced yet
@@ -73,17 +72,17 @@ type partitionKey struct {
 func keyOf(p *Partition) partitionKey { return partitionKey{p.TopicID(), p.TopicPartition().Partition} }
 
 const (
-	// maxFetchesWaiting bounds the fetches of one fetcher that are under way.
+	// maxFetchesWaiting limits the in-flight fetches of one fetcher.
 	maxFetchesWaiting = 2
-	// restAfterError is how long a partition rests whose leader does not know yet that it leads, the first time. It doubles up
-	// to restAfterErrors.
+	// restAfterError is a partition's initial backoff after an error from the leader, which usually
+	// does not know yet that it leads. The backoff doubles up to restAfterErrors.
 	restAfterError  = time.Millisecond
 	restAfterErrors = 50 * time.Millisecond
-	// restAfterFailure is how long a partition rests whose log has failed, as without room on the disk.
+	// restAfterFailure is a partition's backoff after an error of the local log, such as a full disk.
 	restAfterFailure = time.Second
 )
 
-// newFetcher makes the index-th fetcher of a leader, and its twin.
+// newFetcher creates the index-th fetcher for a leader, together with its catch-up fetcher.
 func newFetcher(m *Manager, leader int32, index int) *fetcher {
 	exec := m.cfg.Executor()
 	f := &fetcher{m: m, leader: leader, index: 2 * index, exec: exec, parts: map[partitionKey]*fetched{}}
@@ -91,10 +90,10 @@ func newFetcher(m *Manager, leader int32, index int) *fetcher {
 	return f
 }
 
-// assign begins to copy a partition that the broker follows in a leader epoch.
+// assign starts to replicate a partition in the given leader epoch.
 func (f *fetcher) assign(p *Partition, epoch int32) { f.begin(f.takeOver(p, epoch)) }
 
-// takeOver makes a partition this fetcher's. begin or rest has to follow.
+// takeOver moves a partition to this fetcher. The caller must then call begin or rest.
 func (f *fetcher) takeOver(p *Partition, epoch int32) *fetched {
 	f.unassign(p)
 	part := &fetched{partitionKey: keyOf(p), p: p, epoch: epoch}
@@ -102,13 +101,13 @@ func (f *fetcher) takeOver(p *Partition, epoch int32) *fetched {
 	return part
 }
 
-// unassign ends the copying of a partition, whichever of the twins has it.
+// unassign stops replicating a partition, in whichever fetcher of the pair has it.
 func (f *fetcher) unassign(p *Partition) {
 	f.drop(keyOf(p))
 	f.twin.drop(keyOf(p))
 }
 
-// begin has a partition fetched from the end of its log, once that is synced.
+// begin starts to fetch a partition from its log end offset, once the log is synced.
 func (f *fetcher) begin(part *fetched) {
 	part.state = starting
 	begin := func(err error) {
@@ -124,7 +123,7 @@ func (f *fetcher) begin(part *fetched) {
 			}
 		})
 	}
-	// What this broker has appended as the leader that it was may not be synced yet.
+	// Records that this broker appended as the previous leader may not be synced yet.
 	log := part.p.log
 	end, _, err := log.Tail()
 	already := !log.Loaded()
@@ -136,13 +135,13 @@ func (f *fetcher) begin(part *fetched) {
 	}
 }
 
-// whenReached makes a purgatory.Reached of a function.
+// whenReached adapts a function to purgatory.Reached.
 type whenReached func(error)
 
 // Reached implements purgatory.Reached.
 func (f whenReached) Reached(_ int32, err error) { f(err) }
 
-// drop ends the copying of a partition.
+// drop removes a partition from this fetcher.
 func (f *fetcher) drop(key partitionKey) {
 	part := f.parts[key]
 	if part == nil {
@@ -153,7 +152,7 @@ func (f *fetcher) drop(key partitionKey) {
 	f.forget(part)
 }
 
-// forget has the session forget a partition.
+// forget removes a partition from the session with the next request.
 func (f *fetcher) forget(part *fetched) {
 	if part.inSession {
 		part.inSession = false
@@ -161,7 +160,7 @@ func (f *fetcher) forget(part *fetched) {
 	}
 }
 
-// end gives a partition up until the metadata says something new about it.
+// end stops replicating a partition until a metadata change assigns it again.
 func (f *fetcher) end(part *fetched, err error) {
 	if part.state == ended {
 		return
@@ -173,9 +172,10 @@ func (f *fetcher) end(part *fetched, err error) {
 	}
 }
 
-// failed follows an error of a partition's log. One that is final the log says itself, and after a change of its leader
-// the metadata says what comes next. Everything else may pass, such as a full disk, too many open files, or bytes that
-// were damaged on their way: the partition is tried again after a while.
+// failed handles an error from a partition's log. Replication stops if the log has failed permanently
+// or is closed, or if the leader has changed; the metadata then decides what comes next. Other errors
+// may be temporary (a full disk, too many open files, bytes damaged in transit), so the partition is
+// retried after a backoff.
 func (f *fetcher) failed(part *fetched, err error) {
 	if part.p.log.Err() != nil || errors.Is(err, engine.ErrLogClosed) || errors.Is(err, engine.ErrFencedEpoch) || errors.Is(err, errNotLeader) {
 		f.end(part, err)
@@ -189,7 +189,7 @@ func (f *fetcher) failed(part *fetched, err error) {
 	f.rest(part, restAfterFailure)
 }
 
-// rest leaves a partition out of the next fetches.
+// rest leaves a partition out of the fetches for the duration d.
 func (f *fetcher) rest(part *fetched, d time.Duration) {
 	part.state = resting
 	f.forget(part)
@@ -202,7 +202,7 @@ func (f *fetcher) rest(part *fetched, d time.Duration) {
 	})
 }
 
-// locate takes a partition's place in its log, which is synced.
+// locate sets a partition's fetch position to the end of its log, which must be synced.
 func (f *fetcher) locate(part *fetched) {
 	if planted.Is(planted.CutToWatermark) && part.p.log.Loaded() {
 		_ = part.p.log.TruncateTo(part.p.log.HighWatermark())
@@ -217,14 +217,14 @@ func (f *fetcher) locate(part *fetched) {
 	f.tell(part)
 }
 
-// synced reports whether all before the partition's place is durable. It is not when the log has
-// failed, or when the metadata has said something new, which the fetcher is about to hear.
+// synced reports whether all records before the partition's fetch offset are durable. It is false if
+// the log has failed, or after a metadata change that has not reached the fetcher yet.
 func (part *fetched) synced() bool {
 	log := part.p.log
 	return log.Err() == nil && (!log.Loaded() || part.next <= log.DurableEndOffset() || planted.Is(planted.FetchesUnsynced))
 }
 
-// tell has the next fetch name a partition.
+// tell adds a partition to the next fetch request.
 func (f *fetcher) tell(part *fetched) {
 	if !part.listed {
 		part.listed = true
@@ -232,7 +232,7 @@ func (f *fetcher) tell(part *fetched) {
 	}
 }
 
-// fetch sends the next request if it is time for it.
+// fetch sends the next request, if one is due.
 func (f *fetcher) fetch() {
 	if f.closed || f.paused || f.unsynced.Load() > 0 || f.waiting == maxFetchesWaiting {
 		return
@@ -250,14 +250,15 @@ func (f *fetcher) fetch() {
 		return
 	}
 	if epoch := f.m.cfg.BrokerEpoch(); epoch > f.brokerEpoch && f.waiting == 0 {
-		// A leader keeps the old epoch for each partition until it is named again, and lets that one into no ISR.
+		// The leader keeps the old broker epoch for each partition until a request lists it again, and
+		// does not admit that epoch to the ISR. A new session lists all partitions.
 		f.session, f.brokerEpoch = 0, epoch
 	}
 	if f.session == 0 {
 		f.tellAll()
 	}
 	if len(f.changed) == 0 && !f.any() {
-		return // there are none, or all rest
+		return // no partitions, or all are backing off
 	}
 	cfg := &f.m.cfg.Replication
 	f.waiting++
@@ -279,7 +280,7 @@ func (f *fetcher) any() bool {
 	return false
 }
 
-// tellAll has the next fetch, which begins a session, name all partitions.
+// tellAll adds all partitions that are ready to the next request, which starts a new session.
 func (f *fetcher) tellAll() {
 	for _, part := range f.parts {
 		part.inSession = false
@@ -290,7 +291,7 @@ func (f *fetcher) tellAll() {
 	f.gone = nil
 }
 
-// request makes the next fetch of what has changed.
+// request builds the next fetch request from the changed and removed partitions.
 func (f *fetcher) request() *kmsg.FetchRequest {
 	cfg := &f.m.cfg.Replication
 	req := kmsg.NewPtrFetchRequest()
@@ -302,7 +303,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	if f.session == 0 {
 		req.SessionEpoch = InitialEpoch
 		if !f.sessionless {
-			req.MaxWaitMillis = 0 // nothing can overtake it
+			req.MaxWaitMillis = 0 // without a session id, no later fetch can overtake this one
 		}
 	} else if f.epoch++; f.epoch < 0 {
 		f.epoch = InitialEpoch + 1
@@ -332,7 +333,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	slices.SortFunc(f.gone, byKey)
 	for _, part := range f.gone {
 		if f.parts[part.partitionKey] != nil && f.parts[part.partitionKey].inSession {
-			continue // it has come back
+			continue // it was added again
 		}
 		if n := len(req.ForgottenTopics); n == 0 || req.ForgottenTopics[n-1].TopicID != part.topic {
 			t := kmsg.NewFetchRequestForgottenTopic()
@@ -346,7 +347,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	return req
 }
 
-// answered takes the answer to a fetch.
+// answered handles the response to the fetch with the given number.
 func (f *fetcher) answered(number int, r kmsg.Response, err error) {
 	f.waiting--
 	if f.closed {
@@ -356,12 +357,12 @@ func (f *fetcher) answered(number int, r kmsg.Response, err error) {
 	resp, _ := r.(*kmsg.FetchResponse)
 	switch {
 	case overtaken && (err != nil || resp.ErrorCode != 0):
-		// The session has gone on without it, and so has the next fetch.
+		// Ignore the error: a later fetch has already continued the session.
 	case err != nil:
 		f.m.cfg.Logger.Debug("fetch from a leader failed", "leader", f.leader, "err", err)
 		f.session = 0
 		f.pause()
-	case resp.ErrorCode != 0: // the session is lost, and another begins
+	case resp.ErrorCode != 0: // the session is lost; start a new one
 		f.session = 0
 		if c := protocol.ErrorCode(resp.ErrorCode); c != protocol.FetchSessionIDNotFound && c != protocol.InvalidFetchSessionEpoch {
 			f.m.cfg.Logger.Warn("the leader refused a fetch", "leader", f.leader, "err", c)
@@ -377,7 +378,7 @@ func (f *fetcher) answered(number int, r kmsg.Response, err error) {
 	f.fetch()
 }
 
-// pause ends fetching for a while.
+// pause stops fetching for the backoff time.
 func (f *fetcher) pause() {
 	if f.paused {
 		return
@@ -391,13 +392,12 @@ func (f *fetcher) pause() {
 	})
 }
 
-// maxFetchBackoff bounds the pause after a failure. The connection has a backoff of its own, which
-// grows.
+// maxFetchBackoff limits the pause after a failure. The connection has its own, growing backoff.
 const maxFetchBackoff = 50 * time.Millisecond
 
-// take takes what the leader tells about the partitions.
+// take processes the partitions of a fetch response.
 func (f *fetcher) take(number int, resp *kmsg.FetchResponse) {
-	f.unsynced.Add(1) // no fetch leaves before all are seen
+	f.unsynced.Add(1) // hold back the next fetch until all partitions are processed
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
@@ -412,8 +412,8 @@ func (f *fetcher) take(number int, resp *kmsg.FetchResponse) {
 	f.Reached(0, nil)
 }
 
-// Reached implements purgatory.Reached: the records of a partition are synced, or never will be. Any
-// goroutine.
+// Reached implements purgatory.Reached: the records of a partition are synced, or never will be. It
+// may be called on any goroutine.
 func (f *fetcher) Reached(int32, error) {
 	if f.unsynced.Add(-1) == 0 {
 		f.exec.Post(f.fetch)

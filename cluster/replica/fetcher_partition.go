@@ -10,44 +10,45 @@ import (
 	"kserver/protocol"
 )
 
-// fetched is a partition that a fetcher copies.
+// fetched is a fetcher's state for one partition.
 type fetched struct {
 	partitionKey
 	p     *Partition
-	epoch int32 // the leader's
-	// next is the offset to fetch: all before it is synced here. lastEpoch is the leader epoch of the
-	// record before it, -1 for none.
+	epoch int32 // leader epoch
+	// next is the fetch offset; all records before it are synced here. lastEpoch is the leader epoch
+	// of the record before next, or -1.
 	next      int64
 	lastEpoch int32
-	start     int64 // of the log, as the leader was told last
+	start     int64 // the log start offset last sent to the leader
 	state     fetchState
-	// named is the number of the first fetch that asked for next, 0 before. Two fetches can be under way, and the answer to
-	// an older one is about another place: what it says of records and of their truncation is out of date.
+	// named is the number of the first fetch that requested the offset next, or 0 if none has yet. Two
+	// fetches can be in flight. The response to an earlier fetch is about another offset, so its
+	// records and its diverging epoch are stale.
 	named     int
 	listed    bool // in fetcher.changed
-	failing   bool // what it fetched last could not be written
-	refused   int  // by the leader, in this epoch
+	failing   bool // the records fetched last could not be written
+	refused   int  // number of errors from the leader in this epoch
 	inSession bool
 }
 
 type fetchState int8
 
 const (
-	starting fetchState = iota // until its log is synced
+	starting fetchState = iota // waiting for the log to be synced
 	fetching
-	resting // after an error: it is not fetched for a while
-	ended   // the fetcher has nothing to do with it any more
+	resting // backing off after an error, or throttled
+	ended   // removed from the fetcher
 )
 
-// moveTo changes the place of a partition: the next record is to be fetched from another offset.
+// moveTo sets the partition's fetch offset and last fetched epoch.
 func (part *fetched) moveTo(next int64, lastEpoch int32) {
 	part.next, part.lastEpoch, part.named = next, lastEpoch, 0
 }
 
-// takePartition takes what the leader tells about a partition.
+// takePartition processes one partition of a fetch response.
 func (f *fetcher) takePartition(part *fetched, data *kmsg.FetchResponseTopicPartition) {
 	switch code := protocol.ErrorCode(data.ErrorCode); {
-	case code == protocol.FencedLeaderEpoch: // the metadata will say who leads
+	case code == protocol.FencedLeaderEpoch: // the metadata will name the new leader
 		f.end(part, errNotLeader)
 	case code == protocol.OffsetOutOfRange:
 		part.state = resting
@@ -69,13 +70,13 @@ func (f *fetcher) takePartition(part *fetched, data *kmsg.FetchResponseTopicPart
 	}
 }
 
-// append copies records, and what else the leader says.
+// append appends the fetched records and applies the leader's high watermark and log start offset.
 func (f *fetcher) append(part *fetched, data *kmsg.FetchResponseTopicPartition) {
 	log := part.p.log
 	if len(data.RecordBatches) > 0 {
 		info, err := log.AppendAsFollower(data.RecordBatches, part.epoch)
 		switch {
-		case errors.Is(err, engine.ErrUnexpectedOffset): // another fetch has brought it
+		case errors.Is(err, engine.ErrUnexpectedOffset): // another fetch already delivered these records
 			f.begin(part)
 			return
 		case err != nil:
@@ -94,11 +95,13 @@ func (f *fetcher) append(part *fetched, data *kmsg.FetchResponseTopicPartition) 
 	}
 }
 
-// goOn has a partition fetched again after so many bytes were appended. behind says that the
-// partition has not reached the high watermark. It returns which fetcher has the partition now.
+// goOn schedules a partition's next fetch after an append of the given size. behind is true if the log
+// ends below the leader's high watermark. goOn returns the fetcher that now has the partition, and the
+// partition's state in that fetcher.
 //
-// A partition moves to the twin only while no fetch is under way here. The next one forgets the
-// partition, so the leader hears no old offset from this session after a newer one from the twin's.
+// A partition moves to the other fetcher of the pair only while this one has no fetch in flight. The
+// next fetch removes the partition from this session, so the leader never receives an old offset from
+// this session after a newer offset from the other.
 func (f *fetcher) goOn(part *fetched, bytes int, behind bool) (*fetcher, *fetched) {
 	if behind != f.catchesUp && f.waiting == 0 {
 		f, part = f.twin, f.twin.takeOver(part.p, part.epoch)
@@ -115,7 +118,7 @@ func (f *fetcher) goOn(part *fetched, bytes int, behind bool) (*fetcher, *fetche
 	return f, part
 }
 
-// awaitSync holds the next fetch back until what a partition has got is synced.
+// awaitSync delays the next fetch until the records appended to the partition are synced.
 func (f *fetcher) awaitSync(part *fetched) {
 	if planted.Is(planted.FetchesUnsynced) {
 		return
@@ -126,14 +129,15 @@ func (f *fetcher) awaitSync(part *fetched) {
 	}
 }
 
-// truncation is where a log is to end.
+// truncation is a pending truncation of a log to the offset end.
 type truncation struct {
 	part *fetched
 	end  int64
 }
 
-// diverged has a partition truncated to what the leader has: to the end of the largest epoch that both
-// know (KIP-101, KIP-279). If that lies before the log start they have nothing in common.
+// diverged schedules the truncation of a partition to the end of the largest epoch that it shares with
+// the leader (KIP-101, KIP-279). If that offset is below the log start offset, the two logs share no
+// offsets, and the log is truncated fully.
 func (f *fetcher) diverged(part *fetched, data *kmsg.FetchResponseTopicPartition) {
 	log := part.p.log
 	epoch, end := data.DivergingEpoch.Epoch, data.DivergingEpoch.EndOffset
@@ -149,8 +153,8 @@ func (f *fetcher) diverged(part *fetched, data *kmsg.FetchResponseTopicPartition
 	f.longer = append(f.longer, truncation{part, end})
 }
 
-// truncate cuts off what the leader does not have, of all partitions in one step. The next fetch asks
-// again from there.
+// truncate truncates all diverged partitions in one step. The next fetch continues from their new log
+// end offsets.
 func (f *fetcher) truncate() {
 	if len(f.longer) == 0 {
 		return
@@ -171,7 +175,7 @@ func (f *fetcher) truncate() {
 	f.longer = nil
 }
 
-// findStarts asks the leader where its logs begin that have lost what would come next here.
+// findStarts asks the leader for the log start offsets of the partitions that got OFFSET_OUT_OF_RANGE.
 func (f *fetcher) findStarts() {
 	if len(f.behind) == 0 {
 		return
@@ -219,8 +223,8 @@ func (f *fetcher) findStarts() {
 	})
 }
 
-// lacks reports whether a leader whose log begins at start has deleted what would come next here. If it has not, the
-// next fetch says more.
+// lacks reports whether a leader with the log start offset start has deleted the records that this
+// replica needs next, or this replica is empty. Otherwise the next fetch decides what to do.
 func (part *fetched) lacks(start int64) bool {
 	log := part.p.log
 	end := log.LogEndOffset()
@@ -229,7 +233,7 @@ func (part *fetched) lacks(start int64) bool {
 
 const noSharedOffsets = "the replica shares no offsets with its leader"
 
-// beginAnew has a partition drop its records and go on where the leader's log begins.
+// beginAnew truncates a partition fully and restarts it at the leader's log start offset.
 func (f *fetcher) beginAnew(part *fetched, start int64, reason string) {
 	log := part.p.log
 	f.m.cfg.Logger.Info("truncating a replica fully", "reason", reason, "topic", part.p.TopicPartition().Topic,

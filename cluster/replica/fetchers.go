@@ -7,11 +7,11 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// fetchers are who copies partitions from their leaders: for each leader num.replica.fetchers, each
-// with the same partitions as long as that number stands. One goroutine at a time uses them.
+// fetchers holds the replica fetchers, num.replica.fetchers for each leader. A partition maps to the
+// same fetcher as long as that number is unchanged. It is not safe for concurrent use.
 type fetchers struct {
 	m    *Manager
-	each int // fetchers of a leader
+	each int // number of fetchers per leader
 	all  map[fetcherKey]*fetcher
 }
 
@@ -20,13 +20,13 @@ type fetcherKey struct {
 	index  int
 }
 
-// key names the fetcher that copies a partition from a leader.
+// key identifies the fetcher that replicates a partition from a leader.
 func (fs *fetchers) key(leader int32, p *Partition) fetcherKey {
 	id := p.TopicID()
 	return fetcherKey{leader, int((binary.BigEndian.Uint32(id[:]) + uint32(p.TopicPartition().Partition)) % uint32(fs.each))}
 }
 
-// of returns the fetcher that copies a partition from a leader, made when it is not there.
+// of returns the fetcher that replicates a partition from a leader, creating it if needed.
 func (fs *fetchers) of(leader int32, p *Partition) *fetcher {
 	key := fs.key(leader, p)
 	f := fs.all[key]
@@ -37,7 +37,8 @@ func (fs *fetchers) of(leader int32, p *Partition) *fetcher {
 	return f
 }
 
-// assign has a partition copied from its leader, and not from the one before; both may be NoLeader.
+// assign moves a partition from the fetcher for its previous leader, before, to the fetcher for
+// leader. Either may be NoLeader.
 func (fs *fetchers) assign(p *Partition, before, leader, epoch int32) {
 	if fs.m.cfg.Peers == nil {
 		return
@@ -51,7 +52,7 @@ func (fs *fetchers) assign(p *Partition, before, leader, epoch int32) {
 	}
 }
 
-// close ends all fetchers.
+// close stops all fetchers.
 func (fs *fetchers) close() {
 	for _, f := range fs.all {
 		f.exec.Post(func() { f.closed, f.twin.closed = true, true })
@@ -59,7 +60,7 @@ func (fs *fetchers) close() {
 	clear(fs.all)
 }
 
-// Configure puts settings in force that can change while the broker runs. It is called as Apply is.
+// Configure applies the settings that can change at run time. It must not run concurrently with Apply.
 func (m *Manager) Configure(r *configs.Replication) {
 	m.leading.set(r.LeaderThrottle)
 	m.following.set(r.FollowerThrottle)

@@ -1,12 +1,13 @@
 package replica
 
-// mayContinue reports whether this follower may append what the leader of an epoch has sent with that high
-// watermark. If not, it has to copy the partition again. It may wait for the disk.
+// mayContinue reports whether this follower may append a response with the given leader epoch and high
+// watermark. If not, it must copy the partition again from the start. It may block on the disk.
 //
-// Compaction keeps tombstones and markers only for replicas that are out of sync when they expire. For a
-// replica that began empty later, one leader may still have a record whose tombstone the next has removed.
-// So the first copy of a compacted partition must reach the high watermark within one leader epoch, and the
-// log carries a mark until then. A log that ends below the high watermark is not in sync, and may be dropped.
+// Compaction keeps expired tombstones and markers only for replicas that are out of sync at that time.
+// A replica that starts empty later could get a record from one leader and miss its tombstone, which
+// the next leader has already removed. So the first copy of a compacted partition must reach the high
+// watermark within one leader epoch, and the log is marked until then. A log that ends below the high
+// watermark is not in sync, so it is safe to discard.
 func (p *Partition) mayContinue(epoch int32, highWatermark int64) (bool, error) {
 	log := p.log
 	if !log.Config().Compact {

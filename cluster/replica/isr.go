@@ -10,13 +10,13 @@ import (
 	"kserver/protocol"
 )
 
-// ISRAlterer asks the controller for another ISR (AlterPartition, KIP-497, KIP-841, KIP-903).
+// ISRAlterer asks the controller to change an ISR (AlterPartition, KIP-497, KIP-841, KIP-903).
 type ISRAlterer interface {
-	// AlterISR calls done once, on any goroutine, with the answer or the error.
+	// AlterISR calls done once, on any goroutine, with the result or the error.
 	AlterISR(c ISRChange, done func(ISRResult))
 }
 
-// ISRChange is what the leader of a partition asks for.
+// ISRChange is the ISR that the leader of a partition proposes.
 type ISRChange struct {
 	TopicID                     [16]byte
 	Partition                   int32
@@ -26,13 +26,13 @@ type ISRChange struct {
 	LeaderRecoveryState int8
 }
 
-// BrokerState is a member of an ISR with its broker epoch, -1 for one that is not known.
+// BrokerState is an ISR member with its broker epoch, which is -1 if unknown.
 type BrokerState struct {
 	ID    int32
 	Epoch int64
 }
 
-// ISRResult is the partition as the controller has it after a change, or why there was none.
+// ISRResult is the partition's state on the controller after an ISR change, or the error.
 type ISRResult struct {
 	Err                 *protocol.Error
 	Leader, LeaderEpoch int32
@@ -45,13 +45,14 @@ const (
 	// awaitFollower is how long the high watermark waits for a follower that is about to catch up,
 	// counted from its last fetch.
 	awaitFollower = time.Second
-	// askAgain is the pause after the controller has answered, in which the metadata tells what has changed.
+	// askAgain is the pause after the controller's response. It gives the metadata time to catch up.
 	askAgain = 100 * time.Millisecond
 )
 
-// review looks at the followers as time passes. end is the leader's log end, now in ms: who has all of
-// it is caught up now. (A follower of a quiet partition need not say so again and again.) It reports
-// whether the high watermark waits for one.
+// review updates the time-dependent state of the followers. end is the leader's log end offset, and
+// now is in ms. A follower that has reached end is caught up as of now, so the followers of an idle
+// partition need not report their offset repeatedly. review reports whether the high watermark waits
+// for a follower that is about to catch up.
 func (o *others) review(end, now int64, eligible eligibility) (awaits bool) {
 	for i := range o.followers {
 		f := &o.followers[i]
@@ -80,11 +81,11 @@ func (o *others) nextExpiry(now, maxLag int64) (wait time.Duration, expires bool
 // eligibility reports whether a broker of that epoch may be in an ISR (KIP-841, KIP-903).
 type eligibility func(id int32, epoch int64) bool
 
-// nextISR returns the ISR that the partition should have, nil if it is the current one, or if the
-// controller has not answered yet. Who has not been caught up for maxLag (ms) leaves it
-// (replica.lag.time.max.ms). Who keeps up and has all that is committed joins it, if it is a broker that
-// may lead. Kafka asks only for the latter: then a follower that stands still comes and goes as long as
-// too few others are in sync for the high watermark to rise.
+// nextISR returns the ISR to propose, or nil if no change is needed or a change is in flight. A
+// follower that lags for maxLag ms (replica.lag.time.max.ms) leaves the ISR. A follower joins if its
+// broker is eligible, it has all committed records and it keeps up. Kafka does not require it to keep
+// up; there a stalled follower joins and leaves repeatedly while the ISR is too small for the high
+// watermark to rise.
 func (r *replication) nextISR(end, now, maxLag int64, eligible eligibility) (isr []BrokerState) {
 	if !r.leading || r.others == nil || r.others.changing {
 		return nil
@@ -108,7 +109,7 @@ func (r *replication) nextISR(end, now, maxLag int64, eligible eligibility) (isr
 	return isr
 }
 
-// asked notes that the controller has been asked for an ISR.
+// asked records that isr has been proposed to the controller.
 func (r *replication) asked(isr []BrokerState) {
 	r.others.changing = true
 	for i := range r.others.followers {
@@ -119,7 +120,7 @@ func (r *replication) asked(isr []BrokerState) {
 	}
 }
 
-// answered notes that the controller has answered: no change of the ISR is under way any more.
+// answered records that the controller has responded, so no ISR change is in flight.
 func (r *replication) answered() {
 	r.others.changing = false
 	for i := range r.others.followers {
@@ -127,7 +128,7 @@ func (r *replication) answered() {
 	}
 }
 
-// eligible is the eligibility that the metadata tells.
+// eligible returns the eligibility check for a metadata image.
 func eligible(image *metadata.MetadataImage) eligibility {
 	return func(id int32, epoch int64) bool {
 		b, ok := image.Broker(id)
@@ -135,7 +136,7 @@ func eligible(image *metadata.MetadataImage) eligibility {
 	}
 }
 
-// reviewISR asks the controller for another ISR if the partition should have one.
+// reviewISR proposes an ISR change to the controller if one is needed.
 func (p *Partition) reviewISR() { p.reviewISRBy(p.m.cfg.Image()) }
 
 func (p *Partition) reviewISRBy(image *metadata.MetadataImage) {
@@ -162,7 +163,7 @@ func (p *Partition) reviewISRBy(image *metadata.MetadataImage) {
 	}
 	of := p.state.partition
 	acked, rose := p.advance()
-	started := p.startedAnew() // a broker may have gone
+	started := p.startedAnew() // the low watermark may rise when a broker goes down
 	p.mu.Unlock()
 	p.tell(acked, rose)
 	started.Done(nil)
@@ -172,8 +173,8 @@ func (p *Partition) reviewISRBy(image *metadata.MetadataImage) {
 	}
 }
 
-// maxLag is replica.lag.time.max.ms. There is no limit while this broker's own disk may keep it from
-// answering fetches: it would remove the very followers that are to take over.
+// maxLag returns replica.lag.time.max.ms. There is no limit while this broker's own disk may be too
+// slow to serve fetches: the leader would otherwise remove the followers that should take over.
 func (m *Manager) maxLag() int64 {
 	limit := m.cfg.Replication.LagTimeMax
 	if appends, _ := m.cfg.Logs.DiskWait(); appends > limit/4 || m.cfg.Logs.Stalled() {
@@ -182,7 +183,8 @@ func (m *Manager) maxLag() int64 {
 	return limit.Milliseconds()
 }
 
-// reviewAgain follows a review after which the high watermark waited for a follower, or one was close to its lag limit.
+// reviewAgain is the timer callback that repeats a review. The timer is set when the high watermark
+// waits for a follower, or a follower is close to its lag limit.
 func (p *Partition) reviewAgain() {
 	p.mu.Lock()
 	if p.state.others != nil {
@@ -192,7 +194,8 @@ func (p *Partition) reviewAgain() {
 	p.reviewISR()
 }
 
-// askISR asks the controller until it answers, or the metadata does.
+// askISR proposes isr to the controller, and retries until there is a definite result or the
+// partition's metadata changes.
 func (p *Partition) askISR(of *metadata.Partition, isr []BrokerState) {
 	change := ISRChange{
 		TopicID: p.TopicID(), Partition: p.TopicPartition().Partition,
@@ -201,19 +204,20 @@ func (p *Partition) askISR(of *metadata.Partition, isr []BrokerState) {
 	p.m.cfg.Alter.AlterISR(change, func(r ISRResult) {
 		p.mu.Lock()
 		now := p.state.partition
-		if now.LeaderEpoch != of.LeaderEpoch || now.PartitionEpoch != of.PartitionEpoch || !p.state.leading || p.gone.Load() != 0 { // the metadata has gone on
+		if now.LeaderEpoch != of.LeaderEpoch || now.PartitionEpoch != of.PartitionEpoch || !p.state.leading || p.gone.Load() != 0 { // stale response
 			p.mu.Unlock()
 			p.reviewISR()
 			return
 		}
-		// Another follower may have caught up meanwhile. It does not say so again while nothing is written.
+		// Another follower may have caught up in the meantime. It does not report that again while the
+		// partition is idle.
 		again := p.reviewISR
 		switch {
 		case r.Err == nil:
 			next := *now
 			next.ISR, next.PartitionEpoch, next.RecoveryState = r.ISR, r.PartitionEpoch, r.LeaderRecoveryState
-			// The answer lacks the ELR, which depends on the controller's min.insync.replicas. Until the
-			// metadata has it, every replica that may be a member counts as one.
+			// The response lacks the ELR, which depends on the controller's min.insync.replicas. Until
+			// the metadata has it, every replica that may be a member counts as one.
 			next.ELR = slices.DeleteFunc(slices.Concat(now.ISR, now.ELR), func(id int32) bool { return slices.Contains(r.ISR, id) })
 			l := *p.leadership.Load()
 			l.ISR = len(r.ISR)
@@ -222,7 +226,7 @@ func (p *Partition) askISR(of *metadata.Partition, isr []BrokerState) {
 			p.leadership.Store(&l)
 		case definite(r.Err.Code):
 			p.state.answered()
-		default: // it may have been changed all the same
+		default: // the ISR may have changed despite the error
 			again = func() { p.askISR(of, isr) }
 		}
 		acked, rose := p.advance()
@@ -232,18 +236,17 @@ func (p *Partition) askISR(of *metadata.Partition, isr []BrokerState) {
 	})
 }
 
-// definite reports whether a refusal says that the ISR was not changed, and that the leader knows the present one. Any
-// other may answer a request that repeats one whose answer was lost: then a replica that joins is in the ISR, and counts
-// until the metadata tells.
+// definite reports whether an error proves that the ISR is unchanged and the leader's view is current.
+// Any other error may come from a retry of a request that succeeded but whose response was lost. A
+// joining replica may then be in the ISR, so it counts as a member until the metadata arrives.
 func definite(code protocol.ErrorCode) bool {
 	return code == protocol.IneligibleReplica || code == protocol.OperationNotAttempted
 }
 
-// BrokersChanged has the ISRs follow what an image says of the brokers: one that has been unfenced may
-// join them.
+// BrokersChanged reviews the ISRs against the broker states in image: an unfenced broker may now join.
 func (m *Manager) BrokersChanged(image *metadata.MetadataImage) { m.reviewAll(image) }
 
-// reviewAll reviews the ISR of all partitions that this broker leads with others.
+// reviewAll reviews the ISR of every partition that this broker leads and that has followers.
 func (m *Manager) reviewAll(image *metadata.MetadataImage) {
 	topics, _ := m.snapshot()
 	for _, t := range topics {
@@ -258,7 +261,7 @@ func (m *Manager) reviewAll(image *metadata.MetadataImage) {
 	}
 }
 
-// reviewNow reviews all ISRs, now and every half of replica.lag.time.max.ms.
+// reviewNow reviews all ISRs, and schedules itself again after half of replica.lag.time.max.ms.
 func (m *Manager) reviewNow() {
 	if m.closed.Load() {
 		return

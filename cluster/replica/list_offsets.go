@@ -2,7 +2,7 @@ package replica
 
 import "kserver/protocol"
 
-// Positions that a ListOffsets request may name instead of a time.
+// Special timestamps that a ListOffsets request may use instead of a time.
 const (
 	LatestTimestamp                = -1
 	EarliestTimestamp              = -2
@@ -12,8 +12,7 @@ const (
 	EarliestPendingUploadTimestamp = -6 // KIP-1023
 )
 
-// OffsetAndTimestamp answers a lookup. Offset, Timestamp and LeaderEpoch are -1
-// when there is nothing to say.
+// OffsetAndTimestamp is the result of an offset lookup. Fields without a value are -1.
 type OffsetAndTimestamp struct {
 	Offset      int64
 	Timestamp   int64 // ms
@@ -22,9 +21,8 @@ type OffsetAndTimestamp struct {
 
 var nothingFound = OffsetAndTimestamp{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 
-// ListOffset finds the offset of a timestamp (ms), or of a named position. It
-// may read the log. Without tiered storage "local" is everything and "tiered"
-// nothing.
+// ListOffset finds the offset for a timestamp (ms) or a special timestamp. It may read the log. There
+// is no tiered storage, so all records are local and none is tiered.
 func (p *Partition) ListOffset(timestamp int64, currentLeaderEpoch int32, iso Isolation) (OffsetAndTimestamp, *protocol.Error) {
 	if _, err := p.checkLeader(currentLeaderEpoch); err != nil {
 		return nothingFound, err
@@ -32,7 +30,7 @@ func (p *Partition) ListOffset(timestamp int64, currentLeaderEpoch int32, iso Is
 	return p.findOffset(timestamp, iso)
 }
 
-// ListOwnOffset is ListOffset in the whole log of this replica, whether it leads or follows.
+// ListOwnOffset is like ListOffset, but searches up to the log end offset and also works on a follower.
 func (p *Partition) ListOwnOffset(timestamp int64, currentLeaderEpoch int32) (OffsetAndTimestamp, *protocol.Error) {
 	if _, err := p.check(currentLeaderEpoch, true); err != nil {
 		return nothingFound, err
@@ -52,7 +50,7 @@ func (p *Partition) findOffset(timestamp int64, iso Isolation) (OffsetAndTimesta
 		start := p.log.LogStartOffset()
 		epoch := p.log.EpochForOffset(start)
 		if start == p.log.LogEndOffset() {
-			epoch = p.leadership.Load().LeaderEpoch // of the record that will be there
+			epoch = p.leadership.Load().LeaderEpoch // the epoch of the next record
 		}
 		return OffsetAndTimestamp{Offset: start, Timestamp: -1, LeaderEpoch: epoch}, nil
 	case LatestTieredTimestamp, EarliestPendingUploadTimestamp:
@@ -81,9 +79,9 @@ func (p *Partition) findOffset(timestamp int64, iso Isolation) (OffsetAndTimesta
 	return found, nil
 }
 
-// EpochEndOffset answers OffsetForLeaderEpoch: the largest epoch not newer than
-// the requested one, and the offset where it ends (exclusive). Both are -1 when
-// the requested epoch is newer than all.
+// EpochEndOffset serves OffsetForLeaderEpoch. It returns the largest epoch that is not newer than the
+// requested epoch, and its end offset (exclusive). Both are -1 if the requested epoch is newer than
+// all known epochs.
 func (p *Partition) EpochEndOffset(requested, currentLeaderEpoch int32) (protocol.EpochEndOffset, *protocol.Error) {
 	if _, err := p.checkLeader(currentLeaderEpoch); err != nil {
 		return protocol.EpochEndOffset{Epoch: -1, EndOffset: -1}, err

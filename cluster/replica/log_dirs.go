@@ -13,23 +13,23 @@ import (
 // LogDir is one log directory with the replicas in it.
 type LogDir struct {
 	Path string // absolute
-	// Err is set when the directory is offline or cannot be reached; the rest is empty then.
+	// Err is set when the directory is offline or inaccessible. Only Path is valid then.
 	Err *protocol.Error
-	// Free and Total are the bytes of its file system, -1 when they are not known. Free is 0 while
-	// records are refused to keep the reserve (log.dir.reserve.bytes).
+	// Free and Total describe the file system, in bytes; -1 if unknown. Free is 0 while appends are
+	// rejected to protect the reserve (log.dir.reserve.bytes).
 	Free, Total int64
-	// Replicas, by topic and partition.
+	// Replicas is sorted by topic and partition.
 	Replicas []ReplicaSize
 }
 
-// ReplicaSize is one replica and the bytes of its segments.
+// ReplicaSize is a replica with the size of its segments in bytes.
 type ReplicaSize struct {
 	engine.TopicPartition
 	Size int64
 }
 
-// LogDirs describes the log directories, in configured order, with the replicas
-// that wanted selects. It asks the file system.
+// LogDirs describes the log directories, in configured order, with the replicas that wanted selects.
+// It queries the file system.
 func (m *Manager) LogDirs(wanted func(engine.TopicPartition) bool) []LogDir {
 	byDir := map[string][]ReplicaSize{}
 	for _, p := range m.selected(wanted) {
@@ -75,17 +75,16 @@ func (m *Manager) selected(wanted func(engine.TopicPartition) bool) (out []*Part
 	return out
 }
 
-// maxDirName is the longest directory name Kafka makes for a replica on its way
-// to another directory: topic-partition.<32 digits>-future in 255 bytes.
+// maxDirName is Kafka's limit, in bytes, for the directory name of a replica that moves to another log
+// directory: topic-partition.<32 digits>-future.
 const (
 	maxDirName   = 255
 	futureSuffix = 1 + 32 + len("-future")
 )
 
-// CheckMove says whether a replica is in the log directory at path, as Kafka's
-// AlterReplicaLogDirs is answered when it has nothing to do. Replicas do not move
-// between directories: another one of this broker's is refused like one that
-// takes no new replicas.
+// CheckMove serves AlterReplicaLogDirs. Replicas never move between log directories, so it succeeds
+// only if the replica is already in the directory at path. Another directory of this broker gets the
+// error for a directory that accepts no new replicas.
 func (m *Manager) CheckMove(tp engine.TopicPartition, path string) *protocol.Error {
 	if len(tp.String())+futureSuffix > maxDirName {
 		return protocol.Errorf(protocol.InvalidTopicException, "The topic name is too long.")
@@ -108,7 +107,7 @@ func (m *Manager) CheckMove(tp engine.TopicPartition, path string) *protocol.Err
 	return nil
 }
 
-// absolute is a directory as clients name it.
+// absolute returns the absolute path of a directory, which is how clients name it.
 func absolute(path string) string {
 	abs, err := filepath.Abs(path)
 	if err != nil { // the working directory is gone

@@ -26,7 +26,7 @@ type Topic struct {
 	Partitions []*Partition // nil where another broker hosts the replica
 
 	m     *Manager
-	named bool // its traffic is told apart
+	named bool // its traffic is reported under its own name
 }
 
 // Partition finds a partition by index.
@@ -40,8 +40,8 @@ func (t *Topic) Partition(index int32) (*Partition, *protocol.Error) {
 	return nil, errUnknownPartition
 }
 
-// Leader is the leader of a partition and its epoch, wherever it is; ok is false when there is no
-// such partition.
+// Leader returns the leader and leader epoch of a partition, even if this broker does not host it. ok
+// is false if the partition does not exist.
 func (t *Topic) Leader(index int32) (leader, epoch int32, ok bool) {
 	if index >= 0 && int(index) < len(t.Partitions) && t.Partitions[index] != nil {
 		l := t.Partitions[index].leadership.Load()
@@ -53,51 +53,52 @@ func (t *Topic) Leader(index int32) (leader, epoch int32, ok bool) {
 	return metadata.NoLeader, -1, false
 }
 
-// Config of a Manager.
+// Config configures a Manager.
 type Config struct {
 	NodeID int32
 	Logs   *engine.LogManager
 	Logger *slog.Logger
-	// Clock is the source of time; default the system's.
+	// Clock is the time source. The default is the system clock.
 	Clock clock.Clock
-	// Image is the metadata that requests see: it knows the partitions of other brokers. nil is none.
+	// Image returns the metadata that requests see, including the partitions of other brokers. nil
+	// means an empty image.
 	Image func() *metadata.MetadataImage
-	// Peers reaches other brokers, and Nodes says where one is reached for replication. Without them
-	// this broker copies nothing.
+	// Peers sends requests to other brokers, and Nodes returns a broker's address for replication.
+	// Without them this broker fetches from no leader.
 	Peers peer.Client
 	Nodes func(id int32) (peer.Node, bool)
-	// BrokerEpoch is the epoch of this broker's registration, -1 before the first.
+	// BrokerEpoch returns the epoch of this broker's registration, or -1 before it has registered.
 	BrokerEpoch func() int64
-	// Alter asks the controller for another ISR. nil leaves the ISRs as they are.
+	// Alter sends ISR changes to the controller. If it is nil, the ISRs never change.
 	Alter ISRAlterer
-	// Executor makes an executor for a fetcher; default serial.New.
+	// Executor creates the executor for a fetcher. The default is serial.New.
 	Executor    func() serial.Executor
 	Replication configs.Replication
-	// Space tells what an unprivileged process may still write on the file system
-	// of a log directory, and that file system's size; nil when nobody knows.
+	// Space returns the bytes available to an unprivileged process on the file system of a log
+	// directory, and the size of that file system. It may be nil.
 	Space func(dir string) (free, total int64, err error)
 }
 
-// Manager finds the partitions this broker hosts and creates and deletes them
-// as the metadata image says. Lookups may be made from any goroutine; Apply is
-// called by one at a time.
+// Manager looks up the partitions that this broker hosts, and creates and deletes them according to
+// the metadata image. Lookups are safe from any goroutine; calls to Apply must not overlap.
 type Manager struct {
 	cfg      Config
 	fetchers fetchers // used by Apply, Remove, Configure and Close
 	closed   atomic.Bool
-	// awake measures the lag of followers, which cannot fetch while this process is frozen.
+	// awake is the clock for follower lag. It skips time in which this process was frozen, because
+	// followers could not fetch then.
 	awake *clock.Awake
-	// leading and following bound the traffic of replicas that catch up.
+	// leading and following throttle catch-up replication on the leader side and the follower side.
 	leading, following throttle
-	// early are the clients of partitions, *earlyClients by *Partition, that came since the last change of its leaders. Few
-	// partitions have any, so these hold no room for them.
+	// early maps a *Partition to its *earlyClients since the last leader change. Few partitions have
+	// any, so a field in Partition would waste memory.
 	early sync.Map
 
 	mu     sync.RWMutex
 	byName map[string]*Topic
 	byID   map[[16]byte]*Topic
-	named  int // topics whose traffic is told apart
-	// deleted is the traffic of topics that are gone and were not told apart.
+	named  int // number of topics whose traffic is reported by name
+	// deleted is the total traffic of deleted topics that were not reported by name.
 	deleted Traffic
 }
 
@@ -137,12 +138,12 @@ func (m *Manager) Topic(name string) (*Topic, *protocol.Error) {
 	return t, nil
 }
 
-// elsewhere stands for a topic of which this broker hosts nothing.
+// elsewhere returns a placeholder for a topic that has no replica on this broker.
 func (m *Manager) elsewhere(t *metadata.Topic) *Topic {
 	return &Topic{Name: t.Name, ID: t.ID, Internal: t.Internal, m: m}
 }
 
-// NameOf is a topic's name, without a copy if there is such a topic.
+// NameOf converts a topic name to a string. It does not allocate if this broker hosts the topic.
 func (m *Manager) NameOf(name []byte) string {
 	m.mu.RLock()
 	t := m.byName[string(name)]
@@ -176,20 +177,20 @@ func (m *Manager) Partition(topic string, index int32) (*Partition, *protocol.Er
 	return t.Partition(index)
 }
 
-// Settings are what the configuration says of a topic's partitions.
+// Settings holds the topic configuration that applies to a topic's partitions.
 type Settings struct {
 	Log    engine.LogConfig
 	MinISR int // min.insync.replicas
-	// ThrottledLeaders and ThrottledFollowers are replicas whose traffic is bounded.
+	// ThrottledLeaders and ThrottledFollowers list the replicas whose replication is throttled.
 	ThrottledLeaders, ThrottledFollowers configs.Replicas
 }
 
-// Apply brings the replicas of a topic that this broker hosts to what the metadata says: each leads,
-// follows, is made, is removed, or stays as it is. When it returns, those that this broker leads
-// serve. A topic of the same name and another id is an error: its deletion comes first.
+// Apply updates this broker's replicas of a topic to match the metadata: it creates and removes
+// replicas, and makes each a leader or a follower. When it returns, the leaders serve requests. An
+// existing topic with the same name and another id is an error: it must be removed first.
 //
-// known says that the partitions are older than this start: one whose log is in a directory that is
-// not there or cannot be used is offline, and does not begin anew.
+// known means that the partitions existed before this broker started. If the log of such a partition
+// is in a missing or unusable directory, the replica is offline and is not recreated empty.
 func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 	m.mu.RLock()
 	old := m.byName[to.Name]
@@ -199,7 +200,7 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 	}
 	t := &Topic{Name: to.Name, ID: to.ID, Internal: to.Internal, Partitions: make([]*Partition, len(to.Partitions)), m: m}
 	hosted := 0
-	var shared *Leadership // with the partition before, if theirs is the same
+	var shared *Leadership // the previous partition's Leadership, reused if equal
 	for i, state := range to.Partitions {
 		var p *Partition
 		if old != nil && i < len(old.Partitions) {
@@ -244,7 +245,7 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 	return nil
 }
 
-// create makes the log of a partition, or finds it.
+// create creates or reopens the log of a partition.
 func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, known bool) (*Partition, error) {
 	tp := engine.TopicPartition{Topic: t.Name, Partition: index}
 	create := m.cfg.Logs.Create
@@ -258,8 +259,8 @@ func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, k
 	return m.newPartition(log), nil
 }
 
-// assign has a partition lead or follow as the metadata says. It returns the partition's leadership,
-// which is shared if it says the same.
+// assign makes a partition a leader or a follower according to the metadata. It returns the
+// partition's Leadership, which is the pointer shared if the two are equal.
 func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shared *Leadership) *Leadership {
 	index := p.TopicPartition().Partition
 	l := Leadership{
@@ -277,7 +278,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	case now == to && current == l:
 		return shared
 	case l.IsLeader && current.IsLeader && now.LeaderEpoch == to.LeaderEpoch && now.PartitionEpoch > to.PartitionEpoch:
-		p.configure(&l) // the controller has told the leader more
+		p.configure(&l) // the leader already has a newer state from AlterPartition
 		return shared
 	case l.IsLeader:
 		m.fetchers.assign(p, current.Leader, metadata.NoLeader, l.LeaderEpoch)
@@ -291,7 +292,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	return shared
 }
 
-// remove deletes the log of a partition that is no longer here, for the reason that clients hear.
+// remove deletes the log of a partition that this broker no longer hosts. Clients get the error why.
 func (m *Manager) remove(p *Partition, why *protocol.Error) error {
 	m.fetchers.assign(p, p.leadership.Load().Leader, metadata.NoLeader, -1)
 	p.remove(why)
@@ -301,9 +302,9 @@ func (m *Manager) remove(p *Partition, why *protocol.Error) error {
 	return nil
 }
 
-// SetAside takes logs out of service that no topic owns: leftovers of a deletion that a crash
-// undid. Their files are kept under another name, for a human to judge. It comes before the first
-// Apply.
+// SetAside takes stray logs out of service. They belong to no topic, and are left over from a deletion
+// that a crash undid. Their files are kept under another name for the operator to inspect. SetAside
+// must be called before the first Apply.
 func (m *Manager) SetAside(strays []engine.TopicPartition) error {
 	for _, tp := range strays {
 		dir, err := m.cfg.Logs.SetAside(tp)
@@ -341,15 +342,15 @@ func (m *Manager) Remove(id [16]byte) error {
 	return errors.Join(errs...)
 }
 
-// Close ends the work for and with other brokers.
+// Close stops the replica fetchers and the periodic ISR review.
 func (m *Manager) Close() {
 	m.closed.Store(true)
 	m.awake.Stop()
 	m.fetchers.close()
 }
 
-// Offline reports whether the replica of a partition is here and cannot be used: its log directory is offline,
-// or its log damaged.
+// Offline reports whether this broker hosts a replica of the partition that is unusable, because its
+// log directory is offline or its log is damaged.
 func (m *Manager) Offline(topic string, index int32) bool {
 	p, err := m.Partition(topic, index)
 	return err == nil && p.log.Err() != nil

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// MaxNamedTopics bounds the topics whose traffic is told apart. Topics made when
-// there are that many are counted together.
+// MaxNamedTopics limits the number of topics whose traffic is reported by name. Topics created beyond
+// the limit are counted together.
 const MaxNamedTopics = 1000
 
 // traffic counts what clients wrote to and read from a partition.
@@ -16,19 +16,18 @@ type traffic struct {
 	bytesIn, messagesIn, bytesOut atomic.Int64
 }
 
-// Sent counts bytes of the partition that an answer to a consumer holds.
+// Sent counts the bytes of this partition in a response to a consumer.
 func (p *Partition) Sent(bytes int) { p.traffic.bytesOut.Add(int64(bytes)) }
 
-// Traffic is what clients wrote to and read from a topic since it was made, or
-// since the start of the broker.
+// Traffic counts what clients wrote to and read from a topic since the topic was created or the broker
+// started.
 type Traffic struct {
-	// Topic is "" for all topics together that are not told apart, those deleted
-	// included.
+	// Topic is "" for the total of all topics that are not reported by name, including deleted ones.
 	Topic                         string
 	BytesIn, MessagesIn, BytesOut int64
 }
 
-// addTopic adds what a topic's partitions have counted.
+// addTopic adds the counters of a topic's partitions to t.
 func (t *Traffic) addTopic(topic *Topic) {
 	for _, p := range topic.Partitions {
 		if p != nil {
@@ -39,7 +38,7 @@ func (t *Traffic) addTopic(topic *Topic) {
 	}
 }
 
-// Counts are what this broker hosts now.
+// Counts holds the numbers of topics and partitions that this broker hosts.
 type Counts struct {
 	Topics, Partitions, Leaders int
 	// UnderReplicated partitions have fewer replicas in sync than assigned;
@@ -47,7 +46,7 @@ type Counts struct {
 	UnderReplicated, UnderMinISR int
 }
 
-// Traffic lists the topics by name, "" first.
+// Traffic returns the traffic of each topic, sorted by name, with "" first.
 func (m *Manager) Traffic() []Traffic {
 	topics, others := m.snapshot()
 	out := make([]Traffic, 1, len(topics)+1)
@@ -90,7 +89,7 @@ func (m *Manager) Counts() (c Counts) {
 	return c
 }
 
-// snapshot lists the topics by name, for reading without the lock that requests need.
+// snapshot returns the topics sorted by name, so that the caller can iterate without holding mu.
 func (m *Manager) snapshot() (topics []*Topic, deleted Traffic) {
 	topics, deleted = m.unsorted()
 	slices.SortFunc(topics, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
@@ -104,7 +103,7 @@ func (m *Manager) unsorted() (topics []*Topic, deleted Traffic) {
 	return slices.AppendSeq(make([]*Topic, 0, len(m.byName)), maps.Values(m.byName)), m.deleted
 }
 
-// name decides whether a new topic's traffic is told apart. Called with mu.
+// name decides whether a new topic's traffic is reported by name. Called with mu held.
 func (m *Manager) name(t *Topic) {
 	if m.named < MaxNamedTopics {
 		m.named++
@@ -112,9 +111,8 @@ func (m *Manager) name(t *Topic) {
 	}
 }
 
-// unname ends the count of a deleted topic: one told apart makes room for
-// another, the rest of what the others had together must not fall. Called with
-// mu.
+// unname stops counting a deleted topic. A named topic frees its slot. The traffic of any other topic
+// moves to m.deleted, so that the total does not decrease. Called with mu held.
 func (m *Manager) unname(t *Topic) {
 	if t.named {
 		m.named--

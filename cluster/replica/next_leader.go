@@ -2,21 +2,22 @@ package replica
 
 import "time"
 
-// newsPatience is how long a client waits for a broker to lead. News of a new leader reaches all brokers at about the same
-// time.
+// newsPatience is how long a request waits for this broker to become the leader. A leader change
+// reaches all brokers at about the same time.
 const newsPatience = 20 * time.Millisecond
 
-// earlyClients take this broker for the leader of a partition that it follows. Another broker has told them of a new leader
-// before this one has heard of it. An error would cost them a pause, often 100 ms.
+// earlyClients holds the requests that reach this broker as the leader while it is still a follower.
+// Their clients learned of the leader change from another broker before this broker did. An error
+// would cost them a retry backoff, often 100 ms.
 //
-//	MayLead --> AwaitLead --> another leader is known, or newsPatience is over
+//	MayLead --> AwaitLead --> the leader changes, or newsPatience expires
 type earlyClients struct {
-	since   time.Time // when the first came; those who come after newsPatience do not wait
+	since   time.Time // when the first request arrived; requests after newsPatience do not wait
 	waiting []func()
 }
 
-// MayLead reports whether a client that takes this broker for the leader may know more than this broker. A client that comes
-// to the leader before the present one does not.
+// MayLead reports whether a client that treats this broker as the leader may have newer metadata than
+// the broker. It is false on the previous leader, where the client's metadata is stale.
 func (p *Partition) MayLead() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -31,7 +32,7 @@ func (p *Partition) mayLead() bool {
 	return early == nil || p.m.cfg.Clock.Now().Sub(early.since) < newsPatience
 }
 
-// early is who came since the last change of leaders, nil when nobody did.
+// early returns the early clients since the last leader change, or nil.
 func (p *Partition) early() *earlyClients {
 	if early, ok := p.m.early.Load(p); ok {
 		return early.(*earlyClients)
@@ -39,7 +40,7 @@ func (p *Partition) early() *earlyClients {
 	return nil
 }
 
-// takeEarly has the next change of leaders begin.
+// takeEarly removes and returns the early clients, which resets the state for the next leader change.
 func (p *Partition) takeEarly() *earlyClients {
 	if early, ok := p.m.early.LoadAndDelete(p); ok {
 		return early.(*earlyClients)
@@ -47,8 +48,8 @@ func (p *Partition) takeEarly() *earlyClients {
 	return nil
 }
 
-// AwaitLead calls done when the metadata names another leader, or after a moment. It returns false, and does not call done,
-// when there is nothing to wait for.
+// AwaitLead calls done when the metadata names another leader, or after newsPatience. If there is
+// nothing to wait for, it returns false and does not call done.
 func (p *Partition) AwaitLead(done func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,7 +66,7 @@ func (p *Partition) AwaitLead(done func()) bool {
 	return true
 }
 
-// goOn calls those who wait.
+// goOn resumes the waiting requests of early.
 func (p *Partition) goOn(early *earlyClients) {
 	if early == nil {
 		return

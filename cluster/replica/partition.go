@@ -17,41 +17,41 @@ import (
 type Partition struct {
 	m   *Manager
 	log *engine.Log
-	// leadership is what requests look at. Partitions of a topic may share one.
+	// leadership is read by requests without a lock. Partitions of a topic may share one value.
 	leadership atomic.Pointer[Leadership]
 	activated  atomic.Bool
-	// gone is the code that says why the replica is not here any more, 0 while it is.
+	// gone is the error code that says why the replica was removed from this broker, or 0.
 	gone atomic.Int32
 
-	// mu guards the replication and what waits for it. It is never held during I/O. It comes before
-	// the log's own locks.
+	// mu guards the replication state and its waiters. It is never held during I/O, and is taken
+	// before the log's locks.
 	mu     sync.Mutex
 	state  replication
-	failed *protocol.Error       // why nothing more becomes durable
-	synced purgatory.OffsetQueue // waits for the durable end of this replica
-	acked  purgatory.OffsetQueue // waits for the high watermark
+	failed *protocol.Error       // once set, nothing more becomes durable
+	synced purgatory.OffsetQueue // waiters for this replica's durable end offset
+	acked  purgatory.OffsetQueue // waiters for the high watermark
 
 	traffic   traffic
 	consumers purgatory.Watchers // wait for the high watermark to rise
 	followers purgatory.Watchers // wait for an append
 }
 
-// Leadership is what requests have to know of a partition's leader and replicas.
+// Leadership is what requests need to know about a partition's leader and replicas.
 type Leadership struct {
 	Leader      int32
 	LeaderEpoch int32
 	IsLeader    bool // this broker is Leader
-	Replicas    int  // assigned
-	ISR         int  // in sync
+	Replicas    int  // number of assigned replicas
+	ISR         int  // number of in-sync replicas
 	// MinISR is the topic's min.insync.replicas.
 	MinISR int
-	// LeaderThrottled and FollowerThrottled say that the traffic of this replica is bounded while it leads
-	// and while it follows.
+	// LeaderThrottled and FollowerThrottled say whether this replica's replication is throttled as a
+	// leader and as a follower.
 	LeaderThrottled, FollowerThrottled bool
 }
 
-// enoughReplicas reports whether acks=all may be promised: the in-sync replicas
-// are at least min.insync.replicas, or all there are.
+// enoughReplicas reports whether acks=all can be served: the ISR has at least min.insync.replicas
+// members, or contains all replicas.
 func (l *Leadership) enoughReplicas() bool { return l.ISR >= min(l.MinISR, l.Replicas) }
 
 func (m *Manager) newPartition(log *engine.Log) *Partition {
@@ -75,17 +75,17 @@ func (p *Partition) TopicID() [16]byte {
 // Log is the partition's log.
 func (p *Partition) Log() *engine.Log { return p.log }
 
-// Leadership is the current one.
+// Leadership returns the partition's current leadership.
 func (p *Partition) Leadership() Leadership { return *p.leadership.Load() }
 
-// Loaded reports whether the partition's log has been read, and recovered, since
-// the start. A start with thousands of partitions reads none: the first use does,
-// and waits for the disk, so an event loop leaves it to a worker. A log that
-// cannot be read counts as loaded: whoever uses it gets the error at once.
+// Loaded reports whether the partition's log has been opened and recovered since the broker started.
+// Logs are loaded at first use, so that startup is fast with thousands of partitions. Loading blocks
+// on the disk, so an event loop leaves it to a worker. A log that cannot be read counts as loaded: its
+// users get the error immediately.
 func (p *Partition) Loaded() bool { return p.activated.Load() || p.log.Loaded() }
 
-// Activate loads the log at the partition's first use and raises the high
-// watermark as far as the replicas known allow. It waits for the disk.
+// Activate loads the log at the partition's first use, and raises the high watermark as far as the
+// known replica offsets allow. It blocks on the disk.
 func (p *Partition) Activate() error {
 	if p.activated.Load() {
 		return nil
@@ -103,8 +103,8 @@ func (p *Partition) Activate() error {
 	return nil
 }
 
-// HighWatermark is the exclusive end of what is acknowledged, once the partition
-// is active.
+// HighWatermark returns the end offset (exclusive) of the committed records. It is valid once the
+// partition is activated.
 func (p *Partition) HighWatermark() int64 { return p.log.HighWatermark() }
 
 // Durable implements engine.DurableListener: the log's durable end has moved.
@@ -118,8 +118,8 @@ func (p *Partition) Durable() {
 	synced.Done(nil)
 }
 
-// advance raises the log's high watermark to what the replicas allow, and returns who waited for
-// that. mu is held; tell follows when it is free.
+// advance raises the log's high watermark as far as the replicas allow, and returns the waiters that
+// are now due. Called with mu held; the caller calls tell after releasing mu.
 func (p *Partition) advance() (acked *purgatory.Waiters, rose bool) {
 	if !p.activated.Load() || !p.state.advance() {
 		return nil, false
@@ -128,8 +128,8 @@ func (p *Partition) advance() (acked *purgatory.Waiters, rose bool) {
 	return p.acked.Take(p.state.highWatermark), true
 }
 
-// tell wakes consumers before producers: a fetch that follows an acknowledgement finds the records, also in a session that has
-// nothing but quiet partitions.
+// tell wakes consumers before it acknowledges producers. So a fetch that follows an acknowledgement
+// finds the records, even in a session whose partitions were all quiet.
 func (p *Partition) tell(acked *purgatory.Waiters, rose bool) {
 	if rose {
 		p.signal()
@@ -137,7 +137,7 @@ func (p *Partition) tell(acked *purgatory.Waiters, rose bool) {
 	acked.Done(nil)
 }
 
-// signal wakes all who watch the partition.
+// signal wakes all watchers of the partition.
 func (p *Partition) signal() {
 	p.consumers.Signal()
 	p.followers.Signal()
@@ -146,8 +146,8 @@ func (p *Partition) signal() {
 // Failed implements engine.DurableListener: the log's directory is offline.
 func (p *Partition) Failed(err error) { p.fail(KafkaError(err)) }
 
-// LogStartMoved implements engine.LogStartListener: who waits below the start is told, and
-// sessions tell their clients.
+// LogStartMoved implements engine.LogStartListener. It wakes the fetches that wait below the new log
+// start offset, and makes sessions send that offset to their clients.
 func (p *Partition) LogStartMoved(int64) { p.signal() }
 
 // FullyReplicated implements engine.ReplicatedListener.
@@ -157,7 +157,7 @@ func (p *Partition) FullyReplicated() bool {
 	return p.state.fullyReplicated()
 }
 
-// fail ends all waits, now and later, with err. The first error stands.
+// fail completes all current and future waits with err. Future waits get the first error.
 func (p *Partition) fail(err *protocol.Error) {
 	p.mu.Lock()
 	if p.failed == nil {
@@ -171,14 +171,14 @@ func (p *Partition) fail(err *protocol.Error) {
 	p.signal()
 }
 
-// assigned is what the partition was last told to do.
+// assigned returns the partition's current metadata and leadership.
 func (p *Partition) assigned() (*metadata.Partition, Leadership) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state.partition, *p.leadership.Load()
 }
 
-// lead makes this broker the partition's leader, or tells the leader what has changed.
+// lead makes this broker the partition's leader, or updates the state of an existing leader.
 func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	p.log.Lead(to.LeaderEpoch)
 	now := p.m.awake.Now().UnixMilli()
@@ -198,8 +198,8 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	p.goOn(early)
 }
 
-// follow makes this broker a follower. Who waits for an append of the leader that it was is told to
-// look for the new one.
+// follow makes this broker a follower. Requests that still wait for it as the leader fail with
+// NOT_LEADER_OR_FOLLOWER.
 func (p *Partition) follow(to *metadata.Partition, l *Leadership) {
 	p.mu.Lock()
 	p.state.minISR = int32(l.MinISR)
@@ -228,7 +228,7 @@ func (p *Partition) configure(to *Leadership) {
 	p.tell(acked, rose)
 }
 
-// update tells a follower what has changed of the replicas.
+// update applies a metadata change within the same leader epoch to a follower.
 func (p *Partition) update(to *metadata.Partition, l *Leadership) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -236,8 +236,9 @@ func (p *Partition) update(to *metadata.Partition, l *Leadership) {
 	p.leadership.Store(l)
 }
 
-// remove ends every waiter of a replica that is no longer here: with NOT_LEADER_OR_FOLLOWER if others have the partition,
-// so that clients look for them, and with UNKNOWN_TOPIC_OR_PARTITION if it was deleted.
+// remove fails all waiters of a removed replica. why is NOT_LEADER_OR_FOLLOWER if the partition has
+// moved to other brokers, so that clients look for them, and UNKNOWN_TOPIC_OR_PARTITION if it was
+// deleted.
 func (p *Partition) remove(why *protocol.Error) {
 	p.gone.Store(int32(why.Code))
 	p.fail(why)
@@ -251,7 +252,7 @@ func (p *Partition) checkLeader(epoch int32) (*Leadership, *protocol.Error) {
 	return p.check(epoch, false)
 }
 
-// check is checkLeader for one who may use a follower, too.
+// check is like checkLeader, but also accepts a follower if anyReplica is set.
 func (p *Partition) check(epoch int32, anyReplica bool) (*Leadership, *protocol.Error) {
 	l := p.leadership.Load()
 	switch protocol.ErrorCode(p.gone.Load()) {
@@ -279,12 +280,12 @@ func (p *Partition) check(epoch int32, anyReplica bool) (*Leadership, *protocol.
 	}
 }
 
-// AnyEpoch, as a leader epoch, stands for the current one, whatever it is.
+// AnyEpoch is a leader epoch that matches whatever the current epoch is.
 const AnyEpoch = -1
 
-// Append appends the batch of a produce request, or of a coordinator that knows in which leader
-// epoch it may write. The batch is stamped in place. The acknowledgement is due once WaitAppended
-// says so. With allAcks, too few in-sync replicas refuse the append.
+// Append appends a batch from a produce request, or from a coordinator, which passes the leader epoch
+// in which it may write. The batch header is updated in place. Use WaitAppended to learn when to
+// acknowledge. With allAcks, Append fails if there are too few in-sync replicas.
 func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engine.AppendOptions) (engine.AppendInfo, error) {
 	l, perr := p.checkLeader(leaderEpoch)
 	if perr != nil {
@@ -300,7 +301,7 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 	o.LeaderEpoch = l.LeaderEpoch
 	info, err := p.log.AppendAsLeader(batch, o)
 	if errors.Is(err, engine.ErrFencedEpoch) && leaderEpoch == AnyEpoch && p.leadership.Load() != l {
-		return p.Append(batch, leaderEpoch, allAcks, o) // led in the next epoch, perhaps
+		return p.Append(batch, leaderEpoch, allAcks, o) // this broker may also lead the new epoch
 	}
 	if err == nil {
 		p.traffic.bytesIn.Add(int64(len(batch)))
@@ -308,22 +309,22 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		if l.Replicas > 1 {
 			p.followers.Signal()
 		}
-		if !allAcks && p.mayBeDeposed(l, &o) { // the write itself has hung
+		if !allAcks && p.mayBeDeposed(l, &o) { // the disk stalled during this write
 			return engine.AppendInfo{}, errNotLeader
 		}
 	}
 	return info, err
 }
 
-// mayBeDeposed reports whether a client is to look for another leader. A broker with a stalled disk has
-// asked to be replaced, and may be unable to store the metadata that would tell it the outcome.
+// mayBeDeposed reports whether a client should look for another leader. A broker with a stalled disk
+// has asked to be replaced, and may be unable to store the metadata that would tell it the outcome.
 func (p *Partition) mayBeDeposed(l *Leadership, o *engine.AppendOptions) bool {
 	return l.ISR > 1 && o.Origin == engine.OriginClient && p.m.cfg.Logs.Stalled()
 }
 
-// WaitAppended registers w to be told when what an append wrote is acknowledged: when this replica
-// has synced it, or with allAcks when all in-sync replicas have. true means that it is already, and
-// w is not called.
+// WaitAppended registers w to be called when an append can be acknowledged: when this replica has
+// synced it, or, with allAcks, when all in-sync replicas have. If that is already the case, it returns
+// true and does not call w.
 func (p *Partition) WaitAppended(info engine.AppendInfo, allAcks bool, w purgatory.Reached, token int32) (already bool, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -347,8 +348,8 @@ func (p *Partition) WaitAppended(info engine.AppendInfo, allAcks bool, w purgato
 	return false, nil
 }
 
-// WaitCommitted registers w to be told when all before offset is committed; true means that it is
-// already, and w is not called. It may wait for the disk.
+// WaitCommitted registers w to be called when all records before offset are committed. If they already
+// are, it returns true and does not call w. It may block on the disk.
 func (p *Partition) WaitCommitted(offset int64, w purgatory.Reached, token int32) (already bool, _ error) {
 	if _, err := p.checkLeader(AnyEpoch); err != nil {
 		return false, err
@@ -367,15 +368,15 @@ func (p *Partition) WaitCommitted(offset int64, w purgatory.Reached, token int32
 	return false, nil
 }
 
-// fresh reports whether the high watermark may still be behind what the leaders before have shown.
+// fresh reports whether the high watermark may still be lower than one that a previous leader exposed.
 func (p *Partition) fresh() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state.begin() > p.state.highWatermark && !planted.Is(planted.LatestTooEarly)
 }
 
-// waitSynced registers w to be told when this replica has synced all before offset; true means that
-// it has already, and w is not called. For a follower.
+// waitSynced registers w to be called when this follower has synced all records before offset. If it
+// already has, waitSynced returns true and does not call w.
 func (p *Partition) waitSynced(offset int64, w purgatory.Reached) (already bool, _ error) {
 	if err := p.Activate(); err != nil {
 		return false, err
@@ -392,7 +393,8 @@ func (p *Partition) waitSynced(offset int64, w purgatory.Reached) (already bool,
 	return false, nil
 }
 
-// heard takes the high watermark that the leader of an epoch has told, and whether its ISR was complete.
+// heard records the high watermark from the leader of epoch, and whether that leader reported the
+// partition as under-replicated.
 func (p *Partition) heard(epoch int32, highWatermark int64, underReplicated bool) {
 	p.mu.Lock()
 	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {
@@ -403,7 +405,7 @@ func (p *Partition) heard(epoch int32, highWatermark int64, underReplicated bool
 	p.tell(acked, rose)
 }
 
-// truncated follows a truncation of the log.
+// truncated updates the replication state after the log was truncated.
 func (p *Partition) truncated() {
 	p.mu.Lock()
 	p.state.truncated(p.log.DurableEndOffset(), p.log.HighWatermark())

@@ -18,11 +18,12 @@ const (
 	ReadUncommitted Isolation = iota
 	// ReadCommitted reads up to the last stable offset.
 	ReadCommitted
-	// ReadLogEnd reads all there is, as followers do.
+	// ReadLogEnd reads up to the log end offset, as followers do.
 	ReadLogEnd
 )
 
-// ConsumerIsolation is what the isolation level in a consumer's request means. No level reads past the high watermark.
+// ConsumerIsolation converts the isolation level of a consumer's request. No level reads past the high
+// watermark.
 func ConsumerIsolation(level int8) Isolation {
 	if Isolation(level) == ReadCommitted {
 		return ReadCommitted
@@ -30,7 +31,7 @@ func ConsumerIsolation(level int8) Isolation {
 	return ReadUncommitted
 }
 
-// readBound is the exclusive end of what a reader of the isolation sees.
+// readBound returns the offset (exclusive) up to which a reader with the given isolation may read.
 func (p *Partition) readBound(iso Isolation) int64 {
 	switch iso {
 	case ReadCommitted:
@@ -47,7 +48,7 @@ func (p *Partition) readBound(iso Isolation) int64 {
 	return p.log.HighWatermark()
 }
 
-// watchers are those who wait for that bound to rise.
+// watchers returns the watchers that wait for readBound(iso) to rise.
 func (p *Partition) watchers(iso Isolation) *purgatory.Watchers {
 	if iso == ReadLogEnd {
 		return &p.followers
@@ -64,46 +65,45 @@ type FetchRequest struct {
 	Isolation          Isolation
 	// AnyReplica says that a consumer may read from a follower (KIP-392).
 	AnyReplica bool
-	// Replica is the follower that asks, with ReadLogEnd, and ReplicaEpoch its broker epoch, -1 unknown.
-	// LogStartOffset is where its log begins, -1 unknown.
+	// Replica is the id of the fetching follower, if Isolation is ReadLogEnd. ReplicaEpoch is its
+	// broker epoch and LogStartOffset its log start offset, each -1 if unknown.
 	Replica        int32
 	ReplicaEpoch   int64
 	LogStartOffset int64
 }
 
-// FetchResult is the answer of one partition. Range, when not nil, is pinned
-// and owned by the caller, who releases it.
+// FetchResult is the result of reading one partition. A non-nil Range is pinned, and the caller must
+// release it.
 type FetchResult struct {
 	Err              *protocol.Error // nil for success
 	Range            *engine.Range
-	HighWatermark    int64 // -1 on error, as the two below
+	HighWatermark    int64 // -1 on error, like the next two fields
 	LastStableOffset int64
 	LogStartOffset   int64
 	Diverging        *protocol.EpochEndOffset
 	// UnderReplicated tells a follower that a replica may lack records below HighWatermark.
 	UnderReplicated bool
-	// AtEnd says that there is nothing to read at the offset, whatever the limits, until
-	// the partition signals its watchers again; Signals is how often it had when the
-	// read began.
+	// AtEnd means that there is nothing to read at the offset, whatever the byte limits, until the
+	// partition signals its watchers again. Signals is the partition's signal count when the read
+	// began.
 	AtEnd bool
-	// Empty says that consumers get no record of the range, and that none follows it.
+	// Empty means that the range has no record for consumers, and that no record follows it.
 	Empty   bool
 	Signals uint64
-	// Throttled is for how long a follower gets none of the records that are there. No signal comes
-	// when that time is over.
+	// Throttled is how long the available records are withheld from a follower. There is no signal
+	// when this time ends.
 	Throttled time.Duration
-	// Elsewhere says that the consumer had better read from the replica Preferred (KIP-392). It gets no
-	// records here.
+	// Elsewhere means that the consumer should read from the replica Preferred (KIP-392). The result
+	// has no records.
 	Elsewhere bool
 	Preferred int32
-	// Aborted, for ReadCommitted only: the aborted transactions with something in the range.
+	// Aborted lists the aborted transactions that overlap the range. It is set only for ReadCommitted.
 	Aborted []engine.AbortedTxn
 }
 
-// Read reads up to maxBytes of the partition, from the first batch with records on
-// (see engine.Log.ReadRecords); with atLeastOne that batch comes whole whatever its
-// size (KIP-74). It may wait for the disk unless noWait is set: then ok is false when
-// it would have to, and nothing is pinned.
+// Read reads up to maxBytes from the partition, starting at the first batch that has records (see
+// engine.Log.ReadRecords). With atLeastOne, that batch is returned whatever its size (KIP-74). Read
+// may block on the disk. With noWait it returns ok == false instead, and pins nothing.
 func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait bool) (res FetchResult, ok bool) {
 	signals := p.watchers(req.Isolation).Signals()
 	if noWait && !p.Loaded() {
@@ -121,8 +121,8 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	if req.Offset < res.LogStartOffset {
 		return FailedFetch(errOffsetOutOfRange), true
 	}
-	// An offset beyond the end may be that of a log that has diverged, which is
-	// to be told, and truncates, not resets, the reader (KIP-320).
+	// An offset past the log end may come from a diverged log. Check that first, so that the reader
+	// truncates instead of resetting its offset (KIP-320).
 	if req.LastFetchedEpoch >= 0 && !planted.Is(planted.DivergenceIgnored) {
 		epoch, end := p.endOfEpoch(req.LastFetchedEpoch)
 		switch {
@@ -176,8 +176,8 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	return res, true
 }
 
-// readLog reads what the reader needs of the log: a follower every batch, a consumer from the first
-// batch with records on.
+// readLog reads the log: every batch for a follower, and from the first batch that has records for a
+// consumer.
 func (p *Partition) readLog(req *FetchRequest, maxBytes int, bound int64, atLeastOne, noWait bool) (engine.ReadInfo, error) {
 	switch {
 	case req.Isolation != ReadLogEnd:
@@ -193,10 +193,9 @@ func FailedFetch(err *protocol.Error) FetchResult {
 	return FetchResult{Err: err, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1}
 }
 
-// Available is the number of bytes a reader at req.Offset could get now, and
-// whether its offset lies in an older segment than the end of what it may see:
-// a wait for more bytes is over in that case. It never waits for the disk; of a log
-// that is not loaded nothing is known, and a wait is over, too.
+// Available returns the number of bytes that a reader at req.Offset could get now. older is true if
+// the offset is in an older segment than the reader's bound; the fetch should then stop waiting.
+// Available never blocks on the disk: for a log that is not loaded it also sets older.
 func (p *Partition) Available(req *FetchRequest) (bytes int64, older bool, err *protocol.Error) {
 	if !p.Loaded() {
 		return 0, true, nil
@@ -215,7 +214,7 @@ func (p *Partition) Available(req *FetchRequest) (bytes int64, older bool, err *
 	return min(bytes, int64(req.MaxBytes)), older, nil
 }
 
-// fetchedBy notes that a follower has all before the offset that it asks for.
+// fetchedBy records that a follower has all records before its fetch offset.
 func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
@@ -225,7 +224,7 @@ func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 	}
 	err := p.state.fetched(req.Replica, req.ReplicaEpoch, req.LogStartOffset, req.Offset, p.log.LogEndOffset(), now)
 	if err == errUnknownEpoch && req.CurrentLeaderEpoch < 0 {
-		err = errNotLeader // without an epoch nobody can say which of the two is behind
+		err = errNotLeader // without an epoch, it is unknown which side has stale metadata
 	}
 	mayJoin := err == nil && !p.state.others.changing && !p.state.others.find(req.Replica).inSync
 	acked, rose := p.advance()
@@ -239,12 +238,12 @@ func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 	return err
 }
 
-// Watch adds a watcher of what a reader of the isolation sees; Forget removes it.
+// Watch adds a watcher for changes that are visible with the given isolation. Forget removes it.
 func (p *Partition) Watch(iso Isolation, w purgatory.Watcher, token int32) {
 	p.watchers(iso).Watch(w, token)
 }
 
-// Signals is how often the partition has signalled those watchers: see purgatory.Watchers.
+// Signals returns the signal count for the given isolation; see purgatory.Watchers.
 func (p *Partition) Signals(iso Isolation) uint64 { return p.watchers(iso).Signals() }
 
 // Forget removes a watcher added with the same token.
@@ -252,5 +251,5 @@ func (p *Partition) Forget(iso Isolation, w purgatory.Watcher, token int32) {
 	p.watchers(iso).Forget(w, token)
 }
 
-// Watching is the number of consumers' fetches that wait for the partition.
+// Watching returns the number of consumer fetches that wait for the partition.
 func (p *Partition) Watching() int { return p.consumers.Len() }

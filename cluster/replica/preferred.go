@@ -5,9 +5,10 @@ import "cmp"
 // RackAware reports whether consumers are sent to replicas in their rack.
 func (m *Manager) RackAware() bool { return m.cfg.Replication.RackAware }
 
-// Preferred is the replica that a consumer in a rack had better read from, as Kafka's
-// RackAwareReplicaSelector chooses it (KIP-392): of those in its rack that are in sync and have the
-// offset, the one with most records. ok is false when that is the leader, which alone chooses.
+// Preferred returns the preferred read replica for a consumer in rack, chosen like Kafka's
+// RackAwareReplicaSelector (KIP-392): among the in-sync replicas in the rack that have the offset, the
+// replica with the highest log end offset. Only the leader chooses. ok is false if the consumer should
+// stay with this broker.
 func (p *Partition) Preferred(rack string, offset int64) (id int32, ok bool) {
 	if l := p.leadership.Load(); rack == "" || !l.IsLeader || l.Replicas == 1 {
 		return 0, false
@@ -41,7 +42,7 @@ func (p *Partition) Preferred(rack string, offset int64) (id int32, ok bool) {
 	return best.id, true
 }
 
-// ReadPreferred answers a consumer that had better read elsewhere: with the offsets, and without
+// ReadPreferred returns the result that redirects a consumer to the replica id. It has offsets, but no
 // records.
 func (p *Partition) ReadPreferred(req *FetchRequest, id int32) FetchResult {
 	res, _ := p.Read(req, 0, false, false)

@@ -10,69 +10,69 @@ import (
 	"kserver/protocol"
 )
 
-// replication is what this broker knows of a partition's replicas, and what follows from it: how far
-// records are committed, and who is in sync. It is a pure state: methods are events, and it has no
-// lock, clock, log or goroutine.
+// replication holds this broker's view of a partition's replicas, and derives the high watermark and
+// the ISR from it. It is a pure state machine: its methods are events, and it has no lock, clock, log
+// or goroutine.
 //
 //	highWatermark <= durable
 //
-// A leader's high watermark is the least durable end of the in-sync replicas; a follower's is the
-// leader's, as far as its own log is durable. It rises only, but for truncated.
+// A leader's high watermark is the lowest durable end offset among the in-sync replicas. A follower's
+// is the leader's, capped at its own durable end offset. Only truncated lowers it.
 type replication struct {
 	self    int32
 	minISR  int32
 	leading bool
-	// replaced: this broker was the leader before the present one.
+	// replaced is set if this broker was the previous leader.
 	replaced bool
-	// leaderHasAll: the leader's last fetch response in this epoch said that all replicas are in sync.
+	// leaderHasAll is set if the leader's last fetch response in this epoch reported a full ISR.
 	leaderHasAll bool
-	// since is the leader epoch from which on this broker has led without a break. What it appended
-	// since then is in its log.
+	// since is the first leader epoch of this broker's uninterrupted leadership. Everything it has
+	// appended since then is still in its log.
 	since int32
-	// partition is what the metadata says, or what the controller has answered since.
+	// partition is the state from the metadata, or from a newer AlterPartition response.
 	partition *metadata.Partition
 
 	durable       int64
 	highWatermark int64
-	// leaderMark is the high watermark that the leader told this follower.
+	// leaderMark is the high watermark that this follower last received from the leader.
 	leaderMark int64
 
 	others *others // nil when this broker does not lead, or has the only replica
 }
 
-// others is what a leader knows of the other replicas. Most partitions of a single node have none.
+// others holds a leader's view of its followers. A partition with one replica needs none.
 type others struct {
-	// begin is the log end when the leader epoch began, or when the first follower was assigned; -1
-	// while the log is not loaded. Only who has all up to there has what the leaders before have
-	// committed.
+	// begin is the log end offset when the leader epoch began, or when the first follower was
+	// assigned; -1 while the log is not loaded. A follower must reach it to be sure to have everything
+	// that previous leaders committed.
 	begin     int64
 	followers []follower // in the order of the assignment
-	// changing: the controller has been asked for another ISR, and the answer is due.
+	// changing is set while an ISR change is in flight to the controller.
 	changing bool
-	// reviewDue: a timer will look at the followers.
+	// reviewDue is set while a timer for the next ISR review is pending.
 	reviewDue bool
 	// deletions wait for the low watermark, see Partition.DeleteRecords.
 	deletions purgatory.OffsetQueue
 }
 
-// follower is what a leader knows of another replica.
+// follower holds a leader's view of one follower.
 type follower struct {
 	id int32
 	// epoch is the broker epoch of its last fetch (KIP-903), -1 before the first.
 	epoch int64
-	// end is up to where it has the log, durably: the offset that it fetched last; -1 before the first.
+	// end is its durable end offset, which is its last fetch offset; -1 before the first fetch.
 	end int64
-	// start is where its log begins, -1 for not known.
+	// start is its log start offset, -1 if unknown.
 	start int64
-	// caughtUp is the last time (ms) at which it had all that was in the leader's log.
+	// caughtUp is the last time (ms) at which it had the leader's whole log.
 	caughtUp int64
-	// The leader's log end at the last fetch, and when that was.
+	// leaderEnd is the leader's log end offset at the last fetch, and fetched the time (ms) of that fetch.
 	leaderEnd, fetched int64
 	inSync             bool // in the ISR
-	// joining: the controller was asked to add it to the ISR, and may have done so.
+	// joining is set if the controller was asked to add the follower to the ISR, and may have done so.
 	joining bool
-	// awaited: it is about to catch up, and the high watermark waits for it. Else it would be behind
-	// for as long as clients write.
+	// awaited is set if the follower is about to catch up, so the high watermark waits for it.
+	// Otherwise it would never reach the high watermark while clients keep writing.
 	awaited bool
 }
 
@@ -81,11 +81,11 @@ func (f *follower) counts() bool {
 	return f.inSync || f.joining && !planted.Is(planted.JoinerNotAwaited) || f.awaited
 }
 
-// lead makes this broker the leader, or tells the leader what has changed. end is the log end, -1
-// while that is not known; now is in ms.
+// lead makes this broker the leader, or updates the state of an existing leader. end is the log end
+// offset, -1 if not known yet; now is in ms.
 func (r *replication) lead(to *metadata.Partition, end, now int64) {
 	sameEpoch := r.leading && r.partition.LeaderEpoch == to.LeaderEpoch
-	// The controller's answer has told the leader the ISR of this state before, but not the replicas.
+	// The AlterPartition response for this partition epoch carried the ISR, but not the replicas.
 	sameState := sameEpoch && r.partition.PartitionEpoch == to.PartitionEpoch
 	if !r.leading {
 		r.since = to.LeaderEpoch
@@ -111,13 +111,13 @@ func (r *replication) lead(to *metadata.Partition, end, now int64) {
 			f = *known
 			f.inSync, f.joining, f.awaited = inSync, f.joining && sameState, f.awaited && sameState
 		} else if f.inSync {
-			f.caughtUp = now // it has a while to fetch
+			f.caughtUp = now // give it the full lag time for its first fetch
 		}
 		r.others.followers = append(r.others.followers, f)
 	}
 }
 
-// find returns what is known of a replica, nil if that is nothing.
+// find returns the follower with the given id, or nil.
 func (o *others) find(id int32) *follower {
 	if o == nil {
 		return nil
@@ -130,7 +130,7 @@ func (o *others) find(id int32) *follower {
 	return nil
 }
 
-// follow makes this broker a follower, or one that has no leader to follow.
+// follow makes this broker a follower. The partition may have no leader.
 func (r *replication) follow(to *metadata.Partition) {
 	*r = replication{
 		self: r.self, minISR: r.minISR, partition: to, replaced: r.leading,
@@ -138,7 +138,7 @@ func (r *replication) follow(to *metadata.Partition) {
 	}
 }
 
-// loaded tells the offsets of a log that was not known so far.
+// loaded sets the offsets after the log was loaded.
 func (r *replication) loaded(end, durable, highWatermark int64) {
 	if r.others != nil && r.others.begin < 0 {
 		r.others.begin = end
@@ -146,13 +146,13 @@ func (r *replication) loaded(end, durable, highWatermark int64) {
 	r.durable, r.highWatermark = durable, highWatermark
 }
 
-// truncated tells the offsets of a log that was cut back.
+// truncated sets the offsets after the log was truncated.
 func (r *replication) truncated(durable, highWatermark int64) {
 	r.durable, r.highWatermark = durable, highWatermark
 	r.leaderMark = min(r.leaderMark, highWatermark)
 }
 
-// begin is the log end when this broker came to lead, 0 when it has the only replica.
+// begin returns the log end offset at the start of the leader epoch, or 0 if there are no followers.
 func (r *replication) begin() int64 {
 	if r.others == nil {
 		return 0
@@ -160,21 +160,22 @@ func (r *replication) begin() int64 {
 	return r.others.begin
 }
 
-// enoughInSync reports whether acks=all may be promised: the in-sync replicas are at least
-// min.insync.replicas, or all there are.
+// enoughInSync reports whether acks=all can be served: the ISR has at least min.insync.replicas
+// members, or contains all replicas.
 func (r *replication) enoughInSync() bool {
 	return len(r.partition.ISR) >= min(int(r.minISR), len(r.partition.Replicas))
 }
 
-// fullyReplicated reports whether every assigned replica has all that is committed. A follower also
-// needs the leader's word, because its metadata may be older than the high watermark that it has heard.
+// fullyReplicated reports whether every assigned replica has all committed records. A follower also
+// needs the leader's confirmation, because its metadata may be older than the high watermark it has
+// received.
 func (r *replication) fullyReplicated() bool {
 	return r.partition != nil && len(r.partition.ISR) == len(r.partition.Replicas) && (r.leading || r.leaderHasAll)
 }
 
-// advance raises the high watermark as far as it may be, and reports whether it has risen. It stands
-// still while fewer replicas are in sync than min.insync.replicas, and while the controller may have
-// another replica lead that left the ISR (KIP-966).
+// advance raises the high watermark as far as possible, and reports whether it rose. The high
+// watermark does not move while the ISR is smaller than min.insync.replicas, or while the controller
+// may elect a replica that has left the ISR (KIP-966).
 func (r *replication) advance() bool {
 	at := min(r.durable, r.leaderMark)
 	if r.leading {
@@ -193,13 +194,13 @@ func (r *replication) advance() bool {
 	return true
 }
 
-// hasELR reports whether a replica outside the ISR may be elected. Kafka's controller also keeps brokers
-// in the ELR that a reassignment has removed, and those may not.
+// hasELR reports whether a replica outside the ISR may be elected. Kafka's controller also keeps
+// brokers in the ELR that a reassignment has removed; those cannot be elected.
 func hasELR(p *metadata.Partition) bool {
 	return slices.ContainsFunc(p.ELR, func(id int32) bool { return slices.Contains(p.Replicas, id) })
 }
 
-// synced is up to where all who count for the high watermark have the log.
+// synced returns the lowest durable end offset among the followers that count for the high watermark.
 func (o *others) synced() int64 {
 	end := int64(math.MaxInt64)
 	for i := range o.followers {
@@ -210,17 +211,17 @@ func (o *others) synced() int64 {
 	return end
 }
 
-// fetched notes a follower's fetch from an offset. It has synced all before it, from start on. end is
-// the leader's log end, now the time in ms.
+// fetched records a follower's fetch at offset: the follower has synced the records from start up to
+// offset. end is the leader's log end offset, and now is in ms.
 func (r *replication) fetched(id int32, epoch, start, offset, end, now int64) *protocol.Error {
 	f := r.others.find(id)
-	if f == nil { // a reassignment that this broker has not heard of
+	if f == nil { // this broker has not seen the reassignment yet
 		return errUnknownEpoch
 	}
-	if epoch >= 0 && epoch < f.epoch { // of before a restart
+	if epoch >= 0 && epoch < f.epoch { // sent before the follower restarted
 		return errNotLeader
 	}
-	hadAll := f.end >= 0 && offset >= f.leaderEnd // that was there at its last fetch
+	hadAll := f.end >= 0 && offset >= f.leaderEnd // it has all that the leader had at its previous fetch
 	switch {
 	case offset >= end:
 		f.caughtUp = max(f.caughtUp, now)

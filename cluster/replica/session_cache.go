@@ -10,29 +10,29 @@ import (
 	"kserver/protocol"
 )
 
-// SessionCache holds the broker's fetch sessions: those of consumers, at most slots of them
-// (max.incremental.fetch.session.cache.slots), of maxCachedPartitions together, and those of
-// followers, which have bounds of their own. No session keeps a name longer than a topic's, so bounding
-// the partitions bounds the bytes: a partition takes less than 1 KiB.
+// SessionCache holds the broker's fetch sessions. Consumers may have at most slots sessions
+// (max.incremental.fetch.session.cache.slots), with maxCachedPartitions partitions in total. Followers
+// have separate limits. No session stores a name longer than a valid topic name, so a partition takes
+// less than 1 KiB, and the partition limits also limit memory.
 type SessionCache struct {
 	slots    int
-	replicas func() int // on this broker
+	replicas func() int // counts the replicas on this broker
 	now      func() time.Time
 
 	mu            sync.Mutex
 	sessions      map[int32]*FetchSession
-	consumers     int // sessions
-	parts         int // of all consumers' sessions
-	followerParts int // of all followers' sessions
+	consumers     int // number of consumer sessions
+	parts         int // partitions in all consumer sessions
+	followerParts int // partitions in all follower sessions
 	evicted       int64
 }
 
-// NewSessionCache makes a cache of that many slots; 0 serves no sessions.
+// NewSessionCache creates a cache with the given number of slots. With 0, consumers get no sessions.
 func NewSessionCache(slots int, now func() time.Time) *SessionCache {
 	return &SessionCache{slots: slots, replicas: func() int { return 0 }, now: now, sessions: map[int32]*FetchSession{}}
 }
 
-// NewSessionCache makes a cache that has room for the followers of the manager's partitions.
+// NewSessionCache creates a cache whose limit for followers grows with the number of replicas in m.
 func (m *Manager) NewSessionCache(slots int) *SessionCache {
 	c := NewSessionCache(slots, m.cfg.Clock.Now)
 	c.replicas = m.countReplicas
@@ -52,8 +52,8 @@ func (m *Manager) countReplicas() (n int) {
 	return n
 }
 
-// followerRoom returns the bound on the partitions of all followers' sessions. It counts the replicas only
-// if the answer matters for a total of n.
+// followerRoom returns the limit on the partitions in all follower sessions. It counts the replicas
+// only if the total n is large enough for that to matter.
 func (c *SessionCache) followerRoom(n int) int {
 	if n <= spareFollowerPartitions {
 		return spareFollowerPartitions
@@ -101,8 +101,8 @@ func (c *SessionCache) Close(id int32) {
 	s.close()
 }
 
-// drop removes a session, which is to be closed when mu is free, because signals of
-// partitions wait for that. Called with mu.
+// drop removes a session from the cache. Called with mu held. The caller closes the session after
+// releasing mu, because closing takes locks that partition signals also need.
 func (c *SessionCache) drop(s *FetchSession) {
 	if s == nil {
 		return
@@ -116,8 +116,8 @@ func (c *SessionCache) drop(s *FetchSession) {
 	}
 }
 
-// resize notes that a session has now size partitions. It drops one that has
-// become too large and reports false.
+// resize records that a session now has size partitions. If that exceeds a limit, it drops the session
+// and returns false.
 func (c *SessionCache) resize(s *FetchSession, size int) bool {
 	c.mu.Lock()
 	if c.sessions[s.ID] != s {
@@ -143,10 +143,9 @@ func (c *SessionCache) resize(s *FetchSession, size int) bool {
 	return !large
 }
 
-// add makes a session of the partitions if there is, or can be made, room:
-// nil otherwise. A full cache gives up the session idle longest, if that is
-// longer than sessionEvictionAge, else the smallest of those made longer ago
-// than that, if it is smaller.
+// add creates a session for the partitions, or returns nil if there is no space. A full cache evicts
+// the least recently used session if it has been idle for more than sessionEvictionAge. Otherwise it
+// evicts the smallest session older than that age, if that session is smaller than the new one.
 func (c *SessionCache) add(parts []FetchPartition, usesTopicID bool, reads Isolation) *FetchSession {
 	if reads == ReadLogEnd {
 		return c.addFollower(parts, usesTopicID)
@@ -156,8 +155,8 @@ func (c *SessionCache) add(parts []FetchPartition, usesTopicID bool, reads Isola
 	return s
 }
 
-// addFollower makes a session of a follower. It drops those that followers have abandoned, and then the
-// least recently used until there is room: a live follower fetches all the time.
+// addFollower creates a follower session. It evicts abandoned follower sessions, and then the least
+// recently used ones until there is space: a live follower fetches all the time.
 func (c *SessionCache) addFollower(parts []FetchPartition, usesTopicID bool) *FetchSession {
 	c.mu.Lock()
 	var followers, left []*FetchSession
@@ -210,8 +209,7 @@ func (c *SessionCache) addAndEvict(parts []FetchPartition, usesTopicID bool) (s,
 	return s, victim
 }
 
-// victim is the session that makes room for one of size partitions, nil if none does.
-// Called with mu.
+// victim returns the session to evict for a new session with size partitions, or nil. Called with mu held.
 func (c *SessionCache) victim(now time.Time, size int) *FetchSession {
 	var idlest, smallest *FetchSession
 	for _, s := range c.sessions {

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// throttle bounds the bytes per second of replicas that catch up, such as those of a reassignment
-// (KIP-73). What has been sent is paid for by a pause after it.
+// throttle limits the bytes per second of replicas that catch up, for example during a reassignment
+// (KIP-73). Each transfer is followed by a pause in proportion to its size.
 type throttle struct {
 	mu   sync.Mutex
-	rate int64     // bytes per second, math.MaxInt64 for no bound
-	paid time.Time // when what was sent is paid for
+	rate int64     // bytes per second; math.MaxInt64 means unlimited
+	paid time.Time // when the current pause ends
 }
 
 // throttleWindow is the longest pause. Kafka counts the traffic of the last 11 seconds.
 const throttleWindow = 11 * time.Second
 
-// set changes the rate. What was sent before is forgiven.
+// set changes the rate. A new rate cancels the current pause.
 func (t *throttle) set(rate int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -43,7 +43,7 @@ func (t *throttle) spend(bytes int, now time.Time) {
 	}
 }
 
-// pause is how long nothing more may be sent, 0 for not at all.
+// pause returns how long to wait before sending more, or 0.
 func (t *throttle) pause(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -65,8 +65,9 @@ func (p *Partition) throttled(req *FetchRequest) time.Duration {
 	return pause
 }
 
-// pauseCopying counts records that this follower has fetched. It returns how long to fetch no more, if the replica is
-// behind the high watermark. One that is not may be what the high watermark waits for.
+// pauseCopying counts the bytes that this follower has fetched, and returns how long to pause
+// fetching. Only a replica below the high watermark pauses, because the high watermark may be waiting
+// for any other replica.
 func (p *Partition) pauseCopying(bytes int, behind bool) time.Duration {
 	if !p.leadership.Load().FollowerThrottled {
 		return 0

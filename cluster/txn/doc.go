@@ -1,7 +1,7 @@
 // Package txn is the transaction coordinator (KIP-98, KIP-360, KIP-890). It keeps the state of each
-// transactional id in the partitions of __transaction_state that this broker leads, in Kafka's
-// record formats, on the runtime that all coordinators share. It knows no socket: other brokers and
-// the metadata come in through Config.
+// transactional id in the partitions of __transaction_state that this broker leads, in Kafka's record
+// formats, on the runtime that all coordinators share. It does no network I/O: it reaches other
+// brokers and the metadata through Config.
 //
 // # States
 //
@@ -14,44 +14,51 @@
 //	                                      CompleteAbort <------- PrepareCommit, PrepareAbort
 //	                                               all partitions have the marker
 //
-// With version 2 of transactions, a producer may abort what it has not begun: Empty and Complete*
-// then go to PrepareAbort, too.
+// With transaction version 2, a producer may abort a transaction that it has not begun, so Empty and
+// Complete* can also go to PrepareAbort.
 //
 // # One transaction
 //
-//	EndTxn -> record Prepare* -> durable -> answer to the producer
+//	EndTxn -> record Prepare* -> durable -> response to the producer
 //	                                    \-> markers to the leaders of all partitions -> record Complete*
 //
-// Once Prepare* is durable the end is decided. Whoever leads the partition of __transaction_state
-// sends the markers until every partition has taken its own, or is gone.
+// Once Prepare* is durable, the outcome is decided. The current leader of the __transaction_state
+// partition sends the markers until every partition has written its marker or has been deleted.
 //
-// # Who may do what
+// # Fencing
 //
-// A producer is an id and an epoch. Each InitProducerId, each abort that the coordinator decides, and
-// with version 2 each end of a transaction, raises the epoch: whoever still has the old one is
-// fenced. When the epochs of an id are used up, the transactional id gets another one.
+// A producer is identified by a producer id and an epoch. The epoch is bumped by each InitProducerId,
+// by each abort that the coordinator decides, and, with version 2, at the end of each transaction. A
+// producer with an older epoch is fenced. When the epochs of a producer id are exhausted, the
+// transactional id gets a new producer id.
 //
 // # Files
 //
-//   - transaction.go: what is known of a transactional id
-//   - init_producer_id.go, add_partitions.go, end_txn.go: the rules of each request, without log or clock
+//   - transaction.go: the state of a transactional id
+//   - init_producer_id.go, add_partitions.go, end_txn.go: the logic of each request, without log or
+//     clock
 //   - records.go: the records of __transaction_state
 //   - shard.go: the transactional ids of one partition
 //   - markers.go: markers and their retries; expiry.go: timeouts and idle ids
-//   - coordinator.go, requests.go, queries.go: the requests; inquiry.go: what brokers ask to find hanging transactions
+//   - coordinator.go, requests.go, queries.go: the requests; inquiry.go: queries that find hanging
+//     transactions
 //
 // # Departures from Kafka
 //
-//   - A transition that waits for the disk is no reason for CONCURRENT_TRANSACTIONS: the next request
-//     sees the new state, and is answered after both are durable.
-//   - Partitions are added to a transaction whose predecessor still gets its markers after a short
-//     wait in the coordinator, in place of CONCURRENT_TRANSACTIONS and another attempt.
-//   - InitProducerId of a producer with an old epoch does not abort the transaction of the current one.
-//   - A refusal that a client does not get over is written down, and answered when the replicas have that record: a broker that
-//     is the coordinator no longer, and does not know it yet, cannot answer so.
-//   - When the coordinator aborts the transaction of the last epoch, the new producer id comes with the producer's next EndTxn
-//     or InitProducerId, not with the abort.
-//   - A commit marker that a partition refuses for its epoch is sent again; Kafka stops until the next failover.
-//   - The epoch before the current one is stored, in a tagged field that Kafka skips: a producer that
-//     lost the answer to InitProducerId may ask again after a failover.
+//   - A transition that waits for the disk does not cause CONCURRENT_TRANSACTIONS. The next request
+//     sees the new state, and gets its response after both changes are durable.
+//   - While the markers of the previous transaction are being written, a request to add partitions
+//     waits briefly in the coordinator, instead of failing with CONCURRENT_TRANSACTIONS and being
+//     retried.
+//   - InitProducerId from a producer with an old epoch does not abort the current producer's
+//     transaction.
+//   - Before it returns an error that is fatal for the client, the coordinator writes a record and
+//     waits until it is replicated. So a deposed coordinator with stale state cannot return such an
+//     error.
+//   - When the coordinator aborts a transaction in the last epoch, the new producer id is assigned at
+//     the producer's next EndTxn or InitProducerId, not at the abort.
+//   - A commit marker that a partition rejects because of its epoch is retried; Kafka stops until the
+//     next failover.
+//   - The previous epoch is stored in a tagged field that Kafka skips, so a producer that lost the
+//     response to InitProducerId can retry after a failover.
 package txn
