@@ -7,12 +7,12 @@ import (
 	"kserver/protocol"
 )
 
-// What a member says of a record, as in ShareAcknowledge.
+// Acknowledge types, as in ShareAcknowledge.
 const (
 	ackGap     int8 = 0 // the log has no such record
 	ackAccept  int8 = 1
-	ackRelease int8 = 2 // others shall have it
-	ackReject  int8 = 3 // nobody shall have it
+	ackRelease int8 = 2 // make the record available for redelivery
+	ackReject  int8 = 3 // never deliver the record again
 	ackRenew   int8 = 4 // the member needs more time (KIP-1222)
 )
 
@@ -38,13 +38,15 @@ var (
 	errNoRenewal    = protocol.Errorf(protocol.InvalidRecordState, "Renewing acquisition locks is not enabled for the group.")
 )
 
-// acknowledge notes what a member says of its records: all of it, or nothing if there is an error. now+l.lock is the end of
-// renewed locks. It returns the write that has to succeed before the member is answered, 0 if none has to.
+// acknowledge applies a member's acknowledgements: all of them, or none if there is an error. Renewed
+// locks expire at now+l.lock. It returns the number of the write that must succeed before the response
+// is sent, or 0 if no write is needed.
 //
-// Errors: INVALID_RECORD_STATE for records that the member does not have, or has said something of; INVALID_REQUEST
-// for records that nobody ever had. Records before start are done with, whatever it says.
+// Errors: INVALID_RECORD_STATE for records that the member has not acquired or has already
+// acknowledged; INVALID_REQUEST for records that were never delivered. Acknowledgements of records
+// before start are ignored.
 func (f *inFlight) acknowledge(member string, acks []AckBatch, now time.Time, l *limits) (write uint32, _ *protocol.Error) {
-	last := f.start - 1 // everything up to it is done with, or in a batch before
+	last := f.start - 1 // offsets up to here are finished, or covered by an earlier batch
 	for i := range acks {
 		a := &acks[i]
 		if a.Last < f.start {
@@ -76,7 +78,7 @@ func (f *inFlight) acknowledge(member string, acks []AckBatch, now time.Time, l 
 	return write, nil
 }
 
-// check tells what is wrong with a batch, which has to lie behind the offset after.
+// check validates an acknowledgement batch, whose offsets must be greater than after.
 func (f *inFlight) check(member string, a *AckBatch, after int64, l *limits) *protocol.Error {
 	switch {
 	case a.First >= f.end:
@@ -103,7 +105,7 @@ func (f *inFlight) check(member string, a *AckBatch, after int64, l *limits) *pr
 	return nil
 }
 
-// outcome is the state of a record after what its member said.
+// outcome returns the state of a record after an acknowledgement of the given type.
 func outcome(kind int8, deliveries int16, l *limits) state.Delivery {
 	switch kind {
 	case ackAccept:
@@ -114,7 +116,7 @@ func outcome(kind int8, deliveries int16, l *limits) state.Delivery {
 	return state.Archived
 }
 
-// freed is the state of a record whose member lets go of it.
+// freed returns the state of a released record: Available, or Archived at the delivery limit.
 func freed(deliveries int16, l *limits) state.Delivery {
 	if int(deliveries) >= l.deliveries {
 		return state.Archived
@@ -122,18 +124,18 @@ func freed(deliveries int16, l *limits) state.Delivery {
 	return state.Available
 }
 
-// release takes from a member the records that it has said nothing of. It reports whether there were any.
+// release releases a member's unacknowledged records, and reports whether there were any.
 func (f *inFlight) release(member string, l *limits) bool {
 	return f.letGo(func(s *span) bool { return s.member == member }, l)
 }
 
-// expire takes records from members whose locks have ended. It reports whether there were any.
+// expire releases the records whose locks have expired, and reports whether there were any.
 func (f *inFlight) expire(now time.Time, l *limits) bool {
 	return f.letGo(func(s *span) bool { return !s.until.After(now) }, l)
 }
 
-// letGo releases the records held that are due. Others may have them before that is stored: a leader that does not know
-// of it delivers them, too.
+// letGo releases the held records that due selects. Other members may acquire them before the release
+// is stored. That is safe, because a new leader would redeliver them anyway.
 func (f *inFlight) letGo(due func(*span) bool, l *limits) (any bool) {
 	for i := range f.spans {
 		if s := &f.spans[i]; s.held() && due(s) {
@@ -147,12 +149,12 @@ func (f *inFlight) letGo(due func(*span) bool, l *limits) (any bool) {
 	return any
 }
 
-// letGo is the span without its member.
+// letGo returns the span in its released state.
 func (s *span) letGo(l *limits) span {
 	return span{first: s.first, last: s.last, state: freed(s.deliveries, l), deliveries: s.deliveries, unsaved: true}
 }
 
-// deadline is when the next lock ends; zero if there is none.
+// deadline returns when the next lock expires, or the zero time if no record is held.
 func (f *inFlight) deadline() (next time.Time) {
 	for i := range f.spans {
 		if s := &f.spans[i]; s.held() && (next.IsZero() || s.until.Before(next)) {

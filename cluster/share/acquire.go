@@ -6,23 +6,24 @@ import (
 	"kserver/cluster/share/state"
 )
 
-// logBatch is what a share group has to know of a batch in the log.
+// logBatch is what a share group needs to know about a record batch.
 type logBatch struct {
 	first, last int64 // offsets, inclusive
 	bytes       int
-	hidden      bool // consumers get none of its records: a marker, or part of an aborted transaction
+	hidden      bool // a marker, an empty batch or an aborted batch: not for consumers
 }
 
 // acquisition is one member's request for records.
 type acquisition struct {
 	member string
-	until  time.Time // when the locks end
+	until  time.Time // when the locks expire
 	from   int64     // the offset that the log was read from
 	log    []logBatch
-	// records is how many the member wants. It gets whole batches, and so may get more, unless exact is set.
+	// records is the number of records requested. The member gets whole batches, so it may get more,
+	// unless exact is set.
 	records int64
 	exact   bool
-	// batch is how many records had best be acknowledged together.
+	// batch is the preferred number of records to acknowledge together.
 	batch int64
 
 	got   int64
@@ -30,7 +31,8 @@ type acquisition struct {
 	apart bool // the next records begin a new run
 }
 
-// acquire gives a member free records of the log, in order. Offsets that the log has no records for are archived.
+// acquire acquires available records for a member, in offset order. It archives offsets that have no
+// records for consumers.
 func (f *inFlight) acquire(a *acquisition, l *limits) []Acquired {
 	at := max(a.from, f.start)
 	for i := 0; i < len(a.log) && a.got < a.records; i++ {
@@ -55,7 +57,7 @@ func (f *inFlight) acquire(a *acquisition, l *limits) []Acquired {
 	return a.out
 }
 
-// skip archives free records that consumers do not get.
+// skip archives the available offsets from first to last, which have no records for consumers.
 func (f *inFlight) skip(first, last int64) {
 	if last < first {
 		return
@@ -69,7 +71,7 @@ func (f *inFlight) skip(first, last int64) {
 	}
 }
 
-// extend has the records up to last, inclusive, in flight.
+// extend extends the in-flight range up to last, inclusive.
 func (f *inFlight) extend(last int64) {
 	if last >= f.end {
 		f.spans = append(f.spans, span{first: f.end, last: last})
@@ -77,7 +79,7 @@ func (f *inFlight) extend(last int64) {
 	}
 }
 
-// take gives a member the free records of one batch in the log. It returns false if that ends the acquisition.
+// take acquires the available records of one log batch. It returns false if the acquisition must stop.
 func (f *inFlight) take(a *acquisition, l *limits, first, last int64) (more bool) {
 	reach := last
 	if last >= f.end {
@@ -114,13 +116,15 @@ func (f *inFlight) take(a *acquisition, l *limits, first, last int64) (more bool
 	return reach == last
 }
 
-// suspects reports whether records that were delivered so often may be what consumers fail at. Such records come in ever
-// smaller batches, so that a bad one does not take its neighbours with it.
+// suspects reports whether records with this delivery count may be making consumers fail. Such records
+// are delivered in smaller and smaller batches, so that a bad record does not get its neighbours
+// archived too.
 func (l *limits) suspects(deliveries int16) bool {
 	return int(deliveries) >= max(2, (l.deliveries+1)/2)
 }
 
-// atOnce is how many records of a suspect span are delivered together: half of them, and one alone the last time.
+// atOnce returns how many records of a suspect span to deliver together: half of them, or a single
+// record on the last attempt.
 func (l *limits) atOnce(s *span) int64 {
 	if int(s.deliveries) >= l.deliveries-1 {
 		return 1
@@ -142,7 +146,8 @@ func (a *acquisition) give(s *span) {
 	a.apart = false
 }
 
-// giveBack makes records free that a member has not received. It reports whether there were any.
+// giveBack makes records available again that never reached the member, and restores their delivery
+// count. It reports whether there were any.
 func (f *inFlight) giveBack(member string, runs []Acquired) (any bool) {
 	for _, r := range runs {
 		spans := f.between(r.First, r.Last)

@@ -1,33 +1,37 @@
-// Package share is what the leader of a partition does for share groups (KIP-932): it hands records to members one by one
-// instead of partition by partition, and knows of each what became of it.
+// Package share is the partition leader's side of share groups (KIP-932). It distributes individual
+// records, rather than whole partitions, to the members, and tracks the delivery state of each record.
 //
 //	ShareFetch ──> Manager ──> session: the partitions of a member on this broker
 //	                  │
-//	              Partition: one partition as one group sees it
+//	              Partition: a share-partition, which is one partition for one group
 //	               │      │
 //	          inFlight   replica.Partition
-//	          who has    the log: ranges of its file go to the member, no record is read
-//	          what
+//	          delivery   the log: file ranges are sent to the member; only batch headers are read
+//	          states
 //
-// inFlight is the state machine, and pure. Partition gives it a lock, the time, the log and the store (package state). The
-// package knows no request: handlers turn those into calls.
+// inFlight is a pure state machine. Partition adds a lock, the clock, the log and persistence (package
+// state). The package does not know Kafka's requests; the handlers translate them into calls.
 //
-// # Promises
+// # Guarantees
 //
-// A record is free, or belongs to one member for a time. What a member says of its records is stored before it is answered,
-// so the next leader does not deliver them again; all others it does deliver.
+// A record is available, or acquired by one member for a limited time. An acknowledgement is stored
+// before the response is sent, so the next leader does not redeliver accepted or rejected records. It
+// delivers all other records.
 //
-// # Where share groups differ from Kafka's
+// # Departures from Kafka
 //
-//   - While one write of a partition's state is under way, all that members say meanwhile goes into the next one.
-//   - Where a group begins on a partition is stored before the first record is delivered. Kafka stores it with the first
-//     acknowledgement, and a failover before that may pass over records.
-//   - Offsets without records for consumers (markers, aborted records, what compaction removed) are archived by the leader.
-//     Members are not given them, and need not report them.
-//   - Records whose lock has ended, or whose member has gone, are free before that is stored.
+//   - While a write of a partition's state is in flight, all new acknowledgements are batched into
+//     the next write.
+//   - A group's start offset on a partition is stored before the first record is delivered. Kafka
+//     stores it with the first acknowledgement, and a failover before that may skip records.
+//   - The leader archives offsets that have no records for consumers (markers, aborted records, gaps
+//     from compaction). Members do not acquire them and need not report them.
+//   - Records whose lock has expired, or whose member has left, become available before that is
+//     stored.
 //
 // # Locks
 //
-// Manager.mu and Partition.mu are never held together, nor while anything outside the package is called but the clock and
-// the configuration. Members that wait are told when both are free.
+// Manager.mu and Partition.mu are never held together. While either is held, the only calls outside
+// the package are to the clock and the configuration. Waiting requests are notified after both are
+// released.
 package share

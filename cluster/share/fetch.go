@@ -13,23 +13,24 @@ import (
 // Fetch is a member's request for records of a partition.
 type Fetch struct {
 	Member string
-	// Records is how many the member wants. It gets whole batches, and so may get more, unless Exact is set (KIP-1206).
+	// Records is the number of records requested. The member gets whole batches, so it may get more,
+	// unless Exact is set (KIP-1206).
 	Records int64
 	Exact   bool
-	// Batch is how many records had best be acknowledged together.
+	// Batch is the preferred number of records to acknowledge together.
 	Batch int64
-	// Bytes bounds the records, except for the first batch if AtLeastOne is set.
+	// Bytes limits the size of the records. With AtLeastOne, the first batch may exceed it.
 	Bytes      int
 	AtLeastOne bool
 }
 
-// Acquired is a run of records that a member has got. Both offsets are inclusive.
+// Acquired is a range of records that a member has acquired. Both offsets are inclusive.
 type Acquired struct {
 	First, Last int64
-	Deliveries  int16 // this one included
+	Deliveries  int16 // delivery count, including this delivery
 }
 
-// Fetched is what a member gets. Range, when not nil, holds the records; the caller releases it.
+// Fetched is the result of a Fetch. A non-nil Range holds the records, and the caller must release it.
 type Fetched struct {
 	Range    *engine.Range
 	Acquired []Acquired
@@ -44,10 +45,11 @@ func (f *Fetched) Count() (n int64) {
 	return n
 }
 
-// mostTries bounds how often a fetch looks for free records while other members take them.
+// mostTries limits the attempts of a fetch that competes with other members for available records.
 const mostTries = 10
 
-// Fetch gives a member records that are free. Without any the result is empty. It may wait for the disk.
+// Fetch acquires available records for a member. The result is empty if there are none. It may block
+// on the disk.
 func (p *Partition) Fetch(req *Fetch) Fetched {
 	s := p.m.cfg.Settings(p.key.Group)
 	l := p.limits()
@@ -84,7 +86,7 @@ func (p *Partition) Fetch(req *Fetch) Fetched {
 	return Fetched{}
 }
 
-// follow moves the records to the start of the log, if that is above from.
+// follow advances the start offset to the log start offset, and reports whether that is above from.
 func (p *Partition) follow(from int64) bool {
 	start := p.log.Log().LogStartOffset()
 	p.mu.Lock()
@@ -93,7 +95,8 @@ func (p *Partition) follow(from int64) bool {
 	return start > from
 }
 
-// acquire gives a member free records of what was read. again says that there were none, and may be elsewhere.
+// acquire acquires available records from the range that was read. again is true if the range had
+// none, but another read may find some.
 func (p *Partition) acquire(req *Fetch, l *limits, from int64, read *replica.FetchResult) (_ Fetched, again bool) {
 	a := acquisition{member: req.Member, from: from, records: req.Records, exact: req.Exact, batch: req.Batch}
 	var err error
@@ -122,7 +125,8 @@ func (p *Partition) acquire(req *Fetch, l *limits, from int64, read *replica.Fet
 	return got, false
 }
 
-// scan looks at the batches of a range until it has seen as many records from offset from on.
+// scan reads the batch headers of a range until it has seen the given number of records at or after
+// the offset from.
 func scan(r *engine.Range, from, records int64, aborted []engine.AbortedTxn) (log []logBatch, err error) {
 	err = r.Batches(func(h recordbatch.Batch, bytes int) bool {
 		b := logBatch{first: h.BaseOffset(), last: h.LastOffset(), bytes: bytes}
@@ -138,7 +142,7 @@ func scan(r *engine.Range, from, records int64, aborted []engine.AbortedTxn) (lo
 	return log, err
 }
 
-// extent is the place, in bytes, of the batches with the records from first to last.
+// extent returns the byte position and length of the batches that hold the offsets first to last.
 func extent(log []logBatch, first, last int64) (skip, n int) {
 	for i := range log {
 		switch b := &log[i]; {
@@ -160,14 +164,14 @@ func (p *Partition) GiveBack(member string, f *Fetched) {
 	p.change(func(records *inFlight) bool { return records.giveBack(member, f.Acquired) })
 }
 
-// Watch has w signalled when the partition may have records for members again. Signals tells how often that was, see
-// purgatory.Watchers; Forget ends it.
+// Watch registers w to be signalled when records may have become available. See also Signals, Forget
+// and purgatory.Watchers.
 func (p *Partition) Watch(w purgatory.Watcher, token int32) {
 	p.watchers.Watch(w, token)
 	p.log.Watch(replica.ReadUncommitted, w, token)
 }
 
-// Signals is how often watchers were signalled.
+// Signals returns the number of signals sent to watchers.
 func (p *Partition) Signals() uint64 {
 	return p.watchers.Signals() + p.log.Signals(replica.ReadUncommitted)
 }
@@ -185,7 +189,8 @@ func isolationOf(s Settings) replica.Isolation {
 	return replica.ReadUncommitted
 }
 
-// forFetch is why a partition is gone as a fetch may say it. Consumers fail at codes that Kafka does not send.
+// forFetch maps the error that closed a Partition to a code that is valid in a ShareFetch response.
+// Consumers fail on codes that Kafka does not send.
 func forFetch(err *protocol.Error) *protocol.Error {
 	switch err.Code {
 	case protocol.NotLeaderOrFollower, protocol.FencedLeaderEpoch, protocol.UnknownTopicOrPartition, protocol.UnknownTopicID,

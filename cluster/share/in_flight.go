@@ -8,44 +8,45 @@ import (
 	"kserver/cluster/share/state"
 )
 
-// inFlight is the state of a share group's records in one partition, from the first that may still be delivered to the
-// last that was. It is pure: no clock, no lock, no log.
+// inFlight tracks a share group's records in one partition, from the first record that may still be
+// delivered to the last record delivered. It is a pure state machine, without clock, lock or log.
 //
 //	          acquire                acknowledge, beginWrite, endWrite
 //	Available -------> Acquired -----------------------------------------> Acknowledged
 //	    ^                 |  |                                        \--> Archived
-//	    \-----------------/  \-- released, or the lock ended, after the last delivery --^
-//	     released, or the lock ended
+//	    \-----------------/  \-- released or lock expired, at the delivery limit --^
+//	     released or lock expired
 //
-// Records before start are done with. Records from end on were never delivered. In between every offset belongs to one
-// span; neighbours in the same state are one span, so a batch costs as much as a record.
+// Records before start are finished. Records from end on were never delivered. Every offset in between
+// belongs to one span. Adjacent records in the same state share a span, so a batch costs no more than
+// a single record.
 //
-// What a member says of its records counts when it is stored. Until then they stay Acquired, and have a next state. All
-// that is said while one write is under way goes into the one after it.
+// An acknowledgement takes effect when it is stored. Until then the records stay Acquired and have a
+// next state. All acknowledgements that arrive during one write go into the next write.
 type inFlight struct {
 	start, end int64 // end is exclusive
 	spans      []span
 
-	// gathering is the number of the write that will store what is said now, and storing that of the one under way,
-	// or of the last one. Numbers begin at 1.
+	// gathering is the number of the write that will store new acknowledgements. storing is the number
+	// of the write in flight, or of the last write. Numbers begin at 1.
 	gathering, storing uint32
-	// unsaved says that start moved past records whose state changed without waiting for a write.
+	// unsaved is set if start has moved past records whose state change is not stored yet.
 	unsaved bool
 }
 
-// span is a run of records with the same fate.
+// span is a range of consecutive records in the same state.
 type span struct {
 	first, last int64 // inclusive
 	state       state.Delivery
 	deliveries  int16
 
 	// While the state is Acquired:
-	member string    // who has the records
-	until  time.Time // when the lock ends
+	member string    // the member that acquired the records
+	until  time.Time // when the lock expires
 	next   state.Delivery
-	write  uint32 // the write that makes next the state; 0 if nothing was said yet
+	write  uint32 // the write that stores next; 0 if not acknowledged yet
 
-	// unsaved says that the state changed without waiting for a write: the next one tells of it.
+	// unsaved is set if the state changed without waiting for a write. The next write stores it.
 	unsaved bool
 }
 
@@ -54,7 +55,7 @@ func (s *span) len() int64 { return s.last - s.first + 1 }
 // free reports whether a member may acquire the records.
 func (s *span) free() bool { return s.state == state.Available }
 
-// held reports whether a member has the records and has said nothing of them yet.
+// held reports whether the records are acquired and not acknowledged yet.
 func (s *span) held() bool { return s.state == state.Acquired && s.write == 0 }
 
 // missing reports whether the log has no records at these offsets, or none for consumers.
@@ -67,16 +68,16 @@ func (s *span) joins(after *span) bool {
 	return same == *s && after.until.Equal(s.until)
 }
 
-// limits are what the group's settings allow.
+// limits holds the limits from the group's settings.
 type limits struct {
-	deliveries int           // of one record
-	locks      int           // records between start and end
-	lock       time.Duration // how long a member has a record
-	renew      bool          // whether it may have it longer
+	deliveries int           // maximum delivery count of a record
+	locks      int           // maximum number of records between start and end
+	lock       time.Duration // lock duration
+	renew      bool          // whether locks may be renewed
 }
 
-// newInFlight begins with what was stored. Nothing is known of records between the batches: members had them, or there are
-// none.
+// newInFlight restores the stored state. Offsets between the stored batches become available: they
+// were acquired but not acknowledged, or have no records.
 func newInFlight(start int64, stored []state.Batch) *inFlight {
 	f := &inFlight{start: start, end: start, gathering: 1}
 	for _, b := range state.Merge(nil, stored, start) {
@@ -90,7 +91,7 @@ func newInFlight(start int64, stored []state.Batch) *inFlight {
 	return f
 }
 
-// nextOffset is the first that may be delivered.
+// nextOffset returns the first offset that may be delivered.
 func (f *inFlight) nextOffset() int64 {
 	for i := range f.spans {
 		if f.spans[i].free() {
@@ -115,12 +116,13 @@ func (f *inFlight) full(l *limits) bool {
 	return f.locked() >= int64(l.locks) && f.nextOffset() == f.end
 }
 
-// find is the index of the span that holds offset. From end on that is the number of spans.
+// find returns the index of the span that contains offset, or len(f.spans) if offset >= end.
 func (f *inFlight) find(offset int64) int {
 	return sort.Search(len(f.spans), func(i int) bool { return f.spans[i].last >= offset })
 }
 
-// cut makes a span begin at offset, which is not before start, and returns its index, as find does.
+// cut splits the spans so that one begins at offset, and returns its index like find. offset must not
+// be below start.
 func (f *inFlight) cut(offset int64) int {
 	i := f.find(offset)
 	if i == len(f.spans) || f.spans[i].first == offset {
@@ -137,7 +139,8 @@ func (f *inFlight) between(first, last int64) []span {
 	return f.spans[i:max(i, f.cut(last+1))]
 }
 
-// settle follows every change: it moves start past what is done with, and joins neighbours.
+// settle advances start past the finished records and merges adjacent spans in the same state. It is
+// called after every change.
 func (f *inFlight) settle() {
 	done := 0
 	for ; done < len(f.spans) && f.spans[done].state.Final(); done++ {
@@ -159,7 +162,7 @@ func (f *inFlight) settle() {
 	}
 }
 
-// moveStart follows the start of the log: the records before it are gone.
+// moveStart advances start to the log start offset, and drops the deleted records before it.
 func (f *inFlight) moveStart(to int64) {
 	if to <= f.start {
 		return

@@ -9,8 +9,8 @@ import (
 	"kserver/protocol"
 )
 
-// Manager holds the sessions of members, and the partitions that they share on this broker. All methods may be called from
-// any goroutine.
+// Manager holds the share sessions and the share-partitions of this broker. All methods may be called
+// from any goroutine.
 type Manager struct {
 	cfg     Config
 	metrics Metrics
@@ -18,8 +18,8 @@ type Manager struct {
 	mu         sync.Mutex
 	partitions map[state.Key]*Partition
 	sessions   map[sessionKey]*session
-	members    map[string]int // sessions by group
-	cached     int            // room for partitions in all sessions
+	members    map[string]int // number of sessions, by group
+	cached     int            // total capacity of the sessions' partition lists
 }
 
 // NewManager makes a manager without sessions.
@@ -29,13 +29,14 @@ func NewManager(cfg Config) *Manager {
 	}
 }
 
-// maxPartitions bounds the partitions of all groups on this broker.
+// maxPartitions limits the share-partitions of all groups on this broker.
 const maxPartitions = 200_000
 
 var errTooMany = protocol.Errorf(protocol.UnknownServerError, "Share groups use too many partitions of this broker.")
 
-// Partition finds a partition as a group sees it, and begins to load it if nobody has used it before. Errors:
-// UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER.
+// Partition returns the share-partition for k, and starts to load it at first use. Errors:
+// UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, and UNKNOWN_SERVER_ERROR at
+// the limit maxPartitions.
 func (m *Manager) Partition(k state.Key) (*Partition, *protocol.Error) {
 	log, epoch, err := m.leads(k)
 	if err != nil {
@@ -62,10 +63,10 @@ func (m *Manager) Partition(k state.Key) (*Partition, *protocol.Error) {
 	return p, nil
 }
 
-// errMoved ends the Partition of an older leader epoch.
+// errMoved closes a Partition of an older leader epoch.
 var errMoved = protocol.Errorf(protocol.NotLeaderOrFollower, "%s", protocol.NotLeaderOrFollower.Message())
 
-// leads finds the log of a partition that this broker leads, and the epoch.
+// leads returns the replica and the leader epoch of a partition that this broker leads.
 func (m *Manager) leads(k state.Key) (*replica.Partition, int32, *protocol.Error) {
 	t, err := m.cfg.Replicas.TopicByID(k.Topic)
 	if err != nil {
@@ -82,8 +83,8 @@ func (m *Manager) leads(k state.Key) (*replica.Partition, int32, *protocol.Error
 	return p, l.LeaderEpoch, nil
 }
 
-// Acknowledge has a member say something of records that it got from this broker. done is called once; see
-// Partition.Acknowledge.
+// Acknowledge applies a member's acknowledgements for records that it acquired on this broker. done is
+// called once; see Partition.Acknowledge.
 func (m *Manager) Acknowledge(k state.Key, member string, acks []AckBatch, done func(*protocol.Error)) {
 	if _, _, err := m.leads(k); err != nil {
 		done(err)
@@ -99,10 +100,10 @@ func (m *Manager) Acknowledge(k state.Key, member string, acks []AckBatch, done 
 	p.Acknowledge(member, acks, done)
 }
 
-// Lock is how long members of a group have their records.
+// Lock returns a group's record lock duration.
 func (m *Manager) Lock(group string) time.Duration { return m.cfg.Settings(group).Lock }
 
-// forget drops a partition that has left.
+// forget removes a closed Partition.
 func (m *Manager) forget(p *Partition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"kserver/protocol"
 )
 
-// Partition is one partition as one share group sees it, on the broker that leads it in one leader epoch. All methods may be
-// called from any goroutine.
+// Partition is a share-partition: the state of one share group on one partition, kept by the
+// partition's leader for one leader epoch. All methods may be called from any goroutine.
 //
 //	loading ----> serving ----> gone: the broker does not lead any more, or the state was deleted
 //	       \----------------/
@@ -20,28 +20,29 @@ type Partition struct {
 	m     *Manager
 	key   state.Key
 	log   *replica.Partition
-	epoch int32 // of the leader
+	epoch int32 // leader epoch
 
-	watchers purgatory.Watchers // fetches that wait for records to become free
+	watchers purgatory.Watchers // fetches that wait for available records
 
 	mu         sync.Mutex
 	records    *inFlight       // nil while loading
-	gone       *protocol.Error // why this Partition is of no use any more, nil while it is
+	gone       *protocol.Error // why this Partition was closed; nil while it is open
 	stateEpoch int32
-	writing    bool     // a write is under way
-	waiting    []waiter // for writes
-	stopTimer  func()   // of the next lock that ends; nil if there is no timer
+	writing    bool     // a write is in flight
+	waiting    []waiter // acknowledgements that wait for a write
+	stopTimer  func()   // stops the lock expiry timer; nil if there is no timer
 	timerAt    time.Time
 }
 
-// waiter is told when a write has ended.
+// waiter is an acknowledgement that waits for the write with the given number.
 type waiter struct {
 	write uint32
 	done  func(*protocol.Error)
 }
 
-// load reads what is stored. A group that never read from the partition begins where its settings say; that is stored before
-// the first record is delivered, so that a leader after this one begins there, too.
+// load reads the stored state. A group that has never read the partition starts at
+// share.auto.offset.reset. That offset is stored before the first record is delivered, so that a later
+// leader starts there too.
 func (p *Partition) load() {
 	p.m.cfg.States.Read(p.key, p.epoch, func(s state.State, err *protocol.Error) {
 		if err != nil {
@@ -69,16 +70,16 @@ func (p *Partition) load() {
 	})
 }
 
-// begin is where the group's settings have it begin. It may wait for the disk.
+// begin returns the offset that share.auto.offset.reset selects. It may block on the disk.
 func (p *Partition) begin() (int64, *protocol.Error) {
 	at, err := p.log.ListOffset(p.m.cfg.Settings(p.key.Group).Begin(p.m.cfg.Clock.Now()), p.epoch, replica.ReadUncommitted)
-	if err == nil && at.Offset < 0 { // nothing is as new
+	if err == nil && at.Offset < 0 { // no record is that recent
 		at, err = p.log.ListOffset(replica.LatestTimestamp, p.epoch, replica.ReadUncommitted)
 	}
 	return at.Offset, err
 }
 
-// serve begins with what is stored.
+// serve starts to serve fetches from the stored state.
 func (p *Partition) serve(s state.State) {
 	p.mu.Lock()
 	p.records, p.stateEpoch = newInFlight(s.Start, s.Batches), s.Epoch
@@ -87,7 +88,7 @@ func (p *Partition) serve(s state.State) {
 	p.rest()
 }
 
-// leave ends the Partition: the next request for it makes a new one. Only a write under way goes on.
+// leave closes the Partition; the next request creates a new one. A write in flight still completes.
 func (p *Partition) leave(err *protocol.Error) {
 	p.mu.Lock()
 	if p.gone == nil {
@@ -119,7 +120,8 @@ func (p *Partition) take(which func(waiter) bool) (taken []waiter) {
 	return taken
 }
 
-// rest ends a Partition whose group has no members here. One that loads, or stores something, does so first.
+// rest closes the Partition if its group has no sessions on this broker. If a load or a write is in
+// progress, it does nothing, and is called again afterwards.
 func (p *Partition) rest() {
 	if p.m.hasMembers(p.key.Group) {
 		return
@@ -132,21 +134,22 @@ func (p *Partition) rest() {
 	}
 }
 
-// limits are those of the group's settings now.
+// limits returns the group's current limits.
 func (p *Partition) limits() *limits {
 	s := p.m.cfg.Settings(p.key.Group)
 	return &limits{deliveries: s.Deliveries, locks: s.Locks, lock: s.Lock, renew: s.Renew}
 }
 
-// AckBatch is what a member says of the records from First to Last, both inclusive: one type for all of them, or one for
-// each.
+// AckBatch acknowledges the records from First to Last, both inclusive. Types has one acknowledge type
+// for all records, or one for each.
 type AckBatch struct {
 	First, Last int64
 	Types       []int8
 }
 
-// Acknowledge notes what a member says of its records. done is called once when that is stored, or with the reason why
-// nothing was noted: INVALID_RECORD_STATE, INVALID_REQUEST, NOT_LEADER_OR_FOLLOWER or an error of the coordinator.
+// Acknowledge applies a member's acknowledgements. done is called once: when they are stored, or with
+// an error if none was applied. Errors: INVALID_RECORD_STATE, INVALID_REQUEST, NOT_LEADER_OR_FOLLOWER,
+// or an error from the share coordinator.
 func (p *Partition) Acknowledge(member string, acks []AckBatch, done func(*protocol.Error)) {
 	l, now := p.limits(), p.m.cfg.Clock.Now()
 	p.mu.Lock()
@@ -172,13 +175,13 @@ func (p *Partition) Acknowledge(member string, acks []AckBatch, done func(*proto
 	p.store()
 }
 
-// Release takes from a member the records that it has said nothing of.
+// Release releases a member's unacknowledged records.
 func (p *Partition) Release(member string) {
 	l := p.limits()
 	p.change(func(f *inFlight) bool { return f.release(member, l) })
 }
 
-// expire takes records from members whose locks have ended.
+// expire releases the records whose locks have expired.
 func (p *Partition) expire() {
 	l, now := p.limits(), p.m.cfg.Clock.Now()
 	p.mu.Lock()
@@ -193,7 +196,7 @@ func (p *Partition) expire() {
 	})
 }
 
-// change changes the records, and has that stored and told if f returns true.
+// change applies f to the records. If f returns true, it wakes the waiting fetches and stores the change.
 func (p *Partition) change(f func(*inFlight) bool) {
 	p.mu.Lock()
 	if p.records == nil || p.gone != nil {
@@ -209,8 +212,9 @@ func (p *Partition) change(f func(*inFlight) bool) {
 	}
 }
 
-// setTimer has expire called at a time, or not at all if it is zero. A timer that comes too early sets the next one: most
-// records are acknowledged in time, and need none. mu is held.
+// setTimer schedules expire for the time at, or cancels the timer if at is zero. An earlier timer is
+// kept, and sets the next timer when it fires: most records are acknowledged in time and need no timer
+// of their own. Called with mu held.
 func (p *Partition) setTimer(at time.Time) {
 	if p.stopTimer != nil && (at.IsZero() || at.Before(p.timerAt)) {
 		p.stopTimer()
@@ -222,7 +226,7 @@ func (p *Partition) setTimer(at time.Time) {
 	}
 }
 
-// store writes what has changed, unless a write is under way: then that follows it.
+// store writes the pending changes. If a write is in flight, they are written after it completes.
 func (p *Partition) store() {
 	p.mu.Lock()
 	if p.writing || p.gone != nil {
@@ -238,7 +242,7 @@ func (p *Partition) store() {
 	}
 }
 
-// stored follows a write.
+// stored handles the result of a write.
 func (p *Partition) stored(err *protocol.Error) {
 	l, now := p.limits(), p.m.cfg.Clock.Now()
 	p.mu.Lock()
@@ -259,7 +263,8 @@ func (p *Partition) stored(err *protocol.Error) {
 	p.rest()
 }
 
-// forClient is an error of the coordinator as members know it: a leader that may not write any more is none.
+// forClient maps a share coordinator error to the error for the member. A fenced leader reports
+// NOT_LEADER_OR_FOLLOWER.
 func forClient(err *protocol.Error) *protocol.Error {
 	if err != nil && (err.Code == protocol.FencedLeaderEpoch || err.Code == protocol.FencedStateEpoch) {
 		return protocol.Errorf(protocol.NotLeaderOrFollower, "%s", err.Text())

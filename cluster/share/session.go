@@ -10,11 +10,11 @@ import (
 	"kserver/protocol"
 )
 
-// Epochs of a session that stand for something. All others count its requests, from 1 on.
+// Special session epochs. All other epochs count the session's requests, starting at 1.
 const (
-	// OpenSession begins a session, in place of one that the member has.
+	// OpenSession opens a session, which replaces the member's existing session.
 	OpenSession int32 = 0
-	// CloseSession ends it, and makes the member's records free.
+	// CloseSession closes the session and releases the member's records.
 	CloseSession int32 = -1
 )
 
@@ -26,16 +26,17 @@ type PartitionID struct {
 
 type sessionKey struct{ group, member string }
 
-// session is what a member fetches from this broker. Requests tell only what has changed since the one before.
+// session holds the partitions that a member fetches from this broker. Each request lists only the
+// changes since the previous request.
 type session struct {
 	sessionKey
-	epoch      int32 // of the next request
+	epoch      int32 // expected in the next request
 	partitions []PartitionID
-	connection any // the session ends with it
+	connection any // the session closes with this connection
 }
 
-// maxSessionPartitions bounds the partitions of one session, and maxCachedPartitions the room for those of
-// all sessions, at 20 bytes each.
+// maxSessionPartitions limits the partitions of one session. maxCachedPartitions limits the total
+// capacity of all sessions' partition lists, at 20 bytes per entry.
 const (
 	maxSessionPartitions = 20_000
 	maxCachedPartitions  = 1_000_000
@@ -50,18 +51,19 @@ var (
 	errSessionTooLarge   = protocol.Errorf(protocol.InvalidRequest, "A share session has at most %d partitions.", maxSessionPartitions)
 )
 
-// SessionRequest is what a ShareFetch says of its session.
+// SessionRequest holds the session fields of a ShareFetch request.
 type SessionRequest struct {
 	Group, Member string
 	Epoch         int32
 	Add, Forget   []PartitionID
 	HasAcks       bool // it acknowledges records, too
-	// Connection is that of the member; see Disconnected.
+	// Connection identifies the member's connection; see Disconnected.
 	Connection any
 }
 
-// Session opens the session of a request, or finds it and notes what has changed. It returns the partitions to fetch from,
-// another one first each time; none if the request closes the session, which is CloseSession's to do afterwards.
+// Session opens or updates the session of a request. It returns the partitions to fetch, rotated so
+// that a different partition comes first each time. For a request that closes the session it returns
+// none, and the caller calls CloseSession afterwards.
 //
 // Errors: SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH, SHARE_SESSION_LIMIT_REACHED, INVALID_REQUEST.
 func (m *Manager) Session(r *SessionRequest) ([]PartitionID, *protocol.Error) {
@@ -128,7 +130,7 @@ func (s *session) change(add, forget []PartitionID) {
 	s.partitions = slices.DeleteFunc(s.partitions, func(p PartitionID) bool { return !has[p] })
 }
 
-// next counts a request.
+// next advances the session epoch.
 func (s *session) next() {
 	if s.epoch == math.MaxInt32 {
 		s.epoch = 0
@@ -136,7 +138,7 @@ func (s *session) next() {
 	s.epoch++
 }
 
-// rotated are the partitions, beginning with another one each time.
+// rotated returns a copy of the partitions, rotated by the session epoch.
 func (s *session) rotated() []PartitionID {
 	if len(s.partitions) == 0 {
 		return nil
@@ -145,7 +147,8 @@ func (s *session) rotated() []PartitionID {
 	return append(slices.Clone(s.partitions[first:]), s.partitions[:first]...)
 }
 
-// Acknowledging counts a request that only acknowledges. Errors: those of Session.
+// Acknowledging checks and advances the session epoch for a ShareAcknowledge request. Errors:
+// SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH.
 func (m *Manager) Acknowledging(group, member string, epoch int32) *protocol.Error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -164,7 +167,7 @@ func (m *Manager) Acknowledging(group, member string, epoch int32) *protocol.Err
 	return nil
 }
 
-// CloseSession ends a member's session, and makes the records free that it has said nothing of.
+// CloseSession closes a member's session and releases its unacknowledged records.
 func (m *Manager) CloseSession(group, member string) {
 	m.mu.Lock()
 	s := m.sessions[sessionKey{group, member}]
@@ -174,7 +177,7 @@ func (m *Manager) CloseSession(group, member string) {
 	}
 }
 
-// Disconnected ends the session that a member opened by a connection.
+// Disconnected closes the sessions that were opened on a connection.
 func (m *Manager) Disconnected(connection any) {
 	m.mu.Lock()
 	var ended []*session
@@ -199,7 +202,8 @@ func (m *Manager) hasMembers(group string) bool {
 	return m.members[group] > 0
 }
 
-// close ends a session. The partitions of a group without sessions are dropped: what counts of them is stored.
+// close closes a session. After a group's last session, its share-partitions are unloaded; the state
+// that matters is stored.
 func (m *Manager) close(s *session) {
 	m.mu.Lock()
 	if m.sessions[s.sessionKey] != s {

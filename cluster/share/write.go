@@ -6,11 +6,12 @@ import (
 	"kserver/cluster/share/state"
 )
 
-// change is what one write stores of a partition.
+// change is the content of one state write.
 type change struct {
-	// start is that of the partition after the write, and done how many records from there on are never delivered again.
+	// start is the start offset after the write, and done the number of records from start on that are
+	// in a final state.
 	start, done int64
-	batches     []state.Batch // what else is new
+	batches     []state.Batch // the changed ranges from start on
 }
 
 // beginWrite returns what has changed since the last write began. The caller stores it and then calls endWrite, before the
@@ -46,8 +47,8 @@ func (f *inFlight) beginWrite() (c change, due bool) {
 	return c, due
 }
 
-// endWrite makes true what members said, now that it is stored. If it is not, they have their records as before, unless
-// their locks have ended.
+// endWrite applies the acknowledgements of the finished write if it was stored. If it failed, the
+// members keep their records, unless the locks have expired.
 func (f *inFlight) endWrite(stored bool, now time.Time, l *limits) {
 	for i := range f.spans {
 		s := &f.spans[i]

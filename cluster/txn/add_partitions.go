@@ -6,7 +6,7 @@ import (
 	"kserver/protocol"
 )
 
-// checkProducer gives the error for a request that comes from another producer than the current one.
+// checkProducer returns an error code if p is not the current producer of the transactional id.
 func (t *transaction) checkProducer(p producer) protocol.ErrorCode {
 	switch {
 	case t == nil || p.id != t.producerID:
@@ -17,8 +17,8 @@ func (t *transaction) checkProducer(p producer) protocol.ErrorCode {
 	return protocol.None
 }
 
-// addPartitions applies AddPartitionsToTxn and AddOffsetsToTxn: the partitions belong to the
-// transaction, which begins with the first.
+// addPartitions applies AddPartitionsToTxn and AddOffsetsToTxn. Adding the first partition begins the
+// transaction.
 func addPartitions(t *transaction, p producer, partitions []engine.TopicPartition, version int16, nowMs int64) decision {
 	if t.becomes(p.id) {
 		return refused(protocol.ConcurrentTransactions)
@@ -44,8 +44,7 @@ func addPartitions(t *transaction, p producer, partitions []engine.TopicPartitio
 	return decision{next: next}
 }
 
-// verifyPartition gives the error for records that claim to belong to the producer's transaction on
-// a partition.
+// verifyPartition returns an error code unless tp is part of the producer's ongoing transaction.
 func verifyPartition(t *transaction, p producer, tp engine.TopicPartition) protocol.ErrorCode {
 	if code := t.checkProducer(p); code != protocol.None {
 		return code

@@ -13,7 +13,7 @@ import (
 	"kserver/internal/serial"
 )
 
-// Defaults of Config; Kafka's, where Kafka has them.
+// Defaults for Config. They match Kafka's where Kafka has the setting.
 const (
 	DefaultPartitions     = 50
 	DefaultMaxTimeout     = 15 * time.Minute
@@ -26,7 +26,8 @@ const (
 
 // Config configures the transaction coordinator. The comment of each field names Kafka's property.
 type Config struct {
-	// Partitions is transaction.state.log.num.partitions. It counts until SetPartitions says what the topic has.
+	// Partitions is transaction.state.log.num.partitions. It applies until SetPartitions gives the
+	// topic's real partition count.
 	Partitions int32
 	// MaxTimeout is transaction.max.timeout.ms: the longest timeout that a producer may ask for.
 	MaxTimeout time.Duration
@@ -36,13 +37,13 @@ type Config struct {
 	AbortInterval time.Duration
 	// ExpiryInterval is transaction.remove.expired.transaction.cleanup.interval.ms.
 	ExpiryInterval time.Duration
-	// AddWait is add.partitions.to.txn.retry.backoff.max.ms: how long a request that adds partitions waits for the
-	// markers of the transaction before. Negative is not at all.
+	// AddWait is add.partitions.to.txn.retry.backoff.max.ms: how long a request that adds partitions
+	// waits for the markers of the previous transaction. A negative value disables the wait.
 	AddWait time.Duration
 	// MaxWaiting is coordinator.Config.MaxWaiting.
 	MaxWaiting int
-	// MaxIDs bounds the transactional ids of this broker. Beyond it the ones idle for longest are forgotten
-	// early. Kafka has no bound.
+	// MaxIDs limits the transactional ids on this broker. At the limit, the ids that have been idle
+	// longest expire early. Kafka has no limit.
 	MaxIDs int
 
 	// Storage is the log of __transaction_state. Required.
@@ -55,17 +56,18 @@ type Config struct {
 	Logger     *slog.Logger
 }
 
-// Cluster is what the coordinator needs of the brokers around it. Any goroutine may call it; the methods do not
-// block.
+// Cluster is the coordinator's interface to the other brokers and the metadata. Its methods may be
+// called from any goroutine and do not block.
 type Cluster interface {
 	// FeatureLevel is the finalized level of transaction.version.
 	FeatureLevel() int16
-	// NewProducerID gives a producer id that nobody had before. done is called once, perhaps at once.
+	// NewProducerID allocates an unused producer id. done is called once, possibly before it returns.
 	NewProducerID(done func(id int64, err error))
-	// Leader is the broker that leads a partition, -1 while there is none; false when the partition does not
-	// exist.
+	// Leader returns the leader of a partition, or -1 if it has none. exists is false if the partition
+	// does not exist.
 	Leader(engine.TopicPartition) (broker int32, exists bool)
-	// WriteMarkers sends a request to a broker, this one included. done is called once, perhaps at once.
+	// WriteMarkers sends a request to a broker, which may be this one. done is called once, possibly
+	// before it returns.
 	WriteMarkers(broker int32, req *kmsg.WriteTxnMarkersRequest, done func(*kmsg.WriteTxnMarkersResponse, error))
 }
 
@@ -95,7 +97,7 @@ func (c *Config) EnsureDefaults() {
 	}
 }
 
-// Validate reports the first field that cannot work, by Kafka's name.
+// Validate returns an error for the first invalid field, using Kafka's property name.
 func (c *Config) Validate() error {
 	const longest = math.MaxInt32 * time.Millisecond
 	switch {

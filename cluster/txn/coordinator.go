@@ -16,13 +16,14 @@ import (
 // Coordinator is the transaction coordinator of one broker, for the partitions of __transaction_state that the
 // broker leads. All methods may be called from any goroutine and none waits for the disk.
 //
-// The request methods call reply exactly once, perhaps before they return, from any goroutine. A request must stay
-// unchanged, with the memory its strings alias, until then; nothing of it is kept longer.
+// The request methods call reply exactly once, on any goroutine and possibly before they return. Until
+// then the request, including the memory that its strings refer to, must not change. The coordinator
+// keeps no reference to it afterwards.
 type Coordinator struct {
 	cfg        Config
 	runtime    *coordinator.Runtime
 	metrics    Metrics
-	partitions atomic.Int32 // of __transaction_state
+	partitions atomic.Int32 // partition count of __transaction_state
 }
 
 // New makes a coordinator that owns no partition yet; see Load.
@@ -44,22 +45,23 @@ func New(cfg Config) (*Coordinator, error) {
 	return c, nil
 }
 
-// SetPartitions says how many partitions __transaction_state really has. Call it before the first Load.
+// SetPartitions sets the real partition count of __transaction_state. Call it before the first Load.
 func (c *Coordinator) SetPartitions(n int32) { c.partitions.Store(n) }
 
-// Load takes charge of a partition that this broker leads as of leaderEpoch.
+// Load makes this broker the coordinator for a partition that it leads as of leaderEpoch.
 func (c *Coordinator) Load(partition, leaderEpoch int32) { c.runtime.Load(partition, leaderEpoch) }
 
-// Unload gives up a partition that another broker leads as of leaderEpoch, or whose topic was deleted (-1).
+// Unload resigns from a partition that another broker leads as of leaderEpoch. leaderEpoch is -1 if
+// the topic was deleted.
 func (c *Coordinator) Unload(partition, leaderEpoch int32) { c.runtime.Unload(partition, leaderEpoch) }
 
-// Close gives up all partitions. Later requests get COORDINATOR_NOT_AVAILABLE.
+// Close unloads all partitions. Later requests get COORDINATOR_NOT_AVAILABLE.
 func (c *Coordinator) Close() { c.runtime.Close() }
 
-// Metrics gives the coordinator's counters.
+// Metrics returns the coordinator's counters.
 func (c *Coordinator) Metrics() *Metrics { return &c.metrics }
 
-// RuntimeMetrics gives the counters of the machinery below.
+// RuntimeMetrics returns the counters of the coordinator runtime.
 func (c *Coordinator) RuntimeMetrics() *coordinator.Metrics { return c.runtime.Metrics() }
 
 // do runs fn on a partition's shard.
@@ -72,10 +74,11 @@ func (c *Coordinator) partitionFor(id string) int32 {
 	return protocol.CoordinatorPartition(id, c.partitions.Load())
 }
 
-// rule decides a request. freshID is a producer id that nobody had before, -1 unless the rule asked for one.
+// rule computes the decision for a request. freshID is an unused producer id if the rule has asked for
+// one (decision.needsID), and -1 otherwise.
 type rule func(t *transaction, freshID, nowMs int64) decision
 
-// decide applies a rule to a transactional id and answers when the outcome is durable.
+// decide applies a rule to a transactional id and replies when the outcome is durable.
 func (c *Coordinator) decide(id string, freshID int64, r rule, reply func(protocol.ErrorCode, producer)) {
 	needsID := false
 	c.do(c.partitionFor(id), func(ev *coordinator.Event, s *shard) {
@@ -98,10 +101,10 @@ func (c *Coordinator) decide(id string, freshID int64, r rule, reply func(protoc
 	})
 }
 
-// nobody is the producer in the answer of a request that failed.
+// nobody is the producer in an error response.
 var nobody = producer{noProducerID, noEpoch}
 
-// answer carries out a decision, and answers when that, and all it was made from, is durable.
+// answer applies a decision, and replies once the decision and the state it depends on are durable.
 func (s *shard) answer(ev *coordinator.Event, id string, d decision, reply func(protocol.ErrorCode, producer)) {
 	var failed protocol.ErrorCode
 	switch {
@@ -126,7 +129,7 @@ func (s *shard) answer(ev *coordinator.Event, id string, d decision, reply func(
 	})
 }
 
-// either is the code of an event that failed, or else what it decided.
+// either returns failed if it is an error, and decided otherwise.
 func either(failed, decided protocol.ErrorCode) protocol.ErrorCode {
 	if failed != protocol.None {
 		return failed
@@ -134,11 +137,11 @@ func either(failed, decided protocol.ErrorCode) protocol.ErrorCode {
 	return decided
 }
 
-// validID reports whether a transactional id can be stored and is not empty. Strings of flexible requests may be
-// longer than those of records.
+// validID reports whether a transactional id is not empty and fits in a record. Flexible request
+// versions allow longer strings than records do.
 func validID(id string) bool { return id != "" && len(id) <= math.MaxInt16 }
 
-// fencedBefore gives clients of old versions the code that they know for a fenced producer.
+// fencedBefore maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for request versions before since.
 func fencedBefore(version, since int16, code protocol.ErrorCode) protocol.ErrorCode {
 	if code == protocol.ProducerFenced && version < since {
 		return protocol.InvalidProducerEpoch
@@ -146,7 +149,7 @@ func fencedBefore(version, since int16, code protocol.ErrorCode) protocol.ErrorC
 	return code
 }
 
-// Versions from which PRODUCER_FENCED is answered.
+// The first request versions that support PRODUCER_FENCED.
 const (
 	initFencedVersion = 4
 	fencedVersion     = 2
@@ -178,7 +181,7 @@ func (c *Coordinator) InitProducerID(req *kmsg.InitProducerIDRequest, reply func
 	}, answer)
 }
 
-// bumpingEndTxn is the first version of EndTxn that belongs to version 2 of transactions.
+// bumpingEndTxn is the first EndTxn version that uses transaction version 2.
 const bumpingEndTxn = 5
 
 // EndTxn handles EndTxn v0-5.
@@ -202,17 +205,18 @@ func (c *Coordinator) EndTxn(req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnRes
 	}, answer)
 }
 
-// Addition is a request to add partitions to a producer's transaction, or to look whether they belong to it.
+// Addition is a request to add partitions to a producer's transaction, or to verify that they are part
+// of it.
 type Addition struct {
 	TransactionalID string
 	ProducerID      int64
 	ProducerEpoch   int16
 	Partitions      []engine.TopicPartition
-	// Broker says that the leader of the partitions asks, for a client of version 2 of transactions.
+	// Broker is set if the partition leader sends the request for a client of transaction version 2.
 	Broker bool
 }
 
-// Add adds partitions to a transaction, which begins with the first.
+// Add adds partitions to a transaction. Adding the first partition begins the transaction.
 func (c *Coordinator) Add(a Addition, reply func(protocol.ErrorCode)) {
 	if !validID(a.TransactionalID) {
 		reply(protocol.InvalidRequest)
@@ -238,7 +242,7 @@ func (c *Coordinator) Add(a Addition, reply func(protocol.ErrorCode)) {
 	}, reply)
 }
 
-// Verify looks whether partitions belong to a transaction: one code for each.
+// Verify checks that partitions are part of a transaction, and replies with one code for each.
 func (c *Coordinator) Verify(a Addition, reply func([]protocol.ErrorCode)) {
 	codes := make([]protocol.ErrorCode, len(a.Partitions))
 	all := func(code protocol.ErrorCode) {

@@ -5,8 +5,7 @@ import (
 	"kserver/protocol"
 )
 
-// endTxn applies EndTxn. version says by which version of transactions the client speaks: EndTxn 5
-// and above is version 2.
+// endTxn applies EndTxn. version is the client's transaction version, which is 2 for EndTxn v5 and later.
 func endTxn(t *transaction, p producer, commit bool, version int16, freshID int64, nowMs int64) decision {
 	if version >= versionBumps {
 		return endTxnBumping(t, p, commit, version, freshID, nowMs)
@@ -27,15 +26,14 @@ func endTxn(t *transaction, p producer, commit bool, version int16, freshID int6
 	return refused(protocol.InvalidTxnState)
 }
 
-// endTxnBumping is endTxn of version 2: the end of a transaction raises the epoch. So the epoch tells
-// a retry, which has the one before, from the end of the next transaction.
+// endTxnBumping is endTxn for transaction version 2, where ending a transaction bumps the epoch. The
+// epoch distinguishes a retry, which has the previous epoch, from the end of the next transaction.
 //
-//	              abort                   commit
-//	              retry      current      retry      current
-//	Empty         fenced     new abort    fenced     INVALID_TXN_STATE
-//	CompleteAbort success    new abort    INVALID_TXN_STATE
-//	CompleteCommit INVALID_  new abort    success    INVALID_TXN_STATE
-//	              TXN_STATE
+//	                abort                         commit
+//	                retry              current    retry              current
+//	Empty           fenced             new abort  fenced             INVALID_TXN_STATE
+//	CompleteAbort   success            new abort  INVALID_TXN_STATE  INVALID_TXN_STATE
+//	CompleteCommit  INVALID_TXN_STATE  new abort  success            INVALID_TXN_STATE
 func endTxnBumping(t *transaction, p producer, commit bool, version int16, freshID int64, nowMs int64) decision {
 	if t == nil {
 		return refused(protocol.InvalidProducerIDMapping)
@@ -44,7 +42,8 @@ func endTxnBumping(t *transaction, p producer, commit bool, version int16, fresh
 		p.id == t.previousProducerID && p.id != t.producerID && p.epoch == max(lastClientEpoch, t.lastEpoch) && t.epoch == 0
 	switch {
 	case t.state.preparing():
-		// A retry, or the end of the next transaction, which has sent nothing yet: both may come again.
+		// This is a retry, or the end of the next transaction, which is still empty. The client can
+		// retry both.
 		return refused(protocol.ConcurrentTransactions)
 	case p.id != t.producerID && !retry:
 		return refused(protocol.InvalidProducerIDMapping)
@@ -61,9 +60,9 @@ func endTxnBumping(t *transaction, p producer, commit bool, version int16, fresh
 	return t.prepare(commit, version, freshID, nowMs)
 }
 
-// resume tells a producer with which id and epoch it goes on after its transaction has ended. If the
-// coordinator aborted the transaction of the last epoch, the producer gets its new id now. The abort
-// itself does not wait for one, which only the controller can give.
+// resume returns the producer id and epoch to use after a transaction has ended. If the coordinator
+// aborted the transaction in the last epoch, the producer gets its new id here. The abort itself does
+// not wait for an id, because that depends on the controller.
 func (t *transaction) resume(freshID int64, nowMs int64) decision {
 	switch {
 	case t.epoch != fencingEpoch:
@@ -76,7 +75,8 @@ func (t *transaction) resume(freshID int64, nowMs int64) decision {
 	return initialized(next)
 }
 
-// prepare decides the end of a transaction of version 2, which may have no partition.
+// prepare moves a version 2 transaction to PrepareCommit or PrepareAbort. The transaction may have no
+// partitions.
 func (t *transaction) prepare(commit bool, version int16, freshID int64, nowMs int64) decision {
 	next := t.to(prepared(commit), nowMs)
 	if t.state != Ongoing {
@@ -96,7 +96,7 @@ func (t *transaction) prepare(commit bool, version int16, freshID int64, nowMs i
 	return decision{next: next, producer: producer{freshID, 0}}
 }
 
-// prepared is the state in which markers are written, and completed the one after it.
+// prepared returns the Prepare* state for a commit or an abort; completed returns the Complete* state.
 func prepared(commit bool) State {
 	if commit {
 		return PrepareCommit

@@ -9,7 +9,7 @@ import (
 	"kserver/protocol"
 )
 
-// scheduleAborts has the shard look for transactions whose time is up, while there are open ones.
+// scheduleAborts checks periodically for timed-out transactions, as long as any transaction is open.
 func (s *shard) scheduleAborts(ev *coordinator.Event) {
 	if s.aborting {
 		return
@@ -23,7 +23,7 @@ func (s *shard) scheduleAborts(ev *coordinator.Event) {
 	})
 }
 
-// abortTimedOut aborts the transactions whose time is up. It reports whether others are open.
+// abortTimedOut aborts the transactions that have timed out, and reports whether any remain open.
 func (s *shard) abortTimedOut(ev *coordinator.Event) (open bool) {
 	now, version := ev.NowMs(), s.c.cfg.Cluster.FeatureLevel()
 	var late []*entry
@@ -47,7 +47,7 @@ func (s *shard) abortTimedOut(ev *coordinator.Event) (open bool) {
 	return open
 }
 
-// scheduleExpiry has the shard look for idle transactional ids, while there are any.
+// scheduleExpiry checks periodically for expired transactional ids, as long as the shard has any ids.
 func (s *shard) scheduleExpiry(ev *coordinator.Event) {
 	if s.expiring || len(s.ids) == 0 {
 		return
@@ -61,7 +61,7 @@ func (s *shard) scheduleExpiry(ev *coordinator.Event) {
 	})
 }
 
-// idle lists ids without transaction, the one idle for longest first.
+// idle lists the ids that wanted selects and that have no transaction in progress, longest idle first.
 func (s *shard) idle(wanted func(*entry) bool) (out []*entry) {
 	for _, e := range s.ids {
 		if e.state != Ongoing && !e.state.preparing() && wanted(e) {
@@ -85,8 +85,9 @@ func (s *shard) forget(ev *coordinator.Event, idle []*entry) {
 	s.c.metrics.Expired.Add(int64(before - len(s.ids)))
 }
 
-// makeRoom sees that there is room for one more transactional id. If there are too many, it forgets a sixteenth of
-// the idle ones here. False means that there are none, and that this partition has its share.
+// makeRoom makes space for one more transactional id. At the broker's limit it removes a sixteenth of
+// this shard's idle ids. It returns false if it cannot remove any, unless there are no idle ids and
+// the shard holds less than its share of the limit.
 func (s *shard) makeRoom(ev *coordinator.Event) bool {
 	if s.c.metrics.IDs.Load() < int64(s.c.cfg.MaxIDs) {
 		return true

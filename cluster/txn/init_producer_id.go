@@ -2,20 +2,20 @@ package txn
 
 import "kserver/protocol"
 
-// producer is who sends a request: an id and an epoch.
+// producer identifies the sender of a request by producer id and epoch.
 type producer struct {
 	id    int64
 	epoch int16
 }
 
-// decision is what the rules make of a request.
+// decision is the outcome of applying a rule to a request.
 type decision struct {
 	code protocol.ErrorCode
-	// next is to be written, and the answer waits for it; nil if nothing changes.
+	// next is the state to write before responding, or nil if nothing changes.
 	next *transaction
-	// producer goes into the answer.
+	// producer is returned in the response.
 	producer producer
-	// needsID says that the request has to come again with a producer id that nobody had before.
+	// needsID means that the rule must be applied again with an unused producer id.
 	needsID bool
 }
 
@@ -25,9 +25,9 @@ func refused(code protocol.ErrorCode) decision {
 
 var anotherID = decision{needsID: true}
 
-// initProducerID applies InitProducerId to a transactional id; t is nil for one that is not known.
-// known is the producer that the client was, nil for a new one (KIP-360). freshID is a producer id
-// that nobody had before, or -1.
+// initProducerID applies InitProducerId to a transactional id; t is nil if the id is unknown. known is
+// the client's existing producer id and epoch, or nil for a new producer (KIP-360). freshID is an
+// unused producer id, or -1.
 func initProducerID(t *transaction, known *producer, timeoutMs int32, freshID int64, version int16, nowMs int64) decision {
 	if t == nil {
 		if freshID == noProducerID {
@@ -48,9 +48,9 @@ func initProducerID(t *transaction, known *producer, timeoutMs int32, freshID in
 		if known != nil && known.epoch != t.epoch {
 			return refused(protocol.ProducerFenced)
 		}
-		// The producer asks again, and gets the epoch after this one.
+		// Abort the transaction. The producer retries, and then gets the next epoch.
 		return decision{code: protocol.ConcurrentTransactions, next: t.fence(version, nowMs), producer: producer{noProducerID, noEpoch}}
-	case known != nil && known.epoch != t.epoch && t.epoch <= lastClientEpoch: // the answer to its last request was lost
+	case known != nil && known.epoch != t.epoch && t.epoch <= lastClientEpoch: // a retry: the previous response was lost
 		next := t.to(Empty, nowMs)
 		next.previousProducerID = t.previousProducerID
 		next.timeoutMs, next.startMs = timeoutMs, noTime
@@ -75,12 +75,12 @@ func initialized(t *transaction) decision {
 	return decision{next: t, producer: producer{t.producerID, t.epoch}}
 }
 
-// mayReturn reports whether p is the current producer, or the same one before its last change.
+// mayReturn reports whether p is the current producer, with its current or its previous id and epoch.
 func (t *transaction) mayReturn(p producer) bool {
 	switch {
 	case p.id == t.producerID:
 		return p.epoch == t.epoch || p.epoch == t.lastEpoch
-	case p.id == t.previousProducerID: // its epochs were used up
+	case p.id == t.previousProducerID: // the epochs of that id were exhausted
 		return p.epoch >= lastClientEpoch && p.epoch == t.lastEpoch
 	}
 	return false

@@ -10,11 +10,10 @@ import (
 	"kserver/protocol/flexible"
 )
 
-// A broker that searches for hanging transactions must know that no coordinator has a transaction.
-// The list in a ListTransactions response cannot prove that: ACLs filter it, and it does not say
-// which partitions of __transaction_state it covers. So the broker marks its request as an inquiry,
-// which needs ClusterAction, and the response carries a Report. Both are tagged fields, which Kafka
-// ignores.
+// A broker that searches for hanging transactions needs proof that no coordinator knows a transaction.
+// A plain ListTransactions response is no proof: ACLs filter it, and it does not say which partitions
+// of __transaction_state it covers. So the broker marks its request as an inquiry, which needs
+// ClusterAction, and the response carries a Report. Both are tagged fields, which Kafka ignores.
 
 // inquiryTag is the tagged field of ListTransactions: empty in a request, a Report in a response.
 const inquiryTag = 10000
@@ -68,8 +67,8 @@ func (r *Report) attach(resp *kmsg.ListTransactionsResponse) {
 	resp.UnknownTags.Set(inquiryTag, b)
 }
 
-// ReportOf reads the report in a response. ok is false if there is none, as from Apache Kafka and
-// earlier versions of kserver.
+// ReportOf reads the report in a response. ok is false if there is none, as in responses from Apache
+// Kafka and from earlier versions of kserver.
 func ReportOf(resp *kmsg.ListTransactionsResponse) (report Report, ok bool) {
 	resp.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag != inquiryTag {

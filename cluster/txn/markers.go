@@ -13,13 +13,13 @@ import (
 	"kserver/protocol"
 )
 
-// Pauses before a marker is sent again, the first and the longest.
+// The initial and the maximum backoff before a marker is sent again.
 const (
 	markerBackoff    = 20 * time.Millisecond
 	markerBackoffMax = time.Second
 )
 
-// ending is the end of one transaction, as its markers say it, on some of its partitions.
+// ending holds the markers of one transaction that are to be sent to some of its partitions.
 type ending struct {
 	entry            *entry
 	producer         producer
@@ -27,17 +27,17 @@ type ending struct {
 	version          int16
 	coordinatorEpoch int32
 	partitions       []engine.TopicPartition
-	pause            time.Duration // before the next attempt
+	pause            time.Duration // backoff before the next attempt
 }
 
-// awaited reports whether the transaction still waits for these markers. Another shard has entries of its own, and
-// sends its own markers.
+// awaited reports whether the transaction still waits for these markers. It is false after the shard
+// was reloaded: the new shard has its own entries and sends its own markers.
 func (m *ending) awaited(s *shard) bool {
 	e := m.entry
 	return s.ids[e.id] == e && e.state.preparing() && e.producerID == m.producer.id && e.epoch == m.producer.epoch
 }
 
-// finish carries out what is decided: markers for all partitions that have none, then the record that ends it.
+// finish completes a prepared transaction: it sends the missing markers, then writes the Complete* record.
 func (s *shard) finish(ev *coordinator.Event, e *entry) {
 	if len(e.unmarked) == 0 {
 		s.complete(ev, e)
@@ -49,8 +49,8 @@ func (s *shard) finish(ev *coordinator.Event, e *entry) {
 	})
 }
 
-// mark sends markers once all that was decided before is durable. If that takes too long it tries again, for the
-// decision stands; another shard takes over if this one ends.
+// mark sends the markers once all earlier records are durable. If that wait fails it retries, because
+// the decision remains valid. If this shard is unloaded, the next coordinator takes over.
 func (s *shard) mark(ev *coordinator.Event, m *ending) {
 	m.coordinatorEpoch = ev.LeaderEpoch()
 	ev.Answer(func(code protocol.ErrorCode) {
@@ -62,7 +62,7 @@ func (s *shard) mark(ev *coordinator.Event, m *ending) {
 	})
 }
 
-// backOff is the pause before the next attempt; each is twice as long as the last.
+// backOff returns the backoff before the next attempt, and doubles it for the attempt after that.
 func (m *ending) backOff() time.Duration {
 	d := m.pause
 	m.pause = min(2*m.pause, markerBackoffMax)
@@ -99,7 +99,7 @@ func (c *Coordinator) sendMarkers(partition int32, m *ending) {
 	}
 }
 
-// request says the end of the transaction to the leader of partitions, which are in order.
+// request builds the WriteTxnMarkers request for one leader's partitions, which must be sorted.
 func (m *ending) request(partitions []engine.TopicPartition) *kmsg.WriteTxnMarkersRequest {
 	marker := kmsg.WriteTxnMarkersRequestMarker{
 		ProducerID: m.producer.id, ProducerEpoch: m.producer.epoch, Committed: m.commit,
@@ -118,7 +118,7 @@ func (m *ending) request(partitions []engine.TopicPartition) *kmsg.WriteTxnMarke
 	return req
 }
 
-// outcome tells the partitions that need no marker any more from those that need another attempt.
+// outcome splits the partitions into those that no longer need a marker and those that need a retry.
 func (c *Coordinator) outcome(m *ending, asked []engine.TopicPartition, resp *kmsg.WriteTxnMarkersResponse) (done, again []engine.TopicPartition) {
 	for i := range resp.Markers {
 		if resp.Markers[i].ProducerID != m.producer.id {
@@ -131,8 +131,9 @@ func (c *Coordinator) outcome(m *ending, asked []engine.TopicPartition, resp *km
 				case protocol.None, protocol.UnsupportedForMessageFormat:
 					done = append(done, tp)
 				case protocol.InvalidProducerEpoch:
-					// Records of the transaction may still be open there. The search for hanging transactions
-					// aborts them once this one is complete, so a commit has to stay incomplete.
+					// The transaction may still be open on that partition. Once it is complete here,
+					// the search for hanging transactions would abort it there, so a commit must stay
+					// incomplete.
 					c.cfg.Logger.Warn("a partition knows a later epoch of the producer than its transaction has", "commit", m.commit,
 						"transactionalId", m.entry.id, "producerId", m.producer.id, "epoch", m.producer.epoch, "topic", tp.Topic, "partition", tp.Partition)
 					if !m.commit {
@@ -148,7 +149,8 @@ func (c *Coordinator) outcome(m *ending, asked []engine.TopicPartition, resp *km
 	return done, without(asked, done)
 }
 
-// marked notes which partitions have the marker, or need none, and has the others tried again.
+// marked records that the partitions in done need no more markers, and schedules a retry for those in
+// again.
 func (c *Coordinator) marked(partition int32, m *ending, done, again []engine.TopicPartition) {
 	c.runtime.Continue(partition, func(ev *coordinator.Event, state coordinator.State) {
 		s := state.(*shard)
@@ -173,10 +175,10 @@ func (c *Coordinator) marked(partition int32, m *ending, done, again []engine.To
 				}
 			})
 		}
-	}, func(protocol.ErrorCode) {}) // the next coordinator sends them all
+	}, func(protocol.ErrorCode) {}) // the next coordinator sends all markers again
 }
 
-// complete writes the record that ends a transaction, and lets those go on that waited for it.
+// complete writes the Complete* record of a transaction, and resumes the requests that waited for it.
 func (s *shard) complete(ev *coordinator.Event, e *entry) {
 	next := e.complete(ev.NowMs())
 	if err := ev.Write(record(e.id, next, s.c.cfg.Cluster.FeatureLevel())); err != nil {
@@ -202,15 +204,16 @@ func (s *shard) complete(ev *coordinator.Event, e *entry) {
 // maxWaiting bounds the requests that wait for the markers of one transaction.
 const maxWaiting = 16
 
-// waiting is a request that goes on when the markers of a transaction are written.
+// waiting is a request that resumes when the markers of a transaction are written.
 type waiting struct {
 	goOn  func(ev *coordinator.Event)
 	reply func(protocol.ErrorCode)
 	timer coordinator.Handle
 }
 
-// wait has a request wait, and answers it with CONCURRENT_TRANSACTIONS if that takes too long. false means that
-// it may not.
+// wait parks a request until the markers are written. After AddWait the request fails with
+// CONCURRENT_TRANSACTIONS. wait returns false if waiting is disabled or too many requests already
+// wait.
 func (s *shard) wait(ev *coordinator.Event, e *entry, w *waiting) bool {
 	if s.c.cfg.AddWait <= 0 || len(e.waiting) >= maxWaiting {
 		return false
@@ -228,7 +231,7 @@ func (s *shard) wait(ev *coordinator.Event, e *entry, w *waiting) bool {
 	return true
 }
 
-// take ends the wait of all.
+// take removes and returns all waiting requests, and stops their timers.
 func (e *entry) take() []*waiting {
 	all := e.waiting
 	e.waiting = nil

@@ -12,20 +12,20 @@ import (
 	"kserver/protocol"
 )
 
-// kafkaStates are states of Kafka that a client may name in a filter, and that no transaction has here.
+// kafkaStates are Kafka's states that are valid in a filter, but never occur here.
 var kafkaStates = []string{"Dead", "PrepareEpochFence"}
 
-// maxMatchCost bounds the work that the pattern of one ListTransactions may cause while transactions
-// wait: its size times the bytes of the ids.
+// maxMatchCost limits the pattern matching of one ListTransactions request, which blocks transactions
+// while it runs. The cost is the size of the pattern times the total bytes of the ids.
 const maxMatchCost = 1 << 28
 
-// filter is what ListTransactions asks for.
+// filter holds the filters of a ListTransactions request.
 type filter struct {
 	states    []string
 	producers []int64 // sorted
 	olderMs   int64   // -1: any
 	id        *coordinator.Pattern
-	cost      int64 // of matching id so far
+	cost      int64 // cost of matching the id pattern so far
 }
 
 func (f *filter) wants(e *entry, nowMs int64) bool {
@@ -36,7 +36,7 @@ func (f *filter) wants(e *entry, nowMs int64) bool {
 		(f.id == nil || f.id.MatchString(e.id))
 }
 
-// affords adds the cost of matching the ids of a shard, and reports whether the request may cause it.
+// affords adds the cost of matching a shard's ids, and reports whether the total is within maxMatchCost.
 func (f *filter) affords(s *shard) bool {
 	if f.id != nil {
 		for id := range s.ids {
@@ -46,8 +46,9 @@ func (f *filter) affords(s *shard) bool {
 	return f.cost <= maxMatchCost
 }
 
-// ListTransactions handles ListTransactions v0-2: the transactional ids of all partitions here. If one of them is
-// still loading the answer is its error and no id. The answer to an inquiry also has a Report.
+// ListTransactions handles ListTransactions v0-2. It lists the transactional ids of all partitions
+// that this broker coordinates. If a partition is still loading, the response has that error and no
+// ids. The response to an inquiry also carries a Report.
 func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply func(*kmsg.ListTransactionsResponse)) {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	f := filter{states: req.StateFilters, producers: slices.Sorted(slices.Values(req.ProducerIDFilters)), olderMs: req.DurationFilterMillis}
@@ -82,7 +83,7 @@ func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply 
 	})
 	failed := func(code protocol.ErrorCode) {
 		mu.Lock()
-		if code != protocol.NotCoordinator { // the partition has moved away
+		if code != protocol.NotCoordinator { // NOT_COORDINATOR: the partition has moved, so skip it
 			resp.ErrorCode = int16(code)
 		}
 		mu.Unlock()
@@ -111,7 +112,8 @@ func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply 
 	}
 }
 
-// list finds the transactional ids that f wants, and with withOpen the partitions of their transactions.
+// list returns the transactional ids that match f. With withOpen, it also returns the open partitions
+// of their transactions.
 func (s *shard) list(f *filter, nowMs int64, withOpen bool) (out []kmsg.ListTransactionsResponseTransactionState, open []OpenPartition) {
 	for _, e := range s.ids {
 		if !f.wants(e, nowMs) {
@@ -181,7 +183,7 @@ func (s *shard) describe(id string) (out kmsg.DescribeTransactionsResponseTransa
 	return out, true
 }
 
-// open are the partitions on which the transaction has not ended.
+// open returns the partitions on which the transaction has not ended.
 func (e *entry) open() []engine.TopicPartition {
 	if e.state.preparing() {
 		return e.unmarked

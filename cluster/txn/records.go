@@ -15,14 +15,14 @@ import (
 // noTime is a time that is not set.
 const noTime = -1
 
-// Versions of the records' values: the later one has tagged fields.
+// Versions of the record value. The later version has tagged fields.
 const (
 	valueBasic  = 0
 	valueTagged = 1
 )
 
-// lastEpochTag is a tagged field of ours, far from the numbers that Kafka uses: transaction.lastEpoch
-// as an int16. Kafka skips it.
+// lastEpochTag is kserver's own tagged field for transaction.lastEpoch, an int16. The number is far
+// from Kafka's tags, and Kafka skips the field.
 const lastEpochTag = 7000
 
 // endingBytes bounds how much larger the record that ends a transaction is than its last Ongoing
@@ -32,7 +32,7 @@ const endingBytes = 64
 var valueSchema = protocol.NewRecordSchema("TransactionLogValue", valueTagged, valueTagged,
 	`l h i b [{s [i]}] l l #0l@1+ #1l@1+ #2h@1+ #3h@1+`)
 
-// tombstone deletes a transactional id.
+// tombstone returns the record that deletes a transactional id.
 func tombstone(id string) coordinator.Record {
 	if err := coordinator.CheckStrings(id); err != nil {
 		return coordinator.Record{Err: err}
@@ -41,7 +41,7 @@ func tombstone(id string) coordinator.Record {
 	return coordinator.Record{Key: key.AppendTo(nil)}
 }
 
-// record stores t, in the format that the finalized version of transactions allows.
+// record encodes t in the format that the finalized transaction.version allows.
 func record(id string, t *transaction, featureLevel int16) coordinator.Record {
 	value := kmsg.NewTxnMetadataValue()
 	value.ProducerID, value.ProducerEpoch, value.TimeoutMillis = t.producerID, t.epoch, t.timeoutMs
@@ -108,7 +108,7 @@ func readValue(b []byte) (*transaction, error) {
 	if t.state < Empty || t.state > CompleteAbort {
 		return nil, fmt.Errorf("%w: state %d", protocol.ErrMalformed, t.state)
 	}
-	if t.state.preparing() && t.epoch == math.MinInt16 { // an earlier version raised fencingEpoch
+	if t.state.preparing() && t.epoch == math.MinInt16 { // an earlier kserver version bumped fencingEpoch, which overflowed
 		t.epoch = fencingEpoch
 		t.raiseEpoch()
 	}

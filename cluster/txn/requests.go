@@ -10,8 +10,8 @@ import (
 // batchedAdd is the first version of AddPartitionsToTxn that brokers send, with several transactions.
 const batchedAdd = 4
 
-// AddPartitionsToTxn handles AddPartitionsToTxn v0-5. One partition that cannot be added fails all others of
-// its transaction.
+// AddPartitionsToTxn handles AddPartitionsToTxn v0-5. If one partition cannot be added, all partitions
+// of that transaction fail.
 func (c *Coordinator) AddPartitionsToTxn(req *kmsg.AddPartitionsToTxnRequest, reply func(*kmsg.AddPartitionsToTxnResponse)) {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if req.Version < batchedAdd {
@@ -64,7 +64,8 @@ func appendPartitions(dst []engine.TopicPartition, topic string, partitions []in
 	return dst
 }
 
-// add answers one transaction of AddPartitionsToTxn with a code for each partition. Only brokers may name internal topics.
+// add handles one transaction of AddPartitionsToTxn, and replies with a code for each partition. Only
+// brokers may name internal topics.
 func (c *Coordinator) add(a Addition, verifyOnly bool, reply func([]protocol.ErrorCode)) {
 	codes := make([]protocol.ErrorCode, len(a.Partitions))
 	bad := false

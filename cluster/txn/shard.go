@@ -21,17 +21,19 @@ type shard struct {
 	ids       map[string]*entry
 	loaded    bool // between Loaded and Unloaded
 	loadedMs  int64
-	// aborting and expiring say that a look for open transactions, and for idle ids, is due.
+	// aborting and expiring are set while a check for timed-out transactions, or for expired ids, is
+	// scheduled.
 	aborting, expiring bool
 }
 
-// entry is a transactional id: what the log says of it, and what a new coordinator finds out again.
+// entry is the state of one transactional id: the stored transaction, plus in-memory state that a new
+// coordinator rebuilds.
 type entry struct {
 	id string
 	*transaction
-	// unmarked are the partitions that have not taken their marker yet, in order, while the state is Prepare*.
+	// unmarked lists, sorted, the partitions that still need their marker while the state is Prepare*.
 	unmarked []engine.TopicPartition
-	// waiting are requests that go on after that.
+	// waiting holds the requests that resume when all markers are written.
 	waiting []*waiting
 }
 
@@ -72,17 +74,18 @@ func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	return nil
 }
 
-// count keeps the gauge: a shard counts from Loaded to Unloaded.
+// count updates the IDs gauge, which includes a shard only between Loaded and Unloaded.
 func (s *shard) count(by int64) {
 	if s.loaded {
 		s.c.metrics.IDs.Add(by)
 	}
 }
 
-// ReplayEndTransaction implements coordinator.State: nobody writes to this topic within a transaction.
+// ReplayEndTransaction implements coordinator.State. This topic has no transactional writes.
 func (s *shard) ReplayEndTransaction(int64, int16, bool) error { return nil }
 
-// Loaded implements coordinator.State: what the coordinator before has decided is carried out.
+// Loaded implements coordinator.State. It finishes the transactions that the previous coordinator left
+// in a Prepare* state.
 func (s *shard) Loaded(ev *coordinator.Event) {
 	s.loaded, s.loadedMs = true, ev.NowMs()
 	s.count(int64(len(s.ids)))
@@ -98,7 +101,8 @@ func (s *shard) Loaded(ev *coordinator.Event) {
 	}
 }
 
-// Unloaded implements coordinator.State: requests that wait look for the new coordinator.
+// Unloaded implements coordinator.State. Waiting requests fail with code, so that clients look for the
+// new coordinator.
 func (s *shard) Unloaded(ev *coordinator.Event, code protocol.ErrorCode) {
 	s.count(-int64(len(s.ids)))
 	s.loaded = false
@@ -109,12 +113,12 @@ func (s *shard) Unloaded(ev *coordinator.Event, code protocol.ErrorCode) {
 	}
 }
 
-// inOrder lists the transactional ids by name: what is done for all of them is done in the same order each time.
+// inOrder lists the entries sorted by id, so that work on all of them is deterministic.
 func (s *shard) inOrder() []*entry {
 	return slices.SortedFunc(maps.Values(s.ids), func(a, b *entry) int { return strings.Compare(a.id, b.id) })
 }
 
-// transaction is what is known of a transactional id, nil if nothing is.
+// transaction returns the state of a transactional id, or nil if the id is unknown.
 func (s *shard) transaction(id string) *transaction {
 	if e := s.ids[id]; e != nil {
 		return e.transaction
@@ -122,13 +126,13 @@ func (s *shard) transaction(id string) *transaction {
 	return nil
 }
 
-// apply writes the next state of a transactional id, and sees to what follows from it.
+// apply writes the next state of a transactional id, and starts the markers or timers for that state.
 func (s *shard) apply(ev *coordinator.Event, id string, next *transaction) protocol.ErrorCode {
 	if s.ids[id] == nil && !s.makeRoom(ev) {
 		return protocol.PolicyViolation
 	}
 	r := record(id, next, s.c.cfg.Cluster.FeatureLevel())
-	if next.state == Ongoing && !ev.Fits(r, endingBytes) { // the transaction could never end
+	if next.state == Ongoing && !ev.Fits(r, endingBytes) { // the record that ends the transaction would not fit
 		return coordinator.AppendError(&protocol.Error{Code: protocol.MessageTooLarge})
 	}
 	if err := ev.Write(r); err != nil {
@@ -146,7 +150,7 @@ func (s *shard) apply(ev *coordinator.Event, id string, next *transaction) proto
 	return protocol.None
 }
 
-// final reports whether a client that gets the code gives its producer up.
+// final reports whether the error code is fatal for the client's producer.
 func final(code protocol.ErrorCode) bool {
 	switch code {
 	case protocol.InvalidTxnState, protocol.InvalidProducerIDMapping, protocol.InvalidProducerEpoch, protocol.ProducerFenced:
@@ -155,9 +159,10 @@ func final(code protocol.ErrorCode) bool {
 	return false
 }
 
-// confirm has the answer of the event wait until the other replicas still follow this broker. One that stood still for a while
-// may take itself for the coordinator although another broker has become it, and would refuse what that one has begun. The
-// record says what is known of the id, or that nothing is.
+// confirm delays the event's response until the followers have replicated a new record, which proves
+// that this broker is still the coordinator. After a long pause, a broker may not know that it was
+// replaced, and would reject a transaction that its successor began. The record repeats the id's
+// current state, or is a tombstone if the id is unknown.
 func (s *shard) confirm(ev *coordinator.Event, id string) protocol.ErrorCode {
 	r := tombstone(id)
 	if t := s.transaction(id); t != nil {

@@ -14,7 +14,7 @@ import (
 // TopicName is the internal topic that holds the state of transactional ids.
 const TopicName = "__transaction_state"
 
-// State is where a transactional id is in its life. The numbers are those of the records.
+// State is the state of a transactional id. The numbers are the values stored in the records.
 type State int8
 
 // The states that are stored. Kafka's Dead and PrepareEpochFence exist in its memory only.
@@ -40,46 +40,47 @@ func (s State) String() string {
 // preparing reports whether markers are being written.
 func (s State) preparing() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// What stands for no producer id and no epoch.
+// The values for "no producer id" and "no epoch".
 const (
 	noProducerID = -1
 	noEpoch      = -1
 )
 
-// lastClientEpoch is the last epoch that a producer gets, and fencingEpoch is left to fence it. No
-// transaction begins in fencingEpoch, but the log may hold one that an earlier version let begin.
+// lastClientEpoch is the highest epoch that a producer gets; fencingEpoch is reserved for fencing it.
+// No transaction begins in fencingEpoch, but a log from an earlier kserver version may contain one.
 const (
 	lastClientEpoch = fencingEpoch - 1
 	fencingEpoch    = math.MaxInt16
 )
 
-// Versions of transactions, as transaction.version finalizes them.
+// Levels of the transaction.version feature.
 const (
 	versionRecords = 1 // records of __transaction_state with tagged fields
 	versionBumps   = 2 // each transaction has an epoch of its own (KIP-890)
 )
 
-// transaction is what is stored of a transactional id. A transition makes a copy: what stands in the
-// state is never changed in place.
+// transaction is the stored state of a transactional id. A transition makes a copy; the value in the
+// shard is never changed in place.
 type transaction struct {
 	producerID int64
-	// previousProducerID is that before the last transition. It shows the retry of a request that
-	// came when epochs were used up.
+	// previousProducerID is the producer id before the last transition. It identifies the retry of a
+	// request that arrived when the epochs were exhausted.
 	previousProducerID int64
-	// nextProducerID replaces producerID when the markers are written; -1 unless the epochs are used up.
+	// nextProducerID replaces producerID once the markers are written. It is -1 unless the epochs are
+	// exhausted.
 	nextProducerID int64
 	epoch          int16
-	// lastEpoch is the epoch that the same producer had before, or -1 if another producer had it, which must
-	// not come back.
+	// lastEpoch is the same producer's previous epoch. It is -1 if the previous epoch belonged to
+	// another producer, which must stay fenced.
 	lastEpoch int16
-	// version is the version of transactions by which the client spoke last.
+	// version is the transaction version that the client used last.
 	version   int16
 	state     State
 	timeoutMs int32
-	// partitions belong to the transaction, in order.
+	// partitions lists the partitions of the transaction, sorted.
 	partitions []engine.TopicPartition
-	startMs    int64 // of the transaction, -1 in Empty
-	updateMs   int64 // of the last transition
+	startMs    int64 // start time of the transaction, -1 in Empty
+	updateMs   int64 // time of the last transition
 }
 
 // to is a copy of t in another state.
@@ -90,28 +91,29 @@ func (t *transaction) to(state State, nowMs int64) *transaction {
 	return &next
 }
 
-// becomes reports whether id is about to be the producer's id: it has been told, and markers are still written
-// with the one before.
+// becomes reports whether id is the next producer id: the producer already has it, but markers are
+// still being written with the old id.
 func (t *transaction) becomes(id int64) bool {
 	return t != nil && t.state.preparing() && t.nextProducerID != noProducerID && id == t.nextProducerID
 }
 
-// exhausted reports whether the producer has got the last epoch of its id.
+// exhausted reports whether the producer id has reached its last epoch.
 func (t *transaction) exhausted() bool { return t.epoch >= lastClientEpoch }
 
-// fence is an abort that the coordinator decides: the producer with the present epoch is fenced.
+// fence returns the state for an abort that the coordinator decides. It fences the producer with the
+// current epoch.
 func (t *transaction) fence(version int16, nowMs int64) *transaction {
 	next := t.to(prepared(planted.Is(planted.FencedCommits)), nowMs)
 	next.version, next.lastEpoch = version, noEpoch
-	if version >= versionBumps { // it may ask for the new epoch, as after an EndTxn of its own
+	if version >= versionBumps { // the producer may ask for the new epoch, as after its own EndTxn
 		next.lastEpoch = t.epoch
 	}
 	next.raiseEpoch()
 	return next
 }
 
-// raiseEpoch gives the markers of a transaction the next epoch. After fencingEpoch there is none:
-// the markers then keep it, which partitions accept from version 0 of transactions.
+// raiseEpoch bumps the epoch for the transaction's markers. fencingEpoch cannot be bumped, so the
+// markers keep it and use transaction version 0, where partitions accept an unchanged epoch.
 func (t *transaction) raiseEpoch() {
 	if t.epoch == fencingEpoch {
 		t.version = 0
@@ -120,7 +122,7 @@ func (t *transaction) raiseEpoch() {
 	t.epoch++
 }
 
-// complete is the transition after the last marker.
+// complete returns the state after the last marker is written.
 func (t *transaction) complete(nowMs int64) *transaction {
 	state := CompleteCommit
 	if t.state == PrepareAbort {
@@ -134,8 +136,9 @@ func (t *transaction) complete(nowMs int64) *transaction {
 	return next
 }
 
-// timedOut reports whether the transaction has been open for longer than its producer wanted. A start that is still to
-// come was told by the clock of another coordinator: the time counts from when this one took over, at loadedMs.
+// timedOut reports whether the transaction has been open for longer than its timeout. A start time in
+// the future comes from another coordinator's clock; the timeout then counts from loadedMs, when this
+// coordinator took over.
 func (t *transaction) timedOut(nowMs, loadedMs int64) bool {
 	start := t.startMs
 	if start > nowMs {
@@ -155,14 +158,15 @@ func (t *transaction) has(tp engine.TopicPartition) bool {
 	return found
 }
 
-// with merges partitions into a list that is in order, without changing it.
+// with returns the sorted union of list and more. It does not change its arguments.
 func with(list, more []engine.TopicPartition) []engine.TopicPartition {
 	out := slices.Concat(list, more)
 	slices.SortFunc(out, comparePartitions)
 	return slices.Compact(out)
 }
 
-// without takes partitions out of a list that is in order, as with puts them in.
+// without returns list without the partitions in gone. It keeps the order and does not change its
+// arguments.
 func without(list, gone []engine.TopicPartition) []engine.TopicPartition {
 	out := make([]engine.TopicPartition, 0, len(list))
 	gone = with(nil, gone)

@@ -10,37 +10,39 @@ import (
 	"kserver/cluster/replica"
 )
 
-// A request with markers may arrive long after its coordinator has given it up and sent another one. Since version 2 of
-// transactions the epoch of a marker tells which transaction it ends. Before, all transactions of a producer have the same
-// epoch, and a late marker would end the next one. So requests between brokers say in tagged fields, which Kafka ignores,
+// A WriteTxnMarkers request may arrive long after the coordinator has abandoned it and sent another.
+// With transaction version 2, a marker's epoch identifies the transaction that it ends. In earlier
+// versions all transactions of a producer have the same epoch, so a late marker would end the next
+// transaction. Requests between brokers therefore carry two tagged fields, which Kafka ignores:
 //
-//   - which attempt they belong to: a coordinator begins another one with a broker when a request got no answer. A broker
-//     that has heard of it refuses all earlier ones.
-//   - the leader epochs of their partitions: a leader refuses what was sent to it when it led before.
+//   - The attempt. A coordinator starts a new attempt to a broker whenever a request gets no
+//     response. A broker that has seen an attempt rejects all earlier attempts.
+//   - The leader epochs of the partitions. A leader rejects markers that were sent to it in an
+//     earlier leader epoch.
 
 // Tagged fields of WriteTxnMarkers between brokers.
 const (
-	attemptTag      = 10000 // of the request: an attempt
-	leaderEpochsTag = 10001 // of a topic: the leader epoch of each partition, 4 bytes each
+	attemptTag      = 10000 // on the request: an attempt
+	leaderEpochsTag = 10001 // on a topic: the leader epoch of each partition, 4 bytes each
 )
 
 // attempt orders the requests of one broker to another.
 type attempt struct {
 	sender int32
-	life   int64 // of the sender: another number after each start
-	number int64 // how many requests to this broker got no answer in that life
+	life   int64 // the sender's incarnation; changes at each restart
+	number int64 // requests to this broker that got no response in that incarnation
 }
 
 const attemptBytes = 4 + 8 + 8
 
-// attempts are those of this broker to the others.
+// attempts tracks this broker's current attempt to each broker.
 type attempts struct {
 	mu   sync.Mutex
 	life int64
-	lost map[int32]int64 // requests without an answer, by broker
+	lost map[int32]int64 // requests without a response, by broker
 }
 
-// stamp says in a request which attempt it belongs to.
+// stamp adds the current attempt to a request.
 func (a *attempts) stamp(req *kmsg.WriteTxnMarkersRequest, sender, to int32, now time.Time) {
 	a.mu.Lock()
 	if a.life == 0 {
@@ -53,7 +55,7 @@ func (a *attempts) stamp(req *kmsg.WriteTxnMarkersRequest, sender, to int32, now
 	req.UnknownTags.Set(attemptTag, binary.BigEndian.AppendUint64(b, uint64(number)))
 }
 
-// lose notes that a request got no answer.
+// lose records that a request got no response, which starts a new attempt.
 func (a *attempts) lose(to int32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -63,7 +65,7 @@ func (a *attempts) lose(to int32) {
 	a.lost[to]++
 }
 
-// attemptOf is what a request says of itself. ok is false for one of Kafka or of an administrator.
+// attemptOf returns the attempt in a request. ok is false for a request from Kafka or an admin client.
 func attemptOf(req *kmsg.WriteTxnMarkersRequest) (a attempt, ok bool) {
 	req.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == attemptTag && len(b) == attemptBytes {
@@ -73,10 +75,10 @@ func attemptOf(req *kmsg.WriteTxnMarkersRequest) (a attempt, ok bool) {
 	return a, ok
 }
 
-// latest are the last attempts that this broker has heard of.
+// latest holds the latest attempt that this broker has seen from each sender.
 type latest struct {
-	// mu is held for reading while the markers of a request are written, so that none of an earlier attempt comes after the
-	// first of a later one.
+	// mu is read-locked while the markers of a request are written, so that no marker of an earlier
+	// attempt is written after a marker of a later attempt.
 	mu       sync.RWMutex
 	attempts map[int32]attempt // by sender
 }
@@ -84,7 +86,8 @@ type latest struct {
 // maxSenders bounds the brokers whose attempts are remembered.
 const maxSenders = 10_000
 
-// begin reports whether a request may write its markers: no later attempt is known. Then end has to follow.
+// begin reports whether a request may write its markers, which it may unless a later attempt is known.
+// If it returns true, the caller must call end.
 func (l *latest) begin(a attempt) bool {
 	for {
 		l.mu.RLock()

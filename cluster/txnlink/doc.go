@@ -1,12 +1,14 @@
-// Package txnlink carries transactions between brokers: the leader of a partition asks the coordinator of a producer
-// whether the partition belongs to its transaction, and the coordinator has leaders write transaction markers.
+// Package txnlink carries transaction requests between brokers. A partition leader asks the
+// transaction coordinator to add the partition to a transaction, or to verify that it was added. The
+// coordinator asks partition leaders to write transaction markers.
 //
 //	leader of the data                         leader of __transaction_state
 //	  Produce, TxnOffsetCommit -- Enlist --------> txn.Coordinator
 //	  Markers.Serve <------- Link.WriteMarkers ------+
 //
-// A broker refuses markers that come late, when their coordinator has given them up and sent others (attempts.go).
-// It aborts hanging transactions (hanging.go) once their coordinators have stated that they do not have them (inquiry.go).
+// A broker rejects late markers from a request that the coordinator has abandoned and sent again
+// (attempts.go). It aborts hanging transactions (hanging.go) once the coordinators have confirmed that
+// they do not know them (inquiry.go).
 //
-// Requests to this broker itself are function calls. All others go over the connections of peer.
+// Requests to this broker itself are function calls. All others use the connections of package peer.
 package txnlink

@@ -13,13 +13,15 @@ import (
 	"kserver/protocol"
 )
 
-// Hanging ends transactions that are open on a partition of this broker, and that no coordinator will ever end: it does
-// not know the producer, or has finished with the partition. Here none should come to be. A directory that was another
-// broker's may have some, and consumers of committed records would wait behind them for ever (KIP-664).
+// Hanging aborts hanging transactions (KIP-664). Such a transaction is open on a partition of this
+// broker, but no coordinator will ever end it: the coordinator does not know the producer, or is
+// finished with the partition. kserver should never create one, but a log directory taken over from
+// another broker may contain some, and they would block read_committed consumers forever.
 //
-// A coordinator knows of a partition before the first record is written there, and until it has taken its marker. So a
-// transaction hangs if it is open before the coordinators are asked, and they state that they do not have it (see inquiry).
-// It is aborted when two rounds in a row say so, and its producer has written nothing to the partition meanwhile.
+// A coordinator tracks a partition from before its first record is written until its marker is
+// written. So a transaction hangs if it was open before the coordinators were asked, and they confirm
+// that they do not know it (see inquiry). It is aborted when two consecutive rounds find this and its
+// producer has written nothing to the partition in the meantime.
 type Hanging struct {
 	Link     *Link
 	Replicas *replica.Manager
@@ -28,13 +30,14 @@ type Hanging struct {
 	Do       func(bytes int64, run func())
 	Logger   *slog.Logger
 
-	// unknown counts for each transaction of the last round how often in a row it was found to hang. It belongs to
-	// the round that runs.
+	// unknown counts, for each open transaction of the last round, the consecutive rounds that found
+	// it hanging. Only the running round uses it.
 	unknown map[replica.OpenTxn]int
 }
 
 const (
-	// hangingRounds is how often in a row nobody has to know a transaction until it is ended.
+	// hangingRounds is the number of consecutive rounds that must find a transaction hanging before it
+	// is aborted.
 	hangingRounds = 2
 	// maxAsked bounds the transactions that one round asks about.
 	maxAsked = 1000
@@ -42,7 +45,7 @@ const (
 	roundBytes = 1 << 20
 )
 
-// Start has rounds begin. They end with the timer.
+// Start schedules the next round. Rounds repeat until the timer is stopped.
 func (h *Hanging) Start() {
 	h.Timer.After(h.Interval, func() { h.Do(roundBytes, h.round) })
 }
@@ -103,7 +106,8 @@ func (h *Hanging) abort(o replica.OpenTxn) {
 	})
 }
 
-// abortMarker ends a transaction as an administrator does: in the name of the coordinator that the partition knows.
+// abortMarker builds an abort marker as an admin client would, with the coordinator epoch that the
+// partition last saw.
 func abortMarker(o *replica.OpenTxn) *kmsg.WriteTxnMarkersRequest {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{

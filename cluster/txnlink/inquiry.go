@@ -12,18 +12,18 @@ import (
 	"kserver/protocol"
 )
 
-// inquiry asks all coordinators of the cluster about the transactions of some producers. It collects
-// only what they state. A response that is missing, refused or filtered by ACLs proves nothing.
+// inquiry asks all coordinators about the transactions of some producers. It collects only explicit
+// statements: a response that is missing, has an error or is filtered by ACLs proves nothing.
 type inquiry struct {
 	// partitions are those of __transaction_state; there are none if the topic does not exist.
 	partitions []*metadata.Partition
 
-	mu       sync.Mutex                 // guards what follows until the last response is in
-	left     int                        // responses that are awaited
+	mu       sync.Mutex                 // guards the fields below until the last response arrives
+	left     int                        // outstanding responses
 	searched map[int32]bool             // partitions of __transaction_state that a report covers
 	open     map[txn.OpenPartition]bool // what the reports list
-	// idle has the producers that coordinators without reports have listed: true if the producer has
-	// no transaction.
+	// idle holds the producers listed by coordinators that send no Report. The value is true if the
+	// producer has no transaction in progress.
 	idle map[int64]bool
 }
 
@@ -73,11 +73,11 @@ func (l *Link) listTransactions(broker int32, req *kmsg.ListTransactionsRequest,
 	})
 }
 
-// take notes what a broker says about the partitions that it leads.
+// take records a broker's response about the __transaction_state partitions that it leads.
 func (q *inquiry) take(broker int32, resp *kmsg.ListTransactionsResponse) {
 	if report, ok := txn.ReportOf(resp); ok {
 		for _, s := range report.Shards {
-			// A coordinator of an earlier epoch does not know what began under its successors.
+			// A coordinator in an earlier epoch does not know the transactions that its successors began.
 			if s.Partition >= 0 && int(s.Partition) < len(q.partitions) && s.LeaderEpoch >= q.partitions[s.Partition].LeaderEpoch {
 				q.searched[s.Partition] = true
 			}

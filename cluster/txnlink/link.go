@@ -13,27 +13,30 @@ import (
 	"kserver/protocol"
 )
 
-// Classes of connections to other brokers: markers that wait for followers hold up no producer.
+// Connection classes for requests to other brokers. They are separate so that markers that wait for
+// followers do not delay producers.
 const (
 	enlistClass = "transactions"
 	markerClass = "transaction-markers"
 )
 
-// Link is what this broker's coordinator, and the partitions that it leads, know of the cluster. It implements
-// txn.Cluster. Its fields are set once, before use.
+// Link connects this broker's transaction coordinator and partition leaders to the rest of the
+// cluster. It implements txn.Cluster. Its fields are set once, before use.
 type Link struct {
 	NodeID int32
-	// Image is the metadata that requests see. Latest may be ahead of it: a coordinator starts to work while the image that
-	// elects it is still being published. Only Latest can tell that something does not exist.
+	// Image returns the metadata that requests see. Latest may be newer: a coordinator starts to work
+	// while the image that elects it is still being published. Only Latest can prove that something
+	// does not exist.
 	Image, Latest func() *metadata.MetadataImage
 	Peers         peer.Client
-	// Nodes finds where a broker is reached.
+	// Nodes returns the address of a broker.
 	Nodes func(id int32) (peer.Node, bool)
 	// Timeout bounds a request to another broker.
 	Timeout time.Duration
-	// ProducerID gives a producer id that nobody had before.
+	// ProducerID allocates an unused producer id.
 	ProducerID func(done func(id int64, err error))
-	// Coordinator is that of this broker, and Markers writes those on the partitions that it leads.
+	// Coordinator is this broker's transaction coordinator. Markers writes markers to the partitions
+	// that this broker leads.
 	Coordinator *txn.Coordinator
 	Markers     *Markers
 
@@ -85,7 +88,7 @@ func (l *Link) WriteMarkers(broker int32, req *kmsg.WriteTxnMarkersRequest, done
 	})
 }
 
-// stampEpochs says in which leader epochs the partitions of a topic are.
+// stampEpochs adds the leader epochs of a topic's partitions to the request.
 func (l *Link) stampEpochs(t *kmsg.WriteTxnMarkersRequestMarkerTopic) {
 	known, ok := l.Image().Topic(t.Topic)
 	if !ok {
@@ -110,8 +113,9 @@ func (l *Link) send(broker int32, class string, req kmsg.Request, done func(kmsg
 	l.Peers.Send(node, class, req, l.Timeout, done)
 }
 
-// Enlist asks the coordinator of a transactional id to add partitions of this broker to the producer's transaction, or
-// with verifyOnly whether they belong to it. done is called once, perhaps at once, with a code for each partition.
+// Enlist asks the transaction coordinator to add partitions of this broker to the producer's
+// transaction, or, with verifyOnly, to verify that they are part of it. done is called once, possibly
+// before Enlist returns, with a code for each partition.
 func (l *Link) Enlist(a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
 	coordinator, code := l.coordinatorOf(a.TransactionalID)
 	switch {
@@ -147,7 +151,7 @@ func each(partitions []engine.TopicPartition, code protocol.ErrorCode) []protoco
 	return codes
 }
 
-// enlistAt is Enlist at another broker.
+// enlistAt is Enlist for a coordinator on another broker.
 func (l *Link) enlistAt(coordinator int32, a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.Version = req.MaxVersion()
@@ -171,7 +175,7 @@ func (l *Link) enlistAt(coordinator int32, a txn.Addition, verifyOnly bool, done
 	})
 }
 
-// enlisted finds the code of each partition in an answer; one that the answer leaves out gets a retriable error.
+// enlisted returns the code of each partition in a response. A missing partition gets a retriable error.
 func enlisted(partitions []engine.TopicPartition, resp *kmsg.AddPartitionsToTxnResponse) []protocol.ErrorCode {
 	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None {
 		return each(partitions, code)

@@ -20,24 +20,25 @@ type Marker struct {
 	ProducerEpoch    int16
 	Commit           bool
 	CoordinatorEpoch int32
-	Version          int16 // of transactions, by which the end was decided
+	Version          int16 // the transaction version with which the transaction ended
 }
 
-// bumpingTransactions is the first version of transactions whose markers have a later epoch than their records.
+// bumpingTransactions is the first transaction version whose markers have a higher epoch than their
+// records.
 const bumpingTransactions = 2
 
 // Markers writes transaction markers on the partitions that this broker leads. Its fields are set once, before use.
 type Markers struct {
 	Replicas *replica.Manager
-	// Offsets writes a marker on a partition of __consumer_offsets, where its offsets take effect. done is called
-	// once.
+	// Offsets writes a marker to a partition of __consumer_offsets, which commits or aborts the
+	// transaction's offsets. done is called once.
 	Offsets func(partition int32, m Marker, done func(protocol.ErrorCode))
-	// Do runs a function that may block, soon. bytes is the memory it is expected to take.
+	// Do schedules a function that may block. bytes is its expected memory use.
 	Do    func(bytes int64, run func())
 	Clock coordinator.Clock
 	Timer coordinator.Timer
-	// Timeout is how long a request waits for the in-sync replicas. What has not reached them is answered with
-	// REQUEST_TIMED_OUT, and the coordinator asks again.
+	// Timeout is how long a request waits for the in-sync replicas. Markers that are not replicated by
+	// then get REQUEST_TIMED_OUT, and the coordinator retries.
 	Timeout time.Duration
 
 	latest latest
@@ -46,8 +47,8 @@ type Markers struct {
 // markerBytes is about the memory that writing the markers of one request takes.
 const markerBytes = 16 << 10
 
-// Serve answers WriteTxnMarkers v1-2. reply is called once, from any goroutine. The request must stay unchanged until
-// then.
+// Serve handles WriteTxnMarkers v1-2. reply is called once, on any goroutine. The request must not
+// change until then.
 func (m *Markers) Serve(req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
 	m.Do(markerBytes, func() { m.serve(req, reply) })
 }
@@ -78,7 +79,7 @@ func (m *Markers) serve(req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.Write
 	w.sent(m.Timer.After(m.Timeout, w.timeOut))
 }
 
-// write writes one marker in a leader epoch and tells w about it.
+// write writes one marker in the given leader epoch and reports the result to w.
 func (m *Markers) write(tp engine.TopicPartition, epoch int32, marker Marker, w *writing, token int32) {
 	p, perr := m.Replicas.Partition(tp.Topic, tp.Partition)
 	if perr != nil {
@@ -114,7 +115,7 @@ func (m *Markers) write(tp engine.TopicPartition, epoch int32, marker Marker, w 
 	}
 }
 
-// offsetsCode turns what only clients of a group coordinator understand into what coordinators of transactions do.
+// offsetsCode maps the group coordinator's errors to an error that a transaction coordinator understands.
 func offsetsCode(code protocol.ErrorCode) protocol.ErrorCode {
 	switch code {
 	case protocol.CoordinatorNotAvailable, protocol.CoordinatorLoadInProgress, protocol.NotCoordinator:
@@ -123,16 +124,16 @@ func offsetsCode(code protocol.ErrorCode) protocol.ErrorCode {
 	return code
 }
 
-// writing is one request whose markers are on their way to the in-sync replicas.
+// writing is a WriteTxnMarkers request that waits for its markers to be replicated.
 type writing struct {
 	mu      sync.Mutex
 	resp    *kmsg.WriteTxnMarkersResponse // guarded by mu
 	results []*int16                      // the code of each partition in resp, by token
 	settled []bool                        // guarded by mu
-	left    int                           // guarded by mu; unsettled partitions, and one more until sent
+	left    int                           // guarded by mu; partitions without a result, plus one until sent
 	timer   coordinator.Handle            // guarded by mu
 	reply   func(*kmsg.WriteTxnMarkersResponse)
-	// fromCoordinator says that a coordinator of kserver sent the request.
+	// fromCoordinator is set if a kserver coordinator sent the request.
 	fromCoordinator bool
 }
 
@@ -168,8 +169,9 @@ func (w *writing) Reached(token int32, err error) {
 	w.settle(token, code)
 }
 
-// refused settles a partition that did not take its marker. A coordinator repeats a commit marker until it succeeds, so one
-// that is refused for its epoch succeeds if there is nothing left for it to end. It may wait for the disk.
+// refused records the result for a partition that rejected its marker. A coordinator retries a commit
+// marker until it succeeds, so a marker rejected for its epoch counts as a success if it has nothing
+// left to end. refused may block on the disk.
 func (w *writing) refused(token int32, code protocol.ErrorCode, p *replica.Partition, marker Marker) {
 	if code == protocol.InvalidProducerEpoch && w.fromCoordinator && marker.obsolete(p.Log()) && p.Loaded() {
 		code = protocol.None
@@ -177,9 +179,9 @@ func (w *writing) refused(token int32, code protocol.ErrorCode, p *replica.Parti
 	w.settle(token, code)
 }
 
-// obsolete reports whether no record of the marker's transaction is open in a log: the producer has no
-// transaction there, or one that began later. A coordinator that has lost the end of its own log does
-// not know the later one, which Hanging aborts once the marker's transaction is complete.
+// obsolete reports whether the marker's transaction is no longer open in log: the producer has no open
+// transaction there, or only a later one. A coordinator that has lost the end of its own log does not
+// know the later transaction, which Hanging aborts once the marker's transaction is complete.
 func (m Marker) obsolete(log *engine.Log) bool {
 	open := log.OpenTxns()
 	i := slices.IndexFunc(open, func(o engine.ProducerInfo) bool { return o.ProducerID == m.ProducerID })
@@ -207,7 +209,7 @@ func (m Marker) precedes(epoch int16) bool {
 	return m.ProducerEpoch >= 0 && (epoch > m.ProducerEpoch || epoch == m.ProducerEpoch && m.Version >= bumpingTransactions)
 }
 
-// settle notes the outcome of one partition. The last one answers the request.
+// settle records the result of one partition. The last result sends the response.
 func (w *writing) settle(token int32, code protocol.ErrorCode) {
 	w.mu.Lock()
 	if w.settled[token] || w.left == 0 {
@@ -219,14 +221,14 @@ func (w *writing) settle(token int32, code protocol.ErrorCode) {
 	w.finish()
 }
 
-// sent says that all partitions have been asked; timer is the end of the wait.
+// sent records that all writes have started. timer is the request's timeout.
 func (w *writing) sent(timer coordinator.Handle) {
 	w.mu.Lock()
 	w.timer = timer
 	w.finish()
 }
 
-// finish counts down and unlocks.
+// finish decrements left, unlocks mu, and sends the response if nothing is left.
 func (w *writing) finish() {
 	w.left--
 	last, timer := w.left == 0, w.timer
@@ -237,7 +239,7 @@ func (w *writing) finish() {
 	}
 }
 
-// timeOut answers what is not settled yet.
+// timeOut sends the response, with REQUEST_TIMED_OUT for every partition that has no result yet.
 func (w *writing) timeOut() {
 	w.mu.Lock()
 	if w.left == 0 {
