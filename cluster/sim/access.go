@@ -17,7 +17,7 @@ const (
 	guestUser      = "guest"      // has no ACLs
 )
 
-// principal is the user of a connection from a node or a client to a port.
+// principal returns the principal of a connection from a node or a client to a port.
 func (w *world) principal(from, port int32) protocol.Principal {
 	name := brokerUser
 	switch {
@@ -55,8 +55,8 @@ func (w *world) grantBrokers() {
 // guestPace is the longest time between two requests of the guest.
 const guestPace = 300 * time.Millisecond
 
-// visit starts a client without ACLs that asks controllers for the ACLs. It must be refused at all
-// times, also by a node that has just started.
+// visit starts a client without ACLs that sends DescribeACLs to the controllers. It must always be
+// denied, even by a node that has just started.
 func (w *world) visit() {
 	c := w.newClient("guest")
 	c.user, c.idle = guestUser, true

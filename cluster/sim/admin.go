@@ -13,17 +13,17 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// admin sends admin requests, and ignores the answers: the checks judge what becomes of the cluster.
-// It goes on when the other clients are hushed.
+// admin sends admin requests and ignores the responses; the checks verify the effect on the cluster.
+// It keeps running when the other clients are stopped (world.hushed).
 type admin struct {
 	*client
-	waiting int // requests without an answer
+	waiting int // requests in flight
 }
 
 const (
 	// adminTimeoutMs is the timeout in admin requests.
 	adminTimeoutMs = 2000
-	// adminPace is the longest time between two requests of the admin that runs all the time.
+	// adminPace is the longest time between two requests of the background admin.
 	adminPace  = 1500 * time.Millisecond
 	adminBurst = "concurrent admin requests"
 	// burstSize is how many admins send a request at the same moment.
@@ -65,7 +65,8 @@ type lazy struct{ any }
 
 func (l lazy) String() string { return fmt.Sprintf("%+v", l.any) }
 
-// call sends a request of the operator, and lets time pass until it is answered; nil is no answer.
+// call sends a request as the operator, and runs the simulation until the response arrives. It returns
+// nil if there is no response.
 func (w *world) call(node, port int32, req kmsg.Request) (answer kmsg.Response) {
 	done := false
 	w.operator.sendTo(node, port, req, func(r kmsg.Response) { answer, done = r, true })
@@ -93,7 +94,7 @@ func (w *world) administer() {
 	next()
 }
 
-// drawAdminRequest draws a request. It may conflict with any other.
+// drawAdminRequest returns a random admin request, which may conflict with any other.
 func (w *world) drawAdminRequest() kmsg.Request {
 	name := pick(w, scratchTopics...)
 	t, exists := w.checks.newest.Topic(name)
@@ -130,7 +131,7 @@ func (w *world) drawScratchTopic(name string) kmsg.CreateTopicsRequestTopic {
 	return newTopic(name, 1, 1+w.rand.IntN(brokers))
 }
 
-// writeScratch writes a record to the scratch topics, so that their replicas have something to differ in.
+// writeScratch writes a record to the scratch topics, so that their replicas can diverge.
 func (a *admin) writeScratch() {
 	for name, p := range partitionsOf(a.w.checks.newest) {
 		if slices.Contains(scratchTopics, name.topic) && p.Leader != metadata.NoLeader {
@@ -147,8 +148,8 @@ func (w *world) recreateTopic(*machine) bool {
 	return true
 }
 
-// burst sends several admin requests at once. One creates topics with long settings, now and then
-// more than a batch of the metadata log can hold, and others delete these topics.
+// burst sends several admin requests at once. One creates topics with very long settings, sometimes
+// more than fits in a batch of the metadata log. Others delete these topics.
 func (w *world) burst(*machine) bool {
 	const beyondBatch = 70 // topics of 128 KB
 	count := 1 + w.rand.IntN(2)

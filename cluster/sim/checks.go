@@ -11,36 +11,37 @@ import (
 	"kserver/cluster/replica"
 )
 
-// checks is what must be true after each event. It looks at the nodes themselves, and remembers what they have shown.
+// checks verifies the invariants after each event. It inspects the nodes directly, and remembers what
+// they have exposed.
 type checks struct {
 	w *world
-	// images are those of the metadata that any node has shown, by version, and newest the latest.
+	// images holds, by version, every metadata image that a node has published. newest is the latest.
 	images map[int64]*metadata.MetadataImage
 	newest *metadata.MetadataImage
-	// active are the leaders of the quorum, by epoch.
+	// active holds the quorum leader of each epoch.
 	active map[int32]int32
 	logs   map[logID]*committedLog
-	// onlyFault is the node with the only fault in the cluster, while that is so.
+	// onlyFault is set while the cluster has a single fault, and is the affected node.
 	onlyFault *machine
-	// ran are the nodes that have done something in the present event: only they can have broken a promise. grown says that
-	// more is committed since, which others must have, too.
+	// ran holds the nodes that ran in the current event; only they can have violated an invariant.
+	// grown is set if more records were committed, which the other in-sync replicas must also have.
 	ran   map[int32]bool
 	grown bool
-	off   bool // for clusters with too many partitions to look at after each event
+	off   bool // disables the partition checks, for clusters too large to check after each event
 }
 
-// logID names a partition apart from those of deleted topics with the same name.
+// logID identifies a partition by topic id, to distinguish it from deleted topics of the same name.
 type logID struct {
 	topic metadata.UUID
 	index int
 }
 
-// checked says how far the checks have looked at one life of a node.
+// checked is the state of the checks for one life of a node.
 type checked struct {
 	image *metadata.MetadataImage
-	// active says that the broker is one that may lead, by that image.
+	// active is set if the broker may lead, according to image.
 	active   bool
-	replicas []*checkedReplica // that the image gives the node
+	replicas []*checkedReplica // the node's replicas in image
 }
 
 func newChecks(w *world) checks {
@@ -50,7 +51,7 @@ func newChecks(w *world) checks {
 	}
 }
 
-// afterEvent checks the nodes that have done something.
+// afterEvent checks the nodes that ran in the last event.
 func (c *checks) afterEvent() {
 	if len(c.ran) == 0 {
 		return
@@ -84,7 +85,7 @@ func (c *checks) afterEvent() {
 	}
 }
 
-// others checks that all who are in sync have what has been committed.
+// others checks that all in-sync replicas have the committed records.
 func (c *checks) others() {
 	for _, m := range c.w.machines {
 		if !m.up() || m.closed || m.fault.Crashed() {
@@ -98,7 +99,7 @@ func (c *checks) others() {
 	}
 }
 
-// metadata checks that all nodes agree on each version of the metadata, and each version in itself.
+// metadata checks that all nodes agree on each metadata version, and that each version is consistent.
 func (c *checks) metadata(m *machine) {
 	image := m.Requests().Image()
 	if image == m.checked.image {
@@ -138,8 +139,8 @@ func (c *checks) metadata(m *machine) {
 	}
 }
 
-// differences are the records that lead from one image to the other. A snapshot does not tell an
-// empty list from none, so that is no difference.
+// differences returns the records that turn image a into image b. It ignores the difference between an
+// empty list and a nil list, which a snapshot does not preserve.
 func differences(a, b *metadata.MetadataImage) []metadata.Record {
 	return slices.DeleteFunc(metadata.Changes(a, b), func(r metadata.Record) bool {
 		p, ok := r.(*metadata.PartitionRecord)
@@ -177,7 +178,7 @@ func partitionsOf(image *metadata.MetadataImage) iter.Seq2[partition, *metadata.
 	}
 }
 
-// shows notes what a new image gives the node: the partitions are there before the image is shown.
+// shows records the node's replicas for a new image. The node creates them before it publishes the image.
 func (r *running) shows(image *metadata.MetadataImage, logOf func(*metadata.Topic, int) *committedLog) {
 	compared := make(map[*replica.Partition]int64, len(r.checked.replicas))
 	for _, before := range r.checked.replicas {
@@ -201,7 +202,7 @@ func (r *running) shows(image *metadata.MetadataImage, logOf func(*metadata.Topi
 	}
 }
 
-// logOf is what is known of a partition.
+// logOf returns the committedLog of a partition, creating it if needed.
 func (c *checks) logOf(t *metadata.Topic, index int) *committedLog {
 	id := logID{t.ID, index}
 	if c.logs[id] == nil {
@@ -218,7 +219,7 @@ func (c *checks) logOf(t *metadata.Topic, index int) *committedLog {
 	return c.logs[id]
 }
 
-// logNamed is logOf a partition of the newest image, or nil.
+// logNamed is logOf for a partition of the newest image. It returns nil if there is no such partition.
 func (c *checks) logNamed(name partition) *committedLog {
 	if t, ok := c.newest.Topic(name.topic); ok && int(name.index) < len(t.Partitions) {
 		return c.logOf(t, int(name.index))
@@ -226,7 +227,7 @@ func (c *checks) logNamed(name partition) *committedLog {
 	return nil
 }
 
-// assignment checks what the metadata says of a partition.
+// assignment checks that a partition's replicas, ISR and leader are consistent.
 func (c *checks) assignment(image *metadata.MetadataImage, name partition, p *metadata.Partition) {
 	for _, id := range p.ISR {
 		if !slices.Contains(p.Replicas, id) {
@@ -244,8 +245,8 @@ func (c *checks) assignment(image *metadata.MetadataImage, name partition, p *me
 	}
 }
 
-// election checks that a partition that needs another leader gets one. The controller may elect it
-// in a change of its own, but must not go on with other changes for long.
+// election checks that a partition that needs a new leader gets one. The controller may elect the
+// leader in a separate metadata change, but must not keep making other changes first.
 func (c *checks) election(t *metadata.Topic, index int) {
 	const pause, mostChanges = 500 * time.Millisecond, 2
 	known := c.logOf(t, index)
@@ -260,7 +261,7 @@ func (c *checks) election(t *metadata.Topic, index int) {
 	}
 }
 
-// needsElection says why a partition must get another leader, or is "".
+// needsElection returns the reason why a partition must get a new leader, or "".
 func needsElection(image *metadata.MetadataImage, t *metadata.Topic, p *metadata.Partition) (reason string) {
 	if p.Leader != metadata.NoLeader {
 		if _, ok := image.Broker(p.Leader); !ok {

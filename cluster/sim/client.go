@@ -12,22 +12,22 @@ import (
 	"kserver/protocol"
 )
 
-// client is a machine outside the cluster. It never fails, and asks any node who leads.
+// client is a machine outside the cluster. It never crashes, and gets its metadata from any broker.
 type client struct {
 	w     *world
 	id    int32
 	kind  string // for messages
 	user  string // its principal, where there is an authorizer
-	admin bool   // it goes on when the other clients are hushed
+	admin bool   // keeps running when the other clients are stopped (world.hushed)
 	peers peer.Client
-	// leaders of partitions as this client believes.
+	// leaders is the client's cache of partition leaders.
 	leaders map[partition]leader
-	// epochs are the latest leader epochs it has seen: what a broker says of an older one is out of date.
+	// epochs holds the latest leader epochs seen. Metadata with an older epoch is stale.
 	epochs map[partition]int32
-	// coordinators of groups and transactional ids, as far as this client has found them.
+	// coordinators caches the coordinators of groups and transactional ids.
 	coordinators map[coordinated]int32
-	writes       bool // records that others read
-	idle         bool // it has come to its end
+	writes       bool // produces records that other clients read
+	idle         bool // has finished its work
 }
 
 type leader struct{ node, epoch int32 }
@@ -38,7 +38,7 @@ const firstClient = 1000
 // retryPause is how long a client waits after an error.
 const retryPause = 100 * time.Millisecond
 
-// requestTimeout is how long a client waits for an answer.
+// requestTimeout is how long a client waits for a response.
 const requestTimeout = 3 * time.Second
 
 func (w *world) newClient(kind string) *client {
@@ -51,7 +51,7 @@ func (w *world) newClient(kind string) *client {
 	return c
 }
 
-// partition names one that a client works with.
+// partition identifies a partition by topic name and index.
 type partition struct {
 	topic string
 	index int32
@@ -59,7 +59,7 @@ type partition struct {
 
 func (p partition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.index) }
 
-// send asks a node. done hears the answer, or nil when there is none.
+// send sends a request to a node's client port. done gets the response, or nil if there is none.
 func (c *client) send(node int32, req kmsg.Request, done func(kmsg.Response)) {
 	c.sendTo(node, clientPort, req, done)
 }
@@ -78,13 +78,14 @@ func (c *client) sendTo(node, port int32, req kmsg.Request, done func(kmsg.Respo
 	})
 }
 
-// anyNode is one of the brokers.
+// anyNode returns a random broker.
 func (c *client) anyNode() int32 { return pick(c.w, c.w.withRole(brokerRole)...).id }
 
-// again calls f a little later.
+// again calls f after a random backoff.
 func (c *client) again(f func()) { c.w.AfterFunc(retryPause/2+c.w.upTo(retryPause), f) }
 
-// ask sends what request makes to the leader of a partition. done hears the answer, or nil when there is none.
+// ask builds a request and sends it to the leader of a partition. done gets the response, or nil if
+// there is none.
 func (c *client) ask(p partition, request func(leader) kmsg.Request, done func(kmsg.Response)) {
 	l, ok := c.leaders[p]
 	if !ok {
@@ -99,8 +100,8 @@ func (c *client) ask(p partition, request func(leader) kmsg.Request, done func(k
 	})
 }
 
-// follow takes the hint of a broker that does not lead a partition any more (KIP-951). It returns false when the hint is no
-// newer than what the client knows.
+// follow applies the leader hint from a former leader (KIP-951). It returns false if the hint is not
+// newer than the client's metadata.
 func (c *client) follow(p partition, hint leader) bool {
 	if hint.node < 0 || hint.epoch <= c.epochs[p] {
 		return false
@@ -109,7 +110,7 @@ func (c *client) follow(p partition, hint leader) bool {
 	return true
 }
 
-// find asks any node who leads a partition.
+// find asks a random broker for the leader of a partition.
 func (c *client) find(p partition, done func()) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.AllowAutoTopicCreation = 12, true
@@ -134,13 +135,14 @@ func (c *client) find(p partition, done func()) {
 	})
 }
 
-// coordinated names what has a coordinator.
+// coordinated is a coordinator key: a group id or a transactional id.
 type coordinated struct {
 	kind coordinator.KeyType
 	key  string
 }
 
-// askCoordinator sends what request makes to the coordinator of a key. done hears the answer, or nil when there is none.
+// askCoordinator builds a request and sends it to the coordinator of a key. done gets the response, or
+// nil if there is none.
 func (c *client) askCoordinator(kind coordinator.KeyType, key string, request func() kmsg.Request, done func(kmsg.Response)) {
 	if node, ok := c.coordinators[coordinated{kind, key}]; ok {
 		c.send(node, request(), func(r kmsg.Response) {
@@ -163,7 +165,7 @@ func (c *client) askCoordinator(kind coordinator.KeyType, key string, request fu
 	})
 }
 
-// lose forgets a coordinator: another node may be it.
+// lose removes a coordinator from the cache, because it may have moved.
 func (c *client) lose(kind coordinator.KeyType, key string) {
 	delete(c.coordinators, coordinated{kind, key})
 }

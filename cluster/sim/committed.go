@@ -12,7 +12,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// committedReader reads what transactions have committed in one partition, as read_committed consumers do.
+// committedReader is a read_committed consumer of one partition.
 type committedReader struct {
 	consumer
 	records []promises.Record
@@ -39,7 +39,7 @@ func (c *committedReader) fetch() {
 	})
 }
 
-// take keeps the records of one answer that no aborted transaction has written.
+// take keeps the records of a fetch response that are not part of an aborted transaction.
 func (c *committedReader) take(p *kmsg.FetchResponseTopicPartition) {
 	aborted := slices.SortedFunc(slices.Values(p.AbortedTransactions), func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
@@ -89,7 +89,8 @@ func (c *committedReader) appendNew(to []promises.Record, batch recordbatch.Batc
 	return to
 }
 
-// judged compares what the transactions' clients and readers know, when all have come to an end.
+// judged checks the history of the transactional producers against that of the read_committed
+// consumers, after all have finished.
 func (w *world) judged() []promises.Finding {
 	w.promises.Final = map[promises.Partition][]promises.Record{}
 	for _, r := range w.readers {

@@ -9,14 +9,15 @@ import (
 	"kserver/protocol"
 )
 
-// committer stores offsets of consumer groups, one after another, and reads them when the cluster has recovered. Before
-// that, a coordinator that is cut off from the others may tell old ones, as Kafka's does.
+// committer commits consumer group offsets one at a time, and reads them back after the cluster has
+// recovered. Before that, an isolated coordinator may return stale offsets, as in Kafka.
 type committer struct {
 	*client
 	groups []stored
 }
 
-// stored is what a group must have: the last offset that was acknowledged, or the next one, whose answer was lost.
+// stored is the expected offset of a group: the last acknowledged offset, or the next offset if the
+// response to its commit was lost.
 type stored struct {
 	group string
 	acked int64
@@ -29,13 +30,13 @@ func (w *world) commit() *committer {
 	return c
 }
 
-// begin takes another group: a commit that nobody has answered may still arrive, behind those that follow it.
+// begin switches to a new group, because a commit without a response may still arrive after later commits.
 func (c *committer) begin() {
 	c.groups = append(c.groups, stored{group: fmt.Sprintf("group-%d-%d", c.id, len(c.groups))})
 	c.next()
 }
 
-// next stores the next offset.
+// next commits the next offset.
 func (c *committer) next() {
 	if c.w.healing {
 		c.read(0)
@@ -68,7 +69,7 @@ func (c *committer) next() {
 	})
 }
 
-// read compares the offset of a group, and then those of the groups behind it.
+// read verifies the offset of a group, and then those of the following groups.
 func (c *committer) read(group int) {
 	if group == len(c.groups) {
 		c.idle = true

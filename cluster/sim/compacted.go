@@ -20,7 +20,7 @@ type entry struct {
 	value  string
 }
 
-// tableOf reads batches as a consumer does that is told of these aborted transactions.
+// tableOf builds the table that a consumer gets from batches, given the aborted transactions.
 func (c *checks) tableOf(batches []recordbatch.Batch, aborted []engine.AbortedTxn) table {
 	t := table{}
 	for _, b := range batches {
@@ -61,8 +61,8 @@ func abortedIn(batches []recordbatch.Batch) (aborted []engine.AbortedTxn) {
 	return aborted
 }
 
-// compareTable checks that a replica, however it was compacted, gives the table of all records
-// that were ever committed: no key is lost, and no deleted key or aborted record has returned.
+// compareTable checks that a replica, however it was compacted, gives the same table as all records
+// ever committed: no key is lost, and no deleted key or aborted record has reappeared.
 func (c *checks) compareTable(m *machine, r *checkedReplica) {
 	log := r.Log()
 	aborted, err := log.AbortedTxns(log.LogStartOffset(), r.HighWatermark())

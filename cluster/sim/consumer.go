@@ -9,14 +9,14 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// consumer reads one partition from its start to its end and on.
+// consumer reads one partition from its start, and keeps following its end.
 type consumer struct {
 	*client
 	from   partition
 	next   int64
-	epoch  int32 // of the last batch read
-	latest int64 // offset that the cluster has told
-	empty  int   // answers without records in a row
+	epoch  int32 // leader epoch of the last batch read
+	latest int64 // the latest offset that ListOffsets has returned
+	empty  int   // consecutive responses without records
 }
 
 func (w *world) consume(from partition) *consumer {
@@ -40,8 +40,8 @@ func (c *consumer) fetch() {
 	})
 }
 
-// askLatest asks for the latest offset, which never goes back. After an election the high watermark of a fetch may, as
-// in Kafka: it is for statistics.
+// askLatest checks that the latest offset never decreases. The high watermark in a fetch response may
+// decrease after an election, as in Kafka; it is only informational.
 func (c *consumer) askLatest() {
 	c.ask(c.from, func(l leader) kmsg.Request {
 		req := kmsg.NewPtrListOffsetsRequest()
@@ -95,7 +95,8 @@ func (c *consumer) request(l leader) kmsg.Request {
 	return req
 }
 
-// got takes the answer to a fetch, whose records read takes; false when another leader is to be looked for.
+// got handles a fetch response and passes the partition's data to read. It returns false if the client
+// must look up the leader again.
 func (c *consumer) got(r *kmsg.FetchResponse, read func(*kmsg.FetchResponseTopicPartition)) bool {
 	if len(r.Topics) == 0 || len(r.Topics[0].Partitions) == 0 {
 		return false
@@ -121,7 +122,7 @@ func (c *consumer) got(r *kmsg.FetchResponse, read func(*kmsg.FetchResponseTopic
 	return true
 }
 
-// read notes the records of an answer.
+// read adds the records of a fetch response to the history.
 func (c *consumer) read(records []byte, highWatermark int64) {
 	for rest := records; len(rest) > 0; {
 		var batch recordbatch.Batch

@@ -18,8 +18,8 @@ const (
 	repairTime = 20 * time.Second
 )
 
-// harmDisk has a disk lose what it had synced, and waits until the node has it again. That happens to
-// one disk at a time, and nothing else goes wrong meanwhile: the others must have what was on it.
+// harmDisk makes a disk lose synced data, and waits until the node has recovered it. This happens to
+// one disk at a time and without other faults, because the other nodes must have the lost data.
 func (w *world) harmDisk(m *machine, harm func()) bool {
 	if !w.replaceable(m) || !w.calm() || !w.replaceable(m) {
 		return false
@@ -29,7 +29,7 @@ func (w *world) harmDisk(m *machine, harm func()) bool {
 	return true
 }
 
-// replaceable reports whether other nodes have what clients and the quorum need of a node's disk.
+// replaceable reports whether other nodes have copies of the client data and the metadata on m's disk.
 func (w *world) replaceable(m *machine) bool {
 	for name, p := range partitionsOf(w.checks.newest) {
 		if !isScratch(name.topic) && slices.Equal(p.Replicas, []int32{m.id}) {
@@ -53,9 +53,9 @@ func (m *machine) replaceDisk() {
 	m.start()
 }
 
-// damageLog cuts the power and overwrites the end of one log, which may be that of the metadata. The
-// node either takes that for a torn write and copies the records again, or reports the damage and
-// gets a new disk.
+// damageLog cuts the power and overwrites the end of one log, which may be the metadata log. The node
+// either treats this as a torn write and replicates the records again, or reports the damage and gets
+// a new disk.
 func (m *machine) damageLog() {
 	m.die(true)
 	m.w.checks.suspectAll(m.id, gone)
@@ -79,7 +79,8 @@ func (m *machine) damageLog() {
 	m.damaged, m.badChecksum = false, false
 }
 
-// commitsWhatItHas returns whether the node knows all records as committed that it has now.
+// commitsWhatItHas returns a condition that is true once the node's high watermarks have reached its
+// current log end offsets.
 func (m *machine) commitsWhatItHas() func() bool {
 	ends := map[partition]int64{}
 	for _, r := range m.checked.replicas {

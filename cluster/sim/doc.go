@@ -1,46 +1,48 @@
-// Package sim runs a cluster in one goroutine, under virtual time and one seed, and checks that the
-// cluster keeps its promises. The same seed gives the same history.
+// Package sim is a deterministic cluster simulation. It runs a cluster in one goroutine, in virtual
+// time, and checks its safety and liveness guarantees. One run is called a history; the same seed
+// always gives the same history.
 //
 //	seed ──> shape: roles, replicas, settings, latency, limits
 //	           │
-//	         world: time, chance, network; faults and the operator
+//	         world: time, randomness, network; faults and the operator
 //	           │
 //	         machine: a disk, and the life of a node from a start to a crash
 //	           │
-//	         cluster.Node <── clients ──> history of what they were told
+//	         cluster.Node <── clients ──> history of the responses they received
 //	           │
 //	         checks
 //
-// The nodes are the real ones, without their sockets. They get their time, executors, chance, disk
-// and network from their life, so that nothing that they have started outlives a crash.
+// The nodes run the production code, without sockets. Each gets its clock, executors, randomness, disk
+// and network from a life (one run of its process), so nothing it has started survives a crash.
 //
-// The seed decides on the cluster (shape.go) and on the faults (faults.go). Nodes die, lose what they
-// had not synced, get damaged logs, freeze, wait for a disk that hangs, and lose each other. An
-// operator follows the procedures of docs/cluster (operator.go), admins send conflicting requests
-// (admin.go), and clients write, read and commit meanwhile.
+// The seed determines the cluster (shape.go) and the faults (faults.go): crashes, loss of unsynced
+// data, damaged logs, frozen processes, hung disks and network partitions. Meanwhile an operator
+// follows the procedures of docs/cluster (operator.go), admins send conflicting requests (admin.go),
+// and clients produce, consume and commit offsets.
 //
 // # Safety
 //
-// After each event (checks.go, replicas.go):
+// These invariants are checked after each event (checks.go, replicas.go):
 //
-//   - an epoch has one leader, of the quorum and of each partition, and a node that restarts leads in another one
-//   - a leader has all that is committed, and all replicas have the same up to their high watermarks
-//   - all nodes agree on each version of the metadata, and versions never go back
-//   - a leader is in the ISR and not fenced, and a partition that can have a leader gets one
-//   - a replica in the ISR has all that is committed on its disk
-//   - a controller has the metadata on its disk that it has shown, and votes with a new or damaged
-//     disk only when it has what was committed before
-//   - a fault of one node gets no other broker fenced, and no node exits
+//   - Each epoch of the quorum or of a partition has one leader. A restarted node leads in a new
+//     epoch.
+//   - A leader has all committed records, and all replicas are identical up to their high watermarks.
+//   - All nodes agree on each metadata version, and a node's version never decreases.
+//   - A leader is in the ISR and not fenced. A partition with an eligible replica gets a leader.
+//   - A replica in the ISR has all committed records on its disk.
+//   - A controller has on its disk all metadata that it has published. With a new or damaged disk, it
+//     votes only after it has recovered what was committed before.
+//   - A fault on one node does not get another broker fenced, and no node exits.
 //
-// Clients check that what was acknowledged is there, once, in its order, and that the latest offset
-// never goes back. Others run transactions; internal/history judges what they and the readers of
-// committed records saw. Members of consumer and streams groups check that nobody else has what they
-// are given, and those of share groups that nothing comes again that was accepted. A user without
-// ACLs must always be refused. In the end each replica of a compacted partition must have the latest
-// committed record of each key and no other (compacted.go).
+// Clients check that acknowledged records are present exactly once and in order, and that the latest
+// offset never decreases. Other clients run transactions; internal/history checks what they and the
+// read_committed consumers saw. Members of consumer and streams groups check that no other member owns
+// their assignment. Members of share groups check that an accepted record is never redelivered. A user
+// without ACLs must always be denied. At the end, each replica of a compacted partition must yield the
+// latest committed record of each key and nothing else (compacted.go).
 //
-// Some histories go beyond what a cluster promises to survive. losses.go says exactly when records
-// may be lost.
+// Some histories contain more faults than a cluster guarantees to survive. losses.go defines exactly
+// when records may be lost.
 //
 // # Liveness
 //
@@ -51,6 +53,6 @@
 //
 // # Running it
 //
-// TestSeeds says how to run one seed again and to see what happened. TestPlanted, with the build tag
+// TestSeeds explains how to replay one seed and see what happened. TestPlanted, with the build tag
 // plantedbugs, checks that the simulation finds the bugs that are listed in internal/planted.
 package sim

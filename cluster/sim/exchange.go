@@ -14,7 +14,7 @@ import (
 	"kserver/protocol"
 )
 
-// conn is the server's end of a connection, as the connection front keeps it.
+// conn is the server side of a connection. It replaces the connection front.
 type conn struct {
 	r       *running
 	client  handlers.Client
@@ -40,22 +40,22 @@ func (r *running) accept(from, port int32) (serve peertest.Handler, closed func(
 	}
 }
 
-// exchange is one request to the handlers of a node and the way back for its answer. It implements
+// exchange is one request to a node's handlers, with the return path for its response. It implements
 // handlers.Responder, as the connection front does over sockets.
 type exchange struct {
 	c      *conn
 	req    *handlers.Request
 	kind   kmsg.Response
 	answer func(kmsg.Response)
-	head   int // bytes of the answer's header
+	head   int // size of the response header in bytes
 	out    bytes.Buffer
 	due    func()
-	stop   func() // of Await's timer
+	stop   func() // stops Await's timer
 	done   bool
 }
 
-// handle has the handlers answer a request. Clients wait for a broker that does not serve yet, as in the queue of a
-// listener that accepts nobody.
+// handle passes a request to the handlers. Client requests wait until the broker serves, like
+// connections in a listen backlog.
 func (c *conn) handle(req kmsg.Request, answer func(kmsg.Response)) {
 	if c.client.From == handlers.Clients && !c.r.serves() {
 		c.r.early = append(c.r.early, func() { c.handle(req, answer) })
@@ -92,7 +92,7 @@ func (x *exchange) Await(d time.Duration, due, late func()) {
 	x.stop = x.c.r.AfterFunc(d, func() {
 		x.c.loop.Post(func() {
 			if !x.done && x.stop != nil {
-				late() // which does nothing if the answer is due
+				late() // does nothing if the response is already due
 			}
 		})
 	})
@@ -164,7 +164,8 @@ func (x *exchange) Proceed() {}
 // NoResponse implements handlers.Responder.
 func (x *exchange) NoResponse() { x.end() }
 
-// Close implements handlers.Responder. No client here gives a reason for it.
+// Close implements handlers.Responder. It fails the simulation: no simulated client gives a broker a
+// reason to close its connection.
 func (x *exchange) Close(err error) {
 	x.c.r.w.failf("node %d closes a connection over %s: %w", x.c.r.machine.id, protocol.APIName(x.kind.Key()), err)
 }

@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// fault is something that goes wrong, or that an operator does.
+// fault is a failure or an operator action.
 type fault struct {
 	name string
-	// local says that it is no reason to fence any other broker.
+	// local means that the fault must not get any other broker fenced.
 	local bool
-	// begin does it to a machine, and reports whether it could.
+	// begin injects the fault on a machine, and reports whether that was possible.
 	begin func(w *world, m *machine) bool
 }
 
-// maxStall is the longest time that a process, a thread or a disk stands still.
+// maxStall is the longest time that a process, a thread or a disk stalls.
 const maxStall = 12 * time.Second
 
-// faults are all that a history may have.
+// faults lists all faults that a history may contain.
 var faults = []fault{
 	{"power loss", true, func(w *world, m *machine) bool { return m.ifUp(func() { m.crash(true) }) }},
 	{"power loss everywhere", false, func(w *world, _ *machine) bool {
@@ -86,8 +86,8 @@ var faults = []fault{
 	{"new group", false, (*world).newGroup},
 }
 
-// drawFaults draws the faults of one history. Leaving some out makes the others meet more often
-// (swarm testing).
+// drawFaults chooses the kinds of faults for one history. Leaving some out makes the others coincide
+// more often (swarm testing).
 func (w *world) drawFaults() (possible []fault) {
 	for share := pick(w, 0.25, 0.5, 1); len(possible) < 3; {
 		possible = slices.DeleteFunc(slices.Clone(faults), func(fault) bool { return !w.chance(share) })
@@ -95,10 +95,10 @@ func (w *world) drawFaults() (possible []fault) {
 	return possible
 }
 
-// stallTime draws how long something stands still.
+// stallTime returns a random stall duration.
 func (w *world) stallTime() time.Duration { return w.upTo(pick(w, maxStall/4, maxStall)) }
 
-// fail makes something go wrong on any node, more often on the active controller.
+// fail injects a fault on a random node, with a bias towards the active controller.
 func (w *world) fail(f fault) {
 	if w.chance(0.15) {
 		w.heal()
@@ -118,7 +118,7 @@ func (w *world) fail(f fault) {
 	w.settled = false
 }
 
-// watchAlone waits for the end of a fault that is the only one. No other broker may be fenced, and
+// watchAlone waits for the end of a fault while it is the only one. No other broker may be fenced, and
 // admin requests must not cause an election.
 func (w *world) watchAlone(f fault, m *machine) {
 	elections := w.counts.Elections
@@ -133,22 +133,22 @@ func (w *world) watchAlone(f fault, m *machine) {
 	}
 }
 
-// calmTime is how long a history waits for a whole cluster before it goes on without one.
+// calmTime is how long calm waits for the cluster to become healthy.
 const calmTime = 10 * time.Second
 
-// calm ends all faults, holds admin requests back until the caller clears w.settled, and reports
-// whether the cluster has become whole.
+// calm ends all faults, holds back admin requests until the caller clears w.settled, and reports
+// whether the cluster has become healthy (see whole).
 func (w *world) calm() bool {
 	if w.procedure != "" {
 		return false
 	}
 	w.settled = true
 	w.relieve()
-	w.run(time.Second, nil) // for requests that a cut has held back
+	w.run(time.Second, nil) // let requests that a network partition delayed arrive
 	return w.await(calmTime, w.whole)
 }
 
-// relieve heals the network and starts the nodes that are down. What stands still goes on by itself.
+// relieve heals the network and starts the nodes that are down. Stalls end by themselves.
 func (w *world) relieve() {
 	w.heal()
 	for _, m := range w.withRole(combined) {
@@ -161,7 +161,7 @@ func (w *world) relieve() {
 	}
 }
 
-// heal ends what is wrong with the network.
+// heal ends all network faults.
 func (w *world) heal() {
 	w.net.Heal()
 	w.net.SetLoss(0)

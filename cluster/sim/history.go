@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// history is what clients know of the partitions: what was acknowledged, and what was read. A value
-// is produced once by one producer, in order: "producer/number".
+// history records what clients have observed: which values were acknowledged and which were read. Each
+// value has the form "producer/number", and its producer produces it once, in order.
 type history struct {
 	w          *world
 	partitions map[partition]*partitionHistory
@@ -18,10 +18,10 @@ type history struct {
 type partitionHistory struct {
 	name partition
 	read map[int64]string // by offset
-	end  int64            // behind the last offset read
-	// at is where a value was read or acknowledged for good.
+	end  int64            // the last offset read, plus one
+	// at holds the offset at which each value was read or acknowledged.
 	at map[string]int64
-	// acked are the offsets of values that were acknowledged by all in sync.
+	// acked holds the values acknowledged with acks=all, by offset.
 	acked map[int64]string
 }
 
@@ -42,7 +42,7 @@ func (h *history) producerID(id int64) {
 	h.producers[id] = true
 }
 
-// ack notes that a value is acknowledged by all in sync: it is there for good.
+// ack records that a value was acknowledged with acks=all, so it must never be lost.
 func (h *history) ack(name partition, offset int64, value string) {
 	p := h.of(name)
 	h.place(p, offset, value, "acknowledged")
@@ -72,7 +72,8 @@ func (h *history) place(p *partitionHistory, offset int64, value, how string) {
 	p.at[value] = offset
 }
 
-// complete checks at the end that all that was acknowledged has been read, in the order of each idempotent producer.
+// complete checks at the end that every acknowledged value was read, in the order of each idempotent
+// producer.
 func (h *history) complete() {
 	for i := range int32(len(h.partitions)) {
 		p := h.of(partition{topicName, i})

@@ -8,9 +8,11 @@ import (
 // stallTimeout is log.dir.stall.timeout.ms of all nodes. Many hangs are longer, and many shorter.
 const stallTimeout = 2 * time.Second
 
-// watchHungDisk checks that a broker whose disk has just begun to hang gives way in time. Nothing else may be wrong.
+// watchHungDisk checks that a broker whose disk has just hung leaves its ISRs in time. There must be
+// no other fault.
 func (w *world) watchHungDisk(m *machine) {
-	// The founder of a grown cluster does not probe an idle disk, and a quorum needs a majority of working disks.
+	// The first node of a grown cluster does not probe an idle disk, and a quorum needs a majority of
+	// working disks.
 	if !m.up() || w.shape.Grows || m.role.controller() && len(w.voters()) < 3 {
 		return
 	}
@@ -24,7 +26,7 @@ func (w *world) watchHungDisk(m *machine) {
 	}
 }
 
-// sharesISR reports whether a broker is in sync, as a leader or as a follower, where another one is.
+// sharesISR reports whether a broker is in any ISR that has another member.
 func (w *world) sharesISR(id int32) bool {
 	for _, p := range partitionsOf(w.checks.newest) {
 		if len(p.ISR) > 1 && slices.Contains(p.ISR, id) {

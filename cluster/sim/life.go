@@ -12,21 +12,22 @@ import (
 	"kserver/internal/serial"
 )
 
-// life is one run of a node, from its start to its crash. What its rooms have set going ends with it.
+// life is one run of a node's process, from start to crash. The node's timers and executors end with it.
 type life struct {
 	w    *world
 	node int32
 	over bool
-	// asleep is until when the whole process stands still, as a virtual machine that is moved does.
+	// asleep is when the current freeze of the whole process ends. A freeze models, for example, the
+	// migration of a virtual machine.
 	asleep time.Time
-	// skew is how far the clock of the machine is ahead of the others'.
+	// skew is how far this machine's clock is ahead of the simulation's clock.
 	skew time.Duration
 
-	// threads are the executors of the node's components, and disks is that of its log directories.
+	// threads holds the executors of the node's components; disks is the executor of its log directories.
 	threads []*executor
 	disks   *executor
-	current *executor // that runs now; nil in timers and workers
-	// hung is until when the disk hangs, and stalled until when anything stands still.
+	current *executor // the running executor; nil in timers and workers
+	// hung is when the disk hang ends, and stalled is when the last stall of any kind ends.
 	hung, stalled time.Time
 }
 
@@ -40,7 +41,8 @@ func (l *life) AfterFunc(d time.Duration, f func()) (stop func()) {
 	return l.w.AfterFunc(d, func() { l.run(f) })
 }
 
-// run runs a function of the node, once it is awake.
+// run runs a function of the node. It delays the function while the node is frozen, and drops it after
+// a crash.
 func (l *life) run(f func()) {
 	if l.over {
 		return
@@ -61,14 +63,14 @@ func (l *life) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// peers is the node's way to others, which hears nothing while the node stands still.
+// peers is the node's peer.Client. It delays responses while the node is frozen.
 type peers struct {
 	peer.Client
 	life *life
 }
 
-// Send implements peer.Client. The network finds nodes by id, so a bootstrap address, which has
-// none, is resolved here. It is marked by an empty host.
+// Send implements peer.Client. The network finds nodes by id, so a bootstrap address, which has no id,
+// is resolved here and marked with an empty host.
 func (p peers) Send(to peer.Node, class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error)) {
 	if id, err := strconv.Atoi(strings.TrimPrefix(to.Host, hostPrefix)); err == nil && to.ID < 0 {
 		to.ID, to.Host = int32(id), ""
@@ -76,7 +78,7 @@ func (p peers) Send(to peer.Node, class string, req kmsg.Request, timeout time.D
 	p.Client.Send(to, class, req, timeout, func(r kmsg.Response, err error) { p.life.run(func() { done(r, err) }) })
 }
 
-// executor returns one that takes up to pause before each function, as a busy machine does.
+// executor returns an executor that waits up to pause before each function, to model a busy machine.
 func (l *life) executor(pause time.Duration) *executor {
 	e := &executor{life: l, pause: pause}
 	e.turn = func() { l.run(e.step) }
@@ -90,7 +92,7 @@ func (l *life) thread() serial.Executor {
 	return e
 }
 
-// stall notes that something stands still for d, and returns until when.
+// stall records a stall of duration d, and returns when it ends.
 func (l *life) stall(d time.Duration) time.Time {
 	until := l.w.Now().Add(d)
 	if until.After(l.stalled) {
@@ -106,13 +108,15 @@ func (l *life) freeze(d time.Duration) { l.asleep = l.stall(d) }
 func (l *life) stallThread(d time.Duration) { pick(l.w, l.threads...).blocked = l.stall(d) }
 
 // hangDisk makes the disk hang for d. The log directories do no background work, and any other
-// executor blocks after its next sync: one goroutine runs everything, so it cannot block within.
+// executor blocks after its next sync. It cannot block inside the sync, because one goroutine runs
+// everything.
 func (l *life) hangDisk(d time.Duration) {
 	l.hung = l.stall(d)
 	l.disks.blocked = l.hung
 }
 
-// syncs hears of each sync. It is the When of a vfs.Rule that never fails one.
+// syncs is called for each sync, and blocks the current executor if the disk hangs. It is the When
+// function of a vfs.Rule, and never injects an error.
 func (l *life) syncs() (fails bool) {
 	if e := l.current; e != nil && l.hung.After(e.blocked) {
 		e.blocked = l.hung
@@ -126,7 +130,7 @@ type executor struct {
 	pause   time.Duration
 	posted  []func()
 	running bool
-	blocked time.Time // until when it runs nothing
+	blocked time.Time // runs nothing before this time
 	turn    func()    // step, once the node is awake
 }
 

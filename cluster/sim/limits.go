@@ -23,8 +23,9 @@ const (
 
 func transactionalID(n int) string { return fmt.Sprint("txn-", n) }
 
-// ageTransactionalIDs gives the transactional ids producer epochs just below the last one. That
-// takes 32,000 requests each, so it writes their records to the coordinators' logs and restarts the leaders.
+// ageTransactionalIDs sets the producer epochs of the transactional ids just below the maximum. That
+// would take 32,000 requests for each id, so it writes the records directly to the coordinators' logs
+// and restarts the leaders.
 func (w *world) ageTransactionalIDs() {
 	find := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: transactionalID(0), CoordinatorType: int8(coordinator.KeyTransaction)}
 	w.expect("there is no transaction coordinator", func() string {

@@ -12,16 +12,16 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// The conditions in this file name what the cluster has yet to do, and return "" when it is done.
+// Each condition in this file returns a description of what is still missing, or "" when it is met.
 
 const (
 	// recoveryTime is how long a cluster without faults may take to meet a condition.
 	recoveryTime = 90 * time.Second
-	// pollPause is the time between two looks at a condition.
+	// pollPause is the time between two checks of a condition.
 	pollPause = 100 * time.Millisecond
 )
 
-// await lets at most d pass, and reports whether the condition was met.
+// await runs the simulation until met returns true, for at most d, and reports whether it did.
 func (w *world) await(d time.Duration, met func() bool) bool {
 	for end := w.Now().Add(d); !met(); w.run(pollPause, nil) {
 		if w.Now().After(end) {
@@ -31,7 +31,7 @@ func (w *world) await(d time.Duration, met func() bool) bool {
 	return true
 }
 
-// expect ends the simulation unless a condition is met within recoveryTime.
+// expect fails the simulation unless a condition is met within recoveryTime.
 func (w *world) expect(failure string, condition func() string) {
 	var missing string
 	if !w.await(recoveryTime, func() bool { missing = condition(); return missing == "" }) {
@@ -39,8 +39,8 @@ func (w *world) expect(failure string, condition func() string) {
 	}
 }
 
-// unrecovered is met when the quorum has a leader, all nodes serve and show the newest image, all
-// brokers are unfenced, and all partitions have a leader.
+// unrecovered is met when the quorum has a leader, all nodes serve and have published the newest
+// image, all brokers are unfenced, and all partitions have a leader.
 func (w *world) unrecovered() string {
 	if w.controller() == nil {
 		return "the quorum has no leader"
@@ -65,8 +65,8 @@ func (w *world) unrecovered() string {
 	return ""
 }
 
-// degraded is met when the cluster has recovered, each partition has a full ISR and stays where it
-// is, and all voters may vote.
+// degraded is met when the cluster has recovered, each partition has a full ISR and is not being
+// reassigned, and all voters can vote.
 func (w *world) degraded() string {
 	if missing := w.unrecovered(); missing != "" {
 		return missing
@@ -84,13 +84,13 @@ func (w *world) degraded() string {
 	return ""
 }
 
-// whole reports whether the cluster can lose one disk: it is not degraded, no node is stalled or
-// about to stop, and no request to move a partition is under way.
+// whole reports whether the cluster is healthy enough to lose one disk: it is not degraded, no node is
+// stalled or about to stop, and no reassignment request is in flight.
 func (w *world) whole() bool {
 	return !w.moving && !slices.ContainsFunc(w.withRole(combined), (*machine).troubled) && w.degraded() == ""
 }
 
-// unfinished is met when the operator is in no procedure.
+// unfinished is met when the operator has no procedure in progress.
 func (w *world) unfinished() string {
 	if w.procedure == "" {
 		return ""
@@ -98,8 +98,8 @@ func (w *world) unfinished() string {
 	return fmt.Sprintf("%s (%s)", w.procedure, w.degraded())
 }
 
-// waitingClients is met when all clients have come to their end. For the members of a group that
-// means that the group has its assignment.
+// waitingClients is met when all clients have finished. For group members this means that the group
+// has its assignment.
 func (w *world) waitingClients() string {
 	var waiting []string
 	for _, c := range w.clients {
@@ -121,7 +121,7 @@ func (w *world) openTransactions() string {
 		}
 		for _, r := range m.checked.replicas {
 			if r.known.lost && r.known.compacted && !r.Leadership().IsLeader {
-				continue // it need not equal its leader (see compareAtEnd), and ends what hangs once it leads
+				continue // it may differ from its leader (see compareAtEnd), and aborts hanging transactions once it leads
 			}
 			if open := r.Log().OpenTxns(); len(open) > 0 {
 				return fmt.Sprintf("%s on node %d has %+v", r.name, m.id, open)

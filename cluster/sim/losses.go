@@ -16,24 +16,25 @@ import (
 //
 // A replica is a suspect from one of the causes below until it is in the ISR again.
 
-// cause is why a replica is a suspect. The greater one counts.
+// cause is the reason why a replica is a suspect. If there are several, the highest value applies.
 type cause uint8
 
 const (
-	// crashed is a crash of a broker that syncs all that it acknowledges. It has lost nothing, but
-	// cannot always prove that. It counts only against a candidate that has crashed unsynced
+	// crashed is a crash of a broker that syncs before it acknowledges. The broker has lost nothing,
+	// but cannot always prove that. This cause counts only if another candidate has crashed unsynced
 	// (docs/cluster/failures.md: "when all other candidates have crashed, too").
 	crashed cause = iota + 1
-	// crashedUnsynced is a crash of a broker with Kafka's flush setting.
+	// crashedUnsynced is a crash of a broker with Kafka's default flush setting, which acknowledges
+	// before it syncs.
 	crashedUnsynced
 	// gone is a disk that has lost data, a discarded replica, or a broker that is unregistered.
 	gone
 )
 
-// suspicion is held against one replica.
+// suspicion records why one replica may lack committed records.
 type suspicion struct {
 	cause     cause
-	since     int64 // version of the metadata; a registration up to it is from before the event
+	since     int64 // metadata version at the event; a broker epoch up to it is from before the event
 	candidate bool  // the replica has been a candidate since then
 }
 
@@ -52,7 +53,7 @@ func (c *checks) suspect(known *committedLog, id int32, why cause) {
 	}
 }
 
-// weighSuspects notes whether the partition has come to where it may lose records.
+// weighSuspects sets mayLose if the partition has reached a state in which it may lose records.
 func (l *committedLog) weighSuspects() {
 	p, count := l.state, 0
 	candidates := slices.Concat(p.ISR, p.ELR)
@@ -71,7 +72,8 @@ func (l *committedLog) weighSuspects() {
 
 func noCandidates(p *metadata.Partition) bool { return len(p.ISR)+len(p.ELR) == 0 }
 
-// follow takes the state of a partition from the newest image, and clears the suspects that are back.
+// follow updates a partition's state from the newest image, and clears the suspects that have rejoined
+// the ISR.
 func (c *checks) follow(t *metadata.Topic, index int) {
 	known, p := c.logOf(t, index), t.Partitions[index]
 	known.minISR = c.w.shape.MinISR
@@ -102,9 +104,10 @@ func (c *checks) follow(t *metadata.Topic, index int) {
 	})
 }
 
-// lostf ends the simulation because a replica lacks committed records, unless the partition may
-// lose them. Then its replicas are compared again at the end only. Clients are hushed if they use
-// the partition, since their checks rest on it. The cluster must still recover.
+// lostf fails the simulation because a replica lacks committed records, unless the partition is
+// allowed to lose them. After an allowed loss, its replicas are compared again only at the end. If
+// clients use the partition they are stopped, because their checks depend on it. The cluster must
+// still recover.
 func (c *checks) lostf(r *checkedReplica, format string, args ...any) {
 	if !r.known.mayLose && r.name.topic != uncleanTopic {
 		c.w.failf(format, args...)

@@ -13,24 +13,25 @@ import (
 	"kserver/engine/vfs"
 )
 
-// machine has a disk that stays; the rest lives from a start to a crash.
+// machine is the host of a node. Its disk survives crashes; running lasts from a start to a crash.
 type machine struct {
 	w      *world
 	id     int32
 	role   role
 	tuning tuning // changes only while the node is down
 	disk   *vfs.Mem
-	lost   metadata.UUID // the log directory before, if its disk was replaced
+	lost   metadata.UUID // id of the previous log directory, if the disk was replaced
 	skew   time.Duration // of its clock
-	// shown is the newest version of the metadata that the node has shown from this disk, and owes the one that it must have
-	// before it votes, after the disk was replaced or damaged.
+	// shown is the newest metadata version that the node has published from this disk. owes is the
+	// version that it must have before it votes again, after the disk was replaced or damaged.
 	shown, owes int64
-	// damaged says that the disk has damage, so the node may refuse to start. badChecksum says that the
-	// checks have met it in a batch. They stand in for the scrub, which has a goroutine and is left out.
+	// damaged is set while the disk has injected damage, so the node may refuse to start. badChecksum
+	// is set when the checks find the damage in a batch. The checks replace the scrubber, which needs
+	// its own goroutine and does not run here.
 	damaged, badChecksum bool
-	// draining says that the operator is removing the node, and retired that it stays down.
+	// draining is set while the operator removes the node, and retired once it must stay down.
 	draining, retired bool
-	afterStop         func() // what the operator does when the node is down next
+	afterStop         func() // the operator's action for the next time the node is down
 	cancelStart       func() // cancels the pending start
 	*running
 }
@@ -44,9 +45,9 @@ type running struct {
 	unsynced bool // tuning.Unsynced of this life
 	leaving  bool
 	doomed   bool // it loses power in one of its next writes
-	closed   bool // its logs
+	closed   bool // its logs were closed
 	checked  checked
-	early    []func() // requests of clients that came before the node served
+	early    []func() // client requests that arrived before the node was serving
 }
 
 func (m *machine) up() bool { return m.running != nil }
@@ -103,13 +104,13 @@ func (m *machine) ifUp(do func()) bool {
 	return true
 }
 
-// troubled reports whether the node is down, is about to stop, or has stood still in any part
-// within the last second: what follows from that may not be committed yet.
+// troubled reports whether the node is down, is about to stop, or had any stall within the last
+// second, whose effects may not be committed yet.
 func (m *machine) troubled() bool {
 	return !m.up() || m.leaving || m.doomed || m.stalled.Add(time.Second).After(m.w.Now())
 }
 
-// serves reports whether clients may come.
+// serves reports whether the node accepts client requests.
 func (r *running) serves() bool {
 	select {
 	case <-r.Serving():
@@ -119,7 +120,7 @@ func (r *running) serves() bool {
 	}
 }
 
-// admit serves the clients that came too early, once the node serves.
+// admit handles the queued client requests, once the node serves.
 func (r *running) admit() {
 	if len(r.early) == 0 || !r.serves() {
 		return
@@ -130,7 +131,7 @@ func (r *running) admit() {
 	r.early = nil
 }
 
-// leave stops the node as an administrator does, and leaves the disk clean.
+// leave performs a controlled shutdown, which leaves the disk clean.
 func (r *running) leave() {
 	if r.leaving {
 		return
@@ -174,7 +175,7 @@ func (m *machine) cancelPendingStart() {
 	}
 }
 
-// die ends the life of the node. With power it loses what was not synced.
+// die ends the node's life. If power is true, this is a power loss, and unsynced data is lost.
 func (m *machine) die(power bool) {
 	m.w.note("node %d dies, power loss %t", m.id, power)
 	switch {

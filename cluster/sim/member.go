@@ -15,19 +15,20 @@ const (
 	consumerGroup = "readers"
 	// heartbeatPause is the longest time between two heartbeats of a member.
 	heartbeatPause = 500 * time.Millisecond
-	// sessionTimeout is when a group gives up a member that it does not hear of.
+	// sessionTimeout is how long a group keeps a member that sends no heartbeats.
 	sessionTimeout = 6 * time.Second
 )
 
-// member is one of a group whose partitions the broker assigns (KIP-848). It reads nothing: what counts is that a partition
-// has one owner at a time, and in the end each has one. Now and then a member leaves, or dies, and another one comes.
+// member is a member of a consumer group with broker-side assignment (KIP-848). It consumes nothing.
+// It checks that a partition has at most one owner at a time, and that every partition has an owner at
+// the end. Sometimes a member leaves and a new member joins.
 type member struct {
 	*client
 	name  string
 	epoch int32
 	topic [16]byte
 	owns  []int32
-	// told says that the coordinator knows of what the member owns; else the next heartbeat has to say it.
+	// told is set if the coordinator knows what the member owns. Otherwise the next heartbeat reports it.
 	told    bool
 	session session
 }
@@ -38,7 +39,7 @@ func (w *world) join() {
 	m.begin()
 }
 
-// begin joins as a member that nobody knows.
+// begin joins the group with a new member id.
 func (m *member) begin() {
 	m.w.joined++
 	m.name, m.epoch, m.told = fmt.Sprintf("%d-%d", m.id, m.w.joined), 0, false
@@ -55,7 +56,7 @@ func (m *member) heartbeat() {
 	})
 }
 
-// request says all that is new, or everything when an answer was lost.
+// request builds a heartbeat. It includes the member's full state after a change or a lost response.
 func (m *member) request() kmsg.Request {
 	m.session.send(m.client, consumerGroup)
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
@@ -94,7 +95,7 @@ func (m *member) answered(r kmsg.Response) {
 	m.w.AfterFunc(m.w.upTo(heartbeatPause), m.next)
 }
 
-// take gives up what is assigned no more, and takes what is new.
+// take applies the assignment in a response, and checks that no other live member owns its partitions.
 func (m *member) take(r *kmsg.ConsumerGroupHeartbeatResponse) {
 	if r.MemberEpoch < m.epoch {
 		m.w.failf("the epoch of %s goes back from %d to %d", m.name, m.epoch, r.MemberEpoch)
@@ -120,7 +121,7 @@ func (m *member) take(r *kmsg.ConsumerGroupHeartbeatResponse) {
 	m.owns = slices.Clone(assigned)
 }
 
-// next goes on, leaves or dies.
+// next sends the next heartbeat, or sometimes leaves the group.
 func (m *member) next() {
 	switch {
 	case m.w.healing:
@@ -132,7 +133,7 @@ func (m *member) next() {
 	m.heartbeat()
 }
 
-// leave tells the coordinator, whatever becomes of that, and begins anew when the session of the old member has ended.
+// leave sends a leave heartbeat and then, whatever the result, joins as a new member.
 func (m *member) leave() {
 	m.owns, m.epoch = nil, -1
 	m.told = true

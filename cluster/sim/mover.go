@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// mover is an administrator who gives partitions other replicas, again and again.
+// mover is an administrator that keeps reassigning partitions.
 type mover struct{ *client }
 
 // movePace is the longest time between two moves.
@@ -19,7 +19,7 @@ func (w *world) move() {
 	m.next()
 }
 
-// next moves a partition a while later.
+// next schedules the next reassignment.
 func (m *mover) next() {
 	if m.w.healing {
 		m.idle = true

@@ -9,8 +9,8 @@ import (
 	"kserver/protocol"
 )
 
-// newcomer is the first member of a group that begins in the middle of a history. It has come to
-// its end when it has its assignment.
+// newcomer is the first member of a group that is created in the middle of a history. It has finished
+// when it has its assignment.
 type newcomer struct {
 	*client
 	group, name string
@@ -25,7 +25,7 @@ func (w *world) newGroup(*machine) bool {
 	return true
 }
 
-// exchange sends a request to the coordinator. If there is no answer, it calls retry a little later.
+// exchange sends a request to the coordinator. If there is no response, it calls retry after a backoff.
 func (n *newcomer) exchange(req kmsg.Request, retry func(), done func(kmsg.Response)) {
 	n.askCoordinator(coordinator.KeyGroup, n.group, func() kmsg.Request { return req }, func(r kmsg.Response) {
 		if r == nil {

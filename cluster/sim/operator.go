@@ -12,17 +12,18 @@ import (
 )
 
 // This file has the procedures of docs/cluster, except for the lost disk in disk_faults.go. The
-// operator is in one procedure at a time, while other faults go on.
+// operator runs one procedure at a time, while other faults continue.
 
 const (
 	// stepPause is the time between two steps of a procedure.
 	stepPause = 300 * time.Millisecond
-	// maxAdded is how many nodes a history adds.
+	// maxAdded is the maximum number of nodes that a history adds.
 	maxAdded = 2
 )
 
-// operate begins a procedure, unless another one is under way. step looks at the cluster, does
-// what is due, and reports whether the procedure is done. Requests may be lost, so it repeats them.
+// operate starts a procedure, unless another is in progress. step inspects the cluster, takes the next
+// action, and reports whether the procedure is done. It is called repeatedly, because requests may be
+// lost.
 func (w *world) operate(name string, step func() (done bool)) bool {
 	if w.procedure != "" {
 		return false
@@ -100,8 +101,8 @@ func (w *world) addNode(*machine) bool {
 	return w.operate("add a node", func() bool { return !m.role.controller() || w.addVoter(m) })
 }
 
-// removeNode drains a node, stops it, and removes it as a voter and as a broker. One node of a
-// history goes, so brokers always know the address of a controller that stays.
+// removeNode drains a node, stops it, and removes it as a voter and as a broker. A history removes at
+// most one node, so brokers always know the address of a remaining controller.
 func (w *world) removeNode(m *machine) bool {
 	switch {
 	case w.procedure != "" || len(w.withRole(combined)) < len(w.machines):
@@ -204,8 +205,8 @@ func findMember(list []quorum.MemberStatus, id int32) (_ quorum.MemberStatus, ok
 	return quorum.MemberStatus{}, false
 }
 
-// unregister asks the controller to forget a broker, whether it runs, is frozen or is down. One
-// that is still there registers again.
+// unregister asks the controller to unregister a broker, whether it is running, frozen or down. A
+// broker that is still alive registers again.
 func (w *world) unregister(m *machine) bool {
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = m.id

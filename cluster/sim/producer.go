@@ -10,15 +10,15 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// producer sends one value after another to one partition, with an idempotent producer's id and
-// acks=all, or without and acks=1.
+// producer sends values one at a time to one partition. It is either idempotent with acks=all, or not
+// idempotent with acks=1.
 type producer struct {
 	*client
 	to       partition
 	all      bool
-	producer int64 // its id, -1 until it has one
+	producer int64 // producer id, -1 until it has one
 	number   int
-	first    int32 // sequence number
+	first    int32 // first sequence number
 }
 
 func (w *world) produce(to partition, all bool) *producer {
@@ -73,7 +73,8 @@ func (p *producer) sendValue() {
 	p.ask(p.to, func(leader) kmsg.Request { return req }, func(r kmsg.Response) { p.answered(value, r) })
 }
 
-// answered judges the answer to a value: an idempotent producer sends it again until it is acknowledged.
+// answered handles the response for a value. An idempotent producer retries until the value is
+// acknowledged.
 func (p *producer) answered(value string, r kmsg.Response) {
 	code := protocol.RequestTimedOut
 	var offset int64
@@ -100,7 +101,7 @@ func (p *producer) answered(value string, r kmsg.Response) {
 		p.w.failf("%s: %s is refused: %s", p.to, value, code)
 	}
 	if !p.all {
-		p.next() // nobody knows whether it is there
+		p.next() // the value may or may not have been written
 		return
 	}
 	if moved {
@@ -122,7 +123,7 @@ func (w *world) batch(cfg recordbatch.BuilderConfig, key, value []byte) recordba
 	return batch
 }
 
-// produceRequest writes a batch with acks=all, within a transaction if there is an id.
+// produceRequest builds an acks=all request for a batch. transactionalID is nil outside a transaction.
 func produceRequest(to partition, batch recordbatch.Batch, transactionalID *string) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis, req.TransactionID = 12, -1, 1000, transactionalID

@@ -12,12 +12,12 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// committedLog is what any replica of a partition has shown as committed.
+// committedLog holds the records that any replica of a partition has exposed as committed.
 type committedLog struct {
 	batches []recordbatch.Batch // as they were first seen, before any compaction
-	leaders map[int32]*running  // by epoch: a node that restarts may have lost records of it, and leads in another one
-	latest  int32               // epoch
-	// compacted says that replicas drop records.
+	leaders map[int32]*running  // by epoch; a restarted node may have lost records, so it must lead in a new epoch
+	latest  int32               // the highest leader epoch seen
+	// compacted is set if compaction removes records from the replicas.
 	compacted bool
 
 	// state and minISR are those of the newest image.
@@ -26,10 +26,10 @@ type committedLog struct {
 	suspects map[int32]suspicion
 	// deposed says when each former leader lost the partition, which it may not know yet.
 	deposed map[int32]time.Duration
-	// mayLose says that a loss is allowed (see losses.go) until a leader has shown all batches. lost
-	// says that there was one.
+	// mayLose is set while a loss is allowed (see losses.go), until a leader has exposed all batches.
+	// lost is set if a loss has happened.
 	mayLose, lost bool
-	// passedOver counts changes of the metadata that did not give it the leader that it needs.
+	// passedOver counts the metadata changes that left the partition without a leader it needs.
 	passedOver   int
 	passedOverAt time.Duration
 }
@@ -72,8 +72,8 @@ type checkedReplica struct {
 	next  int64 // the offset up to which its committed batches are compared
 }
 
-// replica compares what a replica shows as committed with what others have shown, and checks that
-// a leader has all of that.
+// replica compares a replica's committed records with those seen on other replicas, and checks that a
+// leader has all of them.
 func (c *checks) replica(m *machine, r *checkedReplica) {
 	known, l := r.known, r.Leadership()
 	if l.IsLeader {
@@ -103,7 +103,8 @@ func keepsEpoch(before *running, m *machine, r *checkedReplica) bool {
 	return before.machine == m && len(r.state.Replicas) == 1 && (!before.unsynced || before.closed || !m.serves())
 }
 
-// inSync checks that a replica in the ISR has all that is committed, and has synced it if it is to.
+// inSync checks that a replica in the ISR has all committed records, and has synced them unless its
+// broker acknowledges without syncing.
 func (c *checks) inSync(m *machine, r *checkedReplica) {
 	if m.checked.image != c.newest || !m.checked.active || !slices.Contains(r.state.ISR, m.id) || r.known.lost {
 		return
@@ -136,7 +137,7 @@ func (c *checks) compare(m *machine, r *checkedReplica) {
 }
 
 // read returns the batches of a replica from an offset to its high watermark. It stops early at a
-// crash, or at damage that the history has done.
+// crash or at injected damage.
 func (c *checks) read(m *machine, r *checkedReplica, from int64) (batches []recordbatch.Batch) {
 	for from = max(from, r.Log().LogStartOffset()); from < r.HighWatermark(); {
 		records, before := c.readBytes(m, r, from), from
@@ -147,7 +148,7 @@ func (c *checks) read(m *machine, r *checkedReplica, from int64) (batches []reco
 			} else if err != nil {
 				c.w.failf("%s: node %d, after offset %d: %w", r.name, m.id, from, err)
 			}
-			if m.damaged && b.CheckCRC() != nil { // below the recovery point, where a start reads headers only
+			if m.damaged && b.CheckCRC() != nil { // below the recovery point, where startup reads only the headers
 				m.badChecksum = true
 				return batches
 			}

@@ -10,7 +10,7 @@ import (
 
 // session tracks how long a member of a group is sure to keep its assignment.
 type session struct {
-	// sent is when the last heartbeat was sent, and node where to.
+	// sent is when the last heartbeat was sent, and node is its destination.
 	sent time.Duration
 	node int32
 	// until is the earliest time at which a coordinator may expire the member.

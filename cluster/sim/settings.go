@@ -18,7 +18,7 @@ const (
 // tuning holds the settings that differ between the nodes of a cluster.
 type tuning struct {
 	timeouts
-	// Unsynced is Kafka's flush setting: the broker acknowledges records before it syncs them.
+	// Unsynced selects Kafka's default flush setting: the broker acknowledges records before it syncs them.
 	Unsynced bool
 }
 
@@ -61,7 +61,7 @@ func (m *machine) config() *configs.Broker {
 	return cfg
 }
 
-// setIdentity says who the node is and how it finds the controllers.
+// setIdentity adds the node's id, roles and listeners, and the settings that locate the controllers.
 func (m *machine) setIdentity(s *settings) {
 	s.set(m.id, "node.id")
 	s.set(m.role, "process.roles")

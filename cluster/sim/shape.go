@@ -26,7 +26,7 @@ func (r role) String() string {
 
 // shape describes a cluster at its first start.
 type shape struct {
-	// Roles are those of nodes 1, 2 and so on. Controllers come first.
+	// Roles holds the roles of nodes 1, 2 and so on. Controllers come first.
 	Roles []role
 	// Grows says that node 1 starts as the only voter, and that the operator adds the others.
 	Grows bool
@@ -34,10 +34,10 @@ type shape struct {
 	Racks int
 	// Replicas and MinISR are the defaults of all topics.
 	Replicas, MinISR int
-	// Unsynced is the probability that a broker has Kafka's flush setting. A dedicated controller
-	// never has it.
+	// Unsynced is the probability that a broker acknowledges records before it syncs them, like Kafka
+	// by default. It never applies to a dedicated controller.
 	Unsynced float64
-	// Timeouts are the sets from which each node draws its own.
+	// Timeouts lists the timeout settings from which each node picks at random.
 	Timeouts []timeouts
 	// Latency is the longest one-way delay between two controllers.
 	Latency time.Duration
@@ -76,10 +76,10 @@ var (
 	kafkaTimeouts   = timeouts{Session: 9000, Heartbeat: 2000, Election: 1000, ReplicaLag: 30_000}
 )
 
-// maxVoters is the most controllers that a cluster starts with.
+// maxVoters is the maximum number of controllers that a cluster starts with.
 const maxVoters = 5
 
-// plainShape is a cluster for tests of one thing: three replicas, and equal settings on all nodes.
+// plainShape returns a cluster for focused tests: three replicas, and the same settings on all nodes.
 func plainShape(nodes int) shape {
 	voters := min(nodes, maxVoters)
 	return shape{
@@ -88,7 +88,7 @@ func plainShape(nodes int) shape {
 	}
 }
 
-// layout lists the roles of so many nodes of each kind.
+// layout lists the roles for the given number of nodes of each kind.
 func layout(controllers, both, brokers int) []role {
 	return slices.Concat(slices.Repeat([]role{controllerRole}, controllers), slices.Repeat([]role{combined}, both),
 		slices.Repeat([]role{brokerRole}, brokers))

@@ -13,25 +13,26 @@ import (
 
 const (
 	shareGroup = "takers"
-	// How members acknowledge a record.
+	// Acknowledge types.
 	accept, release = 1, 2
 )
 
-// sharer is a member of a share group (KIP-932). It takes records of one partition at a time, and accepts them or gives
-// them back. What it was told to be accepted must never be delivered again, and in the end everything is.
+// sharer is a member of a share group (KIP-932). It fetches from one partition at a time, and accepts
+// or releases the records. A record whose acceptance was confirmed must never be redelivered, and at
+// the end all records must be accepted.
 type sharer struct {
 	*client
 	name  string
 	epoch int32
 	topic [16]byte
-	takes []int32 // partitions
+	takes []int32 // assigned partitions
 }
 
 // shared is what the members know of one partition.
 type shared struct {
-	from     int64 // the first offset that anybody was given, -1 before
+	from     int64 // the lowest offset delivered to any member, -1 if none
 	accepted map[int64]bool
-	// perhaps are offsets that somebody accepted without learning what became of that.
+	// perhaps holds the offsets that a member accepted without getting a confirmation.
 	perhaps map[int64]bool
 }
 
@@ -82,7 +83,7 @@ func (s *sharer) heartbeat() {
 	})
 }
 
-// take asks for records of one partition, in a session of its own.
+// take fetches records from one partition, in a new share session.
 func (s *sharer) take() {
 	if s.idle = s.w.healing && len(s.takes) > 0 && s.w.allShared(); len(s.takes) == 0 || s.idle {
 		s.again(s.take)
@@ -107,7 +108,7 @@ func (s *sharer) take() {
 	})
 }
 
-// got acknowledges what the answer has; false when it has an error.
+// got checks and acknowledges the records in a response. It returns false if the response has an error.
 func (s *sharer) got(from partition, r *kmsg.ShareFetchResponse) bool {
 	if r.ErrorCode != 0 {
 		s.expect(from, protocol.ErrorCode(r.ErrorCode))
@@ -140,7 +141,7 @@ func (s *sharer) got(from partition, r *kmsg.ShareFetchResponse) bool {
 	return true
 }
 
-// expect ends the simulation for an error that no fault explains.
+// expect fails the simulation on an error that no fault explains.
 func (s *sharer) expect(from partition, code protocol.ErrorCode) {
 	s.w.note("client %d: %s of a share group: %s", s.id, from, code)
 	switch code {
@@ -154,7 +155,7 @@ func (s *sharer) expect(from partition, code protocol.ErrorCode) {
 	}
 }
 
-// offsets are those of the records that a member was given.
+// offsets returns the offsets of the acquired records in a response.
 func (s *sharer) offsets(from partition, p *kmsg.ShareFetchResponseTopicPartition) (out []int64) {
 	for rest := p.Records; len(rest) > 0; {
 		var batch recordbatch.Batch
@@ -179,7 +180,7 @@ func (s *sharer) offsets(from partition, p *kmsg.ShareFetchResponseTopicPartitio
 	return out
 }
 
-// acknowledge accepts what it was given, or gives it back.
+// acknowledge accepts or releases the acquired records.
 func (s *sharer) acknowledge(from partition, p *kmsg.ShareFetchResponseTopicPartition) {
 	how := int8(accept)
 	if s.w.chance(0.1) {
@@ -206,7 +207,7 @@ func (s *sharer) acknowledge(from partition, p *kmsg.ShareFetchResponseTopicPart
 	})
 }
 
-// stored notes what the leader says of an acknowledgement.
+// stored records the result of an acknowledgement.
 func (s *sharer) stored(from partition, how int8, offsets []int64, r kmsg.Response) {
 	code := protocol.RequestTimedOut
 	if r != nil {
@@ -233,7 +234,8 @@ func (s *sharer) stored(from partition, how int8, offsets []int64, r kmsg.Respon
 	}
 }
 
-// allShared reports whether everything that consumers have read was accepted, from the first record that the group was given.
+// allShared reports whether the share group has accepted every record that consumers have read,
+// starting at the first record delivered to the group.
 func (w *world) allShared() bool {
 	for i := range int32(partitions) {
 		known := w.sharedOf(i)

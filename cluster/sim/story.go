@@ -9,14 +9,14 @@ import (
 	"kserver/engine/vfs"
 )
 
-// The topic that clients use. The first who asks for it makes it.
+// The topic that clients use. It is created automatically on first use.
 const (
 	topicName  = "t"
 	partitions = 2
 )
 
-// live is the history of a cluster: it starts, things go wrong, and when they stop going wrong it
-// must recover.
+// live runs one history: it starts a cluster, injects faults, and checks that the cluster recovers
+// when the faults stop.
 func (w *world) live() {
 	w.begin(w.drawShape())
 	w.pace = pick[time.Duration](w, 150, 400, 800) * time.Millisecond
@@ -112,7 +112,7 @@ func (w *world) createTopic(t kmsg.CreateTopicsRequestTopic) {
 	})
 }
 
-// end stops the faults, and checks that the cluster recovers with all that it has acknowledged.
+// end stops the faults, and checks that the cluster recovers without losing acknowledged data.
 func (w *world) end() {
 	w.note("all goes well from now on")
 	w.healing = true
@@ -134,7 +134,7 @@ func (w *world) end() {
 	w.expect("the metadata log is not trimmed", w.untrimmed)
 }
 
-// writing reports whether anybody may still write records: until then no reader has come to its end.
+// writing reports whether any client may still produce. Until none does, no reader has finished.
 func (w *world) writing() bool {
 	return slices.ContainsFunc(w.clients, func(c *client) bool { return c.writes && !c.idle })
 }

@@ -16,12 +16,13 @@ const (
 	streamsTasks = 2 * partitions
 )
 
-// streamsTopics are the topics that the application reads, one by each subtopology.
+// streamsTopics lists the application's source topics, one for each subtopology.
 var streamsTopics = []string{topicName, txnTopic}
 
-// streamer is a member of a streams group (KIP-1071). It reads nothing: it commits one offset after another for the tasks
-// it has, each from where the owner before has left it. A task has one owner at a time, its committed offset never goes
-// back, and in the end each task has an owner. Now and then a member leaves, or dies, and another one comes.
+// streamer is a member of a streams group (KIP-1071). It consumes nothing, but commits increasing
+// offsets for its tasks, continuing from the previous owner's offset. It checks that a task has at
+// most one owner at a time, that its committed offset never decreases, and that every task has an
+// owner at the end. Sometimes a member leaves or dies, and a new member joins.
 type streamer struct {
 	*client
 	name  string
@@ -29,7 +30,7 @@ type streamer struct {
 	owns  []partition // the input of its tasks
 	// next are the offsets to commit, for the tasks whose committed offset the member has read.
 	next map[partition]int64
-	// told says that the coordinator knows of what the member owns; else the next heartbeat has to say it.
+	// told is set if the coordinator knows what the member owns. Otherwise the next heartbeat reports it.
 	told    bool
 	session session
 }
@@ -40,7 +41,8 @@ func (w *world) stream() {
 	s.begin()
 }
 
-// begin joins as a member that nobody knows. The tasks of the one before stay with it until its session has ended.
+// begin joins the group with a new member id. The previous member keeps its tasks until its session
+// expires.
 func (s *streamer) begin() {
 	s.w.joined++
 	s.name = fmt.Sprintf("%d-%d", s.id, s.w.joined)
@@ -48,7 +50,7 @@ func (s *streamer) begin() {
 	s.heartbeat()
 }
 
-// rejoin gives up everything.
+// rejoin drops the member's epoch and tasks, so that the next heartbeat joins again.
 func (s *streamer) rejoin() { s.epoch, s.told, s.owns, s.next = 0, false, nil, map[partition]int64{} }
 
 func (s *streamer) heartbeat() {
@@ -66,7 +68,7 @@ func (s *streamer) heartbeat() {
 	})
 }
 
-// request says all that is new, or everything when an answer was lost.
+// request builds a heartbeat. It includes the member's tasks after a change or a lost response.
 func (s *streamer) request() kmsg.Request {
 	s.session.send(s.client, streamsGroup)
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
@@ -89,7 +91,7 @@ func (s *streamer) request() kmsg.Request {
 	return req
 }
 
-// judge does what an error asks for.
+// judge handles the error code of a response.
 func (s *streamer) judge(what string, code protocol.ErrorCode) {
 	s.w.note("client %d: %s of %s in epoch %d, owner of %v: %s", s.id, what, s.name, s.epoch, s.owns, code)
 	switch code {
@@ -104,7 +106,7 @@ func (s *streamer) judge(what string, code protocol.ErrorCode) {
 	}
 }
 
-// take gives up what is assigned no more, and takes what is new.
+// take applies the assignment in a response, and checks that no other live member owns its tasks.
 func (s *streamer) take(r *kmsg.StreamsGroupHeartbeatResponse) {
 	if r.MemberEpoch < s.epoch {
 		s.w.failf("the epoch of %s goes back from %d to %d", s.name, s.epoch, r.MemberEpoch)
@@ -141,7 +143,7 @@ func (s *streamer) take(r *kmsg.StreamsGroupHeartbeatResponse) {
 	s.owns = assigned
 }
 
-// turn is what the member does next.
+// turn chooses the member's next action.
 func (s *streamer) turn() {
 	switch {
 	case s.w.healing:
@@ -168,14 +170,14 @@ func (s *streamer) turn() {
 	}
 }
 
-// leave tells the coordinator, whatever becomes of that.
+// leave sends a leave heartbeat and then, whatever the result, joins as a new member.
 func (s *streamer) leave() {
 	s.owns, s.epoch, s.told = nil, -1, true
 	s.askCoordinator(coordinator.KeyGroup, streamsGroup, s.request, func(kmsg.Response) { s.begin() })
 }
 
-// read finds out where the owner before has left a task. A coordinator that is cut off from the others may tell an old
-// offset, as Kafka's does: then it is asked again.
+// read fetches the offset that a task's previous owner committed. An isolated coordinator may return a
+// stale offset, as in Kafka; the member then asks again later.
 func (s *streamer) read(p partition) {
 	s.askCoordinator(coordinator.KeyGroup, streamsGroup, func() kmsg.Request {
 		req := kmsg.NewPtrOffsetFetchRequest()
@@ -201,9 +203,10 @@ func (s *streamer) read(p partition) {
 	})
 }
 
-// commit stores the next offset of a task. Nobody else does until the member has said that it gave up the task, which
-// is after the answer. When there is none, the commit may still arrive: then the member is over, and its commit must not
-// count once another one has the task.
+// commit commits the next offset of a task. No other member can commit for the task until this member
+// reports that it has revoked it, which happens only after the response. If there is no response, the
+// commit may still arrive later. The member then dies, and its commit must not take effect once
+// another member owns the task.
 func (s *streamer) commit(p partition) {
 	offset := s.next[p]
 	s.askCoordinator(coordinator.KeyGroup, streamsGroup, func() kmsg.Request {

@@ -16,34 +16,36 @@ import (
 const (
 	// txnTopic is the topic that transactions write to.
 	txnTopic = "x"
-	// txnTimeoutMs is when the coordinator ends what a client has left behind.
+	// txnTimeoutMs is the transaction timeout, after which the coordinator aborts a transaction.
 	txnTimeoutMs = 8000
-	// writesAtMost is how many values one transaction writes.
+	// writesAtMost is the maximum number of values in one transaction.
 	writesAtMost = 4
-	// offsetTopic is whose offset a transaction moves.
+	// offsetTopic is the topic whose group offset a transaction commits.
 	offsetTopic = topicName
 )
 
-// transactor runs one transaction after another: it writes values to some partitions and moves the offset of a group, and
-// commits or aborts that. Now and then it dies in the middle and begins anew with the same transactional id, while its last
-// request may still be on the way.
+// transactor runs one transaction after another. Each writes values to some partitions, may commit a
+// group offset, and then commits or aborts. Sometimes the client dies in the middle and restarts with
+// the same transactional id, while its last request may still be in flight.
 type transactor struct {
 	*client
-	id    string // transactional
+	id    string // transactional id
 	topic string // txnTopic or compactedTopic
-	// old says that the client speaks version 1 of transactions: it tells the coordinator of each partition, and all its
-	// transactions have one epoch. So it begins anew when an answer is lost: the request may come after the transaction.
+	// old selects transaction version 1: the client adds each partition explicitly, and all its
+	// transactions share one epoch. Such a client restarts when a response is lost, because the
+	// request could still arrive after the transaction has ended.
 	old      bool
-	added    map[partition]bool // that the coordinator was told of, in this transaction
+	added    map[partition]bool // partitions added to the current transaction
 	producer int64
 	epoch    int16
 	sequence map[partition]int32 // of the next value, since the epoch began
-	number   int                 // of transactions
-	began    time.Duration       // when the transaction did
-	lives    int                 // answers to a life before do not count
+	number   int                 // number of the current transaction
+	began    time.Duration       // when the current transaction began
+	lives    int                 // restart count; responses to an earlier life are ignored
 	txn      promises.Txn
-	moves    bool // the transaction moves the group's offset to its number
-	// offset is the last one that was committed. It may be one of maybe instead: their transactions ended unheard of.
+	moves    bool // the transaction commits its own number as the group's offset
+	// offset is the last offset known to be committed. The group may instead have an offset in maybe,
+	// from a transaction with an unknown outcome.
 	offset int64
 	maybe  map[int64]bool
 }
@@ -56,8 +58,8 @@ func (w *world) transact(topic string, old bool) {
 	t.begin()
 }
 
-// to sends to a coordinator. The request is made now: by the time the coordinator is found, this may be another life. Then done
-// is not called.
+// to sends a request to a coordinator. The request is built immediately, because the client may
+// restart before the coordinator is found. After a restart, done is not called.
 func (t *transactor) to(kind coordinator.KeyType, key string, request func() kmsg.Request, done func(kmsg.Response)) {
 	life, req := t.lives, request()
 	t.askCoordinator(kind, key, func() kmsg.Request { return req }, func(r kmsg.Response) {
@@ -67,8 +69,8 @@ func (t *transactor) to(kind coordinator.KeyType, key string, request func() kms
 	})
 }
 
-// judge sorts the code of an answer: the request was served; or the same may be tried again; or the transaction is over.
-// Everything else breaks a promise.
+// judge classifies an error code: the request succeeded (served), the transaction cannot continue
+// (over), or the request can be retried (neither). Any other code fails the simulation.
 func (t *transactor) judge(what string, code protocol.ErrorCode) (served, over bool) {
 	t.w.note("client %d: %s of transaction %d: %s", t.client.id, what, t.number, code)
 	switch code {
@@ -85,7 +87,7 @@ func (t *transactor) judge(what string, code protocol.ErrorCode) (served, over b
 	return false, false
 }
 
-// begin gets the producer id of the transactional id. That ends what the client has left behind.
+// begin sends InitProducerId, which also ends any transaction that the previous life left open.
 func (t *transactor) begin() {
 	t.to(coordinator.KeyTransaction, t.id, func() kmsg.Request {
 		req := kmsg.NewPtrInitProducerIDRequest()
@@ -110,7 +112,7 @@ func (t *transactor) begin() {
 	})
 }
 
-// is takes the identity for the next transaction.
+// is sets the producer id and epoch for the next transaction.
 func (t *transactor) is(producer int64, epoch int16) {
 	t.producer, t.epoch, t.sequence = producer, epoch, map[partition]int32{}
 }
@@ -123,13 +125,13 @@ func (t *transactor) next() {
 	}
 	t.number++
 	t.began = t.w.elapsed()
-	t.txn = promises.Txn{Producer: t.id, Outcome: promises.Aborted} // as long as nobody asks to commit it
+	t.txn = promises.Txn{Producer: t.id, Outcome: promises.Aborted} // until the client asks to commit
 	t.moves, t.added = t.w.chance(0.5), map[partition]bool{}
 	t.w.AfterFunc(t.w.upTo(t.w.pace), t.step)
 }
 
-// goOn takes the next step, now and then after a pause that may exceed the transaction's timeout.
-// That is likely in the last epoch of a producer id.
+// goOn takes the next step, sometimes after a pause that may exceed the transaction timeout. Such a
+// pause is more likely in the last epoch of a producer id.
 func (t *transactor) goOn() {
 	const timeout = txnTimeoutMs * time.Millisecond
 	switch {
@@ -153,7 +155,8 @@ func (t *transactor) giveUp() {
 	t.end(false)
 }
 
-// draw draws the next record. The keys of the compacted topic move on, so a deleted key stays deleted.
+// draw returns a random next record. The key range of the compacted topic moves forward, so that a
+// deleted key eventually stays deleted.
 func (t *transactor) draw(text string) (to partition, key, value []byte) {
 	if t.topic == txnTopic {
 		return partition{t.topic, int32(t.w.rand.IntN(partitions))}, nil, []byte(text)
@@ -187,7 +190,7 @@ func (t *transactor) step() {
 	}
 }
 
-// add tells the coordinator of a partition, and then goes on.
+// add adds a partition to the transaction, and then calls then.
 func (t *transactor) add(to partition, then func()) {
 	t.to(coordinator.KeyTransaction, t.id, func() kmsg.Request {
 		req := kmsg.NewPtrAddPartitionsToTxnRequest()
@@ -205,7 +208,7 @@ func (t *transactor) add(to partition, then func()) {
 	})
 }
 
-// addOffsets tells the coordinator of the group whose offset the transaction moves, and then goes on.
+// addOffsets adds the group's offsets to the transaction, and then calls then.
 func (t *transactor) addOffsets(then func()) {
 	t.to(coordinator.KeyTransaction, t.id, func() kmsg.Request {
 		req := kmsg.NewPtrAddOffsetsToTxnRequest()
@@ -220,7 +223,7 @@ func (t *transactor) addOffsets(then func()) {
 	})
 }
 
-// addedTo judges the answer to either.
+// addedTo handles the response for add and addOffsets.
 func (t *transactor) addedTo(to partition, code protocol.ErrorCode, then, again func()) {
 	switch served, over := t.judge("addition", code); {
 	case served:
@@ -274,7 +277,7 @@ func (t *transactor) write(to partition, batch recordbatch.Batch) {
 	})
 }
 
-// moveOffset has the group read up to the number of the transaction, if it is committed.
+// moveOffset commits the transaction's number as the group's offset, as part of the transaction.
 func (t *transactor) moveOffset() {
 	if t.old && !t.added[partition{}] {
 		t.addOffsets(t.moveOffset)
@@ -326,7 +329,7 @@ func (t *transactor) retry(f func()) {
 	})
 }
 
-// end commits or aborts, until the coordinator has answered.
+// end commits or aborts the transaction, and retries until the coordinator responds.
 func (t *transactor) end(commit bool) {
 	if commit && t.txn.CommitAsked == 0 {
 		t.txn.CommitAsked, t.txn.Outcome = int64(t.w.elapsed()), promises.Unknown
@@ -348,7 +351,7 @@ func (t *transactor) end(commit bool) {
 			code = protocol.ErrorCode(r.(*kmsg.EndTxnResponse).ErrorCode)
 		}
 		if code == protocol.InvalidTxnState && commit && !t.old && t.mayBeLate() {
-			code = protocol.ProducerFenced // so a client of version 2 learns of it, from Kafka, too
+			code = protocol.ProducerFenced // this is how a version 2 client learns of the timeout, in Kafka too
 		}
 		switch served, over := t.judge("end", code); {
 		case served:
@@ -373,13 +376,13 @@ func (t *transactor) end(commit bool) {
 	}
 }
 
-// mayBeLate reports whether a coordinator may have aborted the transaction because it took too long. One whose clock is ahead
-// of that of the coordinator before it does so early.
+// mayBeLate reports whether a coordinator may have aborted the transaction for its timeout. A
+// coordinator whose clock is ahead of its predecessor's aborts early.
 func (t *transactor) mayBeLate() bool {
 	return len(t.w.shape.Skews) > 0 || t.w.elapsed()-t.began > txnTimeoutMs*time.Millisecond
 }
 
-// over notes what the client knows of the transaction.
+// over records the transaction's outcome, as far as the client knows it.
 func (t *transactor) over() {
 	if t.topic == txnTopic {
 		t.w.promises.Txns = append(t.w.promises.Txns, t.txn)
@@ -395,7 +398,7 @@ func (t *transactor) over() {
 	}
 }
 
-// die forgets the transaction and what is on the way, and begins anew.
+// die abandons the transaction and the requests in flight, and restarts the client.
 func (t *transactor) die() {
 	t.lives++
 	t.over()
@@ -415,7 +418,7 @@ func (t *transactor) checkOffset() {
 	}, func(r kmsg.Response) {
 		if r == nil || r.(*kmsg.OffsetFetchResponse).ErrorCode != 0 || r.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].ErrorCode != 0 {
 			t.lose(coordinator.KeyGroup, t.id)
-			t.again(t.checkOffset) // UNSTABLE_OFFSET_COMMIT, too: the markers are on their way
+			t.again(t.checkOffset) // also for UNSTABLE_OFFSET_COMMIT: the markers are in flight
 			return
 		}
 		got := max(0, r.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset)

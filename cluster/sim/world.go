@@ -16,47 +16,48 @@ import (
 	promises "kserver/internal/history"
 )
 
-// Config says which history is simulated.
+// Config selects the history to simulate.
 type Config struct {
-	// Seed decides on everything else.
+	// Seed determines all random choices.
 	Seed uint64
-	// Faults is how many things go wrong.
+	// Faults is the number of faults to inject.
 	Faults int
-	// Log gets what the nodes log and what is done to them; nil is nobody.
+	// Log receives the nodes' logs and the simulation's events. It may be nil.
 	Log io.Writer
 }
 
-// Report is what a simulation came to.
+// Report is the result of a simulation.
 type Report struct {
-	// Err is the broken promise, nil when all were kept.
+	// Err describes the violated guarantee, or is nil if all checks passed.
 	Err error
-	// Trace is equal for two runs with the same events at the same times.
+	// Trace is a hash of the event times. It is equal for two runs with the same events at the same times.
 	Trace uint64
 	// Time is the virtual time that has passed.
 	Time time.Duration
 	Counts
 }
 
-// Counts says how much has happened.
+// Counts holds the statistics of a simulation.
 type Counts struct {
 	Events, Elections int
-	// Faults are by name.
+	// Faults counts the injected faults, by name.
 	Faults map[string]int
-	// Acked values were acknowledged by all in sync; Read counts each reader.
+	// Acked counts the values acknowledged with acks=all. Read counts the values read, once per reader.
 	Acked, Read int
-	// Commits are offsets of groups.
+	// Commits counts the successful offset commits.
 	Commits int
-	// Moves are changes of a partition's replicas.
+	// Moves counts the accepted reassignment requests.
 	Moves int
-	// Transactions were committed, and their client was told.
+	// Transactions counts the commits that were confirmed to the client.
 	Transactions int
-	// Taken records were accepted by members of a share group.
+	// Taken counts the records accepted by share group members.
 	Taken int
-	// Losses is 1 if the faults went beyond what the cluster promises to survive, and it lost records of clients.
+	// Losses is 1 if the faults exceeded what the cluster guarantees to survive, and client records
+	// were lost.
 	Losses int
 }
 
-// world is the cluster with all that is around it. It belongs to one goroutine.
+// world holds the cluster and its whole environment. Only one goroutine uses it.
 type world struct {
 	cfg      Config
 	rand     *rand.Rand
@@ -69,11 +70,11 @@ type world struct {
 	checks   checks
 	history  history
 	clients  []*client
-	// What the clients of transactions know, and those who read what was committed.
+	// The history of the transactional clients, and the read_committed consumers.
 	promises promises.History
 	readers  []*committedReader
 	members  []*member
-	joined   int // members there have been
+	joined   int // number of member ids used so far
 	// The members of a streams group, and the offsets of its tasks.
 	streamers   []*streamer
 	streamed    map[partition]stored
@@ -81,21 +82,21 @@ type world struct {
 	counts      Counts
 	transactors int
 	operator    *admin
-	procedure   string // that the operator is in; "" is none
+	procedure   string // the operator's current procedure; "" if none
 	// dynamicQuorum says that nodes start with controller.quorum.bootstrap.servers in place of the voters.
 	dynamicQuorum bool
 	pace          time.Duration // the longest time between two requests of a client
 	slowTxns      float64       // the probability that a transaction pauses after a write
-	moving        bool          // a node has been asked to move a partition, and has not answered
-	healing       bool          // nothing goes wrong any more, and clients come to an end
+	moving        bool          // a reassignment request is in flight
+	healing       bool          // the faults have ended, and clients are finishing
 	settled       bool          // admins send no requests for a while
-	hushed        bool          // clients other than admins have stopped for good
+	hushed        bool          // all clients except admins have stopped permanently
 }
 
-// finding is a broken promise on its way up to Run.
+// finding is the panic value that carries a violated guarantee up to Run.
 type finding struct{ error }
 
-// failf ends the simulation: a promise is broken.
+// failf fails the simulation with a violated guarantee.
 func (w *world) failf(format string, args ...any) { panic(finding{fmt.Errorf(format, args...)}) }
 
 func newWorld(cfg Config) *world {
@@ -122,10 +123,11 @@ func (w *world) mark(n uint64) {
 	}
 }
 
-// elapsed is the virtual time since the begin.
+// elapsed returns the virtual time since the simulation started.
 func (w *world) elapsed() time.Duration { return w.clock.Now().Sub(w.began) }
 
-// run lets so much time pass, or less when until is met. All events of the simulation happen here.
+// run advances virtual time by d, or stops early and returns true when until is met. All events of the
+// simulation run here.
 func (w *world) run(d time.Duration, until func() bool) bool {
 	for end := w.Now().Add(d); until == nil || !until(); {
 		if !w.clock.Step(end) {
@@ -169,7 +171,7 @@ func (w *world) controller() (leader *machine) {
 	return leader
 }
 
-// voters are those that the leader of the quorum knows, or nil without a leader.
+// voters returns the voters according to the quorum leader, or nil if there is no leader.
 func (w *world) voters() []quorum.MemberStatus {
 	if c := w.controller(); c != nil {
 		return c.Requests().Quorum().Voters
@@ -177,7 +179,7 @@ func (w *world) voters() []quorum.MemberStatus {
 	return nil
 }
 
-// note says what happens in the world.
+// note writes a line to the simulation's log.
 func (w *world) note(format string, args ...any) {
 	if w.cfg.Log != nil {
 		fmt.Fprintf(w.cfg.Log, "%12v         %s\n", w.elapsed(), fmt.Sprintf(format, args...))
@@ -200,7 +202,7 @@ func (w *world) logger(node int32) *slog.Logger {
 	}))
 }
 
-// nodeLog puts time and node before a line.
+// nodeLog prefixes each log line with the time and the node id.
 type nodeLog struct {
 	w    *world
 	node int32
@@ -215,7 +217,7 @@ func (l nodeLog) Write(p []byte) (int, error) {
 // Run simulates one history.
 func Run(cfg Config) Report { return simulate(cfg, (*world).live) }
 
-// simulate runs a story until it ends or a promise is broken.
+// simulate runs a scenario until it ends or a check fails.
 func simulate(cfg Config, story func(*world)) (r Report) {
 	w := newWorld(cfg)
 	defer func() {

@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// Delivery is what has become of a record in a share group. The numbers are Kafka's.
+// Delivery is the delivery state of a record in a share group. The numbers are Kafka's.
 type Delivery int8
 
 // The states of a record.
@@ -13,7 +13,7 @@ const (
 	Available    Delivery = 0 // to be delivered, again or for the first time
 	Acquired     Delivery = 1 // locked by a member; never stored
 	Acknowledged Delivery = 2
-	Archived     Delivery = 4 // given up: rejected, delivered too often, or not there
+	Archived     Delivery = 4 // rejected, at the delivery limit, or not in the log
 )
 
 // Final reports whether the record is never delivered again.
@@ -23,14 +23,14 @@ func (d Delivery) Final() bool { return d == Acknowledged || d == Archived }
 type Batch struct {
 	First, Last int64
 	State       Delivery
-	Deliveries  int16 // how often each was delivered
+	Deliveries  int16 // delivery count of each record
 }
 
-// valid reports whether there can be such a batch.
+// valid reports whether the batch's offsets form a valid range.
 func (b Batch) valid() bool { return b.First >= 0 && b.First <= b.Last && b.Last < math.MaxInt64 }
 
-// Append appends b to batches that end before it, as one with the last of them if nothing lies between and their records
-// are in the same state.
+// Append appends b to batches, which must all end before b. It merges b into the last batch if they
+// are adjacent and have the same state and delivery count.
 func Append(batches []Batch, b Batch) []Batch {
 	if n := len(batches); n > 0 {
 		if last := &batches[n-1]; last.Last+1 == b.First && last.State == b.State && last.Deliveries == b.Deliveries {
@@ -41,8 +41,9 @@ func Append(batches []Batch, b Batch) []Batch {
 	return append(batches, b)
 }
 
-// Merge returns the batches of a partition after updates, without what lies before start. The batches are in order and
-// apart from each other. Of two states of a record the later one stays, whichever was written first.
+// Merge applies updates to a partition's batches and drops the offsets before start. batches and the
+// result are sorted and do not overlap. Where a record has two states, the more advanced state wins,
+// regardless of the write order.
 func Merge(batches, updates []Batch, start int64) []Batch {
 	if inOrder(updates) {
 		return overlay(batches, updates, start)
@@ -53,7 +54,7 @@ func Merge(batches, updates []Batch, start int64) []Batch {
 	return batches
 }
 
-// inOrder reports whether the batches are in order and apart from each other.
+// inOrder reports whether the batches are sorted and do not overlap.
 func inOrder(batches []Batch) bool {
 	for i := 1; i < len(batches); i++ {
 		if batches[i].First <= batches[i-1].Last {
@@ -63,7 +64,7 @@ func inOrder(batches []Batch) bool {
 	return true
 }
 
-// overlay is Merge for updates that are in order and apart from each other.
+// overlay is Merge for updates that are sorted and do not overlap.
 func overlay(batches, updates []Batch, start int64) []Batch {
 	out := make([]Batch, 0, len(batches)+len(updates))
 	for at := start; ; {
@@ -88,10 +89,11 @@ func overlay(batches, updates []Batch, start int64) []Batch {
 	}
 }
 
-// beyond stands for the batch after the last one.
+// beyond is the sentinel that follows the last batch.
 var beyond = Batch{First: math.MaxInt64, Last: math.MaxInt64}
 
-// rest is the first of the batches from offset at on. It drops those that end before.
+// rest drops the batches that end before the offset at, and returns the first remaining batch, trimmed
+// to begin no earlier than at.
 func rest(batches *[]Batch, at int64) Batch {
 	for len(*batches) > 0 && (*batches)[0].Last < at {
 		*batches = (*batches)[1:]
@@ -104,8 +106,8 @@ func rest(batches *[]Batch, at int64) Batch {
 	return b
 }
 
-// laterThan reports whether a record was in the state of b after that of other. Each delivery counts one up, and ends in
-// a state with a larger number than Available.
+// laterThan reports whether the state of b is more advanced than that of other. Each delivery
+// increments the count, and at the same count every other state has a higher number than Available.
 func (b Batch) laterThan(other Batch) bool {
 	return cmp.Or(cmp.Compare(b.Deliveries, other.Deliveries), cmp.Compare(b.State, other.State)) > 0
 }

@@ -12,11 +12,12 @@ import (
 	"kserver/protocol"
 )
 
-// Client reaches the coordinator of a state, here or on another broker. It asks again while there is none.
+// Client sends requests to the share coordinator of a key, on this broker or another. It retries while
+// the coordinator is unavailable.
 type Client struct {
 	// Local is the coordinator of this broker.
 	Local *Coordinator
-	// Leader finds the broker that leads a partition of __share_group_state; here says that it is this one.
+	// Leader returns the leader of a partition of __share_group_state. here is true if that is this broker.
 	Leader func(partition int32) (node peer.Node, here, ok bool)
 	Peers  peer.Client
 	Clock  clock.Clock
@@ -27,7 +28,7 @@ type Client struct {
 // peerClass is the class of connections to coordinators.
 const peerClass = "share-state"
 
-// How long a request waits for a coordinator, and between two attempts.
+// The total retry timeout, the timeout of one request, and the initial and maximum backoff.
 const (
 	patience       = 15 * time.Second
 	requestTimeout = 10 * time.Second
@@ -35,7 +36,7 @@ const (
 	longestPause   = time.Second
 )
 
-// answer is what a coordinator says of one partition.
+// answer is the error code and message of one partition in a response.
 type answer struct {
 	code    int16
 	message *string
@@ -53,10 +54,11 @@ func (a answer) err() *protocol.Error {
 	return protocol.Errorf(code, "%s", *a.message)
 }
 
-// errNoCoordinator is the end of patience.
+// errNoCoordinator is returned when no coordinator could be reached.
 var errNoCoordinator = protocol.Errorf(protocol.CoordinatorNotAvailable, "%s", protocol.CoordinatorNotAvailable.Message())
 
-// call sends a request about one state until a coordinator has dealt with it. read takes the answer.
+// call sends a request about one key, and retries until a coordinator handles it or the retry timeout
+// expires. read extracts the result from the response.
 func (c *Client) call(k Key, req kmsg.Request, read func(kmsg.Response) answer, done func(*protocol.Error)) {
 	deadline, pause := c.Clock.Now().Add(patience), firstPause
 	var try func()
@@ -66,7 +68,7 @@ func (c *Client) call(k Key, req kmsg.Request, read func(kmsg.Response) answer, 
 			return
 		}
 		wait := pause
-		pause = min(2*pause, longestPause) // before the next try, which may run at once
+		pause = min(2*pause, longestPause) // before the next try is scheduled, because it may run immediately
 		c.Clock.AfterFunc(wait, try)
 	}
 	answered := func(resp kmsg.Response) {
@@ -93,7 +95,7 @@ func (c *Client) call(k Key, req kmsg.Request, read func(kmsg.Response) answer, 
 					answered(resp)
 				case errors.Is(err, peer.ErrClosed), errors.Is(err, peer.ErrUnsupported):
 					done(errNoCoordinator)
-				default: // an operation may be done twice
+				default: // the operations are safe to repeat
 					again(errNoCoordinator)
 				}
 			})
@@ -102,14 +104,14 @@ func (c *Client) call(k Key, req kmsg.Request, read func(kmsg.Response) answer, 
 	try()
 }
 
-// State is what is stored of a partition.
+// State is the stored state of a share-partition.
 type State struct {
-	Epoch   int32 // changes when an administrator moves the start
-	Start   int64 // -1: nobody has read from the partition yet
+	Epoch   int32 // state epoch; changes when an administrator resets the start offset
+	Start   int64 // start offset; -1 if the group has not read the partition yet
 	Batches []Batch
 }
 
-// Read gives the state to the leader of the partition, which was elected in leaderEpoch.
+// Read reads the state for the partition leader of leaderEpoch, and fences earlier leaders.
 func (c *Client) Read(k Key, leaderEpoch int32, done func(State, *protocol.Error)) {
 	req := kmsg.NewPtrReadShareGroupStateRequest()
 	req.GroupID = k.Group
@@ -132,10 +134,10 @@ func (c *Client) Read(k Key, leaderEpoch int32, done func(State, *protocol.Error
 	}, func(err *protocol.Error) { done(s, err) })
 }
 
-// noAnswer stands for a response without the partition that was asked about.
+// noAnswer is the result when a response lacks the requested partition.
 var noAnswer = answer{code: int16(protocol.UnknownServerError)}
 
-// Change is what the leader of a partition stores.
+// Change is a state update from the partition leader.
 type Change struct {
 	StateEpoch, LeaderEpoch int32
 	Start                   int64
@@ -173,8 +175,8 @@ func (c *Client) Write(k Key, change Change, done func(*protocol.Error)) {
 	}, done)
 }
 
-// Initialize begins a state at an offset; -1 leaves it to the leader of the partition. A larger epoch replaces a state that
-// is there.
+// Initialize creates a state with the given start offset; -1 lets the partition leader choose it. A
+// higher epoch replaces an existing state.
 func (c *Client) Initialize(k Key, epoch int32, start int64, done func(*protocol.Error)) {
 	req := kmsg.NewPtrInitializeShareGroupStateRequest()
 	req.GroupID = k.Group
@@ -192,7 +194,7 @@ func (c *Client) Initialize(k Key, epoch int32, start int64, done func(*protocol
 	}, done)
 }
 
-// Delete ends a state.
+// Delete deletes a state.
 func (c *Client) Delete(k Key, done func(*protocol.Error)) {
 	req := kmsg.NewPtrDeleteShareGroupStateRequest()
 	req.GroupID = k.Group
@@ -213,11 +215,11 @@ func (c *Client) Delete(k Key, done func(*protocol.Error)) {
 // Summary is a state without its batches.
 type Summary struct {
 	Epoch, LeaderEpoch int32
-	Start              int64 // -1: nobody has read from the partition yet
+	Start              int64 // start offset; -1 if the group has not read the partition yet
 	Done               int32 // records from Start on that are never delivered again; -1 unknown
 }
 
-// ReadSummary tells how far a group has come.
+// ReadSummary reads a group's progress on a partition.
 func (c *Client) ReadSummary(k Key, done func(Summary, *protocol.Error)) {
 	req := kmsg.NewPtrReadShareGroupStateSummaryRequest()
 	req.Version = 1

@@ -12,7 +12,7 @@ import (
 // TopicName is the internal topic that holds the state of share groups.
 const TopicName = "__share_group_state"
 
-// Defaults of Config; Kafka's.
+// Defaults for Config. They match Kafka's.
 const (
 	DefaultUpdatesPerSnapshot   = 500
 	DefaultPruneInterval        = 5 * time.Minute
@@ -23,8 +23,8 @@ const (
 
 // Config configures the share coordinator. The comment of each field names Kafka's property.
 type Config struct {
-	// UpdatesPerSnapshot is share.coordinator.snapshot.update.records.per.snapshot: what has changed is written so many
-	// times before all is.
+	// UpdatesPerSnapshot is share.coordinator.snapshot.update.records.per.snapshot: the number of
+	// update records between two snapshots of a state.
 	UpdatesPerSnapshot int
 	// PruneInterval is share.coordinator.state.topic.prune.interval.ms.
 	PruneInterval time.Duration
@@ -32,11 +32,12 @@ type Config struct {
 	ColdSnapshotInterval time.Duration
 	// WriteTimeout is share.coordinator.write.timeout.ms.
 	WriteTimeout time.Duration
-	// Loaders is share.coordinator.threads: partitions loaded at once.
+	// Loaders is share.coordinator.threads: the number of partitions that load concurrently.
 	Loaders int
 	// MaxWaiting is coordinator.Config.MaxWaiting.
 	MaxWaiting int
-	// TopicPartitions is share.coordinator.state.topic.num.partitions. It counts until SetPartitions says what the topic has.
+	// TopicPartitions is share.coordinator.state.topic.num.partitions. It applies until SetPartitions
+	// gives the topic's real partition count.
 	TopicPartitions int32
 
 	// Storage is the log of __share_group_state. Required.
@@ -73,7 +74,7 @@ func (c *Config) EnsureDefaults() {
 	}
 }
 
-// Validate reports the first field that cannot work.
+// Validate returns an error for the first invalid field.
 func (c *Config) Validate() error {
 	switch {
 	case c.Prune == nil, c.Exists == nil:

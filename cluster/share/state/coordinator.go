@@ -13,12 +13,12 @@ import (
 // Coordinator is the share coordinator of one broker, for the partitions of __share_group_state that the broker leads. All
 // methods may be called from any goroutine, and none waits for the disk.
 //
-// The request methods call reply once, perhaps before they return, from any goroutine. The request must stay unchanged
-// until then.
+// The request methods call reply once, on any goroutine and possibly before they return. The request
+// must not change until then.
 type Coordinator struct {
 	cfg        Config
 	runtime    *coordinator.Runtime
-	partitions atomic.Int32 // of __share_group_state
+	partitions atomic.Int32 // partition count of __share_group_state
 }
 
 // New makes a coordinator that owns no partition yet; see Load.
@@ -38,7 +38,7 @@ func New(cfg Config) (*Coordinator, error) {
 	return c, err
 }
 
-// SetPartitions says how many partitions __share_group_state really has. Call it before the first Load.
+// SetPartitions sets the real partition count of __share_group_state. Call it before the first Load.
 func (c *Coordinator) SetPartitions(n int32) { c.partitions.Store(n) }
 
 // PartitionFor is the partition of __share_group_state that holds a state.
@@ -46,19 +46,20 @@ func (c *Coordinator) PartitionFor(k Key) int32 {
 	return protocol.CoordinatorPartition(k.String(), c.partitions.Load())
 }
 
-// Load takes charge of a partition that this broker leads as of leaderEpoch.
+// Load makes this broker the coordinator for a partition that it leads as of leaderEpoch.
 func (c *Coordinator) Load(partition, leaderEpoch int32) { c.runtime.Load(partition, leaderEpoch) }
 
-// Unload gives up a partition that another broker leads as of leaderEpoch, or whose topic was deleted (-1).
+// Unload resigns from a partition that another broker leads as of leaderEpoch. leaderEpoch is -1 if
+// the topic was deleted.
 func (c *Coordinator) Unload(partition, leaderEpoch int32) { c.runtime.Unload(partition, leaderEpoch) }
 
-// Close gives up all partitions.
+// Close unloads all partitions.
 func (c *Coordinator) Close() { c.runtime.Close() }
 
-// RuntimeMetrics gives the counters of the machinery below.
+// RuntimeMetrics returns the counters of the coordinator runtime.
 func (c *Coordinator) RuntimeMetrics() *coordinator.Metrics { return c.runtime.Metrics() }
 
-// TopicsDeleted ends the states of topics that are gone.
+// TopicsDeleted deletes the states of the topics for which gone returns true.
 func (c *Coordinator) TopicsDeleted(gone func(topic [16]byte) bool) {
 	for _, p := range c.runtime.Partitions() {
 		c.runtime.Continue(p, func(ev *coordinator.Event, s coordinator.State) {
@@ -71,7 +72,7 @@ func (c *Coordinator) TopicsDeleted(gone func(topic [16]byte) bool) {
 	}
 }
 
-// Serve handles any of the requests below.
+// Serve dispatches a share coordinator request to its method. It panics on any other request.
 func (c *Coordinator) Serve(req kmsg.Request, reply func(kmsg.Response)) {
 	switch req := req.(type) {
 	case *kmsg.InitializeShareGroupStateRequest:
@@ -89,7 +90,7 @@ func (c *Coordinator) Serve(req kmsg.Request, reply func(kmsg.Response)) {
 	}
 }
 
-// gathering answers a request when each of its partitions has been.
+// gathering sends a response when all partitions of the request have a result.
 type gathering struct {
 	waiting atomic.Int32
 	reply   func()
@@ -107,8 +108,8 @@ func (g *gathering) done() {
 	}
 }
 
-// do runs an operation on the state of one partition. result gets its error, or that of the log, when what it wrote is
-// durable.
+// do runs an operation on the state of one share-partition. Once its records are durable, result gets
+// the operation's error, or the log's error if the write failed.
 func (c *Coordinator) do(g *gathering, k Key, f func(*coordinator.Event, *shard) *protocol.Error, result func(code int16, message *string)) {
 	g.waiting.Add(1)
 	answer := func(err *protocol.Error) {

@@ -17,7 +17,7 @@ var (
 	errOldState          = protocol.Errorf(protocol.FencedStateEpoch, "%s", protocol.FencedStateEpoch.Message())
 )
 
-// exists refuses what the cluster does not have.
+// exists returns an error if the cluster has no such partition.
 func (s *shard) exists(k *Key) *protocol.Error {
 	switch {
 	case k.Partition < 0:
@@ -36,7 +36,8 @@ func save(ev *coordinator.Event, r coordinator.Record) *protocol.Error {
 	return nil
 }
 
-// initialize begins a state, or begins it anew at another offset; -1 leaves the offset to the leader of the partition.
+// initialize creates a state, or resets it to another start offset. With the offset -1, the partition
+// leader chooses the offset.
 func (s *shard) initialize(ev *coordinator.Event, k *Key, p *kmsg.InitializeShareGroupStateRequestTopicPartition) *protocol.Error {
 	if err := s.exists(k); err != nil {
 		return err
@@ -57,7 +58,7 @@ func (s *shard) initialize(ev *coordinator.Event, k *Key, p *kmsg.InitializeShar
 	return save(ev, record(typeSnapshot, k, &next))
 }
 
-// write notes what has changed.
+// write stores a state update.
 func (s *shard) write(ev *coordinator.Event, k *Key, p *kmsg.WriteShareGroupStateRequestTopicPartition) *protocol.Error {
 	if p.Partition < 0 {
 		return errNegativePartition
@@ -86,7 +87,7 @@ func (s *shard) write(ev *coordinator.Event, k *Key, p *kmsg.WriteShareGroupStat
 	return save(ev, s.changed(ev, k, now, &u))
 }
 
-// changed is the record of a change: an update, or, after many of them, a snapshot.
+// changed returns the record for a change: an update, or a snapshot after UpdatesPerSnapshot updates.
 func (s *shard) changed(ev *coordinator.Event, k *Key, now *stored, u *snapshot) coordinator.Record {
 	if now.updates < s.cfg.UpdatesPerSnapshot {
 		return record(typeUpdate, k, u)
@@ -97,7 +98,7 @@ func (s *shard) changed(ev *coordinator.Event, k *Key, now *stored, u *snapshot)
 	return record(typeSnapshot, k, next.renewed(ev.NowMs()))
 }
 
-// read returns the state to the leader of the partition. Older leaders cannot write any more then.
+// read returns the state to the partition leader, and stores its leader epoch to fence earlier leaders.
 func (s *shard) read(ev *coordinator.Event, k *Key, leaderEpoch int32) (snapshot, *protocol.Error) {
 	if k.Partition < 0 {
 		return snapshot{}, errNegativePartition
@@ -122,7 +123,8 @@ func (s *shard) read(ev *coordinator.Event, k *Key, leaderEpoch int32) (snapshot
 	return now.snapshot, nil
 }
 
-// summary is read without the batches. Of a partition that no group has used it knows nothing, which is no error.
+// summary returns the state without fencing any leader. For a partition without state it returns the
+// start offset -1 and no error.
 func (s *shard) summary(k *Key) (snapshot, *protocol.Error) {
 	if err := s.exists(k); err != nil {
 		return snapshot{}, err
@@ -133,7 +135,7 @@ func (s *shard) summary(k *Key) (snapshot, *protocol.Error) {
 	return snapshot{start: -1, done: -1}, nil
 }
 
-// remove ends a state. One that is not there is no error.
+// remove deletes a state. A missing state is not an error.
 func (s *shard) remove(ev *coordinator.Event, k *Key) *protocol.Error {
 	if err := s.exists(k); err != nil {
 		return err
@@ -144,7 +146,7 @@ func (s *shard) remove(ev *coordinator.Event, k *Key) *protocol.Error {
 	return save(ev, record(typeSnapshot, k, nil))
 }
 
-// topicsDeleted ends the states of topics that are gone.
+// topicsDeleted deletes the states of the topics for which gone returns true.
 func (s *shard) topicsDeleted(ev *coordinator.Event, gone func(topic [16]byte) bool) error {
 	var tombstones []coordinator.Record
 	for _, k := range s.keys() {

@@ -7,21 +7,22 @@ import (
 
 // Record types of __share_group_state, the first int16 of a key. All values have version 0.
 const (
-	typeSnapshot = 0 // the whole state of a partition; a tombstone ends it
-	typeUpdate   = 1 // what has changed since the snapshot, or the update, before
+	typeSnapshot = 0 // the whole state of a share-partition; a tombstone deletes it
+	typeUpdate   = 1 // the changes since the previous snapshot or update
 )
 
-// tagDone holds the number of records that are done with (KIP-1226).
+// tagDone is the tagged field for DeliveryCompleteCount (KIP-1226).
 const tagDone = 0
 
 // batchBytes is the size of a Batch in a record.
 const batchBytes = 8 + 8 + 1 + 2 + 1
 
-// snapshot is the state of a partition as it is stored. An update has no state epoch and no times.
+// snapshot is the stored form of a share-partition's state. It also holds an update, which has no
+// state epoch and no timestamps.
 type snapshot struct {
-	epoch              int32 // counts the snapshots
+	epoch              int32 // snapshot epoch; incremented for each snapshot
 	stateEpoch         int32
-	leaderEpoch        int32 // of the leader that wrote last
+	leaderEpoch        int32 // epoch of the latest known leader
 	start              int64
 	done               int32 // records from start on that are never delivered again; -1 unknown
 	createdMs, savedMs int64
@@ -45,7 +46,7 @@ func readKey(b []byte) (kind int16, k Key, err error) {
 	return kind, k, r.Finish()
 }
 
-// record makes a record of a partition; nil is the tombstone.
+// record encodes the record of a share-partition. A nil s gives a tombstone.
 func record(kind int16, k *Key, s *snapshot) coordinator.Record {
 	if err := coordinator.CheckStrings(k.Group); err != nil {
 		return coordinator.Record{Err: err}

@@ -14,43 +14,43 @@ import (
 	"kserver/protocol"
 )
 
-// Key names the partition of a topic as one share group sees it.
+// Key identifies a share-partition: one topic partition for one share group.
 type Key struct {
 	Group     string
 	Topic     [16]byte
 	Partition int32
 }
 
-// String is the key that FindCoordinator knows, and that decides where the state lies.
+// String returns the key as used in FindCoordinator. It selects the partition of __share_group_state.
 func (k Key) String() string {
 	return fmt.Sprintf("%s:%s:%d", k.Group, base64.RawURLEncoding.EncodeToString(k.Topic[:]), k.Partition)
 }
 
-// Compare puts keys in an order.
+// Compare orders keys by group, topic id and partition.
 func (k Key) Compare(o Key) int {
 	return cmp.Or(strings.Compare(k.Group, o.Group), bytes.Compare(k.Topic[:], o.Topic[:]), cmp.Compare(k.Partition, o.Partition))
 }
 
-// keys lists the states in order.
+// keys returns the keys of all states, sorted.
 func (s *shard) keys() []Key { return slices.SortedFunc(maps.Keys(s.states), Key.Compare) }
 
-// shard holds the states of one partition of __share_group_state. It implements coordinator.State. A state changes in
-// Replay only, whether its record was just written or is read from the log.
+// shard holds the states of one partition of __share_group_state. It implements coordinator.State.
+// Only Replay changes a state, both for new records and for records loaded from the log.
 type shard struct {
 	partition int32
 	cfg       *Config
 	log       *slog.Logger
 	states    map[Key]*stored
 	next      int64 // offset after the last record
-	pruned    int64 // what was last asked to be deleted lies before it
-	written   int   // records since the last look for old snapshots, those of that look left out
+	pruned    int64 // offset of the last prune request
+	written   int   // records since the last renew, excluding those that renew wrote
 }
 
 // stored is a partition's state.
 type stored struct {
 	snapshot
 	updates int   // records since the snapshot
-	offset  int64 // of the snapshot; older records of the partition are of no use
+	offset  int64 // offset of the snapshot; earlier records for this key are obsolete
 }
 
 func newShard(partition int32, cfg *Config) *shard {
@@ -66,8 +66,8 @@ func (s *shard) Check(r coordinator.Record) error {
 	return err
 }
 
-// Replay implements coordinator.State. A record that does not decode fails the load: without it a state could begin again
-// at the end of its partition, and records would never be delivered.
+// Replay implements coordinator.State. A record that does not decode fails the load: without it, a
+// group could restart at the end of its partition and skip records.
 func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	kind, key, err := readKey(r.Key)
 	if err != nil {
@@ -76,7 +76,7 @@ func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	s.next = r.Offset + 1
 	s.written++
 	if kind != typeSnapshot && kind != typeUpdate {
-		return nil // of a newer broker
+		return nil // a record type from a newer broker
 	}
 	if r.Value == nil {
 		delete(s.states, key)
@@ -95,7 +95,7 @@ func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	return nil
 }
 
-// update applies a record of what has changed.
+// update applies an update record.
 func (s *stored) update(u *snapshot) {
 	s.updates++
 	if u.start != -1 {
@@ -108,7 +108,7 @@ func (s *stored) update(u *snapshot) {
 	s.batches = Merge(s.batches, u.batches, s.start)
 }
 
-// ReplayEndTransaction implements coordinator.State: nobody writes here within transactions.
+// ReplayEndTransaction implements coordinator.State. This topic has no transactional writes.
 func (s *shard) ReplayEndTransaction(int64, int16, bool) error { return nil }
 
 // Loaded implements coordinator.State.
@@ -118,7 +118,7 @@ func (s *shard) Loaded(ev *coordinator.Event) {
 	ev.After(s.cfg.ColdSnapshotInterval, s.renew)
 }
 
-// Unloaded implements coordinator.State: nobody waits in a shard.
+// Unloaded implements coordinator.State. A shard has no waiting requests to fail.
 func (s *shard) Unloaded(*coordinator.Event, protocol.ErrorCode) {}
 
 // prune deletes the records that no state needs any more.
@@ -129,7 +129,7 @@ func (s *shard) prune(ev *coordinator.Event) {
 	}
 	if needed > s.pruned {
 		s.pruned = needed
-		ev.Answer(func(code protocol.ErrorCode) { // all before needed is committed
+		ev.Answer(func(code protocol.ErrorCode) { // all records before needed are committed
 			if code == protocol.None {
 				s.cfg.Prune(s.partition, needed)
 			}
@@ -138,7 +138,7 @@ func (s *shard) prune(ev *coordinator.Event) {
 	ev.After(s.cfg.PruneInterval, s.prune)
 }
 
-// renew writes anew the snapshots that are so old that they keep prune from deleting what others wrote since.
+// renew rewrites cold snapshots, which would otherwise keep prune from deleting the records after them.
 func (s *shard) renew(ev *coordinator.Event) {
 	if err := s.sweep(ev); err != nil {
 		s.log.Warn("share state of deleted topics not removed", "err", err)
@@ -160,7 +160,8 @@ func (s *shard) renew(ev *coordinator.Event) {
 	ev.After(s.cfg.ColdSnapshotInterval, s.renew)
 }
 
-// sweep ends the states of topics whose deletion the shard has missed, because it was loading or could not write.
+// sweep deletes the states of topics whose deletion the shard missed, because it was loading or could
+// not write.
 func (s *shard) sweep(ev *coordinator.Event) error {
 	return s.topicsDeleted(ev, func(topic [16]byte) bool { return !s.cfg.Exists(topic, 0) })
 }
@@ -168,7 +169,7 @@ func (s *shard) sweep(ev *coordinator.Event) error {
 // maxRenewed bounds the snapshots that are renewed at once.
 const maxRenewed = 1000
 
-// renewed is the state as the next snapshot.
+// renewed returns the state as its next snapshot.
 func (s *stored) renewed(nowMs int64) *snapshot {
 	next := s.snapshot
 	next.epoch++
