@@ -204,7 +204,7 @@ func (p *Partition) askISR(of *metadata.Partition, isr []BrokerState) {
 	p.m.cfg.Alter.AlterISR(change, func(r ISRResult) {
 		p.mu.Lock()
 		now := p.state.partition
-		if now.LeaderEpoch != of.LeaderEpoch || now.PartitionEpoch != of.PartitionEpoch || !p.state.leading || p.gone.Load() != 0 { // stale response
+		if now.LeaderEpoch != of.LeaderEpoch || now.PartitionEpoch != of.PartitionEpoch || !p.state.leading || p.gone.Load() != 0 { // stale
 			p.mu.Unlock()
 			p.reviewISR()
 			return
