@@ -16,70 +16,66 @@ import (
 	"kserver/security/acl"
 )
 
-// Produce (key 0), versions 3-13 (0-2 are advertised, as Kafka does, and refused).
+// Produce (key 0), versions 3-13 (0-2 are advertised, as in Kafka, but rejected).
 //
-// Every partition's batch is appended in request order before the handler
-// returns, so that the connection's next request finds it in the log. The
-// answer waits, as a delayedProduce, until every appended partition is
-// acknowledged: acks=1 and acks=all both mean on stable storage here, and
-// acks=all in every in-sync replica. acks=0 has no answer; an error then
-// closes the connection, so that the client looks for metadata again. Its bytes
-// count for the client's quota, its time does not.
+// Batches are appended in request order before the connection's next request starts, so that request
+// finds them in the log. The response waits, as a delayedProduce, until every append is acknowledged:
+// acks=1 means on the leader's stable storage, and acks=all on that of every in-sync replica. With
+// acks=0 there is no response; an error closes the connection, so that the client refreshes its
+// metadata. The bytes of an acks=0 request count toward the client's quota, but its time does not.
 //
-// Records have the offset deltas 0 to n-1 in their batch: Kafka stores others as they
-// are unless the batch is compressed, and two records may share an offset then. Here
-// such a batch is refused.
+// The records of a batch must have the offset deltas 0 to n-1. Kafka stores other deltas unchanged
+// unless the batch is compressed, so two records can share an offset. kserver rejects such a batch.
 //
-// v8 record errors (KIP-467) · v9 flexible · v10 leader hints (KIP-951) · v13
-// topic ids (KIP-516). What they mean for transactions says 00_produce_txn.go.
+// v8 record errors (KIP-467) · v9 flexible · v10 leader hints (KIP-951) · v13 topic ids (KIP-516).
+// For transactions, see 00_produce_txn.go.
 
 // adminClientID may write to internal topics, as in Kafka.
 const adminClientID = "__admin_client"
 
-// What takes long is appended on a worker, and the connection's next request
-// begins when that is done: requests of many bytes or partitions, batches that
-// decompress to much, those that have to be compressed anew, and the first ones
-// to partitions whose log has to be read, or recovered, first. Among them a
-// small request has a second try as light work, so that records that pack well do
-// not queue behind those that only seem to.
+// Expensive appends run on a worker, and the connection's next request waits for them. These are:
+// requests with many bytes or partitions, batches that are large when decompressed or must be
+// recompressed, and the first append to a log that must be loaded or recovered. A small request is
+// first retried as a light task, so that records that merely compress well do not queue behind truly
+// expensive ones.
 
-// What an event loop appends itself of one request.
+// Limits on the work that an event loop does for one request.
 const (
-	produceLoopBytes    = 4 << 20 // of the body
+	produceLoopBytes    = 4 << 20 // request body
 	produceLoopElements = 500     // topics, partitions
-	// produceLoopDecompressed is what all compressed batches together, and
-	// produceLoopRatio by how much each of them, may grow.
+	// produceLoopDecompressed limits the total decompressed size of the batches, and produceLoopRatio
+	// the compression ratio of each batch.
 	produceLoopDecompressed = 512 << 10
 	produceLoopRatio        = 8
-	// What is light work on a worker, in the same terms, and in bytes of the body.
+	// Limits for a light task on a worker: request body and total decompressed size, in bytes.
 	produceLightBytes        = 256 << 10
 	produceLightDecompressed = 1 << 20
-	// produceWorkerBytes is about the memory that validating a compressed batch
-	// takes: a decompressor and its window.
+	// produceWorkerBytes estimates the memory needed to validate a compressed batch: a decompressor
+	// and its window.
 	produceWorkerBytes = 16 << 20
 )
 
-// delayedProduce is one produce request from its appends to its answer. It serves
-// one request after another: see Request.produce.
+// delayedProduce holds the state of a Produce request from its appends to its response. It is reused
+// for later requests: see Request.produce.
 type delayedProduce struct {
 	b    *Broker
 	r    *Request
 	req  protocol.ProduceRequest
 	resp kmsg.ProduceResponse
-	// quick is how many bytes may still be decompressed, unless bounded is false.
+	// If bounded is set, quick is the remaining decompression budget in bytes.
 	bounded bool
 	quick   int64
-	light   bool // this is the second try
-	// early is a partition that this broker may lead in a moment: the client has heard of it first.
+	light   bool // this is the second attempt, as a light task
+	// early is a partition that this broker may be about to lead: the client's metadata may be newer.
 	early *replica.Partition
-	// unlisted says that the next partition begins a transaction, of which the coordinator may not know.
-	// enlisted is what it said of such partitions.
+	// unlisted is set when the next batch starts a transaction on its partition and needs the
+	// coordinator's confirmation. enlisted holds the coordinator's result for each such partition.
 	unlisted bool
 	enlisted map[at]*enlisting
-	// appended are the partitions whose acknowledgement is awaited.
+	// appended lists the partitions that wait for acknowledgement.
 	appended []appended
 	leaders  []int32
-	// refused says that the client may not write in the name of the request's transactional id.
+	// refused is set if the client is not authorized to use the request's transactional id.
 	refused bool
 
 	waits     []producePart // by token
@@ -101,11 +97,10 @@ const (
 	partDone
 )
 
-// keptParts is how many partitions a delayedProduce may have had room for to serve
-// another request.
+// keptParts is the largest slice capacity with which a delayedProduce is still reused.
 const keptParts = 64
 
-// newProduce takes the delayedProduce of the request before, or makes one.
+// newProduce reuses the delayedProduce of the previous request, or allocates one.
 func newProduce(b *Broker, r *Request) *delayedProduce {
 	d := r.produce
 	if d == nil {
@@ -123,18 +118,17 @@ func newProduce(b *Broker, r *Request) *delayedProduce {
 	return d
 }
 
-// spent says that the request will have been answered by the next call of its
-// Responder, and that nobody refers to it but who makes that call.
+// spent marks the request as reusable. The next call to its Responder must end the request, and only
+// the caller may still refer to it.
 func (d *delayedProduce) spent() {
 	if cap(d.appended) > keptParts || cap(d.req.Topics) > keptParts || cap(d.resp.Topics) > keptParts {
 		d.r.produce = nil
 	}
-	clear(d.appended) // partitions may be deleted
+	clear(d.appended) // do not pin deleted partitions
 	d.r.reusable = true
 }
 
-// producePartMemory is about what an element of a request takes in memory, decoded and
-// in the answer.
+// producePartMemory estimates the bytes that a request element needs, decoded and in the response.
 const producePartMemory = 256
 
 func handle00Produce(b *Broker, r *Request) {
@@ -169,11 +163,10 @@ func handle00Produce(b *Broker, r *Request) {
 	d.later(produceWorkerBytes)
 }
 
-// charge records the bytes of the request.
+// charge records the request's bytes against the client's produce quota.
 func (d *delayedProduce) charge() { d.r.charge(quota.ProducerBytes, float64(len(d.r.Body))) }
 
-// later goes on with the appends on a worker, where they are expected to take so
-// many bytes.
+// later continues the appends on a worker. bytes is their estimated memory use.
 func (d *delayedProduce) later(bytes int64) {
 	if p := d.early; p != nil {
 		d.early = nil
@@ -182,7 +175,7 @@ func (d *delayedProduce) later(bytes int64) {
 		}
 	}
 	d.b.Workers(bytes, func() {
-		// The body has moved since it was decoded, if it was.
+		// Decode again: Detach has moved the body, so an earlier result is invalid.
 		if err := d.req.Decode(d.r.Version, d.r.Body, protocol.MaxElements); err != nil {
 			d.r.Close(err)
 			return
@@ -209,7 +202,7 @@ func (d *delayedProduce) later(bytes int64) {
 	})
 }
 
-// finish answers, or waits for what was appended. Loop only.
+// finish responds now, or waits for the appends to be acknowledged. Loop only.
 func (d *delayedProduce) finish() {
 	switch {
 	case d.req.Acks == 0:
@@ -227,17 +220,16 @@ func (d *delayedProduce) finish() {
 	}
 }
 
-// appended is a partition whose acknowledgement is awaited.
+// appended is a partition that waits for acknowledgement.
 type appended struct {
 	partition *replica.Partition
-	topic     int // where its entry is in the response
+	topic     int // topic and index locate its entry in the response
 	index     int
 	info      engine.AppendInfo
 }
 
-// append makes every partition's append and fills the response with what is
-// known already. It stops and returns false at a partition that takes too long,
-// and goes on there when it is called again.
+// append appends to each partition and fills in the results known so far. It returns false at a
+// partition that is too expensive or must wait; the next call resumes there.
 func (d *delayedProduce) append() (done bool) {
 	topics := d.req.Topics
 	if len(d.resp.Topics) == 0 {
@@ -258,7 +250,7 @@ func (d *delayedProduce) append() (done bool) {
 	return true
 }
 
-// answerTopic adds a topic to the answer, in memory it had before if there is any.
+// answerTopic adds a topic to the response, reusing an earlier partition slice if there is one.
 func (d *delayedProduce) answerTopic(rt *protocol.ProduceTopic, topic *replica.Topic) {
 	out := kmsg.NewProduceResponseTopic()
 	out.TopicID, out.Topic = rt.ID, rt.Name
@@ -271,8 +263,8 @@ func (d *delayedProduce) answerTopic(rt *protocol.ProduceTopic, topic *replica.T
 	d.resp.Topics = append(d.resp.Topics, out)
 }
 
-// appendPartition appends to partition j of topic i and adds its answer, unless
-// that would take too long.
+// appendPartition appends to partition j of topic i and adds the result to the response. It returns
+// false if the append must be retried on a worker.
 func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *protocol.Error) (done bool) {
 	rp := &d.req.Topics[i].Partitions[j]
 	part := kmsg.NewProduceResponseTopicPartition()
@@ -312,11 +304,11 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	return true
 }
 
-// onLoop says that this is the first try, which may not wait for the disk.
+// onLoop reports whether this is the first attempt, which must not block on the disk.
 func (d *delayedProduce) onLoop() bool { return d.bounded && !d.light }
 
-// allow is what a batch may decompress to, 0 without a limit; false when that is
-// too little to try. Batches that are not compressed cost nothing of it.
+// allow returns the limit on a batch's decompressed size, or 0 for no limit. ok is false if too
+// little budget is left. Uncompressed batches use none of the budget.
 func (d *delayedProduce) allow(records []byte) (limit int64, ok bool) {
 	if !d.bounded {
 		return 0, true
@@ -337,8 +329,8 @@ func (d *delayedProduce) allow(records []byte) (limit int64, ok bool) {
 	return limit, true
 }
 
-// packs is about the most by which records may grow when they are decompressed
-// as light work; 0 for a codec that may take megabytes for a few bytes.
+// packs returns the approximate maximum compression ratio of a codec, for light tasks. It returns 0
+// for a codec that may need megabytes of memory to decompress a few bytes.
 func packs(codec recordbatch.Codec) int64 {
 	switch codec {
 	case recordbatch.CodecGzip:
@@ -351,7 +343,7 @@ func packs(codec recordbatch.Codec) int64 {
 	return 0 // zstd's window
 }
 
-// topic finds a topic of the request. It refuses the internal ones, and those that the client may not write to.
+// topic looks up a topic of the request. It rejects internal topics and unauthorized writes.
 func (d *delayedProduce) topic(rt *protocol.ProduceTopic) (*replica.Topic, *protocol.Error) {
 	if d.refused {
 		return nil, errNoTransactionalID
@@ -368,8 +360,8 @@ var (
 	errRequiredAcks  = protocol.Errorf(protocol.InvalidRequiredAcks, "The value of acks must be -1, 0 or 1.")
 )
 
-// appendBatch appends one partition's records, unless they decompress to more
-// than limit bytes; perr is why there is no p.
+// appendBatch appends one partition's records, unless they decompress to more than limit bytes. perr
+// is the error from looking up p, if any.
 func (d *delayedProduce) appendBatch(p *replica.Partition, perr *protocol.Error, where at, records []byte, limit int64) (engine.AppendInfo, error) {
 	req := &d.req
 	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit}
@@ -389,8 +381,8 @@ func (d *delayedProduce) appendBatch(p *replica.Partition, perr *protocol.Error,
 	return p.Append(records, replica.AnyEpoch, req.Acks == -1, o)
 }
 
-// failPartition fills the answer of a partition of topic from err and adds to
-// leaders the node a hint names.
+// failPartition sets err in a partition's response. If it adds a leader hint, it appends that node to
+// leaders.
 func failPartition(part *kmsg.ProduceResponseTopicPartition, topic *replica.Topic, err error, version int16, leaders []int32) []int32 {
 	part.BaseOffset, part.LogAppendTime = -1, -1
 	e := replica.KafkaError(err)
@@ -413,11 +405,11 @@ func failPartition(part *kmsg.ProduceResponseTopicPartition, topic *replica.Topi
 	return leaders
 }
 
-// refusedByLog reports whether a batch was looked at by the log and refused for
-// what it holds: the answer then says where the log starts, as Kafka's does. A
-// batch of the wrong size or format, or damaged, is not looked at that far.
+// refusedByLog reports whether the log validated a batch and rejected it for its content. The
+// response then includes the log start offset, as in Kafka. A batch that is corrupt or has the wrong
+// size or format does not get that far.
 func refusedByLog(err error) bool {
-	var before *protocol.Error // refused before the log had it
+	var before *protocol.Error // rejected before it reached the log
 	if errors.As(err, &before) || errors.Is(err, recordbatch.ErrTruncated) || errors.Is(err, recordbatch.ErrMagic) {
 		return false
 	}
@@ -429,7 +421,7 @@ func refusedByLog(err error) bool {
 	return true
 }
 
-// firstProduceError is the first partition's error, nil when all succeeded.
+// firstProduceError returns the first partition error, or nil if all partitions succeeded.
 func firstProduceError(resp *kmsg.ProduceResponse) error {
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
@@ -441,17 +433,16 @@ func firstProduceError(resp *kmsg.ProduceResponse) error {
 	return nil
 }
 
-// wait parks the request until its partitions are acknowledged or the timeout
-// has passed. The client's connection may close meanwhile: the appends stand. It
-// answers at once when all are acknowledged already, as those of topics are whose
-// promise the write has kept.
+// wait parks the request until its partitions are acknowledged or it times out. If the connection
+// closes meanwhile, the appends remain in the log. wait responds at once if all partitions are
+// already acknowledged, as happens when the write alone meets the topic's durability setting.
 func (d *delayedProduce) wait() {
 	n := len(d.appended)
 	if cap(d.waits) < n {
 		d.waits = make([]producePart, n)
 	}
 	d.waits = d.waits[:n]
-	// One more than the parts, so that nothing completes while they register.
+	// The extra count keeps the request from completing while the partitions are being registered.
 	d.pending.Store(int32(n) + 1)
 	for i := range d.appended {
 		a := &d.appended[i]
@@ -478,17 +469,16 @@ func (d *delayedProduce) Reached(token int32, err error) {
 	d.reached()
 }
 
-// reached counts down; the last one has the request answered, and does not touch it
-// any more.
+// reached decrements pending. The last call schedules the response and must not touch the request afterwards.
 func (d *delayedProduce) reached() {
 	if d.pending.Add(-1) == 0 && d.delayed.Complete() {
 		d.r.Due()
 	}
 }
 
-// expire answers what is not acknowledged by the deadline with a timeout: its
-// records are in the log and may yet be acknowledged. The partitions go on to refer
-// to the request.
+// expire responds at the deadline. Unacknowledged partitions get REQUEST_TIMED_OUT, although their
+// records are in the log and may still be committed. The partitions still refer to the request, so it
+// is not reused.
 func (d *delayedProduce) expire() {
 	if d.delayed.Complete() {
 		d.endWait()
@@ -503,22 +493,22 @@ func (d *delayedProduce) reply() {
 	d.finished()
 }
 
-// endWait undoes what wait did before it parked the request. It runs on the loop, by
-// whoever won delayed.Complete.
+// endWait undoes what wait did before it parked the request. It runs on the loop, for the caller that
+// won delayed.Complete.
 func (d *delayedProduce) endWait() {
 	d.r.Metrics.waitingProduces(-1)
 	d.r.async = false
 }
 
-// finished answers when all partitions are acknowledged, or have failed: nobody else
-// refers to the request any more. Loop only.
+// finished responds when every partition is acknowledged or has failed, so that no partition refers
+// to the request any more. Loop only.
 func (d *delayedProduce) finished() {
 	d.settle()
 	d.spent()
 	d.answer()
 }
 
-// settle puts into the answer which partitions were not acknowledged.
+// settle sets the errors of the unacknowledged partitions in the response.
 func (d *delayedProduce) settle() {
 	for i := range d.waits {
 		w := &d.waits[i]

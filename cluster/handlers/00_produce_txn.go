@@ -7,29 +7,31 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Records that begin a transaction on a partition wait until the transaction's coordinator knows of the partition:
-// otherwise nobody would end it there (KIP-890). Up to version 11 the client has told the coordinator before, and the
-// broker only asks; from 12 on the broker tells it. Further records of the transaction need no question.
+// A batch that starts a transaction on a partition waits until the transaction coordinator knows of
+// the partition. Otherwise no marker would ever end the transaction there (KIP-890). Up to version 11
+// the client adds the partition to the transaction, and the broker only verifies that; from version
+// 12 the broker adds it. Later batches of the transaction need no check.
 
 // Versions at which Produce changes for transactions.
 const (
-	produceAbortable = 11 // TRANSACTION_ABORTABLE may be answered
+	produceAbortable = 11 // the response may contain TRANSACTION_ABORTABLE
 	produceEnlists   = 12 // the broker adds partitions to the transaction
 )
 
-// at is the place of a partition in a request.
+// at is the position of a partition in a request.
 type at struct{ topic, partition int }
 
-// enlisting is a partition on which the request begins a transaction.
+// enlisting is a partition on which the request starts a transaction.
 type enlisting struct {
 	log   *engine.Log
 	guard *engine.TxnGuard
-	err   *protocol.Error // the coordinator's, nil if the partition belongs to the transaction
+	err   *protocol.Error // from the coordinator; nil if the partition belongs to the transaction
 }
 
-// txnOptions is what an append has to know of the producer's transaction. A marker that comes between the coordinator's
-// answer and the append matters up to version 11 only. Later clients have another epoch in each transaction: what comes
-// after the marker of their own is refused for its epoch, and that of the transaction before may still be on its way.
+// txnOptions sets the transaction checks of an append. Only up to version 11 must the append guard
+// against a marker that arrives after the coordinator's response. Newer clients use a new epoch for
+// each transaction: a batch that follows its own transaction's marker is rejected by its epoch, and
+// the previous transaction's marker may legitimately still be in flight.
 func (d *delayedProduce) txnOptions(where at, o *engine.AppendOptions) {
 	e := d.enlisted[where]
 	if d.req.Version >= produceEnlists {
@@ -42,7 +44,7 @@ func (d *delayedProduce) txnOptions(where at, o *engine.AppendOptions) {
 	}
 }
 
-// release ends what enlist began for one partition.
+// release drops the guard that enlist took for one partition.
 func (d *delayedProduce) release(where at) {
 	if e := d.enlisted[where]; e != nil {
 		e.log.UnguardTxn(e.guard)
@@ -50,13 +52,13 @@ func (d *delayedProduce) release(where at) {
 	}
 }
 
-// enlist asks the coordinator about all partitions, of those not appended to yet, on which the request begins a
-// transaction; then calls then, on any goroutine. It may wait for the disk.
+// enlist asks the coordinator to add or verify all remaining partitions on which the request starts a
+// transaction. It calls then afterwards, on any goroutine. It may block on the disk.
 func (d *delayedProduce) enlist(then func()) {
 	a := txn.Addition{TransactionalID: string(d.req.TransactionID), ProducerID: recordbatch.NoProducerID, Broker: true}
 	var places []at
 	several := false
-	for where := range d.enlisted { // of the question before
+	for where := range d.enlisted { // left from the previous call
 		d.release(where)
 	}
 	d.enlisted = make(map[at]*enlisting)
@@ -64,7 +66,7 @@ func (d *delayedProduce) enlist(then func()) {
 		rt := &d.req.Topics[i]
 		topic, err := d.topic(rt)
 		if err != nil {
-			continue // the append says so
+			continue // the append reports the error
 		}
 		first := 0
 		if i < len(d.resp.Topics) {
@@ -116,7 +118,8 @@ var (
 	errNoTransactionalID = protocol.Errorf(protocol.TransactionalIDAuthorizationFailed, "%s", protocol.TransactionalIDAuthorizationFailed.Message())
 )
 
-// enlistError turns the code of a coordinator into one that producers of the version know, and retry if that helps.
+// enlistError maps a coordinator's error code to one that producers of the given version understand,
+// and that is retriable if a retry can help.
 func enlistError(code protocol.ErrorCode, version int16) *protocol.Error {
 	switch code {
 	case protocol.None:
@@ -140,7 +143,7 @@ func enlistError(code protocol.ErrorCode, version int16) *protocol.Error {
 	return &protocol.Error{Code: code}
 }
 
-// errUnverified has a producer try again, without asking for the partition's leader anew.
+// errUnverified returns an error that makes a producer retry without refreshing its metadata.
 func errUnverified(code protocol.ErrorCode) *protocol.Error {
 	return protocol.Errorf(protocol.NotEnoughReplicas, "Unable to verify the partition has been added to the transaction. Underlying error: %s", code)
 }

@@ -12,33 +12,33 @@ import (
 
 // Fetch (key 1), versions 4-18.
 //
-// The answer is a list of headers and file ranges: no record byte is read
-// here. Partitions are read in request, or session, order within the request's
-// and the partitions' byte limits; the first that has records gives at least one
-// whole batch (KIP-74). Batches without records are passed over as long as others
-// follow, where Kafka answers with a segment of them: clients that stop at the first
-// empty poll would miss the rest. A read_committed fetch ends at the last stable offset and
-// tells which transactions in its range were aborted, whose records the consumer
-// drops (KIP-98); they are looked up on disk, on a worker, where there are any. A
-// fetch that finds fewer than min_bytes waits, as a delayedFetch, for its
-// partitions to signal, and then reads again.
+// The response consists of headers and file ranges: this handler reads no record bytes. Partitions
+// are read in request or session order, within the byte limits of the request and of each partition.
+// The first partition with records returns at least one whole batch (KIP-74). Empty batches are
+// skipped if other batches follow. Kafka can return a whole segment of them, and clients that stop at
+// the first empty poll then miss the rest.
 //
-// v7 fetch sessions (KIP-227) · v9 leader epochs (KIP-320) · v12 flexible,
-// truncation detection by last_fetched_epoch · v13 topic ids (KIP-516) · v16
-// node endpoints (KIP-951).
+// A read_committed fetch stops at the last stable offset and lists the aborted transactions in its
+// range, so that the consumer can drop their records (KIP-98). If there are any, a worker looks them
+// up on disk. A fetch that finds fewer than min_bytes waits, as a delayedFetch, until its partitions
+// wake it, and then reads again.
 //
-// From v11 on a consumer may read from any replica, up to the high watermark that this one
-// knows. With a rack-aware replica.selector.class the leader sends consumers to the replica in
-// their rack (KIP-392).
+// v7 fetch sessions (KIP-227) · v9 leader epochs (KIP-320) · v12 flexible, truncation detection by
+// last_fetched_epoch · v13 topic ids (KIP-516) · v15 follower's broker epoch (KIP-903) · v16 node
+// endpoints (KIP-951).
 //
-// A follower (replica_id >= 0) reads up to the log end. Its offset says what it has
-// synced, and so moves the high watermark; an append wakes it before the leader's own
-// sync, so that the syncs of all replicas overlap. Consumers cannot evict its
-// session, and it has no quota. v15 follower's broker epoch (KIP-903).
+// From v11, a consumer may read from any replica, up to that replica's high watermark. With a
+// rack-aware replica.selector.class, the leader redirects consumers to a replica in their rack
+// (KIP-392).
+//
+// A follower (replica_id >= 0) reads up to the log end offset. Its fetch offset shows how far it has
+// synced, and so advances the high watermark. An append wakes followers before the leader's own sync,
+// so that all replicas sync in parallel. Consumers cannot evict a follower's session, and client
+// quotas do not apply to followers.
 
-// delayedFetch is one fetch from its first read to its answer. It serves one request
-// after another: see Request.fetch. All fields but delayed and the waiting ones belong
-// to the loop of the request, or to the worker that reads for it.
+// delayedFetch holds the state of a Fetch request from its first read to its response. It is reused
+// for later requests: see Request.fetch. All fields except delayed and waiting belong to the
+// request's event loop, or to the worker that reads for it.
 type delayedFetch struct {
 	b    *Broker
 	r    *Request
@@ -48,17 +48,17 @@ type delayedFetch struct {
 
 	minBytes, maxBytes int64
 	maxWait            time.Duration
-	rack               string               // of a consumer that is to read in its rack, else ""
+	rack               string               // the consumer's rack if replica selection is rack-aware, else ""
 	parts              []*replica.Partition // by index of ctx.Partitions; nil when not found
-	found              int                  // parts that are not nil, and quiet ones of the session
+	found              int                  // non-nil parts, plus the session's unchanged partitions
 	errs               []*protocol.Error    // why a part is nil
 	results            []replica.FetchResult
-	bytes              int64 // of the last read
-	// failed: a partition that was found has an error, a diverging epoch or a preferred replica,
-	// which is told at once. One that is unknown does not keep a client from waiting for
-	// the others, as in Kafka: it would ask again and again.
+	bytes              int64 // returned by the last read
+	// failed is set if a known partition has an error, a diverging epoch or a preferred replica; the
+	// response is then sent at once. As in Kafka, an unknown partition does not end the wait, because
+	// the client would retry in a busy loop.
 	failed bool
-	// once: whoever called the handler goes on to refer to the request.
+	// once is set if the handler's caller still refers to the request, which prevents its reuse.
 	once bool
 
 	delayed   purgatory.Delayed
@@ -68,11 +68,10 @@ type delayedFetch struct {
 	aborted   []protocol.AbortedTxn
 }
 
-// keptFetchParts is how many partitions a delayedFetch may have had room for to serve
-// another request.
+// keptFetchParts is the largest slice capacity with which a delayedFetch is still reused.
 const keptFetchParts = 64
 
-// newFetch takes the delayedFetch of the request before, or makes one.
+// newFetch reuses the delayedFetch of the previous request, or allocates one.
 func newFetch(b *Broker, r *Request) *delayedFetch {
 	f := r.fetch
 	if f == nil {
@@ -87,13 +86,13 @@ func newFetch(b *Broker, r *Request) *delayedFetch {
 	return f
 }
 
-// spent says that the request will have been answered by the next call of its
-// Responder, and that nobody refers to it but who makes that call.
+// spent marks the request as reusable. The next call to its Responder must end the request, and only
+// the caller may still refer to it.
 func (f *delayedFetch) spent() {
 	if cap(f.parts) > keptFetchParts || cap(f.head.Partitions) > keptFetchParts || cap(f.head.Forgotten) > keptFetchParts || f.req.Elements > keptFetchParts {
 		f.r.fetch = nil
 	}
-	clear(f.parts) // partitions may be deleted
+	clear(f.parts) // do not pin deleted partitions
 	clear(f.results)
 	f.r.reusable = !f.once
 }
@@ -122,7 +121,7 @@ func handle01Fetch(b *Broker, r *Request) {
 	f.minBytes = min(int64(f.req.MinBytes), f.maxBytes)
 	r.ChargeMemory(int64(len(f.ctx.Partitions)) * fetchPartitionMemory)
 	f.resolve()
-	if r.async { // on a worker already: a long request
+	if r.async { // a large request, already on a worker
 		f.read(false)
 		r.Post(f.answerOrWait)
 		return
@@ -138,19 +137,18 @@ func handle01Fetch(b *Broker, r *Request) {
 	})
 }
 
-// fetchPartitionMemory is about what a partition of a fetch takes in memory until
-// the answer, with what watching it takes.
+// fetchPartitionMemory estimates the bytes that one partition of a pending fetch needs, including its
+// watcher.
 const fetchPartitionMemory = 256
 
-// fetchOnLoop is how many partitions are read on an event loop, and fetchWatched
-// how many a waiting fetch watches: one of more is looked at again at its
-// deadline only.
+// fetchOnLoop is the maximum number of partitions that a fetch reads on an event loop. fetchWatched
+// is the maximum that a waiting fetch watches; a larger fetch is only read again at its deadline.
 const (
 	fetchOnLoop  = 2_000
 	fetchWatched = 10_000
 )
 
-// answerOrWait follows the first read. Loop only.
+// answerOrWait responds after the first read, or parks the fetch. Loop only.
 func (f *delayedFetch) answerOrWait() {
 	if f.maxWait <= 0 || f.b.Stopping.Load() || f.found == 0 || f.bytes >= f.minBytes || f.failed || !f.r.mayWait() {
 		f.reply()
@@ -160,7 +158,7 @@ func (f *delayedFetch) answerOrWait() {
 	f.wait()
 }
 
-// readHead takes the session and the partitions out of the request.
+// readHead copies the session fields and the partitions from the request to f.head.
 func (f *delayedFetch) readHead() {
 	req, h := &f.req, &f.head
 	isolation := replica.ConsumerIsolation(req.Isolation)
@@ -223,7 +221,7 @@ func (f *delayedFetch) resolve() {
 	}
 }
 
-// resized is a slice of n zero values, in the memory of s if they fit.
+// resized returns a slice of n zero values, reusing s if it is large enough.
 func resized[T any](s []T, n int) []T {
 	if n > cap(s) {
 		return make([]T, n)
@@ -270,7 +268,7 @@ func (f *delayedFetch) read(noWait bool) bool {
 	return true
 }
 
-// release gives back what read has pinned.
+// release releases the file ranges that read acquired.
 func (f *delayedFetch) release() {
 	for i := range f.results {
 		if rg := f.results[i].Range; rg != nil {
@@ -280,8 +278,7 @@ func (f *delayedFetch) release() {
 	}
 }
 
-// finish reads again and answers. It runs on the loop, by whoever won
-// delayed.Complete.
+// finish reads again and responds. It runs on the loop, for the caller that won delayed.Complete.
 func (f *delayedFetch) finish() {
 	f.unwatch()
 	if f.ctx.InSession() {
@@ -303,8 +300,8 @@ func (f *delayedFetch) finish() {
 	})
 }
 
-// reply encodes and sends the results. A client over its quota gets none of them,
-// and its session has not been told anything (KIP-219).
+// reply encodes and sends the results. A client over its quota gets an empty response, and its
+// session does not record the results as sent (KIP-219).
 func (f *delayedFetch) reply() {
 	f.r.chargeTime()
 	f.r.async = false
@@ -322,11 +319,10 @@ func (f *delayedFetch) reply() {
 	f.replyData(told)
 }
 
-// fetchPartitionBytes is about what a partition's header takes in an answer.
+// fetchPartitionBytes is the approximate size of a partition header in a response.
 const fetchPartitionBytes = 60
 
-// answerBytes is about what the answer will take: its records, which are nearly
-// all of it, and the headers of the partitions that have any.
+// answerBytes estimates the size of the response: the records plus their partitions' headers.
 func (f *delayedFetch) answerBytes() (n int64) {
 	for i := range f.results {
 		if rg := f.results[i].Range; rg != nil {
@@ -336,8 +332,8 @@ func (f *delayedFetch) answerBytes() (n int64) {
 	return n
 }
 
-// replyData encodes the answer around its file ranges and sends it: the partitions at
-// the indexes of told, neighbours of one topic together.
+// replyData encodes the response around its file ranges and sends it. told holds the indexes of the
+// partitions to include; adjacent partitions of the same topic share a topic entry.
 func (f *delayedFetch) replyData(told []int) {
 	r, parts := f.r, f.ctx.Partitions
 	topics := 0
@@ -366,16 +362,16 @@ func (f *delayedFetch) replyData(told []int) {
 	r.sendBuffer(w.buf)
 }
 
-// fetchWriter encodes a fetch answer around its file ranges.
+// fetchWriter encodes a Fetch response around its file ranges.
 type fetchWriter struct {
 	f       *delayedFetch
 	buf     *[]byte
 	enc     protocol.FetchEncoder
-	leaders []int32 // that partitions hint at
+	leaders []int32 // nodes named in leader hints
 }
 
-// partition appends partition i to b. Where its records begin, what is in b goes to
-// the answer, and b begins anew.
+// partition appends partition i to b. If the partition has records, it writes b and the file range to
+// the response and continues with an empty b.
 func (w *fetchWriter) partition(b []byte, i int) []byte {
 	f := w.f
 	res, req, r := &f.results[i], &f.ctx.Partitions[i], f.r
@@ -388,7 +384,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 		p.PreferredReadReplica = res.Preferred
 	}
 	if f.parts[i] == nil || req.Isolation == replica.ReadCommitted && res.Err == nil {
-		p.Aborted = f.abortedTxns(res.Aborted) // for a partition that is not there too, as in Kafka
+		p.Aborted = f.abortedTxns(res.Aborted) // also for an unknown partition, as in Kafka
 	}
 	if res.Err != nil {
 		p.Code = fetchCode(res.Err.Code, r.Version)
@@ -397,7 +393,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 			t, _ := f.b.Replicas.TopicByID(req.ID)
 			var leaders []int32
 			p.CurrentLeader, leaders = leaderHint(t, req.Partition, w.leaders)
-			if req.Isolation != replica.ReadLogEnd { // brokers know where the others are
+			if req.Isolation != replica.ReadLogEnd { // followers already know the endpoints
 				w.leaders = leaders
 			}
 		}
@@ -415,8 +411,8 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 	return w.enc.PartitionTail(b[:0], &p)
 }
 
-// abortedTxns is the list as the answer has it: empty, not null, for a read_committed
-// fetch. It is valid until the next call.
+// abortedTxns converts txns for the response. The result is never nil, as read_committed requires,
+// and is valid until the next call.
 func (f *delayedFetch) abortedTxns(txns []engine.AbortedTxn) []protocol.AbortedTxn {
 	if f.aborted == nil {
 		f.aborted = []protocol.AbortedTxn{}
@@ -428,7 +424,7 @@ func (f *delayedFetch) abortedTxns(txns []engine.AbortedTxn) []protocol.AbortedT
 	return f.aborted
 }
 
-// fetchCode is the code a partition error has in the given version.
+// fetchCode maps a partition's error code to one that the given version supports.
 func fetchCode(c protocol.ErrorCode, version int16) protocol.ErrorCode {
 	if c == protocol.KafkaStorageError && version < 6 {
 		return protocol.NotLeaderOrFollower
@@ -436,7 +432,7 @@ func fetchCode(c protocol.ErrorCode, version int16) protocol.ErrorCode {
 	return c
 }
 
-// replyNoData answers without partitions.
+// replyNoData sends a response without partitions.
 func (f *delayedFetch) replyNoData(code protocol.ErrorCode, sessionID int32) {
 	r := f.r
 	r.Metrics.Error(r.Key, code)

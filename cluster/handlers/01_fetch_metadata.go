@@ -2,8 +2,8 @@ package handlers
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// fetchMetadata answers a Fetch that came by a controller's listener: nodes that have no vote follow
-// the metadata log by it (KIP-595). Versions as for clients; v17 the replica's directory (KIP-853) ·
+// fetchMetadata handles a Fetch on a controller listener, which observers use to replicate the
+// metadata log (KIP-595). The versions are those for clients; v17 the replica's directory (KIP-853) ·
 // v18 its high watermark (KIP-1166).
 func fetchMetadata(b *Broker, r *Request) {
 	req := kmsg.NewPtrFetchRequest()
@@ -29,7 +29,7 @@ func fetchMetadata(b *Broker, r *Request) {
 // metadataFetch waits for metadata. It implements Waiting and belongs to the loop of its request.
 type metadataFetch struct {
 	r    *Request
-	now  func() // has it answered
+	now  func() // completes the fetch immediately
 	over bool
 }
 

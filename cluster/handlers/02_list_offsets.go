@@ -9,15 +9,17 @@ import (
 
 // ListOffsets (key 2), versions 1-11.
 //
-// A timestamp >= 0 finds the first record not older than it; negative values
-// name positions: -1 latest, -2 earliest, -3 the record with the largest
-// timestamp (v7), -4 earliest local (v8), -5 latest tiered (v9), -6 earliest
-// pending upload (v11). Nothing found, or found at or above the reader's limit,
-// is offset -1 without an error. It runs on a worker: a lookup by time reads
-// the log. A new leader whose high watermark has not caught up yet has no latest
-// offset for consumers. For any other replica id the limit is the log end, and -2 may ask a follower.
-// v4 leader epochs (KIP-320) · v5 OFFSET_NOT_AVAILABLE (KIP-207) · v6 flexible · v10 timeout_ms, which
-// only a remote lookup would need.
+// A timestamp >= 0 finds the first record at or after that time. Negative values are special: -1
+// latest, -2 earliest, -3 the record with the largest timestamp (v7), -4 earliest local (v8), -5
+// latest tiered (v9), -6 earliest pending upload (v11). If there is no match below the reader's
+// limit, the result is offset -1 without an error. The handler runs on a worker, because a lookup by
+// timestamp reads the log.
+//
+// A new leader gives consumers no latest offset until its high watermark has caught up. For any other
+// replica id the limit is the log end offset, and replica id -2 may query a follower.
+//
+// v4 leader epochs (KIP-320) · v5 OFFSET_NOT_AVAILABLE (KIP-207) · v6 flexible · v10 timeout_ms,
+// which only a remote lookup would need.
 func handle02ListOffsets(b *Broker, r *Request) {
 	var req kmsg.ListOffsetsRequest
 	if !r.Decode(&req) {
@@ -57,7 +59,7 @@ func handle02ListOffsets(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// listOffsetsCode is the code of a partition error in the given version (KIP-207).
+// listOffsetsCode maps a partition's error code to one that the given version supports (KIP-207).
 func listOffsetsCode(c protocol.ErrorCode, version int16) protocol.ErrorCode {
 	if c == protocol.OffsetNotAvailable && version < 5 {
 		return protocol.LeaderNotAvailable
@@ -67,13 +69,13 @@ func listOffsetsCode(c protocol.ErrorCode, version int16) protocol.ErrorCode {
 
 var errDuplicatePartition = protocol.Errorf(protocol.InvalidRequest, "The partition is in the request twice.")
 
-// minVersionOf is the first version that has each named position.
+// minVersionOf maps each special timestamp to the first version that supports it.
 var minVersionOf = map[int64]int16{
 	replica.LatestTimestamp: 1, replica.EarliestTimestamp: 1, replica.MaxTimestamp: 7,
 	replica.EarliestLocalTimestamp: 8, replica.LatestTieredTimestamp: 9, replica.EarliestPendingUploadTimestamp: 11,
 }
 
-// The replica ids of those that are no brokers.
+// Replica ids of clients that are not brokers.
 const (
 	consumerReplicaID  = -1
 	debuggingReplicaID = -2

@@ -13,22 +13,24 @@ import (
 
 // Metadata (key 3), versions 0-13.
 //
-// The brokers that are alive, as seen through the client's listener, and the
-// topics asked for, or all of them by name. A topic that is not there is 3 (17 if
-// it could not have that name, 100 if it was asked for by id). Where asking may
-// create it, the answer waits for the new topic and has it. Kafka answers 3 at once
-// and creates the topic later, so that the client asks again; some clients take the
-// topic of the second answer for one that they already know, and never read it.
-// The answer also waits a moment when a broker has just gone, for those who lead in its place.
-// Topics named twice are shown once. As in Kafka, when any topic is asked for by id,
-// names count for nothing.
-// v0 empty is all topics · v1 null is all and empty is none; racks, controller,
-// is_internal · v2 cluster id · v4 allow_auto_topic_creation, before it is true ·
-// v5 offline replicas · v6 a leader without the client's listener is 72, before it
-// is 5 · v7 leader epoch · v8 authorized operations (KIP-430) · v9 flexible · v10
-// topic ids in answers · v11 no cluster operations · v12 topics by id (KIP-516) ·
-// v13 error code for the whole (KIP-1102), never set here.
-// Topics that the client may not describe are left out of all, and 29 where they are asked for, there or not.
+// Returns the live brokers, with their endpoints for the client's listener, and the requested topics,
+// or all topics sorted by name. A missing topic gets UNKNOWN_TOPIC_OR_PARTITION
+// (INVALID_TOPIC_EXCEPTION for an illegal name, UNKNOWN_TOPIC_ID for an id). A topic that is named
+// twice is returned once. As in Kafka, if any topic is requested by id, all names are ignored. Topics
+// that the client may not describe are omitted from a full listing; if requested, they get
+// TOPIC_AUTHORIZATION_FAILED whether or not they exist.
+//
+// If the request auto-creates a topic, the response waits for the topic and includes it. Kafka
+// returns an error at once and lets the client retry, but some clients then treat the topic as
+// already known and never consume it. The response also waits briefly for new leaders when a broker
+// has just gone down.
+//
+// v0 an empty list means all topics · v1 null means all and empty means none; racks, controller,
+// is_internal · v2 cluster id · v4 allow_auto_topic_creation (true in older versions) · v5 offline
+// replicas · v6 LISTENER_NOT_FOUND instead of LEADER_NOT_AVAILABLE for a leader without the client's
+// listener · v7 leader epoch · v8 authorized operations (KIP-430) · v9 flexible · v10 topic ids in
+// responses · v11 no cluster operations · v12 topics by id (KIP-516) · v13 top-level error code
+// (KIP-1102), never set here.
 func handle03Metadata(b *Broker, r *Request) {
 	var req kmsg.MetadataRequest
 	if !r.Decode(&req) {
@@ -41,7 +43,7 @@ func handle03Metadata(b *Broker, r *Request) {
 	answer := func() {
 		answerMetadata(b, r, &req, b.Configs.Topics.AutoCreate && (r.Version < 4 || req.AllowAutoTopicCreation), false)
 	}
-	onWorker := r.async // as those of long frames
+	onWorker := r.async // true for large frames
 	r.Async()
 	if b.Control.AwaitLeaders(func() { r.Post(answer) }) {
 		return
@@ -50,12 +52,12 @@ func handle03Metadata(b *Broker, r *Request) {
 	answer()
 }
 
-// metadataOnLoop is how many topics are described on the event loop; describing
-// this many takes well below a millisecond.
+// metadataOnLoop is the maximum number of topics described on the event loop. That many take well
+// under a millisecond.
 const metadataOnLoop = 200
 
-// answerMetadata answers the request. With create, it first creates the topics that
-// are not there, unless that is done.
+// answerMetadata responds to the request. If create is set, it first creates the missing topics; done
+// means that this has already been tried.
 func answerMetadata(b *Broker, r *Request, req *kmsg.MetadataRequest, create, done bool) {
 	image := b.Image()
 	all := req.Topics == nil || r.Version == 0 && len(req.Topics) == 0
@@ -75,12 +77,12 @@ func answerMetadata(b *Broker, r *Request, req *kmsg.MetadataRequest, create, do
 	answer()
 }
 
-// createPatience is how long a Metadata request waits for topics that it creates. It
-// is well below what clients wait for the answer.
+// createPatience is how long a Metadata request waits for auto-created topics. It is well below the
+// request timeout of clients.
 const createPatience = 2 * time.Second
 
-// createTopics creates topics and calls done on the request's loop when each of them
-// can be used or was refused, or after createPatience.
+// createTopics creates topics and calls done on the request's loop when each topic is ready or has
+// failed, or after createPatience.
 func createTopics(b *Broker, r *Request, names []string, done func()) {
 	r.Async()
 	r.Post(func() {
@@ -118,7 +120,7 @@ func metadataTopicsValid(req *kmsg.MetadataRequest) bool {
 	return true
 }
 
-// metadataRefused is the answer to a request that names its topics wrongly.
+// metadataRefused returns the response to a request that fails metadataTopicsValid.
 func metadataRefused(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
 	for i := range req.Topics {
@@ -132,15 +134,15 @@ func metadataRefused(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	return resp
 }
 
-// metadataTopic is a topic of an answer without partitions.
+// metadataTopic returns a topic entry without partitions.
 func metadataTopic(name *string, code protocol.ErrorCode) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
 	t.Topic, t.ErrorCode = name, int16(code)
 	return t
 }
 
-// metadataAnswer makes the answer, and lists the topics that could be created. It may
-// run on the loop and on a worker.
+// metadataAnswer builds the response and lists the missing topics that could be created. It may run
+// on the loop or on a worker.
 func metadataAnswer(b *Broker, r *Request, image *metadata.MetadataImage, req *kmsg.MetadataRequest, all, create bool) (resp *kmsg.MetadataResponse, missing []string) {
 	resp = kmsg.NewPtrMetadataResponse()
 	resp.ClusterID = &image.ClusterID
@@ -186,12 +188,12 @@ func namesByID(req *kmsg.MetadataRequest) bool {
 	return false
 }
 
-// metadataTopics collects the topics of one answer.
+// metadataTopics collects the topics of one response.
 type metadataTopics struct {
 	b       *Broker
 	r       *Request
 	image   *metadata.MetadataImage
-	create  bool // topics that are not there are to be created
+	create  bool // auto-create missing topics
 	out     []kmsg.MetadataResponseTopic
 	missing []string // names of topics that could be created
 }
@@ -250,7 +252,7 @@ func (m *metadataTopics) byName(req *kmsg.MetadataRequest) {
 	}
 }
 
-// add describes a topic that is there.
+// add describes an existing topic.
 func (m *metadataTopics) add(t *metadata.Topic) {
 	out := metadataTopic(&t.Name, protocol.None)
 	out.TopicID, out.IsInternal = t.ID, t.Internal

@@ -9,11 +9,11 @@ import (
 
 // FindCoordinator (key 10), versions 0-6.
 //
-// The broker that coordinates a group, transactional id or share partition:
-// the leader of the internal topic's partition the key belongs to. A missing
-// internal topic is created first; while it has no leader the answer is 15.
-// v0 groups only · v1 key type, error message · v3 flexible · v4 several keys
-// (KIP-699) · v6 key type 2, share (KIP-932).
+// Returns the coordinator of a group, transactional id or share partition: the leader of the internal
+// topic partition that the key maps to. A missing internal topic is created first. While the
+// partition has no leader, the result is COORDINATOR_NOT_AVAILABLE.
+// v0 groups only · v1 key type, error message · v3 flexible · v4 several keys (KIP-699) · v6 key type
+// 2, share (KIP-932).
 func handle10FindCoordinator(b *Broker, r *Request) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	if !r.Decode(req) {
@@ -38,8 +38,8 @@ func coordinatorKeys(req *kmsg.FindCoordinatorRequest) []string {
 	return req.CoordinatorKeys
 }
 
-// foundCoordinators lays out the answer; before v4 it has one coordinator. The
-// messages of a success are what Kafka sends: its name before v4, then none.
+// foundCoordinators builds the response, which has a single coordinator before v4. On success the
+// error message matches Kafka's: the name of the code before v4, and empty from v4.
 func foundCoordinators(version int16, found []coordinator.Found) *kmsg.FindCoordinatorResponse {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	if version < 4 {

@@ -10,15 +10,17 @@ import (
 
 // RaftMessages (key 127), version 0. Kafka has no such request.
 //
-// A voter of the metadata quorum sends others its messages. The answer holds those of the other one that follow from
-// them, or says that they come from another cluster (INCONSISTENT_CLUSTER_ID).
+// Carries Raft messages from one voter of the metadata quorum to another. The response holds the
+// messages that the receiver sends back, or INCONSISTENT_CLUSTER_ID if the sender belongs to another
+// cluster.
 func handle127RaftMessages(b *Broker, r *Request) {
 	var req protocol.RaftMessagesRequest
 	if !r.Decode(&req) {
 		return
 	}
 	if to, ok := quorum.Addressee(req.Messages); ok && to != b.NodeID {
-		// Earlier releases do not check whom they have reached. A closed connection makes them resolve the name again.
+		// Earlier releases do not check which node they reached. Closing the connection makes them
+		// resolve the host name again.
 		r.Close(fmt.Errorf("node %d sends messages of the quorum for node %d to this one", req.From, to))
 		return
 	}
@@ -26,7 +28,7 @@ func handle127RaftMessages(b *Broker, r *Request) {
 	r.Async()
 	b.Control.Receive(&req, func(resp *protocol.RaftMessagesResponse) {
 		if resp == nil || resp.ErrorCode != 0 {
-			r.Client.broker.Store(0) // the end of this connection says nothing about our node with that id
+			r.Client.broker.Store(0) // if this connection closes, do not suspect our own node with that id
 		}
 		if resp == nil {
 			r.Close(errOwnRequest)

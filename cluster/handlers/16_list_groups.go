@@ -4,10 +4,10 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // ListGroups (key 16), versions 0-5.
 //
-// The groups this broker coordinates. While a partition of them is loading the
-// answer is COORDINATOR_LOAD_IN_PROGRESS and no group.
-// v3 flexible · v4 states filter and state (KIP-518) · v5 types filter and type
-// (KIP-848): all are "classic". Filters ignore case; unknown names match nothing.
+// Lists the groups that this broker coordinates. While any coordinator partition is loading, the
+// response has COORDINATOR_LOAD_IN_PROGRESS and no groups.
+// v3 flexible · v4 state and states filter (KIP-518) · v5 type and types filter (KIP-848). Filters
+// ignore case; unknown names match nothing.
 func handle16ListGroups(b *Broker, r *Request) {
 	req := kmsg.NewPtrListGroupsRequest()
 	if !r.Decode(req) {

@@ -8,10 +8,10 @@ import (
 
 // SaslHandshake (key 17), versions 0-1.
 //
-// The client chooses the mechanism by which it logs in, or logs in again before its session ends
-// (KIP-368). Where listeners have no authentication, the answer is 34 and no mechanisms, as in
-// Kafka: it tells a client that is configured for SASL what is wrong.
-// v0 the messages of the mechanism follow as they are · v1 in SaslAuthenticate.
+// The client selects a SASL mechanism to authenticate, or to re-authenticate before its session
+// expires (KIP-368). A listener without SASL returns ILLEGAL_SASL_STATE and no mechanisms, as in
+// Kafka, which shows a misconfigured client what is wrong.
+// v0 raw SASL messages follow · v1 they follow in SaslAuthenticate requests.
 func handle17SaslHandshake(_ *Broker, r *Request) {
 	var req kmsg.SASLHandshakeRequest
 	if !r.Decode(&req) {

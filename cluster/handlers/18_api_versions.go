@@ -10,12 +10,12 @@ import (
 
 // ApiVersions (key 18), versions 0-5.
 //
-// The answer is made from the table, so that what is advertised is what is served
-// on the client's listener. A version that is not served is answered in version 0 with
-// UNSUPPORTED_VERSION and this API's own range, its body unread; the client asks
-// again (KIP-511). v3 flexible, client software, features (KIP-584) · v4 shows
-// features whose minimum is 0 · v5 expected cluster and node (KIP-1242).
-// Another kserver node gets a protocol.NodeIdentity in return for its own.
+// The response is built from the API table, so it advertises what the client's listener serves. An
+// unsupported version gets a version 0 response with UNSUPPORTED_VERSION and this API's own range,
+// without its body being read; the client then retries (KIP-511). Another kserver node gets a
+// protocol.NodeIdentity in return for its own.
+// v3 flexible, client software, features (KIP-584) · v4 includes features whose minimum is 0 · v5
+// expected cluster and node (KIP-1242).
 func handle18APIVersions(b *Broker, r *Request) {
 	resp := protocol.ApiVersionsResponse(r.Version, b.advertised(r.Client.From), b.features())
 	if protocol.ErrorCode(resp.ErrorCode) == protocol.UnsupportedVersion {

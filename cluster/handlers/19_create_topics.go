@@ -11,13 +11,11 @@ import (
 
 // CreateTopics (key 19), versions 2-7.
 //
-// Topics are created independently of each other; the answer comes when those
-// that are in order can be produced to. With validate_only all checks are made and
-// nothing else.
-// v4 counts of -1 are the broker's defaults (KIP-464; taken in 2 and 3 too, as
-// Kafka does) · v5 flexible; the answer has the counts and the effective settings
-// (KIP-525) · v6 topics above controller_mutation_rate are
-// refused, before they are told as a pause only (KIP-599) · v7 topic id.
+// Topics are created independently of each other. The response is sent when the valid ones are ready
+// for produce requests. validate_only runs all checks and changes nothing.
+// v4 counts of -1 select the broker's defaults (KIP-464; also accepted in v2 and v3, as in Kafka) ·
+// v5 flexible; the response has the counts and the effective configs (KIP-525) · v6 topics above
+// controller_mutation_rate are rejected; older versions are only throttled (KIP-599) · v7 topic id.
 func handle19CreateTopics(b *Broker, r *Request) {
 	var req kmsg.CreateTopicsRequest
 	if !r.Decode(&req) {
@@ -38,7 +36,7 @@ func handle19CreateTopics(b *Broker, r *Request) {
 	}))
 }
 
-// creatableTopic copies a topic out of the request, which it outlives.
+// creatableTopic copies a topic from the request, because the result outlives the request.
 func creatableTopic(rt *kmsg.CreateTopicsRequestTopic) controller.CreatableTopic {
 	t := controller.CreatableTopic{
 		Name: strings.Clone(rt.Topic), NumPartitions: rt.NumPartitions, ReplicationFactor: rt.ReplicationFactor,
@@ -52,12 +50,12 @@ func creatableTopic(rt *kmsg.CreateTopicsRequestTopic) controller.CreatableTopic
 	return t
 }
 
-// createdTopic lays out the result of one topic.
+// createdTopic builds the response entry of one topic.
 func createdTopic(b *Broker, version int16, result controller.TopicResult) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic = result.Name
 	out.ErrorCode, out.ErrorMessage = codeAndMessage(result.Err)
-	out.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // null would say "not allowed to see"
+	out.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // null would mean "not authorized"
 	t := result.Topic
 	if t == nil || version < 5 {
 		return out

@@ -9,13 +9,12 @@ import (
 
 // DeleteTopics (key 20), versions 1-6.
 //
-// Topics are deleted independently of each other; the answer comes when they are
-// gone for everybody, though their files are removed later (file.delete.delay.ms).
-// Answers come in the order of the request; Kafka shuffles them, to hide which of
-// the topics a client may not see are there.
-// v3 TOPIC_DELETION_DISABLED, before it INVALID_REQUEST · v4 flexible · v5 error
-// message; topics above controller_mutation_rate are refused, before they are told
-// as a pause only (KIP-599) · v6 topics by name or id (KIP-516).
+// Topics are deleted independently of each other. The response is sent when they are gone from the
+// metadata; their files are removed later (file.delete.delay.ms). Results are in request order. Kafka
+// shuffles them, to hide which unauthorized topics exist.
+// v3 TOPIC_DELETION_DISABLED instead of INVALID_REQUEST · v4 flexible · v5 error message; topics
+// above controller_mutation_rate are rejected, while older versions are only throttled (KIP-599) · v6
+// topics by name or id (KIP-516).
 func handle20DeleteTopics(b *Broker, r *Request) {
 	var req kmsg.DeleteTopicsRequest
 	if !r.Decode(&req) {

@@ -11,11 +11,11 @@ import (
 
 // DeleteRecords (key 21), versions 0-2.
 //
-// Raises the log start offset of partitions, -1 to the high watermark; above it is
-// OFFSET_OUT_OF_RANGE. The answer, the low watermark of each, comes when the new
-// start is durable on all replicas that are alive, or after timeout_ms with
-// REQUEST_TIMED_OUT. Files go with the next look at retention. Topics that are only
-// compacted refuse (POLICY_VIOLATION), internal ones too (INVALID_TOPIC_EXCEPTION).
+// Advances the log start offset of partitions. Offset -1 means the high watermark, and an offset
+// above it gets OFFSET_OUT_OF_RANGE. The response, with each partition's low watermark, is sent when
+// the new offset is durable on all live replicas, or after timeout_ms with REQUEST_TIMED_OUT. The
+// next retention check deletes the files. Compact-only topics get POLICY_VIOLATION, and internal
+// topics INVALID_TOPIC_EXCEPTION.
 // v2 flexible.
 func handle21DeleteRecords(b *Broker, r *Request) {
 	var req kmsg.DeleteRecordsRequest
@@ -23,7 +23,7 @@ func handle21DeleteRecords(b *Broker, r *Request) {
 		return
 	}
 	resp := kmsg.NewPtrDeleteRecordsResponse()
-	waiting := int32(1) // partitions, and this function
+	waiting := int32(1) // one per partition, plus one for this function
 	for i := range req.Topics {
 		out := kmsg.NewDeleteRecordsResponseTopic()
 		out.Topic = req.Topics[i].Topic

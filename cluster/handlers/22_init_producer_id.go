@@ -8,11 +8,12 @@ import (
 
 // InitProducerId (key 22), versions 0-5.
 //
-// Without a transactional id: a producer id nobody had before, with epoch 0, whatever id the client says it has. With
-// one: its producer id with the next epoch, which fences whoever had the one before and aborts its transaction; then
-// the answer is CONCURRENT_TRANSACTIONS, until the transaction has ended. An id without epoch or the reverse is 42.
-// v2 flexible · v3 producer id and epoch of a client that goes on after an error (KIP-360) · v4 PRODUCER_FENCED · v5
-// TRANSACTION_ABORTABLE.
+// Without a transactional id, it returns a new producer id with epoch 0, ignoring any id in the
+// request. With a transactional id, it returns that id's producer id and bumps the epoch. This fences
+// the previous producer and aborts its open transaction; until the abort completes, the response is
+// CONCURRENT_TRANSACTIONS. A producer id without an epoch, or the reverse, gets INVALID_REQUEST.
+// v2 flexible · v3 producer id and epoch of a client that recovers from an error (KIP-360) · v4
+// PRODUCER_FENCED · v5 TRANSACTION_ABORTABLE.
 func handle22InitProducerID(b *Broker, r *Request) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	if !r.Decode(req) {

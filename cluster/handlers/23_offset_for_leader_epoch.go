@@ -9,10 +9,10 @@ import (
 
 // OffsetForLeaderEpoch (key 23), versions 2-4 (KIP-101, KIP-279, KIP-320).
 //
-// For each partition: the largest leader epoch known that is not newer than the
-// requested one, and the offset at which it ended; the log end offset for the
-// latest. A newer epoch than any known gives -1, -1. Leader only. It runs on a
-// worker: the log may have to be read first.
+// Returns, for each partition, the largest known leader epoch that is not above the requested one,
+// and its end offset (the log end offset for the latest epoch). An epoch above all known ones gets
+// -1, -1. Only the leader serves it. The handler runs on a worker, because the log may have to be
+// loaded first.
 // v3 replica_id · v4 flexible.
 func handle23OffsetForLeaderEpoch(b *Broker, r *Request) {
 	var req kmsg.OffsetForLeaderEpochRequest

@@ -4,11 +4,11 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // AddPartitionsToTxn (key 24), versions 0-5.
 //
-// Adds partitions to a producer's transaction, which begins with the first. One partition that does not exist fails all
-// of its transaction, the others with OPERATION_NOT_ATTEMPTED. While the transaction before gets its markers, the answer
-// waits for a moment.
-// v2 PRODUCER_FENCED · v3 flexible · v4 sent by brokers only: several transactions, and verify_only (KIP-890) · v5
-// TRANSACTION_ABORTABLE.
+// Adds partitions to a producer's transaction; the first partition starts the transaction. If one
+// partition does not exist, none is added, and the others get OPERATION_NOT_ATTEMPTED. While the
+// markers of the previous transaction are being written, the request waits briefly.
+// v2 PRODUCER_FENCED · v3 flexible · v4 sent by brokers only: several transactions, and verify_only
+// (KIP-890) · v5 TRANSACTION_ABORTABLE.
 func handle24AddPartitionsToTxn(b *Broker, r *Request) {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	if !r.Decode(req) {

@@ -4,10 +4,11 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // TxnOffsetCommit (key 28), versions 0-5.
 //
-// Commits a group's offsets within a producer's transaction: they count when it is committed. Until then a fetch of stable
-// offsets gets UNSTABLE_OFFSET_COMMIT.
-// v2 leader epoch · v3 flexible, member id, generation and instance id (KIP-447) · v4 TRANSACTION_ABORTABLE · v5 adds the
-// offsets to the transaction, which AddOffsetsToTxn has done before (KIP-890).
+// Commits a group's offsets as part of a transaction. They take effect when the transaction commits.
+// Until then, an OffsetFetch with require_stable gets UNSTABLE_OFFSET_COMMIT.
+// v2 leader epoch · v3 flexible, member id, generation and instance id (KIP-447) · v4
+// TRANSACTION_ABORTABLE · v5 also adds the offsets to the transaction, replacing AddOffsetsToTxn
+// (KIP-890).
 func handle28TxnOffsetCommit(b *Broker, r *Request) {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	if !r.Decode(req) {

@@ -11,8 +11,9 @@ import (
 
 // DescribeAcls (key 29), versions 1-3.
 //
-// The rules that a filter selects, those of a resource together. Without an authorizer the answer is 54, as in Kafka.
-// Programs that copy ACLs, such as MirrorMaker, go on without them after this answer only.
+// Returns the ACLs that match a filter, grouped by resource. Without an authorizer it returns
+// SECURITY_DISABLED, as in Kafka. Tools that copy ACLs, such as MirrorMaker, need exactly this error
+// to continue without them.
 // v1 patterns (KIP-290) · v2 flexible · v3 resource type user.
 func handle29DescribeACLs(b *Broker, r *Request) {
 	var req kmsg.DescribeACLsRequest

@@ -13,8 +13,8 @@ var errNoAuthorizer = protocol.Errorf(protocol.SecurityDisabled, "No Authorizer 
 
 // CreateAcls (key 30), versions 1-3.
 //
-// Adds rules about who may do what, each by itself. The answer comes when they are in force. One that is there already is a
-// success. Without an authorizer each is refused with 54.
+// Creates ACLs independently of each other, and responds when they are in effect. Creating an
+// existing ACL succeeds. Without an authorizer, each ACL gets SECURITY_DISABLED.
 // v1 patterns (KIP-290) · v2 flexible · v3 resource type user.
 func handle30CreateACLs(b *Broker, r *Request) {
 	var req kmsg.CreateACLsRequest
@@ -33,7 +33,7 @@ func handle30CreateACLs(b *Broker, r *Request) {
 		resp := kmsg.NewPtrCreateACLsResponse()
 		for i := range rules {
 			result := kmsg.NewCreateACLsResponseResult()
-			if result.ErrorMessage = new(string); results[i] != nil { // Kafka's answer to a success is empty, not null
+			if result.ErrorMessage = new(string); results[i] != nil { // on success Kafka's message is empty, not null
 				result.ErrorCode, result.ErrorMessage = codeAndMessage(results[i])
 			}
 			resp.Results = append(resp.Results, result)

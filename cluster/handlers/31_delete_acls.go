@@ -9,8 +9,8 @@ import (
 
 // DeleteAcls (key 31), versions 1-3.
 //
-// Takes back the rules that filters select, and answers which these were. Without an authorizer each filter is refused
-// with 54.
+// Deletes the ACLs that match the filters and returns them. Without an authorizer, each filter gets
+// SECURITY_DISABLED.
 // v1 patterns (KIP-290) · v2 flexible · v3 resource type user.
 func handle31DeleteACLs(b *Broker, r *Request) {
 	var req kmsg.DeleteACLsRequest

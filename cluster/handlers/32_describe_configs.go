@@ -13,11 +13,10 @@ import (
 
 // DescribeConfigs (key 32), versions 1-4.
 //
-// The effective settings of topics, of this broker, of the default of all brokers
-// (name ""), of groups and of client metrics subscriptions, by name; all of them,
-// or those asked for that there are. There are no loggers here.
-// v1 source and synonyms (KIP-226) · v3 type and documentation (KIP-569) · v4
-// flexible.
+// Returns the effective configs of topics, this broker, the cluster-wide broker default (name ""),
+// groups and client metrics subscriptions: all keys, or the requested keys that exist. kserver has no
+// named loggers.
+// v1 source and synonyms (KIP-226) · v3 type and documentation (KIP-569) · v4 flexible.
 func handle32DescribeConfigs(b *Broker, r *Request) {
 	var req kmsg.DescribeConfigsRequest
 	if !r.Decode(&req) {
@@ -29,7 +28,7 @@ func handle32DescribeConfigs(b *Broker, r *Request) {
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = rr.ResourceType, rr.ResourceName
 		entries, err := describeResource(b, rr)
-		out.ErrorMessage = new(string) // Kafka's answer to a success is empty, not null
+		out.ErrorMessage = new(string) // on success Kafka's message is empty, not null
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = int16(err.Code), &err.Message
 		}
@@ -103,7 +102,7 @@ func checkBrokerName(name string, nodeID int32, unexpected string) *protocol.Err
 	return nil
 }
 
-// describedConfig lays out one setting.
+// describedConfig builds the response entry of one config.
 func describedConfig(e *configs.Entry, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name, out.Value, out.ReadOnly, out.IsSensitive = e.Name, e.Value, e.ReadOnly, e.Sensitive

@@ -4,12 +4,11 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // AlterConfigs (key 33), versions 0-2.
 //
-// Gives topics, this broker (its id), the default of all brokers (""), groups and
-// client metrics subscriptions new settings; what a resource's list does not name
-// goes back to its default. Resources are independent of each other, the settings
-// of one are changed together or not at all. The answer comes when the change is
-// durable, in force and described. With validate_only nothing is changed. Clients
-// use IncrementalAlterConfigs instead since Kafka 2.3 (KIP-339).
+// Replaces the configs of topics, this broker (its id), the cluster-wide broker default (""), groups
+// and client metrics subscriptions. Keys that the request omits revert to their defaults. Resources
+// are independent of each other, and each is changed atomically. The response is sent when the change
+// is durable, in effect and visible to DescribeConfigs. validate_only changes nothing. Since Kafka
+// 2.3, clients use IncrementalAlterConfigs instead (KIP-339).
 // v2 flexible.
 func handle33AlterConfigs(b *Broker, r *Request) {
 	var req kmsg.AlterConfigsRequest

@@ -8,11 +8,10 @@ import (
 
 // AlterReplicaLogDirs (key 34), versions 1-2 (KIP-113).
 //
-// A replica is told which log directory to live in. The one it is in is a success.
-// Replicas do not move here: another directory of this broker gets
-// INVALID_REPLICA_ASSIGNMENT, as a cordoned one does in Kafka. A directory that is
-// not this broker's is LOG_DIR_NOT_FOUND. Kafka remembers the directory for a
-// partition that does not exist yet, which does not happen here.
+// Asks to move replicas to other log directories, which kserver does not support. Naming a replica's
+// current directory succeeds. Another directory of this broker gets INVALID_REPLICA_ASSIGNMENT, like
+// a cordoned directory in Kafka, and an unknown one gets LOG_DIR_NOT_FOUND. Unlike Kafka, kserver
+// does not remember the directory for a partition that does not exist yet.
 // v2 flexible.
 func handle34AlterReplicaLogDirs(b *Broker, r *Request) {
 	var req kmsg.AlterReplicaLogDirsRequest
@@ -20,7 +19,7 @@ func handle34AlterReplicaLogDirs(b *Broker, r *Request) {
 		return
 	}
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
-	at := map[string]int{} // topics may come under several directories
+	at := map[string]int{} // a topic may appear under several directories
 	for i := range req.Dirs {
 		for _, rt := range req.Dirs[i].Topics {
 			n, seen := at[rt.Topic]

@@ -8,13 +8,12 @@ import (
 
 // DescribeLogDirs (key 35), versions 1-5 (KIP-113).
 //
-// The log directories with the sizes of the replicas in them: all replicas (null),
-// or those asked for that there are. An offline directory is KAFKA_STORAGE_ERROR
-// and empty. One that takes no records, to keep log.dir.reserve.bytes free, has no
-// usable bytes; Kafka has no reserve. No replica lags behind its own high watermark,
-// and none is on its way to another directory.
-// v2 flexible · v3 top-level error · v4 sizes of the file system (KIP-827) · v5
-// cordoned directories (KIP-1066), of which there are none.
+// Returns the log directories with the sizes of their replicas: all replicas (null), or the requested
+// ones that exist. An offline directory has KAFKA_STORAGE_ERROR and no replicas. A directory that
+// rejects writes to keep log.dir.reserve.bytes free reports no usable bytes; Kafka has no such
+// reserve. The offset lag is always 0, and there are no future replicas.
+// v2 flexible · v3 top-level error · v4 file system sizes (KIP-827) · v5 cordoned directories
+// (KIP-1066), always reported as not cordoned.
 func handle35DescribeLogDirs(b *Broker, r *Request) {
 	var req kmsg.DescribeLogDirsRequest
 	if !r.Decode(&req) {

@@ -10,9 +10,9 @@ var errAuthenticated = protocol.Errorf(protocol.IllegalSASLState, "SaslAuthentic
 
 // SaslAuthenticate (key 36), versions 0-2.
 //
-// Carries the messages of the mechanism that SaslHandshake chose, until the client has logged in.
-// Where listeners have no authentication it is refused, as SaslHandshake is.
-// v1 says how long the session lasts (KIP-368) · v2 flexible.
+// Carries the messages of the mechanism selected by SaslHandshake, until the client is authenticated.
+// A listener without SASL rejects it with ILLEGAL_SASL_STATE.
+// v1 session lifetime (KIP-368) · v2 flexible.
 func handle36SaslAuthenticate(b *Broker, r *Request) {
 	var req kmsg.SASLAuthenticateRequest
 	if !r.Decode(&req) {
@@ -34,8 +34,8 @@ func handle36SaslAuthenticate(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// BareToken is the row of messages that follow SaslHandshake version 0: they have no header, nor do
-// their answers.
+// BareToken is the API entry for the raw SASL messages that follow SaslHandshake version 0. Neither
+// these messages nor their responses have a header.
 var BareToken = &API{
 	Key: protocol.KeySaslAuthenticate, From: Everybody, Mode: OnWorker, Estimate: small,
 	Handle: func(b *Broker, r *Request) {
@@ -53,7 +53,7 @@ var BareToken = &API{
 	},
 }
 
-// loggedIn takes over who the client is, once that is known.
+// loggedIn sets the client's principal once authentication is complete.
 func (c *Client) loggedIn() {
 	if c.Login.Done() {
 		c.Principal = c.Login.Principal()

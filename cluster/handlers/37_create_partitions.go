@@ -10,11 +10,11 @@ import (
 
 // CreatePartitions (key 37), versions 0-3.
 //
-// Topics are grown independently of each other; the answer comes when the new
-// partitions can be produced to. With validate_only all checks are made and
-// nothing else. An assignment that is empty but not null is a mistake.
-// v2 flexible · v3 topics above controller_mutation_rate are refused, before they
-// are told as a pause only (KIP-599).
+// Adds partitions to topics, independently for each topic. The response is sent when the new
+// partitions are ready for produce requests. validate_only runs all checks and changes nothing. An
+// empty, non-null assignment is an error.
+// v2 flexible · v3 topics above controller_mutation_rate are rejected; older versions are only
+// throttled (KIP-599).
 func handle37CreatePartitions(b *Broker, r *Request) {
 	var req kmsg.CreatePartitionsRequest
 	if !r.Decode(&req) {

@@ -11,8 +11,10 @@ import (
 
 // CreateDelegationToken (key 38), versions 1-3.
 //
-// Makes a token for the client, or for another owner. Who asks for another needs the permission to create
-// tokens for that user. Clients that have not said who they are, or have by a token, get 64; and all get 61 while delegation.token.secret.key is not set.
+// Creates a token for the client or for another owner; the latter requires the CreateTokens
+// permission on that user. Anonymous and token-authenticated clients get
+// DELEGATION_TOKEN_REQUEST_NOT_ALLOWED. If delegation.token.secret.key is not set, the result is
+// DELEGATION_TOKEN_AUTH_DISABLED.
 // v2 flexible · v3 owner and requester (KIP-373).
 func handle38CreateDelegationToken(b *Broker, r *Request) {
 	var req kmsg.CreateDelegationTokenRequest

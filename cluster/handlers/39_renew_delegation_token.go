@@ -4,8 +4,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // RenewDelegationToken (key 39), versions 1-2.
 //
-// Has a token end later, but no later than its longest life. The owner and the renewers of a token may
-// ask for that.
+// Extends a token's expiry time, up to its maximum lifetime. The token's owner and renewers may send it.
 func handle39RenewDelegationToken(b *Broker, r *Request) {
 	var req kmsg.RenewDelegationTokenRequest
 	if !r.Decode(&req) {

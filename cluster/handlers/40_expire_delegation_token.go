@@ -4,8 +4,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // ExpireDelegationToken (key 40), versions 1-2.
 //
-// Has a token end after a time, or at once if that is negative. The owner and the renewers of a token may
-// ask for that.
+// Makes a token expire after the given period, or at once if the period is negative. The token's
+// owner and renewers may send it.
 func handle40ExpireDelegationToken(b *Broker, r *Request) {
 	var req kmsg.ExpireDelegationTokenRequest
 	if !r.Decode(&req) {

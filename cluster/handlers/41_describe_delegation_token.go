@@ -13,9 +13,9 @@ import (
 
 // DescribeDelegationToken (key 41), versions 1-3.
 //
-// Shows the tokens that have not expired: all of them, or those that one of the named principals owns or
-// may renew. A client sees those it owns, requested or may renew, and those it has a permission for. The
-// answer has what clients log in with.
+// Returns the unexpired tokens: all of them, or those whose owner, requester or renewer is named in
+// the request. A client sees the tokens that it owns, requested or may renew, and those that ACLs let
+// it describe. The response includes each token's HMAC, which is its password.
 // v2 flexible · v3 requester (KIP-373).
 func handle41DescribeDelegationToken(b *Broker, r *Request) {
 	var req kmsg.DescribeDelegationTokenRequest

@@ -11,12 +11,10 @@ import (
 
 // ElectLeaders (key 43), versions 0-2.
 //
-// Makes the preferred replica lead, or in an unclean election any replica of a
-// partition without leader; of all partitions (null) those that need it are
-// answered, of those named all. On one node the leader is where it should be, so
-// the answer is ELECTION_NOT_NEEDED.
-// v0 preferred elections only · v1 election type and top-level error (KIP-460) ·
-// v2 flexible.
+// Elects the preferred replica as leader or, in an unclean election, any replica of a leaderless
+// partition. For null topics, the response lists only the partitions that need an election. Otherwise
+// it lists every requested partition, with ELECTION_NOT_NEEDED where that applies.
+// v0 preferred elections only · v1 election type and top-level error (KIP-460) · v2 flexible.
 func handle43ElectLeaders(b *Broker, r *Request) {
 	var req kmsg.ElectLeadersRequest
 	if !r.Decode(&req) {
@@ -56,7 +54,7 @@ func handle43ElectLeaders(b *Broker, r *Request) {
 	}))
 }
 
-// failElections answers every partition of a request with the same error.
+// failElections sets the same error for every partition of a request.
 func failElections(resp *kmsg.ElectLeadersResponse, topics []controller.TopicPartitions, err *protocol.Error) *kmsg.ElectLeadersResponse {
 	resp.ErrorCode = int16(err.Code)
 	for _, t := range topics {

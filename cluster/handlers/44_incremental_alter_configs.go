@@ -4,16 +4,15 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // IncrementalAlterConfigs (key 44), versions 0-1 (KIP-339).
 //
-// Changes single settings of topics, this broker (its id), the default of all
-// brokers (""), groups and client metrics subscriptions: sets them, takes them
-// back, adds to a list or takes from it. Resources are independent of each other,
-// the settings of one are changed together or not at all. The answer comes when
-// the change is durable, in force and described. With validate_only nothing is
-// changed. Log levels (KIP-412) have the answers of a broker without loggers. A
-// setting of the broker that cannot change while it runs is refused; Kafka takes
-// and keeps keys of brokers it does not know, which are refused here too, and so
-// are defaults that no topic can have, as log.flush.interval.ms=-1. An
-// unknown operation is INVALID_REQUEST for every resource.
+// Sets, deletes, appends to or subtracts from individual configs of topics, this broker (its id), the
+// cluster-wide broker default (""), groups and client metrics subscriptions. Resources are
+// independent of each other, and each is changed atomically. The response is sent when the change is
+// durable, in effect and visible to DescribeConfigs. validate_only changes nothing.
+//
+// Log level changes (KIP-412) fail, because kserver has no named loggers. Broker configs that are not
+// dynamic are rejected. So are unknown broker keys, which Kafka stores, and defaults that are invalid
+// for a topic, such as log.flush.interval.ms=-1. A resource with an unknown operation gets
+// INVALID_REQUEST.
 // v1 flexible.
 func handle44IncrementalAlterConfigs(b *Broker, r *Request) {
 	var req kmsg.IncrementalAlterConfigsRequest

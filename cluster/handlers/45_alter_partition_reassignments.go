@@ -11,12 +11,10 @@ import (
 
 // AlterPartitionReassignments (key 45), versions 0-1 (KIP-455).
 //
-// Moves the replicas of partitions to other brokers; null cancels a move. One node
-// has no other broker: the assignment there is is a success, a move that a larger
-// cluster left behind can be cancelled, and everything else is refused as Kafka
-// refuses brokers that are not registered.
-// v1 allow_replication_factor_change, which is given back; there is nothing to
-// allow.
+// Reassigns the replicas of partitions to other brokers; null replicas cancel a reassignment.
+// Requesting the current assignment succeeds and changes nothing. Brokers that are not registered are
+// rejected, as in Kafka.
+// v1 allow_replication_factor_change, which is echoed in the response but not enforced.
 func handle45AlterPartitionReassignments(b *Broker, r *Request) {
 	var req kmsg.AlterPartitionAssignmentsRequest
 	if !r.Decode(&req) {
@@ -51,7 +49,7 @@ func handle45AlterPartitionReassignments(b *Broker, r *Request) {
 	}))
 }
 
-// failReassignments answers every partition of a request with the same error.
+// failReassignments sets the same error for every partition of a request.
 func failReassignments(topics []controller.Reassignment, err *protocol.Error) []controller.PartitionsOutcome {
 	var out []controller.PartitionsOutcome
 	for i := range topics {

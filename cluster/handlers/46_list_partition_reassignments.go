@@ -8,8 +8,7 @@ import (
 
 // ListPartitionReassignments (key 46), version 0 (KIP-455).
 //
-// The moves of replicas that are under way, of all partitions (null) or of those
-// named. There are none but what a larger cluster left behind.
+// Lists the reassignments in progress, for all partitions (null) or for the requested ones.
 func handle46ListPartitionReassignments(b *Broker, r *Request) {
 	var req kmsg.ListPartitionReassignmentsRequest
 	if !r.Decode(&req) {
@@ -42,7 +41,7 @@ func handle46ListPartitionReassignments(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// addReassignments adds those of the topic's partitions that are moving.
+// addReassignments adds the given partitions of a topic that are being reassigned.
 func addReassignments(resp *kmsg.ListPartitionReassignmentsResponse, t *metadata.Topic, indexes func(func(int32) bool)) {
 	out := kmsg.NewListPartitionReassignmentsResponseTopic()
 	out.Topic = t.Name

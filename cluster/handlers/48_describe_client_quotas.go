@@ -12,13 +12,13 @@ import (
 
 // DescribeClientQuotas (key 48), versions 0-1 (KIP-546).
 //
-// Lists the quotas of the entities whose parts match every component of the
-// filter: by name (0), the default (1), or any of the type (2). With strict the
-// entity has no other parts. A filter without components matches all, with strict
-// nothing. The entities come in order of user, client id and address.
+// Lists the quotas of the entities that match every component of the filter: by name (0), the default
+// (1), or any entity of the type (2). With strict, the entity must have no other parts. An empty
+// filter matches everything, or nothing with strict. Entities are sorted by user, client id and
+// address.
 // v1 flexible.
 
-// The ways a component of the filter matches.
+// Match types of a filter component.
 const (
 	matchExact int8 = iota
 	matchDefault
@@ -59,7 +59,7 @@ func handle48DescribeClientQuotas(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// checkQuotaFilter refuses what is no proper filter.
+// checkQuotaFilter validates a filter.
 func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *protocol.Error {
 	seen := make(map[string]bool, len(components))
 	for i := range components {
@@ -94,7 +94,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *p
 	return nil
 }
 
-// matchingEntities lists what a proper filter matches.
+// matchingEntities returns the entities that match a valid filter, sorted.
 func matchingEntities(image *metadata.MetadataImage, req *kmsg.DescribeClientQuotasRequest) (out []metadata.QuotaEntity) {
 	if len(req.Components) == 0 && req.Strict {
 		return nil

@@ -10,12 +10,11 @@ import (
 
 // AlterClientQuotas (key 49), versions 0-1 (KIP-546).
 //
-// Sets quotas of users, client ids and pairs of them, and takes them back.
-// Entities are independent of each other, the quotas of one are changed together
-// or not at all. The answer comes when the change is durable, in force and
-// described. With validate_only nothing is changed. An entity that comes twice is
-// refused, where Kafka makes the first change and says it did not. An address is
-// not resolved from a host name.
+// Sets and removes quotas of users, client ids, pairs of both, and IP addresses. Entities are
+// independent of each other, and each is changed atomically. The response is sent when the change is
+// durable, in effect and visible to DescribeClientQuotas. validate_only changes nothing. A duplicate
+// entity is rejected; Kafka reports an error too, but applies the first change. Host names are not
+// resolved to addresses.
 // v1 flexible.
 func handle49AlterClientQuotas(b *Broker, r *Request) {
 	var req kmsg.AlterClientQuotasRequest

@@ -10,8 +10,8 @@ import (
 
 // DescribeUserScramCredentials (key 50), version 0 (KIP-554).
 //
-// Says which users have a password for SCRAM: those asked for by name, or all (null, or an empty
-// list). A user that a request names twice is refused.
+// Describes the SCRAM credentials of the named users, or of all users (null or an empty list). A user
+// that is named twice gets DUPLICATE_RESOURCE.
 func handle50DescribeUserScramCredentials(b *Broker, r *Request) {
 	var req kmsg.DescribeUserSCRAMCredentialsRequest
 	if !r.Decode(&req) {
@@ -47,7 +47,7 @@ func handle50DescribeUserScramCredentials(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// describeCredentials fills in what the result's user has.
+// describeCredentials fills in the mechanisms and iteration counts of result.User.
 func describeCredentials(result *kmsg.DescribeUserSCRAMCredentialsResponseResult, image *metadata.MetadataImage) {
 	for _, m := range sasl.ScramMechanisms {
 		if c, ok := image.ScramCredential(result.User, int8(m)); ok {

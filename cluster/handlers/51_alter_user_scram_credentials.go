@@ -9,9 +9,9 @@ import (
 
 // AlterUserScramCredentials (key 51), version 0 (KIP-554).
 //
-// Sets users' passwords for SCRAM, and takes them back. The client sends a hash of a password, and
-// the cluster keeps hashes of that: no password is sent or stored. Users are independent of each
-// other. The answer comes when the change is durable and in force.
+// Sets and deletes SCRAM credentials. The client sends a salted password, and the cluster stores keys
+// derived from it: the password itself is never sent or stored. Users are independent of each other.
+// The response is sent when the change is durable and in effect.
 func handle51AlterUserScramCredentials(b *Broker, r *Request) {
 	var req kmsg.AlterUserSCRAMCredentialsRequest
 	if !r.Decode(&req) {
@@ -41,8 +41,8 @@ func handle51AlterUserScramCredentials(b *Broker, r *Request) {
 	}))
 }
 
-// credentialUsers lists the users that a request names, deletions first: nil in the place of one that it
-// has named before, whose error is the same.
+// credentialUsers lists the users in a request, deletions first. A repeated user is nil, because its
+// result is the same as that of its first entry.
 func credentialUsers(req *kmsg.AlterUserSCRAMCredentialsRequest) []*string {
 	out := make([]*string, 0, len(req.Deletions)+len(req.Upsertions))
 	seen := make(map[string]bool, cap(out))

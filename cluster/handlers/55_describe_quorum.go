@@ -11,10 +11,11 @@ import (
 
 // DescribeQuorum (key 55), versions 0-2 (KIP-595).
 //
-// The quorum of the metadata log, as its leader sees it: the controllers that vote, and as observers those
-// that follow without a vote. Only partition 0 of __cluster_metadata alone may be asked for. v1 fetch times
-// (KIP-836) · v2 messages, directory ids, none for a voter that only the configuration names, and the
-// endpoints (KIP-853). A single node that has no listener for controllers shows the client's.
+// Returns the leader's view of the metadata quorum: its voters and observers. The request must name
+// only partition 0 of __cluster_metadata. A single node without a controller listener reports its
+// endpoint for the client's listener.
+// v1 fetch times (KIP-836) · v2 error messages, endpoints and directory ids (KIP-853); a voter known
+// only from the configuration has no directory id.
 func handle55DescribeQuorum(b *Broker, r *Request) {
 	var req kmsg.DescribeQuorumRequest
 	if !r.Decode(&req) {
@@ -70,7 +71,7 @@ func replicaStates(members []quorum.MemberStatus) (out []kmsg.DescribeQuorumResp
 	return out
 }
 
-// quorumNodes are the addresses of the controllers.
+// quorumNodes returns the endpoints of the controllers.
 func quorumNodes(b *Broker, listener string) (out []kmsg.DescribeQuorumResponseNode) {
 	q := b.Quorum()
 	for _, m := range slices.Concat(q.Voters, q.Followers) {

@@ -11,10 +11,9 @@ import (
 
 // UpdateFeatures (key 57), versions 0-2 (KIP-584).
 //
-// Finalizes features at other levels, all of a request or none, within what this
-// release supports; see ApiVersions.
-// v1 upgrade type instead of allow_downgrade, validate_only · v2 no results per
-// feature.
+// Changes finalized feature levels, within the ranges that this release supports (see ApiVersions).
+// Either all updates of a request apply, or none.
+// v1 upgrade type instead of allow_downgrade, validate_only · v2 no results per feature.
 func handle57UpdateFeatures(b *Broker, r *Request) {
 	var req kmsg.UpdateFeaturesRequest
 	if !r.Decode(&req) {
@@ -35,7 +34,7 @@ func handle57UpdateFeatures(b *Broker, r *Request) {
 		resp := kmsg.NewPtrUpdateFeaturesResponse()
 		switch {
 		case err == nil:
-			success := protocol.None.String() // what Kafka says here
+			success := protocol.None.String() // as in Kafka
 			for _, u := range updates {
 				resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Name, ErrorMessage: &success})
 			}

@@ -9,20 +9,20 @@ import (
 	"kserver/protocol"
 )
 
-// changeTag is the tagged field of an Envelope's answer that holds the offset of the last change of
-// the metadata, 8 bytes. Kafka ignores it.
+// changeTag is the tagged field of an Envelope response that holds the offset of the last metadata
+// change, 8 bytes. Kafka ignores it.
 const changeTag = 10000
 
-// askedTag is the tagged field of an Envelope that holds the id of the broker that the client asked, 4
+// askedTag is the tagged field of an Envelope request that holds the id of the forwarding broker, 4
 // bytes. Kafka ignores it.
 const askedTag = 10001
 
 // Envelope (key 58), version 0 (KIP-590).
 //
-// A broker that is not the active controller passes on what a client asked for: the client's
-// request as it came, who the client is, and its address. The answer is the one for the client.
-// NOT_CONTROLLER, also anywhere in that answer, has the broker ask the next controller.
-// INVALID_REQUEST is the answer for requests that are malformed, or not the controller's to answer.
+// Forwards a client's request from a broker to the active controller, unchanged, with the client's
+// principal and address. The response wraps the response for the client. NOT_CONTROLLER, also
+// anywhere in the wrapped response, makes the broker try the next controller. A request that is
+// malformed or cannot be forwarded gets INVALID_REQUEST.
 func handle58Envelope(b *Broker, r *Request) {
 	var req kmsg.EnvelopeRequest
 	if !r.DecodeAliased(&req) {
@@ -57,7 +57,7 @@ func handle58Envelope(b *Broker, r *Request) {
 		}
 	})
 	if inner.checked, err = protocol.Check(h.Key, h.Version, body); err != nil {
-		refuse(protocol.InvalidRequest) // the connection is the broker's, and has the requests of other clients
+		refuse(protocol.InvalidRequest) // do not close: the connection also carries other clients' requests
 		return
 	}
 	inner.isChecked = true

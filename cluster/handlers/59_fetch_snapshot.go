@@ -4,8 +4,9 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // FetchSnapshot (key 59), versions 0-1 (KIP-630).
 //
-// A node that has no vote asks for a piece of a snapshot when the metadata log of its controller begins
-// behind what it has. v1 the replica's directory (KIP-853). Only the active controller answers.
+// An observer fetches a chunk of a snapshot when the controller's metadata log starts after the
+// observer's log end. Only the active controller serves it.
+// v1 the replica's directory (KIP-853).
 func handle59FetchSnapshot(b *Broker, r *Request) {
 	req := kmsg.NewPtrFetchSnapshotRequest()
 	if r.Decode(req) {
@@ -13,5 +14,5 @@ func handle59FetchSnapshot(b *Broker, r *Request) {
 	}
 }
 
-// piece estimates the answer to FetchSnapshot.
+// piece estimates the memory of a FetchSnapshot response.
 func piece(int) int64 { return 2 << 20 }

@@ -14,9 +14,9 @@ const (
 
 // DescribeCluster (key 60), versions 0-2 (KIP-700).
 //
-// The cluster's id and the brokers that are alive, as seen through the client's
-// listener; by a controller's listener, the controllers (KIP-919). v1 endpoint type:
-// one that asks for the other kind gets 114 · v2 fenced brokers on request (KIP-1073).
+// Returns the cluster id and the live brokers, with their endpoints for the client's listener. On a
+// controller listener it returns the controllers instead (KIP-919).
+// v1 endpoint type; the wrong type gets MISMATCHED_ENDPOINT_TYPE · v2 fenced brokers on request (KIP-1073).
 func handle60DescribeCluster(b *Broker, r *Request) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	if !r.Decode(req) {
@@ -60,8 +60,7 @@ func handle60DescribeCluster(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// checkEndpointType refuses a client that has come to a controller instead of a broker, or the other
-// way round.
+// checkEndpointType rejects a client that expected a broker but reached a controller, or the reverse.
 func checkEndpointType(req *kmsg.DescribeClusterRequest, own int8) *protocol.Error {
 	names := map[int8]string{endpointBrokers: "BROKER", endpointControllers: "CONTROLLER"}
 	asked := req.EndpointType

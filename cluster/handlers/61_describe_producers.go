@@ -13,8 +13,8 @@ import (
 
 // DescribeProducers (key 61), version 0 (KIP-664).
 //
-// The producers whose sequences partitions know, idempotent and transactional
-// ones, by producer id, with the start of an open transaction.
+// Lists the idempotent and transactional producers in each partition's producer state, sorted by
+// producer id, with the start offset of any open transaction.
 func handle61DescribeProducers(b *Broker, r *Request) {
 	var req kmsg.DescribeProducersRequest
 	if !r.Decode(&req) {

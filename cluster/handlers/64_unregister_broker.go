@@ -8,9 +8,9 @@ import (
 
 // UnregisterBroker (key 64), version 0 (KIP-500).
 //
-// Forgets a broker that is gone for good, as one can be in metadata that another
-// release wrote. Kafka also forgets a broker that runs, which leaves a cluster of
-// one without any until it is started again; here that is INVALID_REQUEST.
+// Removes the registration of a broker that is permanently gone. Unlike Kafka, kserver returns
+// INVALID_REQUEST for the broker that runs on the active controller's own node: a single-node cluster
+// would have no broker until its restart.
 func handle64UnregisterBroker(b *Broker, r *Request) {
 	var req kmsg.UnregisterBrokerRequest
 	if !r.Decode(&req) {

@@ -8,10 +8,10 @@ import (
 
 // ConsumerGroupHeartbeat (key 68), versions 0-1.
 //
-// All a member of a consumer group says: it joins, reports what it reads and what it owns, and leaves (KIP-848). The
-// answer has its epoch and, if that changed or the member said all of itself, its partitions.
-// UNSUPPORTED_VERSION while group.version is 0.
-// v1 subscription by regular expression; the member makes its id (KIP-1082).
+// A consumer group member uses it to join, to report its subscription and owned partitions, and to
+// leave (KIP-848). The response has the member epoch, and the assignment if that changed or the
+// member sent its full state. While group.version is 0, the result is UNSUPPORTED_VERSION.
+// v1 subscription by regular expression; the member generates its own id (KIP-1082).
 func handle68ConsumerGroupHeartbeat(b *Broker, r *Request) {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	if !r.Decode(req) {

@@ -11,10 +11,9 @@ import (
 
 // GetTelemetrySubscriptions (key 71), version 0.
 //
-// A client asks what metrics to push, and how often (KIP-714); the first time it
-// gets its instance id. A client that no subscription is for gets none, and asks
-// again in five minutes. Asking again before the push interval is over is
-// answered with THROTTLING_QUOTA_EXCEEDED, without a delay.
+// Tells a client which metrics to push and how often (KIP-714). The first response assigns its
+// instance id. A client that matches no subscription gets no metrics and asks again in five minutes.
+// A request before the push interval has passed gets THROTTLING_QUOTA_EXCEEDED, without a delay.
 func handle71GetTelemetrySubscriptions(b *Broker, r *Request) {
 	var req kmsg.GetTelemetrySubscriptionsRequest
 	if !r.Decode(&req) {
@@ -33,8 +32,8 @@ func handle71GetTelemetrySubscriptions(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// telemetryClient is what is known of who sent the request, whose connection is
-// one that telemetry has to know the end of.
+// telemetryClient describes the sender of the request. It also marks the connection, so that the
+// telemetry manager is notified when it closes.
 func (r *Request) telemetryClient() *telemetry.Client {
 	c := r.Client
 	c.Telemetry.Store(true)

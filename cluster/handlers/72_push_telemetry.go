@@ -8,12 +8,14 @@ import (
 
 // PushTelemetry (key 72), version 0.
 //
-// A client pushes the metrics its subscription asks for (KIP-714), and may say
-// that these are its last. In this order: no id, or one of Kafka's own, and any
-// push after the last are INVALID_REQUEST; one too early is
-// THROTTLING_QUOTA_EXCEEDED; one for another subscription than the client's is
-// UNKNOWN_SUBSCRIPTION_ID; then UNSUPPORTED_COMPRESSION_TYPE, TELEMETRY_TOO_LARGE,
-// and INVALID_RECORD for what cannot be decompressed or is no OTLP metrics data.
+// A client pushes the metrics of its subscription (KIP-714), and may mark the push as its last. The
+// checks run in this order:
+//
+//   - INVALID_REQUEST for a missing or reserved instance id, or a push after the last one
+//   - THROTTLING_QUOTA_EXCEEDED for a push that comes too early
+//   - UNKNOWN_SUBSCRIPTION_ID if the subscription is not the client's current one
+//   - UNSUPPORTED_COMPRESSION_TYPE, then TELEMETRY_TOO_LARGE
+//   - INVALID_RECORD for a payload that cannot be decompressed or is not OTLP metrics data
 func handle72PushTelemetry(b *Broker, r *Request) {
 	var req kmsg.PushTelemetryRequest
 	if !r.DecodeAliased(&req) {

@@ -12,9 +12,9 @@ import (
 
 // ListConfigResources (key 74), versions 0-1.
 //
-// The groups and client metrics subscriptions that have settings, the brokers, and
-// the topics. v0 is the former ListClientMetricsResources: those alone · v1 the
-// types asked for, all for none (KIP-1142); an unknown one is UNSUPPORTED_VERSION.
+// Lists the brokers, the topics, and the groups and client metrics subscriptions that have configs.
+// v0 (ListClientMetricsResources) client metrics subscriptions only · v1 the requested types, or all
+// types for an empty list (KIP-1142); an unknown type gets UNSUPPORTED_VERSION.
 func handle74ListConfigResources(b *Broker, r *Request) {
 	var req kmsg.ListConfigResourcesRequest
 	if !r.Decode(&req) {
@@ -46,7 +46,7 @@ func handle74ListConfigResources(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// resourceNames lists the resources of a type, brokers as one listener shows them.
+// resourceNames lists the resources of a type. Brokers are listed if they are live and have the listener.
 func resourceNames(image *metadata.MetadataImage, t metadata.ResourceType, listener string) (names []string) {
 	switch t {
 	case metadata.ResourceTopic:

@@ -13,11 +13,11 @@ import (
 
 // DescribeTopicPartitions (key 75), version 0 (KIP-966).
 //
-// Topics by name, page by page: an answer holds as many partitions as the request
-// allows, at least one and at most max.request.partition.size.limit, and a cursor
-// that says where the next page begins. Without topic names all topics are
-// described. A cursor must be on one of the topics named, else everything is 42.
-// Topics that the client may not describe are 29 where they are named, and left out of all.
+// Describes the named topics, or all topics for an empty list, in pages sorted by name. A page holds
+// as many partitions as the request allows, at least one and at most
+// max.request.partition.size.limit, and a cursor for the next page. If the request's cursor is not on
+// a requested topic, every topic gets INVALID_REQUEST. Topics that the client may not describe get
+// TOPIC_AUTHORIZATION_FAILED if they are named, and are omitted otherwise.
 func handle75DescribeTopicPartitions(b *Broker, r *Request) {
 	var req kmsg.DescribeTopicPartitionsRequest
 	if !r.Decode(&req) {
@@ -53,20 +53,20 @@ func describePageValid(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	return named && req.Cursor.Partition >= 0
 }
 
-// describedTopic is a topic of an answer without partitions.
+// describedTopic returns a topic entry without partitions.
 func describedTopic(name *string, code protocol.ErrorCode) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	t.Topic, t.ErrorCode = name, int16(code)
 	return t
 }
 
-// describePage collects one answer.
+// describePage builds one page of the response.
 type describePage struct {
 	b      *Broker
 	r      *Request
 	image  *metadata.MetadataImage
 	cursor *kmsg.DescribeTopicPartitionsRequestCursor
-	room   int // partitions it still may hold
+	room   int // partitions that still fit in the page
 	resp   *kmsg.DescribeTopicPartitionsResponse
 }
 
@@ -95,7 +95,7 @@ func (p *describePage) named(topics []kmsg.DescribeTopicPartitionsRequestTopic) 
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	var refused []kmsg.DescribeTopicPartitionsResponseTopic // on every page, as Kafka has them
+	var refused []kmsg.DescribeTopicPartitionsResponseTopic // returned on every page, as in Kafka
 	room := true
 	for _, name := range names {
 		if t, hidden := p.r.visibleTopic(p.image, name); hidden {
@@ -107,8 +107,8 @@ func (p *describePage) named(topics []kmsg.DescribeTopicPartitionsRequestTopic) 
 	p.resp.Topics = append(p.resp.Topics, refused...)
 }
 
-// add describes a topic, nil for one that is not there, as far as there is room;
-// false ends the page.
+// add describes as much of a topic as fits in the page; t is nil for a missing topic. It returns
+// false if the page ends here.
 func (p *describePage) add(name string, t *metadata.Topic) bool {
 	if p.room == 0 {
 		p.end(name, 0)
@@ -142,7 +142,7 @@ func (p *describePage) add(name string, t *metadata.Topic) bool {
 	return true
 }
 
-// end says where the next page begins.
+// end sets the cursor for the next page.
 func (p *describePage) end(topic string, partition int32) {
 	c := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
 	c.Topic, c.Partition = topic, partition

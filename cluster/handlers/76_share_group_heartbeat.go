@@ -8,10 +8,10 @@ import (
 
 // ShareGroupHeartbeat (key 76), version 1.
 //
-// All a member of a share group says to the group: it joins, names the topics it reads, and leaves (KIP-932). The answer has
-// its epoch and, if that changed or the member named topics, its partitions. The first members of a group get theirs one
-// heartbeat later, when the state of the partitions has begun.
-// UNSUPPORTED_VERSION while share.version is 0.
+// A share group member uses it to join, to report its subscription, and to leave (KIP-932). The
+// response has the member epoch, and the assignment if that changed or the member sent its
+// subscription. The first members of a group get their assignment one heartbeat later, once the share
+// partition state is initialized. While share.version is 0, the result is UNSUPPORTED_VERSION.
 func handle76ShareGroupHeartbeat(b *Broker, r *Request) {
 	req := kmsg.NewPtrShareGroupHeartbeatRequest()
 	if !r.Decode(req) {

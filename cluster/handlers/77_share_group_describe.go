@@ -4,8 +4,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // ShareGroupDescribe (key 77), version 1.
 //
-// State, epochs and members of share groups, with the partitions of each member (KIP-932). A group of another kind gives
-// GROUP_ID_NOT_FOUND.
+// Returns the state, epochs and members of share groups, with each member's assignment (KIP-932). A
+// group of another type gets GROUP_ID_NOT_FOUND.
 func handle77ShareGroupDescribe(b *Broker, r *Request) {
 	req := kmsg.NewPtrShareGroupDescribeRequest()
 	if !r.Decode(req) {

@@ -18,16 +18,15 @@ import (
 
 // ShareFetch (key 78), versions 1-2.
 //
-// Gives a member of a share group records that no other member has, and takes its
-// acknowledgements of earlier ones (KIP-932). Session epoch 0 opens a session, -1 ends
-// it and makes its records free; in between a request tells only what has changed. The
-// partitions take turns at being first. While none has free records the request waits,
-// up to max_wait_ms. The answer tells what of it the member has acquired, and for how
-// long. Records go from the log to the connection as in Fetch.
+// Acquires available records for a share group member, and accepts its acknowledgements of earlier
+// records (KIP-932). Session epoch 0 opens a session, and -1 closes it and releases its records;
+// other requests are incremental. The partition order rotates between requests. If no records are
+// available, the request waits up to max_wait_ms. The response lists the acquired offset ranges and
+// the lock duration. Records are sent as file ranges, as in Fetch.
 //
-// Apart from Kafka: min_bytes above 1 does not keep acquired records waiting, and
-// markers and aborted records are passed over by the broker, not left to the member.
-// v2 acquire mode (KIP-1206), renewal of locks (KIP-1222).
+// Unlike in Kafka, min_bytes above 1 does not delay acquired records, and the broker skips markers
+// and aborted records instead of leaving that to the member.
+// v2 acquire mode (KIP-1206), lock renewal (KIP-1222).
 type shareFetch struct {
 	b             *Broker
 	r             *Request
@@ -38,10 +37,10 @@ type shareFetch struct {
 	results       []share.Fetched
 	wait          shareWait
 
-	pending atomic.Int32 // the fetch, and the acknowledgements
+	pending atomic.Int32 // unfinished operations: the fetch and each acknowledgement
 	mu      sync.Mutex
 	acked   map[share.PartitionID]*protocol.Error // nil: the acknowledgement is stored
-	refusal *protocol.Error                       // the request waits for it, and for nothing else
+	refusal *protocol.Error                       // an error to return after max_wait_ms
 }
 
 func handle78ShareFetch(b *Broker, r *Request) {
@@ -63,7 +62,7 @@ func handle78ShareFetch(b *Broker, r *Request) {
 	r.Client.Shares.Store(true)
 	ids, err := b.Shares.Session(session)
 	if err != nil {
-		if err.Code == protocol.ShareSessionLimitReached { // so that the member does not ask again at once
+		if err.Code == protocol.ShareSessionLimitReached { // delay the error, so that the member does not retry at once
 			f.refusal = err
 			r.Post(f.park)
 			return
@@ -82,7 +81,8 @@ func handle78ShareFetch(b *Broker, r *Request) {
 	r.Post(f.park)
 }
 
-// checkShare refuses requests of share groups that Kafka refuses.
+// checkShare rejects a request if share groups are disabled or its group or member id is invalid, as
+// Kafka does.
 func (b *Broker) checkShare(group, member *string) *protocol.Error {
 	const mostMemberIDBytes = 36 // a UUID as text
 	switch {
@@ -102,7 +102,7 @@ type shareAcks struct {
 	batches []share.AckBatch
 }
 
-// read takes the session and the acknowledgements out of the request.
+// read extracts the session request and the acknowledgements.
 func (f *shareFetch) read() (*share.SessionRequest, []shareAcks) {
 	s := &share.SessionRequest{Group: f.group, Member: f.member, Epoch: f.req.ShareSessionEpoch, Connection: f.r.Client}
 	var acks []shareAcks
@@ -132,7 +132,7 @@ func (f *shareFetch) read() (*share.SessionRequest, []shareAcks) {
 	return s, acks
 }
 
-// acknowledge begins to store the acknowledgements.
+// acknowledge starts storing the acknowledgements.
 func (f *shareFetch) acknowledge(acks []shareAcks) {
 	f.acked = make(map[share.PartitionID]*protocol.Error, len(acks))
 	f.pending.Add(int32(len(acks)))
@@ -160,7 +160,7 @@ func (b *Broker) acknowledge(r *Request, group, member string, a *shareAcks, ren
 	b.Shares.Acknowledge(state.Key{Group: group, Topic: a.id.Topic, Partition: a.id.Partition}, member, a.batches, done)
 }
 
-// validAcks reports whether the batches are in order and their types such as the version has them.
+// validAcks reports whether the batches are in offset order and their types are valid for the version.
 func validAcks(batches []share.AckBatch, version int16, renewal bool) bool {
 	const renew = 4
 	last := int64(-1)
@@ -193,7 +193,7 @@ func (f *shareFetch) resolve() {
 	}
 }
 
-// fetch acquires records, and reports whether there is something to answer. It may wait for the disk.
+// fetch acquires records and reports whether the response is ready. It may block on the disk.
 func (f *shareFetch) fetch() (any bool) {
 	bytes := min(int(f.req.MaxBytes), f.b.FetchMaxBytes)
 	if c := f.r.use.client; c != nil {
@@ -220,14 +220,14 @@ func (f *shareFetch) fetch() (any bool) {
 	return any || len(f.ids) == 0
 }
 
-// done follows the fetch and each acknowledgement. The last one answers.
+// done is called after the fetch and after each acknowledgement. The last call sends the response.
 func (f *shareFetch) done() {
 	if f.pending.Add(-1) == 0 {
 		f.r.Post(f.reply)
 	}
 }
 
-// refuse answers a request of which nothing is done.
+// refuse responds with a top-level error.
 func (f *shareFetch) refuse(err *protocol.Error) {
 	resp := kmsg.NewPtrShareFetchResponse()
 	text := err.Text()
@@ -235,7 +235,7 @@ func (f *shareFetch) refuse(err *protocol.Error) {
 	f.r.Reply(resp)
 }
 
-// reply sends the answer. Loop only.
+// reply sends the response. Loop only.
 func (f *shareFetch) reply() {
 	r := f.r
 	if f.req.ShareSessionEpoch == share.CloseSession {
@@ -256,7 +256,7 @@ func (f *shareFetch) reply() {
 	w.send(f.answer())
 }
 
-// giveBack makes free what the member does not get.
+// giveBack releases acquired records that will not be sent to the member.
 func (f *shareFetch) giveBack() {
 	for i := range f.results {
 		if f.results[i].Range != nil {
@@ -266,7 +266,8 @@ func (f *shareFetch) giveBack() {
 	}
 }
 
-// answer lays out the response: partitions with records, an error or an acknowledgement, and all when the session begins.
+// answer builds the response. It includes the partitions with records, an error or an
+// acknowledgement, and all partitions if the request opens the session.
 func (f *shareFetch) answer() *shareFetchAnswer {
 	a := &shareFetchAnswer{lock: f.b.Shares.Lock(f.group), index: map[[16]byte]int{}}
 	var leaders []int32
@@ -280,7 +281,7 @@ func (f *shareFetch) answer() *shareFetchAnswer {
 		p.records, p.acquired = got.Range, got.Acquired
 		p.err, p.ackErr = got.Err, acked
 	}
-	for id, err := range f.acked { // of partitions that the session does not have
+	for id, err := range f.acked { // the remaining ones are for partitions outside the session
 		a.partition(id).ackErr = err
 	}
 	for i := range a.topics {
@@ -309,17 +310,17 @@ func codeOf(err *protocol.Error) protocol.ErrorCode {
 	return err.Code
 }
 
-// shareWait is where a ShareFetch without records stands.
+// shareWait is the state of a ShareFetch that waits for records.
 type shareWait struct {
 	mu     sync.Mutex
-	trying bool // a worker looks for records
-	again  bool // and has to look once more
-	over   bool // the answer goes out when it has, with records or without
+	trying bool // a worker is running try
+	again  bool // a signal arrived meanwhile, so the worker must try again
+	over   bool // respond after the current attempt, with or without records
 	ended  bool
 	parked bool
 }
 
-// park waits until records are free, or max_wait_ms have passed. Loop only.
+// park waits until records are available or max_wait_ms has passed. Loop only.
 func (f *shareFetch) park() {
 	f.r.Await(time.Duration(f.req.MaxWaitMillis)*time.Millisecond, nil, f.CompleteNow)
 	f.r.WaitIn(f)
@@ -335,7 +336,7 @@ func (f *shareFetch) park() {
 		}
 	}
 	if len(f.parts) > 0 {
-		f.Signal(0) // what became free before Watch has signalled nobody
+		f.Signal(0) // catch records that became available before Watch
 	}
 }
 
@@ -378,7 +379,8 @@ func (f *shareFetch) try() {
 	}
 }
 
-// CompleteNow implements Waiting, and is what the deadline does: the request is answered with what there is. Loop only.
+// CompleteNow implements Waiting and also runs at the deadline. It ends the wait, with or without
+// records. Loop only.
 func (f *shareFetch) CompleteNow() {
 	w := &f.wait
 	w.mu.Lock()

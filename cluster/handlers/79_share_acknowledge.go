@@ -12,11 +12,11 @@ import (
 
 // ShareAcknowledge (key 79), versions 1-2.
 //
-// Tells what became of records that a member of a share group got by ShareFetch: 0 not
-// in the log, 1 accepted, 2 for others, 3 rejected, 4 still at work. The answer comes when
-// that is stored. All acknowledgements of a partition count, or none of them. Session epoch
-// -1 ends the session and makes all other records of the member free.
-// v2 renewal of locks (KIP-1222).
+// Acknowledges records that a share group member acquired with ShareFetch: 0 gap, 1 accept, 2
+// release, 3 reject, 4 renew. The response is sent when the acknowledgements are stored. Those of one
+// partition apply atomically. Session epoch -1 closes the session and releases the member's remaining
+// records.
+// v2 lock renewal (KIP-1222).
 func handle79ShareAcknowledge(b *Broker, r *Request) {
 	req := kmsg.NewPtrShareAcknowledgeRequest()
 	if !r.Decode(req) {
@@ -35,10 +35,10 @@ func handle79ShareAcknowledge(b *Broker, r *Request) {
 		return
 	}
 	resp.AcquisitionLockTimeoutMillis = int32(b.Shares.Lock(*req.GroupID).Milliseconds())
-	var mu sync.Mutex // of resp.NodeEndpoints
+	var mu sync.Mutex // guards leaders
 	var leaders []int32
 	var waiting atomic.Int32
-	waiting.Store(1) // this function
+	waiting.Store(1) // one extra count for this function
 	stored := func() {
 		if waiting.Add(-1) != 0 {
 			return

@@ -13,8 +13,8 @@ import (
 
 // AddRaftVoter (key 80), versions 0-1 (KIP-853).
 //
-// Gives a vote to a controller that follows the metadata log already. v1 whether to wait for the
-// commit: the answer always does.
+// Promotes a controller that already replicates the metadata log to a voter.
+// v1 whether to wait for the commit; kserver always waits.
 func handle80AddRaftVoter(b *Broker, r *Request) {
 	var req kmsg.AddRaftVoterRequest
 	if !r.Decode(&req) {
@@ -36,7 +36,7 @@ func handle80AddRaftVoter(b *Broker, r *Request) {
 	})
 }
 
-// checkVoter refuses a request about the voters that is not in order.
+// checkVoter validates the cluster id and the voter of a voter change request.
 func (b *Broker) checkVoter(verb string, cluster *string, m quorum.Member) *protocol.Error {
 	switch {
 	case cluster != nil && *cluster != b.ClusterID():
@@ -47,8 +47,8 @@ func (b *Broker) checkVoter(verb string, cluster *string, m quorum.Member) *prot
 	return nil
 }
 
-// directoryUnknown reports whether nobody can name the directory of a voter: the configuration, which
-// names the voter, does not have it.
+// directoryUnknown reports whether id is a voter without a directory id, which is the case for a
+// voter known only from the configuration.
 func (b *Broker) directoryUnknown(id int32) bool {
 	for _, v := range b.Quorum().Voters {
 		if v.ID == id {
@@ -64,7 +64,8 @@ type raftListener struct {
 	Port       uint16
 }
 
-// setAddress finds the listener that controllers use, and refuses a voter without it.
+// setAddress sets m's address from the controller listener in listeners. It fails if that listener is
+// missing.
 func (b *Broker) setAddress(m *quorum.Member, listeners []raftListener) *protocol.Error {
 	first := b.controllerListener()
 	var given []string
@@ -86,8 +87,8 @@ func (b *Broker) controllerListener() string {
 	return first
 }
 
-// changeVoters answers a request for a change of the controllers when it is committed, or at once if it
-// is refused already.
+// changeVoters submits a voter change and responds when it is committed. If refused is not nil, it
+// responds with that error at once.
 func (b *Broker) changeVoters(r *Request, c quorum.Change, refused *protocol.Error, answer func(*protocol.Error) kmsg.Response) {
 	if refused != nil {
 		r.Reply(answer(refused))
@@ -106,8 +107,7 @@ func (b *Broker) changeVoters(r *Request, c quorum.Change, refused *protocol.Err
 	})
 }
 
-// refusedChanges are Kafka's codes for why a change of the controllers is refused. REQUEST_TIMED_OUT has
-// clients try again.
+// refusedChanges maps the errors of a voter change to Kafka's codes. REQUEST_TIMED_OUT makes clients retry.
 var refusedChanges = map[error]protocol.ErrorCode{
 	quorum.ErrChanging: protocol.RequestTimedOut, quorum.ErrLagging: protocol.RequestTimedOut, quorum.ErrNoMajority: protocol.RequestTimedOut,
 	quorum.ErrIsVoter: protocol.DuplicateVoter, quorum.ErrNoVoter: protocol.VoterNotFound,

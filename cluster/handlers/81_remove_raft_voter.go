@@ -9,8 +9,8 @@ import (
 
 // RemoveRaftVoter (key 81), version 0 (KIP-853).
 //
-// Takes the vote of a controller. If it runs, it follows the metadata log without one. The last voter
-// stays, and so does one without which the others could decide nothing.
+// Removes a voter from the quorum. If the controller is running, it becomes an observer. The request
+// fails for the last voter, or if the remaining voters could not form a majority.
 func handle81RemoveRaftVoter(b *Broker, r *Request) {
 	var req kmsg.RemoveRaftVoterRequest
 	if !r.Decode(&req) {

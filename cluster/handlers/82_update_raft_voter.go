@@ -9,7 +9,7 @@ import (
 
 // UpdateRaftVoter (key 82), version 0 (KIP-853).
 //
-// A controller says where it is reached now. kserver's own controllers say so in RaftMessages.
+// Updates a voter's endpoint. kserver's own controllers report their endpoints in RaftMessages instead.
 func handle82UpdateRaftVoter(b *Broker, r *Request) {
 	var req kmsg.UpdateRaftVoterRequest
 	if !r.Decode(&req) {

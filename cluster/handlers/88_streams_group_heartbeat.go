@@ -12,10 +12,10 @@ import (
 
 // StreamsGroupHeartbeat (key 88), version 0.
 //
-// All a member of a streams group says: it joins with its topology, reports the tasks it runs, and leaves (KIP-1071). The
-// answer has its epoch, its tasks if they changed or the member reports others, and what is wrong with the group. The
-// broker creates the internal topics that the topology needs.
-// UNSUPPORTED_VERSION while streams.version is 0.
+// A streams group member uses it to join with its topology, to report its tasks, and to leave
+// (KIP-1071). The response has the member epoch, the group's status, and the assigned tasks if they
+// changed or differ from the reported ones. The broker creates the internal topics that the topology
+// needs. While streams.version is 0, the result is UNSUPPORTED_VERSION.
 func handle88StreamsGroupHeartbeat(b *Broker, r *Request) {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	if !r.Decode(req) {
@@ -42,7 +42,7 @@ func streamsRefusal(code protocol.ErrorCode, message *string) kmsg.Response {
 	return resp
 }
 
-// badTopologyNames says what is wrong with the names of a topology's topics, "" if nothing is.
+// badTopologyNames returns an error message if a topology names internal or invalid topics, else "".
 func badTopologyNames(t *kmsg.StreamsGroupHeartbeatRequestTopology) string {
 	var internal, invalid []string
 	check := func(name string) {

@@ -6,11 +6,12 @@ import (
 	"kserver/protocol"
 )
 
-// DescribeShareGroupOffsets (key 90) versions 0-1, AlterShareGroupOffsets (91) version 0 and DeleteShareGroupOffsets (92)
-// version 0.
+// DescribeShareGroupOffsets (key 90) versions 0-1, AlterShareGroupOffsets (91) version 0 and
+// DeleteShareGroupOffsets (92) version 0.
 //
-// How far a share group has come: of each partition the first record that may still be delivered. A group without members
-// can be moved to other offsets, or forget topics, to begin on them where its settings say (KIP-932).
+// Describe returns a share group's start offset for each partition: the first record that may still
+// be delivered. For an empty group, Alter resets these offsets, and Delete removes those of whole
+// topics, so that the group's offset reset config applies again (KIP-932).
 // Describe v1 lag (KIP-1226).
 func handle90ShareGroupOffsets(b *Broker, r *Request) {
 	req := protocol.NewRequest(r.Key, r.Version)

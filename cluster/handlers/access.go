@@ -8,20 +8,21 @@ import (
 	"kserver/security/audit"
 )
 
-// Audience says by which listeners a request may come.
+// Audience is the set of listener kinds on which an API is served.
 type Audience uint8
 
 const (
-	// Clients are those of the broker's listeners: clients and other brokers.
+	// Clients stands for the broker listeners, which clients and other brokers use.
 	Clients Audience = 1 << iota
-	// Controllers are those of controller.listener.names: brokers, other controllers and
-	// administrators that talk to the controller itself.
+	// Controllers stands for the listeners in controller.listener.names, which brokers, other
+	// controllers and administrators use to reach the controller directly.
 	Controllers
-	// Everybody is both.
+	// Everybody stands for both kinds of listener.
 	Everybody = Clients | Controllers
 )
 
-// Run answers a request of the row. The connection front calls it, where Mode says.
+// Run handles a request of this API, or forwards it to the active controller. Package front calls it
+// on the event loop or on a worker, according to Mode.
 func (a *API) Run(b *Broker, r *Request) {
 	handle := a.Handle
 	switch {
@@ -43,7 +44,7 @@ func (a *API) Run(b *Broker, r *Request) {
 	r.metered(b, handle)
 }
 
-// notController tells brokers and administrators to ask another controller.
+// notController responds with NOT_CONTROLLER, so that the sender tries another controller.
 func notController(_ *Broker, r *Request) {
 	req := protocol.NewRequest(r.Key, r.Version)
 	if r.Decode(req) {
@@ -51,31 +52,32 @@ func notController(_ *Broker, r *Request) {
 	}
 }
 
-// access authorizes a request. Only the files access*.go ask the authorizer, and a handler gets at a
-// resource in one of two ways:
+// access holds the authorization state of a request. Only the files access*.go call the authorizer,
+// and a handler reaches a resource in one of two ways:
 //
 //   - Decode runs the API's check, which removes every entry that is not authorized. The handler
 //     never sees such an entry, and Reply adds its error to the response.
-//   - Where entries are not decoded that way (Produce, Fetch) or are not all in the request (all
-//     topics, a session), the handler uses a lookup of access_lookup.go, which returns only
-//     authorized resources.
+//   - If entries are not decoded that way (Produce, Fetch) or are not all in the request (all topics,
+//     a session), the handler uses a lookup from access_lookup.go, which returns only authorized
+//     resources.
 //
-// Whether an entry passes depends on the ACLs alone. That it is also a duplicate or malformed, which
-// Kafka often reports first, only selects the error of an entry that is refused anyway.
+// Whether an entry passes depends on the ACLs alone. Kafka often reports a duplicate or malformed
+// entry first; here that only selects the error of an entry that is denied anyway.
 type access struct {
-	// broker has the authorizer and the rules; nil lets the client do everything.
+	// broker provides the authorizer and the ACLs. If it is nil, everything is allowed.
 	broker *Broker
-	// forwarded is set when the active controller authorizes the request: Decode leaves it whole.
+	// forwarded is set if the active controller will authorize the request. Decode then skips the check.
 	forwarded bool
-	// complete adds to the answer what the client was refused, and takes out of it what the client may not see.
+	// complete holds functions that add the denied entries to the response and remove what the client
+	// may not see.
 	complete []func(kmsg.Response)
-	// changes is told what the request changes; nil for those that change nothing.
+	// changes is the audit log for a request that changes metadata, and nil for other requests.
 	changes *audit.Log
-	// changed tells it, with the complete answer.
+	// changed records the audit event, given the final response.
 	changed func(kmsg.Response)
 }
 
-// permitted is the one place that decides who may do what.
+// permitted returns the operations that the client may perform on a resource.
 func (r *Request) permitted(kind acl.Resource, name string) acl.Operations {
 	b := r.access.broker
 	if b == nil {
@@ -90,12 +92,13 @@ func (r *Request) asker() acl.Asker {
 	return acl.Asker{Type: p.Type, Name: p.Name, Host: r.Client.Addr.Addr().Unmap().WithZone("")}
 }
 
-// maySee reports whether the client may do something. It is for what the client has not asked for by name.
+// maySee reports whether an operation is allowed, without auditing a denial. Use it for resources
+// that the client did not request by name.
 func (r *Request) maySee(op acl.Operation, kind acl.Resource, name string) bool {
 	return r.access.broker == nil || r.permitted(kind, name).Has(op)
 }
 
-// may reports whether the client may do what it asks for.
+// may reports whether a requested operation is allowed, and audits a denial.
 func (r *Request) may(op acl.Operation, kind acl.Resource, name string) bool {
 	if r.maySee(op, kind, name) {
 		return true
@@ -105,15 +108,15 @@ func (r *Request) may(op acl.Operation, kind acl.Resource, name string) bool {
 	return false
 }
 
-// mayCluster is may, of the cluster as a whole.
+// mayCluster is may for the cluster resource.
 func (r *Request) mayCluster(op acl.Operation) bool { return r.may(op, acl.Cluster, acl.ClusterName) }
 
-// operations is what the client may do with a resource, as answers tell it (KIP-430).
+// operations returns the authorized operations bit field of a resource (KIP-430).
 func (r *Request) operations(kind acl.Resource, name string) int32 {
 	return int32(r.permitted(kind, name) & kind.Supported())
 }
 
-// clusterOperations is operations of the cluster as a whole, 0 for who may not describe it.
+// clusterOperations is operations for the cluster. It returns 0 if the client may not describe the cluster.
 func (r *Request) clusterOperations() int32 {
 	if !r.mayCluster(acl.Describe) {
 		return 0
@@ -121,8 +124,8 @@ func (r *Request) clusterOperations() int32 {
 	return r.operations(acl.Cluster, acl.ClusterName)
 }
 
-// admit looks at a decoded request. It takes out what the client may not do. If nothing is left to be done, it answers
-// and returns false.
+// admit authorizes a decoded request and removes denied and excess entries. If nothing is left to
+// handle, it responds and returns false.
 func (r *Request) admit(req kmsg.Request) bool {
 	if log := r.access.changes; log != nil {
 		r.auditChange(log, req)
@@ -138,8 +141,8 @@ func (r *Request) admit(req kmsg.Request) bool {
 	return true
 }
 
-// authorize runs the check of the request's API. An API without one needs the operation of its row on
-// the cluster, so a missing check refuses too much and never too little.
+// authorize runs the check of the request's API. An API without a check requires its Operation on the
+// cluster, so a missing check denies too much and never too little.
 func (r *Request) authorize(req kmsg.Request) kmsg.Response {
 	if r.access.broker == nil || r.access.forwarded {
 		return nil
@@ -153,7 +156,7 @@ func (r *Request) authorize(req kmsg.Request) kmsg.Response {
 	return nil
 }
 
-// unlessDisabled is the error of a refused request: code, or UNSUPPORTED_VERSION while its feature is off.
+// unlessDisabled returns code, or UNSUPPORTED_VERSION if the API's feature is disabled.
 func (r *Request) unlessDisabled(code protocol.ErrorCode) protocol.ErrorCode {
 	if !r.access.broker.enabled(r.Key) {
 		return protocol.UnsupportedVersion
@@ -161,6 +164,7 @@ func (r *Request) unlessDisabled(code protocol.ErrorCode) protocol.ErrorCode {
 	return code
 }
 
-// completed registers a function that edits the response before it is sent. Like deferred calls they run
-// in reverse order, so each finds the response to the request as it was when it was registered.
+// completed registers a function that edits the response before it is sent. The functions run in
+// reverse order, like deferred calls, so each one sees a response that matches the request as it was
+// at registration.
 func (r *Request) completed(f func(kmsg.Response)) { r.access.complete = append(r.access.complete, f) }

@@ -9,16 +9,18 @@ import (
 	"kserver/security/acl"
 )
 
-// check takes out of a decoded request what the client may not do. An answer means that nothing is left to be done.
+// check removes the unauthorized entries from a decoded request. If it returns a response, that
+// response is sent and the handler stops.
 type check func(*Request, kmsg.Request) kmsg.Response
 
-// of makes a check of a function for one type of request.
+// of adapts a function for one request type to a check.
 func of[Q kmsg.Request](f func(*Request, Q) kmsg.Response) check {
 	return func(r *Request, req kmsg.Request) kmsg.Response { return f(r, req.(Q)) }
 }
 
-// checks say what requests need beyond the operation of their row on the whole cluster, as Kafka's KafkaApis and
-// ControllerApis do. The handlers marked byLookup find their resources through access_lookup.go.
+// checks holds, by API key, the authorization checks of the APIs that need more than their Operation
+// on the cluster. They follow Kafka's KafkaApis and ControllerApis. Handlers marked byLookup
+// authorize their resources through access_lookup.go.
 var checks = map[int16]check{
 	0:  byLookup,
 	1:  checkMetadataFetch,
@@ -75,7 +77,7 @@ var checks = map[int16]check{
 
 func byLookup(*Request, kmsg.Request) kmsg.Response { return nil }
 
-// failed is an answer that says nothing but an error for the whole request.
+// failed returns a response with only a top-level error.
 func failed(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	resp := req.ResponseKind()
 	reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").SetInt(int64(code))
@@ -83,14 +85,14 @@ func failed(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	return resp
 }
 
-// refused is a Refusal that says why.
+// refused is Refusal with error messages.
 func refused(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	resp := Refusal(req, code)
 	explain(reflect.ValueOf(resp).Elem())
 	return resp
 }
 
-// explain gives each error of an answer the message of its code, if there is room for one.
+// explain sets the default message for each error in a response that has a message field.
 func explain(v reflect.Value) {
 	if message, code := v.FieldByName("ErrorMessage"), v.FieldByName("ErrorCode"); message.IsValid() && code.IsValid() && code.Int() != 0 {
 		message.Set(reflect.ValueOf(new(protocol.ErrorCode(code.Int()).Message())))
@@ -104,8 +106,9 @@ func explain(v reflect.Value) {
 	}
 }
 
-// withhold takes out of a list of the request those elements that the client may not ask for. The answer gets them with
-// an error each, unless it has one for the whole request. left is false when none remains.
+// withhold removes the unauthorized entries from a list in the request. They are added to the
+// response with the given code, unless the response has a top-level error. left is false if all
+// entries were removed.
 func withhold[T any](r *Request, req kmsg.Request, list *[]T, code protocol.ErrorCode, may func(*T) bool) (left bool) {
 	var kept, withheld []T
 	for i := range *list {
@@ -136,7 +139,7 @@ func withhold[T any](r *Request, req kmsg.Request, list *[]T, code protocol.Erro
 func screen[T, A any, R kmsg.Response](r *Request, list *[]T, results func(R) *[]A, refusal func(*T) *A) (left bool) {
 	var kept []T
 	var refusals []A
-	var places []int // of refusals, in the request
+	var places []int // index of each refusal in the request
 	for i := range *list {
 		if a := refusal(&(*list)[i]); a != nil {
 			refusals, places = append(refusals, *a), append(places, i)
@@ -169,7 +172,7 @@ func count[T any, K comparable](list []T, key func(*T) K) map[K]int {
 	return times
 }
 
-// addLists appends the lists of one answer to those of another of the same type.
+// addLists appends the lists of one response to those of another of the same type.
 func addLists(to, from reflect.Value) {
 	for i := range to.NumField() {
 		if f := to.Field(i); f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct {
@@ -178,7 +181,8 @@ func addLists(to, from reflect.Value) {
 	}
 }
 
-// answered is the answer to a request of which nothing is left, nil where something is. What was withheld is added to it.
+// answered returns nil if the request has entries left. Otherwise it returns an empty response, to
+// which Reply adds the denied entries.
 func answered(req kmsg.Request, left bool) kmsg.Response {
 	if left {
 		return nil
@@ -186,7 +190,8 @@ func answered(req kmsg.Request, left bool) kmsg.Response {
 	return req.ResponseKind()
 }
 
-// checkMetadataFetch is for a node that follows the metadata log. Other Fetch requests are judged in their handler.
+// checkMetadataFetch authorizes a Fetch of the metadata log. Other Fetch requests are authorized in
+// their handler.
 func checkMetadataFetch(r *Request, req kmsg.Request) kmsg.Response {
 	if r.mayCluster(acl.ClusterAction) {
 		return nil
@@ -201,7 +206,8 @@ func checkDescribeQuorum(r *Request, req kmsg.Request) kmsg.Response {
 	return failed(req, protocol.ClusterAuthorizationFailed)
 }
 
-// checkAlterReplicaLogDirs refuses topics by their names, whatever directories they were to go to.
+// checkAlterReplicaLogDirs requires Alter on the cluster. A denial lists the partitions by topic,
+// without their directories.
 func checkAlterReplicaLogDirs(r *Request, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
 	if r.mayCluster(acl.Alter) {
 		return nil
@@ -219,8 +225,8 @@ func checkAlterReplicaLogDirs(r *Request, req *kmsg.AlterReplicaLogDirsRequest) 
 	return resp
 }
 
-// checkDescribeCluster lets everybody ask a broker. Controllers are for administrators, and for
-// brokers, which learn the cluster id this way.
+// checkDescribeCluster allows any client on a broker listener. A controller listener is restricted to
+// administrators and to brokers, which learn the cluster id this way.
 func checkDescribeCluster(r *Request, req kmsg.Request) kmsg.Response {
 	if r.Client.From == Clients || r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName) || r.mayCluster(acl.Alter) {
 		return nil
@@ -228,8 +234,9 @@ func checkDescribeCluster(r *Request, req kmsg.Request) kmsg.Response {
 	return failed(req, protocol.ClusterAuthorizationFailed)
 }
 
-// checkCreateDelegationToken requires a permission for a token of another owner. The token logs in as
-// the user of that name whatever the owner's type, so the permission must hold for that user too.
+// checkCreateDelegationToken requires CreateTokens for a token of another owner. The token
+// authenticates as the user of that name whatever the owner's principal type, so the permission must
+// cover that user too.
 func checkCreateDelegationToken(r *Request, req *kmsg.CreateDelegationTokenRequest) kmsg.Response {
 	owner := tokenOwner(r, req)
 	_, name := splitPrincipal(owner.String())
@@ -244,8 +251,9 @@ func checkCreateDelegationToken(r *Request, req *kmsg.CreateDelegationTokenReque
 	return noToken(r, owner, protocol.DelegationTokenAuthorizationFailed)
 }
 
-// checkRaftMessages requires ClusterAction. A refusal still says how new the metadata here is: starting
-// controllers refuse each other until one of them knows that it has the newest ACLs.
+// checkRaftMessages requires ClusterAction. A denial still reports how recent this node's metadata
+// is, because starting controllers deny each other until one of them knows that it has the newest
+// ACLs.
 func checkRaftMessages(r *Request, req *protocol.RaftMessagesRequest) kmsg.Response {
 	if r.mayCluster(acl.ClusterAction) {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"kserver/security/acl"
 )
 
-// checkSettings authorizes an operation on the settings of a resource. Those of brokers and of client
-// metrics belong to the cluster.
+// checkSettings authorizes an operation on the configs of a resource. Broker and client metrics
+// configs are authorized against the cluster resource.
 func (r *Request) checkSettings(op acl.Operation, kind metadata.ResourceType, name string) *protocol.Error {
 	of, code := acl.Cluster, protocol.ClusterAuthorizationFailed
 	switch kind {
@@ -53,8 +53,8 @@ func checkIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsR
 	return answered(req, screenAltered(r, &req.Resources, changedResource, results, changedResult))
 }
 
-// screenAltered removes the resources whose settings the client may not change. As in Kafka, one that is
-// also repeated or malformed gets the error for that.
+// screenAltered removes the resources whose configs the client may not change. As in Kafka, a denied
+// resource that is also duplicate or malformed gets that error instead.
 func screenAltered[T, A any, R kmsg.Response](
 	r *Request, list *[]T, read func(*T) alteredResource, results func(R) *[]A, result func(*alteredResource) A,
 ) (left bool) {

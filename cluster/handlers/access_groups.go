@@ -13,7 +13,7 @@ import (
 
 const refusedGroup = protocol.GroupAuthorizationFailed
 
-// checkGroup refuses a request about one group.
+// checkGroup authorizes a request for a single group.
 func (r *Request) checkGroup(req kmsg.Request, op acl.Operation, group string) kmsg.Response {
 	if r.may(op, acl.Group, group) {
 		return nil
@@ -32,7 +32,7 @@ func checkSyncGroup(r *Request, req *kmsg.SyncGroupRequest) kmsg.Response {
 	return failed(req, refusedGroup)
 }
 
-// withholdGroups takes out of a request the groups that the client may not ask for. refused makes their part of the answer.
+// withholdGroups removes the unauthorized groups from a request, and calls refused for each of them.
 func (r *Request) withholdGroups(op acl.Operation, groups *[]string, refused func(group string)) (left bool) {
 	n := len(*groups)
 	*groups = slices.DeleteFunc(*groups, func(group string) bool {
@@ -45,17 +45,18 @@ func (r *Request) withholdGroups(op acl.Operation, groups *[]string, refused fun
 	return len(*groups) > 0 || n == 0
 }
 
-// describing is a request that describes groups, with what its answer has of each.
+// describing gives generic access to a request that describes groups. G is the type of a group in its
+// response.
 type describing[G any] struct {
 	groups     *[]string
-	operations bool // the client asks what it may do with each
+	operations bool // the client asked for authorized operations
 	list       func(kmsg.Response) *[]G
 	fields     func(*G) (group *string, code *int16, message **string, operations *int32)
-	// topics are those that the description shows; nil for a kind that shows none.
+	// topics yields the topics in a group's description. It is nil for group types that show none.
 	topics func(*G) iter.Seq[string]
 }
 
-// check hides a group that the client may not describe, or that shows such a topic.
+// check denies a group if the client may not describe the group or one of its topics.
 func (d describing[G]) check(r *Request, req kmsg.Request) kmsg.Response {
 	var refused []G
 	refuse := func(group string, code protocol.ErrorCode) (g G) {
@@ -208,7 +209,8 @@ func checkDeleteGroups(r *Request, req *kmsg.DeleteGroupsRequest) kmsg.Response 
 	return answered(req, left)
 }
 
-// The heartbeats of groups whose coordinator assigns partitions. Members name only topics that they may see.
+// Heartbeats of groups with server-side assignment. A member may subscribe only to topics that it may
+// describe.
 
 func checkConsumerGroupHeartbeat(r *Request, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
 	return r.checkHeartbeat(req, req.Group, req.SubscribedTopicNames)
@@ -261,8 +263,8 @@ func (r *Request) checkShareSession(req kmsg.Request, group *string) kmsg.Respon
 	return nil
 }
 
-// checkFindCoordinator tells where a group or a transactional id is only to who may describe it. Where share groups keep
-// their state is for brokers.
+// checkFindCoordinator requires Describe on the group or transactional id. Finding a share
+// coordinator requires ClusterAction.
 func checkFindCoordinator(r *Request, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	kind, refused := acl.Group, refusedGroup
 	switch coordinator.KeyType(req.CoordinatorType) {
@@ -274,7 +276,7 @@ func checkFindCoordinator(r *Request, req *kmsg.FindCoordinatorRequest) kmsg.Res
 			return nil
 		}
 		code := protocol.ClusterAuthorizationFailed
-		if r.Version < 6 { // which has no other key type
+		if r.Version < 6 { // these versions have no other key type
 			code = protocol.InvalidRequest
 		}
 		return foundCoordinators(r.Version, coordinator.NotFound(coordinatorKeys(req), code))

@@ -11,8 +11,8 @@ import (
 	"kserver/security/acl"
 )
 
-// Lookups that authorize. Each resolves a name or an id once and returns the resource that it
-// authorized, so the handler cannot end up with another one.
+// Lookups that authorize. Each resolves a name or id once and returns the resource that it
+// authorized, so the handler cannot act on a different resource.
 
 var errUnknownTopicID = protocol.Errorf(protocol.UnknownTopicID, "%s", protocol.UnknownTopicID.Message())
 
@@ -50,8 +50,8 @@ func (f *delayedFetch) isFollower() bool {
 	return f.req.ReplicaID >= 0 && f.r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 
-// beginSession finds or opens the session of a Fetch. A client that may read nothing of what it asks for
-// gets none, and only a follower can use or close a session with a replica id.
+// beginSession finds or opens the session of a Fetch. A client that may read none of the requested
+// topics gets no session, and only a follower can use or close a session with a replica id.
 func (f *delayedFetch) beginSession() *protocol.Error {
 	switch h := &f.head; {
 	case f.r.access.broker == nil:
@@ -95,8 +95,9 @@ func (d *delayedProduce) mayTransact() bool {
 	return true
 }
 
-// checkTopicID authorizes an operation on the topic with an id. An id never gets another name, so the
-// decision holds for whoever resolves the id later. An unknown id is refused: a topic may get it meanwhile.
+// checkTopicID authorizes an operation on a topic by id. An id never changes its name, so the
+// decision still holds when the id is resolved later. An unknown id is rejected, because a topic with
+// that id could appear meanwhile.
 func (r *Request) checkTopicID(op acl.Operation, id [16]byte) *protocol.Error {
 	if r.access.broker == nil {
 		return nil
@@ -121,8 +122,8 @@ func (r *Request) visibleTopics(topics iter.Seq[*metadata.Topic]) iter.Seq[*meta
 	}
 }
 
-// visibleTopic finds a topic to describe. It is nil if there is none; refused does not tell whether
-// there is.
+// visibleTopic looks up a topic to describe; t is nil if it does not exist. refused does not reveal
+// whether the topic exists.
 func (r *Request) visibleTopic(image *metadata.MetadataImage, name string) (t *metadata.Topic, refused bool) {
 	if !r.mayTopic(acl.Describe, name) {
 		return nil, true
@@ -140,7 +141,7 @@ func (r *Request) visibleTopicByID(image *metadata.MetadataImage, id metadata.UU
 	return t, false
 }
 
-// mayCreateTopic reports whether the client may create a topic, explicitly or by using it.
+// mayCreateTopic reports whether the client may create a topic, explicitly or by auto-creation.
 func (r *Request) mayCreateTopic(name string) bool {
 	return r.maySee(acl.Create, acl.Cluster, acl.ClusterName) || r.mayTopic(acl.Create, name)
 }
@@ -158,7 +159,7 @@ func (r *Request) visibleTokens(image *metadata.MetadataImage) iter.Seq[*metadat
 	}
 }
 
-// groupClient is what the group coordinator keeps of a member's connection.
+// groupClient returns the client information that the group coordinator needs for a member.
 func groupClient(r *Request) group.Client {
 	c := group.Client{ID: r.ClientIDString(), Host: r.ClientHost()}
 	if r.access.broker != nil {

@@ -9,13 +9,14 @@ import (
 	"kserver/security/acl"
 )
 
-// nodeMistake is the subject of a log line about a node that calls this one.
+// nodeMistake is the rate limit key for warnings about a misconfigured peer node.
 type nodeMistake struct {
 	host, principal string
 	node            int32
 }
 
-// introduce answers another node's introduction in ApiVersions with that of this one.
+// introduce records another node's identity from its ApiVersions request, and adds this node's
+// identity to the response.
 func (b *Broker) introduce(r *Request, req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse) {
 	other, ok := protocol.NodeIdentityIn(&req.UnknownTags)
 	if !ok {
@@ -40,7 +41,7 @@ func (c *Client) logAttrs() []any {
 	return attrs
 }
 
-// logRefusedNode logs a refusal if the client is another node, or asks for what only nodes need.
+// logRefusedNode logs a denial if the client is another node or the operation is ClusterAction.
 func (r *Request) logRefusedNode(op acl.Operation) {
 	b, c := r.access.broker, r.Client
 	if op != acl.ClusterAction && !c.IsNode {

@@ -50,7 +50,8 @@ func checkOffsetDelete(r *Request, req *kmsg.OffsetDeleteRequest) kmsg.Response 
 	return nil
 }
 
-// checkOffsetFetch hides the offsets of topics that the client may not see, where it asks for those of all.
+// checkOffsetFetch authorizes groups and topics. If the client asks for all topics, it omits those
+// that the client may not describe.
 func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	if r.Version < 8 {
 		return checkOffsetFetchOne(r, req)
@@ -97,7 +98,7 @@ func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	return answered(req, left)
 }
 
-// noOffset is the result of a partition whose offset is not told.
+// noOffset returns a partition result with an error and no offset.
 func noOffset(index int32, code protocol.ErrorCode) kmsg.OffsetFetchResponseGroupTopicPartition {
 	return kmsg.OffsetFetchResponseGroupTopicPartition{
 		Partition: index, Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: int16(code),

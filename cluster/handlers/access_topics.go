@@ -9,7 +9,7 @@ import (
 	"kserver/security/acl"
 )
 
-// What a client may do with topics. A topic that it may not describe is answered in the same way whether it is there or not.
+// Topic authorization. A topic that the client may not describe gets the same error whether or not it exists.
 
 const refusedTopic = protocol.TopicAuthorizationFailed
 
@@ -17,7 +17,8 @@ var errRefusedTopic = protocol.Errorf(refusedTopic, "%s", refusedTopic.Message()
 
 func (r *Request) mayTopic(op acl.Operation, name string) bool { return r.may(op, acl.Topic, name) }
 
-// mayAllTopics reports whether the client may see all topics that it names. It looks at each.
+// mayAllTopics reports whether the client may describe all the topics. It checks each one, so that
+// every denial is audited.
 func (r *Request) mayAllTopics(names []string) bool {
 	all := true
 	for _, name := range names {
@@ -26,7 +27,8 @@ func (r *Request) mayAllTopics(names []string) bool {
 	return all
 }
 
-// checkListOffsets lets followers ask about all topics: one that is behind its leader's log start needs that.
+// checkListOffsets allows followers to query any topic, which they must do when they fall below the
+// leader's log start offset.
 func checkListOffsets(r *Request, req *kmsg.ListOffsetsRequest) kmsg.Response {
 	if req.ReplicaID >= 0 && r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		return nil
@@ -58,7 +60,7 @@ func checkDescribeProducers(r *Request, req *kmsg.DescribeProducersRequest) kmsg
 	}))
 }
 
-// Kafka reports these mistakes in an entry whether it is authorized or not.
+// Kafka reports these errors for an entry whether or not it is authorized.
 var (
 	errDuplicateName = protocol.Errorf(protocol.InvalidRequest, "Duplicate topic name.")
 	errDuplicateID   = protocol.Errorf(protocol.InvalidRequest, "Duplicate topic id.")
@@ -68,8 +70,8 @@ var (
 		"Creation of internal topic %s is prohibited.", protocol.ClusterMetadataTopic)
 )
 
-// withoutRefusedRepeats removes all but the first of the entries with one key, unless they are authorized:
-// Kafka answers a repeated topic once. It returns how often each key occurred.
+// withoutRefusedRepeats removes unauthorized entries that repeat an earlier key, because Kafka
+// returns one result for a duplicate topic. It returns how often each key occurred.
 func withoutRefusedRepeats[T any, K comparable](list *[]T, key func(*T) K, authorized func(*T) bool) map[K]int {
 	times := make(map[K]int, len(*list))
 	*list = slices.DeleteFunc(*list, func(e T) bool {
@@ -80,9 +82,9 @@ func withoutRefusedRepeats[T any, K comparable](list *[]T, key func(*T) K, autho
 	return times
 }
 
-// checkCreateTopics also hides the settings of new topics from a client that may not describe them.
-// Brokers need only ClusterAction for the topics that they create at the controller: with it they could
-// also forward the request in anybody's name.
+// checkCreateTopics also hides the configs of new topics from a client without DescribeConfigs. A
+// broker that creates topics at the controller needs only ClusterAction, since that permission
+// already lets it forward a request as any principal.
 func checkCreateTopics(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 	type entry = kmsg.CreateTopicsRequestTopic
 	type result = kmsg.CreateTopicsResponseTopic

@@ -10,7 +10,7 @@ import (
 	"kserver/security/acl"
 )
 
-// checkTransaction refuses a request whose client may not write in the name of a transactional id.
+// checkTransaction requires Write on the transactional id.
 func (r *Request) checkTransaction(req kmsg.Request, id string) kmsg.Response {
 	if r.may(acl.Write, acl.TransactionalID, id) {
 		return nil
@@ -18,7 +18,8 @@ func (r *Request) checkTransaction(req kmsg.Request, id string) kmsg.Response {
 	return failed(req, protocol.TransactionalIDAuthorizationFailed)
 }
 
-// checkInitProducerID lets a client have a producer id that may write to some topic.
+// checkInitProducerID requires Write on the transactional id. Without such an id, it requires
+// IdempotentWrite on the cluster or Write on any topic.
 func checkInitProducerID(r *Request, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	code := protocol.TransactionalIDAuthorizationFailed
 	if req.TransactionalID != nil {
@@ -38,8 +39,8 @@ func checkInitProducerID(r *Request, req *kmsg.InitProducerIDRequest) kmsg.Respo
 	return resp
 }
 
-// checkAddPartitionsToTxn lets brokers add partitions for their clients, which they have judged. Of a client's own request
-// nothing is done when one topic is refused.
+// checkAddPartitionsToTxn allows brokers (v4+) to add partitions for clients that they have already
+// authorized. A client's own request fails entirely if any topic is denied.
 func checkAddPartitionsToTxn(r *Request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 	switch {
 	case r.Version >= 4:
@@ -82,7 +83,7 @@ func checkAddOffsetsToTxn(r *Request, req *kmsg.AddOffsetsToTxnRequest) kmsg.Res
 	return r.checkGroup(req, acl.Read, req.Group)
 }
 
-// checkWriteTxnMarkers is for brokers, and for administrators who end a transaction that no coordinator knows.
+// checkWriteTxnMarkers allows brokers, and administrators who abort a hanging transaction.
 func checkWriteTxnMarkers(r *Request, req kmsg.Request) kmsg.Response {
 	if r.maySee(acl.Alter, acl.Cluster, acl.ClusterName) || r.mayCluster(acl.ClusterAction) {
 		return nil

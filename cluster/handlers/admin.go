@@ -9,23 +9,22 @@ import (
 	"kserver/protocol"
 )
 
-// timeout is how long an admin request may take. As in Kafka 4, one that is not
-// positive has run out on arrival: the answer is REQUEST_TIMED_OUT and nothing is
-// done.
+// timeout converts the timeout of an admin request. As in Kafka 4, a value <= 0 has already expired
+// on arrival: the request gets REQUEST_TIMED_OUT and changes nothing.
 func timeout(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// onceChanged is the end of a change that the controller makes for a request: it
-// lets a worker answer. Until then no worker is busy with the request.
+// onceChanged returns a completion callback for a controller operation, which runs answer on a
+// worker. The request occupies no worker while it waits.
 func onceChanged[R any](b *Broker, r *Request, answer func(R)) func(R) {
 	r.Async()
 	return func(result R) { b.Workers(answerBytes, func() { answer(result) }) }
 }
 
-// answerBytes is the memory that the answer to an admin request is expected to take.
+// answerBytes is the estimated memory of the response to an admin request.
 const answerBytes = 16 << 10
 
-// codeAndMessage are the fields of an answer: no message stands for the default
-// of the code, which clients know.
+// codeAndMessage converts err to response fields. A nil message tells clients to use the code's
+// default message.
 func codeAndMessage(err *protocol.Error) (int16, *string) {
 	if err == nil {
 		return 0, nil
@@ -36,8 +35,8 @@ func codeAndMessage(err *protocol.Error) (int16, *string) {
 	return int16(err.Code), &err.Message
 }
 
-// cloneOf is a copy of a string that may be a view on a request's body, nil for
-// nil. What the controller is given outlives the request.
+// cloneOf copies a string that may alias a request body, because the controller's arguments outlive
+// the request. It returns nil for nil.
 func cloneOf(s *string) *string {
 	if s == nil {
 		return nil
@@ -46,8 +45,7 @@ func cloneOf(s *string) *string {
 	return &c
 }
 
-// aliveBrokers are the brokers clients may talk to, with the endpoint of the
-// listener they came in by.
+// aliveBrokers returns the unfenced brokers that have the listener, with their endpoints.
 func aliveBrokers(image *metadata.MetadataImage, listener string) []listedBroker {
 	var out []listedBroker
 	for _, n := range image.Brokers() {
@@ -64,9 +62,8 @@ type listedBroker struct {
 	endpoint metadata.Endpoint
 }
 
-// adminBroker is the broker shown as the controller. Any broker takes admin
-// requests; Kafka shows a random one, this is the one that was asked. -1 when
-// there is none.
+// adminBroker returns the broker id to report as the controller, or -1 if no broker is alive. Any
+// broker accepts admin requests, so Kafka reports a random one; kserver prefers this broker.
 func (b *Broker) adminBroker(alive []listedBroker) int32 {
 	for _, n := range alive {
 		if n.ID == b.NodeID {
@@ -87,8 +84,7 @@ type partitionView struct {
 	offline []int32
 }
 
-// view looks at a partition through a listener: whether its leader can be
-// reached, and which replicas cannot.
+// view returns a partition's leader and offline replicas, as seen through a listener.
 func view(image *metadata.MetadataImage, p *metadata.Partition, listener string) partitionView {
 	v := partitionView{leader: metadata.NoLeader}
 	if n, ok := image.Broker(p.Leader); !ok {
@@ -106,11 +102,12 @@ func view(image *metadata.MetadataImage, p *metadata.Partition, listener string)
 	return v
 }
 
-// view is view, of a partition whose replica here may be offline: then it has no leader, as Kafka's controller
-// decides when a broker reports the failure of a log directory (KIP-858).
+// view is like the function view, but also checks whether the local replica is offline. An offline
+// leader is reported as no leader, as Kafka's controller does after a log directory failure
+// (KIP-858).
 func (b *Broker) view(image *metadata.MetadataImage, topic string, index int32, p *metadata.Partition, listener string) partitionView {
 	v := view(image, p, listener)
-	if b.Replicas == nil || !b.Replicas.Offline(topic, index) { // nil in a node that hosts none
+	if b.Replicas == nil || !b.Replicas.Offline(topic, index) { // nil on a node that hosts no replicas
 		return v
 	}
 	if v.leader == b.NodeID {

@@ -15,17 +15,16 @@ import (
 	"kserver/protocol"
 )
 
-// alterTimeout bounds the wait for a change of settings, whose requests name no
-// time (Kafka's request.timeout.ms).
+// alterTimeout is the timeout for controller changes whose requests have none (Kafka's request.timeout.ms).
 const alterTimeout = 30 * time.Second
 
-// alteredResource is one resource of AlterConfigs or IncrementalAlterConfigs on
-// its way: what the request wants and the answer, nil for success.
+// alteredResource is one resource of an AlterConfigs or IncrementalAlterConfigs request, with its
+// result in err.
 type alteredResource struct {
 	kind    int8
 	name    string
 	entries []alteredEntry
-	// replace takes back what entries do not name.
+	// replace resets the configs that entries do not name.
 	replace bool
 	err     *protocol.Error
 }
@@ -37,11 +36,12 @@ type alteredEntry struct {
 	value *string
 }
 
-// anyBroker stands for the id of a broker where each may be named.
+// anyBroker is used in place of a broker id when a request may name any broker.
 const anyBroker int32 = -1
 
-// nameable is the broker whose settings a request may name: the one that the client asked. A controller that
-// is asked itself takes those of all brokers, and leaves the check to a Kafka broker that passed the request on.
+// nameable returns the broker whose configs a request may change: the broker that received it from
+// the client. It returns anyBroker for a request sent directly to a controller, and for one forwarded
+// by a Kafka broker, which does this check itself.
 func nameable(b *Broker, r *Request) int32 {
 	switch {
 	case r.enclosed != nil:
@@ -52,8 +52,8 @@ func nameable(b *Broker, r *Request) int32 {
 	return b.NodeID
 }
 
-// alterConfigs checks the resources of a request and changes what is in order. It
-// calls answer, once, when each one's err is filled in.
+// alterConfigs validates the resources of a request and changes the valid ones. It calls answer once,
+// after setting each resource's err.
 func alterConfigs(b *Broker, r *Request, resources []alteredResource, validateOnly bool, answer func()) {
 	nodeID, times := nameable(b, r), count(resources, (*alteredResource).resource)
 	var alterations []controller.ConfigAlteration
@@ -86,8 +86,8 @@ func (r *alteredResource) changesCertificates(b *Broker) bool {
 		slices.ContainsFunc(r.entries, func(e alteredEntry) bool { return configs.CertificateChange(e.name) })
 }
 
-// checkCertificates tries certificates that are to be changed, if they are this broker's own: the controller does not have
-// their files.
+// checkCertificates validates a change to this broker's own certificates. The controller cannot do
+// that, because it does not have the files.
 func (r *alteredResource) checkCertificates(b *Broker) *protocol.Error {
 	if !r.changesCertificates(b) || b.CheckSecurity == nil {
 		return nil
@@ -142,8 +142,8 @@ func (r *alteredResource) resource() metadata.ConfigResource {
 	return metadata.ConfigResource{Type: metadata.ResourceType(r.kind), Name: r.name}
 }
 
-// check refuses what is no proper request, before the settings are looked at. times counts the
-// resources of the request.
+// check validates the form of a resource, but not its config values. times counts how often each
+// resource occurs in the request.
 func (r *alteredResource) check(nodeID int32, times map[metadata.ConfigResource]int) *protocol.Error {
 	if times[r.resource()] > 1 {
 		return protocol.Errorf(protocol.InvalidRequest, "Each resource must appear at most once.")
@@ -195,8 +195,8 @@ func (r *alteredResource) checkEntries() *protocol.Error {
 	return nil
 }
 
-// checkLoggers refuses every change of a log level, by the first one: there are
-// no loggers with a name here.
+// checkLoggers rejects any log level change, because kserver has no named loggers. The first entry
+// determines the error.
 func (r *alteredResource) checkLoggers() *protocol.Error {
 	if len(r.entries) == 0 {
 		return nil
@@ -211,7 +211,7 @@ func (r *alteredResource) checkLoggers() *protocol.Error {
 	return protocol.Errorf(protocol.InvalidConfig, "Logger %s does not exist!", e.name)
 }
 
-// alteration is the resource as the controller takes it.
+// alteration converts the resource to the controller's type.
 func (r *alteredResource) alteration() controller.ConfigAlteration {
 	a := controller.ConfigAlteration{Resource: r.resource(), Replace: r.replace}
 	for _, e := range r.entries {

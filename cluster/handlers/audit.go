@@ -22,7 +22,7 @@ func (r *Request) event(kind string) audit.Event {
 	}
 }
 
-// auditRefusal writes down that a client may not do what it asked for.
+// auditRefusal records an authorization failure in the audit log.
 func (r *Request) auditRefusal(op acl.Operation, kind acl.Resource, name string) {
 	if log := r.access.broker.Audit; log != nil {
 		e := r.event(audit.Refusal)
@@ -37,11 +37,11 @@ var refusals = map[acl.Resource]protocol.ErrorCode{
 	acl.User:            protocol.DelegationTokenAuthorizationFailed, acl.DelegationToken: protocol.DelegationTokenAuthorizationFailed,
 }
 
-// auditLogin writes down how a login ended; err is nil for a success.
+// auditLogin records the result of an authentication in the audit log; err is nil on success.
 func (b *Broker) auditLogin(r *Request, err *protocol.Error) {
 	if login := r.Client.Login; login.Announced() != nil {
 		if login.Err() != nil {
-			return // the client confirms a refusal that is recorded already
+			return // the client acknowledges a failure that is already recorded
 		}
 		err = protocol.Errorf(protocol.SASLAuthenticationFailed, "%v", login.Announced())
 	}
@@ -53,12 +53,12 @@ func (b *Broker) auditLogin(r *Request, err *protocol.Error) {
 	b.Audit.Record(e)
 }
 
-// changes reports whether the requests of the row change the metadata for a client.
+// changes reports whether this API lets clients change the metadata.
 func (a *API) changes() bool {
 	return a.Controller && a.From&Clients != 0 && a.Operation != acl.Describe
 }
 
-// auditChange has what a request changes written down when it is answered.
+// auditChange arranges for the request's change to be audited when the response is sent.
 func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 	if v := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly"); v.IsValid() && v.Bool() {
 		return
@@ -74,7 +74,7 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 // maxResourceBytes bounds the resource of an event: the log keeps recent events in memory.
 const maxResourceBytes = 1000
 
-// changed names what a request changes: values may be secrets, and are left out.
+// changed describes the resources that a request changes. It omits values, which may be secrets.
 func changed(req kmsg.Request) string {
 	var words []string
 	size := 0
@@ -139,7 +139,7 @@ func names(v reflect.Value, field string, add func(string) bool) bool {
 	return true
 }
 
-// firstError is the first error code in an answer.
+// firstError returns the first error code in a response.
 func firstError(v reflect.Value) (code protocol.ErrorCode) {
 	if f := v.FieldByName("ErrorCode"); f.IsValid() {
 		code = protocol.ErrorCode(f.Int())

@@ -27,8 +27,8 @@ import (
 	"kserver/security/audit"
 )
 
-// Broker is what handlers reach: the rooms below, composed by package cluster.
-// Except for Stopping and Metrics it is read-only once serving has begun.
+// Broker gives handlers access to the node's components, which package cluster assembles. Except for
+// Stopping and Metrics, it is read-only once serving has started.
 type Broker struct {
 	NodeID int32
 	// ClusterID is "" while this node has not joined its cluster yet.
@@ -37,62 +37,61 @@ type Broker struct {
 	Endpoints map[string]Endpoint
 	Rack      *string
 
-	// Configs is what the broker was started with; Live is that and what was set since.
+	// Configs is the static configuration. Live adds the dynamic configs to it.
 	Configs  *configs.Broker
 	Live     *configs.Live
 	Replicas *replica.Manager
 	Sessions *replica.SessionCache
 	Groups   *group.Coordinator
-	// Transactions are those whose transactional ids this broker coordinates.
+	// Transactions is this broker's transaction coordinator.
 	Transactions *txn.Coordinator
-	// Enlist asks the coordinator of a transaction, wherever it is, to add partitions that this broker leads, or
-	// with verifyOnly whether they belong to it.
+	// Enlist asks a transaction's coordinator, local or remote, to add partitions that this broker
+	// leads to the transaction. With verifyOnly it only checks that they belong to the transaction.
 	Enlist func(a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode))
 	// WriteMarkers ends transactions on partitions that this broker leads.
 	WriteMarkers func(*kmsg.WriteTxnMarkersRequest, func(*kmsg.WriteTxnMarkersResponse))
-	// Shares are the share groups' records on this broker, and ShareStates what is stored of such records here.
+	// Shares manages the share partitions that this broker leads. ShareStates is its share coordinator.
 	Shares      *share.Manager
 	ShareStates *state.Coordinator
-	// Coordinators finds the broker in charge of a group.
+	// Coordinators finds the coordinator of a group, transactional id or share partition.
 	Coordinators *coordinator.Finder
 	// Controller changes the metadata while this node leads the quorum.
 	Controller *controller.Controller
-	// Image is the metadata that requests see.
+	// Image returns the current metadata image.
 	Image func() *metadata.MetadataImage
-	// EnsureTopic creates a topic unless it exists; done, which may be nil, hears the end.
+	// EnsureTopic creates a topic unless it exists, and passes the result to done, which may be nil.
 	EnsureTopic func(name string, done func(error))
-	// NewProducerID gives a producer id that nobody had before.
+	// NewProducerID allocates a producer id that has never been used.
 	NewProducerID func(done func(id int64, err error))
-	// Quorum is the state of the metadata log.
+	// Quorum returns the status of the metadata quorum.
 	Quorum func() quorum.Status
-	// Control is this node's place among the controllers and brokers.
+	// Control connects this node to the controller quorum.
 	Control ControlPlane
-	// CheckSecurity says why the listeners of this broker cannot be protected in another way.
+	// CheckSecurity returns an error if this broker's listeners cannot use the given security settings.
 	CheckSecurity func(map[string]configs.Security) error
-	// Logins are the ways to log in at the listeners.
+	// Logins holds the SASL mechanisms of the listeners.
 	Logins *login.Logins
-	// Authorizer decides, with ACLs, who may do what; nil where everybody may do everything.
+	// Authorizer evaluates ACLs. If it is nil, everything is allowed.
 	Authorizer *acl.Authorizer
-	// ACLs returns those that apply to requests with an API key, nil while they are not loaded.
+	// ACLs returns the ACLs that apply to requests with an API key, or nil until they are loaded.
 	ACLs func(key int16) *acl.Set
-	// Audit is told who logs in, is refused something, or changes the metadata; nil where nobody wants to know.
+	// Audit records logins, authorization failures and metadata changes. It is nil if auditing is off.
 	Audit *audit.Log
-	// Quotas are what clients may use.
+	// Quotas enforces client quotas.
 	Quotas *quota.Manager
-	// Telemetry is what clients are asked to push, and what they pushed.
+	// Telemetry holds the client metrics subscriptions and the pushed metrics.
 	Telemetry *telemetry.Manager
 	Logger    *slog.Logger
 	// Metrics counts requests.
 	Metrics Metrics
 
-	// Advertised are the APIs as ApiVersions shows them to each audience; see Advertised.
+	// Advertised holds the ApiVersions entries for each audience; see the function Advertised.
 	Advertised map[Audience][]protocol.VersionRange
-	// Workers runs a function that may block on a bounded pool, soon. bytes is the
-	// memory it is expected to take.
+	// Workers queues a function that may block on a bounded pool. bytes is its estimated memory use.
 	Workers func(bytes int64, f func())
-	// Stopping says that nothing new may wait.
+	// Stopping is set during shutdown. New requests must then not wait.
 	Stopping atomic.Bool
-	// FetchMaxBytes bounds a fetch answer (fetch.max.bytes).
+	// FetchMaxBytes limits the size of a Fetch response (fetch.max.bytes).
 	FetchMaxBytes int
 
 	mistakes loglimit.Limiter[nodeMistake]
@@ -104,9 +103,8 @@ type Endpoint struct {
 	Port int32
 }
 
-// leaderHint is the current leader of a partition this broker does not lead
-// (KIP-951), and leaders with that node added. Both are unchanged when there is
-// nothing to hint.
+// leaderHint returns the current leader of a partition that this broker does not lead (KIP-951), and
+// appends that node to leaders. If there is no hint, it returns nil and leaders unchanged.
 func leaderHint(t *replica.Topic, index int32, leaders []int32) (*protocol.LeaderIDAndEpoch, []int32) {
 	if t == nil {
 		return nil, leaders
@@ -121,7 +119,7 @@ func leaderHint(t *replica.Topic, index int32, leaders []int32) (*protocol.Leade
 	return &protocol.LeaderIDAndEpoch{LeaderID: leader, LeaderEpoch: epoch}, leaders
 }
 
-// endpoints lists the nodes that hints name, each once, as seen by listener.
+// endpoints returns the endpoints of nodes for a listener, without duplicates.
 func endpoints(b *Broker, listener string, nodes []int32) []protocol.NodeEndpoint {
 	var out []protocol.NodeEndpoint
 	for i, id := range nodes {
@@ -148,7 +146,7 @@ func (b *Broker) advertised(to Audience) []protocol.VersionRange {
 	return slices.DeleteFunc(slices.Clone(b.Advertised[to]), func(v protocol.VersionRange) bool { return !b.enabled(v.Key) })
 }
 
-// rebalanceProtocols are those that group.coordinator.rebalance.protocols can leave out, by the feature they come with.
+// rebalanceProtocols maps features to the protocols that group.coordinator.rebalance.protocols can disable.
 var rebalanceProtocols = map[string]string{metadata.GroupFeature: "consumer", metadata.StreamsFeature: "streams"}
 
 // enabled reports whether the API is served now: its feature is finalized, and this broker offers its protocol.
@@ -161,8 +159,7 @@ func (b *Broker) enabled(key int16) bool {
 	return b.Image().Features()[feature] > 0 && (!optional || slices.Contains(b.Configs.Groups.Protocols, name))
 }
 
-// features is what ApiVersions says about features: what this release can work
-// with, and what is finalized in the metadata.
+// features returns the supported and the finalized features, for ApiVersions.
 func (b *Broker) features() protocol.Features {
 	image := b.Image()
 	f := protocol.Features{FinalizedEpoch: image.Version}

@@ -10,40 +10,41 @@ import (
 	"kserver/protocol"
 )
 
-// ControlPlane is this node's place among the controllers and brokers of the cluster. All methods
-// are safe for concurrent use and do not block; a done is called once.
+// ControlPlane connects this node to the controller quorum. All methods are safe for concurrent use
+// and, except for FetchSnapshot, do not block. Each done callback is called once.
 type ControlPlane interface {
-	// Leads reports whether this node has the active controller.
+	// Leads reports whether this node is the active controller.
 	Leads() bool
-	// Controllers are the voters of the quorum, and where they are reached.
+	// Controllers returns the voters of the quorum, with their addresses.
 	Controllers() []peer.Node
-	// Ask sends a request to the active controller, wherever it is. When that one is lost or no
-	// longer active, the next one is asked, until the timeout. class is that of peer.Client.
+	// Ask sends a request to the active controller. If that controller is unreachable or no longer
+	// active, Ask tries the next one, until the timeout. For class, see peer.Client.
 	Ask(class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error))
-	// Offset is that of the last change which clients of this node see, and Await calls done when
-	// they see the one at offset.
+	// Offset returns the offset of the last metadata change that is visible to this node's clients.
+	// Await calls done when the change at offset is visible.
 	Offset() int64
 	Await(offset int64, done func(error))
-	// AwaitLeaders calls known when the metadata say what has become of a broker that has just gone, or
-	// soon after. When none has, it returns false and does not call it.
+	// AwaitLeaders calls known when the metadata reflects the loss of a broker that has just gone
+	// down, or after a short timeout. If no broker has, it returns false and does not call known.
 	AwaitLeaders(known func()) bool
-	// Serve answers a request of a broker to the controller on this node: AlterPartition,
+	// Serve passes a broker's request to the controller on this node: AlterPartition,
 	// BrokerRegistration, BrokerHeartbeat, AllocateProducerIds or AssignReplicasToDirs.
 	Serve(req kmsg.Request, done func(kmsg.Response))
-	// FetchMetadata answers a node that follows the metadata log of this controller, when there is
-	// something new to it or now is called.
+	// FetchMetadata serves an observer's fetch of the metadata log. It calls done when there is new
+	// data for the observer, or when now is called.
 	FetchMetadata(req *kmsg.FetchRequest, done func(*kmsg.FetchResponse)) (now func())
-	// FetchSnapshot answers such a node with a piece of a snapshot. Unlike the others it may block.
+	// FetchSnapshot returns a chunk of a snapshot to an observer. It may block.
 	FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapshotResponse
-	// Disconnected tells that a connection has closed by which a node sent heartbeats or messages of the quorum: it may
-	// be gone.
+	// Disconnected reports the loss of a connection that carried a node's heartbeats or Raft
+	// messages. The node may be down.
 	Disconnected(node int32)
-	// ChangeControllers adds, removes or changes a controller, if this node has the active one. done hears
-	// why that was refused, or that it is not known to be committed.
+	// ChangeControllers adds, removes or updates a voter, if this node is the active controller. done
+	// gets refused if the change was rejected, or err if it is not known to be committed.
 	ChangeControllers(c quorum.Change, done func(refused, err error))
-	// Receive takes messages of another controller. done gets the answer, on any goroutine, or nil
-	// for a request that this node has sent to itself.
+	// Receive accepts Raft messages from another controller. done gets the response, on any
+	// goroutine, or nil for a request that this node sent to itself.
 	Receive(req *protocol.RaftMessagesRequest, done func(*protocol.RaftMessagesResponse))
-	// MetadataState is what this controller tells a node of a cluster about its metadata; nil for nothing.
+	// MetadataState returns the state of this controller's metadata for a node of the given cluster,
+	// or nil if there is nothing to report.
 	MetadataState(clusterID string) *protocol.MetadataState
 }

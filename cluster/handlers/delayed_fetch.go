@@ -2,22 +2,22 @@ package handlers
 
 import "sync"
 
-// The waiting half of a fetch. A partition that moved signals the fetch with
-// its index; the fetch keeps a sum of what each partition could give, so that
-// a signal looks at one partition however many are watched. A session watches
-// its partitions itself, and counts for the fetch.
+// This file implements the wait of a delayed fetch. A partition with new data signals the fetch with
+// its index. The fetch keeps a running total of the available bytes, so each signal examines only one
+// partition, however many are watched. A fetch session watches its partitions itself and reports the
+// bytes to the fetch.
 //
 //	handle01Fetch -> wait -> Signal, Counted ... -> complete -> (loop) finish
 //	                      \-> deadline, connection closed
 
-// waitingBytes is what the signals of a waiting fetch have counted.
+// waitingBytes counts the bytes available to a waiting fetch.
 type waitingBytes struct {
 	mu    sync.Mutex
-	parts []int64 // by partition, what it could give; not of a session
+	parts []int64 // available bytes by partition; unused with a session
 	total int64
 }
 
-// wait parks the fetch until min_bytes are there or maxWait has passed. Loop only.
+// wait parks the fetch until min_bytes are available or maxWait has passed. Loop only.
 func (f *delayedFetch) wait() {
 	f.r.Async()
 	f.r.Await(f.maxWait, f.due, f.late)
@@ -32,7 +32,7 @@ func (f *delayedFetch) wait() {
 	}
 }
 
-// watch has the partitions signal.
+// watch registers the fetch with its partitions, so that new records wake it.
 func (f *delayedFetch) watch() {
 	f.waiting.parts = resized(f.waiting.parts, len(f.parts))
 	for i, p := range f.parts {
@@ -40,15 +40,15 @@ func (f *delayedFetch) watch() {
 			continue
 		}
 		p.Watch(f.head.Isolation, f, int32(i))
-		// What was appended between the read and Watch has signalled nobody.
+		// Catch records that were appended between the read and Watch.
 		if f.Signal(int32(i)) {
 			return
 		}
 	}
 }
 
-// CompleteNow implements Waiting, and is what the deadline does: the fetch is answered
-// with what there is.
+// CompleteNow implements Waiting and also runs at the deadline. It responds with the records that are
+// available.
 func (f *delayedFetch) CompleteNow() {
 	if f.delayed.Complete() {
 		f.finish()
@@ -63,9 +63,9 @@ func (f *delayedFetch) Cancel() {
 	}
 }
 
-// Signal implements purgatory.Watcher: it counts a partition anew. The wait is over with
-// enough bytes, an error, or a read position in an older segment than the end (more
-// bytes of that segment will not come). Any goroutine.
+// Signal implements purgatory.Watcher: it recounts a partition's available bytes. The wait ends when
+// there are enough bytes, on an error, or if the fetch offset is in an older segment, which will not
+// grow. Any goroutine.
 func (f *delayedFetch) Signal(token int32) (done bool) {
 	if f.delayed.Completed() {
 		return true
@@ -92,7 +92,7 @@ func (f *delayedFetch) Counted(more int64, over bool) (done bool) {
 	return f.delayed.Completed()
 }
 
-// unwatch leaves the partitions. Afterwards no signal is under way. Loop only.
+// unwatch unregisters the fetch from its partitions. When it returns, no signal is in progress. Loop only.
 func (f *delayedFetch) unwatch() {
 	if !f.watched {
 		return

@@ -1,23 +1,21 @@
-// Package handlers answers Kafka requests: one file per API, named by its key
-// (00_produce.go, 01_fetch.go, ...), and one table that lists them.
+// Package handlers implements the Kafka APIs. Each API has one file, named by its key (00_produce.go,
+// 01_fetch.go, ...), and one entry in table.go.
 //
-// A handler decodes its request, makes one call to a room below (replica,
-// group, controller, configs) and encodes the answer. It opens no file, takes
-// no other room's lock and knows no socket: the connection front hands it a
-// Request whose Responder takes bytes and file ranges.
+// A handler decodes its request, calls a lower package (replica, group, controller, configs) and
+// encodes the response. It opens no files, takes no other package's locks and uses no sockets:
+// package front passes it a Request whose Responder accepts bytes and file ranges.
 //
-// A handler does not authorize: Request.Decode removes the entries that the
-// ACLs refuse (access.go) and those that repeat too often (repeats.go).
+// Handlers do not check ACLs themselves. Request.Decode removes the entries that are not authorized
+// (access.go) and those that are repeated too often (repeats.go).
 //
 // # Concurrency
 //
-// An OnLoop handler runs to completion on the event loop of its connection
-// and must not block. If its answer comes later, it calls Request.Async and
-// keeps the Request; the answer may then be given from any goroutine. An
-// OnWorker handler runs on a bounded pool and may block.
+// An OnLoop handler runs to completion on the event loop of its connection and must not block. To
+// respond later, it calls Request.Async and keeps the Request; any goroutine may then respond. An
+// OnWorker handler runs on a bounded pool and may block. "Loop only" marks functions that must be
+// called on the connection's event loop.
 //
-// Requests of one connection are handled one at a time, as Kafka does, except
-// where the table says Pipelined: there the next request starts as soon as the
-// handler returned (Produce: its appends are then ordered in the log), while
-// answers still leave in request order.
+// As in Kafka, the requests of a connection are handled one at a time, except for Pipelined APIs
+// (Produce). There the next request starts as soon as the handler returns, when its appends are
+// ordered in the log. Responses are always sent in request order.
 package handlers

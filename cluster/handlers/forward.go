@@ -11,8 +11,8 @@ import (
 	"kserver/protocol"
 )
 
-// forward has the active controller answer a client's request, and answers the client when this
-// broker's own metadata has reached the change: so the client sees it in the next request, too.
+// forward sends a client's request to the active controller. It responds once this broker's own
+// metadata includes the change, so that the client's next request sees it.
 func forward(b *Broker, r *Request) {
 	req := protocol.NewRequest(r.Key, r.Version)
 	if !r.Decode(req) {
@@ -47,7 +47,7 @@ func forward(b *Broker, r *Request) {
 	})
 }
 
-// patience is how long the client waits for an answer.
+// patience returns the timeout for a forwarded request: its own, or else the configured default.
 func patience(b *Broker, req kmsg.Request) time.Duration {
 	if t, ok := req.(kmsg.TimeoutRequest); ok {
 		return time.Duration(max(t.Timeout(), 0)) * time.Millisecond
@@ -55,7 +55,7 @@ func patience(b *Broker, req kmsg.Request) time.Duration {
 	return b.Configs.Network.AnswerTimeout
 }
 
-// unwrap takes the client's answer out of an Envelope's.
+// unwrap extracts the client's response from an Envelope response.
 func unwrap(req kmsg.Request, e *kmsg.EnvelopeResponse) (kmsg.Response, error) {
 	if code := protocol.ErrorCode(e.ErrorCode); code != protocol.None {
 		return nil, &protocol.Error{Code: code}
@@ -76,8 +76,8 @@ func unwrap(req kmsg.Request, e *kmsg.EnvelopeResponse) (kmsg.Response, error) {
 	return resp, nil
 }
 
-// lastChange is the offset of the metadata that the answer rests on, -1 when the controller does
-// not tell.
+// lastChange returns the metadata offset that the response depends on, or -1 if the controller did
+// not send one.
 func lastChange(e *kmsg.EnvelopeResponse) int64 {
 	offset := int64(-1)
 	e.UnknownTags.Each(func(tag uint32, value []byte) {

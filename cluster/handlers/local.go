@@ -10,8 +10,7 @@ import (
 	"kserver/protocol"
 )
 
-// Serve answers a request that comes from this process instead of a connection, on a worker. done is
-// called once. from is what a connection would say of its client.
+// Serve handles an in-process request on a worker and calls done once. from describes the client.
 func (b *Broker) Serve(req kmsg.Request, from *Client, done func(kmsg.Response)) {
 	api := Lookup(req.Key())
 	body := req.AppendTo(nil)
@@ -21,8 +20,8 @@ func (b *Broker) Serve(req kmsg.Request, from *Client, done func(kmsg.Response))
 	b.Workers(api.Estimate(len(body)), func() { api.Run(b, r) })
 }
 
-// local is the Responder of a request without a connection. Its answer goes another way, so nothing is
-// written here.
+// local is the Responder of an in-process request. The response goes to Request.enclosed, so nothing
+// is written here.
 type local struct{ refused func() }
 
 var errLocal = errors.New("handlers: a request without a connection cannot wait on its loop")

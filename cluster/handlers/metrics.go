@@ -13,11 +13,10 @@ import (
 	"kserver/protocol"
 )
 
-// Metrics counts requests and their errors. Its zero value is ready. What is
-// counted for every request is counted apart for each loop, so that loops do not
-// wait for each other's cache lines.
+// Metrics counts requests and their errors. The zero value is ready to use. Per-request metrics are
+// sharded by event loop, to avoid cache line contention.
 type Metrics struct {
-	// Waiting requests, now: for acknowledgement, and for bytes.
+	// The number of requests now waiting for acknowledgement (produces) or for data (fetches).
 	WaitingProduces, WaitingFetches atomic.Int64
 
 	mu     sync.Mutex
@@ -26,16 +25,15 @@ type Metrics struct {
 	errors sync.Map // errorKey -> *atomic.Int64
 }
 
-// apiKeys is above every API key.
+// apiKeys is greater than every API key.
 const apiKeys = 128
 
-// RequestTimes has the durations of one loop's requests, by API. Only the
-// loop's goroutine observes.
+// RequestTimes holds the request latencies of one event loop, by API. Only that loop may call Observe.
 type RequestTimes struct {
 	byKey [apiKeys]atomic.Pointer[histogram.Histogram]
 }
 
-// Shard makes the RequestTimes of one more loop.
+// Shard creates and registers the RequestTimes of an event loop.
 func (m *Metrics) Shard() *RequestTimes {
 	s := new(RequestTimes)
 	m.mu.Lock()
@@ -44,8 +42,7 @@ func (m *Metrics) Shard() *RequestTimes {
 	return s
 }
 
-// Observe counts a request of a served API that took d until it was answered or
-// given up.
+// Observe records the latency of a completed or abandoned request of a served API.
 func (s *RequestTimes) Observe(key int16, d time.Duration) {
 	h := s.byKey[key].Load()
 	if h == nil {
@@ -55,7 +52,7 @@ func (s *RequestTimes) Observe(key int16, d time.Duration) {
 	h.Observe(d)
 }
 
-// Times iterates over the APIs that were asked, and how long the requests took.
+// Times iterates over the APIs that have had requests, with their latency histograms.
 func (m *Metrics) Times() iter.Seq2[int16, *histogram.Snapshot] {
 	return func(yield func(int16, *histogram.Snapshot) bool) {
 		m.mu.Lock()
@@ -78,13 +75,13 @@ func (m *Metrics) Times() iter.Seq2[int16, *histogram.Snapshot] {
 	}
 }
 
-// errorKey is what errors are counted by: there are as many as APIs and codes.
+// errorKey identifies an error counter by API and error code.
 type errorKey struct {
 	api  int16
 	code protocol.ErrorCode
 }
 
-// Errors iterates over the error codes in answers, and how often each was given.
+// Errors iterates over the error codes sent in responses, with their counts.
 func (m *Metrics) Errors() iter.Seq2[APIError, int64] {
 	return func(yield func(APIError, int64) bool) {
 		m.errors.Range(func(k, n any) bool {
@@ -94,13 +91,13 @@ func (m *Metrics) Errors() iter.Seq2[APIError, int64] {
 	}
 }
 
-// APIError is an error code in answers of an API.
+// APIError is an error code in the responses of an API.
 type APIError struct {
 	Key  int16
 	Code protocol.ErrorCode
 }
 
-// Error counts an error code of an answer. Any goroutine may call it.
+// Error counts an error code in a response. Any goroutine may call it.
 func (m *Metrics) Error(key int16, code protocol.ErrorCode) {
 	if m == nil || code == protocol.None {
 		return
@@ -113,13 +110,12 @@ func (m *Metrics) Error(key int16, code protocol.ErrorCode) {
 	n.(*atomic.Int64).Add(1)
 }
 
-// errorsOf counts every error code in an answer, as Kafka does: one answer may
-// have one for each partition.
+// errorsOf counts every error code in a response, as Kafka does: there may be one per partition.
 func (m *Metrics) errorsOf(key int16, resp kmsg.Response) {
 	if m == nil {
 		return
 	}
-	if p, ok := resp.(*kmsg.ProduceResponse); ok { // the usual one, quickly
+	if p, ok := resp.(*kmsg.ProduceResponse); ok { // fast path without reflection
 		for i := range p.Topics {
 			for j := range p.Topics[i].Partitions {
 				m.Error(key, protocol.ErrorCode(p.Topics[i].Partitions[j].ErrorCode))
@@ -131,14 +127,14 @@ func (m *Metrics) errorsOf(key int16, resp kmsg.Response) {
 	codesOf(key, v.Type()).walk(v, func(code int64) { m.Error(key, protocol.ErrorCode(code)) })
 }
 
-// hasCode reports whether an answer has an error code anywhere.
+// hasCode reports whether a response contains the error code at any level.
 func hasCode(resp kmsg.Response, code protocol.ErrorCode) (has bool) {
 	v := reflect.ValueOf(resp).Elem()
 	codesOf(resp.Key(), v.Type()).walk(v, func(c int64) { has = has || protocol.ErrorCode(c) == code })
 	return has
 }
 
-// codes says where a struct has error codes.
+// codes locates the error code fields of a struct type.
 type codes struct {
 	fields []int // of this struct
 	nested []nestedCodes
@@ -151,7 +147,7 @@ type nestedCodes struct {
 	codes *codes
 }
 
-// knownCodes are the answers' codes by API: each API has one type of answer.
+// knownCodes caches codes by API key, since each API has one response type.
 var knownCodes [apiKeys]atomic.Pointer[codes]
 
 func codesOf(key int16, t reflect.Type) *codes {
@@ -205,8 +201,7 @@ func (c *codes) walk(v reflect.Value, f func(int64)) {
 	}
 }
 
-// waitingProduces and waitingFetches count requests that begin (+1) and end (-1)
-// to wait.
+// waitingProduces and waitingFetches count requests that start (+1) or stop (-1) waiting.
 func (m *Metrics) waitingProduces(n int64) {
 	if m != nil {
 		m.WaitingProduces.Add(n)

@@ -6,11 +6,13 @@ import (
 	"kserver/protocol"
 )
 
-// What brokers ask their controller, in Kafka's own requests:
+// handleOfBroker handles the requests that brokers send to the controller:
 //
-//   - AlterPartition (key 56), versions 2-3: another ISR (KIP-497); v3 broker epochs (KIP-903)
-//   - BrokerRegistration (key 62), versions 0-4: v2 log directories (KIP-858), v4 the epoch before (KIP-966)
-//   - BrokerHeartbeat (key 63), versions 0-2: v1 log directories that failed (KIP-858), v2 cordoned ones (KIP-1066)
+//   - AlterPartition (key 56), versions 2-3: ISR changes (KIP-497); v3 broker epochs (KIP-903)
+//   - BrokerRegistration (key 62), versions 0-4: v2 log directories (KIP-858), v4 previous broker
+//     epoch (KIP-966)
+//   - BrokerHeartbeat (key 63), versions 0-2: v1 failed log directories (KIP-858), v2 cordoned ones
+//     (KIP-1066)
 //   - AllocateProducerIds (key 67), version 0
 //   - AssignReplicasToDirs (key 73), version 0 (KIP-858)
 func handleOfBroker(b *Broker, r *Request) {

@@ -10,24 +10,21 @@ import (
 	"kserver/protocol"
 )
 
-// What a request uses of its client's quotas. API.Run notes whose they are and
-// when the handler began and returned; handlers charge bytes when they know
-// them; Reply charges the time. What a request waits for is not charged.
+// Quota accounting. API.Run finds the client's quotas and times the handler, handlers charge bytes
+// once they know them, and Reply charges the time. Time spent waiting is not charged.
 
-// use is the part of a Request that is about quotas. Without quotas client is nil
-// and nothing else is used.
+// use is the quota state of a Request. Without quotas, client is nil and the other fields are unused.
 type use struct {
 	client *quota.Client
 	began  time.Time
-	// spent is the time the handler ran, in nanoseconds, 0 until it returned. The
-	// answer may be made elsewhere meanwhile.
+	// spent is the handler's run time in nanoseconds, or 0 until it returns. Another goroutine may
+	// build the response meanwhile.
 	spent atomic.Int64
-	// pause is the longest pause that a charge led to. It belongs to whoever
-	// answers the request.
+	// pause is the longest throttle time of any charge. It belongs to the goroutine that responds.
 	pause time.Duration
 }
 
-// metered has the handler run, and charges the client for it if it has quotas.
+// metered runs the handler, and measures its run time if quotas are set.
 func (r *Request) metered(b *Broker, handle func(*Broker, *Request)) {
 	c := b.Quotas.Client(r.Client.Principal.Name, r.ClientIDString())
 	if c == nil {
@@ -39,15 +36,14 @@ func (r *Request) metered(b *Broker, handle func(*Broker, *Request)) {
 	r.use.spent.Store(max(int64(time.Since(r.use.began)), 1))
 }
 
-// exempt has the request charged to nobody: it is another broker's. Call it before
-// anything was charged.
+// exempt exempts another broker's request from quotas. Call it before anything is charged.
 func (r *Request) exempt() { r.use.client = nil }
 
-// Pause is how long the connection's next request has to wait, counted from the
-// answer. Call it when the request has been answered.
+// Pause returns the throttle time: how long after the response the connection's next request must
+// wait. Call it after the response is complete.
 func (r *Request) Pause() time.Duration { return r.use.pause }
 
-// charge records a use and the pause it leads to.
+// charge records usage against a quota and updates the throttle time.
 func (r *Request) charge(k quota.Kind, n float64) {
 	if c := r.use.client; c != nil {
 		r.use.pause = max(r.use.pause, c.Take(k, time.Now(), n))
@@ -68,8 +64,8 @@ func (r *Request) chargeTime() {
 	r.use.pause = max(r.use.pause, c.Take(quota.RequestTime, now, 100*spent.Seconds()))
 }
 
-// chargeFetch records the bytes of a fetch answer, unless the client has to pause
-// anyway. false means that the answer is to be empty.
+// chargeFetch records the bytes of a fetch response, unless the client is throttled. If it returns
+// false, the response must be empty.
 func (r *Request) chargeFetch(bytes int64) (give bool) {
 	c := r.use.client
 	if c == nil {
@@ -82,16 +78,16 @@ func (r *Request) chargeFetch(bytes int64) (give bool) {
 	return give
 }
 
-// permit charges a request for the partitions it creates and deletes. ask may be
-// called from another goroutine.
+// permit charges the partitions that a request creates or deletes to the controller mutation quota.
+// ask may be called from another goroutine.
 type permit struct {
 	client *quota.Client
 	strict bool
 	pause  atomic.Int64 // in nanoseconds
 }
 
-// mutations is the permit of a request. From version strict on, what is above the
-// quota is refused; before, the client is only told to pause.
+// mutations returns the permit of a request. From request version strict on, mutations above the
+// quota are rejected; older versions are only throttled.
 func (r *Request) mutations(strict int16) *permit {
 	return &permit{client: r.use.client, strict: r.Version >= strict}
 }
@@ -100,7 +96,7 @@ func (r *Request) mutations(strict int16) *permit {
 func (p *permit) ask(partitions int) *protocol.Error {
 	pause, given := p.client.TakeMutations(time.Now(), float64(partitions), p.strict)
 	if pause > 0 {
-		p.pause.Store(int64(pause)) // they do not become shorter within a request
+		p.pause.Store(int64(pause)) // throttle times do not decrease within a request
 	}
 	if !given {
 		return &protocol.Error{Code: protocol.ThrottlingQuotaExceeded}
@@ -108,12 +104,12 @@ func (p *permit) ask(partitions int) *protocol.Error {
 	return nil
 }
 
-// pauseFor has the client pause for what it was permitted.
+// pauseFor applies the throttle time of p to the request.
 func (r *Request) pauseFor(p *permit) {
 	r.use.pause = max(r.use.pause, time.Duration(p.pause.Load()))
 }
 
-// pauseAs has the client pause for as long as the controller's answer says.
+// pauseAs applies the throttle time in the controller's response to the request.
 func (r *Request) pauseAs(answer kmsg.Response) {
 	if t, ok := answer.(kmsg.ThrottleResponse); ok {
 		ms, _ := t.Throttle()
@@ -121,5 +117,5 @@ func (r *Request) pauseAs(answer kmsg.Response) {
 	}
 }
 
-// throttleMs is the pause as answers tell it.
+// throttleMs returns the response's throttle_time_ms.
 func (r *Request) throttleMs() int32 { return int32(r.use.pause.Milliseconds()) }

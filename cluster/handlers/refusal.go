@@ -8,21 +8,21 @@ import (
 	"kserver/protocol"
 )
 
-// Refusal is the answer to a request of which nothing is done: code for the whole and for each
-// thing that the request names, as Kafka's getErrorResponse.
+// Refusal returns a response that fails the whole request. It sets code at the top level and for each
+// entry of the request, like Kafka's getErrorResponse.
 func Refusal(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
 	refuseAll(reflect.ValueOf(resp).Elem(), reflect.ValueOf(req).Elem(), code)
 	switch req := req.(type) {
-	case *kmsg.DeleteTopicsRequest: // which calls its topics otherwise before version 6
+	case *kmsg.DeleteTopicsRequest: // uses another field for its topics before version 6
 		for _, name := range req.TopicNames {
 			t := kmsg.NewDeleteTopicsResponseTopic()
 			t.Topic, t.ErrorCode = &name, int16(code)
 			resp := resp.(*kmsg.DeleteTopicsResponse)
 			resp.Topics = append(resp.Topics, t)
 		}
-	case *kmsg.AlterUserSCRAMCredentialsRequest: // whose two lists have one answer
+	case *kmsg.AlterUserSCRAMCredentialsRequest: // has two lists but one list of results
 		for _, user := range credentialUsers(req) {
 			if user != nil {
 				result := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
@@ -35,8 +35,8 @@ func Refusal(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	return resp
 }
 
-// refuseAll sets the error codes of an answer, or of a part of it, and copies from the request what
-// has the same name there.
+// refuseAll sets the error codes in a response, or in part of one, and copies the request's fields of
+// the same name.
 func refuseAll(resp, req reflect.Value, code protocol.ErrorCode) {
 	for i := range resp.NumField() {
 		f, name := resp.Field(i), resp.Type().Field(i).Name
@@ -45,19 +45,19 @@ func refuseAll(resp, req reflect.Value, code protocol.ErrorCode) {
 			continue
 		}
 		from := req.FieldByName(name)
-		for _, asked := range []string{"Creations", "Filters", "Users"} { // whose answers have Results
+		for _, asked := range []string{"Creations", "Filters", "Users"} { // the response calls these lists Results
 			if !from.IsValid() && name == "Results" {
 				from = req.FieldByName(asked)
 			}
 		}
 		switch {
-		case name == "Offset" || name == "LowWatermark": // of a partition that was not looked at
+		case name == "Offset" || name == "LowWatermark": // unknown
 			f.SetInt(-1)
-		case name == "Metadata" && !from.IsValid() && f.Kind() == reflect.Pointer: // of no offset
+		case name == "Metadata" && !from.IsValid() && f.Kind() == reflect.Pointer: // empty, not null
 			f.Set(reflect.New(f.Type().Elem()))
 		case !from.IsValid() || name == "UnknownTags" || name == "Version":
-		case name == "NumPartitions" || name == "ReplicationFactor": // of a topic that was not created
-		case name == "Timestamp" || name == "LeaderEpoch": // of records that were not looked at
+		case name == "NumPartitions" || name == "ReplicationFactor": // keep the default: no topic was created
+		case name == "Timestamp" || name == "LeaderEpoch": // keep the default: no records were read
 		case from.Type() == f.Type():
 			f.Set(from)
 		case f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct:
@@ -68,7 +68,7 @@ func refuseAll(resp, req reflect.Value, code protocol.ErrorCode) {
 						d.Default()
 					}
 					refuseAll(to, one, code)
-				} else { // a list of partitions, which most answers have with an error each
+				} else { // partition numbers, each of which becomes an entry with an error
 					if d, ok := to.Addr().Interface().(interface{ Default() }); ok {
 						d.Default()
 					}

@@ -9,21 +9,22 @@ import (
 	"kserver/protocol"
 )
 
-// A few bytes of a request can name something large, such as a group with all its members. Kafka answers
-// every repetition of such an entry, so its response grows with their product. Here a response holds
-// each stored thing at most maxRepeats times, and further repetitions get INVALID_REQUEST.
+// A few bytes of a request can name something large, such as a group with all its members. Kafka
+// returns it for every repetition of the entry, so a small request can cause a huge response. Here a
+// response holds each stored object at most maxRepeats times, and further repetitions get
+// INVALID_REQUEST.
 
 const (
 	maxRepeats = 4
-	// maxFilterNames bounds the states or types in a filter, each of which is compared with everything
-	// that is listed. There are about ten of either.
+	// maxFilterNames limits the states or types in a filter, because each is compared with every
+	// listed item. There are only about ten valid names of either kind.
 	maxFilterNames = 64
-	// maxUnstoredResources bounds the groups and client metrics subscriptions of one DescribeConfigs: any
-	// name has a full list of settings, whether something is stored for it or not.
+	// maxUnstoredResources limits the groups and client metrics subscriptions in one DescribeConfigs,
+	// because any name returns a full list of configs, even if nothing is stored for it.
 	maxUnstoredResources = 2_000
-	// maxShareGroupIDBytes bounds the group ids of a request for share group offsets or state, counted once for
-	// each partition entry. Each entry becomes an operation of the share coordinator, and perhaps a record, with
-	// the id. Our brokers send one entry in each request for state.
+	// maxShareGroupIDBytes limits the group id bytes in a request for share group offsets or state,
+	// counted once per partition entry. Each entry becomes a share coordinator operation, and perhaps
+	// a record, that contains the id. kserver's brokers send one entry per state request.
 	maxShareGroupIDBytes = 32 << 20
 )
 
@@ -34,7 +35,7 @@ var errRepeated = protocol.Errorf(protocol.InvalidRequest, "The request has too 
 // repeats counts the entries of a request by key.
 type repeats[K comparable] map[K]int
 
-// excess counts an entry and reports whether it is one too many.
+// excess counts an entry and reports whether its key has occurred more than maxRepeats times.
 func (n repeats[K]) excess(key K) bool {
 	n[key]++
 	return n[key] > maxRepeats
@@ -170,8 +171,8 @@ func limitShareGroupOffsets(r *Request, req *kmsg.DescribeShareGroupOffsetsReque
 	})
 }
 
-// limitOffsetFetch limits the entries that ask for all topics of a group, and the copies of an offset's
-// metadata. Those share their memory until the response is encoded.
+// limitOffsetFetch limits the entries that ask for all topics of a group, and the copies of an
+// offset's metadata. These copies share memory until the response is encoded.
 func limitOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) {
 	type result = kmsg.OffsetFetchResponseGroup
 	seen := repeats[string]{}

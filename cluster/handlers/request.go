@@ -15,74 +15,73 @@ import (
 	"kserver/protocol"
 )
 
-// Responder is the connection front's half of one request: it takes the
-// answer's bytes in order and sends them when Send is called. Except for Post,
-// every method belongs to the loop of the request's connection.
+// Responder is implemented by package front for each request. It collects the bytes of the response
+// and sends them when Send is called. Unless noted otherwise, its methods must be called on the event
+// loop of the request's connection.
 type Responder interface {
-	// Post runs f on the connection's loop, soon. Any goroutine may call it.
+	// Post schedules f on the connection's event loop. Any goroutine may call it.
 	Post(f func())
-	// Await has due called on the loop soon after Due was called, and late once d has
-	// passed, but nothing once the request has ended. When late comes first, due still
-	// follows if Due was called meanwhile. Once in a request.
+	// Await sets two callbacks, which run on the loop: due after Due is called, and late when d has
+	// passed. Neither runs after the request has ended. If late runs first, due still follows if Due
+	// was called meanwhile. Call Await at most once per request.
 	Await(d time.Duration, due, late func())
-	// Due ends what Await began. Any goroutine may call it, once.
+	// Due schedules the due callback of Await. Any goroutine may call it, once.
 	Due()
-	// Write appends a copy of p to the answer.
+	// Write appends a copy of p to the response.
 	Write(p []byte)
-	// File appends the bytes of r to the answer without reading them; r is
-	// released by the front once they are sent or can no longer be.
+	// File appends the bytes of r to the response without reading them. The Responder releases r once
+	// the bytes are sent or can no longer be sent.
 	File(r *engine.Range)
-	// Send completes the answer. Exactly one of Send, NoResponse and Close
-	// ends a request.
+	// Send completes the response. Exactly one of Send, NoResponse and Close ends a request.
 	Send()
-	// ChargeMemory counts n bytes that the request takes in memory until it is answered.
-	// Call it, where Handle runs, before Handle returns.
+	// ChargeMemory charges n bytes to the request memory budget until the request ends. Call it on
+	// the goroutine that runs Handle, before Handle returns.
 	ChargeMemory(n int64)
-	// HasMemory reports whether a request that takes n bytes may go on waiting. Any
+	// HasMemory reports whether the memory budget allows a request of n bytes to keep waiting. Any
 	// goroutine may call it.
 	HasMemory(n int64) bool
-	// Hold makes the request's body valid until it is answered, has the
-	// connection's next request wait for Proceed or the answer, and returns the
-	// body in its new place. Call it before the handler returns.
+	// Hold keeps the request body valid until the request ends, and returns the body, which may have
+	// moved. The connection's next request waits for Proceed or for the response. Call it before the
+	// handler returns.
 	Hold(body []byte) []byte
-	// Proceed ends Hold.
+	// Proceed lets the connection's next request start after Hold.
 	Proceed()
-	// NoResponse ends the request without an answer (acks=0).
+	// NoResponse ends the request without a response (acks=0).
 	NoResponse()
-	// Close ends the connection; err is what the log says of it.
+	// Close closes the connection; err is the reason to log.
 	Close(err error)
 }
 
-// Client is what is known of a connection's peer.
+// Client describes the peer of a connection.
 type Client struct {
 	Addr     netip.AddrPort
 	Host     string   // as Kafka shows it: "/127.0.0.1"
-	Listener string   // name of the listener it came in by
-	From     Audience // that of the listener
-	// Principal is who the client is: Anonymous until it has logged in.
+	Listener string   // name of the listener that accepted the connection
+	From     Audience // the kind of that listener
+	// Principal is the client's identity. It is Anonymous until the client authenticates.
 	Principal protocol.Principal
-	// Own is set for this node itself, which may do everything.
+	// Own is set for this node's own requests, which skip authorization.
 	Own bool
-	// Login is nil on listeners where clients do not log in.
+	// Login is the SASL session. It is nil on listeners without SASL.
 	Login *login.Session
-	// SoftwareName and SoftwareVersion are what the client said in
-	// ApiVersions v3+ (KIP-511); empty until then.
+	// SoftwareName and SoftwareVersion come from ApiVersions v3+ (KIP-511), and are empty until then.
 	SoftwareName    string
 	SoftwareVersion string
-	// IsNode says that the client has introduced itself as the kserver node NodeID. That is only for the log.
+	// IsNode is set if the client claims to be the kserver node NodeID. Both are used only for logging.
 	IsNode bool
 	NodeID int32
-	// Telemetry says that telemetry has to know when the connection ends.
+	// Telemetry is set if the telemetry manager must be notified when the connection closes.
 	Telemetry atomic.Bool
-	// Shares says that share groups have to know, too.
+	// Shares is set if the share manager must be notified when the connection closes.
 	Shares atomic.Bool
-	// broker is 1 more than the node id of the broker that sends its heartbeats here, or of the controller that
-	// sends messages of the quorum; 0 for all other connections.
+	// broker is the node id plus 1 of the peer that sends broker heartbeats or Raft messages on this
+	// connection, and 0 for all other connections.
 	broker atomic.Int32
 }
 
-// Disconnected tells who has to know that the client's connection has closed. The connection front calls it.
-// idle says that this broker closed it for lack of use, which is no sign that a node has gone.
+// Disconnected notifies the interested components that the client's connection has closed. Package
+// front calls it. idle means that this broker closed an idle connection, which is no sign that the
+// peer node is down.
 func (c *Client) Disconnected(b *Broker, idle bool) {
 	if c.Telemetry.Load() {
 		b.Telemetry.Disconnected(c)
@@ -95,49 +94,48 @@ func (c *Client) Disconnected(b *Broker, idle bool) {
 	}
 }
 
-// Request is one request on its way through a handler. It is owned by the
-// loop of its connection until Async; from then on by whoever will answer it.
+// Request is a request that is being handled. The event loop of its connection owns it until Async is
+// called; after that, the goroutine that will respond owns it.
 type Request struct {
 	protocol.RequestHeader
-	// Body is what follows the header. It is valid until an OnLoop handler
-	// returns, until the request is answered for an OnWorker one.
+	// Body holds the bytes after the header. For an OnLoop handler it is valid until the handler
+	// returns, and for an OnWorker handler until the request ends.
 	Body []byte
 	// Client is shared by all requests of the connection.
 	Client *Client
 
 	Logger *slog.Logger
-	// Metrics counts the errors of the answer; nil counts nothing.
+	// Metrics counts the errors in the response. It may be nil.
 	Metrics *Metrics
 
 	w     Responder
 	async bool
-	// enclosed takes the answer of a request that came inside another one; nil for all others.
+	// enclosed receives the response to an enveloped or in-process request. It is nil for other requests.
 	enclosed func(kmsg.Response)
-	// asked is the broker that the client asked when enclosed is set, anyBroker when that one did not say.
+	// asked is the forwarding broker of an enveloped request, or anyBroker if the envelope does not name it.
 	asked int32
-	// checked is what is known of the body once it has been looked at.
+	// checked is the result of Check, if isChecked is set.
 	checked   protocol.Checked
 	isChecked bool
-	access    access // judges the client
+	access    access // authorization state
 	charged   int64  // bytes of memory
 	gone      bool   // Cancel was called
-	// wait is who waits with the request, nil when nobody does.
+	// wait is the delayed operation that the request waits in, or nil.
 	wait Waiting
 	use  use
 
-	produce  *delayedProduce // of the Produce requests this has been, for the next one
-	fetch    *delayedFetch   // of the Fetch requests
+	produce  *delayedProduce // kept for reuse by the next Produce
+	fetch    *delayedFetch   // kept for reuse by the next Fetch
 	reusable bool
 }
 
-// Waiting is what a request waits in, when it holds its connection and its
-// answer may take long. Both methods are called on the loop.
+// Waiting is a delayed operation that blocks its request's connection, possibly for a long time. Both
+// methods are called on the event loop.
 type Waiting interface {
-	// Cancel is told that the connection has closed: the request is to be ended
-	// with NoResponse.
+	// Cancel is called when the connection has closed. It must end the request, usually with NoResponse.
 	Cancel()
-	// CompleteNow is told that the broker stops, or memory is short: the request is to
-	// be answered with what there is.
+	// CompleteNow is called at shutdown or when memory is low. It must respond with the data that is
+	// available.
 	CompleteNow()
 }
 
@@ -146,13 +144,13 @@ func NewRequest(h protocol.RequestHeader, body []byte, c *Client, w Responder, l
 	return &Request{RequestHeader: h, Body: body, Client: c, Logger: log, w: w}
 }
 
-// Reset makes the request another one, with the same Responder. It must be Reusable.
+// Reset prepares r for another request, with the same Responder. r must be Reusable.
 func (r *Request) Reset(h protocol.RequestHeader, body []byte, c *Client) {
 	*r = Request{RequestHeader: h, Body: body, Client: c, Logger: r.Logger, w: r.w, produce: r.produce, fetch: r.fetch}
 }
 
-// Reusable reports whether nobody refers to the request any more, now that it has
-// been answered and its handler, or what was posted for it, has returned.
+// Reusable reports whether nothing refers to the request any more. Call it after the request has
+// ended and its handler or posted callback has returned.
 func (r *Request) Reusable() bool { return r.reusable }
 
 // ClientHost is the peer's address as Kafka's group descriptions show it.
@@ -166,11 +164,12 @@ func (r *Request) ClientIDString() string {
 	return *r.ClientID
 }
 
-// Decode parses the body into msg, whose version it sets; msg keeps nothing of
-// Body. A body that cannot be parsed closes the connection, as Kafka does, and one
-// that asks only for what the client may not do is answered. Then Decode returns
-// false, and the handler returns at once. What else the client may not do is taken
-// out of msg, and Reply adds it to the answer.
+// Decode parses the body into msg, sets msg's version and authorizes the request. msg does not alias
+// Body. Unauthorized entries are removed from msg, and Reply adds their errors to the response.
+//
+// If Decode returns false, the request has ended and the handler must return at once. Either the body
+// was malformed and the connection is closed, as in Kafka, or the whole request was denied and the
+// response is sent.
 func (r *Request) Decode(msg kmsg.Request) bool { return r.decode(msg, protocol.Checked.Decode) }
 
 // DecodeAliased is Decode without copies: strings and byte slices of msg alias
@@ -191,9 +190,8 @@ func (r *Request) decode(msg kmsg.Request, parse func(protocol.Checked, kmsg.Req
 	return r.admit(msg)
 }
 
-// Check looks at the body without decoding it, and charges the memory that its
-// decoded form will take. A body that cannot be parsed closes the connection, and
-// Check returns false.
+// Check validates the body without decoding it, and charges the memory that its decoded form will
+// need. If the body is malformed, Check closes the connection and returns false.
 func (r *Request) Check() bool {
 	if r.isChecked {
 		return true
@@ -208,49 +206,45 @@ func (r *Request) Check() bool {
 	return true
 }
 
-// ChargeMemory counts n bytes that the request takes in memory until it is answered. Call
-// it before the handler returns.
+// ChargeMemory charges n bytes to the request memory budget until the request ends. Call it before
+// the handler returns.
 func (r *Request) ChargeMemory(n int64) {
 	r.charged += n
 	r.w.ChargeMemory(n)
 }
 
-// mayWait reports that the connection is still there, and memory for the request to
-// go on waiting. Loop only.
+// mayWait reports whether the connection is open and the memory budget allows the request to keep
+// waiting. Loop only.
 func (r *Request) mayWait() bool { return !r.gone && r.w.HasMemory(r.charged) }
 
-// ShedMemory has a request that waits answered when there is no memory for that. Loop
-// only; the connection front calls it.
+// ShedMemory completes a waiting request early if memory is low. Loop only; package front calls it.
 func (r *Request) ShedMemory() {
 	if r.wait != nil && !r.mayWait() {
 		r.CompleteNow()
 	}
 }
 
-// Detach keeps the body of a Pipelined request and holds the connection, so that
-// the request can go on elsewhere; Attach ends that. Call it before the handler
-// returns.
+// Detach retains the body of a Pipelined request and blocks the connection's next request until
+// Attach, so that this request can continue off the loop. Call it before the handler returns.
 func (r *Request) Detach() {
 	r.Body = r.w.Hold(r.Body)
 	r.async = true
 }
 
-// Attach brings a detached request back to its loop, where it is called: the
-// connection's next request may begin.
+// Attach returns a detached request to its loop and lets the connection's next request start. Loop only.
 func (r *Request) Attach() {
 	r.async = false
 	r.w.Proceed()
 }
 
-// Async says that the request will be answered from another goroutine, or
-// later; call it before the request leaves the loop.
+// Async declares that the response will be sent later or from another goroutine. Call it before the
+// request leaves the loop.
 func (r *Request) Async() { r.async = true }
 
-// WaitIn says what the request waits in until it is answered. Loop only.
+// WaitIn registers the delayed operation that the request waits in. Loop only.
 func (r *Request) WaitIn(w Waiting) { r.wait = w }
 
-// Cancel tells the request that its connection has closed. Loop only; the
-// connection front calls it.
+// Cancel tells the request that its connection has closed. Loop only; package front calls it.
 func (r *Request) Cancel() {
 	r.gone = true
 	if w := r.wait; w != nil {
@@ -259,8 +253,7 @@ func (r *Request) Cancel() {
 	}
 }
 
-// CompleteNow tells the request that the broker stops, or memory is short. Loop only;
-// the connection front calls it.
+// CompleteNow ends the request's wait at shutdown or when memory is low. Loop only; package front calls it.
 func (r *Request) CompleteNow() {
 	if w := r.wait; w != nil {
 		r.wait = nil
@@ -271,10 +264,10 @@ func (r *Request) CompleteNow() {
 // Post runs f on the connection's loop. Any goroutine may call it.
 func (r *Request) Post(f func()) { r.w.Post(f) }
 
-// Await has due or late called on the connection's loop: see Responder. Loop only.
+// Await sets the callbacks for completion (due) and timeout (late): see Responder. Loop only.
 func (r *Request) Await(d time.Duration, due, late func()) { r.w.Await(d, due, late) }
 
-// Due ends what Await began. Any goroutine may call it, once.
+// Due schedules the due callback of Await. Any goroutine may call it, once.
 func (r *Request) Due() { r.w.Due() }
 
 // Reply encodes resp in the request's version and sends it. After Async, any
@@ -305,7 +298,7 @@ func (r *Request) Reply(resp kmsg.Response) {
 	r.sendBuffer(buf)
 }
 
-// sendBuffer sends an encoded answer and recycles its buffer.
+// sendBuffer sends an encoded response and recycles its buffer.
 func (r *Request) sendBuffer(buf *[]byte) {
 	if r.async {
 		r.w.Post(func() { r.send(buf) })
@@ -322,7 +315,7 @@ func (r *Request) send(buf *[]byte) {
 	r.w.Send()
 }
 
-// NoResponse ends the request without an answer.
+// NoResponse ends the request without a response.
 func (r *Request) NoResponse() {
 	if r.async {
 		r.w.Post(r.w.NoResponse)
@@ -340,7 +333,8 @@ func (r *Request) Close(err error) {
 	r.w.Close(err)
 }
 
-// maxPooledBuffer bounds what a rare large answer leaves behind in the pool.
+// maxPooledBuffer is the largest buffer capacity kept in the pool, so that rare large responses do
+// not pin memory.
 const maxPooledBuffer = 64 << 10
 
 var buffers = sync.Pool{New: func() any { b := make([]byte, 0, 1024); return &b }}

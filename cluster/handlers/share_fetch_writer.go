@@ -11,13 +11,13 @@ import (
 
 // shareFetchAnswer is a ShareFetch response whose records are file ranges.
 type shareFetchAnswer struct {
-	lock      time.Duration // how long the member has its records
+	lock      time.Duration // acquisition lock duration
 	topics    []shareFetchTopic
 	index     map[[16]byte]int // into topics
 	endpoints []protocol.NodeEndpoint
 }
 
-// noLeader stands for the leader that is to be asked instead, if nobody knows one.
+// noLeader is the leader hint when the leader is unknown.
 var noLeader = protocol.LeaderIDAndEpoch{LeaderID: -1, LeaderEpoch: -1}
 
 type shareFetchTopic struct {
@@ -33,7 +33,7 @@ type shareFetchPartition struct {
 	acquired    []share.Acquired
 }
 
-// partition adds a partition to the answer.
+// partition adds a partition to the response.
 func (a *shareFetchAnswer) partition(id share.PartitionID) *shareFetchPartition {
 	i, ok := a.index[id.Topic]
 	if !ok {
@@ -51,7 +51,7 @@ type shareFetchWriter struct {
 	buf *[]byte
 }
 
-// send writes the answer and ends the request. Loop only.
+// send writes the response and ends the request. Loop only.
 func (w *shareFetchWriter) send(a *shareFetchAnswer) {
 	r := w.r
 	b := protocol.AppendResponseHeader((*w.buf)[:0], r.Key, r.Version, r.CorrelationID)
@@ -82,7 +82,8 @@ func (w *shareFetchWriter) send(a *shareFetchAnswer) {
 	r.sendBuffer(w.buf)
 }
 
-// partition appends one partition to b. Where its records begin, what is in b goes to the answer, and b begins anew.
+// partition appends one partition to b. If the partition has records, it writes b and the file range
+// to the response and continues with an empty b.
 func (w *shareFetchWriter) partition(b []byte, p *shareFetchPartition) []byte {
 	b = flexible.AppendInt32(b, p.index)
 	b = appendError(b, p.err)

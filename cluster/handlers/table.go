@@ -6,7 +6,7 @@ import (
 	"kserver/security/acl"
 )
 
-// Mode says where a handler runs.
+// Mode selects where a handler runs.
 type Mode uint8
 
 const (
@@ -16,33 +16,33 @@ const (
 	OnWorker
 )
 
-// API is one row of the table: everything the connection front needs to know
-// about a request before it decodes it.
+// API is one entry of the API table. It holds what package front needs to know about a request before
+// the request is decoded.
 type API struct {
 	Key, Min, Max int16
-	// From says by which listeners the request may come.
+	// From selects the listeners that serve the API.
 	From Audience
-	// Controller requests are answered by the active controller alone.
+	// Controller is set if only the active controller handles the API.
 	Controller bool
-	// Operation is what the client does with one or more resources of this kind; both are 0 for what
-	// everybody may ask. What a request needs besides, and for which of its elements, says checks.
+	// Operation and Resource are the ACL operation and resource type that the API requires. Both are
+	// 0 if it requires none. The checks map holds any further requirements, and those for individual
+	// entries.
 	Operation acl.Operation
 	Resource  acl.Resource
 	// Feature is the feature that must be finalized above level 0 for the API to be served, "" for none.
 	Feature string
 	Mode    Mode
-	// Pipelined lets the connection's next request start when Handle has
-	// returned, before this one is answered.
+	// Pipelined lets the connection's next request start as soon as Handle returns, before the
+	// response is sent.
 	Pipelined bool
-	// Estimate is the most memory, in bytes, that handling a frame of the given
-	// size takes beside the frame itself, but for what the cluster's own size
-	// adds. What runs on workers is admitted by it.
+	// Estimate returns the maximum memory, in bytes, needed to handle a frame of the given size. It
+	// excludes the frame itself and memory that grows with the cluster's size. The worker pool uses
+	// it to admit requests.
 	Estimate func(frameBytes int) int64
 	Handle   func(*Broker, *Request)
 }
 
-// table lists the served APIs. ApiVersions is answered from it, so what is
-// advertised is what is served.
+// table lists the served APIs. ApiVersions responses are built from it, so they match what is served.
 var table = []API{
 	{Key: 0, Min: 3, Max: 13, From: Clients, Operation: acl.Write, Resource: acl.Topic, Mode: OnLoop, Pipelined: true, Estimate: small, Handle: handle00Produce},
 	{Key: 1, Min: 4, Max: 18, From: Everybody, Operation: acl.Read, Resource: acl.Topic, Mode: OnLoop, Estimate: decoded, Handle: handle01Fetch},
@@ -132,13 +132,12 @@ var table = []API{
 	{Key: protocol.KeyRaftMessages, Min: 0, Max: 0, From: Controllers, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnLoop, Estimate: decoded, Handle: handle127RaftMessages},
 }
 
-// small estimates requests without arrays, and those whose decoded form is views
-// on the frame.
+// small estimates the memory of requests that have no arrays, or whose decoded form aliases the frame.
 func small(int) int64 { return 4 << 10 }
 
-// decoded estimates requests that are decoded into Go values. An element may
-// take two bytes in a frame and a hundred in memory, and as much again in the
-// answer; the number of elements is bounded.
+// decoded estimates the memory of requests that are decoded into Go values. An element of two bytes
+// in the frame may need a hundred in memory, and as many again in the response. The number of
+// elements is bounded.
 func decoded(frameBytes int) int64 {
 	return min(perFrameByte*int64(frameBytes), perElement*protocol.MaxElements+int64(frameBytes)) + 4<<10
 }
@@ -148,8 +147,8 @@ const (
 	perElement   = 400
 )
 
-// byKey indexes the table by API key. Handlers that look into it keep it from being a variable with
-// an initializer.
+// byKey indexes the table by API key. init fills it, because handlers refer to it and an initializer
+// would form a cycle.
 var byKey [protocol.KeyRaftMessages + 1]*API
 
 func init() {
@@ -158,7 +157,7 @@ func init() {
 	}
 }
 
-// Lookup finds the row of an API key, nil when it is not served.
+// Lookup returns the table entry of an API key, or nil if the API is not served.
 func Lookup(key int16) *API {
 	if key < 0 || int(key) >= len(byKey) {
 		return nil
@@ -166,10 +165,10 @@ func Lookup(key int16) *API {
 	return byKey[key]
 }
 
-// Serves reports whether the row serves version.
+// Serves reports whether the version is supported.
 func (a *API) Serves(version int16) bool { return version >= a.Min && version <= a.Max }
 
-// Advertised lists the APIs that an audience may use as ApiVersions shows them, by key.
+// Advertised returns the ApiVersions entries for an audience, sorted by key.
 func Advertised(to Audience) []protocol.VersionRange {
 	out := make([]protocol.VersionRange, 0, len(table))
 	for i := range byKey {
