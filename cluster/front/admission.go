@@ -9,8 +9,8 @@ import (
 	"kserver/netio"
 )
 
-// admission lets the quotas of connections decide who comes in. It implements netio.Admission. The
-// controller's listeners have quotas of their own, so that clients cannot keep brokers from their
+// admission applies the connection quotas to new connections. It implements netio.Admission.
+// Controller listeners have separate quotas, so that clients cannot lock brokers out of their
 // controller.
 type admission struct {
 	clients, controllers *quota.Connections
@@ -29,7 +29,7 @@ func (a *admission) setLimits(l quota.ConnectionLimits) {
 	a.controllers.SetLimits(l)
 }
 
-// quotas are those of a listener.
+// quotas returns the connection quotas that apply to a listener.
 func (a *admission) quotas(listener string) *quota.Connections {
 	for i := range a.controllerListeners {
 		if a.controllerListeners[i].Name == listener {
@@ -58,8 +58,7 @@ var entrances = [...]netio.Entrance{
 	quota.TooMany: netio.TooMany, quota.TooFast: netio.TooFast,
 }
 
-// connectionLimits are the limits of the configuration, but no more connections
-// than there are descriptors for.
+// connectionLimits returns the configured limits, with the total capped at the available file descriptors.
 func connectionLimits(n *configs.Network, descriptors int) quota.ConnectionLimits {
 	c := &n.Connections
 	l := quota.ConnectionLimits{

@@ -12,8 +12,8 @@ import (
 	"kserver/protocol"
 )
 
-// Why connections end, when it is not their clients who ended them: counted by
-// reason, and logged, at most a line a second, with peer, API and error.
+// Connections that the client did not close itself are counted by reason. They are also logged with
+// peer, API and error, at most one line per second.
 
 var (
 	errShortFrame = errors.New("frame is shorter than a request header")
@@ -21,8 +21,7 @@ var (
 	errHandlerBug = errors.New("internal error")
 )
 
-// closeReasons names the reasons that are told apart. The first whose error
-// matches counts.
+// closeReasons maps errors to reason names. The first matching entry applies.
 var closeReasons = []struct {
 	name string
 	err  error
@@ -47,14 +46,14 @@ var closeReasons = []struct {
 	{"idle", netio.ErrIdle},
 }
 
-// OtherReason counts what the table does not name: broken sockets, failed reads
-// of a log, errors of requests without an answer (acks=0).
+// OtherReason is the reason for errors that are not in closeReasons: broken sockets, failed log
+// reads, and errors of acks=0 requests.
 const OtherReason = "other"
 
-// closeCounts counts closed connections by place in closeReasons.
+// closeCounts counts closed connections by index in closeReasons.
 type closeCounts [32]atomic.Int64
 
-// reasonOf is the place of an error in closeReasons, their number for others.
+// reasonOf returns the index of err in closeReasons, or len(closeReasons) if there is no match.
 func reasonOf(err error) int {
 	for i := range closeReasons {
 		if errors.Is(err, closeReasons[i].err) {
@@ -64,7 +63,7 @@ func reasonOf(err error) int {
 	return len(closeReasons)
 }
 
-// Closed counts the connections that ended otherwise than by their client or by a stop, by reason.
+// Closed counts closed connections by reason, except for those closed by the client or by a shutdown.
 func (f *Front) Closed() map[string]int64 {
 	out := make(map[string]int64, len(closeReasons)+1)
 	for i := range closeReasons {
@@ -77,7 +76,7 @@ func (f *Front) Closed() map[string]int64 {
 // closed counts and logs the end of a connection.
 func (f *connHandler) closed(c *netio.Conn, k *conn, err error) {
 	if k.refused != nil {
-		err = k.refused // also if the client hangs up without confirming it
+		err = k.refused // even if the client disconnects without acknowledging the failure
 	}
 	if err == nil || errors.Is(err, netio.ErrServerClosed) || errors.Is(err, netio.ErrDrained) {
 		return
@@ -103,13 +102,14 @@ func (f *connHandler) closed(c *netio.Conn, k *conn, err error) {
 	}
 }
 
-// nodeLogin is the subject of a log line about a failed login of another node.
+// nodeLogin is the rate limit key for warnings about another node's failed logins.
 type nodeLogin struct {
 	host, listener string
 	node           int32
 }
 
-// logNodeLogin logs the failed login of another node, which tries again several times a second.
+// logNodeLogin logs another node's failed login, with a rate limit, because nodes retry several times
+// per second.
 func (f *connHandler) logNodeLogin(k *conn, err error) {
 	c := &k.client
 	if !f.nodeLogins.Allow(nodeLogin{c.Host, c.Listener, c.NodeID}, time.Now()) {
@@ -124,9 +124,8 @@ func (f *connHandler) logNodeLogin(k *conn, err error) {
 		"err", err, "fix", fix)
 }
 
-// recover turns a handler's panic, which is a bug of ours, into the end of one
-// connection. It is logged with its request. Builds with invariants go on
-// panicking, so that no test overlooks it.
+// recover logs a handler's panic with its request and closes only that connection. Builds with the
+// invariants tag panic again, so that tests cannot miss the bug.
 func (x *requestContext) recover() {
 	v := recover()
 	if v == nil {

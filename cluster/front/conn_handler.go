@@ -17,8 +17,8 @@ import (
 	"kserver/protocol"
 )
 
-// connHandler implements netio.Handler: it parses request headers and runs the table's handlers.
-// One serves all loops; what it keeps for a connection is in conn, which belongs to the
+// connHandler implements netio.Handler: it parses request headers and runs the API handlers. All
+// event loops share one connHandler. Per-connection state is in conn, which belongs to the
 // connection's loop.
 type connHandler struct {
 	broker  *handlers.Broker
@@ -27,29 +27,29 @@ type connHandler struct {
 	limit   logLimit
 	closes  closeCounts
 	watch   *watch
-	// nodeLogins limits the lines about failed logins of other nodes.
+	// nodeLogins rate-limits the warnings about failed logins of other nodes.
 	nodeLogins loglimit.Limiter[nodeLogin]
-	// throttled counts requests that wait for the end of a pause.
+	// throttled counts the requests that wait for a throttle time to end.
 	throttled atomic.Int64
 
 	mu         sync.Mutex
 	conns      map[*netio.Conn]*conn // open ones
 	shards     map[*netio.Loop]*shard
-	logins     list.List // the connections whose clients have not logged in, from the oldest
-	loginBytes int       // reserved for their long frames
+	logins     list.List // unauthenticated connections, oldest first
+	loginBytes int       // reserved for their large frames
 }
 
 func newConnHandler(w *workers, watch *watch, logger *slog.Logger) *connHandler {
 	return &connHandler{workers: w, watch: watch, logger: logger, conns: map[*netio.Conn]*conn{}, shards: map[*netio.Loop]*shard{}}
 }
 
-// shard is the state of one event loop, which alone uses it.
+// shard is the state of one event loop. Only that loop uses it.
 type shard struct {
 	times *handlers.RequestTimes
-	free  []*requestContext // for the next requests
+	free  []*requestContext // contexts for reuse
 }
 
-// freeContexts bounds the unused contexts of a loop.
+// freeContexts is the maximum length of a loop's free list.
 const freeContexts = 1024
 
 // conn is the state of a connection. It belongs to the connection's loop.
@@ -57,15 +57,15 @@ type conn struct {
 	client handlers.Client
 	header protocol.RequestHeader // of the last request; before the first its key is noRequest
 	shard  *shard                 // of the loop
-	// waiting is the request that holds the connection, nil when none does.
+	// waiting is the request that blocks the connection's next request, or nil.
 	waiting  *requestContext
 	order    order
 	throttle throttle
-	login    *pendingLogin // nil once the client has logged in, or need not
+	login    *pendingLogin // nil after authentication, or if none is required
 	refused  error         // the session's Announced, copied on the loop: a worker may be using the session
 }
 
-// noRequest is no API's key.
+// noRequest is an invalid API key that means no request has arrived yet.
 const noRequest = -1
 
 // Opened implements netio.Handler.
@@ -94,7 +94,7 @@ func (f *connHandler) Opened(c *netio.Conn) {
 	}
 }
 
-// audience tells the controller's listeners from those for clients.
+// audience returns the kind of a listener: for controllers or for clients.
 func (f *connHandler) audience(listener string) handlers.Audience {
 	if slices.ContainsFunc(f.broker.Configs.Network.Controller, func(l configs.Listener) bool { return l.Name == listener }) {
 		return handlers.Controllers
@@ -102,8 +102,8 @@ func (f *connHandler) audience(listener string) handlers.Audience {
 	return handlers.Clients
 }
 
-// completeNow answers every request that waits, with what there is. Those that come later do not
-// wait (handlers.Broker.Stopping).
+// completeNow completes all waiting requests at shutdown. Later requests do not wait
+// (handlers.Broker.Stopping).
 func (f *connHandler) completeNow() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -141,7 +141,7 @@ func (f *connHandler) Closed(c *netio.Conn, err error) {
 	f.closed(c, k, err)
 }
 
-// dropNext ends the request that waits for its turn, if there is one.
+// dropNext ends the connection's throttled or queued request, if any, without a response.
 func (f *connHandler) dropNext(k *conn) {
 	if k.throttle.next != nil {
 		f.takeThrottled(k).NoResponse()
@@ -161,12 +161,11 @@ func (f *connHandler) Request(nr *netio.Request) {
 	f.handle(nr, k, false)
 }
 
-// loopFrameBytes is the longest frame that is decoded on an event loop, except for Produce: a
-// longer one has room for thousands of elements, and decoding them takes longer than a connection's
-// share of a turn.
+// loopFrameBytes is the largest frame that is decoded on an event loop, except for Produce. A larger
+// frame can hold thousands of elements, and decoding them would delay the loop's other connections.
 const loopFrameBytes = 16 << 10
 
-// row finds the row of the table that a frame is for. An error says why the client may not have it.
+// row returns the API table entry for a frame, or an error if the request is not allowed on this connection.
 func (k *conn) row(frame []byte) (*handlers.API, error) {
 	if k.login != nil {
 		if k.login.requests++; k.login.requests > maxLoginRequests {
@@ -210,8 +209,8 @@ func (k *conn) parse(api *handlers.API, frame []byte) (body []byte, err error) {
 	return body, err
 }
 
-// handle reads the header of a request and runs its handler. delayed: the request has waited for
-// its turn, and holds the connection already.
+// handle parses a request's header and runs its handler. delayed means that the request was throttled
+// or queued, and already holds the connection.
 func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 	x := f.newContext(nr, k)
 	frame := nr.Frame()

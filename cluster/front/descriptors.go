@@ -7,22 +7,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Descriptors are shared by connections and by the files of the log. Connections
-// get what is left beside a reserve, so that however many come the log can open
-// its files: a log that cannot is lost to its clients.
+// Connections and log files share the process's file descriptors. Connections get what is left after
+// a reserve, so that the logs can always open their files, however many clients connect. A log that
+// cannot open its files is unavailable.
 
-// spareDescriptors is what is kept beside the open segments: listeners, rings,
-// directories, files that are open for a moment.
+// spareDescriptors is reserved in addition to the open segments: for listeners, rings, directories
+// and briefly opened files.
 const spareDescriptors = 1024
 
-// connectionDescriptors is how many descriptors of limit connections may have
-// beside a log that keeps maxOpenFiles open: at least half.
+// connectionDescriptors returns how many of limit descriptors connections may use if the logs keep
+// maxOpenFiles open. The result is at least half of limit.
 func connectionDescriptors(limit uint64, maxOpenFiles int) int {
 	reserve := min(uint64(maxOpenFiles)+spareDescriptors, limit/2)
 	return int(min(limit-reserve, math.MaxInt32))
 }
 
-// descriptorsForConnections asks the process for its limit.
+// descriptorsForConnections applies connectionDescriptors to the process's RLIMIT_NOFILE.
 func descriptorsForConnections(maxOpenFiles int, logger *slog.Logger) int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

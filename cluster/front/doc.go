@@ -1,11 +1,11 @@
-// Package front has the sockets of a node: it turns frames into requests for the handlers and their
-// answers into bytes. It is the only place where netio and the handlers meet, and knows the request
-// header and the table of APIs, but no request body.
+// Package front owns a node's sockets. It turns frames into requests for the handlers, and their
+// responses into bytes. It is the only link between netio and package handlers. It knows the request
+// header and the API table, but no request bodies.
 //
-//	netio frame -> connHandler: header, row of the table, order -> handlers.API.Run
+//	netio frame -> connHandler: header, API table entry, order -> handlers.API.Run
 //	            <- netio response slot <- requestContext <- bytes and file ranges
 //
-// Requests of a connection are answered in their order (order.go), after the pause that a quota
-// asks for (throttle.go), and on a worker if they may block (workers.go). What connHandler keeps
-// for a connection belongs to the connection's event loop.
+// The requests of a connection are handled in order (order.go), after any quota throttle time
+// (throttle.go), and on a worker if they may block (workers.go). Per-connection state belongs to the
+// connection's event loop.
 package front

@@ -17,35 +17,35 @@ import (
 	"kserver/netio"
 )
 
-// Config is what a Front is made from.
+// Config configures a Front.
 type Config struct {
 	// Network is the configuration of listeners, connections and workers. Required.
 	Network *configs.Network
-	// TLS is how a listener encrypts, nil where it does not; default nowhere.
+	// TLS returns a listener's TLS configuration, or nil if it has none. The default is no TLS.
 	TLS func(listener string) *tls.Config
 	// MaxOpenFiles is how many files the logs keep open (log.max.open.files): connections get the
 	// descriptors that are left.
 	MaxOpenFiles int
 	// Disks samples the load of the log directories.
 	Disks func() []DiskLoad
-	// Logger; default discards.
+	// Logger defaults to discarding all output.
 	Logger *slog.Logger
 }
 
-// Front has the sockets of a node. New, Listen, Serve, Start, Drain and Close are called in this
-// order; all other methods may be called from any goroutine.
+// Front owns a node's sockets. Call New, Listen, Serve, Start, Drain and Close in this order. All
+// other methods may be called from any goroutine.
 type Front struct {
 	cfg         Config
 	workers     *workers
 	admission   *admission
-	descriptors int // that connections may have
+	descriptors int // available for connections
 	server      *netio.Server
 	handler     *connHandler
 	watch       *watch
 	listening   []string
 }
 
-// New makes a front without listeners.
+// New returns a Front whose listeners are not bound yet.
 func New(cfg Config) (*Front, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -55,9 +55,8 @@ func New(cfg Config) (*Front, error) {
 	}
 	n := cfg.Network
 	f := &Front{cfg: cfg, descriptors: descriptorsForConnections(cfg.MaxOpenFiles, cfg.Logger)}
-	// Requests that take much memory get half of the processors and half of the memory for
-	// requests.
-	processors := min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) // there may be more threads, for the event loops
+	// Heavy tasks may use half of the processors and half of the request memory.
+	processors := min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) // GOMAXPROCS may be raised for the event loops
 	f.workers = newWorkers(n.Workers, max(1, processors/2), n.RequestMemoryBytes/2)
 	f.watch = newWatch(cfg.Logger, f.load)
 	f.admission = newAdmission(n, connectionLimits(n, f.descriptors))
@@ -74,8 +73,8 @@ func New(cfg Config) (*Front, error) {
 	return f, err
 }
 
-// Listen binds the listeners and returns their ports by name. The kernel queues connections from
-// here on.
+// Listen binds the listeners and returns their ports by name. From then on, the kernel queues
+// incoming connections.
 func (f *Front) Listen() (ports map[string]int, err error) {
 	ports = make(map[string]int)
 	for _, l := range slices.Concat(f.cfg.Network.Listeners, f.cfg.Network.Controller) {
@@ -96,8 +95,8 @@ func (f *Front) Listen() (ports map[string]int, err error) {
 // Listening lists the bound listeners as NAME://host:port, those for clients first.
 func (f *Front) Listening() []string { return f.listening }
 
-// Serve says who answers requests. It begins to accept on the controller's listeners: a node needs
-// them to become part of its cluster, before it can serve clients.
+// Serve sets the broker that handles requests, and starts accepting on the controller listeners. A
+// node needs those to join its cluster before it can serve clients.
 func (f *Front) Serve(b *handlers.Broker) error {
 	f.handler.broker = b
 	for _, l := range f.cfg.Network.Controller {
@@ -108,36 +107,36 @@ func (f *Front) Serve(b *handlers.Broker) error {
 	return nil
 }
 
-// Start begins to accept clients.
+// Start starts accepting client connections.
 func (f *Front) Start() error { return f.server.Start() }
 
-// Do runs a function that may block, soon, on a worker. bytes is the memory it is expected to take.
-// After Close it runs at once, on the caller.
+// Do queues a function that may block on the worker pool. bytes is its estimated memory use. After
+// Close, Do runs the function on the calling goroutine.
 func (f *Front) Do(bytes int64, run func()) { f.workers.Do(bytes, run) }
 
-// Configure puts in force what can change while the node runs.
+// Configure applies the dynamic settings: the worker count and the connection limits.
 func (f *Front) Configure(n *configs.Network) {
 	f.workers.Resize(n.Workers)
 	f.admission.setLimits(connectionLimits(n, f.descriptors))
 	f.server.Readmit()
 }
 
-// ClientConnections counts the connections of clients and says which may come in.
+// ClientConnections returns the connection quotas of the client listeners.
 func (f *Front) ClientConnections() *quota.Connections { return f.admission.clients }
 
-// Drain stops accepting and returns when every request that came is answered, or ctx ends. What
-// waits is answered with what there is.
+// Drain stops accepting connections, and returns when all received requests are complete or ctx ends.
+// Waiting requests are completed early with the available data.
 func (f *Front) Drain(ctx context.Context) error {
 	f.handler.broker.Stopping.Store(true)
 	f.handler.completeNow()
 	err := f.server.Drain(ctx)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return nil // Close ends the others
+		return nil // Close ends the remaining requests
 	}
 	return err
 }
 
-// Close closes all sockets at once, then runs what the workers have left.
+// Close closes all sockets at once, then waits for the queued worker tasks.
 func (f *Front) Close() error {
 	f.watch.close()
 	var err error
@@ -148,7 +147,7 @@ func (f *Front) Close() error {
 	return err
 }
 
-// Backend is the I/O back-end in use and the reason for it.
+// Backend returns the I/O backend in use and why it was chosen.
 func (f *Front) Backend() (name, reason string) {
 	backend, reason := f.server.Backend()
 	return string(backend), reason
@@ -157,21 +156,21 @@ func (f *Front) Backend() (name, reason string) {
 // Stats are the event loops' counters.
 func (f *Front) Stats() netio.Stats { return f.server.Stats() }
 
-// Busy is how long each event loop was busy since the start.
+// Busy returns each event loop's total busy time.
 func (f *Front) Busy() []time.Duration { return f.server.Busy() }
 
-// LongestTurns is, for each event loop, the longest time of the last one to two minutes in which
-// its connections had to wait for one of them.
+// LongestTurns returns each event loop's longest turn in the last one to two minutes: the longest
+// time that one connection delayed the others.
 func (f *Front) LongestTurns() []time.Duration { return f.server.LongestTurns() }
 
 // HandshakeFailures counts the TLS handshakes that failed, by cause.
 func (f *Front) HandshakeFailures() map[string]int64 { return f.server.HandshakeFailures() }
 
-// Saturated says of each resource whether clients wait for it.
+// Saturated reports, by resource name, whether the resource is saturated.
 func (f *Front) Saturated() map[string]bool { return f.watch.saturated() }
 
-// Throttled is how many connections have a request that waits for the end of a pause.
+// Throttled returns the number of connections whose next request is being throttled.
 func (f *Front) Throttled() int64 { return f.handler.throttled.Load() }
 
-// MostWaiting is how many functions at most have been waiting for a worker at the same time.
+// MostWaiting returns the peak length of the worker queue.
 func (f *Front) MostWaiting() int { return f.workers.most() }

@@ -8,8 +8,8 @@ import (
 	"kserver/netio"
 )
 
-// greetings are the first bytes of other protocols that clients speak to a listener by mistake. The broker reads them
-// as the length of a frame.
+// greetings holds the first bytes of other protocols that clients use on a listener by mistake. The
+// broker reads those bytes as a frame length.
 var greetings = []struct{ begin, hint string }{
 	{"\x16\x03", "the client speaks TLS, and this listener is PLAINTEXT: set security.protocol=PLAINTEXT in the client; " +
 		sameProtocol},
@@ -23,7 +23,7 @@ const (
 	speaksProxy  = "a proxy in front of the broker sends the PROXY protocol: switch that off in the proxy"
 )
 
-// handshakeAdvice names the settings behind a failed TLS handshake, by its cause.
+// handshakeAdvice maps the cause of a failed TLS handshake to advice on the settings to check.
 var handshakeAdvice = map[string]string{
 	"plaintext": sameProtocol,
 	"refused_by_client": "the certificate in ssl.keystore.location must name the host that the client connects to, " +
@@ -33,8 +33,7 @@ var handshakeAdvice = map[string]string{
 	"negotiation": "ssl.enabled.protocols and ssl.cipher.suites must overlap with those of the client",
 }
 
-// greetingHint says what to do about a connection that ended with err because its first bytes are a greeting of
-// another protocol. It is empty for other ends.
+// greetingHint returns advice if err shows that the client speaks another protocol, else "".
 func greetingHint(err error) string {
 	length, ok := errors.AsType[netio.FrameLengthError](err)
 	if !ok {

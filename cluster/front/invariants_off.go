@@ -2,5 +2,5 @@
 
 package front
 
-// invariants turns on checks that are too dear for a broker in use.
+// invariants enables checks that are too expensive for production.
 const invariants = false

@@ -5,15 +5,14 @@ import (
 	"time"
 )
 
-// logLimit lets one line of a kind through per second and counts the others.
+// logLimit allows one log line per second and counts the dropped lines.
 type logLimit struct {
 	mu      sync.Mutex
 	next    time.Time
 	dropped int64
 }
 
-// Allow reports whether a line may be logged now and how many were not since
-// the last.
+// Allow reports whether a line may be logged now, and how many were dropped since the last one.
 func (l *logLimit) Allow(now time.Time) (dropped int64, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

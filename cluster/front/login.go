@@ -8,24 +8,26 @@ import (
 	"kserver/netio"
 )
 
-// Where clients log in, a connection has little before it has done so: a few short frames, loginTimeout,
-// and one of maxLogins places, from which the next ones drive it out.
+// On a SASL listener, an unauthenticated connection has tight limits: a few short frames,
+// loginTimeout, and one of maxLogins slots. When the slots are full, a new connection evicts the
+// oldest.
 //
 //	Opened -> awaitLogin -> SaslHandshake, SaslAuthenticate ... -> loginStep -> loginOver
 //
-// The answer to a login that fails waits for connection.failed.authentication.delay.ms, and with it the end of the
-// connection: so guessing takes time.
+// After a failed login, the response and the close are delayed by
+// connection.failed.authentication.delay.ms, to slow down password guessing.
 
 const (
 	// loginTimeout is how long a client may take to log in.
 	loginTimeout = 10 * time.Second
-	// maxLogins is how many connections may be without login at the same time.
+	// maxLogins is the maximum number of unauthenticated connections.
 	maxLogins = 1024
-	// maxLoginRequests bounds the requests of a connection before its login, and with them the responses
-	// that it can leave unread. A login takes about five.
+	// maxLoginRequests limits the requests of an unauthenticated connection, and so the responses
+	// that it can leave unread. A login needs about five.
 	maxLoginRequests = 32
-	// Each such connection may send frames of shortLoginFrame bytes. Longer frames, up to
-	// sasl.server.max.receive.size, share maxLoginBytes; one alone may exceed that.
+	// An unauthenticated connection may always send frames of up to shortLoginFrame bytes. Larger
+	// frames, up to sasl.server.max.receive.size, share a budget of maxLoginBytes, which only a
+	// single frame may exceed.
 	shortLoginFrame = 16 << 10
 	maxLoginBytes   = 16 << 20
 )
@@ -36,7 +38,7 @@ var (
 	errLoginCrowd    = errors.New("too many connections wait for a login")
 )
 
-// pendingLogin is what ends a connection whose client does not log in.
+// pendingLogin tracks the limits of an unauthenticated connection.
 type pendingLogin struct {
 	timer    *netio.Timer
 	place    *list.Element // of a *netio.Conn in connHandler.logins
@@ -44,7 +46,7 @@ type pendingLogin struct {
 	reserved int // bytes of connHandler.loginBytes
 }
 
-// awaitLogin begins to wait for the client of a new connection.
+// awaitLogin applies the limits for unauthenticated connections to a new connection.
 func (f *connHandler) awaitLogin(c *netio.Conn, k *conn) {
 	c.LimitFrames(k.client.Login.MaxMessageBytes())
 	k.login = &pendingLogin{timer: c.Loop().After(loginTimeout, func() { c.Close(errLoginTimeout) })}
@@ -58,8 +60,8 @@ func (f *connHandler) awaitLogin(c *netio.Conn, k *conn) {
 	}
 }
 
-// reserveLoginBytes reports whether there is room for a frame of a client that has not logged in. The room
-// stays reserved until loginOver.
+// reserveLoginBytes reserves memory for a frame of an unauthenticated client, and reports whether it
+// succeeded. The memory stays reserved until loginOver.
 func (f *connHandler) reserveLoginBytes(l *pendingLogin, length int) bool {
 	if length <= max(shortLoginFrame, l.reserved) {
 		return true
@@ -74,7 +76,7 @@ func (f *connHandler) reserveLoginBytes(l *pendingLogin, length int) bool {
 	return true
 }
 
-// loginOver ends the wait: the client has logged in, or the connection has closed.
+// loginOver lifts the limits of awaitLogin when the client has authenticated or the connection has closed.
 func (f *connHandler) loginOver(c *netio.Conn, k *conn) {
 	if k.login == nil {
 		return
@@ -83,14 +85,15 @@ func (f *connHandler) loginOver(c *netio.Conn, k *conn) {
 	c.AdmitFrames(nil)
 	k.login.timer.Stop()
 	f.mu.Lock()
-	f.logins.Remove(k.login.place) // nothing if the place was taken
+	f.logins.Remove(k.login.place) // no-op if the connection was evicted
 	f.loginBytes -= k.login.reserved
 	f.mu.Unlock()
 	k.login = nil
 }
 
-// loginStep looks at the client's login before a request ends, with an answer or without, and reports whether the login
-// has failed: then the request ends later, and the connection closes.
+// loginStep checks the SASL session before a request ends; answered says whether the request has a
+// response. If the login has failed, loginStep returns true, and ends the request and the connection
+// after a delay.
 func (f *connHandler) loginStep(nr *netio.Request, k *conn, answered bool) (failed bool) {
 	session, c := k.client.Login, nr.Conn()
 	if session == nil {

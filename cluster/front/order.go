@@ -2,23 +2,22 @@ package front
 
 import "kserver/netio"
 
-// Requests of a connection are handled one after another, as Kafka does, except
-// that a Produce may begin while earlier Produces wait for the disk. Everything
-// else behind unanswered Produces waits here until they are answered, and so
-// sees their records:
+// As in Kafka, the requests of a connection are handled one at a time, except that a Produce may
+// start while earlier Produces wait for acknowledgement. Any other request waits here until the
+// earlier Produces are complete, so that it sees their records:
 //
-//	Produce, Produce ... Request -> order.wait -> (last answer) -> next -> handle
+//	Produce, Produce ... Request -> order.wait -> (last response) -> next -> handle
 //
-// One request at most waits: it holds the connection.
+// At most one request waits, because it blocks the connection's later requests.
 
-// order is a connection's. It belongs to its loop.
+// order is the request ordering state of a connection. It belongs to the connection's loop.
 type order struct {
-	unanswered int // pipelined requests that have begun
+	unanswered int // pipelined requests in progress
 	behind     *netio.Request
 }
 
-// wait has nr wait for the answers to the pipelined requests before it, if there
-// are any. delayed says that nr holds the connection already.
+// wait queues nr if pipelined requests are in progress, and reports whether it did. delayed means
+// that nr already holds the connection.
 func (o *order) wait(nr *netio.Request, delayed bool) bool {
 	if o.unanswered == 0 {
 		return false
@@ -31,14 +30,14 @@ func (o *order) wait(nr *netio.Request, delayed bool) bool {
 	return true
 }
 
-// take ends the wait of the request and returns it, nil when none waits.
+// take removes and returns the queued request, or nil if there is none.
 func (o *order) take() *netio.Request {
 	nr := o.behind
 	o.behind = nil
 	return nr
 }
 
-// next handles the request that waited for the answer that was the last one.
+// next handles the queued request once all pipelined requests are complete.
 func (f *connHandler) next(k *conn) {
 	if k.order.behind != nil && k.order.unanswered == 0 {
 		f.handle(k.order.take(), k, true)

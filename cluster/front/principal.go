@@ -11,7 +11,8 @@ import (
 
 var errNoUser = errors.New("no rule of ssl.principal.mapping.rules is for the client's certificate")
 
-// certified returns who a client is by its certificate: Anonymous without one, and where clients log in by SASL.
+// certified returns the principal of the client's TLS certificate. It returns Anonymous if there is
+// no certificate or the listener uses SASL.
 func (f *connHandler) certified(c *netio.Conn) (protocol.Principal, error) {
 	l := f.broker.Configs.Network.Security[c.Listener()]
 	state := c.TLS()

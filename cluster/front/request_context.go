@@ -8,34 +8,34 @@ import (
 	"kserver/netio"
 )
 
-// requestContext carries the answer of one request back to its connection. It implements
-// handlers.Responder. A loop uses it for one request after another, with its handlers.Request, if
-// the handler allows that.
+// requestContext carries the response of one request back to its connection. It implements
+// handlers.Responder. If the handler allows it, the loop reuses the context and its handlers.Request
+// for later requests.
 type requestContext struct {
 	f    *connHandler
-	nr   *netio.Request // netio's until done
+	nr   *netio.Request // valid until done is set
 	loop *netio.Loop
 	conn *conn
 	req  *handlers.Request // nil until the header is read
-	// began is the turn of the loop in which the request came, or its wait for a pause was over.
+	// began is the loop's time when the request arrived, or when its throttling or queueing ended.
 	began time.Time
 	held  bool
 	done  bool
 	// pipelined requests are counted in the connection's order until they end.
 	pipelined bool
-	delayed   bool // it held the connection before it began
+	delayed   bool // it already held the connection when it started
 	detached  bool // Hold was called
 	onWorker  bool // Handle is called on a worker
 
-	// What Await was given, and for all requests of the context: its timer, the
-	// functions that run them, and the handlers.Request before.
+	// due and late are the callbacks of Await. timer and runDue, which run them, survive reuse of the
+	// context, as does spare, the previous handlers.Request.
 	due, late func()
 	timer     *netio.Timer
 	runDue    func()
 	spare     *handlers.Request
 }
 
-// newContext takes a context that has ended, or makes one.
+// newContext takes a context from the free list, or allocates one.
 func (f *connHandler) newContext(nr *netio.Request, k *conn) *requestContext {
 	var x *requestContext
 	if n := len(k.shard.free); n > 0 {
@@ -49,8 +49,8 @@ func (f *connHandler) newContext(nr *netio.Request, k *conn) *requestContext {
 	return x
 }
 
-// reuse keeps a context that has ended for another request, if nobody refers to
-// it. Nothing may touch it afterwards.
+// reuse recycles the context if its request has ended and nothing refers to it. The caller must not
+// use the context afterwards.
 func (x *requestContext) reuse() {
 	if !x.done || x.req == nil || !x.req.Reusable() {
 		return
@@ -60,7 +60,7 @@ func (x *requestContext) reuse() {
 	s.keep(x)
 }
 
-// keep keeps a context that nobody refers to.
+// keep adds an unreferenced context to the free list.
 func (s *shard) keep(x *requestContext) {
 	if len(s.free) < freeContexts {
 		s.free = append(s.free, x)
@@ -76,7 +76,7 @@ func (x *requestContext) run(api *handlers.API) {
 // Post implements handlers.Responder.
 func (x *requestContext) Post(f func()) { x.loop.Post(func() { x.call(f) }) }
 
-// call runs on the loop what a handler left for later.
+// call runs a handler's callback on the loop.
 func (x *requestContext) call(f func()) {
 	x.guard(f)
 	x.reuse()
@@ -167,8 +167,8 @@ func (x *requestContext) NoResponse() {
 	}
 }
 
-// Close implements handlers.Responder: it ends the request and, once earlier
-// requests of the connection are answered, the connection.
+// Close implements handlers.Responder. It ends the request, and closes the connection after the
+// earlier responses are sent.
 func (x *requestContext) Close(err error) {
 	if !x.end() {
 		return
@@ -182,7 +182,7 @@ func (x *requestContext) Close(err error) {
 	c.Finish(err)
 }
 
-// end marks the request as answered and reports whether it was not before.
+// end marks the request as ended. It returns false if the request had already ended.
 func (x *requestContext) end() bool {
 	if x.done {
 		return false

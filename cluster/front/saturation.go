@@ -10,43 +10,42 @@ import (
 	"kserver/internal/clock"
 )
 
-// What clients wait for when the broker cannot keep up is said in one metric and in
-// the log: which resource is used up, since when, and what helps. Samples of counters
-// that exist anyway are compared once a second, and only while clients send something:
-// a broker nobody talks to does not wake up.
+// Saturation monitoring shows what clients wait for when the broker cannot keep up. A metric names
+// the saturated resource, and the log adds since when and what helps. Existing counters are sampled
+// once per second, but only while clients send data, so that an idle broker does not wake up.
 
 const (
 	watchInterval = time.Second
-	// saturatedAfter and calmAfter are how many samples in a row begin and end it.
+	// saturatedAfter and calmAfter are the numbers of consecutive samples that start and end saturation.
 	saturatedAfter = 2
 	calmAfter      = 5
-	// saturatedLines is the least time between two lines of the same resource.
+	// saturatedLines is the minimum time between two log lines for the same resource.
 	saturatedLines = 10 * time.Second
 
-	// busyShare is the part of the time from which something has no time to spare.
+	// busyShare is the utilization at which a resource counts as exhausted.
 	busyShare = 0.9
-	// slowRound is how long commit rounds take on average when producers wait for
-	// the disk; shorter ones that follow each other may take in more records.
+	// slowRound is the average commit round duration at which producers count as waiting for the
+	// disk. Shorter back-to-back rounds can still absorb more records.
 	slowRound = 50 * time.Millisecond
 )
 
-// load is a sample of what the resources have done since the start.
+// load is a sample of the resource counters, which are cumulative unless noted otherwise.
 type load struct {
 	received     int64 // bytes from clients
 	memory       int64 // charged to requests now, in bytes
 	memoryLimit  int64
-	memoryPauses int64           // connections that stopped being read for lack of it
-	queued       time.Duration   // how long tasks have been waiting for workers
-	loops        []time.Duration // how long each was busy
+	memoryPauses int64           // times that reading a connection was paused for lack of memory
+	queued       time.Duration   // time during which tasks were waiting for workers
+	loops        []time.Duration // busy time of each event loop
 	disks        []DiskLoad
 }
 
-// DiskLoad is the load of one log directory since the start.
+// DiskLoad is the cumulative load of one log directory.
 type DiskLoad struct {
 	Path    string
-	Rounds  int64         // commit rounds that ended
-	Took    time.Duration // by these
-	Running time.Duration // by the one under way
+	Rounds  int64         // completed commit rounds
+	Took    time.Duration // total duration of those rounds
+	Running time.Duration // duration of the current round so far
 }
 
 // load samples the resources.
@@ -58,11 +57,11 @@ func (f *Front) load() *load {
 	}
 }
 
-// resources are what can be used up.
+// resources lists the resources that can be saturated.
 var resources = [...]struct {
 	name   string
 	advice string
-	// why says what was seen between two samples, "" when there was room.
+	// why describes the evidence of saturation between two samples, or returns "" if there is none.
 	why func(was, is *load, d time.Duration) string
 }{
 	{"disk", "records arrive faster than they become durable: use faster disks or more directories in log.dirs, or bound producers with quotas", diskBusy},
@@ -74,7 +73,7 @@ var resources = [...]struct {
 func diskBusy(was, is *load, d time.Duration) string {
 	for i := range min(len(was.disks), len(is.disks)) {
 		a, b := &was.disks[i], &is.disks[i]
-		// The round under way at the first sample is in took by now, or in running still.
+		// The round that was running at the first sample is now in Took, or still in Running.
 		busy := b.Took + b.Running - a.Took - a.Running
 		rounds := b.Rounds - a.Rounds
 		if b.Running > 0 {
@@ -88,7 +87,7 @@ func diskBusy(was, is *load, d time.Duration) string {
 }
 
 func memorySpent(was, is *load, _ time.Duration) string {
-	// Above three quarters, connections that hold much have to wait.
+	// Above three quarters, connections that hold a lot of memory are paused.
 	if pauses := is.memoryPauses - was.memoryPauses; pauses > 0 || is.memory >= is.memoryLimit/4*3 {
 		return fmt.Sprintf("%d of %d bytes are taken, %d connections had to wait", is.memory, is.memoryLimit, pauses)
 	}
@@ -111,20 +110,19 @@ func loopsBusy(was, is *load, d time.Duration) string {
 	return ""
 }
 
-// share is the part of d that part is, at most 1.
+// share returns part/d, capped at 1.
 func share(part, d time.Duration) float64 { return min(1, float64(part)/float64(max(1, d))) }
 
-// saturation is what is known of one resource.
+// saturation is the state of one resource.
 type saturation struct {
-	since  time.Time // of the first sample in the row without room
-	spent  int       // samples in a row without room
-	calm   int       // samples in a row with room, since it was on
+	since  time.Time // start of the current period of saturation
+	spent  int       // consecutive samples without spare capacity
+	calm   int       // consecutive samples with spare capacity
 	on     bool
 	logged time.Time
 }
 
-// watch compares samples while there is something to see. Any goroutine may call its
-// methods.
+// watch detects saturation by comparing samples while the node is active. It is safe for concurrent use.
 type watch struct {
 	logger *slog.Logger
 	read   func() *load
@@ -134,7 +132,7 @@ type watch struct {
 	closed bool
 	timer  *time.Timer
 	was    *load
-	at     time.Time // of was
+	at     time.Time // time of the previous sample
 	states [len(resources)]saturation
 }
 
@@ -142,7 +140,7 @@ func newWatch(logger *slog.Logger, read func() *load) *watch {
 	return &watch{logger: logger, read: read}
 }
 
-// wake has samples taken until nothing is going on any more.
+// wake starts sampling, which continues until the node is idle.
 func (w *watch) wake() {
 	if w.awake.Load() || !w.awake.CompareAndSwap(false, true) {
 		return
@@ -160,7 +158,8 @@ func (w *watch) wake() {
 	w.timer.Reset(nextSample())
 }
 
-// nextSample is the time until a sample is due. In a cluster there always is one: heartbeats count as requests.
+// nextSample returns the time until the next sample. In a cluster sampling never stops, because
+// heartbeats count as requests.
 func nextSample() time.Duration { return clock.InStep(clock.System, watchInterval) }
 
 // tick takes a sample.
@@ -177,7 +176,7 @@ func (w *watch) tick() {
 	w.awake.Store(false)
 }
 
-// sample compares a sample with the last one and reports whether to go on. mu is held.
+// sample compares a sample with the previous one and reports whether to keep sampling. The caller holds mu.
 func (w *watch) sample(now time.Time, is *load) bool {
 	was, d := w.was, now.Sub(w.at)
 	w.was, w.at = is, now
@@ -197,7 +196,7 @@ func (w *watch) sample(now time.Time, is *load) bool {
 	return more
 }
 
-// note adds a sample of the time d before now.
+// note records a sample that covers the duration d before now.
 func (s *saturation) note(now time.Time, d time.Duration, spent bool) {
 	if spent {
 		if s.spent++; s.spent == 1 && !s.on {
@@ -213,7 +212,7 @@ func (s *saturation) note(now time.Time, d time.Duration, spent bool) {
 	}
 }
 
-// saturated says of each resource whether it is.
+// saturated reports, by resource name, whether the resource is saturated.
 func (w *watch) saturated() map[string]bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -224,7 +223,7 @@ func (w *watch) saturated() map[string]bool {
 	return out
 }
 
-// close ends the samples.
+// close stops sampling.
 func (w *watch) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

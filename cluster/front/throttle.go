@@ -6,23 +6,21 @@ import (
 	"kserver/netio"
 )
 
-// Throttling (KIP-219): an answer that tells a client to pause leaves at once, and the next request
-// of the connection is not handled before the pause is over. That one request holds the connection
-// meanwhile: what comes after it stays in the socket once the receive buffer is full.
+// Throttling (KIP-219): a response with a throttle time is sent at once, and the connection's next
+// request is delayed until that time has passed. The delayed request holds the connection, so later
+// requests stay in the socket once the receive buffer is full.
 //
-//	Send -> throttle.until -> Request -> delay -> (timer, or a stop) -> resume -> handle
+//	Send -> throttle.until -> Request -> delay -> (timer, or shutdown) -> resume -> handle
 
-// throttle is the pause of a connection. It belongs to the connection's loop.
+// throttle is the throttling state of a connection. It belongs to the connection's loop.
 type throttle struct {
-	until time.Time // zero when there is none
-	// next is the request that waits for the end, nil when none does, and timer
-	// its wait.
+	until time.Time // zero if not throttled
+	// next is the delayed request, or nil. timer resumes it.
 	next  *netio.Request
 	timer *netio.Timer
 }
 
-// pause has the connection's next request wait for as long as the answer to this
-// one says.
+// pause applies this request's throttle time to the connection's next request.
 func (x *requestContext) pause() {
 	if x.req == nil {
 		return
@@ -34,8 +32,8 @@ func (x *requestContext) pause() {
 	}
 }
 
-// delay has nr wait for the end of the pause, if that is still to come and the
-// broker does not stop. Call it inside Request.
+// delay holds nr until the throttle time ends. It returns false if that time has passed or the broker
+// is shutting down. Call it from Request.
 func (f *connHandler) delay(nr *netio.Request, k *conn) bool {
 	loop := nr.Conn().Loop()
 	wait := k.throttle.until.Sub(loop.Now())
@@ -51,11 +49,11 @@ func (f *connHandler) delay(nr *netio.Request, k *conn) bool {
 	return true
 }
 
-// await wakes the request that waits after d.
+// await resumes the delayed request after d.
 func (f *connHandler) await(k *conn, d time.Duration) {
 	loop := k.throttle.next.Conn().Loop()
 	k.throttle.timer = loop.After(d, func() {
-		// The answer to an earlier request may have made it longer.
+		// The response to an earlier request may have extended the throttle time.
 		if more := k.throttle.until.Sub(loop.Now()); more > 0 {
 			f.await(k, more)
 			return
@@ -64,14 +62,14 @@ func (f *connHandler) await(k *conn, d time.Duration) {
 	})
 }
 
-// resume handles the request that waits.
+// resume handles the delayed request.
 func (f *connHandler) resume(k *conn) {
 	nr := f.takeThrottled(k)
 	k.throttle.until = time.Time{}
 	f.handle(nr, k, true)
 }
 
-// takeThrottled ends the wait of the request that waits, and returns it.
+// takeThrottled stops the timer, and removes and returns the delayed request.
 func (f *connHandler) takeThrottled(k *conn) *netio.Request {
 	nr := k.throttle.next
 	k.throttle.timer.Stop()

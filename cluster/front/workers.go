@@ -5,54 +5,52 @@ import (
 	"time"
 )
 
-// workers runs what may block or take long, off the loops, on at most max
-// goroutines, each started when there is work that no idle one can take.
+// workers is a pool that runs blocking or slow tasks off the event loops. It starts goroutines on
+// demand, up to max.
 //
-// Tasks are light or heavy by the memory they are expected to take. Heavy ones
-// run beside each other only up to heavyMax goroutines and heavyMemory bytes (one
-// always runs), so that neither memory nor the processors are theirs alone.
-// Light and heavy tasks take turns, each kind in the order of arrival. Both
-// queues are bounded by the connections, and fair between them: each has at most
-// one request here, because that request holds it.
+// A task is light or heavy, depending on its estimated memory. Heavy tasks together may use at most
+// heavyMax goroutines and heavyMemory bytes, so that they cannot take all processors or memory; one
+// heavy task may always run. Light and heavy tasks alternate, each kind in FIFO order. The queues are
+// bounded by the number of connections and are fair between them, because a queued request blocks its
+// connection's next request.
 type workers struct {
 	heavyMax    int
 	heavyMemory int64
 
 	mu         sync.Mutex
-	max        int // goroutines above a lowered max end after their task
+	max        int // if it is lowered, excess goroutines exit after their task
 	light      []task
 	heavy      []task
-	heavyCount int   // running
-	heavyBytes int64 // of those
-	heavyLast  bool  // the last task begun was heavy
+	heavyCount int   // running heavy tasks
+	heavyBytes int64 // their estimated memory
+	heavyLast  bool  // the last task started was heavy
 	running    int
 	waiting    int
-	queued     int           // longest both queues together have been
-	behind     time.Duration // how long they have not been empty
-	since      time.Time     // ... and since when they are not
+	queued     int           // peak combined length of the queues
+	behind     time.Duration // total time with a non-empty queue, excluding the current period
+	since      time.Time     // start of the current such period
 	closed     bool
 	wake       *sync.Cond
 	wg         sync.WaitGroup
 }
 
-// task is one call and the bytes it is expected to take.
+// task is a function and its estimated memory use.
 type task struct {
 	run   func()
 	bytes int64
 }
 
-// lightBytes is the most a light task takes.
+// lightBytes is the largest memory estimate of a light task.
 const lightBytes = 1 << 20
 
-// newWorkers makes a pool. heavyMax is at least 1.
+// newWorkers returns a pool. heavyMax must be at least 1.
 func newWorkers(max, heavyMax int, heavyMemory int64) *workers {
 	w := &workers{max: max, heavyMax: heavyMax, heavyMemory: heavyMemory}
 	w.wake = sync.NewCond(&w.mu)
 	return w
 }
 
-// Do queues f, which is expected to take so many bytes of memory. After Close it
-// runs f at once, on the caller.
+// Do queues f; bytes is its estimated memory use. After Close, Do runs f on the calling goroutine.
 func (w *workers) Do(bytes int64, f func()) {
 	w.mu.Lock()
 	if w.closed {
@@ -106,7 +104,7 @@ func pop(q []task) (task, []task) {
 	return t, q[1:]
 }
 
-// Resize changes how many may run at once, at least one.
+// Resize sets the maximum number of goroutines, which must be at least 1.
 func (w *workers) Resize(max int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -127,7 +125,7 @@ func (w *workers) run() {
 	for {
 		if w.running > w.max {
 			w.running--
-			w.wake.Signal() // this one may have been woken for a task
+			w.wake.Signal() // pass on a wakeup that may have been meant for a task
 			return
 		}
 		t, heavy, ok := w.next()
@@ -142,7 +140,7 @@ func (w *workers) run() {
 			continue
 		}
 		if w.waiting > 0 && len(w.light)+len(w.heavy) > 0 {
-			w.wake.Signal() // what could not run before may run now
+			w.wake.Signal() // another queued task may be runnable now
 		}
 		w.mu.Unlock()
 		t.run()
@@ -151,20 +149,20 @@ func (w *workers) run() {
 			w.heavyCount--
 			w.heavyBytes -= t.bytes
 			if w.closed {
-				w.wake.Broadcast() // others may wait for the room
+				w.wake.Broadcast() // other goroutines may be waiting for the freed capacity
 			}
 		}
 	}
 }
 
-// most is the most tasks that have been waiting at a time.
+// most returns the peak number of queued tasks.
 func (w *workers) most() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.queued
 }
 
-// waited is how long, since the start, some task has been waiting.
+// waited returns the total time during which at least one task was queued.
 func (w *workers) waited() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -174,7 +172,7 @@ func (w *workers) waited() time.Duration {
 	return w.behind + time.Since(w.since)
 }
 
-// Close runs what is queued and waits for it.
+// Close waits until all queued tasks have run.
 func (w *workers) Close() {
 	w.mu.Lock()
 	w.closed = true

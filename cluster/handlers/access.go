@@ -12,12 +12,12 @@ import (
 type Audience uint8
 
 const (
-	// Clients stands for the broker listeners, which clients and other brokers use.
+	// Clients selects the broker listeners, which clients and other brokers use.
 	Clients Audience = 1 << iota
-	// Controllers stands for the listeners in controller.listener.names, which brokers, other
+	// Controllers selects the listeners in controller.listener.names, which brokers, other
 	// controllers and administrators use to reach the controller directly.
 	Controllers
-	// Everybody stands for both kinds of listener.
+	// Everybody selects both kinds of listener.
 	Everybody = Clients | Controllers
 )
 

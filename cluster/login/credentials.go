@@ -9,12 +9,13 @@ import (
 	"kserver/security/sasl"
 )
 
-// credentials finds in the metadata what clients log in with by SCRAM.
+// credentials looks up SCRAM credentials in the metadata. It implements sasl.Credentials.
 type credentials struct {
 	image  func() *metadata.MetadataImage
 	now    func() time.Time
 	tokens *tokens
-	// own is the user that is good as long as the metadata does not have it; "" for none.
+	// own is the user from the node's configuration, or "". Its password is accepted as long as the
+	// metadata has no credential for that user.
 	own           string
 	ownCredential sasl.ScramCredential
 	preferOwn     func() bool // see Config.PreferOwn
@@ -22,8 +23,8 @@ type credentials struct {
 	initial func() []metadata.ScramCredential
 }
 
-// HashOnce returns a function that gives the credentials of users. It hashes their passwords at its first
-// call, which a node of an existing cluster never makes.
+// HashOnce returns a function that returns the credentials of users. The passwords are hashed at the
+// first call, which a node of an existing cluster never makes.
 func HashOnce(users []configs.ScramUser) func() []metadata.ScramCredential {
 	return sync.OnceValue(func() (out []metadata.ScramCredential) {
 		for _, u := range users {
@@ -39,7 +40,7 @@ func HashOnce(users []configs.ScramUser) func() []metadata.ScramCredential {
 	})
 }
 
-// newCredentials takes the user of the configuration along.
+// newCredentials returns the lookup for a mechanism, including the configured user own.
 func newCredentials(m sasl.ScramMechanism, own configs.Credential, l *Logins) credentials {
 	c := credentials{image: l.image, now: l.now, tokens: &l.tokens, preferOwn: l.preferOwn}
 	if own.User != "" && own.Password != "" {
@@ -51,7 +52,7 @@ func newCredentials(m sasl.ScramMechanism, own configs.Credential, l *Logins) cr
 func newCredential(m sasl.ScramMechanism, password string) sasl.ScramCredential {
 	c, err := m.NewCredential(password, sasl.MinIterations)
 	if err != nil {
-		panic("login: " + err.Error()) // only of lengths that are no lengths
+		panic("login: " + err.Error()) // only for an invalid key length
 	}
 	return c
 }
@@ -98,8 +99,8 @@ func credential(c *metadata.ScramCredential) sasl.ScramCredential {
 	return sasl.ScramCredential{Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int(c.Iterations)}
 }
 
-// decoy is what a client gets that asks for somebody who does not exist. Its model is the first credential there is: all
-// brokers have the same.
+// decoy returns a fake credential for an unknown user or token. It is modeled on the first stored
+// credential, so all brokers return the same decoy.
 func decoy(image *metadata.MetadataImage, m sasl.ScramMechanism, name string) sasl.ScramCredential {
 	model := sasl.ScramCredential{StoredKey: []byte(image.ClusterID)}
 	if all := image.ScramCredentials(); len(all) > 0 {

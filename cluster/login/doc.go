@@ -1,8 +1,9 @@
-// Package login lets clients log in at listeners with SASL. It knows which mechanisms a listener has and whom the metadata
-// of the cluster lets in; the mechanisms themselves are in kserver/security/sasl, and requests and sockets elsewhere.
+// Package login authenticates clients on SASL listeners. It knows each listener's mechanisms and
+// looks up credentials in the cluster metadata. The mechanisms themselves are in
+// kserver/security/sasl. This package handles no requests or sockets.
 //
-//	connection ──> Session: Admit ──> Begin ──> Next ... ──> Principal, until the session ends ──> Begin ──> ...
+//	connection ──> Session: Admit ──> Begin ──> Next ... ──> Principal, until the session expires ──> Begin ──> ...
 //
-// A Session belongs to its connection, which has one request at a time under way while it logs in. Logins may be used by
-// any goroutine.
+// A Session belongs to its connection, which has only one request in progress during authentication.
+// Logins is safe for concurrent use.
 package login

@@ -13,26 +13,26 @@ import (
 	"kserver/security/sasl"
 )
 
-// Config is what Logins are made from.
+// Config configures Logins.
 type Config struct {
-	// Security is that of the listeners, by name.
+	// Security holds the security settings by listener name.
 	Security map[string]configs.Security
-	// Image is the metadata, which has the credentials of SCRAM.
+	// Image returns the metadata, which holds the SCRAM credentials.
 	Image func() *metadata.MetadataImage
-	// PreferOwn reports whether the SCRAM password in the node's configuration overrides that of the
-	// same user in Image; nil is never.
+	// PreferOwn reports whether the SCRAM password in the node's configuration overrides the same
+	// user's credential in Image. If it is nil, it never does.
 	PreferOwn func() bool
-	// InitialUsers returns the credentials that count while Image is empty; nil for none.
+	// InitialUsers returns the credentials that are valid while Image is empty. It may be nil.
 	InitialUsers func() []metadata.ScramCredential
-	// TokenSecret signs delegation tokens; "" is no tokens.
+	// TokenSecret signs delegation tokens; "" disables them.
 	TokenSecret string
-	// Logger; default discards.
+	// Logger defaults to discarding all output.
 	Logger *slog.Logger
-	// Now is the time; default time.Now.
+	// Now defaults to time.Now.
 	Now func() time.Time
 }
 
-// Logins are the ways to log in at each listener of a node.
+// Logins holds the SASL mechanisms of each listener of a node.
 type Logins struct {
 	now       func() time.Time
 	image     func() *metadata.MetadataImage
@@ -45,7 +45,8 @@ type Logins struct {
 	first, renewed, refused atomic.Int64
 }
 
-// Counts are the logins so far, by how they ended: new for the first of a connection, renewed for the next ones, and refused.
+// Counts returns the number of logins by result: "new" (first on a connection), "renewed"
+// (re-authentication) and "refused".
 func (l *Logins) Counts() map[string]int64 {
 	return map[string]int64{"new": l.first.Load(), "renewed": l.renewed.Load(), "refused": l.refused.Load()}
 }
@@ -62,7 +63,8 @@ type mechanism struct {
 	begin      func() sasl.Exchange
 }
 
-// New makes the logins. Close ends what they do in the background. The error is about a file with keys.
+// New sets up the mechanisms of all listeners. It fails if a keytab, a certificate or a related
+// setting cannot be used. Call Close to stop the background work.
 func New(cfg Config) (*Logins, error) {
 	l := &Logins{now: cfg.Now, image: cfg.Image, preferOwn: cfg.PreferOwn, listeners: make(map[string]*listener)}
 	l.tokens.secret = cfg.TokenSecret
@@ -88,7 +90,7 @@ func New(cfg Config) (*Logins, error) {
 	return l, nil
 }
 
-// beginner returns what begins a login by a mechanism.
+// beginner returns a function that starts a SASL exchange for the mechanism.
 func (l *Logins) beginner(m configs.Mechanism, cfg Config) (func() sasl.Exchange, error) {
 	if scram, ok := sasl.ScramByName(m.Name); ok {
 		c := newCredentials(scram, m.Own, l)
@@ -117,7 +119,7 @@ func (l *Logins) beginner(m configs.Mechanism, cfg Config) (func() sasl.Exchange
 	return func() sasl.Exchange { return sasl.NewOAuth(verifier) }, nil
 }
 
-// kerberos reads the keys of the node's principal.
+// kerberos is beginner for GSSAPI. It opens the keytab of the node's principal.
 func (l *Logins) kerberos(k *configs.Kerberos) (func() sasl.Exchange, error) {
 	if k.Conf != "" {
 		if _, err := os.Stat(k.Conf); err != nil {
@@ -136,14 +138,14 @@ func (l *Logins) kerberos(k *configs.Kerberos) (func() sasl.Exchange, error) {
 	return func() sasl.Exchange { return sasl.NewGSSAPI(cfg) }, nil
 }
 
-// Close ends the reading of keys. Nobody logs in with a token afterwards.
+// Close stops refreshing the OAuth signing keys.
 func (l *Logins) Close() {
 	for _, k := range l.keys {
 		k.Close()
 	}
 }
 
-// Session begins the session of a new connection; nil where clients do not log in. A nil Logins has no such listener.
+// Session returns the session for a new connection. It returns nil if the listener has no SASL or l is nil.
 func (l *Logins) Session(listener string) *Session {
 	if l == nil {
 		return nil

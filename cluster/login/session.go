@@ -10,48 +10,50 @@ import (
 )
 
 var (
-	// ErrNotLoggedIn says that a client asks for something before it has logged in.
+	// ErrNotLoggedIn means that a client sent a request before authenticating.
 	ErrNotLoggedIn = errors.New("the client has not logged in")
-	// ErrExpired says that a client goes on after the end of its session (KIP-368).
+	// ErrExpired means that a client sent a request after its session expired (KIP-368).
 	ErrExpired = errors.New("the client's session has ended, and it has not logged in again")
-	// ErrRefused says that a login failed.
+	// ErrRefused means that authentication failed.
 	ErrRefused = errors.New("login refused")
 )
 
-// Session is the login of one connection. Between Begin and the end of the login no request but the client's next message
-// may come, as before the first login.
+// Session is the SASL state of one connection. Only SASL requests are allowed from Begin until
+// authentication completes. Before the first login, ApiVersions is allowed too.
 type Session struct {
 	logins   *Logins
 	listener *listener
 	now      func() time.Time
 
-	mechanism *mechanism    // of the login that was begun last
-	exchange  sasl.Exchange // nil when no login is under way
-	bare      bool          // the client's messages have no request around them
+	mechanism *mechanism    // of the most recent login attempt
+	exchange  sasl.Exchange // nil if no login is in progress
+	bare      bool          // messages are raw, without a request header (SaslHandshake v0)
 	who       protocol.Principal
 	done      bool      // the client has logged in
-	expires   time.Time // zero for a session without end
+	expires   time.Time // zero if the session never expires
 	err       error     // of a login that failed
-	announced error     // of a login whose refusal the client has yet to confirm
+	announced error     // a failure that the client has not acknowledged yet
 }
 
 // Done reports whether the client has logged in.
 func (s *Session) Done() bool { return s.done }
 
-// Err is why the last login failed: the connection is to be closed then. It wraps ErrRefused.
+// Err returns why the last login failed, or nil. The error wraps ErrRefused, and the connection must
+// then be closed.
 func (s *Session) Err() error { return s.err }
 
-// Announced is why a login is refused that fails only when the client confirms the refusal, as with
-// OAUTHBEARER. Many clients hang up instead. It wraps ErrRefused, and is nil for other logins.
+// Announced returns a failure that was sent to the client but is final only when the client
+// acknowledges it, as with OAUTHBEARER. Many clients disconnect instead. The error wraps ErrRefused;
+// it is nil for other logins.
 func (s *Session) Announced() error { return s.announced }
 
-// Principal is who the client is, once it has logged in.
+// Principal returns the client's identity, once it has authenticated.
 func (s *Session) Principal() protocol.Principal { return s.who }
 
-// MaxMessageBytes is the longest message of a login, if it is positive.
+// MaxMessageBytes returns the size limit of a SASL message; a value <= 0 means no limit.
 func (s *Session) MaxMessageBytes() int { return s.listener.maxMessageBytes }
 
-// Mechanism is the name of the one of the last login, "" before the first.
+// Mechanism returns the mechanism of the last login attempt, or "" before the first.
 func (s *Session) Mechanism() string {
 	if s.mechanism == nil {
 		return ""
@@ -59,13 +61,13 @@ func (s *Session) Mechanism() string {
 	return s.mechanism.name
 }
 
-// Mechanisms are the names of those that the listener has.
+// Mechanisms returns the names of the listener's mechanisms.
 func (s *Session) Mechanisms() []string { return s.listener.names }
 
-// Bare reports whether the next message is one of the mechanism, without a request around it.
+// Bare reports whether the next frame is a raw SASL message, without a request header.
 func (s *Session) Bare() bool { return s.exchange != nil && s.bare }
 
-// Admit says whether a request may be handled now: it is nil, ErrNotLoggedIn or ErrExpired.
+// Admit returns nil if a request with the API key is allowed now, else ErrNotLoggedIn or ErrExpired.
 func (s *Session) Admit(key int16) error {
 	if s.done && s.exchange == nil && (s.expires.IsZero() || s.now().Before(s.expires)) {
 		return nil
@@ -79,8 +81,9 @@ func (s *Session) Admit(key int16) error {
 	return ErrNotLoggedIn
 }
 
-// Begin begins a login. The result is None, UnsupportedSASLMechanism, after which the login has failed, or IllegalSASLState
-// when the client has logged in and its session has no end, or when it was refused.
+// Begin starts a login with the named mechanism and returns None on success. UnsupportedSASLMechanism
+// means that the login has failed. IllegalSASLState means that the client already has a session that
+// never expires, or that a failure was already announced.
 func (s *Session) Begin(name string, bare bool) protocol.ErrorCode {
 	if s.announced != nil {
 		s.fail(s.announced)
@@ -102,15 +105,16 @@ func (s *Session) Begin(name string, bare bool) protocol.ErrorCode {
 	return protocol.None
 }
 
-// failing is the exchange of a login that fails whatever the client shows.
+// failing is an exchange that always fails, with the string as its message.
 type failing string
 
 func (f failing) Next([]byte) ([]byte, *sasl.Identity, error) {
 	return nil, nil, &sasl.Refusal{Public: string(f), Reason: string(f)}
 }
 
-// Next takes a message of the client. lifetime is how long the session lasts from now on, 0 when it has no end or the login
-// goes on. refusal is what the client is told when the login has failed.
+// Next processes a SASL message from the client. lifetime is the remaining session time, or 0 if the
+// session never expires or the exchange is not complete. refusal is the error to send to the client
+// if the login failed.
 func (s *Session) Next(message []byte) (answer []byte, lifetime time.Duration, refusal *protocol.Error) {
 	if s.exchange == nil {
 		if s.done {
@@ -118,7 +122,7 @@ func (s *Session) Next(message []byte) (answer []byte, lifetime time.Duration, r
 		}
 		return nil, 0, s.refuse(protocol.IllegalSASLState, "SaslAuthenticate request received before SaslHandshake", "")
 	}
-	if most := s.MaxMessageBytes(); most > 0 && len(message) > most { // only the frames before the first login have this limit
+	if most := s.MaxMessageBytes(); most > 0 && len(message) > most { // front limits frame sizes only before the first login
 		text := fmt.Sprintf("The SASL message has %d bytes, more than sasl.server.max.receive.size.", len(message))
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, text, text)
 	}
@@ -147,7 +151,7 @@ func (s *Session) Next(message []byte) (answer []byte, lifetime time.Duration, r
 	return answer, s.end(who.Expires), nil
 }
 
-// refuse ends the login. reason is for the log.
+// refuse fails the login. text is for the client, and reason for the log.
 func (s *Session) refuse(code protocol.ErrorCode, text, reason string) *protocol.Error {
 	if reason == "" {
 		s.fail(fmt.Errorf("%w: %s", ErrRefused, text))
@@ -164,7 +168,7 @@ func (s *Session) fail(err error) {
 	}
 }
 
-// public is what the client is told of the error of a mechanism. It does not say whether a user exists.
+// public returns the client-facing message for a mechanism's error. It does not reveal whether a user exists.
 func (s *Session) public(err error) string {
 	if refusal, ok := errors.AsType[*sasl.Refusal](err); ok && refusal.Public != "" {
 		return refusal.Public
@@ -176,7 +180,8 @@ func (s *Session) public(err error) string {
 	return fmt.Sprintf("Authentication failed during %s due to invalid credentials with SASL mechanism %s", what, s.mechanism.name)
 }
 
-// end sets the end of the session: when what the client showed ends, and no later than the mechanism allows.
+// end sets the session's expiry time: when the client's credential expires, but no later than the
+// mechanism's maximum session time allows.
 func (s *Session) end(credential time.Time) (lifetime time.Duration) {
 	now := s.now()
 	s.expires = credential

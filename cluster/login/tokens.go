@@ -9,10 +9,10 @@ import (
 	"kserver/security/sasl"
 )
 
-// tokens makes what clients log in with by delegation tokens. A password takes thousands of hashes to look up, so the result
-// is kept as long as there is the token.
+// tokens derives SCRAM credentials from delegation tokens. Deriving one takes thousands of hashes, so
+// it is cached as long as the token exists.
 type tokens struct {
-	secret string // "" when there are no tokens
+	secret string // "" if tokens are disabled
 
 	mu   sync.Mutex
 	made map[tokenKey]sasl.ScramCredential
@@ -23,7 +23,7 @@ type tokenKey struct {
 	mechanism sasl.ScramMechanism
 }
 
-// find returns the credential of a token that is good at a time.
+// find returns the credential of a token that is valid at now.
 func (t *tokens) find(image *metadata.MetadataImage, m sasl.ScramMechanism, id string, now time.Time) (c sasl.ScramCredential, owner string, expires time.Time, ok bool) {
 	token, exists := image.DelegationToken(id)
 	if !exists || t.secret == "" || token.Expires <= now.UnixMilli() {

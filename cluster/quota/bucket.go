@@ -5,47 +5,47 @@ import (
 	"time"
 )
 
-// What a bucket holds is counted in Kafka's windows: the defaults of
-// quota.window.num and quota.window.size.seconds.
+// Bucket sizes are based on Kafka's quota windows: the defaults of quota.window.num and
+// quota.window.size.seconds.
 const (
 	Windows    = 11
 	WindowSize = time.Second
 )
 
-// terms say how much may be used.
+// terms are the parameters of a token bucket.
 type terms struct {
-	bound float64       // in a second
-	burst time.Duration // worth of the bound that a full bucket holds
-	most  time.Duration // longest pause
+	bound float64       // refill rate, per second
+	burst time.Duration // capacity, as time at that rate
+	most  time.Duration // maximum throttle time
 }
 
-// The bursts: Kafka judges a rate over all windows but the current one at the
-// least, and changes of the metadata over all (KIP-599).
+// Burst sizes. Kafka measures a rate over at least all windows but the current one, and controller
+// mutations over all windows (KIP-599).
 const (
 	rateBurst     = (Windows - 1) * WindowSize
 	mutationBurst = Windows * WindowSize
 )
 
-// refusal says when a use is refused rather than told as a pause.
+// refusal selects when usage is rejected instead of only throttled.
 type refusal uint8
 
 const (
 	never       refusal = iota
-	whenOwing           // earlier uses have yet to be paused for
-	whenTooMuch         // the use would lead to a pause, and the bucket was not full
+	whenOwing           // the bucket is in debt from earlier usage
+	whenTooMuch         // the usage would cause throttling, and the bucket is not full
 )
 
-// bucket measures what is used against a bound. Full, it holds what the terms
-// allow at once; it refills at the bound. What is used beyond that is owed: the
-// pause is the time until nothing is owed. The zero value is full.
+// bucket is a token bucket. It refills at terms.bound, up to the burst size. Usage beyond the
+// available tokens becomes debt, and the throttle time is the time needed to repay it. The zero value
+// is full.
 type bucket struct {
-	tokens float64 // below 0: owed
+	tokens float64 // negative when in debt
 	at     time.Time
 	terms  terms
 }
 
-// take uses n and returns the pause that it, or what was used before, leads to.
-// given is false for a use that is refused, which does not count.
+// take consumes n tokens and returns the throttle time. given is false if the usage is rejected; no
+// tokens are consumed then.
 func (b *bucket) take(now time.Time, t terms, n float64, refuse refusal) (pause time.Duration, given bool) {
 	full := b.refill(now, t)
 	if refuse == whenOwing {
@@ -62,7 +62,7 @@ func (b *bucket) take(now time.Time, t terms, n float64, refuse refusal) (pause 
 	return pause, true
 }
 
-// refill brings the tokens up to now and reports whether that is all it holds.
+// refill adds the tokens earned up to now and reports whether the bucket is full.
 func (b *bucket) refill(now time.Time, t terms) (full bool) {
 	size := t.bound * t.burst.Seconds()
 	if b.at.IsZero() {
@@ -74,17 +74,16 @@ func (b *bucket) refill(now time.Time, t terms) (full bool) {
 	return b.tokens == size
 }
 
-// spend takes n out. What is owed beyond the longest pause, or as much as a full
-// bucket holds, is forgiven.
+// spend removes n tokens. Debt is capped at the maximum throttle time or the burst size, whichever is larger.
 func (b *bucket) spend(n float64) {
 	b.tokens = max(b.tokens-n, -b.terms.bound*max(b.terms.most, b.terms.burst).Seconds())
 }
 
-// pause is the time, in whole milliseconds, until there are no tokens owed.
+// pause returns the throttle time for a token balance, rounded to milliseconds.
 func (t terms) pause(tokens float64) time.Duration {
 	seconds := -tokens / t.bound
 	switch {
-	case !(seconds > 0): // none of none neither
+	case !(seconds > 0): // also true for NaN (0/0)
 		return 0
 	case seconds >= t.most.Seconds():
 		return t.most

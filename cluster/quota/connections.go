@@ -8,53 +8,51 @@ import (
 	"time"
 )
 
-// NoLimit is a limit of connections that bounds nothing.
+// NoLimit disables a connection limit.
 const NoLimit = math.MaxInt32
 
-// ConnectionLimits bound the connections of the whole broker, of its listeners
-// and of single addresses (KIP-402, KIP-612). NoLimit stands for none.
+// ConnectionLimits limits the connections of the broker, of each listener and of each address
+// (KIP-402, KIP-612). NoLimit disables a limit.
 type ConnectionLimits struct {
 	ListenerLimits // max.connections, max.connection.creation.rate
-	// Listeners are those with limits of their own, listener.name.<name>.…, by name.
+	// Listeners holds the per-listener limits (listener.name.<name>.…) by name.
 	Listeners map[string]ListenerLimits
-	// Protected is the listener that gets a connection even at the broker's Max,
-	// and that its Rate does not bind; "" is none.
+	// Protected names a listener that may connect even at the broker's Max, and is exempt from the
+	// broker's Rate; "" for none.
 	Protected string
 	MaxPerIP  int                // max.connections.per.ip
 	PerIP     map[netip.Addr]int // max.connections.per.ip.overrides
 }
 
-// ListenerLimits are the connections open at once, and those new in a second.
+// ListenerLimits limits open connections (Max) and new connections per second (Rate).
 type ListenerLimits struct{ Max, Rate int }
 
-// AddressRates bound the new connections of single addresses in a second
-// (connection_creation_rate).
+// AddressRates limits the new connections per second from each address (connection_creation_rate).
 type AddressRates struct {
-	Default   float64 // +Inf without one
+	Default   float64 // +Inf for no limit
 	ByAddress map[netip.Addr]float64
 }
 
-// Entrance is what becomes of a connection that arrived.
+// Entrance is the admission decision for a new connection.
 type Entrance uint8
 
-// The entrances.
+// The admission decisions.
 const (
-	// Entered connections count until Leave.
+	// Entered admits the connection. It counts until Leave.
 	Entered Entrance = iota
-	// EnteredOver is Entered above the broker's Max: the connection of another
-	// listener that is silent longest has to make room.
+	// EnteredOver admits the connection above the broker's Max. The caller must close the longest
+	// idle connection of another listener.
 	EnteredOver
-	// Full means that there is no place yet: ask again after a Leave.
+	// Full means that the broker or listener is at its limit: retry after a Leave.
 	Full
-	// TooMany connections of the address are open: close this one.
+	// TooMany means that the address has too many open connections: close this one.
 	TooMany
-	// TooFast do connections of the address come: close this one after a while, so
-	// that the client does not come again at once.
+	// TooFast means that the address exceeds its connection rate: close this connection after a
+	// delay, so that the client does not reconnect at once.
 	TooFast
 )
 
-// Connections counts connections and says which may come in. It may be used from
-// any goroutine.
+// Connections counts connections and enforces their limits. It is safe for concurrent use.
 type Connections struct {
 	mu        sync.Mutex
 	limits    ConnectionLimits // replaced, never changed
@@ -64,18 +62,18 @@ type Connections struct {
 	listeners map[string]*arrivals
 	broker    bucket
 	rates     sensors[netip.Addr]
-	shared    bucket // of the addresses without one of their own
+	shared    bucket // for addresses that do not fit in rates
 
 	// Metrics may be read at any time.
 	Metrics ConnectionMetrics
 }
 
-// ConnectionMetrics count decisions.
+// ConnectionMetrics counts admission decisions.
 type ConnectionMetrics struct {
 	Delayed, Waited, TooMany, TooFast, Overflow atomic.Int64
 }
 
-// arrivals are the connections of one listener.
+// arrivals holds the connection count and rate of one listener.
 type arrivals struct {
 	open int
 	rate bucket
@@ -90,7 +88,7 @@ func NewConnections() *Connections {
 	}
 }
 
-// SetLimits replaces the limits. Connections that are open stay.
+// SetLimits replaces the limits. It does not close existing connections.
 func (c *Connections) SetLimits(l ConnectionLimits) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,8 +102,8 @@ func (c *Connections) SetAddressRates(r AddressRates) {
 	c.addresses = r
 }
 
-// Arrive records that a connection arrived at a listener, and returns how long the
-// listener has to rest before it comes in.
+// Arrive records a new connection on a listener. It returns how long the listener must wait before
+// admitting it, to keep the connection rate limits.
 func (c *Connections) Arrive(listener string, now time.Time) (rest time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,7 +119,7 @@ func (c *Connections) Arrive(listener string, now time.Time) (rest time.Duration
 	return rest
 }
 
-// restFor records a connection and returns the rest its rate asks for.
+// restFor records a connection in b and returns the delay that the rate limit requires.
 func restFor(b *bucket, bound int, now time.Time) time.Duration {
 	if bound >= NoLimit {
 		return 0
@@ -132,8 +130,7 @@ func restFor(b *bucket, bound int, now time.Time) time.Duration {
 
 func arrivalTerms(bound float64) terms { return terms{bound, rateBurst, MaxShortPause} }
 
-// Enter lets a connection that arrived come in, or says why not. wait is the delay
-// of TooFast.
+// Enter decides whether to admit a connection after Arrive. wait is the delay for TooFast.
 func (c *Connections) Enter(listener string, from netip.Addr, now time.Time) (e Entrance, wait time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -165,7 +162,7 @@ func (c *Connections) Enter(listener string, from netip.Addr, now time.Time) (e 
 	return Entered, 0
 }
 
-// Leave ends a connection that had come in.
+// Leave records that an admitted connection has closed.
 func (c *Connections) Leave(listener string, from netip.Addr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,8 +173,8 @@ func (c *Connections) Leave(listener string, from netip.Addr) {
 	}
 }
 
-// tooFast measures the connections of an address. One above the rate does not
-// count.
+// tooFast returns a delay if an address exceeds its connection rate, else 0. A rejected connection
+// does not count toward the rate.
 func (c *Connections) tooFast(from netip.Addr, now time.Time) time.Duration {
 	bound, ok := c.addresses.ByAddress[from]
 	if !ok {
@@ -197,7 +194,7 @@ func (c *Connections) tooFast(from netip.Addr, now time.Time) time.Duration {
 	return 0
 }
 
-// listener finds the arrivals at a listener, of which there are few. Called with mu.
+// listener finds or creates the state of a listener; there are only a few. The caller holds mu.
 func (c *Connections) listener(name string) *arrivals {
 	if c.listeners[name] == nil {
 		c.listeners[name] = &arrivals{}

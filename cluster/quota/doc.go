@@ -1,41 +1,36 @@
-// Package quota measures what clients ask of this broker and says how long one
-// that asks too much has to pause: Kafka's client quotas (KIP-13, KIP-55, KIP-124,
-// KIP-219, KIP-599), and its limits of connections (KIP-402, KIP-612).
+// Package quota measures client usage and computes throttle times. It implements Kafka's client
+// quotas (KIP-13, KIP-55, KIP-124, KIP-219, KIP-599) and connection limits (KIP-402, KIP-612).
 //
-// A quota bounds a rate: bytes produced, bytes fetched, time spent on requests, or
-// partitions created and deleted, of each user, of each client id, or of each pair.
-// Which quota is a client's is a matter of precedence (limits.go). What is used
-// comes out of a bucket that refills at the bound (bucket.go), and the pause is as
-// long as it takes until nothing is owed.
+// A quota limits a rate per user, per client id or per pair of both: bytes produced, bytes fetched,
+// request time, or partitions created and deleted. Precedence rules select the quota of a client
+// (limits.go). Usage is taken from a token bucket that refills at the quota's rate (bucket.go). The
+// throttle time, called pause in the code, is the time until the bucket is out of debt.
 //
 //	controller image --Update--> limits (immutable, replaced)
 //	                               |
 //	front -- Client --> handlers --Take--> bucket of (kind, user, client id)
 //	                               |
-//	                               +--> pause: told in the answer, and the front
+//	                               +--> throttle time: sent in the response; front
 //	                                    delays the connection's next request
 //
-//	netio accept --Arrive, Enter--> Connections --> rest, wait, close or come in
+//	netio accept --Arrive, Enter--> Connections --> delay, wait, close or admit
 //
-// The package knows no connection, request or clock: the caller brings the time
-// with each call. A Manager and a Connections may be used from any goroutine. While
-// no quota is set a Manager's whole cost is the atomic load of Client.
+// The package has no sockets, requests or clock: callers pass the current time. Manager and
+// Connections are safe for concurrent use. While no quota is set, a Manager costs only one atomic
+// load, in Client.
 //
-// What is kept is bounded: a full bucket is forgotten, and when there are MaxSensors
-// of them further clients, like those with very long names, share one for each kind
-// and bound, so that making up client ids gives nobody more memory, or a rate
-// without bound.
+// Memory is bounded. Full buckets are dropped. Once there are MaxSensors buckets, further clients
+// share one bucket per kind and quota value, as do clients with very long names. Inventing client ids
+// therefore gains neither memory nor an unlimited rate.
 //
 // # Departures from Kafka
 //
-//   - Kafka measures rates over eleven samples of a second. A client that may use
-//     ten seconds' worth at once does so whenever its last burst leaves the samples,
-//     and gets nothing in between: its rate over half a minute is anything from 0.7
-//     to 1.1 of the quota. A bucket allows the same first burst, tells the same
-//     pause for it, and gives the client its bound from then on.
-//   - A pause for too many bytes or changes is bounded (MaxPause).
-//   - Topics created because they were asked for are not charged to anybody.
-//   - Host names are not resolved, neither in max.connections.per.ip.overrides nor
-//     as an ip entity.
-//   - Sockets that are kept before they are closed are bounded in number (netio).
+//   - Kafka measures rates over eleven one-second samples. A client can use ten seconds' worth at
+//     once whenever its last burst leaves the samples, and gets nothing in between, so its rate over
+//     half a minute varies from 0.7 to 1.1 times the quota. A token bucket allows the same first
+//     burst with the same throttle time, and then holds the client at its quota.
+//   - The throttle time for bytes and mutations is capped (MaxPause).
+//   - Auto-created topics are not charged to any client.
+//   - Host names are not resolved, either in max.connections.per.ip.overrides or as an ip entity.
+//   - The number of sockets that wait for a delayed close is bounded (netio).
 package quota

@@ -2,24 +2,24 @@ package quota
 
 import "math"
 
-// Kind is what a quota bounds.
+// Kind is the resource that a quota limits.
 type Kind uint8
 
 // The kinds of quotas.
 const (
-	ProducerBytes Kind = iota // bytes of produce requests in a second
-	ConsumerBytes             // bytes of fetch answers in a second
+	ProducerBytes Kind = iota // produce request bytes per second
+	ConsumerBytes             // fetch response bytes per second
 	RequestTime               // percent of one thread
-	Mutations                 // partitions created and deleted in a second (KIP-599)
+	Mutations                 // partitions created and deleted per second (KIP-599)
 	kinds
 )
 
-// String is the key of the quota in Kafka's tools.
+// String returns Kafka's key for the quota.
 func (k Kind) String() string {
 	return [...]string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"}[k]
 }
 
-// KindOf is the kind with that key.
+// KindOf returns the kind for a Kafka quota key.
 func KindOf(key string) (Kind, bool) {
 	for k := range kinds {
 		if k.String() == key {
@@ -29,14 +29,14 @@ func KindOf(key string) (Kind, bool) {
 	return 0, false
 }
 
-// Scope says of a quota which users, or client ids, it is for.
+// Scope selects the users, or the client ids, that a quota applies to.
 type Scope uint8
 
 // The scopes.
 const (
-	Any     Scope = iota // the quota is not about them
-	Default              // those without a quota by name
-	Named                // the one with the name
+	Any     Scope = iota // this part is absent from the quota's entity
+	Default              // all that have no quota under their own name
+	Named                // only the given name
 )
 
 // Name is a scope, and the name when it is Named.
@@ -45,27 +45,26 @@ type Name struct {
 	Name  string
 }
 
-// Quota is one bound. Either User or ClientID, or both, is not Any.
+// Quota is one configured limit. At least one of User and ClientID is not Any.
 type Quota struct {
 	Kind           Kind
 	User, ClientID Name
-	Bound          float64 // in a second; above 0
+	Bound          float64 // per second; positive
 }
 
-// limits finds the bound of a client. It is immutable.
+// limits indexes the quotas for lookup by client. It is immutable.
 type limits struct {
 	bounds [kinds]map[scopes]float64
-	// present are the levels of precedence that have a quota.
+	// present marks the precedence levels that have a quota.
 	present [kinds][len(precedence)]bool
 }
 
-// scopes is who a quota is for.
+// scopes is the entity that a quota applies to.
 type scopes struct{ user, clientID Name }
 
-// precedence lists the scopes of user and client id a quota can have, the most
-// specific first: the first level with a quota for the client counts. Levels
-// without client id give the user's clients one rate together, those without
-// user give the client id one rate for all users.
+// precedence lists the possible scopes of a quota, most specific first. The first level with a quota
+// for the client applies. At levels without a client id, all clients of a user share one rate. At
+// levels without a user, all users of a client id share one rate.
 var precedence = [...]struct{ user, clientID Scope }{
 	{Named, Named}, {Named, Default}, {Named, Any},
 	{Default, Named}, {Default, Default}, {Default, Any},
@@ -92,9 +91,8 @@ func newLimits(quotas []Quota) *limits {
 	return l
 }
 
-// bound finds the bound of a client and whom it shares the rate with: an empty
-// user, or client id, in shared stands for all. The bound is +Inf when there is
-// none.
+// bound returns a client's quota, or +Inf if it has none, and the key of the bucket to charge. An
+// empty user or client id in that key means all.
 func (l *limits) bound(k Kind, user, clientID string) (bound float64, shared sensorKey) {
 	for i, p := range precedence {
 		if !l.present[k][i] {
@@ -116,7 +114,7 @@ func (l *limits) bound(k Kind, user, clientID string) (bound float64, shared sen
 	return math.Inf(1), sensorKey{}
 }
 
-// nameAt is how a name is looked up at a scope.
+// nameAt returns the lookup key for a name at a scope.
 func nameAt(s Scope, name string) Name {
 	if s == Named {
 		return Name{Named, name}

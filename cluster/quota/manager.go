@@ -8,21 +8,20 @@ import (
 )
 
 const (
-	// MaxSensors bounds the clients, or addresses, that are measured apart: of
-	// each there are so many.
+	// MaxSensors limits the clients that have their own bucket and, separately, the addresses that do.
 	MaxSensors = 10_000
-	// MaxNameBytes bounds the user and client id of a sensor of its own, together.
+	// MaxNameBytes limits the combined length of user and client id for a client with its own bucket.
 	MaxNameBytes = 512
-	// MaxPause bounds a pause for too many bytes. One request of a hundred
-	// megabytes could earn a client of a small quota days; what it owes beyond
-	// this is forgiven. It is half of the default connections.max.idle.ms.
+	// MaxPause caps the throttle time for bytes and mutations. Otherwise one 100 MB request could
+	// throttle a client with a small quota for days. Debt beyond the cap is forgiven. The value is
+	// half of the default connections.max.idle.ms.
 	MaxPause = 5 * time.Minute
-	// MaxShortPause bounds a pause for too much time of threads, and the delay of a
-	// connection: one window, as in Kafka.
+	// MaxShortPause caps the throttle time for request time, and the delay of a new connection. It is
+	// one window, as in Kafka.
 	MaxShortPause = WindowSize
 )
 
-// Manager keeps the quotas and the rates they bound.
+// Manager holds the client quotas and measures usage against them.
 type Manager struct {
 	limits atomic.Pointer[limits]
 
@@ -33,18 +32,17 @@ type Manager struct {
 	Metrics Metrics
 }
 
-// Metrics count what the manager did.
+// Metrics holds the counters of a Manager.
 type Metrics struct {
-	Pauses   [kinds]atomic.Int64 // answers that told a client to pause, by Kind
-	Overflow atomic.Int64        // uses of a sensor shared for want of room
+	Pauses   [kinds]atomic.Int64 // charges that caused throttling, by Kind
+	Overflow atomic.Int64        // charges to a shared overflow bucket
 }
 
-// sensorKey is whose rate is measured. An empty user or client id stands for all.
+// sensorKey identifies a bucket. An empty user or client id means all.
 type sensorKey struct {
 	kind           Kind
 	user, clientID string
-	// overflow is the bound that clients without a sensor of their own share one
-	// for, 0 for a sensor of its own.
+	// overflow is the quota value of a shared overflow bucket, and 0 for all other buckets.
 	overflow float64
 }
 
@@ -53,7 +51,7 @@ func NewManager() *Manager {
 	return &Manager{}
 }
 
-// Update replaces all quotas. Rates go on from where they are.
+// Update replaces all quotas. Measured usage is kept, unless no quota remains.
 func (m *Manager) Update(quotas []Quota) {
 	l := newLimits(quotas)
 	m.limits.Store(l)
@@ -64,7 +62,7 @@ func (m *Manager) Update(quotas []Quota) {
 	}
 }
 
-// Client is who a request is from, nil when there is no quota at all.
+// Client returns the quota handle for the sender of a request, or nil if no quotas are set.
 func (m *Manager) Client(user, clientID string) *Client {
 	if l := m.limits.Load(); l != nil {
 		return &Client{m: m, limits: l, user: user, clientID: clientID}
@@ -72,31 +70,30 @@ func (m *Manager) Client(user, clientID string) *Client {
 	return nil
 }
 
-// Client is one request's access to the quotas of whoever sent it. A nil Client
-// has none. It may be used from any goroutine.
+// Client charges one request to its sender's quotas. A nil Client has no quotas. It is safe for
+// concurrent use.
 type Client struct {
 	m              *Manager
 	limits         *limits
 	user, clientID string
 }
 
-// Take records a use of n bytes, or percents of a second, and returns how long
-// the client has to pause for it, 0 for not at all. The use stands either way.
+// Take records a usage of n bytes, or n percent of a second, and returns the throttle time, which may
+// be 0. The usage always counts.
 func (c *Client) Take(k Kind, now time.Time, n float64) time.Duration {
 	pause, _ := c.take(k, now, n, never)
 	return pause
 }
 
-// TakeFetch is Take of ConsumerBytes for an answer that can still be given empty:
-// with give false it has to be, and its use does not count. The answer that alone
-// is more than the bound allows is given when nothing else was lately, as the
-// client could never have it otherwise.
+// TakeFetch is Take of ConsumerBytes for a response that can still be sent empty. If give is false,
+// the response must be empty, and its bytes are not recorded. A response larger than the burst size
+// is allowed when the bucket is full, because the client could never get it otherwise.
 func (c *Client) TakeFetch(now time.Time, n float64) (pause time.Duration, give bool) {
 	return c.take(ConsumerBytes, now, n, whenTooMuch)
 }
 
-// MostBytes is what a full bucket holds, the most that one answer should (KIP-13);
-// math.MaxInt64 without a bound.
+// MostBytes returns the bucket's capacity, which a single response should not exceed (KIP-13), or
+// math.MaxInt64 without a quota.
 func (c *Client) MostBytes(k Kind) int64 {
 	if c == nil {
 		return math.MaxInt64
@@ -108,9 +105,9 @@ func (c *Client) MostBytes(k Kind) int64 {
 	return math.MaxInt64
 }
 
-// TakeMutations records a change of n partitions (KIP-599). With strict, given is
-// false, and nothing is recorded, when the client has yet to pause for earlier
-// changes; without, it is told how long to pause.
+// TakeMutations records a change of n partitions (KIP-599) and returns the throttle time. With
+// strict, it rejects the change while the client is in debt from earlier ones: given is false and
+// nothing is recorded.
 func (c *Client) TakeMutations(now time.Time, n float64, strict bool) (pause time.Duration, given bool) {
 	if strict {
 		return c.take(Mutations, now, n, whenOwing)
@@ -136,7 +133,7 @@ func (c *Client) take(k Kind, now time.Time, n float64, refuse refusal) (pause t
 	return pause, given
 }
 
-// terms are those of a kind under a bound.
+// terms returns the bucket parameters for a quota of this kind.
 func (k Kind) terms(bound float64) terms {
 	switch k {
 	case RequestTime:
@@ -147,9 +144,9 @@ func (k Kind) terms(bound float64) terms {
 	return terms{bound, rateBurst, MaxPause}
 }
 
-// sensor is the bucket of key, or, for want of room, the one shared by all without
-// one of their own under the same bound: one more for each kind and bound there
-// is, which administrators bound. Called with mu.
+// sensor returns the bucket of key. If the names are too long or there are too many buckets, it
+// returns the overflow bucket for the kind and quota value. Only administrators control how many of
+// those exist. The caller holds mu.
 func (m *Manager) sensor(key sensorKey, bound float64, now time.Time) *bucket {
 	if len(key.user)+len(key.clientID) <= MaxNameBytes {
 		if found, ok := m.sensors.get(key, now); ok {

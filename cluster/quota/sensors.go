@@ -2,15 +2,14 @@ package quota
 
 import "time"
 
-// sensors keeps a bucket for each key, at most MaxSensors of them. Those that are
-// as good as new are forgotten. The caller locks.
+// sensors keeps a bucket for each key, at most MaxSensors of them. Full buckets are dropped, since
+// they equal new ones. The caller provides locking.
 type sensors[K comparable] struct {
 	byKey map[K]*bucket
-	swept time.Time // last search for idle ones
+	swept time.Time // time of the last sweep for idle buckets
 }
 
-// get finds or makes the bucket of key. ok is false when there is no room for
-// another.
+// get finds or creates the bucket of key. ok is false if MaxSensors is reached.
 func (s *sensors[K]) get(key K, now time.Time) (_ *bucket, ok bool) {
 	if found := s.byKey[key]; found != nil {
 		return found, true

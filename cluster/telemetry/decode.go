@@ -10,22 +10,23 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The decoder walks OTLP's MetricsData v1 (opentelemetry-proto, metrics.proto) as protobuf's wire format has it,
-// without generated code: it needs a few fields of few messages, each nested at a known depth. Fields it does not know
-// are skipped, as protobuf demands.
+// The decoder parses the protobuf wire format of OTLP MetricsData v1 (opentelemetry-proto,
+// metrics.proto). It uses no generated code, because it needs only a few fields, each at a known
+// depth. Unknown fields are skipped, as protobuf requires. The comments below list the protobuf field
+// numbers.
 
-// kind is how values of a series follow each other.
+// kind selects how a new data point updates its series.
 type kind uint8
 
 const (
-	gauge          kind = iota // the last value counts
-	sum                        // the last value counts, and does not fall
-	deltaSum                   // values add up
-	histogram                  // the last one counts
-	deltaHistogram             // they add up
+	gauge          kind = iota // replaces the value
+	sum                        // replaces the value; monotonic
+	deltaSum                   // adds to the value
+	histogram                  // replaces the histogram
+	deltaHistogram             // adds to the histogram
 )
 
-// point is one data point. Its strings are its own.
+// point is one data point. Its strings do not alias the payload.
 type point struct {
 	name   string
 	kind   kind
@@ -38,7 +39,7 @@ type point struct {
 // Label is one attribute of a series.
 type Label struct{ Name, Value string }
 
-// Bounds of one push.
+// Limits on one push.
 const (
 	maxPoints     = 4096 // data points
 	maxLabels     = 24   // of one data point, with those of its resource
@@ -47,18 +48,19 @@ const (
 	maxBuckets    = 128  // of a histogram
 )
 
-// errPayload is wrapped by what decode and decompression return.
+// errPayload is wrapped by decoding and decompression errors.
 var errPayload = errors.New("telemetry: payload is no OTLP metrics data")
 
 // decoder collects the points of one push.
 type decoder struct {
 	points  []point
-	bytes   int // that the points would take as series
-	dropped int // points beyond a bound, or of a kind that is not kept
+	bytes   int // estimated memory of the points as series
+	dropped int // points over a limit or of an unsupported kind
 }
 
-// decode returns the data points of an OTLP payload that have a value, and how many were left out: beyond the bounds
-// above, counters that are no number, and kinds no Kafka client has (summaries, exponential histograms).
+// decode returns the data points of an OTLP payload that have a value. dropped counts the points that
+// exceed the limits above, have invalid values, or are of a kind that Kafka clients do not send
+// (summaries, exponential histograms).
 func decode(data []byte) (points []point, dropped int, err error) {
 	d := &decoder{}
 	// MetricsData: resource_metrics 1.
@@ -137,7 +139,8 @@ func fields(b []byte, each func(protowire.Number, field) error) error {
 	return nil
 }
 
-// resourceMetrics: resource 1, scope_metrics 2. The resource may come last, so it is looked for first.
+// resourceMetrics parses a ResourceMetrics: resource 1, scope_metrics 2. The resource may come last,
+// so a first pass finds it.
 func (d *decoder) resourceMetrics(b []byte) error {
 	var shared []Label
 	err := fields(b, func(num protowire.Number, f field) error {
@@ -167,7 +170,7 @@ func (d *decoder) resourceMetrics(b []byte) error {
 	})
 }
 
-// metric: name 1, gauge 5, sum 7, histogram 9, exponential_histogram 10, summary 11.
+// metric parses a Metric: name 1, gauge 5, sum 7, histogram 9, exponential_histogram 10, summary 11.
 func (d *decoder) metric(b []byte, shared []Label) error {
 	var name string
 	err := fields(b, func(num protowire.Number, f field) (err error) {
@@ -200,7 +203,7 @@ const (
 // temporalityDelta is AGGREGATION_TEMPORALITY_DELTA.
 const temporalityDelta = 1
 
-// data is a Gauge, Sum or Histogram: data_points 1, aggregation_temporality 2, is_monotonic 3.
+// data parses a Gauge, Sum or Histogram: data_points 1, aggregation_temporality 2, is_monotonic 3.
 func (d *decoder) data(what protowire.Number, b []byte, name string, shared []Label) error {
 	delta, monotonic := false, false
 	err := fields(b, func(num protowire.Number, f field) error {
@@ -217,7 +220,7 @@ func (d *decoder) data(what protowire.Number, b []byte, name string, shared []La
 	if err != nil {
 		return err
 	}
-	if what == dataSum && delta && !monotonic { // neither a counter nor, without its beginning, a gauge
+	if what == dataSum && delta && !monotonic { // not a counter, and unusable as a gauge without its initial value
 		return d.skipped(b)
 	}
 	p := point{name: name}
@@ -244,7 +247,7 @@ func (d *decoder) data(what protowire.Number, b []byte, name string, shared []La
 	})
 }
 
-// skipped counts the data points of a kind that is not kept.
+// skipped counts the data points of an unsupported kind as dropped.
 func (d *decoder) skipped(b []byte) error {
 	return fields(b, func(num protowire.Number, f field) error {
 		if num == 1 {
@@ -257,7 +260,7 @@ func (d *decoder) skipped(b []byte) error {
 // noRecordedValue is the flag of a data point without value.
 const noRecordedValue = 1
 
-// numberPoint: as_double 4, as_int 6, attributes 7, flags 8.
+// numberPoint parses a NumberDataPoint: as_double 4, as_int 6, attributes 7, flags 8.
 func (d *decoder) numberPoint(b []byte, p point, shared []Label) error {
 	present := false
 	err := fields(b, func(num protowire.Number, f field) error {
@@ -294,7 +297,8 @@ func (d *decoder) numberPoint(b []byte, p point, shared []Label) error {
 	return nil
 }
 
-// histogramPoint: count 4, sum 5, bucket_counts 6, explicit_bounds 7, attributes 9, flags 10.
+// histogramPoint parses a HistogramDataPoint: count 4, sum 5, bucket_counts 6, explicit_bounds 7,
+// attributes 9, flags 10.
 func (d *decoder) histogramPoint(b []byte, p point, shared []Label) error {
 	bad := false
 	err := fields(b, func(num protowire.Number, f field) error {
@@ -373,8 +377,8 @@ func (d *decoder) add(p point) {
 
 func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 
-// attributes returns shared and the KeyValues of a message's field num: key 1, value 2. Those too long to be labels are
-// left out, those whose value is a list or the like too.
+// attributes returns shared plus the KeyValues (key 1, value 2) in field num of a message. It skips
+// attributes that are too long or whose value is not a scalar.
 func attributes(b []byte, num protowire.Number, shared []Label) ([]Label, error) {
 	labels := shared[:len(shared):len(shared)]
 	err := fields(b, func(n protowire.Number, f field) error {
@@ -405,7 +409,7 @@ func attributes(b []byte, num protowire.Number, shared []Label) ([]Label, error)
 	return labels, err
 }
 
-// anyValue: string_value 1, bool_value 2, int_value 3, double_value 4.
+// anyValue parses an AnyValue: string_value 1, bool_value 2, int_value 3, double_value 4.
 func anyValue(b []byte) (text string, known bool, err error) {
 	err = fields(b, func(num protowire.Number, f field) (err error) {
 		switch {

@@ -1,20 +1,24 @@
-// Package telemetry collects the metrics that clients push (KIP-714): it tells each client what is wanted of it, checks
-// what it pushes, and keeps the latest values until the client ends or falls silent.
+// Package telemetry collects the metrics that clients push (KIP-714). It tells each client which
+// metrics to push, validates the pushes, and keeps the latest values until the client terminates or
+// they expire.
 //
 //	controller image --Update--> subscriptions
-//	                                  |  matched by what is known of the client
+//	                                  |  matched against the client's properties
 //	GetTelemetrySubscriptions --Get--> instance (id, subscription id, interval, last requests)
-//	PushTelemetry ------------Push--> instance: may it? --> decompress, decode --> store --Clients--> metrics endpoint
+//	PushTelemetry ------------Push--> instance: validate --> decompress, decode --> store --Clients--> metrics endpoint
 //
-// Kafka hands pushed metrics to a plug-in, and advertises the two APIs only with one. Here the broker's own metrics
-// endpoint is what takes them, so the APIs are always there.
+// Kafka passes pushed metrics to a plugin, and advertises the two APIs only if one is configured.
+// kserver exports them on its own metrics endpoint, so the APIs are always available.
 //
-// Counters come as deltas, as the answer of Get asks for, and are added up here; gauges and histograms keep their last
-// value. What is kept is bounded: instances, and the number and bytes of the series of one and of all of them.
-// Beyond the bounds the least recently heard of instance is forgotten, and series are dropped and counted, as are all
-// series of a client without a subscription. A payload is at most telemetry.max.bytes long, compressed and not, and
-// what is decoded from it is bounded on top of that (decode.go).
+// Clients send counters as deltas, as the response to Get requests, and this package sums them.
+// Gauges and cumulative metrics keep their last value.
 //
-// The package knows no connection and no clock: the caller brings both. A Manager may be used from any goroutine;
-// Push decompresses and decodes on its caller, which is not to be an event loop.
+// Memory is bounded by limits on the number of instances, and on the number and bytes of series, per
+// instance and in total. At the limits, the least recently used instance is evicted, and new series
+// are dropped and counted. So are all series of a client without a subscription. telemetry.max.bytes
+// limits a payload before and after decompression, and decode.go limits the decoded data.
+//
+// The package has no sockets and no clock: the caller provides connection keys and the time. A
+// Manager is safe for concurrent use. Push decompresses and decodes on the calling goroutine, so it
+// must not be called on an event loop.
 package telemetry

@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	// MaxInstances bounds the client instances known at a time, as in Kafka.
+	// MaxInstances is the maximum number of tracked client instances, as in Kafka.
 	MaxInstances = 16384
-	// leastExpiry is how long an instance is remembered at least after its last request; it is three push intervals
-	// if that is longer.
+	// leastExpiry is the minimum time that an instance is kept after its last request: see expiry.
 	leastExpiry = time.Minute
-	// sweepInterval is the time between two searches for instances that are to be forgotten.
+	// sweepInterval is the time between scans for expired instances.
 	sweepInterval = 10 * time.Second
 )
 
-// CompressionTypes are the codecs clients may push in, the preferred one first. None is always accepted too.
+// CompressionTypes lists the codecs accepted for pushes, in order of preference. Uncompressed pushes
+// are always accepted.
 var CompressionTypes = []int8{int8(recordbatch.CodecZstd), int8(recordbatch.CodecLZ4), int8(recordbatch.CodecGzip), int8(recordbatch.CodecSnappy)}
 
-// Manager knows the subscriptions and the client instances.
+// Manager holds the subscriptions and tracks the client instances.
 type Manager struct {
 	maxBytes int
 	now      func() time.Time
@@ -37,23 +37,23 @@ type Manager struct {
 	subscriptions []Subscription
 	version       int // of subscriptions
 	instances     map[ID]*list.Element
-	recent        list.List // of *instance, the last heard of first
+	recent        list.List // of *instance, most recently used first
 	connections   map[any]ID
 	swept         time.Time
 
-	endedMu sync.Mutex // a leaf, held for a moment only
-	ended   []any      // connections whose instances are to be forgotten
+	endedMu sync.Mutex // leaf lock for ended, held only briefly
+	ended   []any      // closed connections whose instances are not yet removed
 }
 
-// Metrics counts what clients asked for and pushed. The fields may be read at any time.
+// Metrics counts telemetry requests and pushes. The fields may be read at any time.
 type Metrics struct {
-	Throttled            atomic.Int64 // requests before their time
-	UnknownSubscriptions atomic.Int64 // pushes for a subscription that is not the client's
-	Pushes               atomic.Int64 // taken, and
-	PushedBytes          atomic.Int64 // their size as they came
-	InvalidPushes        atomic.Int64 // that cannot be decompressed or decoded
-	DroppedSeries        atomic.Int64 // series of pushes beyond the bounds, or of a kind that is not kept
-	Evicted              atomic.Int64 // instances forgotten to make room for others
+	Throttled            atomic.Int64 // requests that came too early
+	UnknownSubscriptions atomic.Int64 // pushes with the wrong subscription id
+	Pushes               atomic.Int64 // accepted pushes
+	PushedBytes          atomic.Int64 // their size as received
+	InvalidPushes        atomic.Int64 // pushes that could not be decompressed or decoded
+	DroppedSeries        atomic.Int64 // series over a limit or of an unsupported kind
+	Evicted              atomic.Int64 // instances evicted at MaxInstances
 }
 
 // instance is one run of a client. It is guarded by the manager's lock.
@@ -61,14 +61,14 @@ type instance struct {
 	id     ID
 	client *Client // nil if its names are too long to keep
 	wanted wanted
-	// version is that of the subscriptions wanted was made from.
+	// version is the Manager.version from which wanted was computed.
 	version int
-	// lastGet and lastPush are when the last ones were accepted, zero for never.
+	// lastGet and lastPush are the times of the last accepted Get and Push, or zero.
 	lastGet, lastPush time.Time
-	terminating       bool // as the last push said
+	terminating       bool // from the last push
 	lastError         protocol.ErrorCode
 	expires           time.Time
-	connection        any // the one it was made or renewed on
+	connection        any // the connection on which the instance was created
 }
 
 // NewManager makes a manager without subscriptions. maxBytes (telemetry.max.bytes) bounds a push, before and after
@@ -79,10 +79,11 @@ func NewManager(maxBytes int, now func() time.Time) *Manager {
 	return m
 }
 
-// Metrics returns the counters, which go on counting.
+// Metrics returns the live counters.
 func (m *Manager) Metrics() *Metrics { return &m.metrics }
 
-// Update replaces the subscriptions. Clients learn of it at their next push, whose subscription is then unknown.
+// Update replaces the subscriptions. An affected client finds out at its next push, which gets
+// UNKNOWN_SUBSCRIPTION_ID.
 func (m *Manager) Update(subscriptions []Subscription) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,23 +91,24 @@ func (m *Manager) Update(subscriptions []Subscription) {
 	m.version++
 }
 
-// Answer is what a client is told that asks what is wanted of it.
+// Answer is the result of Get: the subscription of a client instance.
 type Answer struct {
 	InstanceID     ID
 	SubscriptionID int32
-	Metrics        []string // shared: not to be changed
+	Metrics        []string // shared; must not be modified
 	Interval       time.Duration
 	MaxBytes       int
 }
 
-// Get tells a client what is wanted of it. The zero id asks for a new one. connection is a comparable value.
+// Get returns a client's subscription. A zero id requests a new instance id. connection is a
+// comparable value that identifies the connection.
 func (m *Manager) Get(c *Client, connection any, id ID) (Answer, protocol.ErrorCode) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now()
 	for id == (ID{}) {
 		rand.Read(id[:])
-		// Kafka's tools take an id that begins with - for an option.
+		// Kafka's tools would parse an id that starts with "-" as an option.
 		if _, taken := m.instances[id]; taken || id.reserved() || id.String()[0] == '-' {
 			id = ID{}
 		}
@@ -120,16 +122,16 @@ func (m *Manager) Get(c *Client, connection any, id ID) (Answer, protocol.ErrorC
 	return Answer{in.id, in.wanted.subscriptionID, in.wanted.metrics, in.wanted.interval, m.maxBytes}, protocol.None
 }
 
-// Push is what a client pushes.
+// Push is the content of a PushTelemetry request.
 type Push struct {
 	InstanceID     ID
 	SubscriptionID int32
-	Terminating    bool // the last one of this instance
+	Terminating    bool // this is the instance's last push
 	Compression    int8
-	Payload        []byte // OTLP MetricsData v1; the manager keeps nothing of it
+	Payload        []byte // OTLP MetricsData v1; not retained
 }
 
-// Push takes a client's metrics.
+// Push validates and stores a client's metrics.
 func (m *Manager) Push(c *Client, connection any, p *Push) protocol.ErrorCode {
 	if p.InstanceID.reserved() {
 		return protocol.InvalidRequest
@@ -152,7 +154,7 @@ func (m *Manager) Push(c *Client, connection any, p *Push) protocol.ErrorCode {
 	return protocol.None
 }
 
-// admit decides whether a push may be taken and returns what is wanted of the instance.
+// admit validates a push and returns the instance's subscription.
 func (m *Manager) admit(c *Client, connection any, p *Push) (wanted, protocol.ErrorCode) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -166,7 +168,7 @@ func (m *Manager) admit(c *Client, connection any, p *Push) (wanted, protocol.Er
 	return in.wanted, code
 }
 
-// check is Kafka's, in Kafka's order. Called with mu.
+// check runs Kafka's checks on a push, in Kafka's order. The caller holds mu.
 func (m *Manager) check(in *instance, p *Push, now time.Time) protocol.ErrorCode {
 	switch {
 	case in.terminating:
@@ -185,7 +187,8 @@ func (m *Manager) check(in *instance, p *Push, now time.Time) protocol.ErrorCode
 	return protocol.None
 }
 
-// take decompresses, decodes and keeps a payload. Nothing is kept of a client that no subscription asks for metrics.
+// take decompresses, decodes and stores a payload. It stores nothing if the client's subscription has
+// no metrics.
 func (m *Manager) take(c *Client, p *Push, w wanted) error {
 	data, err := recordbatch.Decompress(recordbatch.Codec(p.Compression), p.Payload, int64(m.maxBytes))
 	if err != nil {
@@ -207,7 +210,7 @@ func (m *Manager) take(c *Client, p *Push, w wanted) error {
 	return nil
 }
 
-// note remembers how the last request of an instance ended, if it still is known.
+// note records the result of an instance's last request, if the instance still exists.
 func (m *Manager) note(id ID, code protocol.ErrorCode) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -216,8 +219,8 @@ func (m *Manager) note(id ID, code protocol.ErrorCode) {
 	}
 }
 
-// instance finds or makes an instance and puts off its end. One made for other subscriptions is made anew: it may get
-// and push at once. Called with mu.
+// instance finds or creates an instance and extends its expiry. If the subscriptions have changed,
+// the instance is recreated, so it may call Get and Push at once. The caller holds mu.
 func (m *Manager) instance(c *Client, connection any, id ID, now time.Time) *instance {
 	m.settle(now)
 	e, ok := m.instances[id]
@@ -252,7 +255,7 @@ func (m *Manager) instance(c *Client, connection any, id ID, now time.Time) *ins
 	return in
 }
 
-// expiry is how long after its last request an instance, and what it pushed, is kept.
+// expiry returns how long an instance and its metrics are kept after its last request.
 func expiry(interval time.Duration) time.Duration { return max(leastExpiry, 3*interval) }
 
 // remove forgets an instance. Called with mu.
@@ -264,8 +267,8 @@ func (m *Manager) remove(e *list.Element) {
 	}
 }
 
-// settle forgets the instances of connections that have ended and, from time to time, those whose time is over. Called
-// with mu.
+// settle removes the instances of closed connections and, every sweepInterval, the expired ones. The
+// caller holds mu.
 func (m *Manager) settle(now time.Time) {
 	m.endedMu.Lock()
 	ended := m.ended
@@ -292,9 +295,9 @@ func (m *Manager) settle(now time.Time) {
 	}
 }
 
-// Disconnected says that a connection has ended which was given to Get or Push. Its instance is forgotten, as in
-// Kafka; what that pushed is kept until it expires, as the client may go on with another connection. Event loops may
-// call it.
+// Disconnected reports that a connection passed to Get or Push has closed. Its instance is removed,
+// as in Kafka. The pushed metrics are kept until they expire, because the client may continue on
+// another connection. Event loops may call it.
 func (m *Manager) Disconnected(connection any) {
 	m.endedMu.Lock()
 	m.ended = append(m.ended, connection)
@@ -309,7 +312,7 @@ func (m *Manager) Instances() int {
 	return len(m.instances)
 }
 
-// mayGet reports whether a Get comes late enough after the last request, and counts it as the last if so.
+// mayGet reports whether a push interval has passed since the last request, and if so records the Get.
 func (in *instance) mayGet(now time.Time) bool {
 	last := in.lastGet
 	if in.lastPush.After(last) {
@@ -322,7 +325,8 @@ func (in *instance) mayGet(now time.Time) bool {
 	return true
 }
 
-// mayPush is the same for a push. One may follow a Get at once: clients spread their first pushes over an interval.
+// mayPush is mayGet for a push. A push may follow a Get at once, because clients spread their first
+// pushes over the interval.
 func (in *instance) mayPush(now time.Time) bool {
 	if !in.lastGet.After(in.lastPush) && now.Sub(in.lastPush) < in.wanted.interval {
 		return false

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// Bounds of what is kept.
+// Limits on the stored series.
 const (
 	// MaxSeries bounds the series of all instances together. A bucket of a histogram counts as one.
 	MaxSeries = 50_000
 	// MaxInstanceSeries bounds those of one instance.
 	MaxInstanceSeries = 2_000
-	// maxStoreBytes and maxInstanceBytes bound the same in bytes, as seriesBytes counts them.
+	// maxStoreBytes and maxInstanceBytes are the corresponding limits in bytes, as estimated by seriesBytes.
 	maxStoreBytes    = 32 << 20
 	maxInstanceBytes = 2 << 20
 )
@@ -28,23 +28,24 @@ const (
 	Histogram
 )
 
-// Series is one series of a client, under the names that Prometheus takes. It must not be changed.
+// Series is one time series of a client, with names that are valid in Prometheus. It must not be modified.
 type Series struct {
 	Name   string
 	Kind   Kind
-	Labels []Label // by name; without those of the instance
+	Labels []Label // sorted by name; without the instance's labels
 	Value  float64 // the sum, for a histogram
-	// Bounds and Counts are a histogram's buckets; Counts has one more, of what is above the last bound.
+	// Bounds and Counts are a histogram's buckets. Counts has one extra element, for values above the
+	// last bound.
 	Bounds []float64
 	Counts []int64
 }
 
-// weight is what a series counts for the bounds.
+// weight returns how much the series counts toward MaxSeries and MaxInstanceSeries.
 func (s *Series) weight() int { return 1 + len(s.Counts) }
 
 func (s *Series) bytes() int { return seriesBytes(s.Name, s.Labels, len(s.Counts)) }
 
-// seriesBytes estimates the memory of a series. Its text is there twice: in the series and in its key.
+// seriesBytes estimates the memory of a series. Its strings count twice: in the series and in its key.
 func seriesBytes(name string, labels []Label, buckets int) int {
 	const perSeries, perLabel, perBucket = 200, 32, 16
 	n := perSeries + 2*len(name) + perLabel*cap(labels) + perBucket*buckets
@@ -75,7 +76,7 @@ type pushed struct {
 	bytes   int
 }
 
-// family is the series of one name. They are of one kind: what comes as another is dropped.
+// family counts the series of one name. They all have the same kind; points of another kind are dropped.
 type family struct {
 	kind   Kind
 	series int
@@ -148,7 +149,7 @@ func (s *store) add(in *pushed, p *point) bool {
 			next.Counts[i] += old.Counts[i]
 		}
 	}
-	in.series[key] = next // not changed in place: a collection may be reading the old one
+	in.series[key] = next // replaced, not modified: a scrape may be reading the old series
 	in.weight, in.bytes = in.weight+grown, in.bytes+bytes
 	s.weight, s.bytes = s.weight+grown, s.bytes+bytes
 	return true
@@ -161,7 +162,7 @@ func (s *store) forget(id ID) {
 	s.drop(id)
 }
 
-// sweep drops what instances have pushed whose time is over. Called with mu.
+// sweep drops the series of expired instances. The caller holds mu.
 func (s *store) sweep(now time.Time) {
 	s.swept = now
 	for id, in := range s.instances {
@@ -191,10 +192,10 @@ func (s *store) drop(id ID) {
 type Pushed struct {
 	ID     ID
 	Client Client
-	Series []*Series // in no order
+	Series []*Series // unordered
 }
 
-// Clients lists what is kept of all instances, in no order.
+// Clients returns the stored metrics of all instances, unordered.
 func (m *Manager) Clients() []Pushed { return m.store.clients(m.now()) }
 
 func (s *store) clients(now time.Time) []Pushed {
@@ -212,8 +213,8 @@ func (s *store) clients(now time.Time) []Pushed {
 	return out
 }
 
-// namePrefix begins the names of all pushed series, in the place of the one that KIP-714 gives them. So none of them
-// is taken for one of the broker's.
+// namePrefix replaces the KIP-714 prefix in the names of all pushed series, so that they cannot be
+// confused with the broker's own metrics.
 const (
 	namePrefix      = "kafka_client_"
 	kip714Prefix    = "org.apache.kafka."
@@ -237,7 +238,8 @@ func prometheusName(p *point) (string, Kind) {
 	return name, Gauge
 }
 
-// prometheusLabels are the labels of a point's series, by name, each once, without those that the endpoint adds.
+// prometheusLabels returns a point's labels, sanitized, sorted by name and deduplicated. It omits the
+// labels that the metrics endpoint adds.
 func prometheusLabels(labels []Label) []Label {
 	out := make([]Label, 0, len(labels))
 	for _, l := range labels {
@@ -255,7 +257,7 @@ func prometheusLabels(labels []Label) []Label {
 	return slices.CompactFunc(out, func(a, b Label) bool { return a.Name == b.Name })
 }
 
-// clean replaces what may not stand in a name by _.
+// clean replaces the characters that are invalid in a Prometheus name with _.
 func clean(name string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '_' {
@@ -265,7 +267,7 @@ func clean(name string) string {
 	}, name)
 }
 
-// seriesKey tells series apart. The separators are in no UTF-8 text.
+// seriesKey returns a unique key for a series. Its separator bytes never occur in UTF-8.
 func seriesKey(name string, labels []Label) string {
 	var b strings.Builder
 	b.WriteString(name)

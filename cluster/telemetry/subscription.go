@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// Subscription is what an administrator wants of some clients.
+// Subscription is a client metrics subscription: which clients push which metrics, and how often.
 type Subscription struct {
-	// Metrics are prefixes of metric names; allMetrics is all.
+	// Metrics holds metric name prefixes, or allMetrics.
 	Metrics  []string
 	Interval time.Duration // between pushes
-	// Match are expressions for properties of a client, by the name of the property. All have to match.
+	// Match holds regular expressions by client property name. All of them must match.
 	Match map[string]*regexp.Regexp
 }
 
-// allMetrics as a prefix stands for all metrics.
+// allMetrics is the prefix that selects all metrics.
 const allMetrics = "*"
 
-// defaultInterval is the push interval of clients that no subscription is for: how often they ask again.
+// defaultInterval is the longest push interval. Clients without a subscription ask again after it.
 const defaultInterval = 5 * time.Minute
 
 // ID names a client instance. It is chosen by the first broker the client asks.
@@ -31,7 +31,7 @@ type ID [16]byte
 // String is Kafka's form of the id.
 func (id ID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// reserved are the ids that Kafka keeps for itself: none, and those of its metadata log.
+// reserved reports whether Kafka reserves the id: the zero id and that of the metadata log.
 func (id ID) reserved() bool { return id == ID{} || id == ID{15: 1} }
 
 // hash is the id's Java hash code.
@@ -43,14 +43,14 @@ func (id ID) hash() uint32 {
 	return h
 }
 
-// Client is what is known of who sent a request.
+// Client holds the properties of a request's sender.
 type Client struct {
 	ClientID                      string
-	SoftwareName, SoftwareVersion string // empty when the client did not say
+	SoftwareName, SoftwareVersion string // empty if the client did not send them
 	Address, Port                 string
 }
 
-// clipped is the client with names of at most maxNameBytes.
+// clipped returns a copy of c with its names truncated to maxNameBytes.
 func (c *Client) clipped() Client {
 	out := *c
 	for _, name := range []*string{&out.ClientID, &out.SoftwareName, &out.SoftwareVersion} {
@@ -61,7 +61,7 @@ func (c *Client) clipped() Client {
 	return out
 }
 
-// property returns what a Subscription can match by; ok is false when it is not known.
+// property returns a client property for Subscription.Match; ok is false if it is unknown.
 func (c *Client) property(name string, id ID) (value string, ok bool) {
 	switch name {
 	case "client_instance_id":
@@ -80,14 +80,14 @@ func (c *Client) property(name string, id ID) (value string, ok bool) {
 	return "", false
 }
 
-// wanted is what all subscriptions together want of one client.
+// wanted is the merged result of all subscriptions that match a client.
 type wanted struct {
 	subscriptionID int32
-	metrics        []string // sorted, each once
+	metrics        []string // sorted, without duplicates
 	interval       time.Duration
 }
 
-// match finds what is wanted of a client: all metrics of the subscriptions it matches, at the shortest interval.
+// match merges the subscriptions that match a client: the union of their metrics, at the shortest interval.
 func match(subscriptions []Subscription, c *Client, id ID) wanted {
 	w := wanted{interval: defaultInterval}
 	for i := range subscriptions {
@@ -117,7 +117,8 @@ func (s *Subscription) matches(c *Client, id ID) bool {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// subscriptionID tells one set of wanted metrics from another. It is Kafka's checksum, of the metrics in order.
+// subscriptionID identifies a client's merged subscription. It uses Kafka's checksum, over the sorted
+// metrics.
 func subscriptionID(metrics []string, interval time.Duration, id ID) int32 {
 	text := "[" + strings.Join(metrics, ", ") + "]" + strconv.FormatInt(interval.Milliseconds(), 10)
 	return int32(crc32.Checksum([]byte(text), castagnoli) ^ id.hash())
