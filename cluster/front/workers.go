@@ -67,10 +67,9 @@ func (w *workers) Do(bytes int64, f func()) {
 		w.light = append(w.light, t)
 	}
 	w.queued = max(w.queued, len(w.light)+len(w.heavy))
-	switch {
-	case w.waiting > 0:
-		w.wake.Signal()
-	case w.running < w.max:
+	w.wake.Signal()
+	// A worker counts as waiting until it has woken up, so earlier tasks may have claimed all of them.
+	if len(w.light)+len(w.heavy) > w.waiting && w.running < w.max {
 		w.running++
 		w.wg.Go(w.run)
 	}

@@ -1,8 +1,11 @@
 package front
 
 import (
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 )
 
 func TestWorkers(t *testing.T) {
@@ -130,4 +133,24 @@ func TestWorkersResize(t *testing.T) {
 		t.Errorf("%d goroutines", n)
 	}
 	w.Close()
+}
+
+// Two tasks that arrive before the only idle worker has woken up run at the same time.
+func TestWorkersStartForABurst(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorkers(2, 1, 100<<20)
+		defer w.Close()
+		w.Do(0, func() {})
+		synctest.Wait()
+		release := make(chan struct{})
+		defer close(release)
+		var ran atomic.Bool
+		w.Do(0, func() { <-release })
+		w.Do(0, func() { ran.Store(true) })
+		synctest.Wait()
+		if !ran.Load() {
+			t.Error("the second task waits for the first")
+		}
+	})
 }
