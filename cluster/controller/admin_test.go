@@ -106,10 +106,10 @@ func TestAlterReassignments(t *testing.T) {
 	lost.Adding = []int32{2}
 	c := withPartitions(t, placed(1, []int32{1}, []int32{1}), moving, lost)
 	got, err := c.AlterReassignments(t.Context(), []Reassignment{
-		{"t", []PartitionReassignment{
+		{Topic: "t", Partitions: []PartitionReassignment{
 			{0, []int32{1}}, {0, nil}, {0, []int32{}}, {0, []int32{9}}, {0, []int32{1, 1}}, {0, []int32{2}}, {1, nil}, {2, nil}, {7, nil},
 		}},
-		{"nope", []PartitionReassignment{{0, nil}}},
+		{Topic: "nope", Partitions: []PartitionReassignment{{0, nil}}},
 	})
 	if err != nil {
 		t.Fatal(err)

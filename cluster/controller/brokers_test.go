@@ -376,6 +376,20 @@ func TestReassignmentToFewerReplicas(t *testing.T) {
 	f.expect("t", "3 1 [3 4]")
 }
 
+func TestReassignmentKeepsTheFactor(t *testing.T) {
+	f := newFleet(t)
+	f.topic("t", 2, 3)
+	for _, test := range []struct {
+		to       []int32
+		accepted bool
+	}{{[]int32{2}, false}, {[]int32{2, 3, 4}, false}, {[]int32{4, 3}, true}, {[]int32{2, 3, 4}, false}, {[]int32{2, 4}, true}, {nil, true}} {
+		outcomes, _ := f.AlterReassignments(t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, test.to}}, KeepFactor: true}})
+		if err := outcomes[0].Partitions[0].Err; (err == nil) != test.accepted || err != nil && err.Code != protocol.InvalidReplicationFactor {
+			t.Errorf("to %v: %v", test.to, err)
+		}
+	}
+}
+
 // move gives the first partition of the topic t other replicas. Without any it cancels a move.
 func (f *fleet) move(to ...int32) {
 	f.t.Helper()

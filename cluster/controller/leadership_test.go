@@ -65,7 +65,7 @@ func TestElectionFollowsEvent(t *testing.T) {
 			f.topic("t", 2)
 			f.allowUnclean()
 			f.gone(2)
-			if _, err := f.AlterReassignments(t.Context(), []Reassignment{{"t", []PartitionReassignment{{0, []int32{2, 3}}}}}); err != nil {
+			if _, err := f.AlterReassignments(t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, []int32{2, 3}}}}}); err != nil {
 				f.t.Fatal(err)
 			}
 		}, 3},
@@ -115,7 +115,7 @@ func TestElectionEndsReassignment(t *testing.T) {
 		f := newFleetWith(t, uncleanByTopic)
 		f.topic("t", 2)
 		f.gone(2)
-		if _, err := f.AlterReassignments(t.Context(), []Reassignment{{"t", []PartitionReassignment{{0, []int32{3}}}}}); err != nil {
+		if _, err := f.AlterReassignments(t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, []int32{3}}}}}); err != nil {
 			t.Fatal(err)
 		}
 		if !byRequest {
@@ -157,7 +157,7 @@ func TestCancelNeedsUncleanElection(t *testing.T) {
 	f := newFleetWith(t, uncleanByTopic)
 	topic := f.topic("t", 2)
 	move := func(to []int32) *protocol.Error {
-		r, err := f.AlterReassignments(t.Context(), []Reassignment{{"t", []PartitionReassignment{{0, to}}}})
+		r, err := f.AlterReassignments(t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, to}}}})
 		if err != nil {
 			t.Fatal(err)
 		}

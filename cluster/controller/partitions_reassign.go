@@ -12,6 +12,9 @@ import (
 type Reassignment struct {
 	Topic      string
 	Partitions []PartitionReassignment
+	// KeepFactor rejects a target with another number of replicas than the partition has, or will have
+	// after its current reassignment (KIP-860).
+	KeepFactor bool
 }
 
 // PartitionReassignment gives the target replicas of a partition. Nil Replicas cancels the
@@ -32,7 +35,7 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 		for i := range topics {
 			o := PartitionsOutcome{Topic: topics[i].Topic}
 			for _, p := range topics[i].Partitions {
-				change, err := c.planReassignment(image, topics[i].Topic, p)
+				change, err := c.planReassignment(image, topics[i].Topic, p, topics[i].KeepFactor)
 				switch {
 				case err == nil && change != nil && len(records) == metadata.MaxRecordsPerBatch:
 					err = errTooLarge
@@ -55,7 +58,8 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 
 // planReassignment validates the reassignment of one partition and returns its record, or nil if
 // nothing changes.
-func (c *Controller) planReassignment(image *metadata.MetadataImage, topic string, r PartitionReassignment) (metadata.Record, *protocol.Error) {
+func (c *Controller) planReassignment(image *metadata.MetadataImage, topic string, r PartitionReassignment,
+	keepFactor bool) (metadata.Record, *protocol.Error) {
 	t, ok := image.Topic(topic)
 	if !ok {
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "Unable to find a topic named %.*s.", protocol.MaxTopicNameLength, topic)
@@ -69,6 +73,9 @@ func (c *Controller) planReassignment(image *metadata.MetadataImage, topic strin
 	}
 	if _, err := assign(image, Assignment{Partition: r.Index, Brokers: r.Replicas}, 0); err != nil {
 		return nil, err
+	}
+	if factor := len(p.Replicas) - len(p.Removing); keepFactor && factor != len(r.Replicas) {
+		return nil, protocol.Errorf(protocol.InvalidReplicationFactor, "The replication factor would change from %d to %d.", factor, len(r.Replicas))
 	}
 	if slices.Equal(r.Replicas, p.Replicas) && !p.Reassigning() {
 		return nil, nil

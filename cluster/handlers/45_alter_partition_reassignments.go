@@ -14,7 +14,7 @@ import (
 // Reassigns the replicas of partitions to other brokers; null replicas cancel a reassignment.
 // Requesting the current assignment succeeds and changes nothing. Brokers that are not registered are
 // rejected, as in Kafka.
-// v1 allow_replication_factor_change, which is echoed in the response but not enforced.
+// v1 allow_replication_factor_change (KIP-860).
 func handle45AlterPartitionReassignments(b *Broker, r *Request) {
 	var req kmsg.AlterPartitionAssignmentsRequest
 	if !r.Decode(&req) {
@@ -22,7 +22,7 @@ func handle45AlterPartitionReassignments(b *Broker, r *Request) {
 	}
 	topics := make([]controller.Reassignment, len(req.Topics))
 	for i := range req.Topics {
-		topics[i].Topic = strings.Clone(req.Topics[i].Topic)
+		topics[i].Topic, topics[i].KeepFactor = strings.Clone(req.Topics[i].Topic), !req.AllowReplicationFactorChange
 		for _, p := range req.Topics[i].Partitions {
 			topics[i].Partitions = append(topics[i].Partitions, controller.PartitionReassignment{Index: p.Partition, Replicas: p.Replicas})
 		}
