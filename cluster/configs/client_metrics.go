@@ -21,11 +21,11 @@ const (
 // clientMetricsTable are the keys of a client metrics subscription (resource type 16, KIP-714).
 var clientMetricsTable = newTable([]*Def{
 	obeyed(Int, keyPushInterval, "300000", nil, ClusterWide,
-		"Time between two pushes of metrics by a client, in milliseconds."),
+		"Interval at which a client pushes metrics, in milliseconds."),
 	obeyed(List, keyClientMatch, "", anyList(), ClusterWide,
-		"Clients the subscription is for, as name=regular expression separated by commas."),
+		"Clients that the subscription applies to, as name=regular expression separated by commas."),
 	obeyed(List, keyMetrics, "", anyList(), ClusterWide,
-		"Prefixes of the names of the metrics to push, separated by commas; * is all."),
+		"Name prefixes of the metrics to push, separated by commas; * means all metrics."),
 })
 
 // matchNames are the properties of a client a subscription can select by.

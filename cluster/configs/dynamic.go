@@ -299,7 +299,7 @@ var dynamicTable = newTable([]*Def{
 	obeyed(Long, followerThrottle, "9223372036854775807", atLeast(0), ClusterWide,
 		"Bytes per second at which followers fetch the replicas of follower.replication.throttled.replicas."),
 	inert(Long, "replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", atLeast(0), ClusterWide, noteMoves,
-		"Bytes per second at which replicas move between data directories."),
+		"Bytes per second at which replicas move between log directories."),
 })
 
 // DynamicDefs returns the keys of a broker that exist at run time only, by name. The slice is shared: do not change it.

@@ -10,18 +10,18 @@ import (
 // permissionKeys are the broker keys of principals and authorization.
 var permissionKeys = []*Def{
 	obeyed(String, "authorizer.class.name", "", notNull{}, ReadOnly,
-		"What decides who may do what: "+standardAuthorizer+", by the ACLs in the metadata of the cluster. Empty lets everybody do everything."),
+		"Authorizer to use: "+standardAuthorizer+" enforces the ACLs stored in the cluster metadata. Empty disables authorization, so every request is allowed."),
 	inert(Class, "principal.builder.class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", nil, PerBroker, notePrincipal,
-		"Java class that names the user of a connection."),
+		"Java class that builds the principal of a connection."),
 }
 
 // authorizerTable holds the keys that Kafka's authorizer reads. They are not broker keys in Kafka,
 // so DescribeConfigs omits them.
 var authorizerTable = newTable([]*Def{
 	obeyed(String, "super.users", "", notNull{}, ReadOnly,
-		"Principals that may do everything, as Type:Name separated by semicolons: User:admin;User:broker. The principals of brokers and controllers among themselves belong here."),
+		"Principals that are allowed every operation, as Type:Name separated by semicolons: User:admin;User:broker. Include the principals that brokers and controllers use to connect to each other."),
 	obeyed(Boolean, "allow.everyone.if.no.acl.found", "false", nil, ReadOnly,
-		"Whether everybody may do everything with a resource for which there is no ACL."),
+		"Whether all principals are allowed every operation on a resource that has no ACL."),
 })
 
 const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"

@@ -162,6 +162,6 @@ func listenerKey(key string) (*Def, bool) {
 	}
 	own := *d
 	own.Name, own.Default, own.KafkaDefault, own.Update = key, nil, nil, PerBroker
-	own.Doc = "The same as " + base + ", of one listener."
+	own.Doc = "The same as " + base + ", for one listener."
 	return &own, true
 }
