@@ -11,13 +11,13 @@ import (
 // telemetry registers the metrics about client pushes. The type clients exports the pushed metrics
 // themselves.
 func (c *catalogue) telemetry(src *Sources) {
-	instances := c.gauge("telemetry_instances", "Clients that push their own metrics to this broker, or may. Kafka: ClientMetricsInstanceCount.")
-	info := c.gauge("telemetry_client_info", "Always 1. The labels name a client that pushes its metrics to this broker.",
+	instances := c.gauge("telemetry_instances", "Client instances that push, or may push, client metrics to this broker. Kafka: ClientMetricsInstanceCount.")
+	info := c.gauge("telemetry_client_info", "Always 1. The labels identify a client that pushes its metrics to this broker.",
 		labelClientID, labelInstanceID, "client_software_name", "client_software_version", "client_address")
-	pushes := c.counter("telemetry_pushes_total", "Pushes of clients' own metrics, by result: taken, invalid (cannot be decompressed or decoded), throttled (too early), unknown_subscription (the client has to ask for its subscription again).", "result")
-	bytes := c.counter("telemetry_pushed_bytes_total", "Bytes of clients' own metrics that were taken, as they came over the network.")
-	dropped := c.counter("telemetry_dropped_series_total", "Series that clients pushed and that are not shown, because there are too many or they are of a kind that Prometheus does not have.")
-	evicted := c.counter("telemetry_evicted_instances_total", "Clients whose own metrics were forgotten to make room for those of others.")
+	pushes := c.counter("telemetry_pushes_total", "Client metrics pushes, by result: taken (accepted), invalid (cannot be decompressed or decoded), throttled (sent too early), unknown_subscription (the client must request its subscription again).", "result")
+	bytes := c.counter("telemetry_pushed_bytes_total", "Bytes of accepted client metrics, as received over the network.")
+	dropped := c.counter("telemetry_dropped_series_total", "Series pushed by clients but not exported, because there are too many or Prometheus does not support their type.")
+	evicted := c.counter("telemetry_evicted_instances_total", "Client instances whose metrics were evicted to free space for other clients.")
 	c.section(func(s *sink) {
 		m := src.Telemetry.Metrics()
 		s.count(instances, int64(src.Telemetry.Instances()))

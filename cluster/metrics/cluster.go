@@ -8,18 +8,18 @@ import (
 
 // groups registers the metrics of the group coordinator.
 func (c *catalogue) groups(src *Sources) {
-	count := c.gauge("group_groups", "Groups that this broker coordinates, by state. Kafka: NumGroups, NumGroupsStable and so on.", "state")
-	members := c.gauge("group_members", "Members of the groups that this broker coordinates.")
-	offsets := c.gauge("group_offsets", "Committed offsets that this broker keeps for its groups. Kafka: NumOffsets.")
-	commits := c.counter("group_offset_commits_total", "Offsets that groups have committed. Kafka: OffsetCommitRate.")
-	expired := c.counter("group_offsets_expired_total", "Committed offsets that were forgotten because their group was empty for offsets.retention.minutes. Kafka: OffsetExpirationRate.")
-	started := c.counter("group_rebalances_started_total", "Rebalances of groups that have begun. Each interrupts the members.")
-	completed := c.counter("group_rebalances_completed_total", "Rebalances of groups that have ended. Kafka: CompletedRebalanceRate.")
-	sessions := c.counter("group_sessions_expired_total", "Members that were removed from their group because they sent no heartbeat in time.")
-	deleted := c.counter("group_groups_deleted_total", "Groups that were deleted, or removed because they were empty for long.")
-	events := c.counter("coordinator_events_total", "Requests and timers that the coordinators of groups have handled, by result: run, refused (the partition is being loaded, is elsewhere, or has too much to do).", "result")
-	loads := c.counter("coordinator_loads_total", "Times that this broker read the groups of a partition of __consumer_offsets, by result: loaded, failed.", "result")
-	rebuilds := c.counter("coordinator_rebuilds_total", "Times that groups were read from the log again because a write had failed.")
+	count := c.gauge("group_groups", "Groups coordinated by this broker, by state. Kafka: NumGroups, NumGroupsStable and similar.", "state")
+	members := c.gauge("group_members", "Members of the groups coordinated by this broker.")
+	offsets := c.gauge("group_offsets", "Committed offsets stored for the groups coordinated by this broker. Kafka: NumOffsets.")
+	commits := c.counter("group_offset_commits_total", "Offsets committed by groups. Kafka: OffsetCommitRate.")
+	expired := c.counter("group_offsets_expired_total", "Committed offsets that expired because their group was empty for offsets.retention.minutes. Kafka: OffsetExpirationRate.")
+	started := c.counter("group_rebalances_started_total", "Group rebalances started. Each rebalance interrupts the group's members.")
+	completed := c.counter("group_rebalances_completed_total", "Group rebalances completed. Kafka: CompletedRebalanceRate.")
+	sessions := c.counter("group_sessions_expired_total", "Members removed from their group because they sent no heartbeat within the session timeout.")
+	deleted := c.counter("group_groups_deleted_total", "Groups deleted on request, or because they were empty for a long time.")
+	events := c.counter("coordinator_events_total", "Requests and timers handled by the group coordinator, by result: run, refused (the partition is loading, another broker is its coordinator, or its queue is full).", "result")
+	loads := c.counter("coordinator_loads_total", "Times that this broker loaded the groups of a __consumer_offsets partition, by result: loaded, failed.", "result")
+	rebuilds := c.counter("coordinator_rebuilds_total", "Times that groups were reloaded from the log because a write failed.")
 	c.section(func(s *sink) {
 		s.groupCounts(src, count, members)
 		m, r := src.Groups.Metrics(), src.Groups.RuntimeMetrics()
@@ -60,16 +60,16 @@ func (s *sink) groupCounts(src *Sources, count, members *family) {
 
 // cluster registers the metrics of the controller and the quotas.
 func (c *catalogue) cluster(src *Sources) {
-	topics := c.gauge("controller_topics", "Topics of the cluster. Kafka: GlobalTopicCount.")
-	brokers := c.gauge("controller_brokers", "Registered brokers of the cluster, also those that do not serve. Kafka: ActiveBrokerCount and FencedBrokerCount together.")
-	version := c.gauge("controller_metadata_offset", "Offset of the last record of the cluster's metadata that this node has applied. A node that stays behind the others is cut off. Kafka: LastAppliedRecordOffset.")
-	records := c.counter("controller_records_total", "Records of the cluster's metadata that this node has applied, those read at its start included.")
-	commits := c.counter("controller_commits_total", "Changes of the cluster's metadata that this node has written as the active controller.")
-	failures := c.counter("controller_publish_failures_total", "Changes of the cluster's metadata that this node could not carry out; its log says why. Kafka: MetadataApplyErrorCount.")
-	queueFull := c.counter("controller_queue_full_total", "Topics that were not created automatically because too many others waited for that.")
+	topics := c.gauge("controller_topics", "Topics in the cluster. Kafka: GlobalTopicCount.")
+	brokers := c.gauge("controller_brokers", "Registered brokers in the cluster, including fenced brokers. Kafka: ActiveBrokerCount plus FencedBrokerCount.")
+	version := c.gauge("controller_metadata_offset", "Offset of the last metadata record applied by this node. If it stays lower than on other nodes, this node is disconnected from them. Kafka: LastAppliedRecordOffset.")
+	records := c.counter("controller_records_total", "Metadata records applied by this node, including those replayed at startup.")
+	commits := c.counter("controller_commits_total", "Metadata changes written by this node as the active controller.")
+	failures := c.counter("controller_publish_failures_total", "Metadata changes that this node failed to apply; see the node's log for the cause. Kafka: MetadataApplyErrorCount.")
+	queueFull := c.counter("controller_queue_full_total", "Topics not created automatically because too many topic creations were already queued.")
 
-	pauses := c.counter("quota_throttles_total", "Answers that told a client to pause because of a quota, by quota.", "quota")
-	overflow := c.counter("quota_shared_uses_total", "Uses of quotas that were counted for several clients together, because there are too many clients to measure each.")
+	pauses := c.counter("quota_throttles_total", "Responses that throttled a client, by quota.", "quota")
+	overflow := c.counter("quota_shared_uses_total", "Times that quota usage was recorded for several clients together, because there are too many clients to track separately.")
 	c.section(func(s *sink) {
 		image := src.Metadata.Image()
 		s.count(topics, int64(image.TopicCount()))

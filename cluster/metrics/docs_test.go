@@ -37,21 +37,24 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// docTables has a table for each room.
+// docTables returns one table per subsystem, in the order of each subsystem's first metric.
 func docTables(c *catalogue) string {
-	var b strings.Builder
-	room := ""
+	var subsystems []string
+	rows := map[string]string{}
 	for _, f := range c.families {
-		r, _, _ := strings.Cut(strings.TrimPrefix(f.name, namespace), "_")
-		if r != room {
-			room = r
-			fmt.Fprintf(&b, "\n## %s\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n", room)
+		subsystem, _, _ := strings.Cut(strings.TrimPrefix(f.name, namespace), "_")
+		if rows[subsystem] == "" {
+			subsystems = append(subsystems, subsystem)
 		}
 		labels := make([]string, len(f.labels))
 		for i, l := range f.labels {
 			labels[i] = "`" + l + "`"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.name, f.kind, strings.Join(labels, ", "), strings.ReplaceAll(f.help, "|", "\\|"))
+		rows[subsystem] += fmt.Sprintf("| `%s` | %s | %s | %s |\n", f.name, f.kind, strings.Join(labels, ", "), strings.ReplaceAll(f.help, "|", "\\|"))
+	}
+	var b strings.Builder
+	for _, subsystem := range subsystems {
+		fmt.Fprintf(&b, "\n## %s\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n%s", subsystem, rows[subsystem])
 	}
 	return b.String()
 }

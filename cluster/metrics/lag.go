@@ -104,15 +104,15 @@ func byTopic(report lag.Report, limit int) (sums map[groupTopic]*lag.Summary, fo
 
 // groupLag registers the lag metrics of the groups that this broker coordinates.
 func (c *catalogue) groupLag(src *Sources) {
-	const others = " Beyond 10000 pairs of group and topic, further topics of a group are put together under an empty topic."
-	records := c.gauge("group_lag_records", "Records that a group has not consumed yet, in all partitions of a topic: from the committed offset to the end, as Kafka's kafka-consumer-groups.sh counts them."+others, "group", "topic")
-	most := c.gauge("group_lag_max_records", "Records that a group has not consumed yet in the partition where these are most.", "group", "topic")
-	seconds := c.gauge("group_lag_seconds", "Age of the oldest record that a group has not consumed yet; 0 when it has consumed all.", "group", "topic")
-	folded := c.gauge("group_lag_folded_topics", "Pairs of group and topic whose lag is shown together under an empty topic, because there are more than 10000.")
-	unknown := c.gauge("group_lag_unknown_partitions", "Partitions whose lag in records is not known now, because their leader did not answer, they have none, or their topic was deleted.")
-	pending := c.gauge("group_lag_pending_times", "Partitions whose lag in seconds is not known yet; the next scrapes look them up.")
-	partitionRecords := c.gauge("partition_lag_records", "Records of a partition that a group has not consumed yet."+onRequest, "group", "topic", "partition")
-	partitionSeconds := c.gauge("partition_lag_seconds", "Age of the oldest record of a partition that a group has not consumed yet."+onRequest, "group", "topic", "partition")
+	const others = " At most 10000 group-topic pairs have their own series; further topics of a group are summed under an empty topic label."
+	records := c.gauge("group_lag_records", "Consumer lag of a group in records, summed over the partitions of a topic: from the committed offset to the high watermark, as in Kafka's kafka-consumer-groups.sh."+others, "group", "topic")
+	most := c.gauge("group_lag_max_records", "Highest consumer lag of a group on any one partition of a topic, in records.", "group", "topic")
+	seconds := c.gauge("group_lag_seconds", "Consumer lag in seconds: the age of the oldest record that a group has not consumed yet; 0 if the group has no lag.", "group", "topic")
+	folded := c.gauge("group_lag_folded_topics", "Group-topic pairs whose lag is combined under an empty topic label, because the limit of 10000 pairs is exceeded.")
+	unknown := c.gauge("group_lag_unknown_partitions", "Partitions whose lag in records is currently unknown, because the leader did not respond, there is no leader, or the topic was deleted.")
+	pending := c.gauge("group_lag_pending_times", "Partitions whose lag in seconds is not known yet. Later scrapes look it up.")
+	partitionRecords := c.gauge("partition_lag_records", "Consumer lag of a group on a partition, in records."+onRequest, "group", "topic", "partition")
+	partitionSeconds := c.gauge("partition_lag_seconds", "Consumer lag of a group on a partition, in seconds: the age of the oldest record that the group has not consumed yet."+onRequest, "group", "topic", "partition")
 	var rounds *lagRounds
 	if src != nil {
 		rounds = &lagRounds{read: src.GroupLag}

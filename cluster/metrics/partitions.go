@@ -8,7 +8,7 @@ import (
 )
 
 // onRequest is appended to the help text of per-partition metrics.
-const onRequest = " Shown with metrics.partitions=true, for at most 10000 partitions."
+const onRequest = " Exported only with metrics.partitions=true, for at most 10000 partitions."
 
 const (
 	// maxPartitionSeries limits the number of partitions with their own series.
@@ -39,16 +39,16 @@ func problemsOf(p *metadata.Partition, minISR int) (found [problems]bool) {
 
 // partitions registers the metrics of partition state: totals, per topic and, if enabled, per partition.
 func (c *catalogue) partitions(src *Sources) {
-	unhealthy := c.gauge("controller_unhealthy_partitions", "Partitions of the cluster that need attention, by problem: offline (no leader: clients can neither write nor read), under_min_isr (too few replicas in sync for acks=all), under_replicated (a replica is missing or behind), not_preferred_leader (the load may be uneven). Each node shows the same. Kafka: OfflinePartitionsCount, PreferredReplicaImbalanceCount.", "problem")
-	active := c.gauge("controller_active", "1 on the node that is the active controller, 0 on others. Kafka: ActiveControllerCount.")
-	fenced := c.gauge("controller_fenced_brokers", "Registered brokers that do not serve now, because they stopped or are cut off. Each node shows the same. Kafka: FencedBrokerCount.")
-	single := c.gauge("controller_single_replica_partitions", "Partitions with one replica in a cluster of several brokers: they are offline while their broker is down. 0 with only one broker. Each node shows the same.")
-	topicProblems := c.gauge("topic_unhealthy_partitions", "Partitions of a topic that need attention, by the problems of kserver_controller_unhealthy_partitions. Only the active controller shows it, only for topics that have a problem, and for at most 100 topics for each problem; the rest is counted under an empty topic.", "topic", "problem")
-	size := c.gauge("topic_size_bytes", "Bytes of a topic's records on the disks of this broker. Topics that kserver_topic_received_bytes_total does not tell apart are counted under an empty topic.", "topic")
-	first := c.gauge("partition_start_offset", "Offset of the first record of a partition that this broker leads. Kafka: LogStartOffset."+onRequest, "topic", "partition")
-	end := c.gauge("partition_end_offset", "Offset after the last record that consumers can read, of a partition that this broker leads. Kafka: LogEndOffset."+onRequest, "topic", "partition")
-	bytes := c.gauge("partition_size_bytes", "Bytes of a partition's records on the disk of this broker. Kafka: Size."+onRequest, "topic", "partition")
-	left := c.gauge("partition_left_out", "Partitions that have no series of their own although metrics.partitions is true, because there are more than 10000.")
+	unhealthy := c.gauge("controller_unhealthy_partitions", "Unhealthy partitions in the cluster, by problem: offline (no leader, so clients cannot produce or consume), under_min_isr (the ISR is too small for acks=all), under_replicated (a replica is missing or lagging), not_preferred_leader (the load may be unbalanced). All nodes report the same value. Kafka: OfflinePartitionsCount, PreferredReplicaImbalanceCount.", "problem")
+	active := c.gauge("controller_active", "1 if this node is the active controller, otherwise 0. Kafka: ActiveControllerCount.")
+	fenced := c.gauge("controller_fenced_brokers", "Registered brokers that are fenced because they are stopped or unreachable. All nodes report the same value. Kafka: FencedBrokerCount.")
+	single := c.gauge("controller_single_replica_partitions", "Partitions with only one replica in a cluster of several brokers. They are offline while their broker is down. Always 0 in a single-broker cluster. All nodes report the same value.")
+	topicProblems := c.gauge("topic_unhealthy_partitions", "Unhealthy partitions of a topic, by problem as in kserver_controller_unhealthy_partitions. Only the active controller reports this metric, and only for topics with a problem. At most 100 topics per problem have their own series; the others are summed under an empty topic label.", "topic", "problem")
+	size := c.gauge("topic_size_bytes", "Size of a topic's records on this broker's disks. Topics without their own series in kserver_topic_received_bytes_total are summed under an empty topic label.", "topic")
+	first := c.gauge("partition_start_offset", "Log start offset (offset of the first record) of a partition led by this broker. Kafka: LogStartOffset."+onRequest, "topic", "partition")
+	end := c.gauge("partition_end_offset", "High watermark (offset after the last record that consumers can read) of a partition led by this broker. Kafka: LogEndOffset."+onRequest, "topic", "partition")
+	bytes := c.gauge("partition_size_bytes", "Size of a partition's records on this broker's disk. Kafka: Size."+onRequest, "topic", "partition")
+	left := c.gauge("partition_left_out", "Partitions without their own series although metrics.partitions is true, because the limit of 10000 partitions is exceeded.")
 	c.section(func(s *sink) {
 		image, isActive := src.Metadata.Image(), src.ActiveController()
 		s.flag(active, isActive)

@@ -11,12 +11,12 @@ import (
 // requests registers the metrics of request latency, response errors, purgatory and fetch sessions.
 func (c *catalogue) requests(src *Sources) {
 	duration := c.timing("request_duration_seconds",
-		"Time from the arrival of a request, or the end of its client's pause, until its answer was complete, what it waited for included. Kafka: TotalTimeMs less ThrottleTimeMs and ResponseSendTimeMs.", "api")
+		"Request latency: time from the arrival of a request, or from the end of the client's throttle time, until the response is ready. Includes the time that the request waits. Kafka: TotalTimeMs minus ThrottleTimeMs and ResponseSendTimeMs.", "api")
 	errors := c.counter("request_errors_total",
-		"Error codes in answers; one answer may have several, such as one for each partition. Kafka: ErrorsPerSec.", "api", "error")
+		"Error codes in responses. One response can contain several, for example one per partition. Kafka: ErrorsPerSec.", "api", "error")
 	waiting := c.gauge("request_purgatory_size",
-		"Requests that wait: Produce for acknowledgement, Fetch for fetch.min.bytes. Kafka: PurgatorySize.", "api")
-	sessions := c.gauge("request_fetch_sessions", "Incremental fetch sessions of consumers and followers that are open. Kafka: NumIncrementalFetchSessions.")
+		"Requests waiting in purgatory: Produce requests for acknowledgement, Fetch requests for fetch.min.bytes. Kafka: PurgatorySize.", "api")
+	sessions := c.gauge("request_fetch_sessions", "Open incremental fetch sessions of consumers and followers. Kafka: NumIncrementalFetchSessions.")
 	c.section(func(s *sink) {
 		for key, times := range src.Requests.Times() {
 			s.timing(duration, times, protocol.APIName(key))

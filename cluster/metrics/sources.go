@@ -85,9 +85,9 @@ func newCatalogue(src *Sources) *catalogue {
 
 // broker registers the metrics of the broker's identity, clock and saturation.
 func (c *catalogue) broker(src *Sources) {
-	info := c.gauge("broker_info", "Always 1. The labels say what runs.", "node_id", "cluster_id", "version", "go_version", "io_backend")
-	scrape := c.gauge("broker_time_seconds", "The time of the broker's clock, in seconds since 1970.")
-	saturated := c.gauge("broker_saturated", "1 while clients wait for a resource that is used up, else 0. disk: commits take long and follow each other without a pause. request_memory: raise queued.max.request.bytes. workers: raise num.io.threads. event_loops: raise num.network.threads.", "resource")
+	info := c.gauge("broker_info", "Always 1. The labels identify the node, its cluster, its versions and its I/O backend.", "node_id", "cluster_id", "version", "go_version", "io_backend")
+	scrape := c.gauge("broker_time_seconds", "Current time of the broker's clock, in seconds since the Unix epoch.")
+	saturated := c.gauge("broker_saturated", "1 while clients wait for a saturated resource, otherwise 0. By resource: disk (group commits are slow and run without a pause), request_memory (increase queued.max.request.bytes), workers (increase num.io.threads), event_loops (increase num.network.threads).", "resource")
 	c.section(func(s *sink) {
 		for resource, yes := range src.Saturated() {
 			s.flag(saturated, yes, resource)
