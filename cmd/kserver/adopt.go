@@ -14,19 +14,20 @@ import (
 	"kserver/cmd/kserver/internal/cli"
 )
 
-const adoptHelp = `Adopt takes over the log directories of a stopped Apache Kafka node (KRaft, 4.x) that is a cluster
-of its own. Topics keep their ids, settings, quotas, records, offsets, leader epochs and producer
-states, and groups keep their offsets. No partition is copied or changed. Only the metadata of the
-cluster is written anew, next to that of Kafka, which stays.
+const adoptHelp = `Adopt takes over the log directories of a stopped single-node Apache Kafka cluster (KRaft, 4.x).
+Topics keep their ids, settings, quotas, records, offsets, leader epochs and producer states, and
+groups keep their offsets. No partition is copied or changed. Only the cluster metadata is written:
+kserver stores its own copy next to Kafka's, which is kept.
 
-With --back it returns the directories to Kafka, after kserver was stopped cleanly. Kafka then knows
+With --back it returns the directories to Kafka, after a clean shutdown of kserver. Kafka then sees
 everything that was created, changed and deleted in the meantime.
 
-Both only show the plan, and what prevents it, until you add --yes. Give all directories of log.dirs,
-and metadata.log.dir if that is another one. Then start kserver with the same directories and node.id.
+Without --yes the command only shows the plan and any problems that block it. Give all directories
+of log.dirs, and metadata.log.dir if it is separate. Then start kserver with the same directories
+and node.id.
 
-The exit code is 0 if nothing prevents the plan (with --yes: if it was carried out), 1 if it was
-refused or failed, and 2 if the command line is wrong.`
+The exit code is 0 if nothing blocks the plan (with --yes: if the plan was executed), 1 if the plan
+was refused or failed, and 2 if the command line is wrong.`
 
 type adoptOptions struct {
 	back, yes, verify bool
@@ -49,11 +50,11 @@ func newAdoptCommand(stdout io.Writer) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error { return runAdopt(stdout, args, o) },
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&o.yes, "yes", false, "carry out the plan")
+	flags.BoolVar(&o.yes, "yes", false, "execute the plan")
 	flags.BoolVar(&o.back, "back", false, "give the directories back to Kafka")
 	flags.BoolVar(&o.verify, "verify", false, "first read all batches, and check their checksums and indexes")
-	flags.Bool("without-security", false, "has no effect: ACLs, passwords and tokens are always taken along")
-	flags.StringVarP(&o.output, "output", "o", "table", "print a table or json")
+	flags.Bool("without-security", false, "has no effect: ACLs, passwords and tokens are always migrated")
+	flags.StringVarP(&o.output, "output", "o", "table", "output format: table or json")
 	return cmd
 }
 

@@ -57,7 +57,7 @@ func newKeysCommand(stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "keys [KEY...]",
 		Short:   "Explain the settings, and what kserver does with each",
-		Long:    "Explain the settings of brokers. Give a KEY, or a part of one, to find settings of brokers, topics and groups.",
+		Long:    "Explain the settings of brokers. Give a KEY, or part of a key, to search the settings of brokers, topics and groups.",
 		Example: "  kserver keys log.retention.ms\n  kserver keys retention\n  kserver keys --topics",
 		RunE: func(_ *cobra.Command, args []string) error {
 			defs := configs.BrokerDefs()
@@ -82,7 +82,7 @@ func newKeysCommand(stdout io.Writer) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&topics, "topics", false, "explain the settings of topics instead of those of brokers")
+	cmd.Flags().BoolVar(&topics, "topics", false, "explain topic settings instead of broker settings")
 	return cmd
 }
 

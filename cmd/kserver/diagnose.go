@@ -17,21 +17,22 @@ func newDiagnoseCommand(environ []string, stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diagnose",
 		Short: "Write one file for a bug report, without secrets",
-		Long: `Write one file for a bug report about the broker of this machine, without secrets: version, limits,
-disks, settings, metrics, the state of the cluster, names and sizes of files in log.dirs, and the end
-of the log. It holds no record. The broker need not run, and nothing else is changed.
+		Long: `Write one file for a bug report about the broker on this machine, without secrets: version, limits,
+disks, settings, metrics, the cluster's state, names and sizes of files in log.dirs, and the end of
+the server log. The file contains no records. The broker need not be running, and nothing else is
+changed.
 
-Give the settings that the broker is started with: the same --config, the same environment and the
-same keys as flags, or none for those of the installed service. What cannot be had is left out, and
+Give the broker's own settings: the same --config, environment and flags. Without settings the
+command uses those of the installed service. Information that is not available is left out, and
 the file says why.`,
 		Example: "  kserver diagnose --config /etc/kserver/server.properties\n  kserver diagnose --log kserver.log -f report.tar.gz",
 		Args:    cobra.NoArgs,
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&file, "file", "f", "kserver-diagnosis.tar.gz", "write this `file`")
+	flags.StringVarP(&file, "file", "f", "kserver-diagnosis.tar.gz", "write the report to this `file`")
 	flags.BoolVar(&force, "force", false, "replace the file if it exists")
-	flags.StringVar(&log, "log", "", "take the end of the log from this `file` instead of systemd's journal")
-	flags.StringVar(&client, "command-config", "", "connect to the broker by security.protocol, ssl.* and sasl.* of this properties `file`")
+	flags.StringVar(&log, "log", "", "read the end of the server log from this `file` instead of systemd's journal")
+	flags.StringVar(&client, "command-config", "", "connect to the broker with security.protocol, ssl.* and sasl.* from this properties `file`")
 	config := addConfigFlags(flags)
 	config.addKeys([]string{"log.dirs", "metrics.listeners", "listeners"})
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

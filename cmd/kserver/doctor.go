@@ -15,20 +15,21 @@ func newDoctorCommand(environ []string, stdout io.Writer) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Look what this machine lacks to run the broker well",
-		Long: `Look what this machine lacks to run the broker well, and what to do about it: limits, memory,
-kernel, clock, disks, file permissions, ports, advertised addresses, certificates, and whether the
-controllers accept this node. It writes nothing, and may run beside the broker.
+		Short: "Check whether this machine is set up to run the broker well",
+		Long: `Check whether this machine is set up to run the broker well, and show how to fix each problem. The
+checks cover limits, memory, kernel, clock, disks, file permissions, ports, advertised addresses,
+certificates, and whether the controllers accept this node. The command writes nothing, and is safe
+to use while the broker is running.
 
-Without settings it uses those of the installed service, and checks files for the service's user.
-Otherwise run it as the user of the broker, with the same --config, environment and flags. The exit
-code is 1 when there is a problem.`,
+Without settings it uses those of the installed service, and checks file access for the service's
+user. Otherwise run it as the broker's user, with the same --config, environment and flags. The
+exit code is 1 when there is a problem.`,
 		Example: "  kserver doctor --config /etc/kserver/server.properties\n  kserver doctor --log.dirs /data1,/data2",
 		Args:    cobra.NoArgs,
 	}
 	config := addConfigFlags(cmd.Flags())
 	config.addKeys([]string{"listeners", "advertised.listeners", "log.dirs"})
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "print a table or json")
+	cmd.Flags().StringVarP(&output, "output", "o", "table", "output format: table or json")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if output != "table" && output != "json" {
 			return usageError{fmt.Errorf("--output %s: give table or json", output)}

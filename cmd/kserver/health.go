@@ -16,19 +16,20 @@ func newHealthCommand(environ []string, stdout io.Writer) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Ask the broker of this machine whether it serves clients",
-		Long: `Ask the broker of this machine whether it serves clients. The exit code is 0 if it does, else 1.
+		Short: "Check whether the broker on this machine is ready for clients",
+		Long: `Check whether the broker on this machine is ready for clients. The exit code is 0 if it is ready,
+and 1 otherwise.
 
-It is found by the configuration that it was started with: give the same --config, the same
-environment and the same keys as flags, or none for those of the installed service. It is asked
-at metrics.listeners, or else at listeners.`,
+The command finds the broker from its settings: give the same --config, environment and flags.
+Without settings it uses those of the installed service. It connects to metrics.listeners, or to
+listeners if there is no metrics listener.`,
 		Example: "  kserver health --config /etc/kserver/server.properties\n  kserver health --live --metrics.listeners http://127.0.0.1:9404",
 		Args:    cobra.NoArgs,
 	}
 	config := addConfigFlags(cmd.Flags())
 	config.addKeys([]string{"metrics.listeners", "listeners"})
-	cmd.Flags().BoolVar(&live, "live", false, "ask only whether the process runs: one that waits for its cluster does")
-	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "longest wait for the answer")
+	cmd.Flags().BoolVar(&live, "live", false, "check only that the process is running (liveness); a node that is waiting for its cluster passes")
+	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "maximum time to wait for the response")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := flagsFromEnvironment(cmd.Flags(), environ); err != nil {
 			return usageError{err}

@@ -21,16 +21,16 @@ import (
 )
 
 const inspectHelp = `Inspect shows what a log directory of kserver or of Apache Kafka (KRaft) contains: its
-partitions with their offsets, segments, leader epochs and producer snapshots. It says which files
-are damaged, and what the next start would do about them. It never writes. It takes no lock either:
-what a running broker is just writing may look incomplete.
+partitions with their offsets, segments, leader epochs and producer snapshots. It reports which files
+are damaged, and how the next startup would handle them. It never writes and takes no lock, so data
+that a running broker is writing may look incomplete.
 
-Without a selection it prints one line for each partition. Name a TOPIC or a TOPIC-PARTITION, or give
+By default it prints one line for each partition. Name a TOPIC or a TOPIC-PARTITION, or give
 a partition's directory, to see segments. --verify reads every batch, checks its checksum, and
-compares all index entries with it.
+compares all index entries with the batches.
 
-The exit code is 0 if nothing is damaged. Files that a start repairs by itself do not count, such as
-an index, or an incomplete end behind the recovery point. The exit code is 1 if acknowledged records
+The exit code is 0 if nothing is damaged. Damage that startup repairs does not count, such as a bad
+index, or an incomplete write after the recovery point. The exit code is 1 if acknowledged records
 are damaged or missing, or if DIR is not a log directory or cannot be read.`
 
 type inspectOptions struct {
@@ -54,7 +54,7 @@ func newInspectCommand(stdout io.Writer) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error { return inspect(stdout, args[0], args[1:], o) },
 	}
 	cmd.Flags().BoolVar(&o.verify, "verify", false, "read all batches, and check their checksums and indexes")
-	cmd.Flags().StringVarP(&o.output, "output", "o", "table", "print a table or json")
+	cmd.Flags().StringVarP(&o.output, "output", "o", "table", "output format: table or json")
 	return cmd
 }
 

@@ -88,17 +88,17 @@ type options struct {
 const longHelp = `kserver is a Kafka broker. Started without arguments it is a durable broker on
 127.0.0.1:9092 that keeps its data in ./kserver-data. There is nothing to format first.
 
-Every setting of Kafka can be a flag (--log.dirs /data), an environment variable
+Every Kafka setting can be a flag (--log.dirs /data), an environment variable
 (KSERVER_LOG_DIRS=/data, or KAFKA_LOG_DIRS as in Kafka's container image), or a line of the
-properties file that --config names. A flag overrides the environment, and the environment
+properties file given with --config. A flag overrides the environment, and the environment
 overrides the file. KSERVER_CONFIG, KSERVER_LOG_LEVEL and KSERVER_LOG_FORMAT in the
-environment stand for --config, --log-level and --log-format.
+environment are the same as --config, --log-level and --log-format.
 
 "kserver keys" explains every setting. "kserver --print-config" shows the values in effect,
 and where each comes from.
 
-To stop the broker, send it SIGTERM, SIGINT (Ctrl-C) or SIGHUP. It first answers the requests
-that it has begun, for at most shutdown.timeout.ms. A second signal stops it at once.`
+To stop the broker, send it SIGTERM, SIGINT (Ctrl-C) or SIGHUP. It first completes the requests
+in progress, for at most shutdown.timeout.ms. A second signal stops it at once.`
 
 func newRootCommand(environ []string, stdout, stderr io.Writer) *cobra.Command {
 	var o options
@@ -119,7 +119,7 @@ func newRootCommand(environ []string, stdout, stderr io.Writer) *cobra.Command {
 	flags.StringVar(&o.printConfig, "print-config", "", "print the settings in effect and where each comes from, then exit; `what` is all, or changed to leave out defaults")
 	flags.Lookup("print-config").NoOptDefVal = "all"
 	flags.StringVar(&o.logLevel, "log-level", "info", "`level` of the log on standard error: debug, info, warn or error")
-	flags.StringVar(&o.logFormat, "log-format", "text", "`format` of the log: text, or json with one object on each line; the start message is then part of the log")
+	flags.StringVar(&o.logFormat, "log-format", "text", "`format` of the log: text, or json with one object on each line; the startup message is then part of the log")
 	config.addKeys(commonKeys)
 
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -31,7 +31,7 @@ type configFlags struct {
 func addConfigFlags(flags *pflag.FlagSet) *configFlags {
 	f := &configFlags{flags: flags, values: make(map[string]*string)}
 	flags.StringVar(&f.file, "config", "", "properties `file` to read, such as Kafka's server.properties")
-	flags.StringArrayVar(&f.overrides, "override", nil, "set any setting, as `key=value`, also one that is not a flag")
+	flags.StringArrayVar(&f.overrides, "override", nil, "set any setting, as `key=value`, including settings that have no flag")
 	return f
 }
 

@@ -12,26 +12,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const aclHelp = `Acl lists and changes the rules about who may do what. A rule allows or denies a user some operations on a
-topic, a group, a transactional id or the cluster. An operation that no rule allows is forbidden. A rule that
-denies an operation wins over rules that allow it.
+const aclHelp = `List, add and remove ACLs (access control lists). An ACL allows or denies a user operations on a topic, a
+group, a transactional id or the cluster. An operation that no ACL allows is denied. A deny ACL takes
+precedence over allow ACLs.
 
-These are the operations for each kind of resource:
+These are the operations for each resource type:
 
   topic              read write create delete alter describe describe_configs alter_configs
   group              read delete describe describe_configs alter_configs
   transactional id   write describe
   cluster            create alter describe cluster_action describe_configs alter_configs idempotent_write
 
-The word all stands for every operation. A user who may read, write, delete or alter something may also describe
-it. Rules count only while the brokers have the setting
+The word all means every operation. A user who may read, write, delete or alter a resource may also describe
+it. ACLs are enforced only while the brokers have the setting
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer.`
 
 func newACLCommand(environ []string) *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "acl",
 		Aliases: []string{"acls"},
-		Short:   "List, add and remove rules about who may do what",
+		Short:   "List, add and remove ACLs",
 		Long:    aclHelp,
 	})
 	c := newConnection(cmd, environ)
@@ -81,13 +81,13 @@ type aclFlags struct {
 func (a *aclFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&a.user, "user", "", "rules for the user with this `name`; * stands for everybody")
-	f.StringVar(&a.host, "host", "", "rules for clients at this IP `address` only")
-	f.StringVar(&a.topic, "topic", "", "rules about the topic with this `name`; * stands for all topics")
-	f.StringVar(&a.group, "group", "", "rules about the group with this `name`; * stands for all groups")
-	f.StringVar(&a.transaction, "transactional-id", "", "rules about this transactional `id`; * stands for all ids")
-	f.BoolVar(&a.cluster, "cluster", false, "rules about the cluster itself")
-	f.BoolVar(&a.prefixed, "prefixed", false, "rules about every name that begins with the given one")
+	f.StringVar(&a.user, "user", "", "ACLs for the user with this `name`; * means all users")
+	f.StringVar(&a.host, "host", "", "ACLs for clients at this IP `address` only")
+	f.StringVar(&a.topic, "topic", "", "ACLs on the topic with this `name`; * means all topics")
+	f.StringVar(&a.group, "group", "", "ACLs on the group with this `name`; * means all groups")
+	f.StringVar(&a.transaction, "transactional-id", "", "ACLs on this transactional `id`; * means all ids")
+	f.BoolVar(&a.cluster, "cluster", false, "ACLs on the cluster resource")
+	f.BoolVar(&a.prefixed, "prefixed", false, "prefixed ACLs: treat the resource name as a prefix")
 }
 
 // resource is what the flags name; kind is any when they name none.
@@ -155,7 +155,7 @@ func newACLListCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the rules, all or those for a user or a resource",
+		Short:   "List all ACLs, or the ACLs of a user or resource",
 		Example: "  kserver acl list --topic orders",
 		Args:    exactly(),
 	}
@@ -210,13 +210,13 @@ func newACLAddCommand(c *connection) *cobra.Command {
 	var a aclFlags
 	cmd := &cobra.Command{
 		Use:   "add OPERATION...",
-		Short: "Allow a user operations, or deny them",
+		Short: "Add ACLs that allow or deny operations for a user",
 		Example: `  kserver acl add --user ann --topic orders read write
   kserver acl add --user ann --group orders- --prefixed read
   kserver acl add --user '*' --topic payments --deny all`,
 	}
 	a.add(cmd)
-	cmd.Flags().BoolVar(&a.deny, "deny", false, "deny the operations, even if other rules allow them")
+	cmd.Flags().BoolVar(&a.deny, "deny", false, "deny the operations, even if other ACLs allow them")
 	dryRun := dryRunFlag(cmd)
 	req := kmsg.NewPtrCreateACLsRequest()
 	check := func(args []string) error {
@@ -278,7 +278,7 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "remove [OPERATION...]",
 		Aliases: []string{"rm"},
-		Short:   "Remove the rules for a user or a resource, all of them or those for some operations",
+		Short:   "Remove the ACLs of a user or resource, for all operations or the given ones",
 		Example: `  kserver acl remove --user ann --topic orders write
   kserver acl remove --user ann`,
 	}

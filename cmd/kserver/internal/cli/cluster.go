@@ -15,7 +15,7 @@ import (
 func newClusterCommand(environ []string) *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "cluster",
-		Short:   "Show the nodes of the cluster, add and remove them",
+		Short:   "Show, add and remove the nodes of the cluster",
 		Example: "  kserver cluster\n  kserver cluster add 2\n  kserver cluster log-dirs\n  kserver cluster -b kafka-1:9092 --output json",
 	})
 	c := newConnection(cmd, environ)
@@ -127,7 +127,7 @@ func (s *session) versions(ctx context.Context) (*kmsg.ApiVersionsResponse, erro
 func newAPIsCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apis",
-		Short: "Show the APIs a broker serves and their versions",
+		Short: "Show the APIs and API versions that a broker supports",
 		Args:  exactly(),
 	}
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {

@@ -96,7 +96,7 @@ func (s *session) controllers(ctx context.Context) ([]controllerLine, error) {
 func newControllersCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "controllers",
-		Short: "Show who keeps the cluster's metadata, and who follows it",
+		Short: "Show the controller quorum: leader, voters and observers",
 		Args:  exactly(),
 	}
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
@@ -122,9 +122,10 @@ func newControllersCommand(c *connection) *cobra.Command {
 func newAddCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NODE",
-		Short: "Give a running controller a vote",
-		Long: "Give a running controller a vote. It has to follow this cluster already: its controller.quorum.bootstrap.servers names the\n" +
-			"controllers of the cluster. With three voting controllers the cluster survives the loss of one, with five the loss of two.",
+		Short: "Add a running controller to the quorum as a voter",
+		Long: "Add a running controller to the quorum as a voter. It must already be an observer of this cluster: its\n" +
+			"controller.quorum.bootstrap.servers lists the cluster's controllers. A quorum of three voters tolerates the loss of one\n" +
+			"voter, and a quorum of five the loss of two.",
 		Example: "  kserver cluster add 2 --dry-run\n  kserver cluster add 2",
 		Args:    exactly("number of a node"),
 	}
@@ -166,14 +167,14 @@ func newAddCommand(c *connection) *cobra.Command {
 func newRemoveCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Forget a node that has gone for good",
-		Long: "Remove a node that is gone for good. It loses its vote as a controller and its registration as a broker.\n" +
-			"Before that, move its partitions away with kserver cluster drain, and stop it.",
+		Short: "Remove a stopped node from the cluster permanently",
+		Long: "Remove a node from the cluster permanently: remove it from the quorum's voters, and unregister it as a broker.\n" +
+			"First move its partitions to other brokers with kserver cluster drain, and stop the node.",
 		Example: "  kserver cluster drain 3\n  kserver cluster remove 3 --dry-run\n  kserver cluster remove 3",
 		Args:    exactly("number of a node"),
 	}
 	var id int32
-	keepVoter := cmd.Flags().Bool("keep-voter", false, "remove only the registration as a broker, of a node that is a dedicated controller now")
+	keepVoter := cmd.Flags().Bool("keep-voter", false, "only unregister the broker and keep the voter, for a node that is now a dedicated controller")
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nodeArgument(&id), func(ctx context.Context, s *session, _ []string) error {
 		m, err := s.adm.Metadata(ctx)

@@ -14,14 +14,15 @@ func newDrainCommand(c *connection) *cobra.Command {
 	var fewer, noWait bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Move all partitions of a broker to others",
-		Long: "Move all replicas of a broker to other brokers, and return when the copies are complete. Where it can, the command chooses\n" +
-			"racks that do not have the partition yet. The broker may be down. While it runs it can get new partitions: stop it afterwards.",
+		Short: "Reassign all partitions of a broker to other brokers",
+		Long: "Reassign all replicas of a broker to other brokers, and wait until the reassignment completes. The command prefers racks\n" +
+			"that have no replica of the partition yet. The broker may be down. A running broker can still be assigned new partitions,\n" +
+			"so stop it afterwards.",
 		Example: "  kserver cluster drain 3",
 		Args:    exactly("number of a node"),
 	}
-	cmd.Flags().BoolVar(&fewer, "fewer-replicas", false, "accept one replica less for partitions that no other broker can take")
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return as soon as the moves have started")
+	cmd.Flags().BoolVar(&fewer, "fewer-replicas", false, "reduce the replication factor by one for partitions that no other broker can take")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return as soon as the reassignment has started")
 	dryRun := dryRunFlag(cmd)
 	var id int32
 	cmd.RunE = c.admin(nodeArgument(&id), func(ctx context.Context, s *session, _ []string) error {

@@ -26,13 +26,13 @@ func newFeaturesCommand(c *connection) *cobra.Command {
 	var latest, downgrade bool
 	cmd := &cobra.Command{
 		Use:   "features [NAME=LEVEL...]",
-		Short: "Show the features a broker supports and the levels in use, or change these",
+		Short: "Show the supported features and the levels in use, or change the levels",
 		Long: "Show which features a broker supports, and the levels that the cluster uses. A new cluster uses the latest levels. A cluster\n" +
-			"made by an older version, or taken over from Kafka, keeps its levels until you change them here.",
+			"created by an older version, or taken over from Kafka, keeps its levels until you change them here.",
 		Example: "  kserver cluster features\n  kserver cluster features group.version=1\n  kserver cluster features --latest",
 	}
 	cmd.Flags().BoolVar(&latest, "latest", false, "use the latest level of every feature")
-	cmd.Flags().BoolVar(&downgrade, "downgrade", false, "allow levels lower than the present ones")
+	cmd.Flags().BoolVar(&downgrade, "downgrade", false, "allow levels lower than the current ones")
 	dryRun := dryRunFlag(cmd)
 	wanted := make(map[string]int16)
 	parse := func(args []string) error {

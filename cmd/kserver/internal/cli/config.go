@@ -9,7 +9,7 @@ import (
 )
 
 const configHelp = `Config shows and changes the settings that the cluster stores for topics, brokers, groups and
-client-metrics subscriptions. "broker default" stands for the defaults of all brokers. To
+client-metrics subscriptions. "broker default" means the cluster-wide broker defaults. To
 change a setting in a broker's properties file, edit that file.`
 
 func newConfigCommand(environ []string) *cobra.Command {
@@ -65,7 +65,7 @@ func newConfigGetCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get KIND NAME [KEY...]",
 		Short: "Show the settings of a topic, broker or group",
-		Long: `Get shows the settings that were made for a topic, broker or group, and where each comes from.
+		Long: `Get shows the settings that are set for a topic, broker or group, and the source of each value.
 With --all it also shows the settings that have their defaults. Name keys to see only those;
 with a single key the output is the value alone, for use in scripts.`,
 		Example: `  kserver config get topic orders
@@ -133,7 +133,7 @@ func selectEntries(r resource, entries []configEntry, keys []string, all bool) (
 func newConfigSetCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set KIND NAME KEY=VALUE...",
-		Short: "Change settings: all that are named, or none if one is refused",
+		Short: "Change settings; if one is rejected, none is changed",
 		Example: `  kserver config set topic orders retention.ms=86400000 compression.type=zstd
   kserver config set broker default log.retention.ms=86400000
   kserver config set group billing consumer.session.timeout.ms=60000`,
@@ -147,7 +147,7 @@ func newConfigSetCommand(c *connection) *cobra.Command {
 func newConfigUnsetCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "unset KIND NAME KEY...",
-		Short:             "Return settings to their defaults: all that are named, or none if one is refused",
+		Short:             "Reset settings to their defaults; if one is rejected, none is changed",
 		Example:           "  kserver config unset topic orders retention.ms",
 		Args:              resourceAnd(1, "keys of the settings"),
 		ValidArgsFunction: c.completeResource(),

@@ -89,16 +89,16 @@ func newConnection(cmd *cobra.Command, environ []string) *connection {
 	}
 	f := cmd.PersistentFlags()
 	f.SortFlags = false
-	f.StringSliceVarP(&c.bootstrap, "bootstrap-server", "b", strings.Split(bootstrap, ","), "connect to the cluster by these brokers, as `host:port,...`; "+EnvBootstrap+" in the environment does the same")
-	f.DurationVar(&c.timeout, "timeout", defaultTimeout, "give up when the cluster does not answer within this `time`")
+	f.StringSliceVarP(&c.bootstrap, "bootstrap-server", "b", strings.Split(bootstrap, ","), "connect to the cluster through these brokers, as `host:port,...`; "+EnvBootstrap+" in the environment does the same")
+	f.DurationVar(&c.timeout, "timeout", defaultTimeout, "fail if the cluster does not respond within this `time`")
 	f.BoolVar(&c.tls, "tls", false, "connect with TLS")
 	f.StringVar(&c.tlsCA, "tls-ca", "", "trust the certificates in this PEM `file` instead of the system's; implies --tls")
-	f.StringVar(&c.tlsCert, "tls-cert", "", "show the broker the client certificate in this PEM `file`; implies --tls")
+	f.StringVar(&c.tlsCert, "tls-cert", "", "authenticate with the client certificate in this PEM `file`; implies --tls")
 	f.StringVar(&c.tlsKey, "tls-key", "", "PEM `file` with the private key of --tls-cert, if that file does not have it")
-	f.BoolVar(&c.tlsSkipVerify, "tls-skip-verify", false, "accept any certificate of the broker, for tests only; implies --tls")
-	f.StringVar(&c.saslMechanism, "sasl", "", "log in by this `mechanism`: plain, scram-sha-256 or scram-sha-512; "+EnvPassword+" in the environment holds the password")
-	f.StringVar(&c.saslUser, "sasl-user", "", "log in as the user with this `name` instead of "+EnvUser+" in the environment")
-	f.StringVar(&c.saslUser, "user", "", "the same as --sasl-user, by its `name`")
+	f.BoolVar(&c.tlsSkipVerify, "tls-skip-verify", false, "do not verify the broker's certificate, for tests only; implies --tls")
+	f.StringVar(&c.saslMechanism, "sasl", "", "authenticate with this SASL `mechanism`: plain, scram-sha-256 or scram-sha-512; "+EnvPassword+" in the environment holds the password")
+	f.StringVar(&c.saslUser, "sasl-user", "", "authenticate as the user with this `name` instead of "+EnvUser+" in the environment")
+	f.StringVar(&c.saslUser, "user", "", "SASL user `name`; the same as --sasl-user")
 	f.StringVar(&c.file, "command-config", "", "read security.protocol, ssl.* and sasl.* from this properties `file`, as Kafka's own tools do")
 	return c
 }

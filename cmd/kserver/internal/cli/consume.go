@@ -32,13 +32,13 @@ const consumeHelp = `Consume prints the records of topics. Without flags it star
 value on each line, and waits for new records until you interrupt it.
 
 With --group it reads as a member of a consumer group. It shares the partitions with the other
-members, starts where the group stopped, and commits the offsets of what it has printed. --from
-then counts only for partitions that the group has not read yet.
+members, starts at the group's committed offsets, and commits the offsets of the records it has
+printed. --from then applies only to partitions without a committed offset.
 
 Write the positions of --from and --until as
 ` + positionHelp + `
 
---format prints each record in the form you give. These codes stand for parts of the record:
+--format prints each record in the form you give. These codes insert parts of the record:
 ` + record.FormatHelp
 
 const consumeExample = `  kserver consume orders
@@ -77,13 +77,13 @@ func newConsumeCommand(environ []string) *cobra.Command {
 	f.SortFlags = false
 	f.StringVar(&o.from, "from", "start", "start at this `position`")
 	f.StringVar(&o.until, "until", "", "stop before this `position`")
-	f.BoolVarP(&o.exitAtEnd, "exit-at-end", "e", false, "stop at the present end of the partitions, as --until end does")
+	f.BoolVarP(&o.exitAtEnd, "exit-at-end", "e", false, "stop at the current end of the partitions, as --until end does")
 	f.Int64VarP(&o.count, "count", "n", 0, "stop after this `number` of records")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these partitions, as `number,...`")
 	f.StringVarP(&o.group, "group", "g", "", "read as a member of this consumer `group`")
 	f.StringVarP(&c.output, "output", "o", outputText, "output `format`: text, or json with one object on each line")
 	f.StringSliceVarP(&o.columns, "columns", "c", []string{"value"}, "print these `columns`, separated by tabs: "+strings.Join(record.ColumnNames(), ", ")+" or all")
-	f.StringVarP(&o.format, "format", "f", "", "print each record in this `format`; its codes stand above")
+	f.StringVarP(&o.format, "format", "f", "", "print each record in this `format`; the codes are listed above")
 	f.StringVar(&o.null, "null", "", "print this `text` for a key or value that is null")
 	f.BoolVar(&o.uncommitted, "uncommitted", false, "also print the records of open and aborted transactions")
 	completeWith(cmd, "output", outputText, outputJSON)

@@ -17,11 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const resetHelp = `Reset-offsets moves a consumer group to other offsets, so that it reads records again or skips
-them. The command shows the plan, and changes nothing until you add --execute. Stop the members
-of the group first: they would overwrite the new offsets.
+const resetHelp = `Reset the committed offsets of a consumer group, so that it reads records again or skips them.
+The command shows the plan, and changes nothing until you add --execute. Stop the members of the
+group first: they would overwrite the new offsets.
 
-If a partition does not have the offset you ask for, the group moves to its nearest end.`
+If an offset is out of range, the partition's earliest or latest offset is used, whichever is nearer.`
 
 const resetExample = `  kserver group reset-offsets billing --topic orders --to-earliest
   kserver group reset-offsets billing --topic orders --to-earliest --execute
@@ -186,7 +186,7 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "reset-offsets GROUP",
 		Aliases:           []string{"reset"},
-		Short:             "Move a group to other offsets",
+		Short:             "Reset the committed offsets of a consumer group",
 		Long:              resetHelp,
 		Example:           resetExample,
 		Args:              exactly("group"),
@@ -194,13 +194,13 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "move the offsets of this `topic`, or of some partitions with topic:0,1; may be repeated")
-	flags.BoolVar(&f.allTopics, "all-topics", false, "move the offsets of every topic that the group has read")
-	flags.BoolVar(&f.earliest, "to-earliest", false, "move to the first record")
-	flags.BoolVar(&f.latest, "to-latest", false, "move to the end, so that the group reads only new records")
-	flags.Int64Var(&f.offset, "to-offset", 0, "move to this `offset`")
-	flags.StringVar(&f.datetime, "to-datetime", "", "move to the first record at or after this `time`: 2024-05-31T12:00:00Z, milliseconds since 1970, or 90m for 90 minutes ago")
-	flags.Int64Var(&f.shiftBy, "shift-by", 0, "move forward by this `number` of offsets; a negative number moves back")
+	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "reset the offsets of this `topic`, or of some partitions with topic:0,1; may be repeated")
+	flags.BoolVar(&f.allTopics, "all-topics", false, "reset the offsets of every topic for which the group has committed offsets")
+	flags.BoolVar(&f.earliest, "to-earliest", false, "reset to the earliest offset")
+	flags.BoolVar(&f.latest, "to-latest", false, "reset to the latest offset, so that the group reads only new records")
+	flags.Int64Var(&f.offset, "to-offset", 0, "reset to this `offset`")
+	flags.StringVar(&f.datetime, "to-datetime", "", "reset to the first record at or after this `time`: 2024-05-31T12:00:00Z, milliseconds since 1970, or 90m for 90 minutes ago")
+	flags.Int64Var(&f.shiftBy, "shift-by", 0, "shift the offsets forward by this `number`; a negative number shifts them back")
 	flags.BoolVar(&f.execute, "execute", false, "make the change; without this flag the command only shows the plan")
 	dryRun := flags.Bool("dry-run", false, "only show the plan, which is the default")
 	complete(cmd, "topic", c.topicNames(0))

@@ -37,7 +37,7 @@ func (d *logDirLine) health() string {
 func newLogDirsCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "log-dirs",
-		Short: "Show the log directories of the brokers, what they hold and what is free",
+		Short: "Show the brokers' log directories, with their size and free space",
 		Args:  exactly(),
 	}
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {

@@ -19,12 +19,12 @@ import (
 )
 
 // positionHelp says how to write a position.
-const positionHelp = `  start, end     the first record, or the place after the last one
+const positionHelp = `  start, end     the first record, or the position after the last one
   1234           the record with this offset
   -10            the last 10 records of each partition
   @2024-05-31    from this time on; also @2024-05-31T12:00, @2024-05-31T12:00:00Z,
                  @1717113600000 (ms since 1970) and @90m (90 minutes ago). Without
-                 a zone it is local time`
+                 a time zone it is local time`
 
 type positionKind uint8
 

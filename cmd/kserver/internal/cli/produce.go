@@ -36,17 +36,17 @@ each line as one record; --value sends a single record instead. It succeeds only
 has acknowledged every record.
 
 A line holds a value. With --key-separator it holds a key and a value, and blank lines are skipped.
-The end of a line and the byte order mark of a file are not part of a record. UTF-16 text with such
-a mark is sent as UTF-8. --whole sends a file byte by byte.
+Line endings and a file's byte order mark (BOM) are not part of a record. UTF-16 text with a BOM
+is sent as UTF-8. --whole sends a file's bytes unchanged.
 
 With --input json a record is an object {"key":..., "value":..., "headers":..., "timestamp":...}.
-Every field may be left out. A string stands for its bytes, null for null, and any other JSON for
-its own text. Use key_base64 and value_base64 for bytes that are not text. Headers are an object, or
-a list of {"key":..., "value":...}. The objects may have a line each, span several lines, or stand
-in an array. A timestamp is a date or milliseconds since 1970; one that looks like seconds is
-refused. consume --output json prints records in the same form.
+Every field is optional. A string is sent as its bytes, null as null, and any other JSON value as
+JSON text. Use key_base64 and value_base64 for bytes that are not text. Headers are an object, or
+a list of {"key":..., "value":...}. The objects may be one per line, span several lines, or be
+in an array. A timestamp is a date or milliseconds since 1970; a value that looks like seconds is
+rejected. consume --output json prints records in the same form.
 
-Brokers with auto.create.topics.enable create a topic that does not exist.`
+If the topic does not exist, brokers with auto.create.topics.enable=true create it.`
 
 const produceExample = `  kserver produce orders --key 42 --value paid
   seq 5 | kserver produce numbers
@@ -97,15 +97,15 @@ func newProduceCommand(environ []string) *cobra.Command {
 	f.StringVarP(&o.key, "key", "k", "", "give every record this `text` as its key")
 	f.StringVarP(&o.keySeparator, "key-separator", "K", "", "split each line into key and value at this `text`, such as : or \\t")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "give every record this header, as `name=value`; may be repeated")
-	f.Int32VarP(&o.partition, "partition", "p", anyPartition, "send to the partition with this `number`; -1 chooses by the key as Java clients do, and any partition without a key")
+	f.Int32VarP(&o.partition, "partition", "p", anyPartition, "send to the partition with this `number`; -1 partitions by key as Java clients do, and sends records without a key to any partition")
 	f.StringVarP(&o.compression, "compression", "z", "none", "compress with this `codec`: none, gzip, snappy, lz4 or zstd")
-	f.StringVarP(&o.acks, "acks", "a", "all", "`replicas` that must have a record before it counts as sent: all that are in sync, 1 for the leader, or 0")
+	f.StringVarP(&o.acks, "acks", "a", "all", "`replicas` that must acknowledge a record: all (all in-sync replicas), 1 (the leader) or 0 (none)")
 	f.StringVarP(&o.input, "input", "i", outputText, "input `format`: text or json")
 	f.StringArrayVarP(&o.files, "file", "f", nil, "read this `file` instead of standard input; - is standard input; may be repeated")
 	f.StringVarP(&o.delimiter, "delimiter", "D", "", "end each record at this `text`, such as \\0, instead of at the end of a line")
 	f.BoolVar(&o.whole, "whole", false, "send each file, or all of standard input, as the value of one record")
 	f.StringVar(&o.null, "null", "", "send null for a key or value that is this `text`")
-	f.IntVar(&o.maxMessageBytes, "max-message-bytes", defaultMaxMessageBytes, "largest batch in `bytes`; the topic's max.message.bytes has to allow it")
+	f.IntVar(&o.maxMessageBytes, "max-message-bytes", defaultMaxMessageBytes, "maximum batch size in `bytes`; the topic's max.message.bytes must allow this size")
 	f.StringVarP(&c.output, "output", "o", "", "print where each record is stored, in this `format`: text (partition and offset) or json")
 	completeWith(cmd, "compression", "none", "gzip", "snappy", "lz4", "zstd")
 	completeWith(cmd, "acks", "all", "1", "0")

@@ -25,9 +25,9 @@ var Quotas = []struct{ Key, Meaning string }{
 }
 
 func quotaHelp() string {
-	text := `Quota shows and changes how much clients may use each broker. A quota applies to a user, a client
-id, both together, or an IP address. The name ` + defaultEntity + ` stands for everybody who has no quota
-of their own. These are the quotas:
+	text := `Show and change client quotas, which are enforced per broker. A quota applies to a user, a client
+id, both together, or an IP address. The name ` + defaultEntity + ` sets the default for those that have no
+quota of their own. These are the quotas:
 `
 	for _, q := range Quotas {
 		text += fmt.Sprintf("\n  %-26s %s", q.Key, q.Meaning)
@@ -50,7 +50,7 @@ func newQuotaCommand(environ []string) *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "quota",
 		Aliases: []string{"quotas"},
-		Short:   "List, set and unset quotas of users, client ids and addresses",
+		Short:   "List, set and unset quotas of users, client ids and IP addresses",
 		Long:    quotaHelp(),
 	})
 	c := newConnection(cmd, environ)

@@ -35,7 +35,7 @@ func newTopicListCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list [PATTERN...]",
 		Aliases: []string{"ls"},
-		Short:   "List topics, all or those whose names match a pattern",
+		Short:   "List all topics, or the topics that match a pattern",
 		Example: "  kserver topic list\n  kserver topic list 'orders-*' --output json",
 	}
 	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "also list internal topics")

@@ -29,8 +29,8 @@ func newTopicCreateCommand(c *connection) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.Int32VarP(&partitions, "partitions", "p", -1, "`number` of partitions; -1 stands for the cluster's default")
-	f.Int16VarP(&replicas, "replicas", "r", -1, "`number` of replicas of each partition; -1 stands for the cluster's default")
+	f.Int32VarP(&partitions, "partitions", "p", -1, "`number` of partitions; -1 means the cluster's default")
+	f.Int16VarP(&replicas, "replicas", "r", -1, "`number` of replicas of each partition (replication factor); -1 means the cluster's default")
 	f.StringArrayVarP(&configs, "config", "c", nil, "give the topic this setting, as `key=value`; may be repeated")
 	f.BoolVar(&ifNotExists, "if-not-exists", false, "do not fail when a topic exists already")
 	dryRun := dryRunFlag(cmd)
@@ -147,10 +147,10 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "alter TOPIC...",
-		Short: "Change the partitions, replicas or settings of topics",
-		Long: "Add partitions to topics, change their number of replicas, or change their settings.\n\n" +
+		Short: "Change the partition count, replication factor or settings of topics",
+		Long: "Add partitions to topics, change their replication factor, or change their settings.\n\n" +
 			"--replicas spreads new replicas over racks and brokers, and returns when they have caught up. When it removes replicas, it\n" +
-			"removes those that are out of sync first. The copying goes on after Ctrl-C, and the same command waits for it again.",
+			"removes out-of-sync replicas first. The reassignment continues after Ctrl-C; run the same command again to wait for it.",
 		Example: "  kserver topic alter orders --partitions 12\n  kserver topic alter orders --replicas 3\n" +
 			"  kserver topic alter --all --replicas 3\n  kserver topic alter orders -c retention.ms=3600000 --unset compression.type",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -169,11 +169,11 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.IntVarP(&partitions, "partitions", "p", 0, "new total `number` of partitions; it can only grow")
-	f.Int16VarP(&replicas.factor, "replicas", "r", 0, "new `number` of replicas of each partition")
-	f.BoolVar(&replicas.all, "all", false, "with --replicas: alter all topics, including internal ones, except those that have more")
-	f.BoolVar(&replicas.noWait, "no-wait", false, "with --replicas: return as soon as the copying has started")
+	f.Int16VarP(&replicas.factor, "replicas", "r", 0, "new `number` of replicas of each partition (replication factor)")
+	f.BoolVar(&replicas.all, "all", false, "with --replicas: alter all topics, including internal ones, except topics that already have more replicas")
+	f.BoolVar(&replicas.noWait, "no-wait", false, "with --replicas: return as soon as the reassignment has started")
 	f.StringArrayVarP(&configs, "config", "c", nil, "change this setting, as `key=value`; may be repeated")
-	f.StringArrayVar(&del, "unset", nil, "return the setting with this `key` to its default; may be repeated")
+	f.StringArrayVar(&del, "unset", nil, "reset the setting with this `key` to its default; may be repeated")
 	dryRun := dryRunFlag(cmd)
 	var change configChange
 	check := func([]string) (err error) {

@@ -20,7 +20,7 @@ func newTransactionCommand(environ []string) *cobra.Command {
 		Use:        "transaction",
 		Aliases:    []string{"transactions"},
 		SuggestFor: []string{"txn", "txns"},
-		Short:      "List and describe the transactions of producers, and abort them",
+		Short:      "List, describe and abort transactions",
 	})
 	c := newConnection(cmd, environ)
 	c.outputFlag(cmd)
@@ -177,9 +177,9 @@ func newTransactionAbortCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "abort TRANSACTIONAL-ID...",
 		Short: "Abort open transactions and fence their producers",
-		Long: `Abort open transactions. Consumers of committed records never see the records of an aborted transaction. Its producer is
-fenced: it can send nothing more until it starts again. Without this command a transaction ends when its producer commits or
-aborts it, or when its timeout has passed.`,
+		Long: `Abort open transactions. Consumers with read_committed never see the records of an aborted transaction. The producer is
+fenced: it cannot send any more records until it restarts. Without this command a transaction ends when its producer commits or
+aborts it, or when it times out.`,
 		Example:           "  kserver transaction abort billing-1",
 		Args:              names("transactional id"),
 		ValidArgsFunction: c.transactionalIDs(0),

@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const userHelp = `User lists, adds and removes users who log in with a password, by SCRAM. The cluster stores only
-hashes of the passwords. Clients have to log in at listeners whose protocol in
+const userHelp = `List, add and remove users who authenticate with a password (SASL/SCRAM). The cluster stores only
+hashes of the passwords. Clients must authenticate on listeners whose protocol in
 listener.security.protocol.map is SASL_PLAINTEXT or SASL_SSL.`
 
 // scramIterations is how often the password of a new user is hashed.
@@ -32,7 +32,7 @@ func newUserCommand(environ []string) *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "user",
 		Aliases: []string{"users"},
-		Short:   "List, add and remove users who log in by SCRAM",
+		Short:   "List, add and remove SCRAM users",
 		Long:    userHelp,
 	})
 	c := newConnection(cmd, environ)
@@ -53,7 +53,7 @@ func newUserListCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "list [USER...]",
 		Aliases:           []string{"ls"},
-		Short:             "List users and the mechanisms they log in by",
+		Short:             "List users and their SCRAM mechanisms",
 		ValidArgsFunction: c.userNames(),
 	}
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, names []string) error {
@@ -104,8 +104,8 @@ func newUserAddCommand(c *connection) *cobra.Command {
 	var only string
 	cmd := &cobra.Command{
 		Use:   "add USER",
-		Short: "Add a user, or change the password of one",
-		Long:  "Add a user, or change the password of one. The command asks for the password, or reads it from the first line of standard input.",
+		Short: "Add a user, or change a user's password",
+		Long:  "Add a user, or change a user's password. The command asks for the password, or reads it from the first line of standard input.",
 		Example: `  kserver user add alice
   kserver user add alice < password-file`,
 	}
@@ -149,7 +149,7 @@ func newUserRemoveCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "remove USER...",
 		Aliases:           []string{"rm", "delete"},
-		Short:             "Remove users: they can no longer log in by SCRAM",
+		Short:             "Remove the SCRAM credentials of users",
 		Args:              names("user"),
 		ValidArgsFunction: c.userNames(),
 	}
