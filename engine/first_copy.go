@@ -11,20 +11,23 @@ import (
 )
 
 // firstCopyFile marks a log that a follower began empty and has not finished copying. It holds the leader
-// epoch in which the copy began.
+// epoch in which the copy began, or UnknownCopyEpoch for a log that may have lost records in a crash.
 const firstCopyFile = "first-copy"
 
 // noFirstCopy is Log.firstCopy of a log without a mark.
 const noFirstCopy = -2
 
-// FirstCopy returns the leader epoch given to BeginFirstCopy, also after a restart, or -1 if the mark is
-// damaged. marked is false if there is no mark.
+// UnknownCopyEpoch marks a copy that cannot rely on any leader to have kept tombstones for it.
+const UnknownCopyEpoch = -1
+
+// FirstCopy returns the leader epoch given to BeginFirstCopy, also after a restart, or UnknownCopyEpoch if
+// the mark is damaged. marked is false if there is no mark.
 func (l *Log) FirstCopy() (epoch int32, marked bool) {
 	if l.ensureLoaded() != nil {
-		return -1, false
+		return UnknownCopyEpoch, false
 	}
 	epoch = l.firstCopy.Load()
-	return max(epoch, -1), epoch != noFirstCopy
+	return max(epoch, UnknownCopyEpoch), epoch != noFirstCopy
 }
 
 // BeginFirstCopy marks the log, durably, as an unfinished copy from the leader of an epoch.
@@ -102,15 +105,15 @@ func (l *Log) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) err
 	return nil
 }
 
-// readFirstCopy reads the epoch of a mark that exists, -1 if it cannot be read. appendMu is held.
+// readFirstCopy reads the epoch of a mark that exists, UnknownCopyEpoch if it cannot be read. appendMu is held.
 func (l *Log) readFirstCopy() int32 {
 	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, firstCopyFile), maxPropertiesBytes)
 	if err != nil {
-		return -1
+		return UnknownCopyEpoch
 	}
 	epoch, err := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 31)
 	if err != nil {
-		return -1
+		return UnknownCopyEpoch
 	}
 	return int32(epoch)
 }

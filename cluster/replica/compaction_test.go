@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -284,4 +285,41 @@ func TestRestartDoesNotCopyAgain(t *testing.T) {
 	s.run(time.Second)
 	s.put("missed", []byte("x"), recordbatch.BuilderConfig{})
 	s.restartKeepsLog()
+}
+
+// losePowerUnsynced has broker 3 acknowledge a tombstone without syncing it, and lose it in a power loss.
+// beforeLoss runs while broker 3 is in sync.
+func (s compactedTopic) losePowerUnsynced(beforeLoss func()) {
+	s.put("deleted", []byte("old"), recordbatch.BuilderConfig{})
+	s.settings.Log.FlushMessages = math.MaxInt64
+	for _, n := range s.nodes {
+		n.publish()
+	}
+	disk := s.nodes[2].fs.Kill()
+	s.put("deleted", nil, recordbatch.BuilderConfig{})
+	beforeLoss()
+	s.crash(3)
+	s.nodes[2].fs = disk
+	s.run(time.Second)
+}
+
+// TestLostTombstoneIsNotSkipped: the leader removes a tombstone while all replicas have it, and then one loses it.
+func TestLostTombstoneIsNotSkipped(t *testing.T) {
+	s := newCompactedTopic(t)
+	s.losePowerUnsynced(s.compact)
+	s.restart(3)
+	s.run(time.Second)
+	if got, want := s.keys(3), s.keys(1); !slices.Equal(got, want) {
+		t.Errorf("broker 3 has %q, its leader %q; the ISR is %v", got, want, s.state(0).ISR)
+	}
+}
+
+// TestPowerLossDoesNotCopyAgain: a replica keeps its log if the leader still has every record that it lost.
+func TestPowerLossDoesNotCopyAgain(t *testing.T) {
+	s := newCompactedTopic(t)
+	s.losePowerUnsynced(func() {})
+	s.restartKeepsLog()
+	if _, marked := s.replica(3).log.FirstCopy(); marked {
+		t.Error("the log is still marked after it has caught up")
+	}
 }

@@ -60,12 +60,12 @@ func (f *fetcher) takePartition(part *fetched, data *kmsg.FetchResponseTopicPart
 	case data.DivergingEpoch.EndOffset >= 0:
 		f.diverged(part, data)
 	default:
-		if ok, err := part.p.mayContinue(part.epoch, data.HighWatermark); err != nil {
+		if ok, err := part.p.mayContinue(part.epoch, data.HighWatermark, data.RecordBatches); err != nil {
 			f.failed(part, err)
 		} else if ok {
 			f.append(part, data)
 		} else {
-			f.beginAnew(part, data.LogStartOffset, "the leader epoch changed during the first copy of a compacted partition")
+			f.beginAnew(part, data.LogStartOffset, "the leader may have removed tombstones that this replica lacks")
 		}
 	}
 }

@@ -1,14 +1,22 @@
 package replica
 
-// mayContinue reports whether this follower may append a response with the given leader epoch and high
-// watermark. If not, it must copy the partition again from the start. It may block on the disk.
+import (
+	"kserver/engine"
+	"kserver/protocol/recordbatch"
+)
+
+// mayContinue reports whether this follower may append a response with the given leader epoch, high
+// watermark and batches. If not, it must copy the partition again from the start. It may block on the disk.
 //
 // Compaction keeps expired tombstones and markers only for replicas that are out of sync at that time.
 // A replica that starts empty later could get a record from one leader and miss its tombstone, which
 // the next leader has already removed. So the first copy of a compacted partition must reach the high
 // watermark within one leader epoch, and the log is marked until then. A log that ends below the high
 // watermark is not in sync, so it is safe to discard.
-func (p *Partition) mayContinue(epoch int32, highWatermark int64) (bool, error) {
+//
+// A replica that lost records in a crash may have been in sync when the leader removed a tombstone among
+// them. Its mark has no epoch, and it continues only while the leader has every record that it lacks.
+func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte) (bool, error) {
 	log := p.log
 	if !log.Config().Compact {
 		return true, nil
@@ -22,8 +30,41 @@ func (p *Partition) mayContinue(epoch int32, highWatermark int64) (bool, error) 
 		return true, log.EndFirstCopy()
 	case end == log.LogStartOffset():
 		return true, log.BeginFirstCopy(epoch)
-	case marked && began >= 0 && log.LatestEpoch() > began: // this replica has led since
+	case marked && began == engine.UnknownCopyEpoch:
+		return !hasGap(batches, end), nil
+	case marked && log.LatestEpoch() > began: // this replica has led since
 		return true, log.EndFirstCopy()
 	}
 	return !marked || began == epoch, nil
+}
+
+// hasGap reports whether compaction has removed a record between the offset from and the end of batches.
+func hasGap(batches []byte, from int64) bool {
+	for {
+		b, rest, err := recordbatch.Next(batches)
+		if err != nil { // the end, or a batch that will not be appended
+			return false
+		}
+		if b.BaseOffset() > from || b.Count() <= b.LastOffsetDelta() {
+			return true
+		}
+		batches, from = rest, b.NextOffset()
+	}
+}
+
+// mayBeShort reports whether a log may have lost records before this startup. Call it before the log is reopened.
+func (m *Manager) mayBeShort(tp engine.TopicPartition) bool {
+	logs := m.cfg.Logs
+	return logs.MayBeShort(tp) || logs.PreviousBrokerEpoch() < 0 && logs.TrackedBrokerEpoch() < 0
+}
+
+// markShort marks a compacted log that may have lost records, for mayContinue. The mark is on disk, because
+// the evidence of the loss is discarded once the controller has it.
+func (m *Manager) markShort(log *engine.Log, tp engine.TopicPartition) {
+	if log.LogEndOffset() == log.LogStartOffset() {
+		return
+	}
+	if err := log.BeginFirstCopy(engine.UnknownCopyEpoch); err != nil {
+		m.cfg.Logger.Warn("cannot mark a compacted log that may have lost records", "topic", tp.Topic, "partition", tp.Partition, "err", err)
+	}
 }

@@ -252,9 +252,13 @@ func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, k
 	if known {
 		create = m.cfg.Logs.Reopen
 	}
+	short := known && cfg.Compact && len(t.Partitions[index].Replicas) > 1 && m.mayBeShort(tp)
 	log, err := create(tp, t.ID, cfg)
 	if err != nil {
 		return nil, fmt.Errorf("replica: create %s: %w", tp, err)
+	}
+	if short {
+		m.markShort(log, tp)
 	}
 	return m.newPartition(log), nil
 }

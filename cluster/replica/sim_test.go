@@ -143,6 +143,7 @@ func (s *simulation) start(id int32, fs *vfs.Mem) {
 		},
 	})
 	n.publish()
+	logs.SetBrokerEpoch(n.epoch)
 }
 
 // Post implements serial.Executor.
