@@ -48,7 +48,12 @@ type placer struct {
 	image   *metadata.MetadataImage
 	brokers []placement.Broker
 	load    *placement.Load
+	added   int // replicas of new partitions
 }
+
+// maxAddedReplicas bounds the replicas of one change before they are placed, which takes time. More would
+// not fit into a batch: the record of a partition has a broker id and a directory id for each.
+const maxAddedReplicas = metadata.MaxBatchBytes / (4 + 16)
 
 // clusterLoad is the load of the brokers as last counted, plus what was placed since.
 type clusterLoad struct {
@@ -117,6 +122,10 @@ func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*met
 	case factor > total:
 		return refuse("The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, total)
 	}
+	if pl.added+count*factor > maxAddedReplicas {
+		return nil, errTooLarge
+	}
+	pl.added += count * factor
 	topic := make([]placement.Partition, 0, len(existing)+count)
 	for _, p := range existing {
 		topic = append(topic, placement.Partition{Replicas: p.Replicas})

@@ -227,6 +227,9 @@ func (c *Controller) planPartitions(image *metadata.MetadataImage, pl *placer, t
 		factor = c.cfg.ReplicationFactor
 	}
 	placed, err := pl.add(nil, int(count), int(factor))
+	if err == errTooLarge {
+		return nil, err
+	}
 	if err != nil {
 		return nil, protocol.Errorf(err.Code, "Unable to replicate the partition %d time(s): %s", factor, err.Message)
 	}

@@ -76,6 +76,7 @@ type node struct {
 	rack                            int // the same number for the same rack
 	leaders, replicas               int // of the topic
 	clusterLeaders, clusterReplicas int
+	taken                           bool // during best: the partition has a replica here
 }
 
 // slot is a position in the replica list of a partition.
@@ -86,10 +87,6 @@ type slot struct {
 
 // row is the replica list of a partition.
 type row []slot
-
-func (r row) has(n *node) bool {
-	return slices.ContainsFunc(r, func(s slot) bool { return s.node == n })
-}
 
 // inRack counts the replicas in the rack of n, without the one at position except.
 func (r row) inRack(n *node, except int) (count int) {
@@ -118,6 +115,7 @@ type placer struct {
 	racks      map[string]int
 	candidates []*node            // the brokers that can get new replicas
 	successors map[succession]int // of the topic
+	inRack     []int              // during best: the partition's other replicas, by rack
 }
 
 func newPlacer(brokers []Broker, cluster Load) *placer {
@@ -134,7 +132,7 @@ func newPlacer(brokers []Broker, cluster Load) *placer {
 func (p *placer) node(b Broker) *node {
 	if p.nodes[b.ID] == nil {
 		if _, ok := p.racks[b.Rack]; !ok {
-			p.racks[b.Rack] = len(p.racks)
+			p.racks[b.Rack], p.inRack = len(p.racks), append(p.inRack, 0)
 		}
 		p.nodes[b.ID] = &node{
 			Broker: b, rack: p.racks[b.Rack], clusterLeaders: p.cluster.leaders[b.ID], clusterReplicas: p.cluster.replicas[b.ID],
@@ -210,7 +208,7 @@ func (p *placer) resize(r row, want Partition) row {
 
 // cost ranks a broker for a position in a partition, by the goals of the package; lower is better.
 func (p *placer) cost(r row, at int, n *node) score {
-	inRack, fenced := r.inRack(n, at), oneIf(n.State == Fenced)
+	inRack, fenced := p.inRack[n.rack], oneIf(n.State == Fenced)
 	switch {
 	case at == 0:
 		return score{fenced, inRack, n.leaders, n.replicas, n.clusterLeaders, n.clusterReplicas}
@@ -223,9 +221,11 @@ func (p *placer) cost(r row, at int, n *node) score {
 
 // best returns the cheapest broker for a position among those that accept allows, or nil.
 func (p *placer) best(r row, at int, accept func(*node) bool) (best *node) {
+	p.mark(r, at, 1)
+	defer p.mark(r, at, -1)
 	var lowest score
 	for _, n := range p.candidates {
-		if !accept(n) || r.has(n) {
+		if n.taken || !accept(n) {
 			continue
 		}
 		if cost := p.cost(r, at, n); best == nil || cost.less(lowest) {
@@ -233,6 +233,19 @@ func (p *placer) best(r row, at int, accept func(*node) bool) (best *node) {
 		}
 	}
 	return best
+}
+
+// mark sets node.taken and placer.inRack for a position in a partition, or with -1 clears them.
+func (p *placer) mark(r row, except, sign int) {
+	for at, s := range r {
+		if s.node == nil {
+			continue
+		}
+		s.node.taken = sign > 0
+		if at != except {
+			p.inRack[s.node.rack] += sign
+		}
+	}
 }
 
 func (p *placer) fill(r row, at int) {
@@ -253,7 +266,7 @@ func (p *placer) level(rows []row, widest int) (moved bool) {
 			}
 			from := r[at].node
 			emptier := func(n *node) bool {
-				return n.replicas+1 < from.replicas && n.State == from.State && r.inRack(n, at) <= r.inRack(from, at) &&
+				return n.replicas+1 < from.replicas && n.State == from.State && p.inRack[n.rack] <= p.inRack[from.rack] &&
 					(at > 1 || p.takesOver(r, n) <= p.takesOver(r, from))
 			}
 			if n := p.best(r, at, emptier); n != nil {
