@@ -55,6 +55,7 @@ until kserver health --config /etc/kserver/server.properties >/dev/null 2>&1; do
 done
 cat "$work/out"
 grep -q '^data  *.*/var/lib/kserver (new, empty)$' "$work/out"
+kserver topic create numbers
 seq 3 | kserver produce numbers
 [ "$(kserver consume numbers --exit-at-end | xargs)" = "1 2 3" ]
 kill "$service"
