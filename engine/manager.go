@@ -470,6 +470,11 @@ func (m *LogManager) retire(tp TopicPartition, suffix string) (l *Log, gone stri
 	if !ok {
 		return nil, "", fmt.Errorf("%w: %s does not exist", ErrLogClosed, tp)
 	}
+	l.viewMu.Lock()
+	fresh := l.freshDir
+	l.viewMu.Unlock()
+	// After a power loss such a directory could return with records and without its topic id.
+	mustStayGone := fresh && l.Size() > 0
 	l.appendMu.Lock()
 	l.closed, l.deleted = true, true
 	l.cleanAborts.Add(1)
@@ -494,6 +499,11 @@ func (m *LogManager) retire(tp TopicPartition, suffix string) (l *Log, gone stri
 		return nil, "", l.dir.fail(fmt.Errorf("rename %s: %w", tp, err))
 	}
 	l.path = gone
+	if mustStayGone {
+		if err := m.cfg.FS.SyncDir(l.dir.path); err != nil {
+			return nil, "", l.dir.fail(fmt.Errorf("sync after the rename of %s: %w", tp, err))
+		}
+	}
 	return l, gone, nil
 }
 
