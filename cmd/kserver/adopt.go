@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kserver/client/cli"
 	"kserver/cluster/adopt"
-	"kserver/cmd/kserver/internal/cli"
 )
 
 const adoptHelp = `Adopt takes over the log directories of a stopped single-node Apache Kafka cluster (KRaft, 4.x).

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/console"
+	"kserver/web/console"
 )
 
 // fact is something that a human wants to know of a broker that has started.

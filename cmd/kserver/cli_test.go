@@ -17,8 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/cli"
 	"kserver/security/certificates/certificatestest"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"kserver/cluster"
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/console"
+	"kserver/web/console"
 )
 
 // openConsole binds the addresses of console.listeners, so that one that is taken is known before the broker starts.

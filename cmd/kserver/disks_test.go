@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/cli"
 )
 
 // serveWith runs a broker with some settings, as key, value, key, ..., until stop is called.

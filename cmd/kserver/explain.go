@@ -8,8 +8,8 @@ import (
 
 	"kserver/cluster"
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/console"
 	"kserver/engine"
+	"kserver/web/console"
 )
 
 // explainStart turns the errors a user can mend into one sentence that says how.

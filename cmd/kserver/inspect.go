@@ -15,7 +15,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"kserver/cmd/kserver/internal/cli"
+	"kserver/client/cli"
 	"kserver/engine"
 	"kserver/engine/vfs"
 )

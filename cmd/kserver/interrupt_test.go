@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/cli"
 )
 
 // relay is the address that a broker advertises. Once it is silent, no byte passes any more, as with a broker that hangs.

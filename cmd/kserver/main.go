@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/cli"
 )
 
 // The exit codes of the process; see the package comment.

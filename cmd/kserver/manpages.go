@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra/doc"
 
-	"kserver/cmd/kserver/internal/cli"
+	"kserver/client/cli"
 )
 
 // With the tag manpages the program writes its manual pages: kserver manpages DIRECTORY. What makes them is not in the

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/cmd/kserver/internal/records"
-	"kserver/cmd/kserver/internal/records/payload"
+	"kserver/client/records"
+	"kserver/client/records/payload"
 )
 
 // reader looks for records in a broker of this process.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/cli"
 )
 
 // A node gets a second broker. The commands warn about its single replicas until topic alter has added more.

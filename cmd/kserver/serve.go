@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/interrupt"
+	"kserver/internal/interrupt"
 )
 
 // node is a composed broker.

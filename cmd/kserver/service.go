@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/cmd/kserver/internal/cli"
 	"kserver/cmd/kserver/internal/installed"
 )
 

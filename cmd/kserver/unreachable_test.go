@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/cmd/kserver/internal/cli"
+	"kserver/client/cli"
 )
 
 // listen opens a port that nobody accepts on: connections succeed and get no response, as from a process that hangs.

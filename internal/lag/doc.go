@@ -22,7 +22,7 @@
 //
 // # Sources
 //
-//   - cmd/kserver/internal/clientlag asks a cluster as one of its clients.
+//   - client/clientlag asks a cluster as one of its clients.
 //   - cluster has one for the groups that a broker coordinates.
 //   - Package remote finds ends and times by Kafka's requests, for both.
 //

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"kserver/cmd/kserver/internal/cli"
+	"kserver/client/cli"
 )
 
 // noForm says why a command that changes something has no form.

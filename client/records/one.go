@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/cmd/kserver/internal/cli"
+	"kserver/client/cli"
 	"kserver/protocol/recordbatch"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
-	"kserver/cmd/kserver/internal/cli/record"
+	"kserver/client/cli/record"
 )
 
 const (

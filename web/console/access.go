@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"kserver/cmd/kserver/internal/cli"
+	"kserver/client/cli"
 )
 
 // ask runs a command that lists something, and reads the JSON that it prints.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"kserver/cmd/kserver/internal/records/avro"
+	"kserver/client/records/avro"
 )
 
 // avroText decodes a payload into JSON for people.

@@ -7,7 +7,7 @@ import (
 
 	library "github.com/twmb/avro"
 
-	"kserver/cmd/kserver/internal/records/avro"
+	"kserver/client/records/avro"
 )
 
 // registry is a registry for tests.

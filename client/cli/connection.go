@@ -23,7 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"kserver/cmd/kserver/internal/interrupt"
+	"kserver/internal/interrupt"
 	"kserver/security/clientconfig"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kserver/cmd/kserver/internal/cli"
+	"kserver/client/cli"
 )
 
 // form is a command of the command line as a page. Its fields are filled in first. Then the page shows what the command's

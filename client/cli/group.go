@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cmd/kserver/internal/clientlag"
+	"kserver/client/clientlag"
 	"kserver/internal/lag"
 )
 

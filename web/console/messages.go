@@ -13,8 +13,8 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
-	"kserver/cmd/kserver/internal/records"
-	"kserver/cmd/kserver/internal/records/payload"
+	"kserver/client/records"
+	"kserver/client/records/payload"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"kserver/cmd/kserver/internal/cli/record"
-	"kserver/cmd/kserver/internal/records"
-	"kserver/cmd/kserver/internal/records/payload"
+	"kserver/client/cli/record"
+	"kserver/client/records"
+	"kserver/client/records/payload"
 )
 
 // wholeText bounds the text of a value on the page of its message. The rest can be downloaded.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kserver/cmd/kserver/internal/cli"
+	"kserver/client/cli"
 )
 
 // failure is an error in words for the page.

@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"strings"
 
-	"kserver/cmd/kserver/internal/cli"
+	"kserver/client/cli"
 )
 
 // forms are the commands that change something, each where people look for it.

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/cmd/kserver/internal/cli"
-	"kserver/cmd/kserver/internal/records/avro"
-	"kserver/cmd/kserver/internal/records/payload"
+	"kserver/client/cli"
+	"kserver/client/records/avro"
+	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
 )
 

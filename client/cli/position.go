@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cmd/kserver/internal/cli/record"
+	"kserver/client/cli/record"
 )
 
 // positionHelp says how to write a position.

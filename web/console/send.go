@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"kserver/cmd/kserver/internal/cli"
-	"kserver/cmd/kserver/internal/records"
+	"kserver/client/cli"
+	"kserver/client/records"
 )
 
 // draft is a message to send, as it is written in the form.

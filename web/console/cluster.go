@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"kserver/cmd/kserver/internal/clientlag"
-	"kserver/cmd/kserver/internal/records"
+	"kserver/client/clientlag"
+	"kserver/client/records"
 	"kserver/internal/lag"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/cmd/kserver/internal/cli/record"
+	"kserver/client/cli/record"
 )
 
 const (

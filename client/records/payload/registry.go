@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"kserver/cmd/kserver/internal/records/avro"
+	"kserver/client/records/avro"
 )
 
 // Schemas finds the schemas of a registry. Both return nil if there is none.
