@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/controller"
-	"kserver/cluster/handlers"
+	"kserver/cluster/api/handlers"
+	"kserver/cluster/control/controller"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 	"kserver/security/acl"

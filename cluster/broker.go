@@ -8,9 +8,9 @@ import (
 	"net"
 	"strconv"
 
+	"kserver/cluster/api/front"
+	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
-	"kserver/cluster/front"
-	"kserver/cluster/handlers"
 	"kserver/cluster/metrics"
 	"kserver/cluster/peer"
 	"kserver/internal/clock"

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 
 	"kserver/cluster/configs"
-	"kserver/cluster/controller"
+	"kserver/cluster/control/controller"
 	"kserver/cluster/coordinator"
-	"kserver/cluster/group"
+	"kserver/cluster/coordinator/group"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/netio"

@@ -1,8 +1,8 @@
 package cluster
 
 import (
+	"kserver/cluster/api/front"
 	"kserver/cluster/configs"
-	"kserver/cluster/front"
 )
 
 // configure applies the dynamic broker settings, except those of topics and groups.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/peer"
-	"kserver/cluster/quorum"
 	"kserver/protocol"
 )
 

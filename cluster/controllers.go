@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
-	"kserver/cluster/quorum"
 	"kserver/engine"
 )
 

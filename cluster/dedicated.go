@@ -3,9 +3,9 @@ package cluster
 import (
 	"slices"
 
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/disks"
 	"kserver/cluster/metadata"
-	"kserver/cluster/quorum"
 	"kserver/engine"
 )
 

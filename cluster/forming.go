@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
-	"kserver/cluster/quorum"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/protocol"

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/txn"
+	"kserver/cluster/coordinator/txn"
 	"kserver/protocol"
 )
 

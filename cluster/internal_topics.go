@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"kserver/cluster/configs"
-	"kserver/cluster/membership"
+	"kserver/cluster/control/membership"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
-	"kserver/cluster/quorum"
 )
 
 // referralTime is how long a broker keeps responding after other brokers have taken over its

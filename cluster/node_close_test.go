@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/api/handlers"
+	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
-	"kserver/cluster/handlers"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
-	"kserver/cluster/quota"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 )

@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"kserver/cluster/control/observer"
+	"kserver/cluster/control/quorum"
+	"kserver/cluster/control/snapshots"
 	"kserver/cluster/metadata"
-	"kserver/cluster/observer"
-	"kserver/cluster/quorum"
-	"kserver/cluster/snapshots"
 	"kserver/engine"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/front"
+	"kserver/cluster/api/front"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
-	"kserver/cluster/quorum"
 	"kserver/protocol"
 	"kserver/security/sasl"
 )

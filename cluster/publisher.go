@@ -6,13 +6,13 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"kserver/cluster/api/quota"
+	"kserver/cluster/api/telemetry"
 	"kserver/cluster/configs"
-	"kserver/cluster/group"
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/metadata"
-	"kserver/cluster/quota"
 	"kserver/cluster/replica"
-	"kserver/cluster/share/state"
-	"kserver/cluster/telemetry"
 	"kserver/engine"
 )
 

@@ -4,9 +4,9 @@ import (
 	"math"
 	"net/netip"
 
-	"kserver/cluster/controller"
+	"kserver/cluster/api/quota"
+	"kserver/cluster/control/controller"
 	"kserver/cluster/metadata"
-	"kserver/cluster/quota"
 )
 
 // enforced returns the client and IP quotas of the image that this broker enforces. It warns about

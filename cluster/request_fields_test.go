@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/group"
+	"kserver/cluster/coordinator/group"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/protocol"

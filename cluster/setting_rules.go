@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"kserver/cluster/configs"
-	"kserver/cluster/controller"
+	"kserver/cluster/control/controller"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )

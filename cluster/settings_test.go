@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/group"
-	"kserver/cluster/share/state"
-	"kserver/cluster/txn"
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/share/state"
+	"kserver/cluster/coordinator/txn"
 	"kserver/engine"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"

@@ -6,13 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
-	"kserver/cluster/group"
-	"kserver/cluster/group/assign"
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/group/assign"
+	"kserver/cluster/coordinator/share"
+	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
-	"kserver/cluster/share"
-	"kserver/cluster/share/state"
 	"kserver/protocol"
 )
 

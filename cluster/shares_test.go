@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/share/state"
+	"kserver/cluster/coordinator/share/state"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )

@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
-	"kserver/cluster/quorum"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 	"kserver/security/acl"

@@ -19,8 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
-	"kserver/cluster/handlers"
 	"kserver/cluster/metadata"
 	"kserver/engine/vfs"
 	"kserver/internal/hostile/odd"

@@ -12,10 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/api/handlers"
+	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
-	"kserver/cluster/handlers"
 	"kserver/cluster/peer"
-	"kserver/cluster/quota"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"

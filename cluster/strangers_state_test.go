@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/handlers"
+	"kserver/cluster/api/handlers"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/protocol"

@@ -23,8 +23,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
-	"kserver/cluster/handlers"
 	"kserver/internal/hostile"
 )
 

@@ -3,9 +3,9 @@ package cluster
 import (
 	"slices"
 
+	"kserver/cluster/api/telemetry"
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
-	"kserver/cluster/telemetry"
 )
 
 // clientMetricsChanged reports whether a delta changes a client metrics subscription.

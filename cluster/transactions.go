@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"kserver/cluster/group"
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/txn"
+	"kserver/cluster/coordinator/txnlink"
 	"kserver/cluster/metadata"
-	"kserver/cluster/txn"
-	"kserver/cluster/txnlink"
 	"kserver/engine"
 	"kserver/protocol"
 )

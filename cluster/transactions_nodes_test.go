@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/cluster/txn"
+	"kserver/cluster/coordinator/txn"
 	"kserver/protocol"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
-	"kserver/cluster/quorum"
 	"kserver/protocol"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
-	"kserver/cluster/quorum"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"

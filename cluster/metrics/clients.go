@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"kserver/cluster/telemetry"
+	"kserver/cluster/api/telemetry"
 )
 
 // telemetry registers the metrics about client pushes. The type clients exports the pushed metrics

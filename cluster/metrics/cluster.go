@@ -3,7 +3,7 @@ package metrics
 import (
 	"time"
 
-	"kserver/cluster/quota"
+	"kserver/cluster/api/quota"
 )
 
 // groups registers the metrics of the group coordinator.

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
-	"kserver/cluster/telemetry"
+	"kserver/cluster/api/telemetry"
 	"kserver/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"kserver/cluster/purgatory"
+	"kserver/cluster/replica/purgatory"
 	"kserver/engine"
 	"kserver/protocol"
 )

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"kserver/cluster/metadata"
-	"kserver/cluster/purgatory"
+	"kserver/cluster/replica/purgatory"
 	"kserver/engine"
 	"kserver/internal/planted"
 	"kserver/protocol"

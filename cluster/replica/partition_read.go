@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"kserver/cluster/purgatory"
+	"kserver/cluster/replica/purgatory"
 	"kserver/engine"
 	"kserver/internal/planted"
 	"kserver/protocol"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"kserver/cluster/metadata"
-	"kserver/cluster/purgatory"
+	"kserver/cluster/replica/purgatory"
 	"kserver/internal/planted"
 	"kserver/protocol"
 )

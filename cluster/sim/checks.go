@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
-	"kserver/cluster/quorum"
 	"kserver/cluster/replica"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/handlers"
+	"kserver/cluster/api/handlers"
 	"kserver/cluster/peer/peertest"
 	"kserver/engine"
 	"kserver/internal/serial"

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator"
+	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/replica"
-	"kserver/cluster/txn"
 	"kserver/engine"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"

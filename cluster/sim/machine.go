@@ -4,12 +4,12 @@ import (
 	"time"
 
 	"kserver/cluster"
+	"kserver/cluster/api/handlers"
+	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
-	"kserver/cluster/handlers"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
-	"kserver/cluster/quota"
 	"kserver/engine/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/quorum"
+	"kserver/cluster/control/quorum"
 )
 
 // This file has the procedures of docs/cluster, except for the lost disk in disk_faults.go. The

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"kserver/cluster/coordinator"
-	"kserver/cluster/group"
+	"kserver/cluster/coordinator/group"
 	"kserver/protocol"
 )
 

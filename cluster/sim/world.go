@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"kserver/cluster/control/quorum"
 	"kserver/cluster/peer/peertest"
-	"kserver/cluster/quorum"
 	"kserver/internal/clock"
 	promises "kserver/internal/history"
 )

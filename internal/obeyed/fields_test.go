@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/handlers"
+	"kserver/cluster/api/handlers"
 	"kserver/protocol"
 )
 
@@ -36,7 +36,7 @@ func TestRequestFields(t *testing.T) {
 			switch {
 			case !slices.ContainsFunc(holders, func(v *types.Var) bool { return p.used(v) }):
 				found["ignored "+name] = fmt.Sprintf("Clients can send %s (%v), and the server never uses it. Do with it what Kafka does, "+
-					"refuse values that cannot be obeyed, or lower the API's Max in cluster/handlers/table.go.", name, f)
+					"refuse values that cannot be obeyed, or lower the API's Max in cluster/api/handlers/table.go.", name, f)
 			case !p.setByTests[v] && !scripted[request+"."+f.name]:
 				found["untested "+name] = fmt.Sprintf("No test sets %v. Add a test in which its value changes the answer, such as a row in "+
 					"cluster/request_fields_test.go or a script in interop/differential/testdata.", f)

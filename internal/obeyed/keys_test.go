@@ -17,7 +17,7 @@ import (
 )
 
 // controllerPackages do their work on controllers only.
-var controllerPackages = []string{"kserver/cluster/quorum", "kserver/cluster/controller"}
+var controllerPackages = []string{"kserver/cluster/control/quorum", "kserver/cluster/control/controller"}
 
 // TestKeys checks the keys that are called obeyed; the package comment says how, and what that proves.
 func TestKeys(t *testing.T) {

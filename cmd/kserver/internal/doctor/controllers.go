@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"kserver/cluster/configs"
-	"kserver/cluster/quorum"
+	"kserver/cluster/control/quorum"
 	"kserver/engine/vfs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
-	"kserver/cluster/quorum"
+	"kserver/cluster/control/quorum"
 )
 
 func TestFirstNodeOfGrownCluster(t *testing.T) {

@@ -1,0 +1,265 @@
+package front
+
+import (
+	"container/list"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"kserver/cluster/api/handlers"
+	"kserver/cluster/configs"
+	"kserver/internal/loglimit"
+	"kserver/netio"
+	"kserver/protocol"
+)
+
+// connHandler implements netio.Handler: it parses request headers and runs the API handlers. All
+// event loops share one connHandler. Per-connection state is in conn, which belongs to the
+// connection's loop.
+type connHandler struct {
+	broker  *handlers.Broker
+	workers *workers
+	logger  *slog.Logger
+	limit   logLimit
+	closes  closeCounts
+	watch   *watch
+	// nodeLogins rate-limits the warnings about failed logins of other nodes.
+	nodeLogins loglimit.Limiter[nodeLogin]
+	// throttled counts the requests that wait for a throttle time to end.
+	throttled atomic.Int64
+
+	mu         sync.Mutex
+	conns      map[*netio.Conn]*conn // open ones
+	shards     map[*netio.Loop]*shard
+	logins     list.List // unauthenticated connections, oldest first
+	loginBytes int       // reserved for their large frames
+}
+
+func newConnHandler(w *workers, watch *watch, logger *slog.Logger) *connHandler {
+	return &connHandler{workers: w, watch: watch, logger: logger, conns: map[*netio.Conn]*conn{}, shards: map[*netio.Loop]*shard{}}
+}
+
+// shard is the state of one event loop. Only that loop uses it.
+type shard struct {
+	times *handlers.RequestTimes
+	free  []*requestContext // contexts for reuse
+}
+
+// freeContexts is the maximum length of a loop's free list.
+const freeContexts = 1024
+
+// conn is the state of a connection. It belongs to the connection's loop.
+type conn struct {
+	client handlers.Client
+	header protocol.RequestHeader // of the last request; before the first its key is noRequest
+	shard  *shard                 // of the loop
+	// waiting is the request that blocks the connection's next request, or nil.
+	waiting  *requestContext
+	order    order
+	throttle throttle
+	login    *pendingLogin // nil after authentication, or if none is required
+	refused  error         // the session's Announced, copied on the loop: a worker may be using the session
+}
+
+// noRequest is an invalid API key that means no request has arrived yet.
+const noRequest = -1
+
+// Opened implements netio.Handler.
+func (f *connHandler) Opened(c *netio.Conn) {
+	addr := c.RemoteAddr()
+	principal, err := f.certified(c)
+	k := &conn{client: handlers.Client{
+		Addr: addr, Host: "/" + addr.Addr().Unmap().String(), Listener: c.Listener(), From: f.audience(c.Listener()),
+		Principal: principal, Login: f.broker.Logins.Session(c.Listener()),
+	}}
+	k.header.Key = noRequest
+	c.Attachment = k
+	f.watch.wake()
+	f.mu.Lock()
+	if k.shard = f.shards[c.Loop()]; k.shard == nil {
+		k.shard = &shard{times: f.broker.Metrics.Shard()}
+		f.shards[c.Loop()] = k.shard
+	}
+	f.conns[c] = k
+	f.mu.Unlock()
+	if k.client.Login != nil {
+		f.awaitLogin(c, k)
+	}
+	if err != nil {
+		c.Close(err)
+	}
+}
+
+// audience returns the kind of a listener: for controllers or for clients.
+func (f *connHandler) audience(listener string) handlers.Audience {
+	if slices.ContainsFunc(f.broker.Configs.Network.Controller, func(l configs.Listener) bool { return l.Name == listener }) {
+		return handlers.Controllers
+	}
+	return handlers.Clients
+}
+
+// completeNow completes all waiting requests at shutdown. Later requests do not wait
+// (handlers.Broker.Stopping).
+func (f *connHandler) completeNow() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for c, k := range f.conns {
+		c.Loop().Post(func() {
+			if k.waiting != nil {
+				k.waiting.req.CompleteNow()
+			}
+			if k.throttle.next != nil {
+				f.resume(k)
+			}
+		})
+	}
+}
+
+// ShedMemory implements netio.Handler.
+func (f *connHandler) ShedMemory(c *netio.Conn) {
+	if k := c.Attachment.(*conn); k.waiting != nil {
+		k.waiting.req.ShedMemory()
+	}
+}
+
+// Closed implements netio.Handler.
+func (f *connHandler) Closed(c *netio.Conn, err error) {
+	f.mu.Lock()
+	delete(f.conns, c)
+	f.mu.Unlock()
+	k := c.Attachment.(*conn)
+	f.loginOver(c, k)
+	k.client.Disconnected(f.broker, errors.Is(err, netio.ErrIdle))
+	if k.waiting != nil {
+		k.waiting.req.Cancel()
+	}
+	f.dropNext(k)
+	f.closed(c, k, err)
+}
+
+// dropNext ends the connection's throttled or queued request, if any, without a response.
+func (f *connHandler) dropNext(k *conn) {
+	if k.throttle.next != nil {
+		f.takeThrottled(k).NoResponse()
+	}
+	if nr := k.order.take(); nr != nil {
+		nr.NoResponse()
+	}
+}
+
+// Request implements netio.Handler.
+func (f *connHandler) Request(nr *netio.Request) {
+	k := nr.Conn().Attachment.(*conn)
+	f.watch.wake()
+	if !k.throttle.until.IsZero() && f.delay(nr, k) {
+		return
+	}
+	f.handle(nr, k, false)
+}
+
+// loopFrameBytes is the largest frame that is decoded on an event loop, except for Produce. A larger
+// frame can hold thousands of elements, and decoding them would delay the loop's other connections.
+const loopFrameBytes = 16 << 10
+
+// row returns the API table entry for a frame, or an error if the request is not allowed on this connection.
+func (k *conn) row(frame []byte) (*handlers.API, error) {
+	if k.login != nil {
+		if k.login.requests++; k.login.requests > maxLoginRequests {
+			return nil, errLoginRequests
+		}
+	}
+	session := k.client.Login
+	if session != nil && session.Bare() {
+		return handlers.BareToken, nil
+	}
+	if len(frame) < 2 {
+		return nil, errShortFrame
+	}
+	key := int16(binary.BigEndian.Uint16(frame))
+	api := handlers.Lookup(key)
+	if session != nil {
+		if err := session.Admit(key); err != nil {
+			return nil, fmt.Errorf("%w: key %d", err, key)
+		}
+	}
+	if api == nil || api.From&k.client.From == 0 {
+		return nil, fmt.Errorf("%w: key %d", errUnserved, key)
+	}
+	return api, nil
+}
+
+// parse reads the header of a frame into k.header and returns the body.
+func (k *conn) parse(api *handlers.API, frame []byte) (body []byte, err error) {
+	if api == handlers.BareToken {
+		k.header = protocol.RequestHeader{Key: api.Key}
+		return frame, nil
+	}
+	body, err = k.header.Parse(frame)
+	served := api.Serves(k.header.Version) || k.header.Key == protocol.KeyApiVersions
+	switch {
+	case served && errors.Is(err, protocol.ErrUnknownAPI): // ApiVersions newer than we know
+		return body, nil
+	case err == nil && !served:
+		err = fmt.Errorf("%w: key %d version %d", errUnserved, k.header.Key, k.header.Version)
+	}
+	return body, err
+}
+
+// handle parses a request's header and runs its handler. delayed means that the request was throttled
+// or queued, and already holds the connection.
+func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
+	x := f.newContext(nr, k)
+	frame := nr.Frame()
+	api, err := k.row(frame)
+	if err != nil {
+		x.Close(err)
+		return
+	}
+	if !api.Pipelined && k.order.wait(nr, delayed) {
+		k.shard.keep(x)
+		return
+	}
+	onWorker := api.Mode == handlers.OnWorker || !api.Pipelined && len(frame) > loopFrameBytes
+	if onWorker {
+		frame = nr.Keep()
+	}
+	body, err := k.parse(api, frame)
+	if err != nil {
+		x.Close(err)
+		return
+	}
+	h := k.header
+	if x.req = x.spare; x.req != nil {
+		x.req.Reset(h, body, &k.client)
+	} else {
+		x.req = handlers.NewRequest(h, body, &k.client, x, f.logger)
+	}
+	x.req.Metrics = &f.broker.Metrics
+	if api.Pipelined {
+		x.pipelined, x.delayed = true, delayed
+		k.order.unanswered++
+		x.run(api)
+		if !x.done && !x.detached {
+			if x.pause(); delayed {
+				nr.Proceed()
+			}
+		}
+		x.reuse()
+		return
+	}
+	if !delayed {
+		nr.Hold()
+	}
+	x.held, k.waiting = true, x
+	if x.onWorker = onWorker; onWorker {
+		x.req.Async()
+		f.workers.Do(api.Estimate(len(frame)), func() { x.run(api) })
+		return
+	}
+	x.run(api)
+	x.reuse()
+}

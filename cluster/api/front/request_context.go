@@ -1,0 +1,204 @@
+package front
+
+import (
+	"time"
+
+	"kserver/cluster/api/handlers"
+	"kserver/engine"
+	"kserver/netio"
+)
+
+// requestContext carries the response of one request back to its connection. It implements
+// handlers.Responder. If the handler allows it, the loop reuses the context and its handlers.Request
+// for later requests.
+type requestContext struct {
+	f    *connHandler
+	nr   *netio.Request // valid until done is set
+	loop *netio.Loop
+	conn *conn
+	req  *handlers.Request // nil until the header is read
+	// began is the loop's time when the request arrived, or when its throttling or queueing ended.
+	began time.Time
+	held  bool
+	done  bool
+	// pipelined requests are counted in the connection's order until they end.
+	pipelined bool
+	delayed   bool // it already held the connection when it started
+	detached  bool // Hold was called
+	onWorker  bool // Handle is called on a worker
+
+	// due and late are the callbacks of Await. timer and runDue, which run them, survive reuse of the
+	// context, as does spare, the previous handlers.Request.
+	due, late func()
+	timer     *netio.Timer
+	runDue    func()
+	spare     *handlers.Request
+}
+
+// newContext takes a context from the free list, or allocates one.
+func (f *connHandler) newContext(nr *netio.Request, k *conn) *requestContext {
+	var x *requestContext
+	if n := len(k.shard.free); n > 0 {
+		x = k.shard.free[n-1]
+		k.shard.free[n-1] = nil
+		k.shard.free = k.shard.free[:n-1]
+	} else {
+		x = &requestContext{f: f, loop: nr.Conn().Loop()}
+	}
+	x.nr, x.conn, x.began = nr, k, x.loop.Now()
+	return x
+}
+
+// reuse recycles the context if its request has ended and nothing refers to it. The caller must not
+// use the context afterwards.
+func (x *requestContext) reuse() {
+	if !x.done || x.req == nil || !x.req.Reusable() {
+		return
+	}
+	s := x.conn.shard
+	*x = requestContext{f: x.f, loop: x.loop, timer: x.timer, runDue: x.runDue, spare: x.req}
+	s.keep(x)
+}
+
+// keep adds an unreferenced context to the free list.
+func (s *shard) keep(x *requestContext) {
+	if len(s.free) < freeContexts {
+		s.free = append(s.free, x)
+	}
+}
+
+// run calls the handler.
+func (x *requestContext) run(api *handlers.API) {
+	defer x.recover()
+	api.Run(x.f.broker, x.req)
+}
+
+// Post implements handlers.Responder.
+func (x *requestContext) Post(f func()) { x.loop.Post(func() { x.call(f) }) }
+
+// call runs a handler's callback on the loop.
+func (x *requestContext) call(f func()) {
+	x.guard(f)
+	x.reuse()
+}
+
+func (x *requestContext) guard(f func()) {
+	defer x.recover()
+	f()
+}
+
+// Await implements handlers.Responder.
+func (x *requestContext) Await(d time.Duration, due, late func()) {
+	if x.timer == nil {
+		x.timer = x.loop.NewTimer(func() { x.call(x.late) })
+		x.runDue = func() { x.call(x.due) }
+	}
+	x.due, x.late = due, late
+	x.timer.Start(d)
+}
+
+// Due implements handlers.Responder.
+func (x *requestContext) Due() { x.loop.Post(x.runDue) }
+
+// Write implements handlers.Responder.
+func (x *requestContext) Write(p []byte) {
+	if !x.done {
+		x.nr.Response().Write(p)
+	}
+}
+
+// File implements handlers.Responder.
+func (x *requestContext) File(r *engine.Range) {
+	if x.done {
+		r.Release()
+		return
+	}
+	x.nr.Response().File(r, r.Offset(), r.Len())
+}
+
+// ChargeMemory implements handlers.Responder.
+func (x *requestContext) ChargeMemory(n int64) {
+	if x.onWorker {
+		x.nr.ChargeNow(n)
+		return
+	}
+	x.nr.Charge(n)
+}
+
+// HasMemory implements handlers.Responder.
+func (x *requestContext) HasMemory(n int64) bool { return x.loop.HasMemory(n) }
+
+// Hold implements handlers.Responder.
+func (x *requestContext) Hold(body []byte) []byte {
+	frame := x.nr.Keep()
+	if !x.delayed {
+		x.nr.Hold()
+	}
+	x.detached = true
+	return frame[len(frame)-len(body):]
+}
+
+// Proceed implements handlers.Responder.
+func (x *requestContext) Proceed() {
+	if !x.done {
+		x.pause()
+		x.nr.Proceed()
+	}
+}
+
+// Send implements handlers.Responder.
+func (x *requestContext) Send() {
+	if x.end() {
+		x.pause()
+		if x.f.loginStep(x.nr, x.conn, true) {
+			return
+		}
+		x.nr.Respond()
+		x.f.next(x.conn)
+	}
+}
+
+// NoResponse implements handlers.Responder.
+func (x *requestContext) NoResponse() {
+	if x.end() {
+		x.pause()
+		x.nr.NoResponse()
+		x.f.next(x.conn)
+	}
+}
+
+// Close implements handlers.Responder. It ends the request, and closes the connection after the
+// earlier responses are sent.
+func (x *requestContext) Close(err error) {
+	if !x.end() {
+		return
+	}
+	c := x.nr.Conn()
+	x.f.dropNext(x.conn)
+	if x.f.loginStep(x.nr, x.conn, false) {
+		return
+	}
+	x.nr.NoResponse()
+	c.Finish(err)
+}
+
+// end marks the request as ended. It returns false if the request had already ended.
+func (x *requestContext) end() bool {
+	if x.done {
+		return false
+	}
+	x.done = true
+	if x.late != nil {
+		x.timer.Stop()
+	}
+	if x.req != nil {
+		x.conn.shard.times.Observe(x.req.Key, time.Since(x.began))
+	}
+	if x.held && x.conn.waiting == x {
+		x.conn.waiting = nil
+	}
+	if x.pipelined {
+		x.conn.order.unanswered--
+	}
+	return true
+}

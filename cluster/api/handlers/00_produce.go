@@ -1,0 +1,541 @@
+package handlers
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/api/quota"
+	"kserver/cluster/replica"
+	"kserver/cluster/replica/purgatory"
+	"kserver/engine"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+	"kserver/security/acl"
+)
+
+// Produce (key 0), versions 3-13 (0-2 are advertised, as in Kafka, but rejected).
+//
+// Batches are appended in request order before the connection's next request starts, so that request
+// finds them in the log. The response waits, as a delayedProduce, until every append is acknowledged:
+// acks=1 means on the leader's stable storage, and acks=all on that of every in-sync replica. With
+// acks=0 there is no response; an error closes the connection, so that the client refreshes its
+// metadata. The bytes of an acks=0 request count toward the client's quota, but its time does not.
+//
+// The records of a batch must have the offset deltas 0 to n-1. Kafka stores other deltas unchanged
+// unless the batch is compressed, so two records can share an offset. kserver rejects such a batch.
+//
+// v8 record errors (KIP-467) · v9 flexible · v10 leader hints (KIP-951) · v13 topic ids (KIP-516).
+// For transactions, see 00_produce_txn.go.
+
+// adminClientID may write to internal topics, as in Kafka.
+const adminClientID = "__admin_client"
+
+// Expensive appends run on a worker, and the connection's next request waits for them. These are:
+// requests with many bytes or partitions, batches that are large when decompressed or must be
+// recompressed, and the first append to a log that must be loaded or recovered. A small request is
+// first retried as a light task, so that records that merely compress well do not queue behind truly
+// expensive ones.
+
+// Limits on the work that an event loop does for one request.
+const (
+	produceLoopBytes    = 4 << 20 // request body
+	produceLoopElements = 500     // topics, partitions
+	// produceLoopDecompressed limits the total decompressed size of the batches, and produceLoopRatio
+	// the compression ratio of each batch.
+	produceLoopDecompressed = 512 << 10
+	produceLoopRatio        = 8
+	// Limits for a light task on a worker: request body and total decompressed size, in bytes.
+	produceLightBytes        = 256 << 10
+	produceLightDecompressed = 1 << 20
+	// produceWorkerBytes estimates the memory needed to validate a compressed batch: a decompressor
+	// and its window.
+	produceWorkerBytes = 16 << 20
+)
+
+// delayedProduce holds the state of a Produce request from its appends to its response. It is reused
+// for later requests: see Request.produce.
+type delayedProduce struct {
+	b    *Broker
+	r    *Request
+	req  protocol.ProduceRequest
+	resp kmsg.ProduceResponse
+	// If bounded is set, quick is the remaining decompression budget in bytes.
+	bounded bool
+	quick   int64
+	light   bool // this is the second attempt, as a light task
+	// early is a partition that this broker may be about to lead: the client's metadata may be newer.
+	early *replica.Partition
+	// unlisted is set when the next batch starts a transaction on its partition and needs the
+	// coordinator's confirmation. enlisted holds the coordinator's result for each such partition.
+	unlisted bool
+	enlisted map[at]*enlisting
+	// appended lists the partitions that wait for acknowledgement.
+	appended []appended
+	leaders  []int32
+	// refused is set if the client is not authorized to use the request's transactional id.
+	refused bool
+
+	waits     []producePart // by token
+	delayed   purgatory.Delayed
+	pending   atomic.Int32
+	due, late func() // reply and expire
+}
+
+// producePart is one partition that waits for its acknowledgement.
+type producePart struct {
+	part *kmsg.ProduceResponseTopicPartition
+	// err is written before state becomes partDone and read after.
+	err   error
+	state atomic.Uint32
+}
+
+const (
+	partWaiting = iota
+	partDone
+)
+
+// keptParts is the largest slice capacity with which a delayedProduce is still reused.
+const keptParts = 64
+
+// newProduce reuses the delayedProduce of the previous request, or allocates one.
+func newProduce(b *Broker, r *Request) *delayedProduce {
+	d := r.produce
+	if d == nil {
+		d = new(delayedProduce)
+		d.due, d.late = d.reply, d.expire
+		r.produce = d
+	}
+	topics := d.resp.Topics[:0]
+	*d = delayedProduce{
+		b: b, r: r, req: d.req, bounded: true, quick: produceLoopDecompressed,
+		appended: d.appended[:0], leaders: d.leaders[:0], waits: d.waits[:0], due: d.due, late: d.late,
+	}
+	d.resp.Default()
+	d.resp.Version, d.resp.Topics = r.Version, topics
+	return d
+}
+
+// spent marks the request as reusable. The next call to its Responder must end the request, and only
+// the caller may still refer to it.
+func (d *delayedProduce) spent() {
+	if cap(d.appended) > keptParts || cap(d.req.Topics) > keptParts || cap(d.resp.Topics) > keptParts {
+		d.r.produce = nil
+	}
+	clear(d.appended) // do not pin deleted partitions
+	d.r.reusable = true
+}
+
+// producePartMemory estimates the bytes that a request element needs, decoded and in the response.
+const producePartMemory = 256
+
+func handle00Produce(b *Broker, r *Request) {
+	d := newProduce(b, r)
+	light := false
+	err := protocol.ErrElements
+	if len(r.Body) <= produceLoopBytes {
+		err = d.req.Decode(r.Version, r.Body, produceLoopElements)
+	}
+	switch {
+	case err == nil:
+		r.ChargeMemory(int64(d.req.Elements) * producePartMemory)
+		if d.append() {
+			d.charge()
+			d.finish()
+			return
+		}
+		light = len(r.Body) <= produceLightBytes
+	case !errors.Is(err, protocol.ErrElements):
+		r.Close(err)
+		return
+	case !r.Check():
+		return
+	}
+	r.Detach()
+	if light {
+		d.quick, d.light = produceLightDecompressed, true
+		d.later(produceLightDecompressed)
+		return
+	}
+	d.bounded = false
+	d.later(produceWorkerBytes)
+}
+
+// charge records the request's bytes against the client's produce quota.
+func (d *delayedProduce) charge() { d.r.charge(quota.ProducerBytes, float64(len(d.r.Body))) }
+
+// later continues the appends on a worker. bytes is their estimated memory use.
+func (d *delayedProduce) later(bytes int64) {
+	if p := d.early; p != nil {
+		d.early = nil
+		if p.AwaitLead(func() { d.later(bytes) }) {
+			return
+		}
+	}
+	d.b.Workers(bytes, func() {
+		// Decode again: Detach has moved the body, so an earlier result is invalid.
+		if err := d.req.Decode(d.r.Version, d.r.Body, protocol.MaxElements); err != nil {
+			d.r.Close(err)
+			return
+		}
+		if d.unlisted {
+			d.enlist(func() {
+				d.unlisted = false
+				d.later(bytes)
+			})
+			return
+		}
+		if !d.append() {
+			if !d.unlisted && d.early == nil {
+				d.bounded, bytes = false, produceWorkerBytes
+			}
+			d.later(bytes)
+			return
+		}
+		d.r.Post(func() {
+			d.charge()
+			d.r.Attach()
+			d.finish()
+		})
+	})
+}
+
+// finish responds now, or waits for the appends to be acknowledged. Loop only.
+func (d *delayedProduce) finish() {
+	switch {
+	case d.req.Acks == 0:
+		if err := firstProduceError(&d.resp); err != nil {
+			d.r.Close(err)
+			return
+		}
+		d.spent()
+		d.r.NoResponse()
+	case len(d.appended) == 0:
+		d.spent()
+		d.answer()
+	default:
+		d.wait()
+	}
+}
+
+// appended is a partition that waits for acknowledgement.
+type appended struct {
+	partition *replica.Partition
+	topic     int // topic and index locate its entry in the response
+	index     int
+	info      engine.AppendInfo
+}
+
+// append appends to each partition and fills in the results known so far. It returns false at a
+// partition that is too expensive or must wait; the next call resumes there.
+func (d *delayedProduce) append() (done bool) {
+	topics := d.req.Topics
+	if len(d.resp.Topics) == 0 {
+		d.refused = !d.mayTransact()
+	}
+	for i := max(len(d.resp.Topics)-1, 0); i < len(topics); i++ {
+		rt := &topics[i]
+		topic, terr := d.topic(rt)
+		if i == len(d.resp.Topics) {
+			d.answerTopic(rt, topic)
+		}
+		for j := len(d.resp.Topics[i].Partitions); j < len(rt.Partitions); j++ {
+			if !d.appendPartition(i, j, topic, terr) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// answerTopic adds a topic to the response, reusing an earlier partition slice if there is one.
+func (d *delayedProduce) answerTopic(rt *protocol.ProduceTopic, topic *replica.Topic) {
+	out := kmsg.NewProduceResponseTopic()
+	out.TopicID, out.Topic = rt.ID, rt.Name
+	if topic != nil {
+		out.Topic = topic.Name
+	}
+	if k := len(d.resp.Topics); k < cap(d.resp.Topics) {
+		out.Partitions = d.resp.Topics[:k+1][k].Partitions[:0]
+	}
+	d.resp.Topics = append(d.resp.Topics, out)
+}
+
+// appendPartition appends to partition j of topic i and adds the result to the response. It returns
+// false if the append must be retried on a worker.
+func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *protocol.Error) (done bool) {
+	rp := &d.req.Topics[i].Partitions[j]
+	part := kmsg.NewProduceResponseTopicPartition()
+	part.Partition, part.BaseOffset, part.LogStartOffset, part.LogAppendTime = rp.Index, -1, -1, -1
+	var p *replica.Partition
+	err := terr
+	if err == nil {
+		p, err = topic.Partition(rp.Index)
+	}
+	limit, ok := d.allow(rp.Records)
+	if !ok || p != nil && d.onLoop() && !p.Loaded() {
+		return false
+	}
+	where := at{i, j}
+	switch info, aerr := d.appendBatch(p, err, where, rp.Records, limit); {
+	case errors.Is(aerr, engine.ErrCostly):
+		return false
+	case errors.Is(aerr, engine.ErrTxnNotVerified) && d.enlisted[where] == nil:
+		d.unlisted = true
+		return false
+	case aerr != nil && p != nil && replica.KafkaError(aerr).Code == protocol.NotLeaderOrFollower && p.MayLead():
+		d.early = p
+		return false
+	case aerr != nil:
+		d.leaders = failPartition(&part, topic, aerr, d.req.Version, d.leaders)
+		if p != nil && refusedByLog(aerr) {
+			part.LogStartOffset = p.Log().LogStartOffset()
+		}
+	default:
+		part.BaseOffset, part.LogStartOffset, part.LogAppendTime = info.FirstOffset, info.LogStartOffset, info.LogAppendTime
+		if d.req.Acks != 0 {
+			d.appended = append(d.appended, appended{p, i, j, info})
+		}
+	}
+	d.release(where)
+	d.resp.Topics[i].Partitions = append(d.resp.Topics[i].Partitions, part)
+	return true
+}
+
+// onLoop reports whether this is the first attempt, which must not block on the disk.
+func (d *delayedProduce) onLoop() bool { return d.bounded && !d.light }
+
+// allow returns the limit on a batch's decompressed size, or 0 for no limit. ok is false if too
+// little budget is left. Uncompressed batches use none of the budget.
+func (d *delayedProduce) allow(records []byte) (limit int64, ok bool) {
+	if !d.bounded {
+		return 0, true
+	}
+	batch, _, err := recordbatch.Next(records)
+	if err != nil || batch.Codec() == recordbatch.CodecNone {
+		return d.quick, true
+	}
+	ratio := int64(produceLoopRatio)
+	if d.light {
+		ratio = packs(batch.Codec())
+	}
+	limit = ratio * int64(len(records))
+	if d.quick-limit <= 0 || ratio == 0 {
+		return 0, false
+	}
+	d.quick -= limit
+	return limit, true
+}
+
+// packs returns the approximate maximum compression ratio of a codec, for light tasks. It returns 0
+// for a codec that may need megabytes of memory to decompress a few bytes.
+func packs(codec recordbatch.Codec) int64 {
+	switch codec {
+	case recordbatch.CodecGzip:
+		return 1032 // deflate: 258 bytes from 2 bits
+	case recordbatch.CodecSnappy:
+		return 22 // 64 bytes from 3
+	case recordbatch.CodecLZ4:
+		return 255
+	}
+	return 0 // zstd's window
+}
+
+// topic looks up a topic of the request. It rejects internal topics and unauthorized writes.
+func (d *delayedProduce) topic(rt *protocol.ProduceTopic) (*replica.Topic, *protocol.Error) {
+	if d.refused {
+		return nil, errNoTransactionalID
+	}
+	t, err := d.r.topic(d.b, acl.Write, d.r.Version >= 13, rt.Name, rt.ID)
+	if err == nil && t.Internal && d.r.ClientIDString() != adminClientID {
+		return nil, errInternalTopic
+	}
+	return t, err
+}
+
+var (
+	errInternalTopic = protocol.Errorf(protocol.InvalidTopicException, "Cannot append to an internal topic.")
+	errRequiredAcks  = protocol.Errorf(protocol.InvalidRequiredAcks, "The value of acks must be -1, 0 or 1.")
+)
+
+// appendBatch appends one partition's records, unless they decompress to more than limit bytes. perr
+// is the error from looking up p, if any.
+func (d *delayedProduce) appendBatch(p *replica.Partition, perr *protocol.Error, where at, records []byte, limit int64) (engine.AppendInfo, error) {
+	req := &d.req
+	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit}
+	switch {
+	case perr != nil:
+		return engine.AppendInfo{}, perr
+	case req.Acks < -1 || req.Acks > 1:
+		return engine.AppendInfo{}, errRequiredAcks
+	case req.TransactionID != nil:
+		if e := d.enlisted[where]; e != nil && e.err != nil {
+			return engine.AppendInfo{}, e.err
+		}
+		d.txnOptions(where, &o)
+	case transactional(records):
+		return engine.AppendInfo{}, errNoTransactionalID
+	}
+	return p.Append(records, replica.AnyEpoch, req.Acks == -1, o)
+}
+
+// failPartition sets err in a partition's response. If it adds a leader hint, it appends that node to
+// leaders.
+func failPartition(part *kmsg.ProduceResponseTopicPartition, topic *replica.Topic, err error, version int16, leaders []int32) []int32 {
+	part.BaseOffset, part.LogAppendTime = -1, -1
+	e := replica.KafkaError(err)
+	part.ErrorCode = int16(e.Code)
+	part.ErrorMessage = kmsg.StringPtr(e.Text())
+	var invalid *recordbatch.InvalidError
+	if errors.As(err, &invalid) {
+		for _, re := range invalid.Records {
+			r := kmsg.NewProduceResponseTopicPartitionErrorRecord()
+			r.RelativeOffset, r.ErrorMessage = int32(re.Index), kmsg.StringPtr(re.Message)
+			part.ErrorRecords = append(part.ErrorRecords, r)
+		}
+	}
+	if e.Code == protocol.NotLeaderOrFollower && version >= 10 {
+		var hint *protocol.LeaderIDAndEpoch
+		if hint, leaders = leaderHint(topic, part.Partition, leaders); hint != nil {
+			part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = hint.LeaderID, hint.LeaderEpoch
+		}
+	}
+	return leaders
+}
+
+// refusedByLog reports whether the log validated a batch and rejected it for its content. The
+// response then includes the log start offset, as in Kafka. A batch that is corrupt or has the wrong
+// size or format does not get that far.
+func refusedByLog(err error) bool {
+	var before *protocol.Error // rejected before it reached the log
+	if errors.As(err, &before) || errors.Is(err, recordbatch.ErrTruncated) || errors.Is(err, recordbatch.ErrMagic) {
+		return false
+	}
+	switch replica.KafkaError(err).Code {
+	case protocol.MessageTooLarge, protocol.RecordListTooLarge, protocol.CorruptMessage,
+		protocol.KafkaStorageError, protocol.NotLeaderOrFollower:
+		return false
+	}
+	return true
+}
+
+// firstProduceError returns the first partition error, or nil if all partitions succeeded.
+func firstProduceError(resp *kmsg.ProduceResponse) error {
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			if c := resp.Topics[i].Partitions[j].ErrorCode; c != 0 {
+				return protocol.Errorf(protocol.ErrorCode(c), "produce with acks=0 to %s-%d failed", resp.Topics[i].Topic, resp.Topics[i].Partitions[j].Partition)
+			}
+		}
+	}
+	return nil
+}
+
+// wait parks the request until its partitions are acknowledged or it times out. If the connection
+// closes meanwhile, the appends remain in the log. wait responds at once if all partitions are
+// already acknowledged, as happens when the write alone meets the topic's durability setting.
+func (d *delayedProduce) wait() {
+	n := len(d.appended)
+	if cap(d.waits) < n {
+		d.waits = make([]producePart, n)
+	}
+	d.waits = d.waits[:n]
+	// The extra count keeps the request from completing while the partitions are being registered.
+	d.pending.Store(int32(n) + 1)
+	for i := range d.appended {
+		a := &d.appended[i]
+		d.waits[i] = producePart{part: &d.resp.Topics[a.topic].Partitions[a.index]}
+		if already, err := a.partition.WaitAppended(a.info, d.req.Acks == -1, d, int32(i)); already || err != nil {
+			d.Reached(int32(i), err)
+		}
+	}
+	if d.pending.Load() == 1 {
+		d.finished()
+		return
+	}
+	d.r.Async()
+	d.r.Metrics.waitingProduces(+1)
+	d.r.Await(time.Duration(d.req.TimeoutMs)*time.Millisecond, d.due, d.late)
+	d.reached()
+}
+
+// Reached implements purgatory.Reached. Any goroutine.
+func (d *delayedProduce) Reached(token int32, err error) {
+	w := &d.waits[token]
+	w.err = err
+	w.state.Store(partDone)
+	d.reached()
+}
+
+// reached decrements pending. The last call schedules the response and must not touch the request afterwards.
+func (d *delayedProduce) reached() {
+	if d.pending.Add(-1) == 0 && d.delayed.Complete() {
+		d.r.Due()
+	}
+}
+
+// expire responds at the deadline. Unacknowledged partitions get REQUEST_TIMED_OUT, although their
+// records are in the log and may still be committed. The partitions still refer to the request, so it
+// is not reused.
+func (d *delayedProduce) expire() {
+	if d.delayed.Complete() {
+		d.endWait()
+		d.settle()
+		d.answer()
+	}
+}
+
+// reply ends the wait when all partitions are acknowledged, or have failed.
+func (d *delayedProduce) reply() {
+	d.endWait()
+	d.finished()
+}
+
+// endWait undoes what wait did before it parked the request. It runs on the loop, for the caller that
+// won delayed.Complete.
+func (d *delayedProduce) endWait() {
+	d.r.Metrics.waitingProduces(-1)
+	d.r.async = false
+}
+
+// finished responds when every partition is acknowledged or has failed, so that no partition refers
+// to the request any more. Loop only.
+func (d *delayedProduce) finished() {
+	d.settle()
+	d.spent()
+	d.answer()
+}
+
+// settle sets the errors of the unacknowledged partitions in the response.
+func (d *delayedProduce) settle() {
+	for i := range d.waits {
+		w := &d.waits[i]
+		switch {
+		case w.state.Load() != partDone:
+			failPartition(w.part, nil, errProduceTimeout, d.r.Version, nil)
+		case w.err != nil:
+			topic, _ := d.b.Replicas.TopicByID(d.appended[i].partition.TopicID())
+			d.leaders = failPartition(w.part, topic, w.err, d.r.Version, d.leaders)
+		}
+	}
+}
+
+// answer encodes the response and sends it. Loop only.
+func (d *delayedProduce) answer() {
+	r := d.r
+	r.chargeTime()
+	d.resp.ThrottleMillis = r.throttleMs()
+	for _, n := range endpoints(d.b, r.Client.Listener, d.leaders) {
+		e := kmsg.NewProduceResponseBroker()
+		e.NodeID, e.Host, e.Port, e.Rack = n.NodeID, n.Host, n.Port, n.Rack
+		d.resp.Brokers = append(d.resp.Brokers, e)
+	}
+	r.Metrics.errorsOf(r.Key, &d.resp)
+	buf := takeBuffer()
+	*buf = protocol.AppendProduceResponse(*buf, r.CorrelationID, &d.resp)
+	r.sendBuffer(buf)
+}
+
+var errProduceTimeout = protocol.Errorf(protocol.RequestTimedOut, "The records were not acknowledged within the request's timeout.")

@@ -1,0 +1,155 @@
+package handlers
+
+import (
+	"kserver/cluster/coordinator/txn"
+	"kserver/engine"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+)
+
+// A batch that starts a transaction on a partition waits until the transaction coordinator knows of
+// the partition. Otherwise no marker would ever end the transaction there (KIP-890). Up to version 11
+// the client adds the partition to the transaction, and the broker only verifies that; from version
+// 12 the broker adds it. Later batches of the transaction need no check.
+
+// Versions at which Produce changes for transactions.
+const (
+	produceAbortable = 11 // the response may contain TRANSACTION_ABORTABLE
+	produceEnlists   = 12 // the broker adds partitions to the transaction
+)
+
+// at is the position of a partition in a request.
+type at struct{ topic, partition int }
+
+// enlisting is a partition on which the request starts a transaction.
+type enlisting struct {
+	log   *engine.Log
+	guard *engine.TxnGuard
+	err   *protocol.Error // from the coordinator; nil if the partition belongs to the transaction
+}
+
+// txnOptions sets the transaction checks of an append. Only up to version 11 must the append guard
+// against a marker that arrives after the coordinator's response. Newer clients use a new epoch for
+// each transaction: a batch that follows its own transaction's marker is rejected by its epoch, and
+// the previous transaction's marker may legitimately still be in flight.
+func (d *delayedProduce) txnOptions(where at, o *engine.AppendOptions) {
+	e := d.enlisted[where]
+	if d.req.Version >= produceEnlists {
+		o.CheckTxn = e == nil
+		return
+	}
+	o.CheckTxn = d.b.Live.Current().Txns.Verify
+	if e != nil {
+		o.TxnGuard = e.guard
+	}
+}
+
+// release drops the guard that enlist took for one partition.
+func (d *delayedProduce) release(where at) {
+	if e := d.enlisted[where]; e != nil {
+		e.log.UnguardTxn(e.guard)
+		delete(d.enlisted, where)
+	}
+}
+
+// enlist asks the coordinator to add or verify all remaining partitions on which the request starts a
+// transaction. It calls then afterwards, on any goroutine. It may block on the disk.
+func (d *delayedProduce) enlist(then func()) {
+	a := txn.Addition{TransactionalID: string(d.req.TransactionID), ProducerID: recordbatch.NoProducerID, Broker: true}
+	var places []at
+	several := false
+	for where := range d.enlisted { // left from the previous call
+		d.release(where)
+	}
+	d.enlisted = make(map[at]*enlisting)
+	for i := max(len(d.resp.Topics)-1, 0); i < len(d.req.Topics); i++ {
+		rt := &d.req.Topics[i]
+		topic, err := d.topic(rt)
+		if err != nil {
+			continue // the append reports the error
+		}
+		first := 0
+		if i < len(d.resp.Topics) {
+			first = len(d.resp.Topics[i].Partitions)
+		}
+		for j := first; j < len(rt.Partitions); j++ {
+			p, err := topic.Partition(rt.Partitions[j].Index)
+			if err != nil || !p.Leadership().IsLeader {
+				continue
+			}
+			batch, _, berr := recordbatch.Next(rt.Partitions[j].Records)
+			if berr != nil || !batch.IsTransactional() {
+				continue
+			}
+			guard, gerr := p.Log().GuardTxn(batch.ProducerID(), batch.ProducerEpoch())
+			if gerr != nil || guard == nil {
+				continue
+			}
+			several = several || len(places) > 0 && (a.ProducerID != batch.ProducerID() || a.ProducerEpoch != batch.ProducerEpoch())
+			a.ProducerID, a.ProducerEpoch = batch.ProducerID(), batch.ProducerEpoch()
+			a.Partitions = append(a.Partitions, p.TopicPartition())
+			places = append(places, at{i, j})
+			d.enlisted[at{i, j}] = &enlisting{log: p.Log(), guard: guard}
+		}
+	}
+	answer := func(codes []protocol.ErrorCode) {
+		for i, where := range places {
+			d.enlisted[where].err = enlistError(codes[i], d.req.Version)
+		}
+		then()
+	}
+	switch {
+	case len(places) == 0:
+		then()
+	case several:
+		for _, where := range places {
+			d.enlisted[where].err = errSeveralProducers
+		}
+		then()
+	default:
+		d.b.Enlist(a, d.req.Version < produceEnlists, answer)
+	}
+}
+
+var (
+	errSeveralProducers = protocol.Errorf(protocol.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
+	errNotInTransaction = protocol.Errorf(protocol.InvalidTxnState, "Partition was not added to the transaction")
+	// errNoTransactionalID is for transactional records in a request that names no transactional id.
+	errNoTransactionalID = protocol.Errorf(protocol.TransactionalIDAuthorizationFailed, "%s", protocol.TransactionalIDAuthorizationFailed.Message())
+)
+
+// enlistError maps a coordinator's error code to one that producers of the given version understand,
+// and that is retriable if a retry can help.
+func enlistError(code protocol.ErrorCode, version int16) *protocol.Error {
+	switch code {
+	case protocol.None:
+		return nil
+	case protocol.ProducerFenced:
+		code = protocol.InvalidProducerEpoch
+	case protocol.InvalidTxnState, protocol.ClusterAuthorizationFailed:
+		return errNotInTransaction
+	case protocol.TransactionAbortable:
+		if version < produceAbortable {
+			return errNotInTransaction
+		}
+	case protocol.ConcurrentTransactions:
+		if version < produceEnlists {
+			return errUnverified(code)
+		}
+	case protocol.NetworkException, protocol.CoordinatorLoadInProgress, protocol.CoordinatorNotAvailable, protocol.NotCoordinator,
+		protocol.OperationNotAttempted:
+		return errUnverified(code)
+	}
+	return &protocol.Error{Code: code}
+}
+
+// errUnverified returns an error that makes a producer retry without refreshing its metadata.
+func errUnverified(code protocol.ErrorCode) *protocol.Error {
+	return protocol.Errorf(protocol.NotEnoughReplicas, "Unable to verify the partition has been added to the transaction. Underlying error: %s", code)
+}
+
+// transactional reports whether the records of a partition belong to a transaction.
+func transactional(records []byte) bool {
+	batch, _, err := recordbatch.Next(records)
+	return err == nil && batch.IsTransactional()
+}

@@ -1,0 +1,75 @@
+package handlers
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/control/controller"
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/security/sasl"
+)
+
+// CreateDelegationToken (key 38), versions 1-3.
+//
+// Creates a token for the client or for another owner; the latter requires the CreateTokens
+// permission on that user. Anonymous and token-authenticated clients get
+// DELEGATION_TOKEN_REQUEST_NOT_ALLOWED. If delegation.token.secret.key is not set, the result is
+// DELEGATION_TOKEN_AUTH_DISABLED.
+// v2 flexible · v3 owner and requester (KIP-373).
+func handle38CreateDelegationToken(b *Broker, r *Request) {
+	var req kmsg.CreateDelegationTokenRequest
+	if !r.Decode(&req) {
+		return
+	}
+	requester, owner := r.Client.Principal, tokenOwner(r, &req)
+	answer := func(t metadata.DelegationToken, err *protocol.Error) {
+		resp := noToken(r, owner, codeOf(err))
+		if err == nil {
+			resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = t.Issued, t.Expires, t.Max
+			resp.TokenID, resp.HMAC = t.ID, sasl.TokenHMAC(b.Configs.Tokens.Secret, t.ID)
+		}
+		r.Reply(resp)
+	}
+	if !r.Client.mayHaveTokens() {
+		answer(metadata.DelegationToken{}, &protocol.Error{Code: protocol.DelegationTokenRequestNotAllowed})
+		return
+	}
+	wanted := controller.NewToken{Owner: owner.String(), Requester: requester.String(), MaxLifetime: tokenMillis(req.MaxLifetimeMillis)}
+	for _, renewer := range req.Renewers {
+		if renewer.PrincipalType != protocol.UserType {
+			answer(metadata.DelegationToken{}, &protocol.Error{Code: protocol.InvalidPrincipalType})
+			return
+		}
+		wanted.Renewers = append(wanted.Renewers, protocol.Principal{Type: renewer.PrincipalType, Name: renewer.PrincipalName}.String())
+	}
+	b.Controller.CreateToken(alterTimeout, wanted, onceTokenChanged(b, r, answer))
+}
+
+// tokenOwner is the owner that the request names, or else the client.
+func tokenOwner(r *Request, req *kmsg.CreateDelegationTokenRequest) protocol.Principal {
+	if req.OwnerPrincipalName == nil || *req.OwnerPrincipalName == "" {
+		return r.Client.Principal
+	}
+	owner := protocol.Principal{Type: protocol.UserType, Name: *req.OwnerPrincipalName}
+	if req.OwnerPrincipalType != nil {
+		owner.Type = *req.OwnerPrincipalType
+	}
+	return owner
+}
+
+// noToken is a response that has the principals and no token.
+func noToken(r *Request, owner protocol.Principal, code protocol.ErrorCode) *kmsg.CreateDelegationTokenResponse {
+	resp := kmsg.NewPtrCreateDelegationTokenResponse()
+	resp.ErrorCode, resp.PrincipalType, resp.PrincipalName = int16(code), owner.Type, owner.Name
+	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = r.Client.Principal.Type, r.Client.Principal.Name
+	resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = -1, -1, -1
+	return resp
+}
+
+// onceTokenChanged is onceChanged for a change of a token.
+func onceTokenChanged(b *Broker, r *Request, answer func(metadata.DelegationToken, *protocol.Error)) func(metadata.DelegationToken, *protocol.Error) {
+	r.Async()
+	return func(t metadata.DelegationToken, err *protocol.Error) {
+		b.Workers(answerBytes, func() { answer(t, err) })
+	}
+}

@@ -1,0 +1,63 @@
+package handlers
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/control/controller"
+	"kserver/protocol"
+)
+
+// AlterPartitionReassignments (key 45), versions 0-1 (KIP-455).
+//
+// Reassigns the replicas of partitions to other brokers; null replicas cancel a reassignment.
+// Requesting the current assignment succeeds and changes nothing. Brokers that are not registered are
+// rejected, as in Kafka.
+// v1 allow_replication_factor_change (KIP-860).
+func handle45AlterPartitionReassignments(b *Broker, r *Request) {
+	var req kmsg.AlterPartitionAssignmentsRequest
+	if !r.Decode(&req) {
+		return
+	}
+	topics := make([]controller.Reassignment, len(req.Topics))
+	for i := range req.Topics {
+		topics[i].Topic, topics[i].KeepFactor = strings.Clone(req.Topics[i].Topic), !req.AllowReplicationFactorChange
+		for _, p := range req.Topics[i].Partitions {
+			topics[i].Partitions = append(topics[i].Partitions, controller.PartitionReassignment{Index: p.Partition, Replicas: p.Replicas})
+		}
+	}
+	b.Controller.AlterReassignments(timeout(req.TimeoutMillis), topics, onceChanged(b, r, func(outcomes controller.Outcomes) {
+		resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
+		resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
+		if outcomes.Err != nil {
+			resp.ErrorCode, resp.ErrorMessage = codeAndMessage(outcomes.Err)
+			outcomes.Topics = failReassignments(topics, outcomes.Err)
+		}
+		for _, o := range outcomes.Topics {
+			out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
+			out.Topic = o.Topic
+			for _, p := range o.Partitions {
+				result := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
+				result.Partition = p.Index
+				result.ErrorCode, result.ErrorMessage = codeAndMessage(p.Err)
+				out.Partitions = append(out.Partitions, result)
+			}
+			resp.Topics = append(resp.Topics, out)
+		}
+		r.Reply(resp)
+	}))
+}
+
+// failReassignments sets the same error for every partition of a request.
+func failReassignments(topics []controller.Reassignment, err *protocol.Error) []controller.PartitionsOutcome {
+	var out []controller.PartitionsOutcome
+	for i := range topics {
+		o := controller.PartitionsOutcome{Topic: topics[i].Topic}
+		for _, p := range topics[i].Partitions {
+			o.Partitions = append(o.Partitions, controller.PartitionOutcome{Index: p.Index, Err: err})
+		}
+		out = append(out, o)
+	}
+	return out
+}

@@ -1,0 +1,237 @@
+package handlers
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/control/controller"
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+)
+
+// alterTimeout is the timeout for controller changes whose requests have none (Kafka's request.timeout.ms).
+const alterTimeout = 30 * time.Second
+
+// alteredResource is one resource of an AlterConfigs or IncrementalAlterConfigs request, with its
+// result in err.
+type alteredResource struct {
+	kind    int8
+	name    string
+	entries []alteredEntry
+	// replace resets the configs that entries do not name.
+	replace bool
+	err     *protocol.Error
+}
+
+// alteredEntry is one setting of such a request.
+type alteredEntry struct {
+	name  string
+	op    int8
+	value *string
+}
+
+// anyBroker is used in place of a broker id when a request may name any broker.
+const anyBroker int32 = -1
+
+// nameable returns the broker whose configs a request may change: the broker that received it from
+// the client. It returns anyBroker for a request sent directly to a controller, and for one forwarded
+// by a Kafka broker, which does this check itself.
+func nameable(b *Broker, r *Request) int32 {
+	switch {
+	case r.enclosed != nil:
+		return r.asked
+	case r.Client.From == Controllers:
+		return anyBroker
+	}
+	return b.NodeID
+}
+
+// alterConfigs validates the resources of a request and changes the valid ones. It calls answer once,
+// after setting each resource's err.
+func alterConfigs(b *Broker, r *Request, resources []alteredResource, validateOnly bool, answer func()) {
+	nodeID, times := nameable(b, r), count(resources, (*alteredResource).resource)
+	var alterations []controller.ConfigAlteration
+	var owners []*alteredResource
+	for i := range resources {
+		r := &resources[i]
+		if r.err = r.check(nodeID, times); r.err == nil {
+			r.err = r.checkCertificates(b)
+		}
+		if r.err != nil || metadata.ResourceType(r.kind) == metadata.ResourceBrokerLogger {
+			continue
+		}
+		alterations, owners = append(alterations, r.alteration()), append(owners, r)
+	}
+	if len(alterations) == 0 {
+		answer()
+		return
+	}
+	b.Controller.AlterConfigs(alterTimeout, alterations, validateOnly, onceChanged(b, r, func(results []*protocol.Error) {
+		for i, err := range results {
+			owners[i].err = err
+		}
+		answer()
+	}))
+}
+
+// changesCertificates reports whether the resource is this broker and changes its certificates.
+func (r *alteredResource) changesCertificates(b *Broker) bool {
+	return metadata.ResourceType(r.kind) == metadata.ResourceBroker && r.name == strconv.Itoa(int(b.NodeID)) &&
+		slices.ContainsFunc(r.entries, func(e alteredEntry) bool { return configs.CertificateChange(e.name) })
+}
+
+// checkCertificates validates a change to this broker's own certificates. The controller cannot do
+// that, because it does not have the files.
+func (r *alteredResource) checkCertificates(b *Broker) *protocol.Error {
+	if !r.changesCertificates(b) || b.CheckSecurity == nil {
+		return nil
+	}
+	after := make(map[string]string)
+	if !r.replace {
+		maps.Copy(after, b.Image().Configs(r.resource()))
+	}
+	for _, e := range r.entries {
+		if delete(after, e.name); e.value != nil && controller.ConfigOp(e.op) == controller.ConfigSet {
+			after[e.name] = *e.value
+		}
+	}
+	security, err := b.Live.Preview(after)
+	if err == nil {
+		err = b.CheckSecurity(security)
+	}
+	if err != nil {
+		return protocol.Errorf(protocol.InvalidRequest, "Validation of dynamic config update of SSLFactory failed: %s", err)
+	}
+	return nil
+}
+
+// refuseCertificates returns the response to a request that names certificates which this broker cannot
+// use, and nil for a request that may be forwarded. The controller refuses a client without permission.
+func refuseCertificates(b *Broker, r *Request, req kmsg.Request) kmsg.Response {
+	var resources []alteredResource
+	var answer func([]alteredResource) kmsg.Response
+	switch req := req.(type) {
+	case *kmsg.AlterConfigsRequest:
+		resources, answer = replaced(req), replacedAnswer
+	case *kmsg.IncrementalAlterConfigsRequest:
+		resources, answer = incrementallyAltered(req), incrementalAnswer
+	}
+	own := r.ownCertificates(b, resources)
+	if own == nil {
+		return nil
+	}
+	if own.err = own.checkCertificates(b); own.err == nil {
+		return nil
+	}
+	others := protocol.Errorf(protocol.InvalidRequest, "Not changed, because the request names certificates that cannot be used.")
+	for i := range resources {
+		if resources[i].err == nil {
+			resources[i].err = others
+		}
+	}
+	return answer(resources)
+}
+
+func (r *alteredResource) resource() metadata.ConfigResource {
+	return metadata.ConfigResource{Type: metadata.ResourceType(r.kind), Name: r.name}
+}
+
+// check validates the form of a resource, but not its config values. times counts how often each
+// resource occurs in the request.
+func (r *alteredResource) check(nodeID int32, times map[metadata.ConfigResource]int) *protocol.Error {
+	if times[r.resource()] > 1 {
+		return protocol.Errorf(protocol.InvalidRequest, "Each resource must appear at most once.")
+	}
+	if err := r.checkEntries(); err != nil {
+		return err
+	}
+	switch metadata.ResourceType(r.kind) {
+	case metadata.ResourceTopic, metadata.ResourceClientMetrics, metadata.ResourceGroup:
+		return nil
+	case metadata.ResourceBroker:
+		if r.name == "" {
+			return nil
+		}
+		return checkNodeName(r.name, nodeID, "Unexpected broker id, expected %d, but received %s")
+	case metadata.ResourceBrokerLogger:
+		if r.replace {
+			break // AlterConfigs has no loggers
+		}
+		if err := checkNodeName(r.name, nodeID, "Unexpected node id. Expected %d, but received %s"); err != nil {
+			return err
+		}
+		return r.checkLoggers()
+	}
+	return protocol.Errorf(protocol.InvalidRequest, "Unknown resource type %d", r.kind)
+}
+
+// checkEntries checks the form of the entries.
+func (r *alteredResource) checkEntries() *protocol.Error {
+	seen := make(map[string]bool, len(r.entries))
+	var null []string
+	for _, e := range r.entries {
+		if seen[e.name] {
+			return protocol.Errorf(protocol.InvalidRequest, "Error due to duplicate config keys")
+		}
+		seen[e.name] = true
+		if e.value == nil && controller.ConfigOp(e.op) != controller.ConfigDelete {
+			null = append(null, e.name)
+		}
+	}
+	if len(null) > 0 {
+		return protocol.Errorf(protocol.InvalidRequest, "Null value not supported for : %s", strings.Join(null, ", "))
+	}
+	for _, e := range r.entries {
+		if e.op < int8(controller.ConfigSet) || e.op > int8(controller.ConfigSubtract) {
+			return protocol.Errorf(protocol.InvalidRequest, "Unknown operations type %d", e.op)
+		}
+	}
+	return nil
+}
+
+// checkLoggers rejects any log level change, because kserver has no named loggers. The first entry
+// determines the error.
+func (r *alteredResource) checkLoggers() *protocol.Error {
+	if len(r.entries) == 0 {
+		return nil
+	}
+	e := r.entries[0]
+	switch op := controller.ConfigOp(e.op); {
+	case op == controller.ConfigAppend, op == controller.ConfigSubtract:
+		return protocol.Errorf(protocol.InvalidRequest, "%s operation is not allowed for the BROKER_LOGGER resource", op)
+	case op == controller.ConfigDelete && e.name == "root":
+		return protocol.Errorf(protocol.InvalidRequest, "Removing the log level of the root logger is not allowed")
+	}
+	return protocol.Errorf(protocol.InvalidConfig, "Logger %s does not exist!", e.name)
+}
+
+// alteration converts the resource to the controller's type.
+func (r *alteredResource) alteration() controller.ConfigAlteration {
+	a := controller.ConfigAlteration{Resource: r.resource(), Replace: r.replace}
+	for _, e := range r.entries {
+		c := controller.ConfigChange{Name: e.name, Op: controller.ConfigOp(e.op)}
+		if e.value != nil {
+			c.Value = *e.value
+		}
+		a.Changes = append(a.Changes, c)
+	}
+	return a
+}
+
+// checkNodeName checks that the resource of a change names this broker.
+func checkNodeName(name string, nodeID int32, unexpected string) *protocol.Error {
+	id, err := strconv.ParseInt(name, 10, 32)
+	if err != nil {
+		return protocol.Errorf(protocol.InvalidRequest, "Node id must be an integer, but it is: %s", name)
+	}
+	if int32(id) != nodeID && nodeID != anyBroker {
+		return protocol.Errorf(protocol.InvalidRequest, unexpected, nodeID, name)
+	}
+	return nil
+}

@@ -1,0 +1,256 @@
+package observer
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/control/snapshots"
+	"kserver/cluster/metadata"
+	"kserver/cluster/peer"
+	"kserver/protocol/recordbatch"
+)
+
+// Observer follows the metadata log.
+type Observer struct {
+	cfg    Config
+	dir    snapshots.Dir
+	status atomic.Pointer[Status]
+
+	// The fields below are owned by the executor.
+	closed bool
+	// leader is the active controller, if hasLeader is set. epoch is the newest leader epoch that any
+	// controller has reported.
+	leader    peer.Node
+	hasLeader bool
+	epoch     int32
+	asked     int // counts leader discovery attempts; selects the next controller to try
+	// request is the sequence number of the request in flight. stopWatch cancels its overdue timer.
+	request   int
+	stopWatch func()
+	// highWatermark is the high watermark reported by the leader, or -1 before the first report.
+	highWatermark int64
+	// applied is the offset after the last record passed to Config.Committed or Config.Restored.
+	applied int64
+	// clusterID is the id that Config.Found accepted, or "". Fetches carry it, so that other clusters
+	// reject them.
+	clusterID string
+	// target is the first high watermark that the leader reported, or -1. Config.Current is called
+	// when applied reaches it.
+	target  int64
+	current bool
+	// snapshot is the newest snapshot on disk. The log starts at or before its end offset.
+	snapshot metadata.SnapshotID
+	since    sinceSnapshot
+	download *download // nil when no snapshot is being fetched
+}
+
+// Status is an observer's view of the quorum.
+type Status struct {
+	// Leader is the active controller; Known is false while there is none.
+	Leader peer.Node
+	Known  bool
+	Epoch  int32
+	// Committed is the offset after the last committed record on this node.
+	Committed int64
+}
+
+// Open reads the state on disk. No request is sent and no callback is called before Start.
+func Open(cfg Config) (*Observer, error) {
+	if err := cfg.check(); err != nil {
+		return nil, err
+	}
+	o := &Observer{cfg: cfg, highWatermark: -1, target: -1, epoch: max(0, cfg.Log.LatestEpoch())}
+	o.dir, o.since.at = snapshots.Dir{FS: cfg.FS, Path: cfg.Dir}, cfg.Clock.Now()
+	if err := o.openSnapshots(); err != nil {
+		return nil, err
+	}
+	o.epoch = max(o.epoch, o.snapshot.Epoch)
+	o.publishStatus()
+	return o, nil
+}
+
+// Start starts fetching from the controllers.
+func (o *Observer) Start() {
+	o.cfg.Executor.Post(func() {
+		if err := o.restoreAtStart(); err != nil {
+			o.fail(err)
+			return
+		}
+		o.ask()
+	})
+}
+
+// Close stops the observer. done is called on the executor when the log is no longer in use.
+func (o *Observer) Close(done func()) {
+	o.cfg.Executor.Post(func() {
+		o.closed = true
+		o.cfg.Background.Post(func() { o.cfg.Executor.Post(done) }) // after a snapshot that is being written
+	})
+}
+
+// Status returns the observer's current status. It may be called from any goroutine.
+func (o *Observer) Status() Status { return *o.status.Load() }
+
+func (o *Observer) publishStatus() {
+	o.status.Store(&Status{Leader: o.leader, Known: o.hasLeader, Epoch: o.epoch, Committed: o.applied})
+}
+
+// fail stops the observer and reports err to Config.Failed.
+func (o *Observer) fail(err error) {
+	if o.closed {
+		return
+	}
+	o.closed = true
+	o.cfg.Failed(fmt.Errorf("this node cannot follow the cluster's metadata: %w", err))
+}
+
+// class is the peer connection class for metadata fetches.
+const class = "metadata"
+
+// ask sends the next request: to the leader, or to a controller that may know it.
+func (o *Observer) ask() {
+	if o.closed {
+		return
+	}
+	to := o.leader
+	if !o.hasLeader {
+		known := slices.Concat(o.cfg.Voters, o.cfg.Bootstrap)
+		to = known[o.asked%len(known)]
+		o.asked++
+	}
+	var req kmsg.Request
+	wait := time.Duration(0)
+	answered := o.fetched
+	switch {
+	case o.clusterID == "":
+		req, answered = clusterRequest(), o.described
+	case o.download != nil:
+		req, answered = o.snapshotRequest(), o.downloaded
+	default:
+		req, wait = o.fetchRequest(), o.cfg.Wait
+		o.watch(o.request, to, wait+overduePause)
+	}
+	request := o.request
+	o.cfg.Peers.Send(to, class, req, wait+o.cfg.Timeout, func(resp kmsg.Response, err error) {
+		o.cfg.Executor.Post(func() {
+			if request != o.request {
+				return
+			}
+			o.endRequest()
+			switch {
+			case o.closed:
+			case err != nil:
+				o.cfg.Logger.Debug("a controller did not answer", "node", to.ID, "address", to.Addr(), "err", err)
+				o.lost()
+			default:
+				answered(to, resp)
+			}
+		})
+	})
+}
+
+// lost forgets the leader and tries the next controller. It backs off after trying all of them.
+func (o *Observer) lost() {
+	if o.hasLeader {
+		o.hasLeader = false
+		o.publishStatus()
+	}
+	if o.asked%(len(o.cfg.Voters)+len(o.cfg.Bootstrap)) != 0 {
+		o.ask()
+		return
+	}
+	o.later()
+}
+
+// later sends the next request after Config.RetryPause.
+func (o *Observer) later() {
+	o.cfg.Clock.AfterFunc(o.cfg.RetryPause, func() { o.cfg.Executor.Post(o.ask) })
+}
+
+// follow records the leader that a controller reports, and returns true. If the epoch is stale, or the
+// leader or its address is unknown, it calls lost and returns false.
+func (o *Observer) follow(from peer.Node, leader, epoch int32, endpoint func() (peer.Node, bool)) (leads bool) {
+	if epoch < o.epoch || leader < 0 {
+		o.lost()
+		return false
+	}
+	node, ok := endpoint()
+	if !ok {
+		node, ok = o.voter(leader)
+	}
+	if !ok && (from.ID == leader || from.ID < 0) {
+		node, ok = peer.Node{ID: leader, Host: from.Host, Port: from.Port, Listener: from.Listener}, true
+	}
+	if !ok {
+		o.cfg.Logger.Warn("nobody says where the active controller is reached", "node", leader)
+		o.lost()
+		return false
+	}
+	if !o.hasLeader || o.leader != node || o.epoch != epoch {
+		o.cfg.Logger.Info("following the metadata of the active controller", "node", leader, "address", node.Addr(), "epoch", epoch)
+		o.leader, o.hasLeader, o.epoch = node, true, epoch
+		o.publishStatus()
+	}
+	return true
+}
+
+// voter looks up a controller in Config.Voters.
+func (o *Observer) voter(id int32) (peer.Node, bool) {
+	for _, v := range o.cfg.Voters {
+		if v.ID == id {
+			return v, true
+		}
+	}
+	return peer.Node{}, false
+}
+
+// readBytes is how much of the log is read at a time.
+const readBytes = 1 << 20
+
+// commit passes newly committed batches to Config.Committed.
+func (o *Observer) commit() error {
+	end := min(o.highWatermark, o.cfg.Log.End())
+	for o.applied < end {
+		b, err := o.cfg.Log.Read(o.applied, readBytes)
+		if err != nil {
+			return err
+		}
+		for rest := recordbatch.Batch(nil); len(b) > 0; b = rest {
+			var batch recordbatch.Batch
+			if batch, rest, err = recordbatch.Next(b); err != nil {
+				return fmt.Errorf("batch at offset %d: %w", o.applied, err)
+			}
+			if batch.NextOffset() > end {
+				end = o.applied // the rest of the batch is not committed
+				break
+			}
+			if batch.BaseOffset() != o.applied {
+				return fmt.Errorf("batch at offset %d begins at %d", o.applied, batch.BaseOffset())
+			}
+			if err := batch.CheckCRC(); err != nil {
+				return fmt.Errorf("batch at offset %d: %w", o.applied, err)
+			}
+			c, err := metadata.DecodeBatch(batch)
+			if err != nil {
+				return err
+			}
+			if err := o.since.position.Advance(c); err != nil {
+				return err
+			}
+			o.cfg.Committed(c)
+			o.applied, o.since.epoch = batch.NextOffset(), batch.PartitionLeaderEpoch()
+			o.since.bytes += int64(len(batch))
+		}
+	}
+	if !o.current && o.target >= 0 && o.applied >= o.target {
+		o.current = true
+		o.cfg.Current()
+	}
+	o.publishStatus()
+	o.considerSnapshot()
+	return nil
+}

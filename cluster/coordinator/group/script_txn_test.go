@@ -1,0 +1,94 @@
+package group_test
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/coordinator/group"
+	"kserver/protocol"
+)
+
+// enlisting is the coordinator of transactions in a scenario.
+type enlisting struct {
+	hold bool
+	code protocol.ErrorCode
+	held []func(protocol.ErrorCode)
+}
+
+// enlist is group.Config.Enlist.
+func (s *script) enlist(e group.Enlistment, done func(protocol.ErrorCode)) {
+	verb := "add to"
+	if e.VerifyOnly {
+		verb = "verify in"
+	}
+	s.printf("%s transaction %s: producer=%d epoch=%d partition %d", verb, e.TransactionalID, e.ProducerID, e.ProducerEpoch, e.Partition)
+	if s.enlisting.hold {
+		s.enlisting.held = append(s.enlisting.held, done)
+		return
+	}
+	done(s.enlisting.code)
+}
+
+// runTxn runs the directives of transactions:
+//
+//	txn-commit a topics=(t-0:5:metadata) [group= id= producer= epoch= member= gen= instance= v=]
+//	enlist [hold|CODE] (what their coordinator answers from now on) ; enlisted [CODE] (those that are held)
+//	end-txn a commit|abort [producer= epoch= coordinator= version=]
+func (s *script) runTxn(a args) {
+	switch a.d.Cmd {
+	case "txn-commit":
+		s.txnCommit(a)
+	case "end-txn":
+		e := group.Ending{
+			ProducerID: a.int("producer", 1), ProducerEpoch: int16(a.int("epoch", 0)), Commit: a.d.HasArg("commit"),
+			CoordinatorEpoch: int32(a.int("coordinator", 1)), Version: int16(a.int("version", 2)),
+		}
+		s.coordinator.EndTransaction(0, e, func(code protocol.ErrorCode) { s.printf("%s: %v", a.name(), code) })
+	case "enlist":
+		s.enlisting.hold, s.enlisting.code = a.d.HasArg("hold"), protocol.None
+		if !s.enlisting.hold && len(a.d.CmdArgs) > 0 {
+			s.enlisting.code = codeOf(a.name())
+		}
+	case "enlisted":
+		code := protocol.None
+		if len(a.d.CmdArgs) > 0 {
+			code = codeOf(a.name())
+		}
+		held := s.enlisting.held
+		s.enlisting.held = nil
+		for _, done := range held {
+			done(code)
+		}
+	default:
+		a.t.Fatalf("%s: unknown directive %q", a.d.Pos, a.d.Cmd)
+	}
+}
+
+func (s *script) txnCommit(a args) {
+	req := kmsg.NewPtrTxnOffsetCommitRequest()
+	req.Version = int16(a.int("v", 5))
+	req.Group, req.TransactionalID = a.str("group", "g"), a.str("id", "x")
+	req.ProducerID, req.ProducerEpoch = a.int("producer", 1), int16(a.int("epoch", 0))
+	req.MemberID, req.Generation, req.InstanceID = a.str("member", ""), int32(a.int("gen", -1)), a.ptr("instance")
+	for _, x := range a.list("topics", "") {
+		f := strings.SplitN(x+":", ":", 3)
+		topic, p := splitPartition(s.t, f[0])
+		metadata := strings.TrimSuffix(f[2], ":")
+		var offset int64
+		fmt.Sscan(f[1], &offset)
+		req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
+			{Partition: p, Offset: offset, LeaderEpoch: -1, Metadata: &metadata},
+		}})
+	}
+	s.coordinator.TxnOffsetCommit(req, func(r *kmsg.TxnOffsetCommitResponse) {
+		var out []string
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				out = append(out, fmt.Sprintf("%s-%d %v", t.Topic, p.Partition, protocol.ErrorCode(p.ErrorCode)))
+			}
+		}
+		s.printf("%s: %s", a.name(), strings.Join(out, ", "))
+	})
+}

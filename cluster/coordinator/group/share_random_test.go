@@ -1,0 +1,183 @@
+package group_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/group/assign"
+	"kserver/protocol"
+)
+
+// shareStates are states in memory that fail now and then. It implements group.ShareStates.
+type shareStates struct {
+	r     *rand.Rand
+	fail  bool
+	epoch map[assign.Partition]int32
+}
+
+func (s *shareStates) Initialize(_ string, p assign.Partition, epoch int32, _ int64, done func(*protocol.Error)) {
+	switch {
+	case s.fail && s.r.IntN(3) == 0:
+		done(&protocol.Error{Code: protocol.CoordinatorNotAvailable})
+	case epoch < s.epoch[p]:
+		done(&protocol.Error{Code: protocol.FencedStateEpoch})
+	default:
+		s.epoch[p] = epoch
+		done(nil)
+	}
+}
+
+func (s *shareStates) Delete(_ string, p assign.Partition, done func(*protocol.Error)) {
+	delete(s.epoch, p)
+	done(nil)
+}
+
+func (s *shareStates) Read(_ string, _ assign.Partition, done func(group.ShareProgress, *protocol.Error)) {
+	done(group.ShareProgress{}, nil)
+}
+
+// TestShareMembers sends heartbeats of members that come and go, while writes are lost and the coordinator fails over. When
+// all is quiet each member reads something, and each partition is read; the log has all of it. Then the group is deleted,
+// and begins anew.
+func TestShareMembers(t *testing.T) {
+	for seed := range uint64(40) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, r := newScript(t), rand.New(rand.NewPCG(seed, 0))
+				defer func() { s.coordinator.Close() }()
+				states := &shareStates{r: r, fail: true, epoch: make(map[assign.Partition]int32)}
+				s.cfg.ShareStates = states
+				s.coordinator.Close()
+				s.start()
+				members, made := make(map[string]*shareMember), 0
+				beat := func(id string) { members[id].heartbeat(s, id) }
+				for range 300 {
+					id := strconv.Itoa(r.IntN(8))
+					switch n := r.IntN(30); {
+					case n < 3 && members[id] == nil:
+						made++
+						members[id] = &shareMember{topics: [][]string{{"t"}, {"t", "u"}}[r.IntN(2)]}
+					case n < 18 && members[id] != nil:
+						beat(id)
+					case n < 20 && members[id] != nil:
+						members[id].epoch = -1
+						beat(id)
+						delete(members, id)
+					case n < 25:
+						s.time.Advance(time.Duration(r.IntN(3000)) * time.Millisecond)
+					case n == 26:
+						s.storage.Hold()
+					case n == 27:
+						s.storage.Lose(&protocol.Error{Code: protocol.NotEnoughReplicas})
+					case n == 28:
+						s.restart()
+					default:
+						s.storage.Release()
+					}
+					synctest.Wait()
+					if err := s.coordinator.CheckInvariants(0); err != nil {
+						t.Fatal(err)
+					}
+				}
+				s.storage.Release()
+				states.fail = false
+				members["last"] = &shareMember{topics: []string{"t", "u"}}
+				for range 40 {
+					s.time.Advance(2 * time.Second)
+					for id := range members {
+						beat(id)
+						synctest.Wait()
+					}
+				}
+				read := make(map[partition]bool)
+				for id, m := range members {
+					if len(m.has) == 0 {
+						t.Errorf("member %s reads nothing", id)
+					}
+					for p := range m.has {
+						read[p] = true
+					}
+				}
+				if len(read) != 6 {
+					t.Errorf("%d of 6 partitions are read\n%s", len(read), s.coordinator.Dump(0, true))
+				}
+				before := s.coordinator.Dump(0, false)
+				s.restart()
+				if after := s.coordinator.Dump(0, false); after != before {
+					t.Errorf("replay differs; before:\n%safter:\n%s", before, after)
+				}
+				for id, m := range members {
+					m.epoch = -1
+					beat(id)
+				}
+				synctest.Wait()
+				s.coordinator.DeleteGroups(&kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, func(resp *kmsg.DeleteGroupsResponse) {
+					if code := resp.Groups[0].ErrorCode; code != 0 || len(states.epoch) != 0 {
+						t.Errorf("deleted with %v, and %d states are left", protocol.ErrorCode(code), len(states.epoch))
+					}
+				})
+				synctest.Wait()
+				if left := s.coordinator.Dump(0, false); left != "" {
+					t.Errorf("left of the group:\n%s", left)
+				}
+			})
+		})
+	}
+}
+
+// shareMember is a client of a share group.
+type shareMember struct {
+	epoch  int32
+	topics []string
+	has    map[partition]bool
+}
+
+func (m *shareMember) heartbeat(s *script, id string) {
+	req := kmsg.NewPtrShareGroupHeartbeatRequest()
+	req.Version, req.GroupID, req.MemberID, req.MemberEpoch, req.SubscribedTopicNames = 1, "g", id, m.epoch, m.topics
+	s.coordinator.ShareGroupHeartbeat(group.Client{ID: "c"}, req, func(resp *kmsg.ShareGroupHeartbeatResponse) {
+		switch code := protocol.ErrorCode(resp.ErrorCode); code {
+		case protocol.None:
+			m.epoch = resp.MemberEpoch
+			if resp.Assignment != nil {
+				m.has = make(map[partition]bool)
+				for _, t := range resp.Assignment.TopicPartitions {
+					for _, p := range t.Partitions {
+						m.has[partition{t.TopicID, p}] = true
+					}
+				}
+			}
+		case protocol.FencedMemberEpoch, protocol.UnknownMemberID, protocol.GroupIDNotFound:
+			m.epoch, m.has = 0, nil
+		case protocol.NotCoordinator, protocol.CoordinatorNotAvailable, protocol.CoordinatorLoadInProgress:
+		default:
+			s.t.Errorf("heartbeat of %s: %s", id, fmt.Sprint(code))
+		}
+	})
+}
+
+// TestFirstShareMember: the first member gets its partitions with the heartbeat after the one that begins their states.
+func TestFirstShareMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScript(t)
+		defer func() { s.coordinator.Close() }()
+		s.cfg.ShareStates = &shareStates{epoch: make(map[assign.Partition]int32)}
+		s.coordinator.Close()
+		s.start()
+		m := &shareMember{topics: []string{"t"}}
+		for _, want := range []int{0, 4} {
+			m.heartbeat(s, "a")
+			if synctest.Wait(); len(m.has) != want {
+				t.Errorf("the member has %d partitions, not %d", len(m.has), want)
+			}
+			s.time.Advance(2 * time.Second)
+		}
+	})
+}

@@ -1,0 +1,95 @@
+package group
+
+import (
+	"sync"
+
+	"kserver/cluster/coordinator"
+	"kserver/cluster/coordinator/group/assign"
+	"kserver/protocol"
+)
+
+// ShareStates stores the delivery state of share partitions. Each method calls done once, on any goroutine.
+type ShareStates interface {
+	// Initialize creates a partition's state with the given start offset. If start is -1, the
+	// group's offset reset config decides. A higher epoch replaces an existing state.
+	Initialize(group string, p assign.Partition, epoch int32, start int64, done func(*protocol.Error))
+	// Delete deletes a partition's state. A missing state is not an error.
+	Delete(group string, p assign.Partition, done func(*protocol.Error))
+	// Read returns the group's progress in a partition.
+	Read(group string, p assign.Partition, done func(ShareProgress, *protocol.Error))
+}
+
+// ShareProgress is a share group's position in a partition.
+type ShareProgress struct {
+	Start       int64 // first offset that may still be delivered; -1 if the group has not read the partition yet
+	Done        int32 // records from Start on whose delivery is complete; -1 if unknown
+	LeaderEpoch int32
+	End         int64 // end offset of the partition; -1 if unknown
+}
+
+// statesToBegin marks the subscribed partitions without an initialized state as initializing, and
+// returns them. If it returns any, the caller must ensure that endInitializing is called.
+func (s *shard) statesToBegin(ev *coordinator.Event, g *shareGroup) (assign.Partitions, error) {
+	if g.initializing {
+		return nil, nil
+	}
+	missing := without(g.subscribed(s.cfg.Topics), g.states.begun)
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	next := g.states
+	next.beginning = union(next.beginning, missing) // keep earlier attempts: they may have succeeded
+	if err := ev.Write(g.statesRecord(s.cfg.Topics, next)); err != nil {
+		return nil, err
+	}
+	g.initializing = true
+	return missing, nil
+}
+
+// beginStates initializes the share states of the partitions at the given group epoch.
+func (c *Coordinator) beginStates(id string, epoch int32, missing assign.Partitions) {
+	if len(missing) == 0 {
+		return
+	}
+	var mu sync.Mutex
+	var begun []assign.Partition
+	all := newGather(len(missing), func() { c.endInitializing(id, assign.SetOf(begun)) })
+	for _, p := range missing {
+		c.cfg.ShareStates.Initialize(id, p, epoch, -1, func(err *protocol.Error) {
+			if err != nil {
+				c.cfg.Logger.Warn("the state of a share group does not begin, the next heartbeat tries again", "group", id, "partition", p.Index, "err", err)
+			} else {
+				mu.Lock()
+				begun = append(begun, p)
+				mu.Unlock()
+			}
+			all.done()
+		})
+	}
+}
+
+// endInitializing ends the attempt that statesToBegin started. The next heartbeat retries the
+// partitions that failed.
+func (c *Coordinator) endInitializing(id string, begun assign.Partitions) {
+	c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
+		if err := s.statesBegun(ev, id, begun); err != nil {
+			s.log.Warn("partitions of a share group not noted, the next heartbeat tries again", "group", id, "err", err)
+		}
+	}, func(protocol.ErrorCode) {}) // the next coordinator makes its own attempt
+}
+
+// statesBegun ends an initialization attempt. It persists the partitions in begun as initialized
+// and bumps the group epoch, so that they get assigned.
+func (s *shard) statesBegun(ev *coordinator.Event, id string, begun assign.Partitions) error {
+	g, ok := s.groups[id].(*shareGroup)
+	if !ok {
+		return nil
+	}
+	g.initializing = false
+	if len(begun) == 0 {
+		return nil
+	}
+	next := g.states
+	next.beginning, next.begun = without(next.beginning, begun), union(next.begun, begun)
+	return ev.Write(g.statesRecord(s.cfg.Topics, next), g.epochRecord(g.epoch+1, g.topicsHash))
+}

@@ -1,0 +1,43 @@
+package share
+
+import (
+	"log/slog"
+	"time"
+
+	"kserver/cluster/coordinator/share/state"
+	"kserver/cluster/replica"
+	"kserver/internal/clock"
+	"kserver/protocol"
+)
+
+// Settings holds the configuration of one share group.
+type Settings struct {
+	Deliveries int           // share.delivery.count.limit
+	Locks      int           // share.partition.max.record.locks
+	Lock       time.Duration // share.record.lock.duration.ms
+	Renew      bool          // share.renew.acknowledge.enable
+	// ReadCommitted is share.isolation.level: the group gets no records of transactions that are open or aborted.
+	ReadCommitted bool
+	// Begin returns share.auto.offset.reset as a timestamp for ListOffsets.
+	Begin func(now time.Time) int64
+}
+
+// States stores the state of share-partitions. state.Client implements it.
+type States interface {
+	Read(k state.Key, leaderEpoch int32, done func(state.State, *protocol.Error))
+	Write(k state.Key, change state.Change, done func(*protocol.Error))
+}
+
+// Config configures a Manager. All fields but Logger are required.
+type Config struct {
+	Replicas *replica.Manager
+	States   States
+	// Settings returns a group's current settings. It must not block.
+	Settings func(group string) Settings
+	// MaxSessions is group.share.max.share.sessions.
+	MaxSessions func() int
+	// Do schedules a function that may block.
+	Do     func(func())
+	Clock  clock.Clock
+	Logger *slog.Logger
+}
