@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/internal/hostile/odd"
+	"kserver/bench/hostile/odd"
 )
 
 // numberedEntries makes an array of n entries, each with a name of its own.

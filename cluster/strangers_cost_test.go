@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/bench/hostile/odd"
 	"kserver/internal/heaptest"
-	"kserver/internal/hostile/odd"
 	"kserver/protocol"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/internal/hostile"
+	"kserver/bench/hostile/malformed"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 type said struct {
 	req      kmsg.Request
 	id       int32
-	dialogue *hostile.Dialogue // nil: not to be observed
+	dialogue *malformed.Dialogue // nil: not to be observed
 }
 
 // talk holds two dialogues on one connection, one of each request at a time, and counts by kind what was accepted.
@@ -41,10 +41,10 @@ func talk(address string, rng *rand.Rand, accepted []atomic.Int64) (answers int,
 	if err := c.(*net.TCPConn).SetLinger(0); err != nil {
 		return 0, err
 	}
-	var both [2]*hostile.Dialogue
+	var both [2]*malformed.Dialogue
 	for i := range both {
-		kind := rng.IntN(hostile.Dialogues)
-		both[i] = hostile.NewDialogue(rng, kind)
+		kind := rng.IntN(malformed.Dialogues)
+		both[i] = malformed.NewDialogue(rng, kind)
 		defer func() { accepted[kind].Add(int64(both[i].Accepted)) }()
 	}
 	var old []said
@@ -65,7 +65,7 @@ func talk(address string, rng *rand.Rand, accepted []atomic.Int64) (answers int,
 		}
 		var p []byte
 		for i := range now {
-			p = append(p, hostile.Encode(now[i].req, now[i].id)...)
+			p = append(p, malformed.Encode(now[i].req, now[i].id)...)
 		}
 		if err := c.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 			return answers, err

@@ -19,11 +19,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/bench/hostile/odd"
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/engine/vfs"
-	"kserver/internal/hostile/odd"
 	"kserver/protocol"
 )
 

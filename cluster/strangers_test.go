@@ -23,9 +23,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/bench/hostile/malformed"
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
-	"kserver/internal/hostile"
 )
 
 var (
@@ -75,7 +75,7 @@ func meetStrangers(t *testing.T, backend string) {
 	kept := newKeeper(t, address)
 
 	var next, answers atomic.Int64
-	accepted := make([]atomic.Int64, hostile.Dialogues)
+	accepted := make([]atomic.Int64, malformed.Dialogues)
 	var wg sync.WaitGroup
 	for range strangers {
 		wg.Go(func() {
@@ -185,28 +185,28 @@ func openDescriptors(t *testing.T) int {
 
 // burstFrame makes one frame, with its length: mostly of a version that is served, because others end the connection.
 func burstFrame(rng *rand.Rand) []byte {
-	req := hostile.Request(rng)
-	for unserved := rng.IntN(20) == 0; !unserved; req = hostile.Request(rng) {
+	req := malformed.Request(rng)
+	for unserved := rng.IntN(20) == 0; !unserved; req = malformed.Request(rng) {
 		if api := handlers.Lookup(req.Key()); api != nil && api.Serves(req.GetVersion()) {
 			break
 		}
 	}
-	body := hostile.Encode(req, rng.Int32())[4:]
+	body := malformed.Encode(req, rng.Int32())[4:]
 	const head = 8 // key, version, correlation id
 	switch rng.IntN(12) {
 	default:
 	case 1: // what is behind the head is damaged
 		for range 1 + rng.IntN(3) {
-			body = append(slices.Clone(body[:head]), hostile.Damage(rng, slices.Clone(body[head:]))...)
+			body = append(slices.Clone(body[:head]), malformed.Damage(rng, slices.Clone(body[head:]))...)
 		}
 	case 2:
 		body = body[:rng.IntN(len(body)+1)]
 	case 3, 4:
-		body = hostile.Encode(hostile.Produce(hostile.Topic(rng), int16(rng.IntN(3)-1), hostile.DamagedBatch(rng)), rng.Int32())[4:]
+		body = malformed.Encode(malformed.Produce(malformed.Topic(rng), int16(rng.IntN(3)-1), malformed.DamagedBatch(rng)), rng.Int32())[4:]
 	case 5:
-		body = hostile.PutCount(rng, body, min(len(body)-1, head+rng.IntN(max(1, len(body)-head))))
+		body = malformed.PutCount(rng, body, min(len(body)-1, head+rng.IntN(max(1, len(body)-head))))
 	case 6:
-		body = [][]byte{hostile.ManyTags(rng), hostile.ManyElements(rng), hostile.RandomBytes(rng, rng.IntN(300))}[rng.IntN(3)]
+		body = [][]byte{malformed.ManyTags(rng), malformed.ManyElements(rng), malformed.RandomBytes(rng, rng.IntN(300))}[rng.IntN(3)]
 	}
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }

@@ -25,5 +25,5 @@
 // much processor time was used by processes that take no part: of a run with much of that, latencies say little.
 //
 // Files: main.go options; run.go the course of a run; attacker.go the attacking process; kinds.go, connections.go,
-// requests.go the attacks (their inputs are internal/hostile's); result.go table and verdict.
+// requests.go the attacks (their inputs are bench/hostile/malformed's); result.go table and verdict.
 package main

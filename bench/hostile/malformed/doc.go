@@ -1,4 +1,4 @@
-// Package hostile makes what no client would send: requests of every key and version with values that are valid,
+// Package malformed makes what no client would send: requests of every key and version with values that are valid,
 // extreme or random, the same damaged, counts that lie, record batches that are wrong in one way, and compressed
 // batches that grow. Programs and tests that attack a broker share it.
 //
@@ -11,4 +11,4 @@
 //
 // Files: requests.go valid and extreme requests; dialogue.go requests that follow from answers; damage.go the ways to
 // damage them; batches.go record batches.
-package hostile
+package malformed
