@@ -29,7 +29,7 @@ func (b *Broker) serveMetrics() {
 	b.lag = b.newGroupLag()
 	h := b.requests
 	b.endpoint.Serve(&metrics.Sources{
-		NodeID: h.NodeID, ClusterID: h.ClusterID(), Version: version, Backend: b.Backend,
+		NodeID: h.Configs.NodeID, ClusterID: h.ClusterID(), Version: version, Backend: b.Backend,
 		InputBudget: b.cfg.Broker.Network.RequestMemoryBytes,
 		Saturated:   b.front.Saturated,
 		Partitions:  b.cfg.Broker.Metrics.Partitions, GroupLag: b.GroupLag, Space: b.cfg.space,

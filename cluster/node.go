@@ -28,7 +28,6 @@ import (
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/pagecache"
-	"kserver/protocol"
 	"kserver/security/audit"
 )
 
@@ -355,52 +354,17 @@ func (b *Node) image() *metadata.MetadataImage { return b.control.follower.Image
 
 // handlers is the handlers' view of the broker.
 func (b *Node) handlers() *handlers.Broker {
-	n := &b.cfg.Broker.Network
-	h := &handlers.Broker{
-		NodeID: b.cfg.Broker.NodeID, ClusterID: b.logs.ClusterID, Endpoints: b.env.Endpoints,
-		Configs: b.cfg.Broker, Authorizer: b.cfg.Broker.Authorizer, Audit: b.audit, Live: b.live, Replicas: b.replicas, Sessions: b.replicas.NewSessionCache(n.FetchSessions),
-		Groups: b.groups, Shares: b.shares, ShareStates: b.shareStates, Controller: b.control.controller, Image: b.image, EnsureTopic: b.ensureTopic, NewProducerID: b.newProducerID, Transactions: b.txns, Enlist: b.txnLink.Enlist, WriteMarkers: b.txnLink.Markers.Serve, Quorum: b.quorumStatus, Control: controlPlane{b}, Logger: b.logger, Quotas: b.quotas, Telemetry: b.telemetry,
-		Coordinators: &coordinator.Finder{
-			Directory: directory{b},
-			Topics:    map[coordinator.KeyType]string{coordinator.KeyGroup: group.TopicName, coordinator.KeyTransaction: txn.TopicName, coordinator.KeyShare: state.TopicName},
+	return &handlers.Broker{
+		Identity: handlers.Identity{Configs: b.cfg.Broker, Live: b.live, ClusterID: b.logs.ClusterID, Endpoints: b.env.Endpoints},
+		DataPlane: handlers.DataPlane{
+			Replicas: b.replicas, Sessions: b.replicas.NewSessionCache(b.cfg.Broker.Network.FetchSessions), Shares: b.shares, TxnLink: b.txnLink,
 		},
-		Advertised: map[handlers.Audience][]protocol.VersionRange{
-			handlers.Clients: handlers.Advertised(handlers.Clients), handlers.Controllers: handlers.Advertised(handlers.Controllers),
+		Coordinators: handlers.Coordinators{Groups: b.groups, Transactions: b.txns, ShareStates: b.shareStates},
+		Metadata: handlers.Metadata{
+			Image: b.image, Quorum: b.quorumStatus, Control: controlPlane{b}, Controller: b.control.controller,
+			EnsureTopic: b.ensureTopic, NewProducerID: b.newProducerID,
 		},
-		Workers: b.env.Do, FetchMaxBytes: n.FetchMaxBytes, Logins: b.logins, ACLs: b.acls, CheckSecurity: b.env.CheckSecurity,
+		Security: handlers.Security{Logins: b.logins, ACLs: b.acls, Quotas: b.quotas, Audit: b.audit, CheckSecurity: b.env.CheckSecurity},
+		Workers:  b.env.Do, Telemetry: b.telemetry, Logger: b.logger,
 	}
-	if b.cfg.Broker.Rack != "" {
-		h.Rack = &b.cfg.Broker.Rack
-	}
-	return h
 }
-
-// directory looks up coordinators in the metadata image. It implements coordinator.Directory.
-type directory struct{ b *Node }
-
-// Partitions implements coordinator.Directory.
-func (d directory) Partitions(topic string) int32 {
-	t, ok := d.b.image().Topic(topic)
-	if !ok {
-		return 0
-	}
-	return int32(len(t.Partitions))
-}
-
-// Leader implements coordinator.Directory.
-func (d directory) Leader(topic string, partition int32, listener string) (coordinator.Endpoint, bool) {
-	image := d.b.image()
-	t, ok := image.Topic(topic)
-	if !ok || partition < 0 || int(partition) >= len(t.Partitions) {
-		return coordinator.Endpoint{}, false
-	}
-	broker, ok := image.Broker(t.Partitions[partition].Leader)
-	if !ok {
-		return coordinator.Endpoint{}, false
-	}
-	e, ok := broker.Endpoint(listener)
-	return coordinator.Endpoint{NodeID: broker.ID, Host: e.Host, Port: int32(e.Port)}, ok
-}
-
-// Create implements coordinator.Directory.
-func (d directory) Create(topic string, done func(error)) { d.b.ensureTopic(topic, done) }

@@ -28,7 +28,7 @@ func TestLoad(t *testing.T) {
 	if _, err := f.Listen(); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Serve(&handlers.Broker{Configs: cfg}); err != nil {
+	if err := f.Serve(&handlers.Broker{Identity: handlers.Identity{Configs: cfg}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Start(); err != nil {

@@ -107,7 +107,7 @@ func (d *delayedProduce) enlist(then func()) {
 		}
 		then()
 	default:
-		d.b.Enlist(a, d.req.Version < produceEnlists, answer)
+		d.b.TxnLink.Enlist(a, d.req.Version < produceEnlists, answer)
 	}
 }
 

@@ -117,7 +117,7 @@ func handle01Fetch(b *Broker, r *Request) {
 		return
 	}
 	f.maxWait = time.Duration(f.req.MaxWaitMs) * time.Millisecond
-	f.maxBytes = min(int64(f.req.MaxBytes), int64(b.FetchMaxBytes), r.use.client.MostBytes(quota.ConsumerBytes))
+	f.maxBytes = min(int64(f.req.MaxBytes), int64(b.Configs.Network.FetchMaxBytes), r.use.client.MostBytes(quota.ConsumerBytes))
 	f.minBytes = min(int64(f.req.MinBytes), f.maxBytes)
 	r.ChargeMemory(int64(len(f.ctx.Partitions)) * fetchPartitionMemory)
 	f.resolve()

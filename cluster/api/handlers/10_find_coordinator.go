@@ -4,6 +4,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator"
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/share/state"
+	"kserver/cluster/coordinator/txn"
 	"kserver/protocol"
 )
 
@@ -26,7 +29,8 @@ func handle10FindCoordinator(b *Broker, r *Request) {
 		return
 	}
 	r.Async()
-	b.Coordinators.Find(kind, keys, r.Client.Listener, func(found []coordinator.Found) {
+	finder := coordinator.Finder{Directory: directory{&b.Metadata}, Topics: coordinatorTopics}
+	finder.Find(kind, keys, r.Client.Listener, func(found []coordinator.Found) {
 		r.Reply(foundCoordinators(r.Version, found))
 	})
 }
@@ -62,3 +66,40 @@ func foundCoordinators(version int16, found []coordinator.Found) *kmsg.FindCoord
 	}
 	return resp
 }
+
+// coordinatorTopics holds the internal topic of each key type.
+var coordinatorTopics = map[coordinator.KeyType]string{
+	coordinator.KeyGroup:       group.TopicName,
+	coordinator.KeyTransaction: txn.TopicName,
+	coordinator.KeyShare:       state.TopicName,
+}
+
+// directory looks up coordinators in the metadata image. It implements coordinator.Directory.
+type directory struct{ *Metadata }
+
+// Partitions implements coordinator.Directory.
+func (d directory) Partitions(topic string) int32 {
+	t, ok := d.Image().Topic(topic)
+	if !ok {
+		return 0
+	}
+	return int32(len(t.Partitions))
+}
+
+// Leader implements coordinator.Directory.
+func (d directory) Leader(topic string, partition int32, listener string) (coordinator.Endpoint, bool) {
+	image := d.Image()
+	t, ok := image.Topic(topic)
+	if !ok || partition < 0 || int(partition) >= len(t.Partitions) {
+		return coordinator.Endpoint{}, false
+	}
+	broker, ok := image.Broker(t.Partitions[partition].Leader)
+	if !ok {
+		return coordinator.Endpoint{}, false
+	}
+	e, ok := broker.Endpoint(listener)
+	return coordinator.Endpoint{NodeID: broker.ID, Host: e.Host, Port: int32(e.Port)}, ok
+}
+
+// Create implements coordinator.Directory.
+func (d directory) Create(topic string, done func(error)) { d.EnsureTopic(topic, done) }

@@ -18,7 +18,7 @@ func handle127RaftMessages(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
-	if to, ok := quorum.Addressee(req.Messages); ok && to != b.NodeID {
+	if to, ok := quorum.Addressee(req.Messages); ok && to != b.Configs.NodeID {
 		// Earlier releases do not check which node they reached. Closing the connection makes them
 		// resolve the host name again.
 		r.Close(fmt.Errorf("node %d sends messages of the quorum for node %d to this one", req.From, to))

@@ -27,7 +27,7 @@ func handle18APIVersions(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
-	if code := protocol.CheckApiVersions(&req, b.ClusterID(), b.NodeID); code != protocol.None {
+	if code := protocol.CheckApiVersions(&req, b.ClusterID(), b.Configs.NodeID); code != protocol.None {
 		r.Reply(protocol.ApiVersionsError(r.Version, code))
 		return
 	}

@@ -21,7 +21,7 @@ func handle29DescribeACLs(b *Broker, r *Request) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	if b.Authorizer == nil {
+	if b.Configs.Authorizer == nil {
 		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(protocol.Errorf(protocol.SecurityDisabled, "No Authorizer is configured on the broker"))
 		r.Reply(resp)
 		return

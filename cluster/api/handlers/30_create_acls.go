@@ -40,7 +40,7 @@ func handle30CreateACLs(b *Broker, r *Request) {
 		}
 		r.Reply(resp)
 	}
-	if b.Authorizer == nil {
+	if b.Configs.Authorizer == nil {
 		results := make([]*protocol.Error, len(rules))
 		for i := range results {
 			results[i] = errNoAuthorizer

@@ -41,7 +41,7 @@ func handle31DeleteACLs(b *Broker, r *Request) {
 		}
 		r.Reply(resp)
 	}
-	if b.Authorizer == nil {
+	if b.Configs.Authorizer == nil {
 		results := make([]controller.DeletedACLs, len(filters))
 		for i := range results {
 			results[i].Err = errNoAuthorizer

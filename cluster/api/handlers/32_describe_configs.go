@@ -54,7 +54,7 @@ func describeResource(b *Broker, rr *kmsg.DescribeConfigsRequestResource) ([]con
 		if rr.ResourceName == "" {
 			return configs.DescribeBrokerDefaults(b.Live.Current()), nil
 		}
-		if err := checkBrokerName(rr.ResourceName, b.NodeID, "expected %d or empty string, but received %s"); err != nil {
+		if err := checkBrokerName(rr.ResourceName, b.Configs.NodeID, "expected %d or empty string, but received %s"); err != nil {
 			return nil, err
 		}
 		return configs.DescribeBroker(b.Live.Current()), nil
@@ -62,7 +62,7 @@ func describeResource(b *Broker, rr *kmsg.DescribeConfigsRequestResource) ([]con
 		if rr.ResourceName == "" {
 			return nil, protocol.Errorf(protocol.InvalidRequest, "Broker id must not be empty")
 		}
-		return nil, checkBrokerName(rr.ResourceName, b.NodeID, "expected %d but received %s")
+		return nil, checkBrokerName(rr.ResourceName, b.Configs.NodeID, "expected %d but received %s")
 	case metadata.ResourceClientMetrics:
 		if rr.ResourceName == "" {
 			return nil, protocol.Errorf(protocol.InvalidRequest, "Client metrics subscription name must not be empty")

@@ -76,7 +76,7 @@ func quorumNodes(b *Broker, listener string) (out []kmsg.DescribeQuorumResponseN
 	q := b.Quorum()
 	for _, m := range slices.Concat(q.Voters, q.Followers) {
 		l := kmsg.DescribeQuorumResponseNodeListener{Name: b.controllerListener(), Host: m.Host, Port: uint16(m.Port)}
-		if e, ok := b.Endpoints[listener]; m.Host == "" && m.ID == b.NodeID && ok {
+		if e, ok := b.Endpoints[listener]; m.Host == "" && m.ID == b.Configs.NodeID && ok {
 			l.Name, l.Host, l.Port = listener, e.Host, uint16(e.Port)
 		}
 		if l.Host != "" {

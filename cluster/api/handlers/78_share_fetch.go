@@ -195,7 +195,7 @@ func (f *shareFetch) resolve() {
 
 // fetch acquires records and reports whether the response is ready. It may block on the disk.
 func (f *shareFetch) fetch() (any bool) {
-	bytes := min(int(f.req.MaxBytes), f.b.FetchMaxBytes)
+	bytes := min(int(f.req.MaxBytes), f.b.Configs.Network.FetchMaxBytes)
 	if c := f.r.use.client; c != nil {
 		bytes = int(min(int64(bytes), c.MostBytes(quota.ConsumerBytes)))
 	}

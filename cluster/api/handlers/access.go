@@ -27,7 +27,7 @@ func (a *API) Run(b *Broker, r *Request) {
 	handle := a.Handle
 	switch {
 	case !a.Controller || b.Control.Leads():
-		if b.Authorizer != nil && !r.Client.Own {
+		if b.Configs.Authorizer != nil && !r.Client.Own {
 			r.access.broker = b
 		}
 		if b.Audit != nil && a.changes() {
@@ -35,7 +35,7 @@ func (a *API) Run(b *Broker, r *Request) {
 		}
 	case r.Client.From == Clients:
 		handle = forward
-		if b.Authorizer != nil && !r.Client.Own {
+		if b.Configs.Authorizer != nil && !r.Client.Own {
 			r.access.broker, r.access.forwarded = b, true
 		}
 	default:
@@ -84,7 +84,7 @@ func (r *Request) permitted(kind acl.Resource, name string) acl.Operations {
 		return kind.Supported()
 	}
 	who := r.asker()
-	return b.Authorizer.Permitted(b.ACLs(r.Key), &who, kind, name)
+	return b.Configs.Authorizer.Permitted(b.ACLs(r.Key), &who, kind, name)
 }
 
 func (r *Request) asker() acl.Asker {

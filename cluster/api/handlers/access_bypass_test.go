@@ -54,7 +54,7 @@ func guardedBroker(t *testing.T) (b *Broker, open, secret [16]byte) {
 			t.Fatal(err)
 		}
 	}
-	b.Authorizer, b.Control, b.Quotas = &acl.Authorizer{}, leading{b.Control}, quota.NewManager()
+	b.Configs.Authorizer, b.Control, b.Quotas = &acl.Authorizer{}, leading{b.Control}, quota.NewManager()
 	b.ACLs = func(int16) *acl.Set { return b.Image().ACLs() }
 	return b, open, secret
 }
@@ -306,7 +306,7 @@ func TestTokenOwnerTypeDoesNotEvadeACL(t *testing.T) {
 // too, and the broker would send the same one again.
 func TestEnvelopeWithMalformedRequestIsAnswered(t *testing.T) {
 	b, _, _ := guardedBroker(t)
-	b.Authorizer = nil
+	b.Configs.Authorizer = nil
 	inner := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: strings.Repeat("t", 40_000)}}}
 	req := &kmsg.EnvelopeRequest{
 		RequestData:      inner.AppendTo(protocol.AppendRequestHeader(nil, protocol.RequestHeader{Key: inner.Key(), Version: inner.Version})),
@@ -320,7 +320,7 @@ func TestEnvelopeWithMalformedRequestIsAnswered(t *testing.T) {
 // Only the broker has the files of its certificates, so it tries them before it forwards either kind of request.
 func TestForwardingRefusesUnusableCertificates(t *testing.T) {
 	b, _, _ := guardedBroker(t)
-	b.Authorizer, b.Control = nil, following{b.Control}
+	b.Configs.Authorizer, b.Control = nil, following{b.Control}
 	b.CheckSecurity = func(map[string]configs.Security) error { return errors.New("no such file") }
 	const broker, key = kmsg.ConfigResourceTypeBroker, "listener.name.plaintext.ssl.keystore.location"
 	for _, req := range []kmsg.Request{

@@ -23,7 +23,7 @@ func (b *Broker) introduce(r *Request, req *kmsg.ApiVersionsRequest, resp *kmsg.
 		return
 	}
 	r.Client.IsNode, r.Client.NodeID = true, other.NodeID
-	own := protocol.NodeIdentity{NodeID: b.NodeID, ClusterID: b.ClusterID(), SASL: r.Client.Login != nil}
+	own := protocol.NodeIdentity{NodeID: b.Configs.NodeID, ClusterID: b.ClusterID(), SASL: r.Client.Login != nil}
 	own.AddTo(&resp.UnknownTags)
 	if own.SASL != other.SASL && b.mistakes.Allow(nodeMistake{host: r.Client.Host, node: other.NodeID}, time.Now()) {
 		r.Logger.Warn("another node uses another security protocol for this listener", append(r.Client.logAttrs(),

@@ -29,7 +29,7 @@ func checkInitProducerID(r *Request, req *kmsg.InitProducerIDRequest) kmsg.Respo
 	} else {
 		b, who := r.access.broker, r.asker()
 		if r.maySee(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) ||
-			b.Authorizer.PermittedSomewhere(b.ACLs(r.Key), &who, acl.Write, acl.Topic) {
+			b.Configs.Authorizer.PermittedSomewhere(b.ACLs(r.Key), &who, acl.Write, acl.Topic) {
 			return nil
 		}
 		code = protocol.ClusterAuthorizationFailed

@@ -66,7 +66,7 @@ type listedBroker struct {
 // broker accepts admin requests, so Kafka reports a random one; kserver prefers this broker.
 func (b *Broker) adminBroker(alive []listedBroker) int32 {
 	for _, n := range alive {
-		if n.ID == b.NodeID {
+		if n.ID == b.Configs.NodeID {
 			return n.ID
 		}
 	}
@@ -110,11 +110,11 @@ func (b *Broker) view(image *metadata.MetadataImage, topic string, index int32, 
 	if b.Replicas == nil || !b.Replicas.Offline(topic, index) { // nil on a node that hosts no replicas
 		return v
 	}
-	if v.leader == b.NodeID {
+	if v.leader == b.Configs.NodeID {
 		v.leader, v.err = metadata.NoLeader, protocol.LeaderNotAvailable
 	}
-	if !slices.Contains(v.offline, b.NodeID) {
-		v.offline = append(v.offline, b.NodeID)
+	if !slices.Contains(v.offline, b.Configs.NodeID) {
+		v.offline = append(v.offline, b.Configs.NodeID)
 	}
 	return v
 }

@@ -57,7 +57,11 @@ func newAdminBroker(t *testing.T, change func(*controller.Config), first ...meta
 	if change != nil {
 		change(&cc)
 	}
-	b := &Broker{NodeID: 1, ClusterID: func() string { return "some-cluster" }, Configs: cfg, Live: live, Control: &fakeControl{}, Workers: func(_ int64, f func()) { go f() }}
+	b := &Broker{
+		Identity: Identity{Configs: cfg, Live: live, ClusterID: func() string { return "some-cluster" }},
+		Metadata: Metadata{Control: &fakeControl{}},
+		Workers:  func(_ int64, f func()) { go f() },
+	}
 	var q *quorumtest.Single
 	cc.Propose = func(b recordbatch.Batch, done func(error)) { q.Quorum.Propose(b, done) }
 	cc.Await = func(offset int64, done func(error)) { q.Await(offset, done) }

@@ -49,7 +49,7 @@ func nameable(b *Broker, r *Request) int32 {
 	case r.Client.From == Controllers:
 		return anyBroker
 	}
-	return b.NodeID
+	return b.Configs.NodeID
 }
 
 // alterConfigs validates the resources of a request and changes the valid ones. It calls answer once,
@@ -82,7 +82,7 @@ func alterConfigs(b *Broker, r *Request, resources []alteredResource, validateOn
 
 // changesCertificates reports whether the resource is this broker and changes its certificates.
 func (r *alteredResource) changesCertificates(b *Broker) bool {
-	return metadata.ResourceType(r.kind) == metadata.ResourceBroker && r.name == strconv.Itoa(int(b.NodeID)) &&
+	return metadata.ResourceType(r.kind) == metadata.ResourceBroker && r.name == strconv.Itoa(int(b.Configs.NodeID)) &&
 		slices.ContainsFunc(r.entries, func(e alteredEntry) bool { return configs.CertificateChange(e.name) })
 }
 

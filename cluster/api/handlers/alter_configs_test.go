@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/quota"
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -180,9 +181,9 @@ func TestAlterConfigsOfAnotherBroker(t *testing.T) {
 	leader := newAdminBroker(t, nil)
 	leader.Quotas, leader.Control = quota.NewManager(), &fakeControl{leads: true}
 	between := &Client{From: Controllers, Host: "/broker", Principal: protocol.Anonymous}
-	asked := &Broker{NodeID: 2, Configs: leader.Configs, Quotas: quota.NewManager(), Control: &fakeControl{
+	asked := newForwardingBroker(&configs.Broker{NodeID: 2}, &fakeControl{
 		ask: func(req kmsg.Request) (kmsg.Response, error) { return run(t, leader, between, req), nil },
-	}}
+	})
 	client := &Client{From: Clients, Addr: netip.MustParseAddrPort("10.0.0.9:1234"), Principal: protocol.Anonymous}
 	for _, test := range []struct {
 		broker *Broker
@@ -202,7 +203,7 @@ func TestAlterConfigsOfAnotherBroker(t *testing.T) {
 		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{altered(4, test.name, "log.retention.ms 0 5")}
 		got := run(t, test.broker, test.client, req).(*kmsg.IncrementalAlterConfigsResponse).Resources
 		if len(got) != 1 || fmt.Sprint(got[0].ErrorCode, " ", message(got[0].ErrorMessage)) != test.want {
-			t.Errorf("broker %d is asked for %q: %+v, want %s", test.broker.NodeID, test.name, got, test.want)
+			t.Errorf("broker %d is asked for %q: %+v, want %s", test.broker.Configs.NodeID, test.name, got, test.want)
 		}
 	}
 }

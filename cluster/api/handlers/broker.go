@@ -6,19 +6,17 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"kserver/cluster/api/login"
 	"kserver/cluster/api/quota"
 	"kserver/cluster/api/telemetry"
 	"kserver/cluster/configs"
 	"kserver/cluster/control/controller"
 	"kserver/cluster/control/quorum"
-	"kserver/cluster/coordinator"
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/coordinator/share"
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
+	"kserver/cluster/coordinator/txnlink"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/internal/loglimit"
@@ -30,71 +28,93 @@ import (
 // Broker gives handlers access to the node's components, which package cluster assembles. Except for
 // Stopping and Metrics, it is read-only once serving has started.
 type Broker struct {
-	NodeID int32
-	// ClusterID is "" while this node has not joined its cluster yet.
-	ClusterID func() string
-	// Endpoints are the advertised host and port of this broker, by listener.
-	Endpoints map[string]Endpoint
-	Rack      *string
+	Identity
+	DataPlane
+	Coordinators
+	Metadata
+	Security
 
+	// Workers queues a function that may block on a bounded pool. bytes is its estimated memory use.
+	Workers func(bytes int64, f func())
+	// Telemetry holds the client metrics subscriptions and the pushed metrics.
+	Telemetry *telemetry.Manager
+	Logger    *slog.Logger
+
+	// Metrics counts requests.
+	Metrics Metrics
+	// Stopping is set during shutdown. New requests must then not wait.
+	Stopping atomic.Bool
+
+	mistakes loglimit.Limiter[nodeMistake]
+}
+
+// Identity describes this node: its configuration, its cluster and its addresses.
+type Identity struct {
 	// Configs is the static configuration. Live adds the dynamic configs to it.
-	Configs  *configs.Broker
-	Live     *configs.Live
+	Configs *configs.Broker
+	Live    *configs.Live
+	// ClusterID returns "" until this node has joined its cluster.
+	ClusterID func() string
+	// Endpoints holds the advertised host and port of this broker, by listener.
+	Endpoints map[string]Endpoint
+}
+
+// DataPlane writes and reads the partitions of this broker.
+type DataPlane struct {
 	Replicas *replica.Manager
+	// Sessions holds the incremental fetch sessions (KIP-227).
 	Sessions *replica.SessionCache
-	Groups   *group.Coordinator
-	// Transactions is this broker's transaction coordinator.
+	// Shares manages the share partitions that this broker leads.
+	Shares *share.Manager
+	// TxnLink adds partitions that this broker leads to transactions, and writes their markers.
+	TxnLink *txnlink.Link
+}
+
+// Coordinators are the coordinators of this broker. Each serves the keys that map to the partitions
+// of its internal topic that this broker leads.
+type Coordinators struct {
+	Groups       *group.Coordinator
 	Transactions *txn.Coordinator
-	// Enlist asks a transaction's coordinator, local or remote, to add partitions that this broker
-	// leads to the transaction. With verifyOnly it only checks that they belong to the transaction.
-	Enlist func(a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode))
-	// WriteMarkers ends transactions on partitions that this broker leads.
-	WriteMarkers func(*kmsg.WriteTxnMarkersRequest, func(*kmsg.WriteTxnMarkersResponse))
-	// Shares manages the share partitions that this broker leads. ShareStates is its share coordinator.
-	Shares      *share.Manager
-	ShareStates *state.Coordinator
-	// Coordinators finds the coordinator of a group, transactional id or share partition.
-	Coordinators *coordinator.Finder
-	// Controller changes the metadata while this node leads the quorum.
-	Controller *controller.Controller
+	ShareStates  *state.Coordinator
+}
+
+// Metadata reads and changes the cluster metadata.
+type Metadata struct {
 	// Image returns the current metadata image.
 	Image func() *metadata.MetadataImage
-	// EnsureTopic creates a topic unless it exists, and passes the result to done, which may be nil.
-	EnsureTopic func(name string, done func(error))
-	// NewProducerID allocates a producer id that has never been used.
-	NewProducerID func(done func(id int64, err error))
 	// Quorum returns the status of the metadata quorum.
 	Quorum func() quorum.Status
 	// Control connects this node to the controller quorum.
 	Control ControlPlane
-	// CheckSecurity returns an error if this broker's listeners cannot use the given security settings.
-	CheckSecurity func(map[string]configs.Security) error
+	// Controller changes the metadata while this node leads the quorum.
+	Controller *controller.Controller
+	// EnsureTopic creates a topic unless it exists, and passes the result to done, which may be nil.
+	EnsureTopic func(name string, done func(error))
+	// NewProducerID allocates a producer id that has never been used.
+	NewProducerID func(done func(id int64, err error))
+}
+
+// Security authenticates, authorizes, throttles and audits clients. The authorizer is
+// Configs.Authorizer; if it is nil, every request is allowed.
+type Security struct {
 	// Logins holds the SASL mechanisms of the listeners.
 	Logins *login.Logins
-	// Authorizer evaluates ACLs. If it is nil, everything is allowed.
-	Authorizer *acl.Authorizer
 	// ACLs returns the ACLs that apply to requests with an API key, or nil until they are loaded.
 	ACLs func(key int16) *acl.Set
-	// Audit records logins, authorization failures and metadata changes. It is nil if auditing is off.
-	Audit *audit.Log
 	// Quotas enforces client quotas.
 	Quotas *quota.Manager
-	// Telemetry holds the client metrics subscriptions and the pushed metrics.
-	Telemetry *telemetry.Manager
-	Logger    *slog.Logger
-	// Metrics counts requests.
-	Metrics Metrics
+	// Audit records logins, authorization failures and metadata changes. It is nil if auditing is off.
+	Audit *audit.Log
+	// CheckSecurity returns an error if this broker's listeners cannot use the given security settings.
+	CheckSecurity func(map[string]configs.Security) error
+}
 
-	// Advertised holds the ApiVersions entries for each audience; see the function Advertised.
-	Advertised map[Audience][]protocol.VersionRange
-	// Workers queues a function that may block on a bounded pool. bytes is its estimated memory use.
-	Workers func(bytes int64, f func())
-	// Stopping is set during shutdown. New requests must then not wait.
-	Stopping atomic.Bool
-	// FetchMaxBytes limits the size of a Fetch response (fetch.max.bytes).
-	FetchMaxBytes int
-
-	mistakes loglimit.Limiter[nodeMistake]
+// rack returns this broker's rack, or nil if it has none.
+func (id *Identity) rack() *string {
+	if id.Configs.Rack == "" {
+		return nil
+	}
+	return &id.Configs.Rack
 }
 
 // Endpoint is where clients reach a broker.
@@ -126,9 +146,9 @@ func endpoints(b *Broker, listener string, nodes []int32) []protocol.NodeEndpoin
 		if slices.Contains(nodes[:i], id) {
 			continue
 		}
-		if id == b.NodeID {
+		if id == b.Configs.NodeID {
 			if e, ok := b.Endpoints[listener]; ok {
-				out = append(out, protocol.NodeEndpoint{NodeID: id, Host: e.Host, Port: e.Port, Rack: b.Rack})
+				out = append(out, protocol.NodeEndpoint{NodeID: id, Host: e.Host, Port: e.Port, Rack: b.rack()})
 			}
 			continue
 		}
@@ -143,7 +163,7 @@ func endpoints(b *Broker, listener string, nodes []int32) []protocol.NodeEndpoin
 
 // advertised lists the APIs that an audience may use now: those whose feature is finalized, or that need none.
 func (b *Broker) advertised(to Audience) []protocol.VersionRange {
-	return slices.DeleteFunc(slices.Clone(b.Advertised[to]), func(v protocol.VersionRange) bool { return !b.enabled(v.Key) })
+	return slices.DeleteFunc(Advertised(to), func(v protocol.VersionRange) bool { return !b.enabled(v.Key) })
 }
 
 // rebalanceProtocols maps features to the protocols that group.coordinator.rebalance.protocols can disable.

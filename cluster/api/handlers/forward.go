@@ -26,7 +26,7 @@ func forward(b *Broker, r *Request) {
 	envelope.RequestData = append(protocol.AppendRequestHeader(nil, r.RequestHeader), r.Body...)
 	envelope.RequestPrincipal = r.Client.Principal.Append(nil)
 	envelope.ClientHostAddress = r.Client.Addr.Addr().Unmap().AsSlice()
-	envelope.UnknownTags.Set(askedTag, binary.BigEndian.AppendUint32(nil, uint32(b.NodeID)))
+	envelope.UnknownTags.Set(askedTag, binary.BigEndian.AppendUint32(nil, uint32(b.Configs.NodeID)))
 	r.Async()
 	b.Control.Ask("forward", envelope, patience(b, req), func(answer kmsg.Response, err error) {
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/quota"
+	"kserver/cluster/configs"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/peer"
 	"kserver/protocol"
@@ -28,6 +29,11 @@ type fakeControl struct {
 	changed  []quorum.Change
 	refusal  error  // of changes
 	missing  func() // ends the absence of a broker; nil when none is missing
+}
+
+// newForwardingBroker returns a broker that can only forward requests to the active controller.
+func newForwardingBroker(cfg *configs.Broker, control ControlPlane) *Broker {
+	return &Broker{Identity: Identity{Configs: cfg}, Metadata: Metadata{Control: control}, Security: Security{Quotas: quota.NewManager()}}
 }
 
 func (c *fakeControl) Leads() bool { return c.leads }
@@ -123,7 +129,7 @@ func TestForward(t *testing.T) {
 	leader.Quotas, leader.Control = quota.NewManager(), &fakeControl{leads: true}
 	envelopes := &Client{From: Controllers, Host: "/broker", Principal: protocol.Anonymous}
 	control := &fakeControl{ask: func(req kmsg.Request) (kmsg.Response, error) { return run(t, leader, envelopes, req), nil }}
-	asked := &Broker{Quotas: quota.NewManager(), Control: control}
+	asked := newForwardingBroker(&configs.Broker{}, control)
 	client := &Client{From: Clients, Addr: netip.MustParseAddrPort("10.0.0.9:1234"), Principal: protocol.Principal{Type: "User", Name: "ann"}}
 
 	got := run(t, asked, client, createRequest("t")).(*kmsg.CreateTopicsResponse)
@@ -161,7 +167,7 @@ func TestForward(t *testing.T) {
 // TestEnvelope: the controller takes nothing out of an envelope but a client's request to it.
 func TestEnvelope(t *testing.T) {
 	control := &fakeControl{leads: true}
-	b := &Broker{Quotas: quota.NewManager(), Control: control}
+	b := newForwardingBroker(&configs.Broker{}, control)
 	envelope := func(change func(*kmsg.EnvelopeRequest)) protocol.ErrorCode {
 		req := kmsg.NewPtrEnvelopeRequest()
 		inner := createRequest("t")
@@ -196,7 +202,7 @@ func TestEnvelope(t *testing.T) {
 // TestBetweenNodes: what brokers and voters send reaches the control plane.
 func TestBetweenNodes(t *testing.T) {
 	control := &fakeControl{leads: true}
-	b := &Broker{Quotas: quota.NewManager(), Control: control}
+	b := newForwardingBroker(&configs.Broker{}, control)
 	from := &Client{From: Controllers}
 	heartbeat := kmsg.NewPtrBrokerHeartbeatRequest()
 	heartbeat.Version, heartbeat.BrokerID = 1, 4

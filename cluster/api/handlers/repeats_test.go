@@ -19,7 +19,7 @@ import (
 // A handler looks up a repeated entry a few times at most, and every entry still gets a result.
 func TestRepeatedEntriesAreLimited(t *testing.T) {
 	b, _, _ := guardedBroker(t)
-	b.Authorizer = nil
+	b.Configs.Authorizer = nil
 	const n = 100
 	groups := slices.Repeat([]string{"repeated"}, n)
 	resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "repeated"}
@@ -48,7 +48,7 @@ func TestRepeatedEntriesAreLimited(t *testing.T) {
 // The share coordinator gets a request of its own, with the group id, for each partition entry.
 func TestShareGroupIDIsNotMultiplied(t *testing.T) {
 	b, _, _ := guardedBroker(t)
-	b.Authorizer = nil
+	b.Configs.Authorizer = nil
 	const n = 10_000
 	for id, want := range map[string]bool{"g": true, strings.Repeat("g", 4096): false} {
 		described := kmsg.DescribeShareGroupOffsetsRequestGroup{
@@ -94,7 +94,7 @@ func TestOffsetMetadataIsNotMultiplied(t *testing.T) {
 
 func TestDescribeProducersTellsALongNameOnce(t *testing.T) {
 	b, _, _ := guardedBroker(t)
-	b.Authorizer = nil
+	b.Configs.Authorizer = nil
 	topic := kmsg.DescribeProducersRequestTopic{Topic: strings.Repeat("t", 30_000), Partitions: make([]int32, 100)}
 	for i := range topic.Partitions {
 		topic.Partitions[i] = int32(i)
@@ -136,7 +136,7 @@ func TestNoFetchSessionWithoutPermission(t *testing.T) {
 	if fetch(-1, "open").SessionID == 0 {
 		t.Error("no session for a consumer with Read")
 	}
-	b.Authorizer.SuperUsers = []acl.Principal{{Type: protocol.Anonymous.Type, Name: protocol.Anonymous.Name}}
+	b.Configs.Authorizer.SuperUsers = []acl.Principal{{Type: protocol.Anonymous.Type, Name: protocol.Anonymous.Name}}
 	if fetch(7, "secret").SessionID == 0 {
 		t.Error("no session for a follower with ClusterAction")
 	}
@@ -169,7 +169,7 @@ func TestAuthorizingATopologyIsLinear(t *testing.T) {
 // The share coordinator makes a key, and perhaps a record, with the group id for each partition entry.
 func TestShareStateGroupIDIsNotMultiplied(t *testing.T) {
 	b, _, _ := guardedBroker(t)
-	b.Authorizer = nil
+	b.Configs.Authorizer = nil
 	for key := int16(83); key <= 87; key++ {
 		for _, c := range []struct {
 			idBytes, partitions int

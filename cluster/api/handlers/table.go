@@ -170,7 +170,7 @@ func (a *API) Serves(version int16) bool { return version >= a.Min && version <=
 
 // Advertised returns the ApiVersions entries for an audience, sorted by key.
 func Advertised(to Audience) []protocol.VersionRange {
-	out := make([]protocol.VersionRange, 0, len(table))
+	out := make([]protocol.VersionRange, 0, len(byKey))
 	for i := range byKey {
 		if a := byKey[i]; a != nil && a.From&to != 0 && a.Key != protocol.KeyRaftMessages {
 			out = append(out, protocol.VersionRange{Key: a.Key, Min: a.Min, Max: a.Max})
