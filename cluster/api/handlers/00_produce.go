@@ -55,6 +55,32 @@ const (
 	produceWorkerBytes = 16 << 20
 )
 
+// produceStage is where the appends of a request run. A request only moves to a later stage.
+type produceStage uint8
+
+const (
+	stageLoop  produceStage = iota // on the event loop, which must not block on the disk
+	stageLight                     // on a worker, with a decompression budget
+	stageHeavy                     // on a worker, without limits
+)
+
+// stopReason says why the appends stopped before the end of the request.
+type stopReason uint8
+
+const (
+	notStopped     stopReason = iota
+	stopTooCostly             // the batch needs more decompression or recompression than the stage allows
+	stopNotLoaded             // the log must be loaded or recovered first
+	stopUnverified            // the batch starts a transaction, which the coordinator must confirm
+	stopLeadership            // this broker may be about to lead: the client's metadata may be newer
+)
+
+// appendStop is the outcome of an attempt to append. The zero value means that nothing is in the way.
+type appendStop struct {
+	reason    stopReason
+	partition *replica.Partition // only for stopLeadership
+}
+
 // delayedProduce holds the state of a Produce request from its appends to its response. It is reused
 // for later requests: see Request.produce.
 type delayedProduce struct {
@@ -62,15 +88,11 @@ type delayedProduce struct {
 	r    *Request
 	req  protocol.ProduceRequest
 	resp kmsg.ProduceResponse
-	// If bounded is set, quick is the remaining decompression budget in bytes.
-	bounded bool
-	quick   int64
-	light   bool // this is the second attempt, as a light task
-	// early is a partition that this broker may be about to lead: the client's metadata may be newer.
-	early *replica.Partition
-	// unlisted is set when the next batch starts a transaction on its partition and needs the
-	// coordinator's confirmation. enlisted holds the coordinator's result for each such partition.
-	unlisted bool
+	// stage is where the appends run. Before stageHeavy, budget is the number of bytes that they may
+	// still decompress.
+	stage  produceStage
+	budget int64
+	// enlisted holds the coordinator's result for each partition on which the request starts a transaction.
 	enlisted map[at]*enlisting
 	// appended lists the partitions that wait for acknowledgement.
 	appended []appended
@@ -110,7 +132,7 @@ func newProduce(b *Broker, r *Request) *delayedProduce {
 	}
 	topics := d.resp.Topics[:0]
 	*d = delayedProduce{
-		b: b, r: r, req: d.req, bounded: true, quick: produceLoopDecompressed,
+		b: b, r: r, req: d.req, budget: produceLoopDecompressed,
 		appended: d.appended[:0], leaders: d.leaders[:0], waits: d.waits[:0], due: d.due, late: d.late,
 	}
 	d.resp.Default()
@@ -133,7 +155,8 @@ const producePartMemory = 256
 
 func handle00Produce(b *Broker, r *Request) {
 	d := newProduce(b, r)
-	light := false
+	var stop appendStop
+	next := stageHeavy
 	err := protocol.ErrElements
 	if len(r.Body) <= produceLoopBytes {
 		err = d.req.Decode(r.Version, r.Body, produceLoopElements)
@@ -141,12 +164,14 @@ func handle00Produce(b *Broker, r *Request) {
 	switch {
 	case err == nil:
 		r.ChargeMemory(int64(d.req.Elements) * producePartMemory)
-		if d.append() {
+		if stop = d.append(); stop.reason == notStopped {
 			d.charge()
 			d.finish()
 			return
 		}
-		light = len(r.Body) <= produceLightBytes
+		if len(r.Body) <= produceLightBytes {
+			next = stageLight
+		}
 	case !errors.Is(err, protocol.ErrElements):
 		r.Close(err)
 		return
@@ -154,52 +179,53 @@ func handle00Produce(b *Broker, r *Request) {
 		return
 	}
 	r.Detach()
-	if light {
-		d.quick, d.light = produceLightDecompressed, true
-		d.later(produceLightDecompressed)
-		return
-	}
-	d.bounded = false
-	d.later(produceWorkerBytes)
+	d.stage, d.budget = next, produceLightDecompressed
+	d.resume(stop)
 }
 
 // charge records the request's bytes against the client's produce quota.
 func (d *delayedProduce) charge() { d.r.charge(quota.ProducerBytes, float64(len(d.r.Body))) }
 
-// later continues the appends on a worker. bytes is their estimated memory use.
-func (d *delayedProduce) later(bytes int64) {
-	if p := d.early; p != nil {
-		d.early = nil
-		if p.AwaitLead(func() { d.later(bytes) }) {
-			return
-		}
+// resume waits for what stopped the appends, and then continues them on a worker.
+func (d *delayedProduce) resume(stop appendStop) {
+	if stop.reason == stopLeadership && stop.partition.AwaitLead(d.retry) {
+		return
 	}
-	d.b.Workers(bytes, func() {
+	memory := int64(produceWorkerBytes)
+	if d.stage == stageLight {
+		memory = produceLightDecompressed
+	}
+	d.b.Workers(memory, func() {
 		// Decode again: Detach has moved the body, so an earlier result is invalid.
-		if err := d.req.Decode(d.r.Version, d.r.Body, protocol.MaxElements); err != nil {
+		switch err := d.req.Decode(d.r.Version, d.r.Body, protocol.MaxElements); {
+		case err != nil:
 			d.r.Close(err)
-			return
+		case stop.reason == stopUnverified:
+			d.enlist(d.retry)
+		default:
+			d.appendOnWorker()
 		}
-		if d.unlisted {
-			d.enlist(func() {
-				d.unlisted = false
-				d.later(bytes)
-			})
-			return
-		}
-		if !d.append() {
-			if !d.unlisted && d.early == nil {
-				d.bounded, bytes = false, produceWorkerBytes
-			}
-			d.later(bytes)
-			return
-		}
+	})
+}
+
+// retry continues the appends when a wait has ended.
+func (d *delayedProduce) retry() { d.resume(appendStop{}) }
+
+// appendOnWorker continues the appends. When all are done, it passes the request back to its loop.
+func (d *delayedProduce) appendOnWorker() {
+	stop := d.append()
+	if stop.reason == notStopped {
 		d.r.Post(func() {
 			d.charge()
 			d.r.Attach()
 			d.finish()
 		})
-	})
+		return
+	}
+	if stop.reason == stopTooCostly {
+		d.stage = stageHeavy
+	}
+	d.resume(stop)
 }
 
 // finish responds now, or waits for the appends to be acknowledged. Loop only.
@@ -228,9 +254,9 @@ type appended struct {
 	info      engine.AppendInfo
 }
 
-// append appends to each partition and fills in the results known so far. It returns false at a
-// partition that is too expensive or must wait; the next call resumes there.
-func (d *delayedProduce) append() (done bool) {
+// append appends to each partition and fills in the results known so far. It stops at a partition
+// that is too expensive or must wait; the next call resumes there.
+func (d *delayedProduce) append() appendStop {
 	topics := d.req.Topics
 	if len(d.resp.Topics) == 0 {
 		d.refused = !d.mayTransact()
@@ -242,12 +268,12 @@ func (d *delayedProduce) append() (done bool) {
 			d.answerTopic(rt, topic)
 		}
 		for j := len(d.resp.Topics[i].Partitions); j < len(rt.Partitions); j++ {
-			if !d.appendPartition(i, j, topic, terr) {
-				return false
+			if stop := d.appendPartition(i, j, topic, terr); stop.reason != notStopped {
+				return stop
 			}
 		}
 	}
-	return true
+	return appendStop{}
 }
 
 // answerTopic adds a topic to the response, reusing an earlier partition slice if there is one.
@@ -263,9 +289,9 @@ func (d *delayedProduce) answerTopic(rt *protocol.ProduceTopic, topic *replica.T
 	d.resp.Topics = append(d.resp.Topics, out)
 }
 
-// appendPartition appends to partition j of topic i and adds the result to the response. It returns
-// false if the append must be retried on a worker.
-func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *protocol.Error) (done bool) {
+// appendPartition appends to partition j of topic i and adds the result to the response, or returns
+// why the append must be retried.
+func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *protocol.Error) appendStop {
 	rp := &d.req.Topics[i].Partitions[j]
 	part := kmsg.NewProduceResponseTopicPartition()
 	part.Partition, part.BaseOffset, part.LogStartOffset, part.LogAppendTime = rp.Index, -1, -1, -1
@@ -275,19 +301,20 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		p, err = topic.Partition(rp.Index)
 	}
 	limit, ok := d.allow(rp.Records)
-	if !ok || p != nil && d.onLoop() && !p.Loaded() {
-		return false
+	if !ok {
+		return appendStop{reason: stopTooCostly}
+	}
+	if p != nil && d.stage == stageLoop && !p.Loaded() {
+		return appendStop{reason: stopNotLoaded}
 	}
 	where := at{i, j}
 	switch info, aerr := d.appendBatch(p, err, where, rp.Records, limit); {
 	case errors.Is(aerr, engine.ErrCostly):
-		return false
+		return appendStop{reason: stopTooCostly}
 	case errors.Is(aerr, engine.ErrTxnNotVerified) && d.enlisted[where] == nil:
-		d.unlisted = true
-		return false
+		return appendStop{reason: stopUnverified}
 	case aerr != nil && p != nil && replica.KafkaError(aerr).Code == protocol.NotLeaderOrFollower && p.MayLead():
-		d.early = p
-		return false
+		return appendStop{reason: stopLeadership, partition: p}
 	case aerr != nil:
 		d.leaders = failPartition(&part, topic, aerr, d.req.Version, d.leaders)
 		if p != nil && refusedByLog(aerr) {
@@ -301,31 +328,28 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	}
 	d.release(where)
 	d.resp.Topics[i].Partitions = append(d.resp.Topics[i].Partitions, part)
-	return true
+	return appendStop{}
 }
-
-// onLoop reports whether this is the first attempt, which must not block on the disk.
-func (d *delayedProduce) onLoop() bool { return d.bounded && !d.light }
 
 // allow returns the limit on a batch's decompressed size, or 0 for no limit. ok is false if too
 // little budget is left. Uncompressed batches use none of the budget.
 func (d *delayedProduce) allow(records []byte) (limit int64, ok bool) {
-	if !d.bounded {
+	if d.stage == stageHeavy {
 		return 0, true
 	}
 	batch, _, err := recordbatch.Next(records)
 	if err != nil || batch.Codec() == recordbatch.CodecNone {
-		return d.quick, true
+		return d.budget, true
 	}
 	ratio := int64(produceLoopRatio)
-	if d.light {
+	if d.stage == stageLight {
 		ratio = packs(batch.Codec())
 	}
 	limit = ratio * int64(len(records))
-	if d.quick-limit <= 0 || ratio == 0 {
+	if d.budget-limit <= 0 || ratio == 0 {
 		return 0, false
 	}
-	d.quick -= limit
+	d.budget -= limit
 	return limit, true
 }
 
