@@ -3,10 +3,11 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"kserver/internal/loglimit"
 )
 
 // diskSpace tracks a directory's free space: whether client appends are allowed, how many were
@@ -19,10 +20,7 @@ type diskSpace struct {
 	checkedAt atomic.Int64
 	full      atomic.Bool
 	refused   atomic.Uint64
-
-	mu       sync.Mutex
-	lastSaid time.Time
-	unsaid   uint64 // refusals since then
+	warnings  loglimit.Limiter[struct{}]
 }
 
 const (
@@ -60,23 +58,14 @@ func (d *logDir) belowReserve() bool {
 // since the last message.
 func (d *logDir) refuse(tp TopicPartition, cause error) error {
 	d.space.refused.Add(1)
-	d.space.mu.Lock()
-	now := d.m.cfg.Clock.Now()
-	d.space.unsaid++
-	refused := d.space.unsaid
-	say := d.space.lastSaid.IsZero() || now.Sub(d.space.lastSaid) >= refusalLogInterval
-	if say {
-		d.space.lastSaid, d.space.unsaid = now, 0
-	}
-	d.space.mu.Unlock()
 	if cause == nil {
 		cause = fmt.Errorf("less than the reserve is free in %s", d.path)
 	} else {
 		d.checkSpace() // another program may have filled the disk since the last check
 	}
-	if say {
+	if suppressed, ok := d.space.warnings.AllowCounted(struct{}{}, d.m.cfg.Clock.Now()); ok {
 		d.m.logger.Warn("appends refused, no space left", "dir", d.path, "topic", tp.Topic, "partition", tp.Partition,
-			"refused", refused, "err", cause)
+			"refused", suppressed+1, "err", cause)
 	}
 	return fmt.Errorf("%w: %w: %s: %w", ErrStorage, ErrDiskFull, tp, cause)
 }

@@ -53,6 +53,7 @@ type logDir struct {
 // newLogDir returns a logDir that is not opened yet.
 func newLogDir(m *LogManager, path string) *logDir {
 	d := &logDir{m: m, path: path, previousEpoch: -1}
+	d.space.warnings.Interval = refusalLogInterval
 	d.losses.previous.BrokerEpoch, d.losses.current.BrokerEpoch = -1, -1
 	d.recoverer, d.watch.d = &recoverer{d: d}, d
 	d.committer = newCommitter(d, newRoundSyncer(&m.cfg))

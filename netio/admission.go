@@ -84,7 +84,7 @@ func (l *Loop) arrive(ln *listener, fd int) {
 		return
 	}
 	l.stats.acceptRests.Add(1)
-	l.srv.warn.log(l.log, l.now, "connections come too fast, accepting rests", "listener", ln.name, "rest", rest)
+	l.warn("connections come too fast, accepting rests", "listener", ln.name, "rest", rest)
 	l.hold(ln, a)
 	ln.resting = l.After(rest, func() {
 		ln.resting = nil
@@ -120,23 +120,23 @@ func (l *Loop) enter(ln *listener, a arrival) {
 	switch e {
 	case busyWithTLS:
 		l.stats.handshakesFull.Add(1)
-		s.warn.log(l.log, l.now, "too many TLS handshakes at a time, new connections wait", "listener", ln.name)
+		l.warn("too many TLS handshakes at a time, new connections wait", "listener", ln.name)
 		l.hold(ln, a)
 		l.After(s.handshakes.patience, func() { l.readmit(ln) })
 		return
 	case Full:
 		l.stats.acceptsFull.Add(1)
-		s.warn.log(l.log, l.now, "too many connections, new ones wait", "listener", ln.name)
+		l.warn("too many connections, new ones wait", "listener", ln.name)
 		l.hold(ln, a)
 		return
 	case TooMany:
 		l.stats.rejectedPerIP.Add(1)
-		s.warn.log(l.log, l.now, "too many connections of one address, closing a new one", "remote", a.remote)
+		l.warn("too many connections of one address, closing a new one", "remote", a.remote)
 		closeSocket(l, a.fd)
 		return
 	case TooFast:
 		l.stats.rejectedRate.Add(1)
-		s.warn.log(l.log, l.now, "connections of one address come too fast, closing a new one", "remote", a.remote, "after", wait)
+		l.warn("connections of one address come too fast, closing a new one", "remote", a.remote, "after", wait)
 		l.linger(ln, a.fd, wait)
 		return
 	case EnteredOver:

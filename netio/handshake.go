@@ -253,7 +253,7 @@ func (s *Server) handshakeFailed(ln *listener, a arrival, err error) {
 	if advice := s.cfg.HandshakeAdvice[handshakeFailures[cause].name]; advice != "" {
 		attrs = append(attrs, "fix", advice)
 	}
-	s.warnTLS[cause].log(s.cfg.Logger, time.Now(), handshakeFailures[cause].message, attrs...)
+	s.warn(s.cfg.Logger, handshakeFailures[cause].name, time.Now(), handshakeFailures[cause].message, attrs...)
 }
 
 // HandshakeFailures counts the TLS handshakes that failed, by cause. Any goroutine may call it.

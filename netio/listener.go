@@ -206,7 +206,7 @@ func (l *Loop) onAccept(ln *listener, fd int, err error) {
 		l.relisten(ln) // the client gave up first
 	default:
 		l.stats.acceptErrors.Add(1)
-		l.srv.warn.log(l.log, l.now, "accept failed, pausing", "listener", ln.name, "err", err)
+		l.warn("accept failed, pausing", "listener", ln.name, "err", err)
 		ln.resting = l.After(acceptBackoff, func() {
 			ln.resting = nil
 			l.relisten(ln)

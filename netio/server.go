@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/internal/loglimit"
 )
 
 // Server owns the listeners and the loops. Its methods may be called from any
@@ -23,8 +25,8 @@ type Server struct {
 	loops   []*Loop
 	budget  inputBudget
 	nextID  atomic.Uint64
-	warn    throttle
-	warnTLS [len(handshakeFailures)]throttle // failed handshakes, by cause
+
+	warnings loglimit.Limiter[string] // by subject; see warn
 
 	handshakes handshakes
 	kernelTLS  func() error // returns nil if the kernel can encrypt
@@ -55,6 +57,7 @@ func New(cfg Config, h Handler) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, handler: h}
+	s.warnings.Interval = warnInterval
 	s.budget.limit = cfg.InputBudgetBytes
 	s.handshakes.init(&s.cfg)
 	s.kernelTLS = sync.OnceValue(func() error {

@@ -91,7 +91,7 @@ func (f *connHandler) closed(c *netio.Conn, k *conn, err error) {
 		f.logNodeLogin(k, err)
 		return
 	}
-	if n, ok := f.limit.Allow(time.Now()); ok {
+	if n, ok := f.closeLines.AllowCounted(struct{}{}, time.Now()); ok {
 		attrs := []any{"peer", c.RemoteAddr(), "reason", closeReasons[reason].name, "err", err}
 		if k.header.Key != noRequest {
 			attrs = append(attrs, "last_api", protocol.APIName(k.header.Key), "last_api_version", k.header.Version)

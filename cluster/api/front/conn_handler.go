@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
@@ -24,9 +25,10 @@ type connHandler struct {
 	broker  *handlers.Broker
 	workers *workers
 	logger  *slog.Logger
-	limit   logLimit
 	closes  closeCounts
 	watch   *watch
+	// closeLines rate-limits the warnings about closed connections.
+	closeLines loglimit.Limiter[struct{}]
 	// nodeLogins rate-limits the warnings about failed logins of other nodes.
 	nodeLogins loglimit.Limiter[nodeLogin]
 	// throttled counts the requests that wait for a throttle time to end.
@@ -40,7 +42,10 @@ type connHandler struct {
 }
 
 func newConnHandler(w *workers, watch *watch, logger *slog.Logger) *connHandler {
-	return &connHandler{workers: w, watch: watch, logger: logger, conns: map[*netio.Conn]*conn{}, shards: map[*netio.Loop]*shard{}}
+	return &connHandler{
+		workers: w, watch: watch, logger: logger, closeLines: loglimit.Limiter[struct{}]{Interval: time.Second},
+		conns: map[*netio.Conn]*conn{}, shards: map[*netio.Loop]*shard{},
+	}
 }
 
 // shard is the state of one event loop. Only that loop uses it.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/internal/clock"
+	"kserver/internal/loglimit"
 )
 
 // Saturation monitoring shows what clients wait for when the broker cannot keep up. A metric names
@@ -115,11 +116,10 @@ func share(part, d time.Duration) float64 { return min(1, float64(part)/float64(
 
 // saturation is the state of one resource.
 type saturation struct {
-	since  time.Time // start of the current period of saturation
-	spent  int       // consecutive samples without spare capacity
-	calm   int       // consecutive samples with spare capacity
-	on     bool
-	logged time.Time
+	since time.Time // start of the current period of saturation
+	spent int       // consecutive samples without spare capacity
+	calm  int       // consecutive samples with spare capacity
+	on    bool
 }
 
 // watch detects saturation by comparing samples while the node is active. It is safe for concurrent use.
@@ -127,6 +127,7 @@ type watch struct {
 	logger *slog.Logger
 	read   func() *load
 	awake  atomic.Bool
+	lines  loglimit.Limiter[string] // by resource
 
 	mu     sync.Mutex
 	closed bool
@@ -137,7 +138,7 @@ type watch struct {
 }
 
 func newWatch(logger *slog.Logger, read func() *load) *watch {
-	return &watch{logger: logger, read: read}
+	return &watch{logger: logger, read: read, lines: loglimit.Limiter[string]{Interval: saturatedLines}}
 }
 
 // wake starts sampling, which continues until the node is idle.
@@ -187,8 +188,7 @@ func (w *watch) sample(now time.Time, is *load) bool {
 	for i := range resources {
 		why := resources[i].why(was, is, d)
 		s := &w.states[i]
-		if s.note(now, d, why != ""); why != "" && s.on && now.Sub(s.logged) >= saturatedLines {
-			s.logged = now
+		if s.note(now, d, why != ""); why != "" && s.on && w.lines.Allow(resources[i].name, now) {
 			w.logger.Warn("saturated", "resource", resources[i].name, "since", s.since.UTC().Format(time.RFC3339), "for", now.Sub(s.since).Round(time.Second), "seen", why, "advice", resources[i].advice)
 		}
 		more = more || s.on || s.spent > 0
