@@ -78,8 +78,8 @@
 //
 // # Where consumer groups differ from Kafka's
 //
-//   - For 30 seconds after a large group's assignment changes, its members get a shorter heartbeat
-//     interval, so that they learn of the next change sooner (group.series.heartbeat.interval.ms).
+//   - If group.series.heartbeat.interval.ms is set, the members of a large group get that shorter
+//     heartbeat interval for 30 seconds after each new assignment. It is off by default.
 //     Share and streams groups do the same.
 //   - A target assignment that exceeds one batch is written in several batches, with its epoch last.
 //   - A new pattern is resolved within the heartbeat that subscribes to it, unless there are too
