@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"kserver/internal/clock"
 	"kserver/protocol"
 )
 
@@ -24,7 +25,7 @@ type entry struct {
 // writes are durable, and releases responses in event order. Events are queued under the shard's
 // mutex, so their order is the order of the log.
 type answers struct {
-	clock   Clock
+	clock   clock.Clock
 	timer   Timer
 	timeout time.Duration
 	limit   int

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"kserver/internal/clock"
 	"kserver/internal/serial"
 )
 
@@ -21,8 +22,8 @@ type Config struct {
 	Topic string
 	// Storage is the log of the topic's partitions that this broker leads.
 	Storage Storage
-	Clock   Clock // nil: SystemClock
-	Timer   Timer // required
+	Clock   clock.Clock // nil: clock.System
+	Timer   Timer       // required
 	Logger  *slog.Logger
 	// NewState returns the empty state of a partition, into which the log is replayed.
 	NewState func(partition int32) State
@@ -44,7 +45,7 @@ type Config struct {
 // EnsureDefaults sets unset fields to their defaults.
 func (c *Config) EnsureDefaults() {
 	if c.Clock == nil {
-		c.Clock = SystemClock{}
+		c.Clock = clock.System
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

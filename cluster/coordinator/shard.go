@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/internal/clock"
 	"kserver/protocol"
 )
 
@@ -25,7 +26,7 @@ type shard struct {
 	partition int32
 	storage   Storage
 	timer     Timer
-	clock     Clock
+	clock     clock.Clock
 	// onFailure notifies the Runtime, once, that a write failed to become durable. It must not lock
 	// the shard, because it may be called within one of the shard's events.
 	onFailure func(sh *shard, err error)
@@ -144,6 +145,6 @@ func (sh *shard) broken() bool {
 func (sh *shard) getStatus() status { return status(sh.status.Load()) }
 
 // newAnswers returns an empty response queue.
-func newAnswers(clock Clock, timer Timer, timeout time.Duration, limit int) answers {
+func newAnswers(clock clock.Clock, timer Timer, timeout time.Duration, limit int) answers {
 	return answers{clock: clock, timer: timer, timeout: timeout, limit: limit}
 }

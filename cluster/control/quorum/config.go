@@ -13,15 +13,9 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/internal/clock"
 	"kserver/internal/planted"
 )
-
-// Clock is the source of time.
-type Clock interface {
-	Now() time.Time
-	// AfterFunc calls f after d. stop cancels the call if it has not started.
-	AfterFunc(d time.Duration, f func()) (stop func())
-}
 
 // Executor runs the functions posted to it one at a time, in order.
 type Executor interface{ Post(f func()) }
@@ -113,7 +107,7 @@ type Config struct {
 	// Snapshots says when snapshots are taken and how much of the log is kept.
 	Snapshots snapshots.Policy
 
-	Clock    Clock
+	Clock    clock.Clock
 	Executor Executor
 	// Background runs slow work in order: it writes the snapshots.
 	Background Executor

@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/coordinator"
 	"kserver/cluster/coordinator/group/streams"
+	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol"
 )
@@ -94,7 +95,7 @@ type Config struct {
 	// commits fail.
 	Enlist func(e Enlistment, done func(protocol.ErrorCode))
 	Timer  coordinator.Timer // required
-	Clock  coordinator.Clock // nil: the system clock
+	Clock  clock.Clock       // nil: the system clock
 	Logger *slog.Logger
 	// NewID generates the unique part of member ids; nil: random UUIDs.
 	NewID func() string
@@ -165,7 +166,7 @@ func (c *Config) EnsureDefaults() {
 		c.Loaders = DefaultCoordinatorLoaders
 	}
 	if c.Clock == nil {
-		c.Clock = coordinator.SystemClock{}
+		c.Clock = clock.System
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -10,6 +10,7 @@ import (
 
 	"kserver/cluster/coordinator"
 	"kserver/engine"
+	"kserver/internal/clock"
 	"kserver/internal/serial"
 )
 
@@ -51,7 +52,7 @@ type Config struct {
 	// Cluster is required.
 	Cluster    Cluster
 	Timer      coordinator.Timer // required
-	Clock      coordinator.Clock // nil: the system's
+	Clock      clock.Clock       // nil: the system's
 	Background serial.Executor   // see coordinator.Config
 	Logger     *slog.Logger
 }
@@ -90,7 +91,7 @@ func (c *Config) EnsureDefaults() {
 		c.MaxIDs = DefaultMaxIDs
 	}
 	if c.Clock == nil {
-		c.Clock = coordinator.SystemClock{}
+		c.Clock = clock.System
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

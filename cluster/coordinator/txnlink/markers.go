@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/coordinator"
 	"kserver/cluster/replica"
 	"kserver/engine"
+	"kserver/internal/clock"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -35,7 +36,7 @@ type Markers struct {
 	Offsets func(partition int32, m Marker, done func(protocol.ErrorCode))
 	// Do schedules a function that may block. bytes is its expected memory use.
 	Do    func(bytes int64, run func())
-	Clock coordinator.Clock
+	Clock clock.Clock
 	Timer coordinator.Timer
 	// Timeout is how long a request waits for the in-sync replicas. Markers that are not replicated by
 	// then get REQUEST_TIMED_OUT, and the coordinator retries.

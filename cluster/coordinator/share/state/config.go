@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kserver/cluster/coordinator"
+	"kserver/internal/clock"
 	"kserver/internal/serial"
 )
 
@@ -48,7 +49,7 @@ type Config struct {
 	Exists func(topic [16]byte, partition int32) bool
 
 	Timer      coordinator.Timer // required
-	Clock      coordinator.Clock // nil: the system's
+	Clock      clock.Clock       // nil: the system's
 	Background serial.Executor   // see coordinator.Config
 	Logger     *slog.Logger
 }

@@ -2,17 +2,6 @@ package coordinator
 
 import "time"
 
-// Clock provides the current time. Tests inject their own.
-type Clock interface {
-	Now() time.Time
-}
-
-// SystemClock is the machine's clock.
-type SystemClock struct{}
-
-// Now returns time.Now.
-func (SystemClock) Now() time.Time { return time.Now() }
-
 // Timer runs functions after a delay. Wheel is the production implementation.
 type Timer interface {
 	// After schedules f to be called once, after d, on a goroutine of the Timer and never on the
