@@ -159,7 +159,7 @@ func (p *Partition) Acknowledge(member string, acks []AckBatch, done func(*proto
 		if err == nil {
 			err = errNotAcquired
 		}
-		done(err)
+		done(forClient(err))
 		return
 	}
 	write, err := p.records.acknowledge(member, acks, now, l)
