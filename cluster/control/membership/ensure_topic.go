@@ -47,7 +47,7 @@ func (m *Member) EnsureTopic(t Topic, done func(error)) {
 		if err != nil {
 			err = &protocol.Error{Code: protocol.RequestTimedOut}
 		} else {
-			err = createdError(&resp.(*kmsg.CreateTopicsResponse).Topics[0])
+			err = createdError(resp.(*kmsg.CreateTopicsResponse))
 		}
 		if err != nil {
 			m.cfg.Logger.Warn("cannot create an internal topic: its next use tries again", "topic", t.Name, "err", err)
@@ -58,8 +58,12 @@ func (m *Member) EnsureTopic(t Topic, done func(error)) {
 	})
 }
 
-// createdError returns the error for a topic, or nil if the topic was created or already existed.
-func createdError(t *kmsg.CreateTopicsResponseTopic) error {
+// createdError returns the error for the requested topic, or nil if it was created or already existed.
+func createdError(resp *kmsg.CreateTopicsResponse) error {
+	if len(resp.Topics) == 0 {
+		return protocol.Errorf(protocol.UnknownServerError, "The controller's CreateTopics response has no topics.")
+	}
+	t := &resp.Topics[0]
 	code := protocol.ErrorCode(t.ErrorCode)
 	if code == protocol.None || code == protocol.TopicAlreadyExists {
 		return nil
