@@ -37,6 +37,9 @@ func (l *link) run() {
 	for l.needed() {
 		conn, versions, err := l.connect(timeout)
 		if l.p.closing.Err() != nil {
+			if err == nil {
+				_ = conn.Close()
+			}
 			continue // needed fails the calls
 		}
 		if err = l.p.reached(l.to, err); err != nil {
