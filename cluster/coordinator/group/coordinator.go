@@ -87,7 +87,9 @@ func (c *Coordinator) Metrics() *Metrics { return &c.metrics }
 // RuntimeMetrics returns the counters of the underlying coordinator.Runtime.
 func (c *Coordinator) RuntimeMetrics() *coordinator.Metrics { return c.runtime.Metrics() }
 
-// TopicsDeleted removes the offsets of deleted topics from every group on this broker.
+// TopicsDeleted removes the offsets of deleted topics from every group on this broker. As in Kafka, a
+// shard that is loading misses the deletion. Its offsets stay until they expire, and their topic id
+// keeps them from applying to a new topic of the same name.
 func (c *Coordinator) TopicsDeleted(deleted []TopicInfo) {
 	for _, p := range c.runtime.Partitions() {
 		c.resume(p, func(ev *coordinator.Event, s *shard) {
