@@ -14,7 +14,6 @@ import (
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
 	"kserver/internal/lag"
-	"kserver/internal/lag/remote"
 )
 
 const (
@@ -31,7 +30,7 @@ const (
 // it reads the partitions that this broker leads directly, and queries the leaders of the others.
 type groupLag struct {
 	b       *Node
-	others  remote.Leaders
+	others  lag.Leaders
 	tracker *lag.Tracker
 
 	round   sync.Mutex      // held by the running round
@@ -40,7 +39,7 @@ type groupLag struct {
 }
 
 func (b *Node) newGroupLag() *groupLag {
-	s := &groupLag{b: b, others: remote.Leaders{Cluster: lagPeers{b}}}
+	s := &groupLag{b: b, others: lag.Leaders{Cluster: lagPeers{b}}}
 	s.tracker = lag.NewTracker(s, lag.Config{Now: b.env.Clock.Now})
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	return s
@@ -237,11 +236,11 @@ func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at time.Tim
 		if err != nil {
 			return at, false, err
 		}
-		ms, next, err := remote.FirstRecord(batch, offset)
+		ms, next, err := lag.FirstRecord(batch, offset)
 		switch {
 		case err != nil:
 			return at, false, err
-		case remote.Found(ms):
+		case lag.Found(ms):
 			return time.UnixMilli(ms), ms >= 0, nil
 		case next <= offset:
 			return at, false, nil // unexpected: the batch ends before offset
@@ -251,13 +250,13 @@ func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at time.Tim
 	return at, true, nil
 }
 
-// lagPeers sends requests to partition leaders. It implements remote.Cluster.
+// lagPeers sends requests to partition leaders. It implements lag.Cluster.
 type lagPeers struct{ b *Node }
 
-// Topics implements remote.Cluster.
-func (c lagPeers) Topics(_ context.Context, names []string) (map[string]remote.Topic, error) {
+// Topics implements lag.Cluster.
+func (c lagPeers) Topics(_ context.Context, names []string) (map[string]lag.Topic, error) {
 	image := c.b.image()
-	topics := make(map[string]remote.Topic, len(names))
+	topics := make(map[string]lag.Topic, len(names))
 	for _, name := range names {
 		t, ok := image.Topic(name)
 		if !ok {
@@ -270,12 +269,12 @@ func (c lagPeers) Topics(_ context.Context, names []string) (map[string]remote.T
 				leaders[int32(i)] = p.Leader
 			}
 		}
-		topics[name] = remote.Topic{ID: t.ID, Leaders: leaders}
+		topics[name] = lag.Topic{ID: t.ID, Leaders: leaders}
 	}
 	return topics, nil
 }
 
-// Send implements remote.Cluster.
+// Send implements lag.Cluster.
 func (c lagPeers) Send(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	node, ok := c.b.brokerNode(broker)
 	if !ok {

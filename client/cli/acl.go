@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
 )
 
 const aclHelp = `List, add and remove ACLs (access control lists). An ACL allows or denies a user operations on a topic, a
@@ -101,14 +103,14 @@ func (a *aclFlags) resource() (kind kmsg.ACLResourceType, name *string, err erro
 			continue
 		}
 		if kind != kmsg.ACLResourceTypeAny {
-			return kind, name, usagef("give one of --topic, --group, --transactional-id and --cluster")
+			return kind, name, client.Usagef("give one of --topic, --group, --transactional-id and --cluster")
 		}
 		if kind, name = r.kind, r.name; name == nil {
 			name = new("kafka-cluster")
 		}
 	}
 	if a.prefixed && (name == nil || a.cluster) {
-		return kind, name, usagef("--prefixed goes with --topic, --group or --transactional-id")
+		return kind, name, client.Usagef("--prefixed goes with --topic, --group or --transactional-id")
 	}
 	return kind, name, nil
 }
@@ -143,7 +145,7 @@ func parseOperations(words []string) (ops []kmsg.ACLOperation, err error) {
 	for _, word := range words {
 		op, err := kmsg.ParseACLOperation(word)
 		if err != nil || op < kmsg.ACLOperationAll {
-			return nil, usagef("there is no operation %s; kserver acl --help lists them", word)
+			return nil, client.Usagef("there is no operation %s; kserver acl --help lists them", word)
 		}
 		ops = append(ops, op)
 	}
@@ -225,11 +227,11 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		case err != nil:
 			return err
 		case a.user == "":
-			return usagef("say for whom the rule is, with --user")
+			return client.Usagef("say for whom the rule is, with --user")
 		case name == nil:
-			return usagef("say what the rule is about, with --topic, --group, --transactional-id or --cluster")
+			return client.Usagef("say what the rule is about, with --topic, --group, --transactional-id or --cluster")
 		case len(args) == 0:
-			return usagef("say which operations, such as read or write")
+			return client.Usagef("say which operations, such as read or write")
 		}
 		ops, err := parseOperations(args)
 		for _, op := range ops {
@@ -291,7 +293,7 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if f.Principal == nil && f.ResourceName == nil {
-			return usagef("say which rules to remove, with --user, --topic, --group, --transactional-id or --cluster")
+			return client.Usagef("say which rules to remove, with --user, --topic, --group, --transactional-id or --cluster")
 		}
 		ops, err := parseOperations(args)
 		if len(args) == 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/client/command"
 	"kserver/security/acl"
 )
 
@@ -27,31 +28,31 @@ func (s *session) planACLs(ctx context.Context, rules []aclLine, add bool) error
 	if !add {
 		done = "could be removed"
 	}
-	part := newPart("acl", "", done)
+	part := command.NewPart("acl", "", done)
 	changed := 0
 	after := slices.Clone(all)
 	for _, r := range rules {
 		at := slices.Index(after, r)
 		switch {
 		case add && at >= 0:
-			part.Changes = append(part.Changes, Change{What: r.String(), Old: new("a rule"), New: new("a rule"), Note: "there already"})
+			part.Changes = append(part.Changes, command.Change{What: r.String(), Old: new("a rule"), New: new("a rule"), Note: "there already"})
 			continue
 		case at < 0 && !add:
 			continue // named twice
 		case add:
 			after = append(after, r)
-			part.gain(r.String(), "a rule")
+			part.Add(r.String(), "a rule")
 		default:
 			after = slices.Delete(after, at, at+1)
-			part.lose(r.String(), "a rule")
+			part.Remove(r.String(), "a rule")
 		}
 		changed++
 	}
 	part.Title = fmt.Sprintf("%s %s", count(changed, "rule"), done)
-	rights := newPart("rights", "", "would change")
+	rights := command.NewPart("rights", "", "would change")
 	rights.Title = "what the rules allow then"
 	rights.Changes = append(rights.Changes, compareRights(rules, all, after)...)
-	plan := Plan{part}
+	plan := command.Plan{part}
 	if len(rights.Changes) > 0 {
 		plan = append(plan, rights)
 	}
@@ -83,10 +84,10 @@ func (l aclLine) on() string {
 
 // compareRights says what all rules together allow those whom the changed ones are for, before and after. Super users and
 // allow.everyone.if.no.acl.found do not count: brokers do not tell of them.
-func compareRights(rules, before, after []aclLine) []Change {
+func compareRights(rules, before, after []aclLine) []command.Change {
 	var a acl.Authorizer
 	old, now := ruleSet(before), ruleSet(after)
-	var changes []Change
+	var changes []command.Change
 	seen := make(map[string]bool)
 	for _, l := range rules {
 		what := l.Principal
@@ -101,7 +102,7 @@ func compareRights(rules, before, after []aclLine) []Change {
 		kind, name, _ := strings.Cut(r.Principal, ":")
 		host, _ := netip.ParseAddr(l.Host) // of no host when the rule is for all
 		who := acl.Asker{Type: kind, Name: name, Host: host}
-		c := Change{What: what, Old: rights(a.Permitted(&old, &who, r.Resource, r.Name), r.Resource), New: rights(a.Permitted(&now, &who, r.Resource, r.Name), r.Resource)}
+		c := command.Change{What: what, Old: rights(a.Permitted(&old, &who, r.Resource, r.Name), r.Resource), New: rights(a.Permitted(&now, &who, r.Resource, r.Name), r.Resource)}
 		if deref(c.Old) == deref(c.New) {
 			c.Note = "the same: other rules decide"
 		}

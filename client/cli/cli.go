@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"kserver/client"
 )
 
 // groupID puts the commands under a heading of their own in the help of their parent.
@@ -45,9 +47,9 @@ func UnknownCommand(cmd *cobra.Command, name string) error {
 	message := `unknown command "` + cmd.CommandPath() + " " + name + `"`
 	cmd.SuggestionsMinimumDistance = 2
 	if near := cmd.SuggestionsFor(name); len(near) > 0 {
-		return usagef("%s; did you mean %s?", message, strings.Join(near, " or "))
+		return client.Usagef("%s; did you mean %s?", message, strings.Join(near, " or "))
 	}
-	return usagef("%s; %s --help lists the commands", message, cmd.CommandPath())
+	return client.Usagef("%s; %s --help lists the commands", message, cmd.CommandPath())
 }
 
 // outputFlag adds --output to a command whose output is a table.
@@ -65,7 +67,7 @@ func short(cmd *cobra.Command) string {
 func names(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return usagef("%s: give the %s; %s --help shows how", short(cmd), what, cmd.CommandPath())
+			return client.Usagef("%s: give the %s; %s --help shows how", short(cmd), what, cmd.CommandPath())
 		}
 		return nil
 	}
@@ -76,9 +78,9 @@ func exactly(what ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < len(what):
-			return usagef("%s: give the %s; %s --help shows how", short(cmd), what[len(args)], cmd.CommandPath())
+			return client.Usagef("%s: give the %s; %s --help shows how", short(cmd), what[len(args)], cmd.CommandPath())
 		case len(args) > len(what):
-			return usagef("%s: unexpected argument %q; %s --help shows how", short(cmd), args[len(what)], cmd.CommandPath())
+			return client.Usagef("%s: unexpected argument %q; %s --help shows how", short(cmd), args[len(what)], cmd.CommandPath())
 		}
 		return nil
 	}
@@ -91,10 +93,10 @@ func keyValues(from string, list []string) (keys []string, values map[string]str
 		key, value, ok := strings.Cut(text, "=")
 		key = strings.TrimSpace(key)
 		if !ok || key == "" {
-			return nil, nil, usagef("%s %s: give it as key=value", from, text)
+			return nil, nil, client.Usagef("%s %s: give it as key=value", from, text)
 		}
 		if _, twice := values[key]; twice {
-			return nil, nil, usagef("%s: %s is given twice", from, key)
+			return nil, nil, client.Usagef("%s: %s is given twice", from, key)
 		}
 		keys, values[key] = append(keys, key), value
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
 )
 
 // execute runs a command line and returns its output and error.
@@ -26,7 +28,7 @@ func execute(environ []string, args ...string) (string, error) {
 }
 
 func code(err error) int {
-	if failure, ok := errors.AsType[*Failure](err); ok {
+	if failure, ok := errors.AsType[*client.Failure](err); ok {
 		return failure.Code
 	}
 	return -1
@@ -114,7 +116,7 @@ func TestUsage(t *testing.T) {
 		"group list --describe --group g":          "it is a command: kserver group describe GROUP...",
 		"config --alter --add-config a=1":          "use kserver config set",
 	} {
-		if _, err := execute([]string{"KSERVER_BOOTSTRAP=127.0.0.1:1"}, strings.Fields(line)...); code(err) != ExitUsage || !strings.Contains(err.Error(), want) {
+		if _, err := execute([]string{"KSERVER_BOOTSTRAP=127.0.0.1:1"}, strings.Fields(line)...); code(err) != client.ExitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("kserver %s: code %d, %v", line, code(err), err)
 		}
 	}
@@ -123,7 +125,7 @@ func TestUsage(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	for _, line := range []string{"topic list", "produce t -v x", "consume t", "consume t -g g", "group list", "config get topic t", "cluster"} {
 		_, err := execute([]string{"KSERVER_BOOTSTRAP=127.0.0.1:1"}, strings.Fields(line)...)
-		if code(err) != ExitUnreachable || err.Error() != "no broker at 127.0.0.1:1: connection refused; -b host:port names another" {
+		if code(err) != client.ExitUnreachable || err.Error() != "no broker at 127.0.0.1:1: connection refused; -b host:port names another" {
 			t.Errorf("kserver %s: code %d, %v", line, code(err), err)
 		}
 	}
@@ -149,20 +151,20 @@ func TestVariables(t *testing.T) {
 func TestFailures(t *testing.T) {
 	text := "Topic 'x' already exists."
 	err := brokerError("topic x", kerr.TopicAlreadyExists.Code, &text)
-	if code(err) != ExitFailed || err.Error() != "topic x: Topic 'x' already exists (TOPIC_ALREADY_EXISTS)" {
+	if code(err) != client.ExitFailed || err.Error() != "topic x: Topic 'x' already exists (TOPIC_ALREADY_EXISTS)" {
 		t.Error(err)
 	}
-	if err := brokerError("group g", kerr.GroupIDNotFound.Code, nil); code(err) != ExitNotFound || !errors.Is(err, kerr.GroupIDNotFound) {
+	if err := brokerError("group g", kerr.GroupIDNotFound.Code, nil); code(err) != client.ExitNotFound || !errors.Is(err, kerr.GroupIDNotFound) {
 		t.Error(err)
 	}
 	if err := brokerError("x", 0, nil); err != nil {
 		t.Error(err)
 	}
 	var several tally
-	if !several.add(nil) || several.add(failf(ExitNotFound, "one")) || several.add(failf(ExitFailed, "two")) {
+	if !several.add(nil) || several.add(client.Failf(client.ExitNotFound, "one")) || several.add(client.Failf(client.ExitFailed, "two")) {
 		t.Error("add does not report what it was given")
 	}
-	if err := several.err(); code(err) != ExitNotFound || err.Error() != "one\nkserver: two" {
+	if err := several.err(); code(err) != client.ExitNotFound || err.Error() != "one\nkserver: two" {
 		t.Error(err)
 	}
 }
@@ -203,7 +205,7 @@ func TestSelectEntries(t *testing.T) {
 			t.Errorf("%+v: %v, %v", c, names, err)
 		}
 	}
-	if _, err := selectEntries(topic, entries, []string{"x"}, false); code(err) != ExitNotFound {
+	if _, err := selectEntries(topic, entries, []string{"x"}, false); code(err) != client.ExitNotFound {
 		t.Error(err)
 	}
 }

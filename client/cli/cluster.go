@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
 )
 
 func newClusterCommand(environ []string) *cobra.Command {
@@ -116,7 +118,7 @@ func (s *session) overview(ctx context.Context) error {
 // versions asks a broker for its APIs and features.
 func (s *session) versions(ctx context.Context) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = clientID, softwareVersion
+	req.ClientSoftwareName, req.ClientSoftwareVersion = client.ID, client.SoftwareVersion
 	resp, err := req.RequestWith(ctx, s.cl)
 	if err != nil {
 		return nil, err

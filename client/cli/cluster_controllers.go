@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
 )
 
 // controllerLine is one controller. Lag is in records; -1 when the leader does not know it.
@@ -55,7 +57,7 @@ func (s *session) controllers(ctx context.Context) ([]controllerLine, error) {
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, failf(ExitFailed, "the broker does not say who the controllers are")
+		return nil, client.Failf(client.ExitFailed, "the broker does not say who the controllers are")
 	}
 	p := &resp.Topics[0].Partitions[0]
 	if err := brokerError("the controllers", p.ErrorCode, p.ErrorMessage); err != nil {
@@ -182,10 +184,10 @@ func newRemoveCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if slices.ContainsFunc(m.Brokers, func(b kadm.BrokerDetail) bool { return b.NodeID == id }) {
-			return failf(ExitFailed, "node %d still runs: stop it first", id)
+			return client.Failf(client.ExitFailed, "node %d still runs: stop it first", id)
 		}
 		if n := len(replicasOn(m.Topics, id)); n > 0 {
-			return failf(ExitFailed, "node %d has replicas of %s: move them away with kserver cluster drain %d", id, count(n, "partition"), id)
+			return client.Failf(client.ExitFailed, "node %d has replicas of %s: move them away with kserver cluster drain %d", id, count(n, "partition"), id)
 		}
 		if *dryRun {
 			return s.planRemove(ctx, id, *keepVoter)
@@ -208,7 +210,7 @@ func newRemoveCommand(c *connection) *cobra.Command {
 		}
 		if errors.Is(err, kerr.BrokerIDNotRegistered) {
 			if !removed {
-				return failf(ExitNotFound, "the cluster has no node %d", id)
+				return client.Failf(client.ExitNotFound, "the cluster has no node %d", id)
 			}
 			err = nil // a controller that was no broker
 		}
@@ -255,7 +257,7 @@ func (s *session) controller(ctx context.Context, id int32) (controllerLine, err
 			return c, nil
 		}
 	}
-	return controllerLine{}, failf(ExitNotFound, "node %d is not a controller of this cluster: start it with controller in process.roles and "+
+	return controllerLine{}, client.Failf(client.ExitNotFound, "node %d is not a controller of this cluster: start it with controller in process.roles and "+
 		"controller.quorum.bootstrap.servers naming the controllers there are", id)
 }
 
@@ -294,7 +296,7 @@ func nodeArgument(id *int32) func([]string) error {
 	return func(args []string) error {
 		n, err := strconv.ParseInt(args[0], 10, 32)
 		if err != nil || n < 0 {
-			return usagef("%q is not the number of a node: give its node.id", args[0])
+			return client.Usagef("%q is not the number of a node: give its node.id", args[0])
 		}
 		*id = int32(n)
 		return nil

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"kserver/client"
 )
 
 func newDrainCommand(c *connection) *cobra.Command {
@@ -31,14 +33,14 @@ func newDrainCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if len(without(l.running(), []int32{id})) == 0 {
-			return failf(ExitFailed, "no other broker is running that could take the partitions of node %d", id)
+			return client.Failf(client.ExitFailed, "no other broker is running that could take the partitions of node %d", id)
 		}
 		moves, stuck := l.place(l.topics.Names(), 0, id), 0
 		for _, m := range moves {
 			stuck += len(m.from) - len(m.to)
 		}
 		if stuck > 0 && !fewer {
-			return failf(ExitFailed, "%s on node %d cannot move: every other broker has one already; add a broker, or give --fewer-replicas", count(stuck, "replica"), id)
+			return client.Failf(client.ExitFailed, "%s on node %d cannot move: every other broker has one already; add a broker, or give --fewer-replicas", count(stuck, "replica"), id)
 		}
 		if *dryRun {
 			return s.planDrain(ctx, moves, id)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
 )
 
 // featureLine is a feature of the cluster. Finalized is the level in use, null for none.
@@ -40,12 +42,12 @@ func newFeaturesCommand(c *connection) *cobra.Command {
 			name, level, ok := strings.Cut(arg, "=")
 			n, err := strconv.ParseInt(level, 10, 16)
 			if !ok || name == "" || err != nil || n < 0 {
-				return usagef("%q: give it as NAME=LEVEL, such as group.version=1", arg)
+				return client.Usagef("%q: give it as NAME=LEVEL, such as group.version=1", arg)
 			}
 			wanted[name] = int16(n)
 		}
 		if latest && len(args) > 0 {
-			return usagef("give either levels or --latest")
+			return client.Usagef("give either levels or --latest")
 		}
 		return nil
 	}

@@ -9,10 +9,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 // nodePart makes the part of a plan for a node.
-func nodePart(id int32, done string) PlanPart { return newPart("node", fmt.Sprint(id), done) }
+func nodePart(id int32, done string) command.PlanPart {
+	return command.NewPart("node", fmt.Sprint(id), done)
+}
 
 // planAdd shows who has a vote then. Kafka has no dry run for this.
 func (s *session) planAdd(ctx context.Context, added controllerLine) error {
@@ -22,7 +27,7 @@ func (s *session) planAdd(ctx context.Context, added controllerLine) error {
 	part := nodePart(added.ID, "could get a vote")
 	if added.votes() {
 		part = nodePart(added.ID, "has a vote already")
-		return s.showPlan(Plan{part}, Plan{part})
+		return s.showPlan(command.Plan{part}, command.Plan{part})
 	}
 	list, err := s.controllers(ctx)
 	if err != nil {
@@ -31,9 +36,9 @@ func (s *session) planAdd(ctx context.Context, added controllerLine) error {
 	voters := voters(list)
 	after := append(slices.Clone(voters), added.ID)
 	slices.Sort(after)
-	part.change("controllers that vote", ids(voters), ids(after))
-	part.noteVotes(len(voters), len(after))
-	return s.showPlan(Plan{part}, Plan{part})
+	part.Change("controllers that vote", ids(voters), ids(after))
+	noteQuorum(&part, len(voters), len(after))
+	return s.showPlan(command.Plan{part}, command.Plan{part})
 }
 
 // voters are the controllers that have a vote, by number.
@@ -47,14 +52,14 @@ func voters(list []controllerLine) (out []int32) {
 	return out
 }
 
-// noteVotes says what another number of voters means.
-func (p *PlanPart) noteVotes(before, after int) {
+// noteQuorum says what another number of voters means.
+func noteQuorum(p *command.PlanPart, before, after int) {
 	lost := func(n int) int { return (n - 1) / 2 }
 	switch b, a := lost(before), lost(after); {
 	case a == 0:
-		p.note("The cluster stands still whenever one of them is lost: have three or five.")
+		p.Note("The cluster stands still whenever one of them is lost: have three or five.")
 	case a != b:
-		p.note("The cluster goes on when %d of them are lost, until now %d.", a, b)
+		p.Note("The cluster goes on when %d of them are lost, until now %d.", a, b)
 	}
 }
 
@@ -70,20 +75,20 @@ func (s *session) planRemove(ctx context.Context, id int32, keepVoter bool) erro
 	part := nodePart(id, "could be removed")
 	if before := voters(list); slices.Contains(before, id) && !keepVoter {
 		after := slices.DeleteFunc(slices.Clone(before), func(v int32) bool { return v == id })
-		part.change("controllers that vote", ids(before), cmp.Or(ids(after), "none"))
-		part.noteVotes(len(before), len(after))
+		part.Change("controllers that vote", ids(before), cmp.Or(ids(after), "none"))
+		noteQuorum(&part, len(before), len(after))
 	}
 	registered, err := s.registered(ctx, id)
 	if err != nil {
 		return err
 	}
 	if registered {
-		part.lose("registration as a broker", "yes")
+		part.Remove("registration as a broker", "yes")
 	}
 	if len(part.Changes) == 0 && !keepVoter {
-		return failf(ExitNotFound, "the cluster has no node %d", id)
+		return client.Failf(client.ExitNotFound, "the cluster has no node %d", id)
 	}
-	return s.showPlan(Plan{part}, Plan{part})
+	return s.showPlan(command.Plan{part}, command.Plan{part})
 }
 
 // registered reports whether the cluster knows a broker, one that is down included. Clusters before Kafka 4.0 do not say
@@ -115,11 +120,11 @@ func (s *session) planDrain(ctx context.Context, moves []move, id int32) error {
 	part := nodePart(id, "could be drained")
 	if len(moves) == 0 {
 		part = nodePart(id, "has no partitions")
-		return s.showPlan(Plan{part}, Plan{part})
+		return s.showPlan(command.Plan{part}, command.Plan{part})
 	}
 	moved := make(kadm.TopicsSet)
 	for _, m := range moves {
-		part.change("replicas of "+m.String(), ids(m.from), ids(m.to))
+		part.Change("replicas of "+m.String(), ids(m.from), ids(m.to))
 		moved.Add(m.topic, m.index)
 	}
 	size := int64(0)
@@ -128,9 +133,9 @@ func (s *session) planDrain(ctx context.Context, moves []move, id int32) error {
 			size += d.Size()
 		}
 	}
-	part.gain("to copy", "about "+byteSize(size))
-	part.varies()
-	return s.showPlan(Plan{part}, Plan{part})
+	part.Add("to copy", "about "+byteSize(size))
+	part.MarkVolatile()
+	return s.showPlan(command.Plan{part}, command.Plan{part})
 }
 
 // planFeatures shows the levels that features would have.
@@ -145,10 +150,10 @@ func (s *session) planFeatures(ctx context.Context, wanted map[string]int16) err
 			now[f.Name] = new(fmt.Sprint(*f.Finalized))
 		}
 	}
-	part := newPart("features", "", "could be changed")
+	part := command.NewPart("features", "", "could be changed")
 	part.Title = count(len(wanted), "feature") + " could be changed"
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		part.Changes = append(part.Changes, Change{What: name, Old: now[name], New: new(fmt.Sprint(wanted[name]))})
+		part.Changes = append(part.Changes, command.Change{What: name, Old: now[name], New: new(fmt.Sprint(wanted[name]))})
 	}
-	return s.showPlan(Plan{part}, Plan{part})
+	return s.showPlan(command.Plan{part}, command.Plan{part})
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"kserver/client"
 )
 
 // completionTimeout bounds how long a press of the tab key may take.
@@ -36,7 +38,7 @@ func (c *connection) ask(most int, question func(ctx context.Context, s *session
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 		defer cancel()
-		s := &session{conn: c, cmd: cmd, signals: ctx, watch: newWatcher(cmd.ErrOrStderr())}
+		s := &session{conn: c, cmd: cmd, signals: ctx, watch: client.NewWatcher(cmd.ErrOrStderr())}
 		defer s.close()
 		if err := s.open(ctx); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp

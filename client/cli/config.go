@@ -6,6 +6,9 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 const configHelp = `Config shows and changes the settings that the cluster stores for topics, brokers, groups and
@@ -51,10 +54,10 @@ func (c *connection) completeResource() completion {
 func resourceAnd(most int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < 2 {
-			return usagef("%s: give a kind (topic, broker, group or client-metrics) and a name; %s --help shows how", short(cmd), cmd.CommandPath())
+			return client.Usagef("%s: give a kind (topic, broker, group or client-metrics) and a name; %s --help shows how", short(cmd), cmd.CommandPath())
 		}
 		if len(args) < 2+most {
-			return usagef("%s: give the %s; %s --help shows how", short(cmd), what, cmd.CommandPath())
+			return client.Usagef("%s: give the %s; %s --help shows how", short(cmd), what, cmd.CommandPath())
 		}
 		return nil
 	}
@@ -124,7 +127,7 @@ func selectEntries(r resource, entries []configEntry, keys []string, all bool) (
 			}
 		}
 		if !found {
-			return nil, failf(ExitNotFound, "%s has no setting %s", r, key)
+			return nil, client.Failf(client.ExitNotFound, "%s has no setting %s", r, key)
 		}
 	}
 	return selected, nil
@@ -171,7 +174,7 @@ func (c *connection) changeConfig(dryRun *bool, change func(args []string) (conf
 	return c.admin(check, func(ctx context.Context, s *session, args []string) error {
 		changed := count(len(wanted.set)+len(wanted.unset), "setting")
 		if *dryRun {
-			part := newPart(args[0], args[1], "could be changed")
+			part := command.NewPart(args[0], args[1], "could be changed")
 			part.Title = fmt.Sprintf("%s: %s could be changed", r, changed)
 			var err error
 			if part.Changes, err = s.planConfig(ctx, r, wanted); err != nil {
@@ -180,7 +183,7 @@ func (c *connection) changeConfig(dryRun *bool, change func(args []string) (conf
 			if err := s.alterConfig(ctx, r, wanted, true); err != nil {
 				return err
 			}
-			return s.showPlan(Plan{part}, part)
+			return s.showPlan(command.Plan{part}, part)
 		}
 		if err := s.alterConfig(ctx, r, wanted, false); err != nil {
 			return err

@@ -11,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 // resource is something that has settings.
@@ -43,15 +46,15 @@ func parseResource(kind, name string) (resource, error) {
 				return resource{kind: k.kind}, nil
 			}
 			if _, err := strconv.ParseInt(name, 10, 32); err != nil {
-				return resource{}, usagef("broker %s: give the number of a broker, or default for the defaults of all", name)
+				return resource{}, client.Usagef("broker %s: give the number of a broker, or default for the defaults of all", name)
 			}
 		}
 		if name == "" {
-			return resource{}, usagef("the name of the %s is empty", k.name)
+			return resource{}, client.Usagef("the name of the %s is empty", k.name)
 		}
 		return resource{k.kind, name}, nil
 	}
-	return resource{}, usagef("nothing of the kind %s has settings; give topic, broker, group or client-metrics", kind)
+	return resource{}, client.Usagef("nothing of the kind %s has settings; give topic, broker, group or client-metrics", kind)
 }
 
 func (r resource) String() string {
@@ -130,7 +133,7 @@ func (s *session) checkBroker(ctx context.Context, r resource) error {
 			return nil
 		}
 	}
-	return failf(ExitNotFound, "there is no broker %s; the cluster has %s", r.name, ids(m.Brokers.NodeIDs()))
+	return client.Failf(client.ExitNotFound, "there is no broker %s; the cluster has %s", r.name, ids(m.Brokers.NodeIDs()))
 }
 
 // describeConfig returns the settings of a resource, sorted by name.
@@ -150,7 +153,7 @@ func (s *session) describeConfig(ctx context.Context, r resource) ([]configEntry
 		return nil, err
 	}
 	if len(resp.Resources) != 1 {
-		return nil, failf(ExitFailed, "the broker described %d resources instead of %s", len(resp.Resources), r)
+		return nil, client.Failf(client.ExitFailed, "the broker described %d resources instead of %s", len(resp.Resources), r)
 	}
 	answer := resp.Resources[0]
 	if err := resourceError(r, answer.ErrorCode, answer.ErrorMessage); err != nil {
@@ -174,7 +177,7 @@ func (s *session) describeConfig(ctx context.Context, r resource) ([]configEntry
 
 func resourceError(r resource, code int16, message *string) error {
 	if r.kind == kmsg.ConfigResourceTypeTopic {
-		return topicError(r.name, kerr.ErrorForCode(code), deref(message))
+		return client.TopicError(r.name, kerr.ErrorForCode(code), deref(message))
 	}
 	return brokerError(r.String(), code, message)
 }
@@ -194,7 +197,7 @@ func newConfigChange(from string, set, unset []string) (configChange, error) {
 	}
 	for i, key := range unset {
 		if _, both := values[key]; both || slices.Contains(unset[:i], key) {
-			return configChange{}, usagef("%s is to be changed twice", key)
+			return configChange{}, client.Usagef("%s is to be changed twice", key)
 		}
 	}
 	return configChange{set: keys, values: values, unset: unset}, nil
@@ -203,7 +206,7 @@ func newConfigChange(from string, set, unset []string) (configChange, error) {
 func (c configChange) empty() bool { return len(c.set) == 0 && len(c.unset) == 0 }
 
 // planConfig says what a change does to the settings of a resource.
-func (s *session) planConfig(ctx context.Context, r resource, change configChange) ([]Change, error) {
+func (s *session) planConfig(ctx context.Context, r resource, change configChange) ([]command.Change, error) {
 	entries, err := s.describeConfig(ctx, r)
 	if err != nil {
 		return nil, err
@@ -216,13 +219,13 @@ func (s *session) planConfig(ctx context.Context, r resource, change configChang
 	if r.kind == kmsg.ConfigResourceTypeTopic && len(change.unset) > 0 {
 		defaults = s.topicDefaults(ctx)
 	}
-	var changes []Change
+	var changes []command.Change
 	for _, key := range change.set {
 		e, after := now[key], new(change.values[key])
 		if e.Sensitive {
 			after = new(shownValue(nil))
 		}
-		c := Change{What: key, Old: e.shown(), New: after}
+		c := command.Change{What: key, Old: e.shown(), New: after}
 		if e.Name != "" && !e.own(r.kind) {
 			c.Note = "from: " + e.Source
 		}
@@ -230,7 +233,7 @@ func (s *session) planConfig(ctx context.Context, r resource, change configChang
 	}
 	for _, key := range change.unset {
 		e := now[key]
-		c := Change{What: key, Old: e.shown(), New: e.shown(), Note: "not set"}
+		c := command.Change{What: key, Old: e.shown(), New: e.shown(), Note: "not set"}
 		if e.Name != "" && e.own(r.kind) {
 			c.New, c.Note = nil, "the default"
 			if e.next != nil {
@@ -294,7 +297,7 @@ func (s *session) alterConfig(ctx context.Context, r resource, change configChan
 		return err
 	}
 	if len(resp.Resources) != 1 {
-		return failf(ExitFailed, "the broker answered for %d resources instead of %s", len(resp.Resources), r)
+		return client.Failf(client.ExitFailed, "the broker answered for %d resources instead of %s", len(resp.Resources), r)
 	}
 	return resourceError(r, resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }

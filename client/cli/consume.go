@@ -16,7 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/client/cli/record"
+	"kserver/client"
+	"kserver/client/recordtext"
 )
 
 const (
@@ -36,10 +37,10 @@ members, starts at the group's committed offsets, and commits the offsets of the
 printed. --from then applies only to partitions without a committed offset.
 
 Write the positions of --from and --until as
-` + positionHelp + `
+` + client.PositionHelp + `
 
 --format prints each record in the form you give. These codes insert parts of the record:
-` + record.FormatHelp
+` + recordtext.FormatHelp
 
 const consumeExample = `  kserver consume orders
   kserver consume orders --from -10 --exit-at-end
@@ -82,22 +83,22 @@ func newConsumeCommand(environ []string) *cobra.Command {
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these partitions, as `number,...`")
 	f.StringVarP(&o.group, "group", "g", "", "read as a member of this consumer `group`")
 	f.StringVarP(&c.output, "output", "o", outputText, "output `format`: text, or json with one object on each line")
-	f.StringSliceVarP(&o.columns, "columns", "c", []string{"value"}, "print these `columns`, separated by tabs: "+strings.Join(record.ColumnNames(), ", ")+" or all")
+	f.StringSliceVarP(&o.columns, "columns", "c", []string{"value"}, "print these `columns`, separated by tabs: "+strings.Join(recordtext.ColumnNames(), ", ")+" or all")
 	f.StringVarP(&o.format, "format", "f", "", "print each record in this `format`; the codes are listed above")
 	f.StringVar(&o.null, "null", "", "print this `text` for a key or value that is null")
 	f.BoolVar(&o.uncommitted, "uncommitted", false, "also print the records of open and aborted transactions")
 	completeWith(cmd, "output", outputText, outputJSON)
 	completeWith(cmd, "from", "start", "end")
-	completeWith(cmd, "columns", append(record.ColumnNames(), "all")...)
+	completeWith(cmd, "columns", append(recordtext.ColumnNames(), "all")...)
 	complete(cmd, "group", c.groupNames(0))
 	cmd.RunE = c.run(func(s *session, topics []string) error {
 		slices.Sort(topics)
 		topics = slices.Compact(topics)
 		if f.Changed("columns") && o.format != "" {
-			return usagef("--columns and --format contradict each other")
+			return client.Usagef("--columns and --format contradict each other")
 		}
 		if s.conn.output == outputJSON && (f.Changed("columns") || f.Changed("format") || f.Changed("null")) {
-			return usagef("--output json prints everything: no --columns, --format or --null goes with it")
+			return client.Usagef("--output json prints everything: no --columns, --format or --null goes with it")
 		}
 		return s.consume(topics, o)
 	})
@@ -109,7 +110,7 @@ type consumption struct {
 	topics      []string
 	group       string
 	partitions  []int32 // empty: all
-	from, until position
+	from, until client.Position
 	bounded     bool // until counts
 	committed   bool
 }
@@ -117,32 +118,32 @@ type consumption struct {
 func (o consumeOptions) consumption(topics []string, now time.Time) (consumption, error) {
 	c := consumption{topics: topics, group: o.group, partitions: o.partitions, committed: !o.uncommitted}
 	var err error
-	if c.from, err = parsePosition(o.from, now); err != nil {
-		return c, usagef("--from: %w", err)
+	if c.from, err = client.ParsePosition(o.from, now); err != nil {
+		return c, client.Usagef("--from: %w", err)
 	}
 	switch {
 	case o.exitAtEnd && o.until != "":
-		return c, usagef("--exit-at-end and --until contradict each other")
+		return c, client.Usagef("--exit-at-end and --until contradict each other")
 	case o.exitAtEnd:
-		c.until, c.bounded = position{kind: atEnd}, true
+		c.until, c.bounded = client.Position{Kind: client.AtEnd}, true
 	case o.until != "":
-		if c.until, err = parsePosition(o.until, now); err != nil {
-			return c, usagef("--until: %w", err)
+		if c.until, err = client.ParsePosition(o.until, now); err != nil {
+			return c, client.Usagef("--until: %w", err)
 		}
 		c.bounded = true
 	}
 	switch {
 	case o.group != "" && len(o.partitions) > 0:
-		return c, usagef("--partition does not go with --group: a group gives out the partitions itself")
+		return c, client.Usagef("--partition does not go with --group: a group gives out the partitions itself")
 	case o.count < 0:
-		return c, usagef("--count %d: give a number above 0", o.count)
+		return c, client.Usagef("--count %d: give a number above 0", o.count)
 	}
 	return c, nil
 }
 
 // options are the client's options that do not depend on the partitions.
 func (c consumption) options() []kgo.Opt {
-	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.ConsumeResetOffset(c.from.kgo())}
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.ConsumeResetOffset(c.from.KgoOffset())}
 	if c.committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
@@ -166,14 +167,14 @@ func (s *session) consume(topics []string, o consumeOptions) error {
 		if err != nil {
 			return err
 		}
-		s.watch.tell()
+		s.watch.Report()
 		return s.consumeAll(c, watched, p, func() error { return nil })
 	}
 	watched, mine, err := s.join(c)
 	if err != nil {
 		return err
 	}
-	s.watch.tell()
+	s.watch.Report()
 	err = s.consumeAll(c, watched, p, func() error { return s.follow(c, mine, watched) })
 	return errors.Join(err, s.leave())
 }
@@ -193,17 +194,17 @@ func (s *session) assign(c consumption) (*progress, error) {
 			}
 		}
 	}
-	e, err := s.extent(ctx, c.committed, c.partitions, c.topics...)
+	e, err := client.ListExtent(ctx, s.adm, c.committed, c.partitions, c.topics...)
 	if err != nil {
 		return nil, err
 	}
-	from, outside, err := s.locate(ctx, c.from, e)
+	from, outside, err := client.Resolve(ctx, s.adm, c.from, e)
 	if err != nil {
 		return nil, err
 	}
-	until := make(offsets)
+	until := make(client.Offsets)
 	if c.bounded {
-		if until, _, err = s.locate(ctx, c.until, e); err != nil {
+		if until, _, err = client.Resolve(ctx, s.adm, c.until, e); err != nil {
 			return nil, err
 		}
 	}
@@ -216,8 +217,8 @@ func (s *session) assign(c consumption) (*progress, error) {
 			if len(c.partitions) > 0 && !slices.Contains(c.partitions, partition) {
 				continue
 			}
-			if _, out := outside.get(topic, partition); out {
-				s.note("%s/%d holds offsets %d to %d; beginning at %d", topic, partition, e.start[topic][partition], e.end[topic][partition]-1, offset)
+			if _, out := outside.Get(topic, partition); out {
+				s.note("%s/%d holds offsets %d to %d; beginning at %d", topic, partition, e.Start[topic][partition], e.End[topic][partition]-1, offset)
 			}
 			if p.add(topic, partition, offset, until[topic][partition]) {
 				begin[topic][partition] = kgo.NewOffset().At(offset)
@@ -269,7 +270,7 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 				return err
 			}
 		}
-		if c.bounded && time.Since(quiet) > quietLimit && s.watch.trouble() == "" {
+		if c.bounded && time.Since(quiet) > quietLimit && s.watch.LastError() == "" {
 			s.note("no record for %s; the end asked for has no record before it any more", quietLimit)
 			return nil
 		}
@@ -320,18 +321,18 @@ func fetchError(topic string, err error) error {
 		err = session.Err
 	}
 	if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID) {
-		return failf(ExitNotFound, "topic %s does not exist any more", cmp.Or(topic, "consumed"))
+		return client.Failf(client.ExitNotFound, "topic %s does not exist any more", cmp.Or(topic, "consumed"))
 	}
 	if topic == "" {
 		return err
 	}
-	return answerError("topic "+topic, err, "")
+	return client.ResponseError("topic "+topic, err, "")
 }
 
 // printer prints records until it has printed enough.
 type printer struct {
 	out     *bufio.Writer
-	format  *record.Formatter // nil: JSON
+	format  *recordtext.Formatter // nil: JSON
 	buf     []byte
 	limit   int64 // 0: none
 	printed int64
@@ -344,18 +345,18 @@ func newPrinter(out *bufio.Writer, output string, o consumeOptions) (*printer, e
 		return p, nil
 	case outputText:
 	default:
-		return nil, usagef("--output %s: give text or json", output)
+		return nil, client.Usagef("--output %s: give text or json", output)
 	}
 	format := o.format
 	if format == "" {
 		var err error
-		if format, err = record.ColumnFormat(o.columns); err != nil {
-			return nil, usagef("--columns: %w", err)
+		if format, err = recordtext.ColumnFormat(o.columns); err != nil {
+			return nil, client.Usagef("--columns: %w", err)
 		}
 	}
 	var err error
-	if p.format, err = record.NewFormatter(format, o.null); err != nil {
-		return nil, usagef("--format: %w", err)
+	if p.format, err = recordtext.NewFormatter(format, o.null); err != nil {
+		return nil, client.Usagef("--format: %w", err)
 	}
 	return p, nil
 }
@@ -363,7 +364,7 @@ func newPrinter(out *bufio.Writer, output string, o consumeOptions) (*printer, e
 func (p *printer) print(r *kgo.Record) (err error) {
 	if p.format != nil {
 		p.buf = p.format.Append(p.buf[:0], r)
-	} else if p.buf, err = record.AppendJSON(p.buf[:0], r); err != nil {
+	} else if p.buf, err = recordtext.AppendJSON(p.buf[:0], r); err != nil {
 		return fmt.Errorf("%s/%d at offset %d: %w", r.Topic, r.Partition, r.Offset, err)
 	}
 	p.printed++

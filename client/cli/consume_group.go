@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client"
 )
 
 const (
@@ -61,7 +63,7 @@ func (s *session) join(c consumption) (*progress, *assignment, error) {
 	}
 	a := &assignment{mine: make(map[partitionID]bool)}
 	err := s.open(ctx, append(c.options(),
-		kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topics...), kgo.ConsumeStartOffset(c.from.kgo()),
+		kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topics...), kgo.ConsumeStartOffset(c.from.KgoOffset()),
 		kgo.AutoCommitMarks(), kgo.AutoCommitInterval(commitInterval),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, list map[string][]int32) { a.change(list, true) }),
 		kgo.OnPartitionsRevoked(func(ctx context.Context, cl *kgo.Client, list map[string][]int32) {
@@ -91,15 +93,15 @@ func (s *session) follow(c consumption, a *assignment, watched *progress) error 
 	}
 	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
 	defer cancel()
-	e, err := s.extent(ctx, c.committed, nil, c.topics...)
+	e, err := client.ListExtent(ctx, s.adm, c.committed, nil, c.topics...)
 	if err != nil {
 		return err
 	}
-	from, _, err := s.locate(ctx, c.from, e)
+	from, _, err := client.Resolve(ctx, s.adm, c.from, e)
 	if err != nil {
 		return err
 	}
-	until, _, err := s.locate(ctx, c.until, e)
+	until, _, err := client.Resolve(ctx, s.adm, c.until, e)
 	if err != nil {
 		return err
 	}
@@ -130,7 +132,7 @@ func (s *session) leave() error {
 	go func(cl *kgo.Client) { // the client may wait longer than ctx, for a commit that is under way
 		err := cl.CommitMarkedOffsets(ctx)
 		if err != nil {
-			err = failf(ExitFailed, "what was printed last is not committed: %w", err)
+			err = client.Failf(client.ExitFailed, "what was printed last is not committed: %w", err)
 		}
 		left <- errors.Join(err, cl.LeaveGroupContext(ctx))
 	}(s.cl)
@@ -141,5 +143,5 @@ func (s *session) leave() error {
 		}
 	case <-ctx.Done():
 	}
-	return failf(ExitUnreachable, "%s did not answer within %s: what was printed last may not be committed", s.conn.where(), timeout)
+	return client.Failf(client.ExitUnreachable, "%s did not answer within %s: what was printed last may not be committed", s.conn.where(), timeout)
 }

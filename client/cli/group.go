@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/client/clientlag"
+	"kserver/client"
 	"kserver/internal/lag"
 )
 
@@ -191,7 +191,7 @@ func (s *session) describeGroup(ctx context.Context, name string) (groupDescript
 		switch d, ok := described[name]; {
 		case !ok || errors.Is(d.Err, kerr.GroupIDNotFound):
 		case d.Err != nil:
-			return g, answerError("group "+name, d.Err, "")
+			return g, client.ResponseError("group "+name, d.Err, "")
 		default:
 			g.Type, g.State, g.Assignor, g.Coordinator = "consumer", d.State, d.AssignorName, d.Coordinator.NodeID
 			for _, m := range d.Members {
@@ -210,11 +210,11 @@ func (s *session) describeGroup(ctx context.Context, name string) (groupDescript
 	d := described[name]
 	switch {
 	case errors.Is(d.Err, kerr.GroupIDNotFound) && (d.ErrMessage == "" || strings.Contains(d.ErrMessage, "not found")), d.Err == nil && d.State == "Dead":
-		return g, failf(ExitNotFound, "there is no group %s; kserver group list lists all groups", name)
+		return g, client.Failf(client.ExitNotFound, "there is no group %s; kserver group list lists all groups", name)
 	case errors.Is(d.Err, kerr.GroupIDNotFound):
-		return g, failf(ExitFailed, "group %s is of a kind that cannot be described here, such as a share group; kserver group list shows it", name)
+		return g, client.Failf(client.ExitFailed, "group %s is of a kind that cannot be described here, such as a share group; kserver group list shows it", name)
 	case d.Err != nil:
-		return g, answerError("group "+name, d.Err, d.ErrMessage)
+		return g, client.ResponseError("group "+name, d.Err, d.ErrMessage)
 	}
 	g.Type, g.State, g.Assignor, g.Coordinator = "classic", d.State, d.Protocol, d.Coordinator.NodeID
 	for _, m := range d.Members {
@@ -273,23 +273,23 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 			topics[id.topic] = true
 		}
 	}
-	var e extent
+	var e client.Extent
 	if len(topics) > 0 {
 		list := make([]string, 0, len(topics))
 		for topic := range topics {
 			list = append(list, topic)
 		}
 		// A topic that is gone leaves its offsets behind; they are shown without an end.
-		starts, err := listOffsets(ctx, s.adm.ListStartOffsets, list...)
+		starts, err := client.ListOffsets(ctx, s.adm.ListStartOffsets, list...)
 		if err != nil {
 			return err
 		}
-		ends, err := listOffsets(ctx, s.adm.ListEndOffsets, list...)
+		ends, err := client.ListOffsets(ctx, s.adm.ListEndOffsets, list...)
 		if err != nil {
 			return err
 		}
-		e.start, _ = known(starts, nil)
-		e.end, _ = known(ends, nil)
+		e.Start, _ = client.KnownOffsets(starts, nil)
+		e.End, _ = client.KnownOffsets(ends, nil)
 	}
 	g.Offsets, g.Lag = groupOffsets(g.Members, commits, e)
 	g.addAges(s.ages(ctx, g.Name))
@@ -300,7 +300,7 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 func (s *session) ages(ctx context.Context, group string) map[partitionID]time.Duration {
 	ctx, cancel := s.optional(ctx)
 	defer cancel()
-	report, _ := lag.NewTracker(clientlag.New(s.cl), lag.Config{}).Read(ctx, []lag.Group{{Name: group}}) // with an error, what is known
+	report, _ := lag.NewTracker(client.NewLagSource(s.cl), lag.Config{}).Read(ctx, []lag.Group{{Name: group}}) // with an error, what is known
 	ages := make(map[partitionID]time.Duration)
 	for _, l := range report.Groups[group] {
 		if l.Behind >= 0 {
@@ -342,10 +342,10 @@ func ago(seconds *float64) string {
 }
 
 // groupOffsets puts together what is committed, what is assigned and where partitions end.
-func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e extent) (list []groupOffset, total int64) {
+func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e client.Extent) (list []groupOffset, total int64) {
 	list = []groupOffset{}
-	pointer := func(o offsets, id partitionID) *int64 {
-		if offset, ok := o.get(id.topic, id.partition); ok {
+	pointer := func(o client.Offsets, id partitionID) *int64 {
+		if offset, ok := o.Get(id.topic, id.partition); ok {
 			return &offset
 		}
 		return nil
@@ -356,7 +356,7 @@ func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e extent)
 			return
 		}
 		seen[id] = true
-		o := groupOffset{Topic: id.topic, Partition: id.partition, Start: pointer(e.start, id), End: pointer(e.end, id), Member: m.ID, client: m.Client, host: m.Host}
+		o := groupOffset{Topic: id.topic, Partition: id.partition, Start: pointer(e.Start, id), End: pointer(e.End, id), Member: m.ID, client: m.Client, host: m.Host}
 		if commit, ok := commits.Lookup(id.topic, id.partition); ok && commit.Err == nil && commit.At >= 0 {
 			o.Committed, o.Metadata = &commit.At, commit.Metadata
 		}

@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 func newGroupDeleteCommand(c *connection) *cobra.Command {
@@ -63,11 +66,11 @@ func newGroupDeleteCommand(c *connection) *cobra.Command {
 func deleteGroupError(name string, err error, message string) error {
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup):
-		return failf(ExitFailed, "group %s has members; stop them first", name)
+		return client.Failf(client.ExitFailed, "group %s has members; stop them first", name)
 	case errors.Is(err, kerr.GroupIDNotFound):
-		return failf(ExitNotFound, "there is no group %s; kserver group list lists all groups", name)
+		return client.Failf(client.ExitNotFound, "there is no group %s; kserver group list lists all groups", name)
 	}
-	return answerError("group "+name, err, message)
+	return client.ResponseError("group "+name, err, message)
 }
 
 // planGroupDelete shows what would be lost with groups. Kafka has no dry run for this.
@@ -76,7 +79,7 @@ func (s *session) planGroupDelete(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	plan := Plan{}
+	plan := command.Plan{}
 	var failures tally
 	for _, name := range names {
 		var refusal error
@@ -90,16 +93,16 @@ func (s *session) planGroupDelete(ctx context.Context, names []string) error {
 		if !failures.add(deleteGroupError(name, refusal, "")) {
 			continue
 		}
-		part := newPart("group", name, "could be deleted")
+		part := command.NewPart("group", name, "could be deleted")
 		commits, err := s.adm.FetchOffsets(ctx, name)
 		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // as a share group, which has none
 			return fmt.Errorf("offsets of group %s: %w", name, err)
 		}
 		for _, topic := range slices.Sorted(maps.Keys(commits)) {
-			part.lose("offsets of "+topic, count(len(commits[topic]), "partition"))
+			part.Remove("offsets of "+topic, count(len(commits[topic]), "partition"))
 		}
 		if len(commits) > 0 {
-			part.note("Consumers that join the group later begin where their auto.offset.reset says.")
+			part.Note("Consumers that join the group later begin where their auto.offset.reset says.")
 		}
 		plan = append(plan, part)
 	}

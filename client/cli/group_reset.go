@@ -15,6 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 const resetHelp = `Reset the committed offsets of a consumer group, so that it reads records again or skips them.
@@ -31,7 +34,7 @@ const resetExample = `  kserver group reset-offsets billing --topic orders --to-
 
 // resetTarget is where offsets are to move.
 type resetTarget struct {
-	position
+	client.Position
 	shift   bool  // by how far instead of where to
 	shiftBy int64 // of shift
 }
@@ -58,7 +61,7 @@ func parseScope(text string) (resetScope, error) {
 	topic, list, some := strings.Cut(text, ":")
 	scope := resetScope{topic: topic}
 	if topic == "" {
-		return scope, usagef("--topic %s: give a topic, or topic:partition,...", text)
+		return scope, client.Usagef("--topic %s: give a topic, or topic:partition,...", text)
 	}
 	if !some {
 		return scope, nil
@@ -66,7 +69,7 @@ func parseScope(text string) (resetScope, error) {
 	for word := range strings.SplitSeq(list, ",") {
 		n, err := strconv.ParseInt(strings.TrimSpace(word), 10, 32)
 		if err != nil || n < 0 {
-			return scope, usagef("--topic %s: %q is not the number of a partition", text, word)
+			return scope, client.Usagef("--topic %s: %q is not the number of a partition", text, word)
 		}
 		scope.partitions = append(scope.partitions, int32(n))
 	}
@@ -74,13 +77,13 @@ func parseScope(text string) (resetScope, error) {
 }
 
 // planReset says where each partition of the scopes moves. timed are the offsets of the target's time.
-func planReset(t resetTarget, scopes []resetScope, commits offsets, e extent, timed offsets) ([]resetRow, error) {
+func planReset(t resetTarget, scopes []resetScope, commits client.Offsets, e client.Extent, timed client.Offsets) ([]resetRow, error) {
 	rows := []resetRow{}
 	planned := make(map[partitionID]bool)
 	for _, scope := range scopes {
 		partitions := scope.partitions
 		if len(partitions) == 0 {
-			for partition := range e.start[scope.topic] {
+			for partition := range e.Start[scope.topic] {
 				partitions = append(partitions, partition)
 			}
 		}
@@ -89,30 +92,30 @@ func planReset(t resetTarget, scopes []resetScope, commits offsets, e extent, ti
 				continue
 			}
 			planned[partitionID{scope.topic, partition}] = true
-			start, ok := e.start.get(scope.topic, partition)
-			end, known := e.end.get(scope.topic, partition)
+			start, ok := e.Start.Get(scope.topic, partition)
+			end, known := e.End.Get(scope.topic, partition)
 			if !ok || !known {
-				return nil, noPartition(scope.topic, partition, len(e.start[scope.topic]))
+				return nil, noPartition(scope.topic, partition, len(e.Start[scope.topic]))
 			}
 			row := resetRow{Topic: scope.topic, Partition: partition}
-			if commit, ok := commits.get(scope.topic, partition); ok {
+			if commit, ok := commits.Get(scope.topic, partition); ok {
 				row.Committed = &commit
 			}
-			first, ok := timed.get(scope.topic, partition)
+			first, ok := timed.Get(scope.topic, partition)
 			if !ok {
 				first = end
 			}
-			to := t.position
+			to := t.Position
 			if t.shift {
 				if row.Committed == nil {
 					if len(scope.partitions) == 0 {
 						continue // of a whole topic, what was never committed stays so
 					}
-					return nil, failf(ExitNotFound, "the group has no offset of %s/%d that could be shifted", scope.topic, partition)
+					return nil, client.Failf(client.ExitNotFound, "the group has no offset of %s/%d that could be shifted", scope.topic, partition)
 				}
-				to = position{kind: atOffset, offset: *row.Committed + t.shiftBy}
+				to = client.Position{Kind: client.AtOffset, Offset: *row.Committed + t.shiftBy}
 			}
-			row.New, row.Clipped = to.at(start, end, first)
+			row.New, row.Clipped = to.In(start, end, first)
 			rows = append(rows, row)
 		}
 	}
@@ -143,32 +146,32 @@ func (f resetFlags) target(now time.Time) (resetTarget, error) {
 		}
 	}
 	if n != 1 {
-		return resetTarget{}, usagef("say where to, with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by")
+		return resetTarget{}, client.Usagef("say where to, with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by")
 	}
 	switch {
 	case f.earliest:
-		return resetTarget{position: position{kind: atStart}}, nil
+		return resetTarget{Position: client.Position{Kind: client.AtStart}}, nil
 	case f.latest:
-		return resetTarget{position: position{kind: atEnd}}, nil
+		return resetTarget{Position: client.Position{Kind: client.AtEnd}}, nil
 	case f.hasOffset:
 		if f.offset < 0 {
-			return resetTarget{}, usagef("--to-offset %d: give an offset, which is 0 or more", f.offset)
+			return resetTarget{}, client.Usagef("--to-offset %d: give an offset, which is 0 or more", f.offset)
 		}
-		return resetTarget{position: position{kind: atOffset, offset: f.offset}}, nil
+		return resetTarget{Position: client.Position{Kind: client.AtOffset, Offset: f.offset}}, nil
 	case f.hasShift:
 		return resetTarget{shift: true, shiftBy: f.shiftBy}, nil
 	}
-	t, err := parseTime(strings.TrimPrefix(f.datetime, "@"), now)
+	t, err := client.ParseTime(strings.TrimPrefix(f.datetime, "@"), now)
 	if err != nil {
-		return resetTarget{}, usagef("--to-datetime: %w", err)
+		return resetTarget{}, client.Usagef("--to-datetime: %w", err)
 	}
-	return resetTarget{position: position{kind: atTime, time: t}}, nil
+	return resetTarget{Position: client.Position{Kind: client.AtTime, Time: t}}, nil
 }
 
 // scopes are the topics given, nil for all the group has offsets of.
 func (f resetFlags) scopes() ([]resetScope, error) {
 	if f.allTopics == (len(f.topics) > 0) {
-		return nil, usagef("say which topics, with --topic or --all-topics")
+		return nil, client.Usagef("say which topics, with --topic or --all-topics")
 	}
 	var scopes []resetScope
 	for _, text := range f.topics {
@@ -209,7 +212,7 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 	check := func([]string) (err error) {
 		f.hasOffset, f.hasDate, f.hasShift = flags.Changed("to-offset"), flags.Changed("to-datetime"), flags.Changed("shift-by")
 		if f.execute && *dryRun {
-			return usagef("--execute and --dry-run contradict each other")
+			return client.Usagef("--execute and --dry-run contradict each other")
 		}
 		if target, err = f.target(time.Now()); err != nil {
 			return err
@@ -240,10 +243,10 @@ func (s *session) planReset(ctx context.Context, group string, t resetTarget, sc
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("offsets of group %s: %w", group, err)
 	}
-	commits := make(offsets)
+	commits := make(client.Offsets)
 	fetched.Each(func(o kadm.OffsetResponse) {
 		if o.Err == nil && o.At >= 0 {
-			commits.set(o.Topic, o.Partition, o.At)
+			commits.Set(o.Topic, o.Partition, o.At)
 		}
 	})
 	if scopes == nil {
@@ -255,7 +258,7 @@ func (s *session) planReset(ctx context.Context, group string, t resetTarget, sc
 			scopes = append(scopes, scope)
 		}
 		if len(scopes) == 0 {
-			return nil, failf(ExitNotFound, "group %s has no offsets; name the topics with --topic", group)
+			return nil, client.Failf(client.ExitNotFound, "group %s has no offsets; name the topics with --topic", group)
 		}
 	}
 	var topics []string
@@ -265,13 +268,13 @@ func (s *session) planReset(ctx context.Context, group string, t resetTarget, sc
 	if _, err := s.topics(ctx, topics...); err != nil {
 		return nil, err
 	}
-	e, err := s.extent(ctx, false, namedPartitions(scopes), topics...)
+	e, err := client.ListExtent(ctx, s.adm, false, namedPartitions(scopes), topics...)
 	if err != nil {
 		return nil, err
 	}
-	timed := make(offsets)
-	if t.kind == atTime {
-		if timed, _, err = s.locate(ctx, t.position, e); err != nil {
+	timed := make(client.Offsets)
+	if t.Kind == client.AtTime {
+		if timed, _, err = client.Resolve(ctx, s.adm, t.Position, e); err != nil {
 			return nil, err
 		}
 	}
@@ -295,11 +298,11 @@ func (s *session) movable(ctx context.Context, group string) error {
 		return err
 	}
 	g, err := s.describeGroup(ctx, group)
-	if failure, ok := errors.AsType[*Failure](err); err != nil && !(ok && failure.Code == ExitNotFound) {
+	if failure, ok := errors.AsType[*client.Failure](err); err != nil && !(ok && failure.Code == client.ExitNotFound) {
 		return err // a group that does not exist is made by its first offset
 	}
 	if g.active() {
-		return failf(ExitFailed, "group %s is %s with %s; stop them first, they would overwrite the offsets", group, g.State, count(len(g.Members), "member"))
+		return client.Failf(client.ExitFailed, "group %s is %s with %s; stop them first, they would overwrite the offsets", group, g.State, count(len(g.Members), "member"))
 	}
 	return nil
 }
@@ -319,7 +322,7 @@ func (s *session) commitReset(ctx context.Context, group string, rows []resetRow
 	}
 	var failures tally
 	answers.Each(func(o kadm.OffsetResponse) {
-		failures.add(answerError(fmt.Sprintf("group %s, %s/%d", group, o.Topic, o.Partition), o.Err, ""))
+		failures.add(client.ResponseError(fmt.Sprintf("group %s, %s/%d", group, o.Topic, o.Partition), o.Err, ""))
 	})
 	return failures.err()
 }
@@ -342,11 +345,11 @@ const clippedNote = "as near as the partition reaches"
 
 // showResetPlan shows where a group would move, and why it cannot now, if refusal is not nil.
 func (s *session) showResetPlan(group string, to resetTarget, rows []resetRow, refusal error) error {
-	if s.inside != nil {
-		part := newPart("group", group, "could be moved")
+	if s.embedded != nil {
+		part := command.NewPart("group", group, "could be moved")
 		for _, r := range rows {
-			c := Change{What: fmt.Sprintf("%s/%d", r.Topic, r.Partition), New: new(fmt.Sprint(r.New))}
-			c.varies = !to.shift && to.kind != atOffset // with new records, or when old ones are deleted
+			c := command.Change{What: fmt.Sprintf("%s/%d", r.Topic, r.Partition), New: new(fmt.Sprint(r.New))}
+			c.Volatile = !to.shift && to.Kind != client.AtOffset // with new records, or when old ones are deleted
 			if r.Committed != nil {
 				c.Old = new(fmt.Sprint(*r.Committed))
 			}
@@ -355,7 +358,7 @@ func (s *session) showResetPlan(group string, to resetTarget, rows []resetRow, r
 			}
 			part.Changes = append(part.Changes, c)
 		}
-		return errors.Join(s.showPlan(Plan{part}, nil), refusal)
+		return errors.Join(s.showPlan(command.Plan{part}, nil), refusal)
 	}
 	if err := s.showReset(rows); err != nil {
 		return err

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
 )
 
 // memberTasks are the tasks of a member of a streams group, as subtopology_partition, the way Kafka Streams names them.
@@ -43,7 +45,7 @@ func (s *session) describeStreamsGroup(ctx context.Context, g *groupDescription)
 	case errors.Is(err, kerr.GroupIDNotFound):
 		return false, nil
 	case err != nil:
-		return false, answerError("group "+g.Name, err, deref(d.ErrorMessage))
+		return false, client.ResponseError("group "+g.Name, err, deref(d.ErrorMessage))
 	}
 	g.Type, g.State, g.Assignor, g.Coordinator = "streams", d.State, "sticky", coordinator.NodeID
 	sources := make(map[string][]string) // by subtopology

@@ -8,9 +8,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"kserver/client"
 )
 
 // planText prints a plan, one partition a word: topic/partition:committed>new.
+var noon = time.Date(2024, 5, 31, 12, 0, 0, 0, time.FixedZone("", 2*3600))
+
 func planText(rows []resetRow) string {
 	var words []string
 	for _, r := range rows {
@@ -28,12 +32,12 @@ func planText(rows []resetRow) string {
 }
 
 func TestPlanReset(t *testing.T) {
-	e := extent{
-		start: offsets{"a": {0: 10, 1: 0}, "b": {0: 0}},
-		end:   offsets{"a": {0: 20, 1: 5}, "b": {0: 0}},
+	e := client.Extent{
+		Start: client.Offsets{"a": {0: 10, 1: 0}, "b": {0: 0}},
+		End:   client.Offsets{"a": {0: 20, 1: 5}, "b": {0: 0}},
 	}
-	commits := offsets{"a": {0: 15}}
-	timed := offsets{"a": {0: 12}}
+	commits := client.Offsets{"a": {0: 15}}
+	timed := client.Offsets{"a": {0: 12}}
 	both := []resetScope{{topic: "b"}, {topic: "a"}}
 	for _, c := range []struct {
 		name   string
@@ -41,13 +45,13 @@ func TestPlanReset(t *testing.T) {
 		scopes []resetScope
 		want   string
 	}{
-		{"earliest", resetTarget{position: position{kind: atStart}}, both, "a/0:15>10 a/1:none>0 b/0:none>0"},
-		{"latest", resetTarget{position: position{kind: atEnd}}, both, "a/0:15>20 a/1:none>5 b/0:none>0"},
-		{"offset", resetTarget{position: position{kind: atOffset, offset: 5}}, both, "a/0:15>10! a/1:none>5 b/0:none>0!"},
-		{"time", resetTarget{position: position{kind: atTime}}, both, "a/0:15>12 a/1:none>5 b/0:none>0"},
+		{"earliest", resetTarget{Position: client.Position{Kind: client.AtStart}}, both, "a/0:15>10 a/1:none>0 b/0:none>0"},
+		{"latest", resetTarget{Position: client.Position{Kind: client.AtEnd}}, both, "a/0:15>20 a/1:none>5 b/0:none>0"},
+		{"offset", resetTarget{Position: client.Position{Kind: client.AtOffset, Offset: 5}}, both, "a/0:15>10! a/1:none>5 b/0:none>0!"},
+		{"time", resetTarget{Position: client.Position{Kind: client.AtTime}}, both, "a/0:15>12 a/1:none>5 b/0:none>0"},
 		{"shift back", resetTarget{shift: true, shiftBy: -3}, both, "a/0:15>12"},
 		{"shift too far", resetTarget{shift: true, shiftBy: 300}, both, "a/0:15>20!"},
-		{"some", resetTarget{position: position{kind: atEnd}}, []resetScope{{"a", []int32{1}}, {"a", []int32{1}}}, "a/1:none>5"},
+		{"some", resetTarget{Position: client.Position{Kind: client.AtEnd}}, []resetScope{{"a", []int32{1}}, {"a", []int32{1}}}, "a/1:none>5"},
 	} {
 		rows, err := planReset(c.target, c.scopes, commits, e, timed)
 		if got := planText(rows); err != nil || got != c.want {
@@ -73,7 +77,7 @@ func TestResetFlags(t *testing.T) {
 			t.Errorf("%+v", f)
 		}
 	}
-	if got, err := (resetFlags{hasDate: true, datetime: "1h"}).target(noon); err != nil || !got.time.Equal(noon.Add(-time.Hour)) {
+	if got, err := (resetFlags{hasDate: true, datetime: "1h"}).target(noon); err != nil || !got.Time.Equal(noon.Add(-time.Hour)) {
 		t.Error(got, err)
 	}
 	for _, f := range []resetFlags{{}, {allTopics: true, topics: []string{"t"}}, {topics: []string{":1"}}, {topics: []string{"t:x"}}, {topics: []string{"t:-1"}}} {
@@ -93,7 +97,7 @@ func TestGroupOffsets(t *testing.T) {
 	for _, o := range []kadm.Offset{{Topic: "a", Partition: 0, At: 3}, {Topic: "a", Partition: 2, At: 9}, {Topic: "gone", Partition: 0, At: 1}} {
 		commits.Add(kadm.OffsetResponse{Offset: o})
 	}
-	e := extent{start: offsets{"a": {0: 0, 1: 0, 2: 0}}, end: offsets{"a": {0: 10, 1: 4, 2: 8}}}
+	e := client.Extent{Start: client.Offsets{"a": {0: 0, 1: 0, 2: 0}}, End: client.Offsets{"a": {0: 10, 1: 4, 2: 8}}}
 	list, total := groupOffsets([]groupMember{m}, commits, e)
 	var got []string
 	for _, o := range list {

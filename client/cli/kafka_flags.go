@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"kserver/client"
 )
 
 // kafkaFlags says, for flags of the tools that come with Apache Kafka, what does the same here. A flag that is a command
@@ -56,7 +58,7 @@ var kafkaFlags = map[string]string{
 func explainFlag(cmd *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
-		return usagef("%w; %s --help lists the flags", err, cmd.CommandPath())
+		return client.Usagef("%w; %s --help lists the flags", err, cmd.CommandPath())
 	}
 	name := unknown.GetSpecifiedName()
 	if name == "t" { // of kcat
@@ -68,16 +70,16 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	}
 	for _, other := range near {
 		if other.Name() == name {
-			return usagef("%w; it is a command: %s", err, usage(other))
+			return client.Usagef("%w; it is a command: %s", err, usage(other))
 		}
 	}
 	if strings.Contains(cmd.Use, " "+strings.ToUpper(name)) {
-		return usagef("%w; give the %s without it: %s", err, name, usage(cmd))
+		return client.Usagef("%w; give the %s without it: %s", err, name, usage(cmd))
 	}
 	if hint := kafkaFlags[name]; hint != "" {
-		return usagef("%w; %s", err, hint)
+		return client.Usagef("%w; %s", err, hint)
 	}
-	return usagef("%w; %s --help lists the flags", err, cmd.CommandPath())
+	return client.Usagef("%w; %s --help lists the flags", err, cmd.CommandPath())
 }
 
 // usage is a command with its arguments.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"unicode"
+
+	"kserver/client"
 )
 
 // The values of --output.
@@ -20,7 +22,7 @@ const (
 // checkOutput checks --output of a command that prints tables.
 func (s *session) checkOutput() error {
 	if o := s.conn.output; o != outputTable && o != outputJSON {
-		return usagef("--output %s: give table or json", o)
+		return client.Usagef("--output %s: give table or json", o)
 	}
 	return nil
 }

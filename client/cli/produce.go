@@ -17,7 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
-	"kserver/client/cli/record"
+	"kserver/client"
+	"kserver/client/recordtext"
 )
 
 const (
@@ -83,7 +84,7 @@ func newProduceCommand(environ []string) *cobra.Command {
 		Example: produceExample,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return usagef("produce: unexpected argument %q; --value %q sends it as a record", args[1], strings.Join(args[1:], " "))
+				return client.Usagef("produce: unexpected argument %q; --value %q sends it as a record", args[1], strings.Join(args[1:], " "))
 			}
 			return exactly("topic")(cmd, args)
 		},
@@ -123,41 +124,41 @@ func newProduceCommand(environ []string) *cobra.Command {
 func (o produceOptions) check(output string) error {
 	switch {
 	case o.input != outputText && o.input != outputJSON:
-		return usagef("--input %s: give text or json", o.input)
+		return client.Usagef("--input %s: give text or json", o.input)
 	case output != "" && output != outputText && output != outputJSON:
-		return usagef("--output %s: give text or json", output)
+		return client.Usagef("--output %s: give text or json", output)
 	case o.hasKeySepr && o.keySeparator == "":
-		return usagef("--key-separator is empty")
+		return client.Usagef("--key-separator is empty")
 	case o.hasDelimiter && o.delimiter == "":
-		return usagef("--delimiter is empty; --whole makes one record of everything")
+		return client.Usagef("--delimiter is empty; --whole makes one record of everything")
 	case o.hasKeySepr && o.hasKey:
-		return usagef("--key and --key-separator contradict each other")
+		return client.Usagef("--key and --key-separator contradict each other")
 	case o.hasKeySepr && (o.input == outputJSON || o.whole || o.hasValue):
-		return usagef("--key-separator is for lines of text")
+		return client.Usagef("--key-separator is for lines of text")
 	case o.whole && o.input == outputJSON:
-		return usagef("--whole and --input json contradict each other")
+		return client.Usagef("--whole and --input json contradict each other")
 	case o.hasValue && (len(o.files) > 0 || o.whole || o.input == outputJSON):
-		return usagef("--value is a record of its own: no --file, --whole or --input json goes with it")
+		return client.Usagef("--value is a record of its own: no --file, --whole or --input json goes with it")
 	case o.partition < anyPartition:
-		return usagef("--partition %d: give a partition's number", o.partition)
+		return client.Usagef("--partition %d: give a partition's number", o.partition)
 	case o.maxMessageBytes < leastMaxMessageBytes || o.maxMessageBytes > mostMaxMessageBytes:
-		return usagef("--max-message-bytes %d: give a number from %d to %d", o.maxMessageBytes, leastMaxMessageBytes, mostMaxMessageBytes)
+		return client.Usagef("--max-message-bytes %d: give a number from %d to %d", o.maxMessageBytes, leastMaxMessageBytes, mostMaxMessageBytes)
 	}
 	return nil
 }
 
 // reading is how records are to be read.
-func (o produceOptions) reading() (record.Input, error) {
-	in := record.Input{JSON: o.input == outputJSON, Whole: o.whole, MaxBytes: o.maxMessageBytes}
+func (o produceOptions) reading() (recordtext.Input, error) {
+	in := recordtext.Input{JSON: o.input == outputJSON, Whole: o.whole, MaxBytes: o.maxMessageBytes}
 	if o.hasNull {
 		in.Null = &o.null
 	}
 	var err error
-	if in.KeySeparator, err = record.Unescape(o.keySeparator); err != nil {
-		return in, usagef("--key-separator: %w", err)
+	if in.KeySeparator, err = recordtext.Unescape(o.keySeparator); err != nil {
+		return in, client.Usagef("--key-separator: %w", err)
 	}
-	if in.Delimiter, err = record.Unescape(o.delimiter); err != nil {
-		return in, usagef("--delimiter: %w", err)
+	if in.Delimiter, err = recordtext.Unescape(o.delimiter); err != nil {
+		return in, client.Usagef("--delimiter: %w", err)
 	}
 	return in, nil
 }
@@ -173,7 +174,7 @@ func (o produceOptions) sending() ([]kgo.Opt, error) {
 	}
 	codec, ok := codecs[o.compression]
 	if !ok {
-		return nil, usagef("--compression %s: give none, gzip, snappy, lz4 or zstd", o.compression)
+		return nil, client.Usagef("--compression %s: give none, gzip, snappy, lz4 or zstd", o.compression)
 	}
 	opts = append(opts, kgo.ProducerBatchCompression(codec))
 	switch o.acks {
@@ -184,7 +185,7 @@ func (o produceOptions) sending() ([]kgo.Opt, error) {
 	case "0":
 		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 	default:
-		return nil, usagef("--acks %s: give all, 1 or 0", o.acks)
+		return nil, client.Usagef("--acks %s: give all, 1 or 0", o.acks)
 	}
 	if o.partition != anyPartition {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -220,7 +221,7 @@ func (s *session) produce(topic string, o produceOptions) error {
 	for _, h := range o.headers {
 		name, value, ok := strings.Cut(h, "=")
 		if !ok || name == "" {
-			return usagef("--header %s: give it as name=value", h)
+			return client.Usagef("--header %s: give it as name=value", h)
 		}
 		headers = append(headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
@@ -267,7 +268,7 @@ func (s *session) produce(topic string, o produceOptions) error {
 		return errors.Join(failed, err)
 	}
 	if sent.sent > 0 { // finish has waited for them
-		return failf(ExitFailed, "%w; sent before it: %s", err, count(sent.sent, "record"))
+		return client.Failf(client.ExitFailed, "%w; sent before it: %s", err, count(sent.sent, "record"))
 	}
 	return err
 }
@@ -287,12 +288,12 @@ func (s *session) checkPartition(topic string, partition int32) error {
 }
 
 func noPartition(topic string, partition int32, partitions int) error {
-	return failf(ExitNotFound, "topic %s has no partition %d, only 0 to %d", topic, partition, partitions-1)
+	return client.Failf(client.ExitNotFound, "topic %s has no partition %d, only 0 to %d", topic, partition, partitions-1)
 }
 
 // readAll reads the files, or standard input if there are none, and sends each record. It returns early when ctx
 // ends, even while a read waits for a terminal.
-func (s *session) readAll(ctx context.Context, files []string, in record.Input, send func(*kgo.Record)) error {
+func (s *session) readAll(ctx context.Context, files []string, in recordtext.Input, send func(*kgo.Record)) error {
 	if len(files) == 0 {
 		files = []string{"-"}
 	}
@@ -302,14 +303,14 @@ func (s *session) readAll(ctx context.Context, files []string, in record.Input, 
 		if name != "-" {
 			f, err := os.Open(name)
 			if err != nil {
-				return failf(ExitFailed, "%w", err)
+				return client.Failf(client.ExitFailed, "%w", err)
 			}
 			defer f.Close()
 			src, in.Name = f, name
 		} else if onTerminal(src) {
 			s.note("type records, one a line; Ctrl-D ends")
 		}
-		if err := readEach(ctx, record.NewReader(src, in), send); err != nil {
+		if err := readEach(ctx, recordtext.NewReader(src, in), send); err != nil {
 			return err
 		}
 	}
@@ -318,7 +319,7 @@ func (s *session) readAll(ctx context.Context, files []string, in record.Input, 
 
 // readEach hands over each record until the reader's end or ctx's. After the latter the goroutine that reads stays
 // in its read until the process ends: nothing can call a read of a terminal back.
-func readEach(ctx context.Context, r *record.Reader, send func(*kgo.Record)) error {
+func readEach(ctx context.Context, r *recordtext.Reader, send func(*kgo.Record)) error {
 	type next struct {
 		r   *kgo.Record
 		err error
@@ -346,7 +347,7 @@ func readEach(ctx context.Context, r *record.Reader, send func(*kgo.Record)) err
 				return nil
 			}
 			if n.err != nil {
-				return failf(ExitFailed, "%w", n.err)
+				return client.Failf(client.ExitFailed, "%w", n.err)
 			}
 			send(n.r)
 		}
@@ -441,9 +442,9 @@ func (s *sender) report(r *kgo.Record) error {
 func sendError(r *kgo.Record, err error) error {
 	switch {
 	case errors.Is(err, kerr.MessageTooLarge):
-		return failf(ExitFailed, "a record of %d bytes is more than --max-message-bytes or the topic's max.message.bytes allows", len(r.Key)+len(r.Value))
+		return client.Failf(client.ExitFailed, "a record of %d bytes is more than --max-message-bytes or the topic's max.message.bytes allows", len(r.Key)+len(r.Value))
 	}
-	return answerError("topic "+r.Topic, err, "")
+	return client.ResponseError("topic "+r.Topic, err, "")
 }
 
 // finish waits for what is under way, until a failure or a signal ends ctx, and returns the first failure.
@@ -454,7 +455,7 @@ func (s *sender) finish(ctx, signals context.Context) error {
 	printed := s.out.Flush()
 	switch {
 	case signals.Err() != nil:
-		return failf(ExitInterrupted, "interrupted")
+		return client.Failf(client.ExitInterrupted, "interrupted")
 	case s.err != nil:
 		return s.err
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
 )
 
 // leastCheckedAge is the age of a record from which produce compares it with the topic's retention.
@@ -22,16 +24,16 @@ func (s *session) notCreated(topic string) error {
 	defer cancel()
 	answers, err := s.adm.ValidateCreateTopics(ctx, -1, -1, nil, topic)
 	if a := answers[topic]; err == nil && a.Err != nil && !errors.Is(a.Err, kerr.TopicAlreadyExists) {
-		return failf(ExitNotFound, "there is no such topic, and the broker cannot create it: %w", createError(topic, -1, a.Err, a.ErrMessage))
+		return client.Failf(client.ExitNotFound, "there is no such topic, and the broker cannot create it: %w", createError(topic, -1, a.Err, a.ErrMessage))
 	}
-	return failf(ExitNotFound, "there is no topic %s, and the broker does not create topics by itself; kserver topic create %s does", topic, topic)
+	return client.Failf(client.ExitNotFound, "there is no topic %s, and the broker does not create topics by itself; kserver topic create %s does", topic, topic)
 }
 
 // notAccepted says why the cluster accepts no records for a topic: partitions are offline or have too
 // few in-sync replicas, or a disk is full. partition is the one asked for, or anyPartition. It returns
 // nil if it finds no such cause.
 func (s *session) notAccepted(topic string, partition int32) error {
-	ctx, cancel := context.WithTimeout(s.signals, requestTimeout)
+	ctx, cancel := context.WithTimeout(s.signals, client.RequestTimeout)
 	defer cancel()
 	details, err := s.adm.ListTopicsWithInternal(ctx, topic)
 	if err != nil {
@@ -70,7 +72,7 @@ func (s *session) notAccepted(topic string, partition int32) error {
 	if len(causes) == 0 {
 		return nil
 	}
-	return failf(ExitFailed, "topic %s has taken no record for %s: %s", topic, s.conn.timeout, strings.Join(causes, ", "))
+	return client.Failf(client.ExitFailed, "topic %s has taken no record for %s: %s", topic, s.conn.timeout, strings.Join(causes, ", "))
 }
 
 // noteExpired warns if the retention of a topic deletes a record with that timestamp right away.

@@ -13,23 +13,17 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// Quotas are the quotas there are, with what each limits.
-var Quotas = []struct{ Key, Meaning string }{
-	{"producer_byte_rate", "bytes per second sent"},
-	{"consumer_byte_rate", "bytes per second received"},
-	{"request_percentage", "time of the broker's threads, in percent of one"},
-	{"controller_mutation_rate", "partitions created or deleted per second"},
-	{"connection_creation_rate", "connections per second, of an IP address"},
-}
+	"kserver/client"
+	"kserver/client/command"
+)
 
 func quotaHelp() string {
 	text := `Show and change client quotas, which are enforced per broker. A quota applies to a user, a client
 id, both together, or an IP address. The name ` + defaultEntity + ` sets the default for those that have no
 quota of their own. These are the quotas:
 `
-	for _, q := range Quotas {
+	for _, q := range client.Quotas {
 		text += fmt.Sprintf("\n  %-26s %s", q.Key, q.Meaning)
 	}
 	return text
@@ -37,7 +31,7 @@ quota of their own. These are the quotas:
 
 // quotaKeys are the names of the quotas.
 func quotaKeys() (keys []string) {
-	for _, q := range Quotas {
+	for _, q := range client.Quotas {
 		keys = append(keys, q.Key)
 	}
 	return keys
@@ -179,14 +173,14 @@ func (q *quotaFlags) entity() (quotaEntity, error) {
 	if q.ip != "" {
 		e.IP = &q.ip
 		if _, err := netip.ParseAddr(q.ip); err != nil && q.ip != defaultEntity {
-			return e, usagef("--ip %s: give an IP address", q.ip)
+			return e, client.Usagef("--ip %s: give an IP address", q.ip)
 		}
 	}
 	switch {
 	case e == quotaEntity{}:
-		return e, usagef("say whose quotas, with --user, --client-id, both, or --ip")
+		return e, client.Usagef("say whose quotas, with --user, --client-id, both, or --ip")
 	case e.IP != nil && (e.User != nil || e.ClientID != nil):
-		return e, usagef("--ip goes with neither --user nor --client-id")
+		return e, client.Usagef("--ip goes with neither --user nor --client-id")
 	}
 	return e, nil
 }
@@ -194,7 +188,7 @@ func (q *quotaFlags) entity() (quotaEntity, error) {
 // checkQuotaKey refuses a quota Kafka does not know.
 func checkQuotaKey(key string) error {
 	if !slices.Contains(quotaKeys(), key) {
-		return usagef("there is no quota %s; there are %s", key, strings.Join(quotaKeys(), ", "))
+		return client.Usagef("there is no quota %s; there are %s", key, strings.Join(quotaKeys(), ", "))
 	}
 	return nil
 }
@@ -212,7 +206,7 @@ func parseQuotas(list []string) ([]kadm.AlterClientQuotaOp, error) {
 		}
 		v, err := strconv.ParseFloat(values[key], 64)
 		if err != nil || v < 0 || math.IsInf(v, 0) || math.IsNaN(v) {
-			return nil, usagef("%s=%s: %q is not a number of 0 or more", key, values[key], values[key])
+			return nil, client.Usagef("%s=%s: %q is not a number of 0 or more", key, values[key], values[key])
 		}
 		ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Value: v})
 	}
@@ -262,7 +256,7 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 			return err
 		}
 		if len(args) == 0 {
-			return usagef("say which quotas; there are %s", strings.Join(quotaKeys(), ", "))
+			return client.Usagef("say which quotas; there are %s", strings.Join(quotaKeys(), ", "))
 		}
 		ops, err = parse(args)
 		return err
@@ -280,7 +274,7 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 			return err
 		}
 		for _, a := range answers {
-			if err := answerError(entity.String(), a.Err, a.ErrMessage); err != nil {
+			if err := client.ResponseError(entity.String(), a.Err, a.ErrMessage); err != nil {
 				return err
 			}
 		}
@@ -293,10 +287,10 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 			if err != nil {
 				return err
 			}
-			return s.showPlan(Plan{part}, struct {
+			return s.showPlan(command.Plan{part}, struct {
 				result
-				Changes []Change `json:"changes"`
-				Notes   []string `json:"notes"`
+				Changes []command.Change `json:"changes"`
+				Notes   []string         `json:"notes"`
 			}{result{entity, part.Done}, part.Changes, part.Notes})
 		}
 		return s.show(result{entity, "changed"}, func(w io.Writer) error {
@@ -307,8 +301,8 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 }
 
 // planQuota says what a change does to the quotas of an entity.
-func (s *session) planQuota(ctx context.Context, entity quotaEntity, ops []kadm.AlterClientQuotaOp) (PlanPart, error) {
-	part := newPart("quota", entity.String(), "could be changed")
+func (s *session) planQuota(ctx context.Context, entity quotaEntity, ops []kadm.AlterClientQuotaOp) (command.PlanPart, error) {
+	part := command.NewPart("quota", entity.String(), "could be changed")
 	part.Title = fmt.Sprintf("%s: %s could be changed", entity, count(len(ops), "quota"))
 	described, err := s.adm.DescribeClientQuotas(ctx, false, nil)
 	if err != nil {
@@ -324,7 +318,7 @@ func (s *session) planQuota(ctx context.Context, entity quotaEntity, ops []kadm.
 		}
 	}
 	for _, op := range ops {
-		c := Change{What: op.Key, Old: now[op.Key]}
+		c := command.Change{What: op.Key, Old: now[op.Key]}
 		if !op.Remove {
 			c.New = new(quotaValue(op.Value))
 		}

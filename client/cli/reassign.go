@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/client"
 	"kserver/internal/placement"
 )
 
@@ -156,7 +157,7 @@ func (s *session) reassign(ctx context.Context, moves []move) (refused map[strin
 		}
 		for _, a := range answers.Sorted() {
 			if a.Err != nil && refused[a.Topic] == nil {
-				refused[a.Topic] = topicError(a.Topic, a.Err, a.ErrMessage)
+				refused[a.Topic] = client.TopicError(a.Topic, a.Err, a.ErrMessage)
 			}
 		}
 	}
@@ -192,7 +193,7 @@ func (s *session) awaitMoves(pending func(*layout, kadm.PartitionDetail) bool) e
 		case left == 0:
 			return nil
 		case time.Since(lastMoving) > s.conn.timeout:
-			return failf(ExitFailed, "%s left, but none is being moved: it is new, or its move was cancelled; run the command again",
+			return client.Failf(client.ExitFailed, "%s left, but none is being moved: it is new, or its move was cancelled; run the command again",
 				count(left, "partition"))
 		case time.Since(told) > progressInterval:
 			told = time.Now()
@@ -203,7 +204,7 @@ func (s *session) awaitMoves(pending func(*layout, kadm.PartitionDetail) bool) e
 		}
 		select {
 		case <-s.signals.Done():
-			return failf(ExitInterrupted, "interrupted; the moves go on, and the same command waits for them again")
+			return client.Failf(client.ExitInterrupted, "interrupted; the moves go on, and the same command waits for them again")
 		case <-time.After(retryPause):
 		}
 	}

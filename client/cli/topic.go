@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -14,8 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
 )
 
 func newTopicCommand(environ []string) *cobra.Command {
@@ -42,7 +42,7 @@ func newTopicListCommand(c *connection) *cobra.Command {
 	check := func(patterns []string) error {
 		for _, p := range patterns {
 			if _, err := path.Match(p, ""); err != nil {
-				return usagef("%s: %w", p, err)
+				return client.Usagef("%s: %w", p, err)
 			}
 		}
 		return nil
@@ -136,17 +136,9 @@ func (s *session) topics(ctx context.Context, names ...string) (kadm.TopicDetail
 	}
 	var t tally
 	for _, name := range names {
-		t.add(topicError(name, details[name].Err, ""))
+		t.add(client.TopicError(name, details[name].Err, ""))
 	}
 	return details, t.err()
-}
-
-// topicError is answerError for a topic.
-func topicError(name string, err error, message string) error {
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return failf(ExitNotFound, "there is no topic %s; kserver topic list lists all topics", name)
-	}
-	return answerError("topic "+name, err, message)
 }
 
 func newTopicDescribeCommand(c *connection) *cobra.Command {
@@ -162,11 +154,11 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		starts, err := listOffsets(ctx, s.adm.ListStartOffsets, names...)
+		starts, err := client.ListOffsets(ctx, s.adm.ListStartOffsets, names...)
 		if err != nil {
 			return err
 		}
-		ends, err := listOffsets(ctx, s.adm.ListEndOffsets, names...)
+		ends, err := client.ListOffsets(ctx, s.adm.ListEndOffsets, names...)
 		if err != nil {
 			return err
 		}

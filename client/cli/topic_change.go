@@ -12,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 func newTopicCreateCommand(c *connection) *cobra.Command {
@@ -55,7 +58,7 @@ func newTopicCreateCommand(c *connection) *cobra.Command {
 			return err
 		}
 		var results []topicResult
-		var plan Plan
+		var plan command.Plan
 		var failures tally
 		for _, name := range names {
 			a := answers[name]
@@ -71,11 +74,11 @@ func newTopicCreateCommand(c *connection) *cobra.Command {
 				r.Done = "could be created"
 			}
 			results = append(results, r)
-			part := newPart("topic", name, r.Done)
+			part := command.NewPart("topic", name, r.Done)
 			part.Title = r.String()
 			for _, key := range slices.Sorted(maps.Keys(settings)) {
 				if !exists {
-					part.Changes = append(part.Changes, Change{What: key, Old: defaults[key].Value, New: settings[key]})
+					part.Changes = append(part.Changes, command.Change{What: key, Old: defaults[key].Value, New: settings[key]})
 				}
 			}
 			plan = append(plan, part)
@@ -90,9 +93,9 @@ func newTopicCreateCommand(c *connection) *cobra.Command {
 
 // createError is topicError for a topic that was not created with so many replicas.
 func createError(name string, replicas int16, err error, message string) error {
-	failure := topicError(name, err, message)
+	failure := client.TopicError(name, err, message)
 	if errors.Is(err, kerr.InvalidReplicationFactor) && replicas < 0 {
-		return failf(ExitFailed, "%w; the cluster's default.replication.factor asks for more than it has: kserver topic create %s --replicas 1", failure, name)
+		return client.Failf(client.ExitFailed, "%w; the cluster's default.replication.factor asks for more than it has: kserver topic create %s --replicas 1", failure, name)
 	}
 	return failure
 }
@@ -126,11 +129,11 @@ func (s *session) showTopicResults(results []topicResult) error {
 }
 
 // showTopicPlan prints a plan about topics. To programs it is the result with the changes beside it.
-func (s *session) showTopicPlan(plan Plan, results []topicResult) error {
+func (s *session) showTopicPlan(plan command.Plan, results []topicResult) error {
 	type planned struct {
 		topicResult
-		Changes []Change `json:"changes"`
-		Notes   []string `json:"notes"`
+		Changes []command.Change `json:"changes"`
+		Notes   []string         `json:"notes"`
 	}
 	list := []planned{}
 	for i, r := range results {
@@ -156,11 +159,11 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case replicas.all && len(args) > 0:
-				return usagef("%s: give topics or --all, not both", short(cmd))
+				return client.Usagef("%s: give topics or --all, not both", short(cmd))
 			case replicas.all:
 				return nil
 			case len(args) == 0 && cmd.Flags().Changed("replicas"):
-				return usagef("%s: give the topic, or --all for every topic", short(cmd))
+				return client.Usagef("%s: give the topic, or --all for every topic", short(cmd))
 			}
 			return names("topic")(cmd, args)
 		},
@@ -182,13 +185,13 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 		}
 		switch given := f.Changed("replicas"); {
 		case given && replicas.factor < 1:
-			return usagef("%s: --replicas %d: give 1 or more", short(cmd), replicas.factor)
+			return client.Usagef("%s: --replicas %d: give 1 or more", short(cmd), replicas.factor)
 		case given && (partitions != 0 || !change.empty()):
-			return usagef("%s: give --replicas in a command of its own, before or after the other changes", short(cmd))
+			return client.Usagef("%s: give --replicas in a command of its own, before or after the other changes", short(cmd))
 		case !given && (replicas.all || replicas.noWait):
-			return usagef("%s: --all and --no-wait need --replicas N", short(cmd))
+			return client.Usagef("%s: --all and --no-wait need --replicas N", short(cmd))
 		case !given && (partitions < 0 || partitions == 0 && change.empty()):
-			return usagef("%s: say what to alter, with --partitions N, --replicas N, --config key=value or --unset key", short(cmd))
+			return client.Usagef("%s: say what to alter, with --partitions N, --replicas N, --config key=value or --unset key", short(cmd))
 		}
 		return nil
 	}
@@ -217,16 +220,16 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 				return err
 			}
 			for _, name := range names {
-				failed[name] = !failures.add(topicError(name, answers[name].Err, answers[name].ErrMessage))
+				failed[name] = !failures.add(client.TopicError(name, answers[name].Err, answers[name].ErrMessage))
 			}
 		}
 		var results []topicResult
-		var plan Plan
+		var plan command.Plan
 		for _, name := range names {
-			r, part := resource{kmsg.ConfigResourceTypeTopic, name}, newPart("topic", name, done)
+			r, part := resource{kmsg.ConfigResourceTypeTopic, name}, command.NewPart("topic", name, done)
 			if now := len(before[name].Partitions); partitions > 0 {
-				part.change("partitions", fmt.Sprint(now), fmt.Sprint(partitions))
-				part.note("New records may go to another partition than earlier ones with the same key.")
+				part.Change("partitions", fmt.Sprint(now), fmt.Sprint(partitions))
+				part.Note("New records may go to another partition than earlier ones with the same key.")
 			}
 			if *dryRun && !failed[name] && !change.empty() {
 				changes, err := s.planConfig(ctx, r, change)

@@ -10,6 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 func newTopicDeleteCommand(c *connection) *cobra.Command {
@@ -39,7 +42,7 @@ func newTopicDeleteCommand(c *connection) *cobra.Command {
 			switch missing := errors.Is(a.Err, kerr.UnknownTopicOrPartition) && ifExists; {
 			case missing:
 				results = append(results, topicResult{Name: name, Done: "does not exist"})
-			case failures.add(topicError(name, a.Err, a.ErrMessage)):
+			case failures.add(client.TopicError(name, a.Err, a.ErrMessage)):
 				results = append(results, topicResult{Name: name, Done: "deleted"})
 			}
 		}
@@ -61,7 +64,7 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 		if err == nil {
 			err = mayDo(details[name].AuthorizedOperations, kmsg.ACLOperationDelete, kerr.TopicAuthorizationFailed)
 		}
-		if !(errors.Is(err, kerr.UnknownTopicOrPartition) && ifExists) && failures.add(topicError(name, err, "")) {
+		if !(errors.Is(err, kerr.UnknownTopicOrPartition) && ifExists) && failures.add(client.TopicError(name, err, "")) {
 			there = append(there, name)
 		}
 	}
@@ -69,10 +72,10 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 	var readers map[string][]string
 	sizes := make(map[string]int64)
 	if len(there) > 0 {
-		if starts, err = listOffsets(ctx, s.adm.ListStartOffsets, there...); err != nil {
+		if starts, err = client.ListOffsets(ctx, s.adm.ListStartOffsets, there...); err != nil {
 			return err
 		}
-		if ends, err = listOffsets(ctx, s.adm.ListEndOffsets, there...); err != nil {
+		if ends, err = client.ListOffsets(ctx, s.adm.ListEndOffsets, there...); err != nil {
 			return err
 		}
 		if readers, err = s.readers(ctx); err != nil {
@@ -88,7 +91,7 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 			d.Topics.Each(func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
 		}
 	}
-	var plan Plan
+	var plan command.Plan
 	var results []topicResult
 	for _, name := range names {
 		r := topicResult{Name: name, Done: "does not exist"}
@@ -101,7 +104,7 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 			}
 			r.Done = "could be deleted"
 		}
-		part := newPart("topic", name, r.Done)
+		part := command.NewPart("topic", name, r.Done)
 		if details[name].Err == nil {
 			records := int64(0)
 			for _, p := range describeTopic(details[name], starts, ends).PartitionDetails {
@@ -109,13 +112,13 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 					records += *p.EndOffset - *p.StartOffset
 				}
 			}
-			part.lose("partitions", fmt.Sprint(len(details[name].Partitions)))
-			part.lose("records", fmt.Sprint(records))
-			part.varies()
-			part.lose("size on disk", byteSize(sizes[name]))
-			part.varies()
+			part.Remove("partitions", fmt.Sprint(len(details[name].Partitions)))
+			part.Remove("records", fmt.Sprint(records))
+			part.MarkVolatile()
+			part.Remove("size on disk", byteSize(sizes[name]))
+			part.MarkVolatile()
 			for _, reader := range readers[name] {
-				part.note("%s", reader)
+				part.Note("%s", reader)
 			}
 		}
 		plan, results = append(plan, part), append(results, r)

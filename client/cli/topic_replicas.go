@@ -8,6 +8,9 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 // replicasChange is what topic alter --replicas is asked to do.
@@ -35,7 +38,7 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	moves := l.place(names, factor)
 	if slices.ContainsFunc(names, func(name string) bool { return l.fallsShort(name, factor) }) {
-		return failf(ExitFailed, "%s need as many brokers, but the cluster has %s running; nothing was changed",
+		return client.Failf(client.ExitFailed, "%s need as many brokers, but the cluster has %s running; nothing was changed",
 			count(factor, "replica"), count(len(l.running()), "broker"))
 	}
 	byTopic := map[string][]move{}
@@ -50,7 +53,7 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 	var failures tally
 	names = slices.DeleteFunc(names, func(name string) bool { return !failures.add(l.checkMoves(byTopic[name], minISR[name])) })
 	moves = nil
-	var plan Plan
+	var plan command.Plan
 	for _, name := range names {
 		moves = append(moves, byTopic[name]...)
 		plan = append(plan, replicasPart(name, byTopic[name], minISR[name]))
@@ -128,10 +131,10 @@ func (l *layout) fallsShort(topic string, factor int) bool {
 func (l *layout) checkMoves(moves []move, minISR int) error {
 	for _, m := range moves {
 		if l.topics[m.topic].Partitions[m.index].Leader < 0 {
-			return failf(ExitFailed, "topic %s: partition %d has no leader; first start a broker that has it (%s)", m.topic, m.index, ids(m.from))
+			return client.Failf(client.ExitFailed, "topic %s: partition %d has no leader; first start a broker that has it (%s)", m.topic, m.index, ids(m.from))
 		}
 		if n := len(m.to); n < len(m.from) && n < minISR {
-			return failf(ExitFailed, "topic %s: min.insync.replicas=%d needs more than %s; first: kserver topic alter %s -c min.insync.replicas=%d",
+			return client.Failf(client.ExitFailed, "topic %s: min.insync.replicas=%d needs more than %s; first: kserver topic alter %s -c min.insync.replicas=%d",
 				m.topic, minISR, count(n, "replica"), m.topic, max(n-1, 1))
 		}
 	}
@@ -139,16 +142,16 @@ func (l *layout) checkMoves(moves []move, minISR int) error {
 }
 
 // replicasPart describes the moves of one topic, and what they mean for producers.
-func replicasPart(topic string, moves []move, minISR int) PlanPart {
-	part := newPart("topic", topic, "")
+func replicasPart(topic string, moves []move, minISR int) command.PlanPart {
+	part := command.NewPart("topic", topic, "")
 	for _, m := range moves {
-		part.change("replicas of "+m.String(), ids(m.from), ids(m.to))
+		part.Change("replicas of "+m.String(), ids(m.from), ids(m.to))
 	}
 	if slices.ContainsFunc(moves, func(m move) bool { return len(m.from) < min(minISR, len(m.to)) }) {
-		part.note("Writes with acks=all are refused until the new replicas have caught up, because min.insync.replicas is %d.", minISR)
+		part.Note("Writes with acks=all are refused until the new replicas have caught up, because min.insync.replicas is %d.", minISR)
 	}
 	if len(moves) > 0 && len(moves[0].to) > 1 && len(moves[0].to) <= minISR {
-		part.note("Writes with acks=all stop whenever one replica is down, because min.insync.replicas is %d.", minISR)
+		part.Note("Writes with acks=all stop whenever one replica is down, because min.insync.replicas is %d.", minISR)
 	}
 	return part
 }
@@ -162,7 +165,7 @@ func (s *session) minISR(ctx context.Context, topics []string) (map[string]int, 
 	values := map[string]int{}
 	for _, t := range described {
 		if t.Err != nil {
-			return nil, topicError(t.Name, t.Err, t.ErrMessage)
+			return nil, client.TopicError(t.Name, t.Err, t.ErrMessage)
 		}
 		for _, c := range t.Configs {
 			if c.Key == "min.insync.replicas" {

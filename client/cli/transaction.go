@@ -13,6 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 func newTransactionCommand(environ []string) *cobra.Command {
@@ -53,7 +56,7 @@ func newTransactionListCommand(c *connection) *cobra.Command {
 	check := func([]string) error {
 		for _, state := range states {
 			if !slices.Contains(transactionStates, state) {
-				return usagef("there is no state %s; there are %s", state, strings.Join(transactionStates, ", "))
+				return client.Usagef("there is no state %s; there are %s", state, strings.Join(transactionStates, ", "))
 			}
 		}
 		return nil
@@ -136,9 +139,9 @@ func (s *session) describeTransaction(ctx context.Context, id string) (t transac
 	d := all[id]
 	switch {
 	case errors.Is(d.Err, kerr.TransactionalIDNotFound):
-		return t, failf(ExitNotFound, "there is no transactional id %s; kserver transaction list lists all", id)
+		return t, client.Failf(client.ExitNotFound, "there is no transactional id %s; kserver transaction list lists all", id)
 	case d.Err != nil:
-		return t, answerError("transaction "+id, d.Err, "")
+		return t, client.ResponseError("transaction "+id, d.Err, "")
 	}
 	t = transactionDescription{
 		transactionLine: transactionLine{d.TxnID, d.Coordinator, d.ProducerID, d.State},
@@ -204,29 +207,29 @@ aborts it, or when it times out.`,
 func (s *session) openTransaction(ctx context.Context, id string) (transactionDescription, error) {
 	t, err := s.describeTransaction(ctx, id)
 	if err == nil && t.State != "Ongoing" {
-		err = failf(ExitFailed, "%s has no open transaction: it is in the state %s", id, t.State)
+		err = client.Failf(client.ExitFailed, "%s has no open transaction: it is in the state %s", id, t.State)
 	}
 	return t, err
 }
 
 // planAbort shows what aborting transactions would do. Kafka has no dry run for this.
 func (s *session) planAbort(ctx context.Context, ids []string) error {
-	plan := Plan{}
+	plan := command.Plan{}
 	var failures tally
 	for _, id := range ids {
 		t, err := s.openTransaction(ctx, id)
 		if !failures.add(err) {
 			continue
 		}
-		part := newPart("transaction", id, "could be aborted")
-		part.change("state", t.State, "CompleteAbort")
+		part := command.NewPart("transaction", id, "could be aborted")
+		part.Change("state", t.State, "CompleteAbort")
 		for _, p := range t.Partitions {
-			part.lose(fmt.Sprintf("records in %s/%d", p.Topic, p.Partition), "open")
+			part.Remove(fmt.Sprintf("records in %s/%d", p.Topic, p.Partition), "open")
 		}
 		if t.StartMs != nil {
-			part.note("It began at %s.", time.UnixMilli(*t.StartMs).Format(time.DateTime))
+			part.Note("It began at %s.", time.UnixMilli(*t.StartMs).Format(time.DateTime))
 		}
-		part.note("Consumers of committed records will never see its records. Producer %d, epoch %d, can send nothing more until it starts again.", t.ProducerID, t.ProducerEpoch)
+		part.Note("Consumers of committed records will never see its records. Producer %d, epoch %d, can send nothing more until it starts again.", t.ProducerID, t.ProducerEpoch)
 		plan = append(plan, part)
 	}
 	return errors.Join(s.showPlan(plan, plan), failures.err())
@@ -246,7 +249,7 @@ func (s *session) abortTransaction(ctx context.Context, id string) error {
 	}
 	// The coordinator says so while it aborts the transaction; success means that it had ended meanwhile.
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil && !errors.Is(err, kerr.ConcurrentTransactions) {
-		return answerError("transaction "+id, err, "")
+		return client.ResponseError("transaction "+id, err, "")
 	}
 	return nil
 }

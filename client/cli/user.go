@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
+
+	"kserver/client"
 )
 
 const userHelp = `List, add and remove users who authenticate with a password (SASL/SCRAM). The cluster stores only
@@ -95,9 +97,9 @@ func newUserListCommand(c *connection) *cobra.Command {
 // userError is answerError for a user.
 func userError(name string, err error, message string) error {
 	if errors.Is(err, kerr.ResourceNotFound) {
-		return failf(ExitNotFound, "there is no user %s; kserver user list lists all users", name)
+		return client.Failf(client.ExitNotFound, "there is no user %s; kserver user list lists all users", name)
 	}
-	return answerError("user "+name, err, message)
+	return client.ResponseError("user "+name, err, message)
 }
 
 func newUserAddCommand(c *connection) *cobra.Command {
@@ -119,7 +121,7 @@ func newUserAddCommand(c *connection) *cobra.Command {
 		}
 		mechanisms = slices.DeleteFunc(slices.Clone(scramMechanisms), func(m kadm.ScramMechanism) bool { return !strings.EqualFold(m.String(), only) })
 		if len(mechanisms) == 0 {
-			return usagef("--mechanism %s: give scram-sha-256 or scram-sha-512", only)
+			return client.Usagef("--mechanism %s: give scram-sha-256 or scram-sha-512", only)
 		}
 		return nil
 	}
@@ -226,7 +228,7 @@ func (s *session) readPassword(question string) (string, error) {
 		return "", err
 	}
 	if line = strings.TrimRight(line, "\r\n"); line == "" {
-		return "", usagef("give the password as the first line of standard input")
+		return "", client.Usagef("give the password as the first line of standard input")
 	}
 	return line, nil
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/client/command"
 )
 
 // planUserAdd shows by which mechanisms a user could log in then. Kafka has no dry run for this.
@@ -27,11 +30,11 @@ func (s *session) planUserAdd(ctx context.Context, name string, mechanisms []kad
 	for _, i := range u.CredInfos {
 		now[i.Mechanism] = new(fmt.Sprintf("a password, hashed %d times", i.Iterations))
 	}
-	part := newPart("user", name, "could log in")
+	part := command.NewPart("user", name, "could log in")
 	for _, m := range mechanisms {
-		part.Changes = append(part.Changes, Change{What: m.String(), Old: now[m], New: new(fmt.Sprintf("the new password, hashed %d times", scramIterations))})
+		part.Changes = append(part.Changes, command.Change{What: m.String(), Old: now[m], New: new(fmt.Sprintf("the new password, hashed %d times", scramIterations))})
 	}
-	return s.showPlan(Plan{part}, Plan{part})
+	return s.showPlan(command.Plan{part}, command.Plan{part})
 }
 
 // planUserRemove shows what users lose. Kafka has no dry run for this.
@@ -39,19 +42,19 @@ func (s *session) planUserRemove(ctx context.Context, users kadm.DescribedUserSC
 	if err := s.mayAlterCluster(ctx); err != nil {
 		return err
 	}
-	plan := Plan{}
+	plan := command.Plan{}
 	var failures tally
 	for _, u := range users.Sorted() {
 		if !failures.add(userError(u.User, u.Err, u.ErrMessage)) {
 			continue
 		}
-		part := newPart("user", u.User, "could be removed")
+		part := command.NewPart("user", u.User, "could be removed")
 		for _, i := range u.CredInfos {
-			part.lose(i.Mechanism.String(), "a password")
+			part.Remove(i.Mechanism.String(), "a password")
 		}
 		f := (&aclFlags{user: u.User}).describe()
 		if rules, err := s.describeACLs(ctx, f); err == nil && len(rules) > 0 { // without an authorizer there are none
-			part.note("%s for the user stay: kserver acl list --user %s", count(len(rules), "rule"), Quote(u.User))
+			part.Note("%s for the user stay: kserver acl list --user %s", count(len(rules), "rule"), command.Quote(u.User))
 		}
 		plan = append(plan, part)
 	}
@@ -70,5 +73,5 @@ func (s *session) mayAlterCluster(ctx context.Context) error {
 		return err
 	}
 	err = mayDo(kadm.DecodeACLOperations(resp.ClusterAuthorizedOperations), kmsg.ACLOperationAlter, kerr.ClusterAuthorizationFailed)
-	return answerError("the cluster", err, "")
+	return client.ResponseError("the cluster", err, "")
 }

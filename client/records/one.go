@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/client/cli"
+	"kserver/client"
 	"kserver/protocol/recordbatch"
 )
 
@@ -18,15 +18,15 @@ import (
 var ErrNoRecord = errors.New("there is no such record: it was deleted, removed by compaction, or never written; offsets of transaction markers have none either")
 
 // One returns a whole record, whether its transaction was committed or not.
-func One(ctx context.Context, client *kgo.Client, topic string, partition int32, offset int64) (*Record, error) {
-	t, err := openTopic(ctx, client, topic, false)
+func One(ctx context.Context, cl *kgo.Client, topic string, partition int32, offset int64) (*Record, error) {
+	t, err := openTopic(ctx, cl, topic, false)
 	if err != nil {
 		return nil, err
 	}
 	if _, ok := t.detail.Partitions[partition]; !ok {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	places, err := cli.Locate(ctx, kadm.NewClient(client), topic, []int32{partition}, "start", false)
+	places, err := client.Locate(ctx, kadm.NewClient(cl), topic, []int32{partition}, "start", false)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/client/cli"
+	"kserver/client"
 	"kserver/client/records/avro"
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
@@ -63,14 +63,14 @@ type registered struct {
 }
 
 // For returns the schemas for one person's use: client reads them with that person's rights, until ctx ends.
-func (s *Schemas) For(ctx context.Context, client *kgo.Client) payload.Schemas {
-	return lookup{s, ctx, client}
+func (s *Schemas) For(ctx context.Context, cl *kgo.Client) payload.Schemas {
+	return lookup{s, ctx, cl}
 }
 
 type lookup struct {
 	*Schemas
-	ctx    context.Context
-	client *kgo.Client
+	ctx context.Context
+	cl  *kgo.Client
 }
 
 // ByID implements payload.Schemas.
@@ -110,7 +110,7 @@ func (l lookup) look(found func() bool) error {
 	if found() || time.Since(l.looked) < schemasAge {
 		return nil
 	}
-	t, err := openTopic(l.ctx, l.client, schemasTopic, false)
+	t, err := openTopic(l.ctx, l.cl, schemasTopic, false)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		l.looked = time.Now()
 		return nil // no registry
@@ -118,7 +118,7 @@ func (l lookup) look(found func() bool) error {
 	if err != nil {
 		return err
 	}
-	places, err := cli.Locate(l.ctx, kadm.NewClient(l.client), schemasTopic, nil, "start", false)
+	places, err := client.Locate(l.ctx, kadm.NewClient(l.cl), schemasTopic, nil, "start", false)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/client/cli"
+	"kserver/client"
 )
 
 const (
@@ -32,14 +32,14 @@ var searches = make(chan struct{}, searchesAtOnce)
 
 // Search finds records. It ends with ctx, and earlier when it has found enough or cost enough; then the result has the place to go
 // on from. A wrong query is a *QueryError.
-func Search(ctx context.Context, client *kgo.Client, q Query) (Result, error) {
+func Search(ctx context.Context, cl *kgo.Client, q Query) (Result, error) {
 	select {
 	case searches <- struct{}{}:
 		defer func() { <-searches }()
 	case <-ctx.Done():
 		return Result{}, ctx.Err()
 	}
-	s, err := begin(ctx, client, q)
+	s, err := begin(ctx, cl, q)
 	if err != nil {
 		return Result{}, err
 	}
@@ -57,8 +57,8 @@ type search struct {
 }
 
 // begin finds out where to search.
-func begin(ctx context.Context, client *kgo.Client, q Query) (*search, error) {
-	t, err := openTopic(ctx, client, q.Topic, q.Committed)
+func begin(ctx context.Context, cl *kgo.Client, q Query) (*search, error) {
+	t, err := openTopic(ctx, cl, q.Topic, q.Committed)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func begin(ctx context.Context, client *kgo.Client, q Query) (*search, error) {
 			return nil, &QueryError{fmt.Sprintf("the topic has no partition %d, only 0 to %d", partition, len(t.detail.Partitions)-1)}
 		}
 	}
-	places, err := locate(ctx, client, q)
+	places, err := locate(ctx, cl, q)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func begin(ctx context.Context, client *kgo.Client, q Query) (*search, error) {
 	}
 	for _, partition := range t.detail.Partitions.Numbers() {
 		asked := len(q.Partitions) == 0 || slices.Contains(q.Partitions, partition)
-		if asked && !slices.ContainsFunc(places, func(p cli.Place) bool { return p.Partition == partition }) {
+		if asked && !slices.ContainsFunc(places, func(p client.Place) bool { return p.Partition == partition }) {
 			s.result.Leaderless = append(s.result.Leaderless, partition)
 		}
 	}
@@ -99,7 +99,7 @@ func begin(ctx context.Context, client *kgo.Client, q Query) (*search, error) {
 }
 
 // locate finds where the search begins in each partition.
-func locate(ctx context.Context, client *kgo.Client, q Query) ([]cli.Place, error) {
+func locate(ctx context.Context, cl *kgo.Client, q Query) ([]client.Place, error) {
 	from := strings.TrimSpace(q.From)
 	switch {
 	case q.At != "":
@@ -109,12 +109,12 @@ func locate(ctx context.Context, client *kgo.Client, q Query) ([]cli.Place, erro
 	case from == "":
 		from = "start"
 	}
-	admin := kadm.NewClient(client)
-	places, err := cli.Locate(ctx, admin, q.Topic, q.Partitions, from, q.Committed)
-	if wrong, ok := errors.AsType[*cli.Failure](err); ok && wrong.Code == cli.ExitUsage && !strings.HasPrefix(from, "@") {
-		places, err = cli.Locate(ctx, admin, q.Topic, q.Partitions, "@"+strings.TrimSuffix(from, " UTC"), q.Committed)
+	admin := kadm.NewClient(cl)
+	places, err := client.Locate(ctx, admin, q.Topic, q.Partitions, from, q.Committed)
+	if wrong, ok := errors.AsType[*client.Failure](err); ok && wrong.Code == client.ExitUsage && !strings.HasPrefix(from, "@") {
+		places, err = client.Locate(ctx, admin, q.Topic, q.Partitions, "@"+strings.TrimSuffix(from, " UTC"), q.Committed)
 	}
-	if wrong, ok := errors.AsType[*cli.Failure](err); ok && wrong.Code == cli.ExitUsage {
+	if wrong, ok := errors.AsType[*client.Failure](err); ok && wrong.Code == client.ExitUsage {
 		return nil, &QueryError{wrong.Error()}
 	}
 	if err != nil || q.At == "" {

@@ -28,20 +28,20 @@ const (
 
 // topic reads the partitions of a topic. It may be used by several goroutines.
 type topic struct {
-	client     *kgo.Client
+	cl         *kgo.Client
 	detail     kadm.TopicDetail
 	committed  bool
 	pieceBytes int32 // how much one fetch asks for
 }
 
 // openTopic finds out where the partitions are.
-func openTopic(ctx context.Context, client *kgo.Client, name string, committed bool) (*topic, error) {
-	t := &topic{client: client, committed: committed, detail: kadm.TopicDetail{Topic: name}, pieceBytes: pieceBytes}
+func openTopic(ctx context.Context, cl *kgo.Client, name string, committed bool) (*topic, error) {
+	t := &topic{cl: cl, committed: committed, detail: kadm.TopicDetail{Topic: name}, pieceBytes: pieceBytes}
 	return t, t.find(ctx)
 }
 
 func (t *topic) find(ctx context.Context) error {
-	details, err := kadm.NewClient(t.client).ListTopicsWithInternal(ctx, t.detail.Topic)
+	details, err := kadm.NewClient(t.cl).ListTopicsWithInternal(ctx, t.detail.Topic)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (t *topic) fetch(ctx context.Context, partition int32, offset int64, visit 
 	of.Partitions = append(of.Partitions, part)
 	req.Topics = append(req.Topics, of)
 
-	answer, err := t.client.Broker(int(where.Leader)).RetriableRequest(ctx, req)
+	answer, err := t.cl.Broker(int(where.Leader)).RetriableRequest(ctx, req)
 	if err != nil {
 		return piece{}, err
 	}
@@ -201,7 +201,7 @@ func (a *aborted) hides(b recordbatch.Batch) bool {
 
 // afterDeletion is for an offset that is no longer there: the records before the start of the partition were deleted meanwhile.
 func (t *topic) afterDeletion(ctx context.Context, partition int32, offset int64) (piece, error) {
-	listed, err := kadm.NewClient(t.client).ListStartOffsets(ctx, t.detail.Topic)
+	listed, err := kadm.NewClient(t.cl).ListStartOffsets(ctx, t.detail.Topic)
 	if err != nil {
 		return piece{}, err
 	}

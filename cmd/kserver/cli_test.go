@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/security/certificates/certificatestest"
@@ -109,7 +110,7 @@ func TestCommandConfig(t *testing.T) {
 	u.run(exitOK, "produce", "t", "--value", "v", "--command-config", file)
 	u.prints("v\n", "consume", "t", "--exit-at-end", "--command-config", file)
 	u.fails(exitUsage, "give no other flag for TLS or SASL", "topic", "list", "--command-config", file, "--tls")
-	u.fails(cli.ExitUnreachable, "does it want TLS (--tls) or a user", "topic", "list")
+	u.fails(client.ExitUnreachable, "does it want TLS (--tls) or a user", "topic", "list")
 }
 
 func TestTopicCommands(t *testing.T) {
@@ -117,11 +118,11 @@ func TestTopicCommands(t *testing.T) {
 	u.prints("[]\n", "topic", "list", "-o", "json")
 	u.prints("topic orders created, 3 partitions, 1 replica each\n", "topic", "create", "orders", "-p", "3", "-c", "retention.ms=3600000")
 	u.prints("topic dry could be created, 1 partition, 1 replica each\n", "topic", "create", "dry", "--dry-run")
-	u.fails(cli.ExitFailed, "TOPIC_ALREADY_EXISTS", "topic", "create", "orders")
+	u.fails(client.ExitFailed, "TOPIC_ALREADY_EXISTS", "topic", "create", "orders")
 	u.prints("topic orders exists already\n", "topic", "create", "orders", "--if-not-exists")
 	u.prints("TOPIC   PARTITIONS  REPLICAS  HEALTH\norders  3           1         ok\n", "topic", "list", "ord*")
 	u.prints("topic orders altered\n", "topic", "alter", "orders", "--partitions", "4")
-	u.fails(cli.ExitNotFound, "there is no topic nope", "topic", "describe", "orders", "nope")
+	u.fails(client.ExitNotFound, "there is no topic nope", "topic", "describe", "orders", "nope")
 	u.prints("3600000\n", "config", "get", "topic", "orders", "retention.ms")
 
 	text, _ := u.run(exitOK, "topic", "describe", "orders", "-o", "json")
@@ -134,7 +135,7 @@ func TestTopicCommands(t *testing.T) {
 		t.Errorf("%v: %s", err, text)
 	}
 	u.prints("topic orders deleted\ntopic nope does not exist\n", "topic", "delete", "orders", "nope", "--if-exists")
-	u.fails(cli.ExitNotFound, "there is no topic orders", "topic", "delete", "orders")
+	u.fails(client.ExitNotFound, "there is no topic orders", "topic", "delete", "orders")
 }
 
 func TestProduceAndConsume(t *testing.T) {
@@ -155,18 +156,18 @@ func TestProduceAndConsume(t *testing.T) {
 	if _, stderr := u.run(exitOK, "consume", "t", "-p", "0", "--from", "7", "-e"); !strings.Contains(stderr, "t/0 holds offsets 0 to 1; beginning at 2") {
 		t.Error(stderr)
 	}
-	u.fails(cli.ExitNotFound, "no partition 2, only 0 to 1", "produce", "t", "-p", "2", "-v", "x")
-	u.fails(cli.ExitNotFound, "no partition 2, only 0 to 1", "consume", "t", "-p", "2")
-	u.fails(cli.ExitNotFound, "there is no topic nope", "consume", "nope")
-	u.fails(cli.ExitFailed, "input: record 1: no key", "produce", "t", "-K", ":", "--file", u.file("x"))
-	u.fails(cli.ExitFailed, "does not hold the key separator \":\"; sent before it: 2 records", "produce", "t", "-K", ":", "--file", u.file("a:1\nb:2\nx"))
+	u.fails(client.ExitNotFound, "no partition 2, only 0 to 1", "produce", "t", "-p", "2", "-v", "x")
+	u.fails(client.ExitNotFound, "no partition 2, only 0 to 1", "consume", "t", "-p", "2")
+	u.fails(client.ExitNotFound, "there is no topic nope", "consume", "nope")
+	u.fails(client.ExitFailed, "input: record 1: no key", "produce", "t", "-K", ":", "--file", u.file("x"))
+	u.fails(client.ExitFailed, "does not hold the key separator \":\"; sent before it: 2 records", "produce", "t", "-K", ":", "--file", u.file("a:1\nb:2\nx"))
 	u.run(exitOK, "produce", "windows", "-K", ":", "--file", u.file("\ufeffa:1\r\nb:2\r\n\r\n"))
 	u.prints("a=1;b=2;", "consume", "windows", "-e", "-f", "%k=%s;")
 	u.run(exitOK, "produce", "windows", "-D", "\\n", "--file", u.file("as it stands\r\n"))
 	u.prints("as it stands\r\n", "consume", "windows", "--from", "-1", "-e")
-	u.fails(cli.ExitUsage, "--delimiter is empty", "produce", "t", "-D", "")
-	u.fails(cli.ExitFailed, "max.message.bytes", "produce", "t", "--whole", "--max-message-bytes", "4000000", "--file", u.file(strings.Repeat("x", 3000000)))
-	u.fails(cli.ExitFailed, "no such file", "produce", "t", "--file", "missing")
+	u.fails(client.ExitUsage, "--delimiter is empty", "produce", "t", "-D", "")
+	u.fails(client.ExitFailed, "max.message.bytes", "produce", "t", "--whole", "--max-message-bytes", "4000000", "--file", u.file(strings.Repeat("x", 3000000)))
+	u.fails(client.ExitFailed, "no such file", "produce", "t", "--file", "missing")
 }
 
 // TestConsumeUntilInterrupted: whoever follows a topic ends it by a signal, with code 0.
@@ -227,9 +228,9 @@ func TestGroupCommands(t *testing.T) {
 		t.Error(text)
 	}
 	u.prints("4\n5\n", "consume", "t", "-g", "g", "-e")
-	u.fails(cli.ExitNotFound, "there is no group nope", "group", "describe", "nope")
-	u.fails(cli.ExitNotFound, "no partition 3", "group", "reset", "g", "--topic", "t:3", "--to-latest")
-	u.fails(cli.ExitNotFound, "group nope has no offsets", "group", "reset", "nope", "--all-topics", "--to-latest")
+	u.fails(client.ExitNotFound, "there is no group nope", "group", "describe", "nope")
+	u.fails(client.ExitNotFound, "no partition 3", "group", "reset", "g", "--topic", "t:3", "--to-latest")
+	u.fails(client.ExitNotFound, "group nope has no offsets", "group", "reset", "nope", "--all-topics", "--to-latest")
 }
 
 func TestTransactionCommands(t *testing.T) {
@@ -261,7 +262,7 @@ func TestTransactionCommands(t *testing.T) {
 	u.run(exitOK, "transaction", "abort", "x")
 	u.prints("before\n", "consume", "t", "-e")
 	u.fails(exitFailed, "x has no open transaction", "transaction", "abort", "x")
-	u.fails(cli.ExitNotFound, "there is no transactional id nope", "transaction", "describe", "nope")
+	u.fails(client.ExitNotFound, "there is no transactional id nope", "transaction", "describe", "nope")
 }
 
 func TestClusterCommands(t *testing.T) {
@@ -278,8 +279,8 @@ func TestClusterCommands(t *testing.T) {
 	if text, _ := u.run(exitOK, "cluster", "features", "-b", address); !strings.Contains(text, "metadata.version") {
 		t.Error(text)
 	}
-	u.fails(cli.ExitNotFound, "there is no broker 7; the cluster has 1", "config", "get", "broker", "7", "-b", address)
-	u.fails(cli.ExitNotFound, "there is no topic nope", "config", "get", "topic", "nope", "-b", address)
+	u.fails(client.ExitNotFound, "there is no broker 7; the cluster has 1", "config", "get", "broker", "7", "-b", address)
+	u.fails(client.ExitNotFound, "there is no topic nope", "config", "get", "topic", "nope", "-b", address)
 }
 
 // TestCompletion: a shell gets the names of topics, and nothing at all when no broker answers.
@@ -301,8 +302,8 @@ func TestUserCommands(t *testing.T) {
 	u.prints("user bob can log in\n", "user", "add", "bob", "--mechanism", "SCRAM-SHA-256")
 	u.prints("USER   MECHANISM      ITERATIONS\nalice  SCRAM-SHA-256  8192\nalice  SCRAM-SHA-512  8192\nbob    SCRAM-SHA-256  8192\n", "user", "list")
 	u.prints("user alice removed\n", "user", "remove", "alice")
-	u.fails(cli.ExitNotFound, "there is no user alice", "user", "remove", "alice", "bob")
-	u.fails(cli.ExitNotFound, "there is no user bob", "user", "list", "bob")
+	u.fails(client.ExitNotFound, "there is no user alice", "user", "remove", "alice", "bob")
+	u.fails(client.ExitNotFound, "there is no user bob", "user", "list", "bob")
 	u.fails(exitUsage, "give scram-sha-256 or scram-sha-512", "user", "add", "alice", "--mechanism", "plain")
 	typed("\n")
 	u.fails(exitUsage, "the first line of standard input", "user", "add", "alice")
@@ -342,12 +343,12 @@ func TestTopicsThatCannotBeCreated(t *testing.T) {
 	address := startBroker(t, configs.FlagSetting("default.replication.factor", "3"))
 	u := user{t, []string{cli.EnvBootstrap + "=" + address}}
 	const cause, hint = "Unable to replicate the partition 3 time(s)", "kserver topic create orders --replicas 1\n"
-	u.fails(cli.ExitFailed, hint, "topic", "create", "orders")
-	u.fails(cli.ExitNotFound, "the broker cannot create it: topic orders: "+cause, "produce", "orders", "--value", "x")
+	u.fails(client.ExitFailed, hint, "topic", "create", "orders")
+	u.fails(client.ExitNotFound, "the broker cannot create it: topic orders: "+cause, "produce", "orders", "--value", "x")
 	u.run(exitOK, "topic", "create", "orders", "--replicas", "1")
 	u.run(exitOK, "produce", "orders", "--value", "x")
 
 	address = startBroker(t, configs.FlagSetting("auto.create.topics.enable", "false"))
 	u = user{t, []string{cli.EnvBootstrap + "=" + address}}
-	u.fails(cli.ExitNotFound, "the broker does not create topics by itself", "produce", "orders", "--value", "x")
+	u.fails(client.ExitNotFound, "the broker does not create topics by itself", "produce", "orders", "--value", "x")
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kserver/client/cli"
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/web/console"
@@ -66,7 +67,7 @@ func serveConsole(web *console.Console, b *configs.Broker, n node, logger *slog.
 		return
 	}
 	listener, login, _ := consoleListener(b) // openConsole has seen its error
-	cfg := console.Config{Hosts: ownNames(b), Node: thisNode{broker}, Logger: logger}
+	cfg := console.Config{Hosts: ownNames(b), Commands: cli.Runner{}, Node: thisNode{broker}, Logger: logger}
 	cfg.Cluster.Login = login
 	cfg.Cluster.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 		return broker.Dial(ctx, listener, address)

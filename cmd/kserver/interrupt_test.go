@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 )
@@ -36,17 +37,17 @@ func newRelay(t *testing.T) *relay {
 // serve passes the bytes of each connection on to the broker.
 func (r *relay) serve(broker string) {
 	for {
-		client, err := r.Accept()
+		cl, err := r.Accept()
 		if err != nil {
 			return
 		}
 		server, err := net.Dial("tcp", broker)
 		if err != nil {
-			client.Close()
+			cl.Close()
 			continue
 		}
-		go r.pass(server, client)
-		go r.pass(client, server)
+		go r.pass(server, cl)
+		go r.pass(cl, server)
 	}
 }
 
@@ -119,8 +120,8 @@ func TestInterruptWhileBrokerHangs(t *testing.T) {
 		want  int
 	}{
 		{"consume t", false, exitOK},
-		{"consume t --group g --timeout 1s", false, cli.ExitUnreachable},
-		{"consume t --group g", true, cli.ExitInterrupted},
+		{"consume t --group g --timeout 1s", false, client.ExitUnreachable},
+		{"consume t --group g", true, client.ExitInterrupted},
 	} {
 		r := newRelay(t)
 		broker := startBroker(t, configs.FlagSetting("advertised.listeners", "PLAINTEXT://"+r.Addr().String()))
@@ -174,8 +175,8 @@ func TestInterruptWhileConnecting(t *testing.T) {
 		raised := time.Now()
 		raise(syscall.SIGINT)()
 		// Without the signal the command ends when its request has waited for 10 s.
-		if code, took := <-done, time.Since(raised); code != cli.ExitInterrupted || took > 8*time.Second {
-			t.Errorf("%s: exit code %d after %v, want %d at once", line, code, took, cli.ExitInterrupted)
+		if code, took := <-done, time.Since(raised); code != client.ExitInterrupted || took > 8*time.Second {
+			t.Errorf("%s: exit code %d after %v, want %d at once", line, code, took, client.ExitInterrupted)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 )
@@ -63,7 +64,7 @@ func exitCode(err error) int {
 	if code, ok := errors.AsType[exitError](err); ok {
 		return int(code)
 	}
-	if failure, ok := errors.AsType[*cli.Failure](err); ok {
+	if failure, ok := errors.AsType[*client.Failure](err); ok {
 		return failure.Code
 	}
 	if _, ok := errors.AsType[usageError](err); ok {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 )
@@ -22,14 +23,14 @@ func (u user) plans(want string, args ...string) {
 func TestPlans(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.plans("topic t could be created, 2 partitions, 1 replica each\n  retention.ms  604800000 -> 1000\n", "topic", "create", "t", "-p", "2", "-c", "retention.ms=1000")
-	u.fails(cli.ExitFailed, "no_such_key", "topic", "create", "t", "-c", "no_such_key=1", "--dry-run")
+	u.fails(client.ExitFailed, "no_such_key", "topic", "create", "t", "-c", "no_such_key=1", "--dry-run")
 	u.run(exitOK, "topic", "create", "t", "-p", "2", "-c", "retention.ms=1000")
 	u.run(exitOK, "produce", "t", "-p", "0", "--file", u.file("1\n2\n3\n"))
 
 	u.plans("topic t could be altered\n  partitions        2 -> 5\n  compression.type  producer -> zstd   (from: default)\n  retention.ms      1000 -> 604800000  (from: default)\n"+
 		"  New records may go to another partition than earlier ones with the same key.\n",
 		"topic", "alter", "t", "-p", "5", "-c", "compression.type=zstd", "--unset", "retention.ms")
-	u.fails(cli.ExitFailed, "topic t", "topic", "alter", "t", "-p", "1", "--dry-run")
+	u.fails(client.ExitFailed, "topic t", "topic", "alter", "t", "-p", "1", "--dry-run")
 	u.plans("topic t: 1 setting could be changed\n  retention.ms  1000 -> 2000\n", "config", "set", "topic", "t", "retention.ms=2000")
 	u.plans("topic t: 1 setting could be changed\n  retention.ms  1000 -> 604800000  (from: default)\n", "config", "unset", "topic", "t", "retention.ms")
 
@@ -44,7 +45,7 @@ func TestPlansOfGroups(t *testing.T) {
 	u.run(exitOK, "produce", "t", "--file", u.file("1\n2\n3\n"))
 	u.run(exitOK, "consume", "t", "-g", "g", "-n", "2")
 	u.plans("group g could be deleted\n  offsets of t  1 partition -> none\n  Consumers that join the group later begin where their auto.offset.reset says.\n", "group", "delete", "g")
-	u.fails(cli.ExitNotFound, "there is no group nope", "group", "delete", "nope", "--dry-run")
+	u.fails(client.ExitNotFound, "there is no group nope", "group", "delete", "nope", "--dry-run")
 
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
 	if err != nil {
@@ -54,7 +55,7 @@ func TestPlansOfGroups(t *testing.T) {
 	if fetches := cl.PollRecords(t.Context(), 1); fetches.Err() != nil {
 		t.Fatal(fetches.Err())
 	}
-	u.fails(cli.ExitFailed, "group g has members; stop them first", "group", "delete", "g", "--dry-run")
+	u.fails(client.ExitFailed, "group g has members; stop them first", "group", "delete", "g", "--dry-run")
 	if _, stderr := u.run(exitOK, "group", "reset-offsets", "g", "--topic", "t", "--to-earliest"); !strings.Contains(stderr, "the change would be refused now: group g is Stable with 1 member") {
 		t.Error(stderr)
 	}
@@ -63,7 +64,7 @@ func TestPlansOfGroups(t *testing.T) {
 		t.Error(text)
 	}
 	u.plans("topic nope does not exist\n", "topic", "delete", "nope", "--if-exists")
-	u.fails(cli.ExitNotFound, "there is no topic nope", "topic", "delete", "nope", "--dry-run")
+	u.fails(client.ExitNotFound, "there is no topic nope", "topic", "delete", "nope", "--dry-run")
 }
 
 func TestPlansOfRights(t *testing.T) {
@@ -80,7 +81,7 @@ func TestPlansOfRights(t *testing.T) {
 		"acl", "add", "--user", "ann", "--topic", "*", "--deny", "all")
 	u.plans("0 rules could be removed\n", "acl", "remove", "--user", "bob")
 	u.plans("user ann could log in\n  SCRAM-SHA-256  none -> the new password, hashed 8192 times\n  SCRAM-SHA-512  none -> the new password, hashed 8192 times\n", "user", "add", "ann")
-	u.fails(cli.ExitNotFound, "there is no user ann", "user", "remove", "ann", "--dry-run")
+	u.fails(client.ExitNotFound, "there is no user ann", "user", "remove", "ann", "--dry-run")
 }
 
 func TestPlansOfNodes(t *testing.T) {
@@ -88,8 +89,8 @@ func TestPlansOfNodes(t *testing.T) {
 	u.plans("0 features could be changed\n", "cluster", "features", "--latest")
 	u.plans("1 feature could be changed\n  group.version  1 -> 0\n", "cluster", "features", "group.version=0", "--downgrade")
 	u.plans("node 1 has a vote already\n", "cluster", "add", "1")
-	u.fails(cli.ExitFailed, "no other broker is running", "cluster", "drain", "1", "--dry-run")
-	u.fails(cli.ExitFailed, "still runs", "cluster", "remove", "1", "--dry-run")
-	u.fails(cli.ExitNotFound, "the cluster has no node 7", "cluster", "remove", "7", "--dry-run")
+	u.fails(client.ExitFailed, "no other broker is running", "cluster", "drain", "1", "--dry-run")
+	u.fails(client.ExitFailed, "still runs", "cluster", "remove", "1", "--dry-run")
+	u.fails(client.ExitNotFound, "the cluster has no node 7", "cluster", "remove", "7", "--dry-run")
 	u.prints("node 7 is not registered as a broker\n", "cluster", "remove", "7", "--keep-voter")
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/client/cli"
+	"kserver/client"
 	"kserver/cluster/configs"
 )
 
@@ -31,10 +31,10 @@ func TestAlterReplicas(t *testing.T) {
 	u.run(exitOK, "topic", "create", "a", "b", "-p", "2")
 	says(true, "4 (ok)", "cluster")
 	says(false, "single replica", doctor...)
-	u.fails(cli.ExitFailed, "2 replicas need as many brokers, but the cluster has 1 broker running", "topic", "alter", "a", "-r", "2")
-	u.fails(cli.ExitNotFound, "there is no topic c", "topic", "alter", "c", "-r", "1")
+	u.fails(client.ExitFailed, "2 replicas need as many brokers, but the cluster has 1 broker running", "topic", "alter", "a", "-r", "2")
+	u.fails(client.ExitNotFound, "there is no topic c", "topic", "alter", "c", "-r", "1")
 	for _, args := range [][]string{{"a", "-r", "0"}, {"-r", "2"}, {"a", "--all", "-r", "2"}, {"--all", "-p", "3"}, {"a", "-r", "2", "-p", "3"}} {
-		u.run(cli.ExitUsage, append([]string{"topic", "alter"}, args...)...)
+		u.run(client.ExitUsage, append([]string{"topic", "alter"}, args...)...)
 	}
 
 	startBroker(t, set("process.roles", "broker"), set("node.id", "2"), set("controller.listener.names", "CONTROLLER"),
@@ -51,6 +51,6 @@ func TestAlterReplicas(t *testing.T) {
 	says(false, "single replica", doctor...)
 
 	u.run(exitOK, "topic", "alter", "a", "-c", "min.insync.replicas=2")
-	u.fails(cli.ExitFailed, "topic a: min.insync.replicas=2 needs more than 1 replica", "topic", "alter", "a", "b", "-r", "1")
+	u.fails(client.ExitFailed, "topic a: min.insync.replicas=2 needs more than 1 replica", "topic", "alter", "a", "b", "-r", "1")
 	says(true, "5 (2 with a single replica)", "cluster")
 }

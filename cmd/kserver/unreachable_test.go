@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/client"
 	"kserver/client/cli"
 )
 
@@ -47,7 +48,7 @@ func TestCommandsWithAnUnreachableBroker(t *testing.T) {
 			if silent {
 				return // each command waits a few seconds for the silent broker
 			}
-			u.fails(cli.ExitUnreachable, "cannot be reached: "+unreachable.Addr().String(), "consume", "t", "-e")
+			u.fails(client.ExitUnreachable, "cannot be reached: "+unreachable.Addr().String(), "consume", "t", "-e")
 			u.run(exitOK, "group", "reset-offsets", "g", "--topic", "t:0", "--to-earliest")
 			if got, _ := u.run(exitOK, "topic", "describe", "t", "-o", "json"); !strings.Contains(got, `"end_offset": 1`) ||
 				!strings.Contains(got, `"end_offset": null`) {

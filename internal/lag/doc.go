@@ -11,7 +11,7 @@
 //
 // A [Tracker] asks a [Source] and does the rest. Keep the Tracker: it remembers the times of records.
 //
-//	tracker := lag.NewTracker(clientlag.New(client), lag.Config{})          // once
+//	tracker := lag.NewTracker(client.NewLagSource(cl), lag.Config{})        // once
 //	report, err := tracker.Read(ctx, []lag.Group{{Name: "billing"}})        // whenever somebody looks
 //	for _, l := range report.Groups["billing"] { ... l.Records, l.Behind }  // one for each partition
 //	sum := lag.Sum(report.Groups["billing"])                                // of the whole group
@@ -22,9 +22,10 @@
 //
 // # Sources
 //
-//   - client/clientlag asks a cluster as one of its clients.
-//   - cluster has one for the groups that a broker coordinates.
-//   - Package remote finds ends and times by Kafka's requests, for both.
+//   - client.NewLagSource queries any cluster as a Kafka client.
+//   - A broker has a source for the groups that it coordinates.
 //
-// This package opens no connection and starts no goroutine.
+// Both use [Leaders], which finds offsets and timestamps with ListOffsets and Fetch requests to the
+// partition leaders. This package opens no connection: a [Cluster] delivers the requests. No
+// goroutine outlives the call that started it.
 package lag

@@ -8,23 +8,24 @@ import (
 	"strconv"
 	"strings"
 
-	"kserver/client/cli"
+	"kserver/client"
+	"kserver/client/command"
 )
 
 // ask runs a command that lists something, and reads the JSON that it prints.
 func ask[T any](v *visit, command string, args ...string) ([]T, error) {
-	return askCluster[T](v.ctx, v.cluster, command, args...)
+	return askCluster[T](v.ctx, v.handler.commands, v.cluster, command, args...)
 }
 
 // askCluster is ask for a question that may outlive the visit.
-func askCluster[T any](ctx context.Context, c *connection, command string, args ...string) (list []T, err error) {
-	commands := &cli.Inside{Client: c.Client, Timeout: viewTimeout}
-	text, err := commands.Do(ctx, cli.Line{Command: strings.Fields(command), Flags: []string{"--output=json"}, Args: args}, "")
+func askCluster[T any](ctx context.Context, commands command.Runner, c *connection, name string, args ...string) (list []T, err error) {
+	line := command.Line{Command: strings.Fields(name), Flags: []string{"--output=json"}, Args: args}
+	text, err := commands.Run(ctx, command.Target{Client: c.Client, Timeout: viewTimeout}, line, "")
 	if err != nil {
 		return nil, err
 	}
 	if err := json.Unmarshal([]byte(text), &list); err != nil {
-		return nil, fmt.Errorf("what kserver %s prints: %w", command, err)
+		return nil, fmt.Errorf("what kserver %s prints: %w", name, err)
 	}
 	return list, nil
 }
@@ -109,7 +110,7 @@ func showQuotas(v *visit) (any, error) {
 	}
 	var rows []quotaRow
 	for _, o := range owners {
-		for _, q := range cli.Quotas {
+		for _, q := range client.Quotas {
 			if value, ok := o.Quotas[q.Key]; ok {
 				rows = append(rows, quotaRow{o.Entity.User, o.Entity.ClientID, o.Entity.IP, q.Key, q.Meaning, value})
 			}

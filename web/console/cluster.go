@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"kserver/client/clientlag"
+	"kserver/client"
 	"kserver/client/records"
 	"kserver/internal/lag"
 )
@@ -72,18 +72,18 @@ type connection struct {
 }
 
 func newConnection(opts []kgo.Opt) (*connection, error) {
-	client, err := kgo.NewClient(opts...)
+	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, err
 	}
 	bulk, err := kgo.NewClient(opts...)
 	if err != nil {
-		client.Close()
+		cl.Close()
 		return nil, err
 	}
 	c := &connection{
-		Client: client, Admin: kadm.NewClient(client), lag: lag.NewTracker(clientlag.New(client), lag.Config{}),
-		bulk: bulk, bulkLag: lag.NewTracker(clientlag.New(bulk), lag.Config{}),
+		Client: cl, Admin: kadm.NewClient(cl), lag: lag.NewTracker(client.NewLagSource(cl), lag.Config{}),
+		bulk: bulk, bulkLag: lag.NewTracker(client.NewLagSource(bulk), lag.Config{}),
 	}
 	c.Admin.SetTimeoutMillis(int32(clusterTimeout.Milliseconds()))
 	return c, nil
@@ -157,12 +157,12 @@ func (c *clients) acquire(l login) (_ *connection, release func(), err error) {
 
 // authenticate logs in on a new connection, and closes it.
 func (c *clients) authenticate(ctx context.Context, l login) error {
-	client, err := kgo.NewClient(c.options(l)...)
+	cl, err := kgo.NewClient(c.options(l)...)
 	if err != nil {
 		return err
 	}
-	defer client.Close()
-	return client.Ping(ctx)
+	defer cl.Close()
+	return cl.Ping(ctx)
 }
 
 func (c *clients) release(used *connection) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/client/cli"
 	"kserver/cluster"
 	"kserver/cluster/configs"
 )
@@ -71,6 +72,7 @@ func browse(t *testing.T, address string, cfg Config) *browser {
 		t.Fatal(err)
 	}
 	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	cfg.Commands = cli.Runner{}
 	c.Serve(cfg)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {

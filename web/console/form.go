@@ -11,7 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kserver/client/cli"
+	"kserver/client"
+	"kserver/client/command"
 )
 
 // form is a command of the command line as a page. Its fields are filled in first. Then the page shows what the command's
@@ -156,7 +157,7 @@ type planRow struct{ What, Note, Before, After string }
 // maxPlanRows bounds the rows of each part of a plan. The move of a thousand partitions says no more than that of a hundred.
 const maxPlanRows = 100
 
-func planParts(plan cli.Plan) (parts []planPart) {
+func planParts(plan command.Plan) (parts []planPart) {
 	for _, p := range plan {
 		title := strings.ToUpper(p.Title[:1]) + p.Title[1:] // it begins with a word of ours
 		part := planPart{Title: title, Notes: p.Notes, More: max(0, len(p.Changes)-maxPlanRows)}
@@ -289,7 +290,7 @@ func (f *form) blame(err error) (name, message string) {
 			return names[i], message
 		}
 	}
-	if failure, ok := errors.AsType[*cli.Failure](err); ok && failure.Code == cli.ExitUsage {
+	if failure, ok := errors.AsType[*client.Failure](err); ok && failure.Code == client.ExitUsage {
 		return f.fields[len(f.fields)-1].name, message // the value, after what it is for
 	}
 	return "", message
@@ -297,23 +298,23 @@ func (f *form) blame(err error) (name, message string) {
 
 // inWords is what a command says about an error, which holds for the form as well.
 func inWords(err error) string {
-	if failure, ok := errors.AsType[*cli.Failure](err); ok {
+	if failure, ok := errors.AsType[*client.Failure](err); ok {
 		return failure.Error()
 	}
 	return explain(err).message
 }
 
 // commandLine is the command that the form stands for, as it was filled in.
-func (f *form) commandLine(in input) cli.Line {
+func (f *form) commandLine(in input) command.Line {
 	flags, args := f.line(in)
-	return cli.Line{Command: strings.Fields(f.command), Flags: flags, Args: args}
+	return command.Line{Command: strings.Fields(f.command), Flags: flags, Args: args}
 }
 
 // pasted is a command line that reaches this cluster from a shell on this machine.
-func (v *visit) pasted(line cli.Line) string {
+func (v *visit) pasted(line command.Line) string {
 	to := v.handler.clients.to
 	var where []string
-	if seeds := strings.Join(to.Seeds, ","); seeds != cli.DefaultBootstrap {
+	if seeds := strings.Join(to.Seeds, ","); seeds != client.DefaultBootstrap {
 		where = append(where, "--bootstrap-server="+seeds)
 	}
 	if to.Login != "" {
@@ -338,9 +339,9 @@ func (f *form) send(v *visit) error {
 // propose shows the plan, and runs the command if just this plan is confirmed.
 func (f *form) propose(v *visit, in input) error {
 	v.Title, v.section = f.titleFor(in), f.section
-	commands := &cli.Inside{Client: v.cluster.Client, Timeout: viewTimeout}
+	commands, target := v.handler.commands, command.Target{Client: v.cluster.Client, Timeout: viewTimeout}
 	line := f.commandLine(in)
-	plan, err := commands.Plan(v.ctx, line)
+	plan, err := commands.Plan(v.ctx, target, line)
 	if len(plan) == 0 && err != nil {
 		return f.ask(v, in, err)
 	}
@@ -367,7 +368,7 @@ func (f *form) propose(v *visit, in input) error {
 	if page.Outdated || page.Mistyped || page.NoSecret {
 		return v.handler.render(v, http.StatusUnprocessableEntity, "plan", page)
 	}
-	if _, err := commands.Do(v.ctx, line, secret+"\n"); err != nil {
+	if _, err := commands.Run(v.ctx, target, line, secret+"\n"); err != nil {
 		return f.ask(v, in, err)
 	}
 	return v.done(f.next(in), fmt.Sprintf("Done: %s.", v.Title))

@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"strings"
 
-	"kserver/client/cli"
+	"kserver/client"
 )
 
 // forms are the commands that change something, each where people look for it.
@@ -249,7 +249,7 @@ func ruleOperations(required bool) field {
 }
 
 func quotaOptions() (options []option) {
-	for _, q := range cli.Quotas {
+	for _, q := range client.Quotas {
 		options = append(options, option{q.Key, q.Meaning})
 	}
 	return options

@@ -86,7 +86,7 @@ func showGroup(v *visit) (any, error) {
 
 // describeGroup looks a group up, with its members.
 func (v *visit) describeGroup(name string) (page groupPage, err error) {
-	lines, err := v.cluster.groupLines(v.ctx, metadataAge)
+	lines, err := v.cluster.groupLines(v.ctx, v.handler.commands, metadataAge)
 	if err != nil {
 		return page, err
 	}

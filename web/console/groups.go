@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kserver/client/command"
 	"kserver/internal/lag"
 )
 
@@ -70,16 +71,16 @@ func showGroups(v *visit) (any, error) {
 }
 
 // groupLines lists the groups as they were at most age ago.
-func (c *connection) groupLines(ctx context.Context, age time.Duration) ([]groupLine, error) {
+func (c *connection) groupLines(ctx context.Context, commands command.Runner, age time.Duration) ([]groupLine, error) {
 	return c.groups.get(ctx, age, gatherTimeout, func(ctx context.Context) ([]groupLine, error) {
-		return askCluster[groupLine](ctx, c, "group list")
+		return askCluster[groupLine](ctx, commands, c, "group list")
 	})
 }
 
 // groups lists all groups with their lag, as far as it is known, sorted by name.
 func (v *visit) groups() (rows []groupRow, known bool, err error) {
 	cluster := v.cluster
-	lines, err := cluster.groupLines(v.ctx, cluster.scaled(metadataAge))
+	lines, err := cluster.groupLines(v.ctx, v.handler.commands, cluster.scaled(metadataAge))
 	if err != nil {
 		return nil, false, err
 	}

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"kserver/client/cli/record"
 	"kserver/client/records"
 	"kserver/client/records/payload"
+	"kserver/client/recordtext"
 )
 
 // wholeText bounds the text of a value on the page of its message. The rest can be downloaded.
@@ -87,7 +87,7 @@ func showMessage(v *visit) (any, error) {
 		cut(&shown)
 		m.Headers = append(m.Headers, messageHeader{h.Name, shown})
 	}
-	text, err := record.AppendJSON(nil, r.Kafka(topic))
+	text, err := recordtext.AppendJSON(nil, r.Kafka(topic))
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func downloadMessage(part, ending string) view {
 		case "value":
 			content = r.Value
 		default:
-			if content, err = record.AppendJSON(nil, r.Kafka(topic)); err != nil {
+			if content, err = recordtext.AppendJSON(nil, r.Kafka(topic)); err != nil {
 				return nil, err
 			}
 		}

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"kserver/client/command"
 )
 
 // view makes what the template of a page shows.
@@ -82,6 +84,7 @@ var files embed.FS
 type handler struct {
 	http.Handler
 	clients   clients
+	commands  command.Runner
 	sessions  sessions
 	notices   notices
 	history   *history // nil without a node
@@ -91,6 +94,7 @@ type handler struct {
 
 func newHandler(cfg Config) *handler {
 	h := &handler{clients: clients{to: cfg.Cluster, byUser: make(map[login]*connection)}, templates: parseTemplates(), history: newHistory(cfg.Node, cfg.Logger), logger: cfg.Logger}
+	h.commands = cfg.Commands
 	mux := http.NewServeMux()
 	static, err := fs.Sub(files, "static")
 	if err != nil {

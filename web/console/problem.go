@@ -9,10 +9,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kserver/client/cli"
+	"kserver/client"
 )
 
 // failure is an error in words for the page.
@@ -36,20 +35,15 @@ func explain(err error) *failure {
 	if f, ok := errors.AsType[*failure](err); ok {
 		return f
 	}
-	if f, ok := errors.AsType[*cli.Failure](err); ok {
+	if f, ok := errors.AsType[*client.Failure](err); ok {
 		switch cause := errors.Unwrap(f); {
-		case f.Code == cli.ExitNotFound:
+		case f.Code == client.ExitNotFound:
 			err = kerr.ResourceNotFound
 		case cause != nil:
 			err = cause
 		}
 	}
-	if auth, ok := errors.AsType[*kadm.AuthError](err); ok {
-		err = auth.Err
-	}
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
-		return explain(shards.Errs[0].Err)
-	}
+	err = client.Cause(err)
 	say := func(status int, format string, args ...any) *failure {
 		return &failure{status: status, message: fmt.Sprintf(format, args...), cause: err}
 	}

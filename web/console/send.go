@@ -10,7 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"kserver/client/cli"
+	"kserver/client"
+	"kserver/client/command"
 	"kserver/client/records"
 )
 
@@ -66,7 +67,7 @@ func editable(r *records.Record) bool {
 }
 
 // line is the command that sends the message, and what it reads.
-func (d draft) line() (cli.Line, string, error) {
+func (d draft) line() (command.Line, string, error) {
 	record := struct {
 		Key     *string       `json:"key"`
 		Value   *string       `json:"value"`
@@ -84,12 +85,12 @@ func (d draft) line() (cli.Line, string, error) {
 		}
 		name, value, ok := strings.Cut(header, "=")
 		if !ok || name == "" {
-			return cli.Line{}, "", problem(http.StatusBadRequest, "The header %q has no name and value. Write it as name=value.", header)
+			return command.Line{}, "", problem(http.StatusBadRequest, "The header %q has no name and value. Write it as name=value.", header)
 		}
 		record.Headers = append(record.Headers, draftHeader{name, value})
 	}
 	input, err := json.Marshal(record)
-	return cli.Line{
+	return command.Line{
 		Command: []string{"produce"}, Args: []string{d.Topic},
 		Flags: []string{"--input=json", "--output=json", "--partition=" + cmp.Or(d.Partition, "-1"), "--max-message-bytes=" + strconv.Itoa(2*maxFormBytes)},
 	}, string(input), err
@@ -105,12 +106,13 @@ func sendMessage(v *visit) error {
 	line, input, err := d.line()
 	if err == nil {
 		var said string
-		if said, err = (&cli.Inside{Client: v.cluster.Client, Timeout: clusterTimeout}).Do(v.ctx, line, input); err == nil {
+		target := command.Target{Client: v.cluster.Client, Timeout: clusterTimeout}
+		if said, err = v.handler.commands.Run(v.ctx, target, line, input); err == nil {
 			return d.sent(v, said)
 		}
 	}
 	d.Problem = err.Error()
-	if _, worded := errors.AsType[*cli.Failure](err); !worded && line.Command != nil {
+	if _, worded := errors.AsType[*client.Failure](err); !worded && line.Command != nil {
 		d.Problem = explain(err).message
 	}
 	return v.handler.render(v, http.StatusUnprocessableEntity, "send", d)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+
+	"kserver/client/command"
 )
 
 // The limits of the server.
@@ -35,6 +37,8 @@ type Config struct {
 	Hosts []string
 	// Cluster is how to connect to the cluster.
 	Cluster Cluster
+	// Commands runs the commands that make changes and list groups, users, ACLs and quotas. It is required.
+	Commands command.Runner
 	// Node is the broker that the console runs in, nil if it is none.
 	Node   Node
 	Logger *slog.Logger

@@ -1,4 +1,4 @@
-package cli
+package client
 
 import (
 	"context"
@@ -18,32 +18,31 @@ type Place struct {
 // as for kserver consume --from, but a time without a zone is UTC. With committed, partitions end before the first record of a transaction that is open. Partitions
 // without a leader are left out, unless they are asked for. The result is sorted by partition.
 func Locate(ctx context.Context, adm *kadm.Client, topic string, partitions []int32, text string, committed bool) ([]Place, error) {
-	p, err := parsePosition(text, time.Now().UTC())
+	p, err := ParsePosition(text, time.Now().UTC())
 	if err != nil {
-		return nil, usagef("%w", err)
+		return nil, Usagef("%w", err)
 	}
-	s := &session{adm: adm}
-	e, err := s.extent(ctx, committed, partitions, topic)
+	e, err := ListExtent(ctx, adm, committed, partitions, topic)
 	if err != nil && len(partitions) == 0 {
-		if readable, again := s.extent(ctx, committed, []int32{anyPartition}, topic); again == nil && len(readable.end[topic]) > 0 {
+		if readable, again := ListExtent(ctx, adm, committed, []int32{-1}, topic); again == nil && len(readable.End[topic]) > 0 {
 			e, err = readable, nil
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	for partition := range e.start[topic] {
+	for partition := range e.Start[topic] {
 		if len(partitions) > 0 && !slices.Contains(partitions, partition) {
-			delete(e.start[topic], partition)
+			delete(e.Start[topic], partition)
 		}
 	}
-	found, _, err := s.locate(ctx, p, e)
+	found, _, err := Resolve(ctx, adm, p, e)
 	if err != nil {
 		return nil, err
 	}
 	places := make([]Place, 0, len(found[topic]))
 	for partition, at := range found[topic] {
-		places = append(places, Place{Partition: partition, Start: e.start[topic][partition], End: e.end[topic][partition], At: at})
+		places = append(places, Place{Partition: partition, Start: e.Start[topic][partition], End: e.End[topic][partition], At: at})
 	}
 	slices.SortFunc(places, func(a, b Place) int { return int(a.Partition - b.Partition) })
 	return places, nil

@@ -1,4 +1,4 @@
-package clientlag
+package client
 
 import (
 	"context"
@@ -12,26 +12,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/internal/lag"
-	"kserver/internal/lag/remote"
 )
 
 // metadataAge is how old the client's knowledge of leaders may be. A leader that changed meanwhile is an error in one
 // round, and known in a later one.
 const metadataAge = 5 * time.Second
 
-// source implements lag.Source. Extents and Times are those of remote.Leaders.
-type source struct {
-	remote.Leaders
+// lagSource implements lag.Source. Extents and Times are those of lag.Leaders.
+type lagSource struct {
+	lag.Leaders
 	admin *kadm.Client
 }
 
-// New returns a source that uses cl. It does not close it.
-func New(cl *kgo.Client) lag.Source {
-	return source{remote.Leaders{Cluster: client{cl}}, kadm.NewClient(cl)}
+// NewLagSource returns a lag.Source that queries any Kafka cluster through cl. It does not close cl.
+func NewLagSource(cl *kgo.Client) lag.Source {
+	return lagSource{lag.Leaders{Cluster: lagCluster{cl}}, kadm.NewClient(cl)}
 }
 
 // Commits implements lag.Source.
-func (s source) Commits(ctx context.Context, groups []lag.Group) (map[string]map[lag.TopicPartition]lag.Commit, error) {
+func (s lagSource) Commits(ctx context.Context, groups []lag.Group) (map[string]map[lag.TopicPartition]lag.Commit, error) {
 	commits := make(map[string]map[lag.TopicPartition]lag.Commit, len(groups))
 	var names, shares []string
 	for _, g := range groups {
@@ -78,11 +77,11 @@ func (s source) Commits(ctx context.Context, groups []lag.Group) (map[string]map
 	return commits, errors.Join(errs...)
 }
 
-// client implements remote.Cluster.
-type client struct{ cl *kgo.Client }
+// lagCluster implements lag.Cluster.
+type lagCluster struct{ cl *kgo.Client }
 
-// Topics implements remote.Cluster.
-func (c client) Topics(ctx context.Context, names []string) (map[string]remote.Topic, error) {
+// Topics implements lag.Cluster.
+func (c lagCluster) Topics(ctx context.Context, names []string) (map[string]lag.Topic, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = make([]kmsg.MetadataRequestTopic, 0, len(names))
 	for _, name := range names {
@@ -94,7 +93,7 @@ func (c client) Topics(ctx context.Context, names []string) (map[string]remote.T
 	if err != nil {
 		return nil, err
 	}
-	topics := make(map[string]remote.Topic, len(resp.Topics))
+	topics := make(map[string]lag.Topic, len(resp.Topics))
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		if t.Topic == nil || kerr.ErrorForCode(t.ErrorCode) != nil {
@@ -106,12 +105,12 @@ func (c client) Topics(ctx context.Context, names []string) (map[string]remote.T
 				leaders[p.Partition] = p.Leader
 			}
 		}
-		topics[*t.Topic] = remote.Topic{ID: t.TopicID, Leaders: leaders}
+		topics[*t.Topic] = lag.Topic{ID: t.TopicID, Leaders: leaders}
 	}
 	return topics, nil
 }
 
-// Send implements remote.Cluster.
-func (c client) Send(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+// Send implements lag.Cluster.
+func (c lagCluster) Send(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	return c.cl.Broker(int(broker)).RetriableRequest(ctx, req)
 }

@@ -1,4 +1,4 @@
-package remote
+package lag
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/internal/lag"
 	"kserver/protocol/recordbatch"
 )
 
@@ -33,21 +32,21 @@ const (
 
 // search looks for the first record of a partition at or after an offset.
 type search struct {
-	asked lag.Position
+	asked Position
 	next  int64 // where to look now
 	bytes int32 // to ask for
 }
 
-// Times implements lag.Source.
-func (l Leaders) Times(ctx context.Context, positions []lag.Position) (map[lag.Position]time.Time, error) {
+// Times implements Source.
+func (l Leaders) Times(ctx context.Context, positions []Position) (map[Position]time.Time, error) {
 	if len(positions) == 0 {
 		return nil, nil
 	}
-	topics, leaders, err := byLeader(ctx, l.Cluster, positions, func(p lag.Position) lag.TopicPartition { return p.TopicPartition })
+	topics, leaders, err := byLeader(ctx, l.Cluster, positions, func(p Position) TopicPartition { return p.TopicPartition })
 	var (
 		wg    sync.WaitGroup
 		mu    sync.Mutex
-		found = make(map[lag.Position]time.Time, len(positions))
+		found = make(map[Position]time.Time, len(positions))
 		errs  = []error{err}
 	)
 	for leader, positions := range leaders {
@@ -64,8 +63,8 @@ func (l Leaders) Times(ctx context.Context, positions []lag.Position) (map[lag.P
 }
 
 // timesOf fetches from one leader until all is found, or the bound of fetches is reached.
-func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]Topic, positions []lag.Position) (map[lag.Position]time.Time, error) {
-	found := make(map[lag.Position]time.Time, len(positions))
+func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]Topic, positions []Position) (map[Position]time.Time, error) {
+	found := make(map[Position]time.Time, len(positions))
 	open := make([]*search, len(positions))
 	for i, p := range positions {
 		open[i] = &search{asked: p, next: p.Offset, bytes: minBatchBytes}
@@ -134,7 +133,7 @@ func fetch(open []*search, topics map[string]Topic) (*kmsg.FetchRequest, map[fet
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 0, 0, fetchBytes, -1
 	asked := make(map[fetched]*search)
-	taken := make(map[lag.TopicPartition]bool)
+	taken := make(map[TopicPartition]bool)
 	index := make(map[string]int)
 	for _, s := range open {
 		p := s.asked.TopicPartition

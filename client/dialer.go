@@ -1,4 +1,4 @@
-package cli
+package client
 
 import (
 	"context"
@@ -8,19 +8,20 @@ import (
 	"time"
 )
 
-// minSilence is the least time that a broker gets to accept a connection and begin its first response.
-const minSilence = 2 * time.Second
+// MinSilence is the least time that a broker gets to accept a connection and begin its first response.
+const MinSilence = 2 * time.Second
 
 // errSilent is the error of a connection to a broker that did not respond in time.
 var errSilent = errors.New("no answer")
 
-type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+// DialFunc opens a connection, like net.Dialer.DialContext.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
 // failFastDialer keeps one silent broker from using up the timeout of a command. A broker whose
 // process hangs or whose machine is gone refuses nothing, and stays in the metadata until a controller
 // fences it. The client tries another broker only after a connection has failed.
 type failFastDialer struct {
-	dial dialFunc
+	dial DialFunc
 	// silence is how long a new connection may stay silent, and how long its address is avoided then.
 	silence time.Duration
 	// exempt is the only bootstrap server, if there is just one: no other broker could be asked.
@@ -30,8 +31,8 @@ type failFastDialer struct {
 	silent map[string]time.Time // when each address was last found silent
 }
 
-func newFailFastDialer(dial dialFunc, timeout time.Duration, seeds []string) *failFastDialer {
-	d := &failFastDialer{dial: dial, silence: max(timeout/5, minSilence), silent: make(map[string]time.Time)}
+func newFailFastDialer(dial DialFunc, timeout time.Duration, seeds []string) *failFastDialer {
+	d := &failFastDialer{dial: dial, silence: max(timeout/5, MinSilence), silent: make(map[string]time.Time)}
 	if len(seeds) == 1 {
 		d.exempt = seeds[0]
 	}

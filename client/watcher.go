@@ -1,4 +1,4 @@
-package cli
+package client
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// watcher remembers trouble with connections, which the client otherwise retries in silence, and can tell of it.
+// Watcher remembers trouble with connections, which the client otherwise retries in silence, and can tell of it.
 // It may be used by several goroutines at once.
-type watcher struct {
+type Watcher struct {
 	errout io.Writer
 
 	mu   sync.Mutex
@@ -25,12 +25,13 @@ type watcher struct {
 	downSeeds map[string]bool
 }
 
-func newWatcher(errout io.Writer) *watcher {
-	return &watcher{errout: errout, downSeeds: make(map[string]bool)}
+// NewWatcher returns a Watcher that reports to errout. Pass it to kgo.WithHooks.
+func NewWatcher(errout io.Writer) *Watcher {
+	return &Watcher{errout: errout, downSeeds: make(map[string]bool)}
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
-func (w *watcher) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+func (w *Watcher) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	address := net.JoinHostPort(meta.Host, fmt.Sprint(meta.Port))
@@ -57,22 +58,22 @@ func (w *watcher) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ ne
 	}
 }
 
-// isDown reports whether the last connection to a bootstrap server failed.
-func (w *watcher) isDown(seed string) bool {
+// IsDown reports whether the last connection to a bootstrap server failed.
+func (w *Watcher) IsDown(seed string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.downSeeds[seed]
 }
 
-// tell makes the watcher tell of trouble and its end as they happen, from now on.
-func (w *watcher) tell() {
+// Report makes the watcher tell of trouble and its end as they happen, from now on.
+func (w *Watcher) Report() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.loud = true
 }
 
-// trouble is the last failure that no connection has followed, "" if there is none.
-func (w *watcher) trouble() string {
+// LastError is the last failure that no connection has followed, "" if there is none.
+func (w *Watcher) LastError() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.last

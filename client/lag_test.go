@@ -1,4 +1,4 @@
-package clientlag
+package client
 
 import (
 	"context"
@@ -112,7 +112,7 @@ func TestSource(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	tracker := lag.NewTracker(New(cl), lag.Config{Now: func() time.Time { return start.Add(time.Hour) }})
+	tracker := lag.NewTracker(NewLagSource(cl), lag.Config{Now: func() time.Time { return start.Add(time.Hour) }})
 	report, err := tracker.Read(ctx, []lag.Group{{Name: "g"}, {Name: "h"}, {Name: "unheard of"}})
 	if err != nil {
 		t.Fatal(err)
@@ -177,7 +177,7 @@ func TestShareGroup(t *testing.T) {
 	if f := member.PollFetches(ctx); f.Err() != nil || f.NumRecords() == 0 {
 		t.Fatalf("%d records, %v", f.NumRecords(), f.Err())
 	}
-	tracker := lag.NewTracker(New(cl), lag.Config{Now: func() time.Time { return at.Add(time.Hour) }})
+	tracker := lag.NewTracker(NewLagSource(cl), lag.Config{Now: func() time.Time { return at.Add(time.Hour) }})
 	report, err := tracker.Read(ctx, []lag.Group{{Name: "s", Share: true}})
 	if err != nil || len(report.Groups["s"]) != 1 {
 		t.Fatalf("%+v, %v", report, err)

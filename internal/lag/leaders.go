@@ -1,4 +1,4 @@
-package remote
+package lag
 
 import (
 	"context"
@@ -10,8 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kserver/internal/lag"
 )
 
 // Cluster knows who leads partitions, and reaches them.
@@ -29,14 +27,14 @@ type Topic struct {
 	Leaders map[int32]int32
 }
 
-// Leaders asks the leaders of partitions. It implements two methods of lag.Source.
+// Leaders asks the leaders of partitions. It implements two methods of Source.
 type Leaders struct{ Cluster Cluster }
 
 // maxPartitions bounds the partitions in one ListOffsets.
 const maxPartitions = 10_000
 
 // byLeader puts items together that the same broker answers for.
-func byLeader[T any](ctx context.Context, c Cluster, items []T, partition func(T) lag.TopicPartition) (topics map[string]Topic, leaders map[int32][]T, err error) {
+func byLeader[T any](ctx context.Context, c Cluster, items []T, partition func(T) TopicPartition) (topics map[string]Topic, leaders map[int32][]T, err error) {
 	names := make(map[string]struct{})
 	for _, item := range items {
 		names[partition(item).Topic] = struct{}{}
@@ -52,17 +50,17 @@ func byLeader[T any](ctx context.Context, c Cluster, items []T, partition func(T
 	return topics, leaders, err
 }
 
-// Extents implements lag.Source.
-func (l Leaders) Extents(ctx context.Context, partitions []lag.TopicPartition) (map[lag.TopicPartition]lag.Extent, error) {
-	_, leaders, err := byLeader(ctx, l.Cluster, partitions, func(p lag.TopicPartition) lag.TopicPartition { return p })
+// Extents implements Source.
+func (l Leaders) Extents(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]Extent, error) {
+	_, leaders, err := byLeader(ctx, l.Cluster, partitions, func(p TopicPartition) TopicPartition { return p })
 	var (
 		wg     sync.WaitGroup
 		mu     sync.Mutex
-		starts = make(map[lag.TopicPartition]int64, len(partitions))
-		ends   = make(map[lag.TopicPartition]int64, len(partitions))
+		starts = make(map[TopicPartition]int64, len(partitions))
+		ends   = make(map[TopicPartition]int64, len(partitions))
 		errs   = []error{err}
 	)
-	list := func(leader int32, partitions []lag.TopicPartition, timestamp int64, found map[lag.TopicPartition]int64) {
+	list := func(leader int32, partitions []TopicPartition, timestamp int64, found map[TopicPartition]int64) {
 		for chunk := range slices.Chunk(partitions, maxPartitions) {
 			resp, err := send[*kmsg.ListOffsetsResponse](ctx, l.Cluster, leader, listOffsets(chunk, timestamp))
 			mu.Lock()
@@ -79,10 +77,10 @@ func (l Leaders) Extents(ctx context.Context, partitions []lag.TopicPartition) (
 		wg.Go(func() { list(leader, partitions, earliest, starts) })
 	}
 	wg.Wait()
-	extents := make(map[lag.TopicPartition]lag.Extent, len(ends))
+	extents := make(map[TopicPartition]Extent, len(ends))
 	for p, end := range ends {
 		if start, ok := starts[p]; ok {
-			extents[p] = lag.Extent{Start: start, End: end}
+			extents[p] = Extent{Start: start, End: end}
 		}
 	}
 	return extents, errors.Join(errs...)
@@ -94,7 +92,7 @@ const (
 	earliest = -2
 )
 
-func listOffsets(partitions []lag.TopicPartition, timestamp int64) *kmsg.ListOffsetsRequest {
+func listOffsets(partitions []TopicPartition, timestamp int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	topics := make(map[string]int)
 	for _, p := range partitions {
@@ -114,14 +112,14 @@ func listOffsets(partitions []lag.TopicPartition, timestamp int64) *kmsg.ListOff
 }
 
 // readOffsets puts the offsets of an answer into found, and returns the first error in it.
-func readOffsets(resp *kmsg.ListOffsetsResponse, found map[lag.TopicPartition]int64) (first error) {
+func readOffsets(resp *kmsg.ListOffsetsResponse, found map[TopicPartition]int64) (first error) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			switch err := kerr.ErrorForCode(p.ErrorCode); {
 			case err == nil && p.Offset >= 0:
-				found[lag.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+				found[TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
 			case err != nil && first == nil:
 				first = fmt.Errorf("offsets of partition %s-%d: %w", t.Topic, p.Partition, err)
 			}

@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"kserver/client/command"
+)
+
+// executeFlag is what the commands that only plan without it have.
+const executeFlag = "--execute"
+
+// Runner implements command.Runner.
+type Runner struct{}
+
+// embedded is one command that a Runner runs. The session finds it in the command's context.
+type embedded struct {
+	command.Target
+	plan command.Plan
+}
+
+type embeddedKey struct{}
+
+// Plan implements command.Runner.
+func (Runner) Plan(ctx context.Context, t command.Target, l command.Line) (command.Plan, error) {
+	r := &embedded{Target: t}
+	l.Flags = slices.DeleteFunc(slices.Clone(l.Flags), func(flag string) bool { return flag == executeFlag })
+	l.Flags = append(l.Flags, "--dry-run")
+	_, err := r.execute(ctx, l, "")
+	return r.plan, err
+}
+
+// Run implements command.Runner.
+func (Runner) Run(ctx context.Context, t command.Target, l command.Line, input string) (string, error) {
+	return (&embedded{Target: t}).execute(ctx, l, input)
+}
+
+func (r *embedded) execute(ctx context.Context, l command.Line, input string) (string, error) {
+	root := &cobra.Command{Use: "kserver", SilenceErrors: true, SilenceUsage: true}
+	root.AddGroup(Group())
+	root.AddCommand(Commands(nil)...)
+	var out bytes.Buffer
+	root.SetOut(&out)
+	root.SetErr(&out)
+	root.SetIn(strings.NewReader(input))
+	root.SetArgs(l.Words())
+	err := root.ExecuteContext(context.WithValue(ctx, embeddedKey{}, r))
+	if err != nil && ctx.Err() != nil {
+		err = errors.Join(err, ctx.Err())
+	}
+	return out.String(), err
+}

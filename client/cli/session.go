@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/internal/interrupt"
+)
+
+// session is one run of a command: its cluster, its output, and the context that a signal ends.
+type session struct {
+	conn *connection
+	cmd  *cobra.Command
+	// signals ends at the first signal that asks to stop.
+	signals  context.Context
+	watch    *client.Watcher
+	embedded *embedded // nil for a command of a shell
+
+	cl     *kgo.Client
+	adm    *kadm.Client
+	served map[int16]int16 // API keys the broker serves with their highest versions; nil until asked
+}
+
+// run makes the RunE of a command that opens its clients itself. A second signal ends the command at once.
+func (c *connection) run(do func(s *session, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		embedded, _ := cmd.Context().Value(embeddedKey{}).(*embedded)
+		work := func(ctx context.Context) error {
+			s := &session{conn: c, cmd: cmd, signals: ctx, watch: client.NewWatcher(cmd.ErrOrStderr()), embedded: embedded}
+			defer s.close()
+			return s.explain(do(s, args))
+		}
+		if embedded != nil {
+			c.timeout = embedded.Timeout
+			return work(cmd.Context())
+		}
+		err := interrupt.Run(cmd.Context(), work)
+		if _, again := errors.AsType[interrupt.Signal](err); again {
+			return client.Failf(client.ExitInterrupted, "interrupted")
+		}
+		return err
+	}
+}
+
+// admin makes the RunE of a command that asks and prints; ctx ends with --timeout. check looks at the command line
+// before any broker is asked; it may be nil.
+func (c *connection) admin(check func(args []string) error, do func(ctx context.Context, s *session, args []string) error) func(*cobra.Command, []string) error {
+	return c.run(func(s *session, args []string) error {
+		if err := s.checkOutput(); err != nil {
+			return err
+		}
+		if check != nil {
+			if err := check(args); err != nil {
+				return err
+			}
+		}
+		ctx, cancel := context.WithTimeout(s.signals, c.timeout)
+		defer cancel()
+		if err := s.open(ctx); err != nil {
+			return err
+		}
+		return do(ctx, s, args)
+	})
+}
+
+// open makes the client and makes sure that a broker answers. A client opened before is closed.
+func (s *session) open(ctx context.Context, extra ...kgo.Opt) error {
+	cl, err := s.newClient(extra)
+	if err != nil {
+		return err
+	}
+	s.cl, s.adm = cl, kadm.NewClient(cl)
+	s.adm.SetTimeoutMillis(int32(min(s.conn.timeout.Milliseconds(), 1<<30)))
+	ping, cancel := context.WithTimeout(ctx, s.conn.timeout)
+	defer cancel()
+	if err := client.Ping(ping, cl); err != nil {
+		if reason, ok := client.DialFailure(err); ok && s.signals.Err() == nil {
+			reason = strings.TrimPrefix(reason, s.conn.where()+": ") // name a single address once
+			return client.Failf(client.ExitUnreachable, "no broker at %s: %s; -b host:port names another", s.conn.where(), reason)
+		}
+		return err
+	}
+	// The client tries only a few brokers for some requests, and a node that is down would count twice.
+	up := slices.DeleteFunc(slices.Clone(s.conn.bootstrap), s.watch.IsDown)
+	if len(up) == 0 || len(up) == len(s.conn.bootstrap) {
+		return nil
+	}
+	s.conn.bootstrap = up
+	return cl.UpdateSeedBrokers(up...)
+}
+
+// newClient makes a client after closing the one before. Inside of another program it is the one of that program,
+// or one that connects as that does.
+func (s *session) newClient(extra []kgo.Opt) (*kgo.Client, error) {
+	if s.embedded != nil && len(extra) == 0 {
+		return s.embedded.Client, nil
+	}
+	if s.embedded != nil {
+		return kgo.NewClient(append(s.embedded.Client.Opts(), extra...)...)
+	}
+	cfg, err := s.conn.config()
+	if err != nil {
+		return nil, err
+	}
+	s.close()
+	return kgo.NewClient(append(append(cfg.Options(), kgo.WithHooks(s.watch)), extra...)...)
+}
+
+// close closes the client, unless it belongs to the caller of a Runner.
+func (s *session) close() {
+	if s.cl == nil || s.embedded != nil && s.cl == s.embedded.Client {
+		return
+	}
+	client.Close(s.cl)
+	s.cl = nil
+}
+
+// optional limits the wait for something that a command can do without, so that the rest has time left.
+func (s *session) optional(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, max(s.conn.timeout/3, client.MinSilence))
+}
+
+// need fails when the broker does not serve an API; doing says what for.
+func (s *session) need(ctx context.Context, doing string, keys ...kmsg.Key) error {
+	if s.served == nil {
+		resp, err := s.versions(ctx)
+		if err != nil {
+			return err
+		}
+		s.served = make(map[int16]int16, len(resp.ApiKeys))
+		for _, k := range resp.ApiKeys {
+			s.served[k.ApiKey] = k.MaxVersion
+		}
+	}
+	for _, key := range keys {
+		if _, ok := s.served[int16(key)]; !ok {
+			return client.Failf(client.ExitUnsupported, "%s is not supported by this broker: it does not serve %s", doing, key.Name())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,150 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Offsets are places in partitions, by topic and partition.
+type Offsets map[string]map[int32]int64
+
+// Set stores the offset of a partition.
+func (o Offsets) Set(topic string, partition int32, offset int64) {
+	if o[topic] == nil {
+		o[topic] = make(map[int32]int64)
+	}
+	o[topic][partition] = offset
+}
+
+// Get returns the offset of a partition, if there is one.
+func (o Offsets) Get(topic string, partition int32) (int64, bool) {
+	offset, ok := o[topic][partition]
+	return offset, ok
+}
+
+// ListOffsets asks for an offset of each partition by one of the client's functions. A partition
+// whose leader is missing or unreachable has an error in the list; to the client it is one of the request.
+func ListOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (kadm.ListedOffsets, error) {
+	listed, err := list(ctx, topics...)
+	shards, ok := errors.AsType[*kadm.ShardErrors](err)
+	if !ok {
+		return listed, err
+	}
+	for _, e := range shards.Errs {
+		req, ok := e.Req.(*kmsg.ListOffsetsRequest)
+		if !ok || !errors.Is(e.Err, kerr.LeaderNotAvailable) && !isNetworkError(e.Err) {
+			return listed, err
+		}
+		for _, t := range req.Topics {
+			if listed[t.Topic] == nil {
+				listed[t.Topic] = make(map[int32]kadm.ListedOffset)
+			}
+			for _, p := range t.Partitions {
+				listed[t.Topic][p.Partition] = kadm.ListedOffset{Topic: t.Topic, Partition: p.Partition, Err: e.Err}
+			}
+		}
+	}
+	return listed, nil
+}
+
+// KnownOffsets are the listed offsets without errors. The error of the first partition that has one is
+// returned too, if it is among those asked for, nil for all.
+func KnownOffsets(listed kadm.ListedOffsets, partitions []int32) (Offsets, error) {
+	o := make(Offsets)
+	var failed *kadm.ListedOffset
+	listed.Each(func(l kadm.ListedOffset) {
+		switch {
+		case l.Err == nil:
+			o.Set(l.Topic, l.Partition, l.Offset)
+		case len(partitions) > 0 && !slices.Contains(partitions, l.Partition):
+		case failed == nil || l.Partition < failed.Partition:
+			failed = &l
+		}
+	})
+	switch {
+	case failed == nil:
+		return o, nil
+	case errors.Is(failed.Err, kerr.LeaderNotAvailable):
+		return o, Failf(ExitFailed, "%s/%d has no leader: its broker or its disk is down; --partition reads others", failed.Topic, failed.Partition)
+	case isNetworkError(failed.Err):
+		return o, Failf(ExitUnreachable, "the leader of %s/%d cannot be reached: %s; --partition reads others",
+			failed.Topic, failed.Partition, networkReason(failed.Err))
+	}
+	return o, TopicError(failed.Topic, failed.Err, "")
+}
+
+// Extent is where partitions begin and end.
+type Extent struct{ Start, End Offsets }
+
+// ListExtent asks for it, of the partitions with these numbers, nil for all. With committed, partitions
+// end before the first record of a transaction that is open.
+func ListExtent(ctx context.Context, adm *kadm.Client, committed bool, partitions []int32, topics ...string) (Extent, error) {
+	var e Extent
+	listed, err := ListOffsets(ctx, adm.ListStartOffsets, topics...)
+	if err != nil {
+		return e, err
+	}
+	if e.Start, err = KnownOffsets(listed, partitions); err != nil {
+		return e, err
+	}
+	list := adm.ListEndOffsets
+	if committed {
+		list = adm.ListCommittedOffsets
+	}
+	if listed, err = ListOffsets(ctx, list, topics...); err != nil {
+		return e, err
+	}
+	e.End, err = KnownOffsets(listed, partitions)
+	return e, err
+}
+
+// Resolve finds a position in every partition of an extent. outside has the partitions that do not reach to it.
+func Resolve(ctx context.Context, adm *kadm.Client, p Position, e Extent) (found, outside Offsets, err error) {
+	timed := make(Offsets)
+	if p.Kind == AtTime {
+		topics := make([]string, 0, len(e.Start))
+		for topic := range e.Start {
+			topics = append(topics, topic)
+		}
+		listed, err := ListOffsets(ctx, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+			return adm.ListOffsetsAfterMilli(ctx, p.Time.UnixMilli(), topics...)
+		}, topics...)
+		if err != nil {
+			return nil, nil, err
+		}
+		for topic, partitions := range listed {
+			maps.DeleteFunc(partitions, func(partition int32, _ kadm.ListedOffset) bool {
+				_, asked := e.Start.Get(topic, partition)
+				return !asked
+			})
+		}
+		if timed, err = KnownOffsets(listed, nil); err != nil {
+			return nil, nil, err
+		}
+	}
+	found, outside = make(Offsets), make(Offsets)
+	for topic, partitions := range e.Start {
+		for partition, start := range partitions {
+			end, ok := e.End.Get(topic, partition)
+			if !ok {
+				continue // made in this moment
+			}
+			first, ok := timed.Get(topic, partition)
+			if !ok {
+				first = end
+			}
+			offset, out := p.In(start, end, first)
+			found.Set(topic, partition, offset)
+			if out {
+				outside.Set(topic, partition, offset)
+			}
+		}
+	}
+	return found, outside, nil
+}

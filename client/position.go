@@ -1,0 +1,116 @@
+package client
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client/recordtext"
+)
+
+// PositionHelp describes the syntax of a position.
+const PositionHelp = `  start, end     the first record, or the position after the last one
+  1234           the record with this offset
+  -10            the last 10 records of each partition
+  @2024-05-31    from this time on; also @2024-05-31T12:00, @2024-05-31T12:00:00Z,
+                 @1717113600000 (ms since 1970) and @90m (90 minutes ago). Without
+                 a time zone it is local time`
+
+// PositionKind tells how a Position is specified.
+type PositionKind uint8
+
+// The kinds of Position.
+const (
+	AtStart PositionKind = iota
+	AtEnd
+	AtOffset
+	BeforeEnd
+	AtTime
+)
+
+// Position is a place in every partition of a topic.
+type Position struct {
+	Kind   PositionKind
+	Offset int64     // of atOffset; of beforeEnd how far before
+	Time   time.Time // of atTime
+}
+
+// ParsePosition reads a position; positionHelp says how it is written. now is what times ago count from.
+func ParsePosition(text string, now time.Time) (Position, error) {
+	switch text {
+	case "start", "beginning", "earliest":
+		return Position{Kind: AtStart}, nil
+	case "end", "latest":
+		return Position{Kind: AtEnd}, nil
+	}
+	if at, ok := strings.CutPrefix(text, "@"); ok {
+		t, err := ParseTime(at, now)
+		return Position{Kind: AtTime, Time: t}, err
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	switch {
+	case err != nil:
+		return Position{}, fmt.Errorf("%q is not a position; give start, end, an offset, -N for the last N records, or @TIME", text)
+	case strings.HasPrefix(text, "-"):
+		return Position{Kind: BeforeEnd, Offset: -n}, nil
+	}
+	return Position{Kind: AtOffset, Offset: n}, nil
+}
+
+// timeLayouts are the ways to write a date; those without a zone mean local time.
+var timeLayouts = []string{
+	time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly,
+}
+
+// ParseTime reads a date, milliseconds since 1970, or a duration before now.
+func ParseTime(text string, now time.Time) (time.Time, error) {
+	for _, layout := range timeLayouts {
+		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+			return t, nil
+		}
+	}
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
+		return time.UnixMilli(ms), recordtext.CheckMillis(ms)
+	}
+	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+		return now.Add(-ago), nil
+	}
+	return time.Time{}, fmt.Errorf("%q is not a time; give a date such as 2024-05-31T12:00:00Z, milliseconds since 1970, or how long ago, such as 90m", text)
+}
+
+// In is the offset of the position in a partition that begins at start and ends before end; timed is the offset of
+// the first record not older than the position's time. outside tells that the partition does not reach to the
+// position, so that its nearest end was taken.
+func (p Position) In(start, end, timed int64) (offset int64, outside bool) {
+	switch p.Kind {
+	case AtEnd:
+		return end, false
+	case AtOffset:
+		offset = min(max(p.Offset, start), end)
+		return offset, offset != p.Offset
+	case BeforeEnd:
+		return max(end-p.Offset, start), false
+	case AtTime:
+		return min(max(timed, start), end), false
+	}
+	return start, false
+}
+
+// KgoOffset is the position for the client library, for partitions a group has no offset of.
+func (p Position) KgoOffset() kgo.Offset {
+	o := kgo.NewOffset()
+	switch p.Kind {
+	case AtEnd:
+		return o.AtEnd()
+	case AtOffset:
+		return o.At(p.Offset)
+	case BeforeEnd:
+		return o.AtEnd().Relative(-p.Offset)
+	case AtTime:
+		return o.AfterMilli(p.Time.UnixMilli())
+	}
+	return o.AtStart()
+}

@@ -1,0 +1,10 @@
+package client
+
+// Quotas are the quotas there are, with what each limits.
+var Quotas = []struct{ Key, Meaning string }{
+	{"producer_byte_rate", "bytes per second sent"},
+	{"consumer_byte_rate", "bytes per second received"},
+	{"request_percentage", "time of the broker's threads, in percent of one"},
+	{"controller_mutation_rate", "partitions created or deleted per second"},
+	{"connection_creation_rate", "connections per second, of an IP address"},
+}
