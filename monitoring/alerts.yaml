@@ -1,25 +1,25 @@
-# Alerts for Prometheus. Name this file under rule_files, and give the job that scrapes kserver a name that begins with
-# "kserver", one job for each cluster.
+# Prometheus alerting rules. List this file under rule_files. Use one scrape job per cluster, with a job name that
+# starts with "kserver".
 #
-# severity says who has to hear of it:
-#   critical  wake somebody: clients fail now, or records are in danger
-#   warning   look at it today: it becomes worse, or one more fault makes it critical
-#   info      nobody need be told; it explains other alerts
+# Severity levels:
+#   critical  page someone: clients are failing, or data is at risk
+#   warning   investigate today: it will get worse, or one more failure makes it critical
+#   info      no notification needed; it gives context for other alerts
 #
-# Each threshold has its reason in a comment. docs/monitoring.md says how to change them.
+# A comment explains each threshold. docs/monitoring.md describes how to change them.
 groups:
   - name: kserver
     rules:
-      # Two minutes are longer than a restart takes.
+      # A restart takes less than two minutes.
       - alert: KserverDown
         expr: up{job=~"kserver.*"} == 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Broker {{ $labels.instance }} does not answer"
+          summary: "Broker {{ $labels.instance }} is unreachable"
           description: >-
-            Prometheus has had no metrics of this broker for two minutes. Other brokers lead its partitions, if these have
-            replicas there. Look whether the process runs and what its log ends with, then start it.
+            Prometheus could not scrape this broker for two minutes. Other brokers now lead its replicated partitions.
+            Check whether the process is running, read the end of its log, and start it.
 
       # An election takes less than two seconds.
       - alert: KserverNoController
@@ -29,8 +29,8 @@ groups:
         annotations:
           summary: "Cluster {{ $labels.job }} has no active controller"
           description: >-
-            No topic can be created or changed, and no new leader is chosen when a broker fails. Most controllers must run
-            and reach each other: start those that are down, and look for a network that is cut.
+            Topics cannot be created or changed, and no new leaders are elected when a broker fails. A majority of the voters
+            must be running and connected: start those that are down, and check for a network partition.
 
       - alert: KserverOfflinePartitions
         expr: max by (job) (kserver_controller_unhealthy_partitions{problem="offline"}) > 0
@@ -39,38 +39,38 @@ groups:
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} are offline"
           description: >-
-            Clients can neither write to these partitions nor read them. All brokers that hold their records are down, or
-            their disks failed. Start these brokers. kserver_topic_unhealthy_partitions names the topics.
+            Clients cannot produce to or consume from these partitions. All brokers that hold their records are down or have
+            failed disks. Start these brokers. kserver_topic_unhealthy_partitions shows the topics.
 
-      # Shorter than the delivery.timeout.ms of producers, after which they give records up: 2 minutes by default.
+      # Shorter than the default delivery.timeout.ms of producers (2 minutes), after which sends fail.
       - alert: KserverTooFewReplicas
         expr: max by (job) (kserver_controller_unhealthy_partitions{problem="under_min_isr"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} refuse writes"
+          summary: "{{ $value }} partitions of {{ $labels.job }} are under min ISR"
           description: >-
-            Fewer replicas are in sync than min.insync.replicas, so producers with acks=all fail. Start the brokers that are
-            down. If all run, look for one whose disk or network is slow.
+            The ISR is smaller than min.insync.replicas, so producers with acks=all fail. Start the brokers that are down.
+            If all are running, look for a broker with a slow disk or network.
 
       - alert: KserverLogDirFailed
         expr: kserver_log_dir_online == 0
         labels: {severity: critical}
         annotations:
-          summary: "Broker {{ $labels.instance }} has lost the log directory {{ $labels.dir }}"
+          summary: "Log directory {{ $labels.dir }} of broker {{ $labels.instance }} is offline"
           description: >-
-            A write or sync failed, and the broker does not use the directory until it starts again. The log of the broker
-            and that of the kernel say why. Replace the disk, or start the broker again if the cause is gone.
+            A write or fsync failed, and the directory stays offline until the broker restarts. See the broker log and the
+            kernel log for the cause. Replace the disk, or restart the broker once the cause is fixed.
 
-      # The broker has waited for log.dir.stall.timeout.ms already.
+      # The broker has already waited for log.dir.stall.timeout.ms.
       - alert: KserverDiskStalled
         expr: kserver_log_dir_stalled == 1
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} hangs"
+          summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} is stalled"
           description: >-
-            Writes do not finish. Other brokers lead its partitions, except those that have no other in-sync replica. Look at
-            the kernel's log, the volume and frozen file systems. The broker comes back by itself when the disk does.
+            Writes do not complete. Other brokers now lead its partitions, except those with no other in-sync replica. Check
+            the kernel log, the volume, and whether the file system is frozen. The broker recovers when the disk does.
 
       - alert: KserverDiskFull
         expr: kserver_log_dir_full == 1
@@ -79,11 +79,11 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} is full"
           description: >-
-            Less than log.dir.reserve.bytes is free, so records of clients are refused. Reading and deleting go on. Shorten
+            Less than log.dir.reserve.bytes is free, so produce requests are rejected. Reads and deletions still work. Lower
             retention.ms or retention.bytes of large topics (kserver_topic_size_bytes), delete topics, or add space.
 
-      # A day leaves time to act in working hours. Below a quarter free, so that a new cluster that fills its retention is
-      # no alert.
+      # A day leaves time to act during working hours. Less than 25% must be free, so that a new cluster does not alert
+      # while it grows to its retention limit.
       - alert: KserverDiskFillsUp
         expr: >-
           predict_linear(kserver_log_dir_free_bytes[6h], 24 * 3600) < 0
@@ -93,19 +93,19 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} will be full within a day"
           description: >-
-            It fills as fast as in the last six hours. Find the topics that grow (kserver_topic_size_bytes), shorten their
-            retention, or add space. When it is full, records are refused.
+            The forecast is based on the last six hours. Find the growing topics (kserver_topic_size_bytes) and lower their
+            retention, or add space. When the disk is full, produce requests are rejected.
 
-      # A restart, with what the broker has to copy afterwards, is mostly done in a quarter of an hour.
+      # A restart, including the catch-up, usually takes less than 15 minutes.
       - alert: KserverUnderReplicated
         expr: max by (job) (kserver_controller_unhealthy_partitions{problem="under_replicated"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} miss a replica"
+          summary: "{{ $value }} partitions of {{ $labels.job }} are under-replicated"
           description: >-
-            Records are there, but on fewer brokers than they should be: the next fault may stop writes. Look for a broker
-            that is down (kserver_controller_fenced_brokers), or one that cannot follow because of its disk or network.
+            Some replicas are not in the ISR, so another failure may stop writes. Look for a broker that is down
+            (kserver_controller_fenced_brokers), or that lags because of its disk or network.
 
       # An hour is enough to add replicas after a single node has grown into a cluster.
       - alert: KserverSingleReplicas
@@ -115,7 +115,7 @@ groups:
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have a single replica"
           description: >-
-            They are offline while their broker is down, and lost with its disk. kserver topic list --internal shows the topics.
+            They go offline when their broker is down, and are lost if its disk fails. kserver topic list --internal shows the topics.
             Add replicas (kserver topic alter --all --replicas 3), and set default.replication.factor for new topics.
 
       - alert: KserverBrokerFenced
@@ -123,44 +123,44 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} brokers of {{ $labels.job }} are registered but do not serve"
+          summary: "{{ $value }} brokers of {{ $labels.job }} are fenced"
           description: >-
-            Start them, or look why they do not reach the controller. If a broker is gone for good, move its partitions away
-            (kserver cluster drain) and take it out of the cluster (kafka-cluster.sh unregister).
+            Start them, or find out why they cannot reach the controller. If a broker is permanently gone, reassign its
+            partitions (kserver cluster drain) and unregister it (kafka-cluster.sh unregister).
 
-      # Ten minutes suit consumers that work all the time. Give groups that work in batches a rule of their own.
+      # Ten minutes suits consumers that run continuously. Use a separate rule for batch consumers.
       - alert: KserverGroupBehind
         expr: max by (job, group) (kserver_group_lag_seconds) > 600
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind"
+          summary: "Group {{ $labels.group }} has a lag of {{ $value | humanizeDuration }}"
           description: >-
-            The oldest record that the group has not consumed is that old. If it consumes, it is too slow: add members, up to
-            the number of partitions. If it does not, KserverGroupStopped says so, too.
+            This is the age of the oldest record that the group has not consumed. If the group is consuming, it is too slow:
+            add members, up to the number of partitions. If it has stopped, KserverGroupStopped also fires.
 
-      # The age grows by a second in each second when nothing is committed: 840 of the 900 in a quarter of an hour.
+      # Without commits, the age grows by 900 s in 15 minutes. The threshold is 840 s.
       - alert: KserverGroupStopped
         expr: max by (job, group) (delta(kserver_group_lag_seconds[15m])) > 840
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.group }} has consumed nothing for a quarter of an hour"
+          summary: "Group {{ $labels.group }} has consumed nothing for 15 minutes"
           description: >-
-            Records wait in at least one partition, and the group commits no offset there. Its consumers are down, or one
-            fails at the same record again and again. kserver group describe shows the partition; the consumer's log says why.
+            At least one partition has lag, and the group commits no offsets for it. Its consumers are down, or a consumer
+            keeps failing on the same record. kserver group describe shows the partition; see the consumer's log for the cause.
 
       - alert: KserverSaturated
         expr: kserver_broker_saturated == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Clients of {{ $labels.instance }} wait for its {{ $labels.resource }}"
+          summary: "Broker {{ $labels.instance }} is saturated: {{ $labels.resource }}"
           description: >-
-            disk: commits take long and follow each other without a pause. request_memory: raise queued.max.request.bytes.
+            disk: syncs are slow and run back to back. request_memory: raise queued.max.request.bytes.
             workers: raise num.io.threads. event_loops: raise num.network.threads, or add brokers.
 
-      # Disks with a battery or flash answer within a few milliseconds, turning ones within 30.
+      # SSDs and disks with a battery-backed cache sync within a few ms, spinning disks within 30 ms.
       - alert: KserverSlowDisk
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, dir, le) (rate(kserver_log_commit_duration_seconds_bucket[5m]))) > 0.2
@@ -169,38 +169,38 @@ groups:
         annotations:
           summary: "Syncing {{ $labels.dir }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
           description: >-
-            One sync in a hundred takes longer than that, and producers wait for it. Look for other programs that use the
-            disk, and for its errors in the kernel's log.
+            This is the p99 sync latency, and producers wait for syncs. Look for other programs that use the disk, and for
+            disk errors in the kernel log.
 
-      # One a second is more than a client that is being set up makes.
+      # Setting up a new client causes less than one failure per second.
       - alert: KserverClientsRefused
         expr: sum by (job, cause) (rate(kserver_request_failures_total{cause=~"authentication|authorization"}[5m])) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Clients of {{ $labels.job }} are refused: {{ $labels.cause }}"
+          summary: "Clients of {{ $labels.job }} are rejected: {{ $labels.cause }}"
           description: >-
-            Clients have a wrong password or certificate, or lack a right. The broker's log and the audit log (audit.log) name
-            the users and what they asked for.
+            Clients use a wrong password or certificate, or are denied by ACLs. The broker log and the audit log (audit.log)
+            show the users and their requests.
 
       - alert: KserverFaults
         expr: sum by (job, instance) (increase(kserver_request_failures_total{cause="server"}[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Broker {{ $labels.instance }} failed at requests of clients"
+          summary: "Broker {{ $labels.instance }} had internal errors while handling requests"
           description: >-
-            This is a fault of kserver. Its log has a line of level ERROR for each; please report it.
+            This is a bug in kserver. The broker log has an ERROR line for each occurrence; please report it.
 
       - alert: KserverDamagedRecords
         expr: increase(kserver_log_scrub_damaged_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Broker {{ $labels.instance }} has found damaged records on its disk"
+          summary: "Broker {{ $labels.instance }} has found corrupt records on its disk"
           description: >-
             The log names the partition and the file. Other replicas have the records: move the partition away from this disk,
             and check the disk.
 
-      # Timestamps and retention go by the clock. NTP keeps it right within milliseconds; a scrape takes less than a second.
+      # Timestamps and retention depend on the clock. NTP is accurate to milliseconds, and a scrape takes less than a second.
       - alert: KserverClockWrong
         expr: abs(kserver_broker_time_seconds - timestamp(kserver_broker_time_seconds)) > 5
         for: 10m
@@ -208,8 +208,8 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
           description: >-
-            Records get wrong times, and are deleted too early or too late. Look at the time service (chronyc tracking,
-            timedatectl) of that machine, and of the one that runs Prometheus.
+            Records get wrong timestamps and are deleted too early or too late. Check time synchronization (chronyc tracking,
+            timedatectl) on this machine and on the Prometheus server.
 
       # At the limit, connections are refused and log segments cannot be opened.
       - alert: KserverFilesRunOut
@@ -217,9 +217,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Broker {{ $labels.instance }} has {{ $value | humanizePercentage }} of its files open"
+          summary: "Broker {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its open file limit"
           description: >-
-            Connections and log segments need one each. Raise the limit (LimitNOFILE of the service) and start the broker again.
+            Connections and log segments use file descriptors. Raise the limit (LimitNOFILE of the service) and restart the broker.
 
       # The controller moves leaders back every five minutes (leader.imbalance.check.interval.seconds).
       - alert: KserverLeadersMoved
@@ -227,7 +227,7 @@ groups:
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} are not led by their preferred broker"
+          summary: "{{ $value }} partitions of {{ $labels.job }} are not led by their preferred replica"
           description: >-
-            Some brokers may have more work than others. kafka-leader-election.sh --election-type preferred moves the leaders
-            back, if the preferred brokers run.
+            The load may be uneven. kafka-leader-election.sh --election-type preferred moves leadership back to the preferred
+            replicas, if their brokers are running.

@@ -1,6 +1,6 @@
 # promtool test rules monitoring/alerts_test.yaml
 #
-# Each alert fires in the cluster where everything is wrong, and none in the one where all is well.
+# Every alert fires for the broken cluster, and none for the healthy cluster.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 
@@ -15,21 +15,21 @@ tests:
       - {series: 'kserver_controller_single_replica_partitions{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="offline"}', values: '0x480'}
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="under_min_isr"}', values: '0x480'}
-      # A broker starts again: ten minutes until its partitions have caught up.
+      # A broker restarts, and its replicas take ten minutes to catch up.
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="under_replicated"}', values: '0x400 7x10 0x70'}
       - {series: 'kserver_controller_unhealthy_partitions{job="kserver", instance="a", problem="not_preferred_leader"}', values: '0x400 7x10 0x70'}
       - {series: 'kserver_log_dir_online{job="kserver", instance="a", dir="/d"}', values: '1x480'}
       - {series: 'kserver_log_dir_full{job="kserver", instance="a", dir="/d"}', values: '0x480'}
       - {series: 'kserver_log_dir_stalled{job="kserver", instance="a", dir="/d"}', values: '0x480'}
-      # It fills quickly, but is nearly empty.
+      # The disk fills quickly, but is nearly empty.
       - {series: 'kserver_log_dir_free_bytes{job="kserver", instance="a", dir="/d"}', values: '900-1x480'}
       - {series: 'kserver_log_dir_total_bytes{job="kserver", instance="a", dir="/d"}', values: '1000x480'}
-      # A group that works in batches: it waits for five minutes, and then consumes all.
+      # A batch consumer: it waits for five minutes, then consumes everything.
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="g", topic="t"}', values: '0 60 120 180 240 0 60 120 180 240 0x100'}
       - {series: 'kserver_broker_saturated{job="kserver", instance="a", resource="disk"}', values: '0x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="0.008192"}', values: '0+100x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="+Inf"}', values: '0+100x480'}
-      # Somebody tries passwords by hand.
+      # Someone tries passwords by hand.
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="authentication"}', values: '0+5x480'}
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0x480'}
@@ -69,7 +69,7 @@ tests:
       - {series: 'process_open_fds{job="kserver", instance="a"}', values: '950x480'}
       - {series: 'process_max_fds{job="kserver", instance="a"}', values: '1000x480'}
     promql_expr_test:
-      # Those that are urgent fire within five minutes.
+      # Critical alerts fire within five minutes.
       - expr: count by (alertname) (ALERTS{alertstate="firing", severity="critical"})
         eval_time: 5m
         exp_samples:
