@@ -200,7 +200,7 @@ func TestRefusedTokenIsLogged(t *testing.T) {
 		defer log.mu.Unlock()
 		return strings.Contains(log.String(), text)
 	}
-	waitFor(t, "the reason in the log", func() bool { return logged("the token ended at") })
+	waitFor(t, "the reason in the log", func() bool { return logged("the token expired at") })
 	if refused := b.logins.Counts()["refused"]; logged(token) || refused != 1 {
 		t.Errorf("the log has the token: %t; %d refusals are counted", logged(token), refused)
 	}

@@ -80,7 +80,7 @@ func (b *Broker) Dial(ctx context.Context, listener, address string) (net.Conn, 
 	if store == nil {
 		return conn, nil
 	}
-	secured := tls.Client(conn, store.Visitor(host))
+	secured := tls.Client(conn, store.AnonymousClient(host))
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}

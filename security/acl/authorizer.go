@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Asker is who asks for something, and from where.
+// Asker identifies the client of a request: its principal and its address.
 type Asker struct {
 	Type, Name string // of the principal
 	Host       netip.Addr
@@ -19,11 +19,11 @@ type Principal struct{ Type, Name string }
 // String returns Type:Name.
 func (p Principal) String() string { return p.Type + ":" + p.Name }
 
-// everybody is the principal whose rules are for all clients.
-var everybody = Principal{"User", Wildcard}
+// wildcardPrincipal is the wildcard principal, whose ACLs apply to all clients.
+var wildcardPrincipal = Principal{"User", Wildcard}
 
-// ErrPrincipal says that a text is no principal.
-var ErrPrincipal = errors.New("a principal is Type:Name, such as User:ann")
+// ErrPrincipal means that a string is not a valid principal.
+var ErrPrincipal = errors.New("a principal has the form Type:Name, such as User:ann")
 
 // ParsePrincipal reads Type:Name.
 //
@@ -36,11 +36,11 @@ func ParsePrincipal(text string) (Principal, error) {
 	return Principal{kind, name}, nil
 }
 
-// Authorizer is what the configuration says about decisions. It must not be changed while it is used.
+// Authorizer holds the authorization settings. It must not be modified while it is in use.
 type Authorizer struct {
 	// SuperUsers may do everything (super.users).
 	SuperUsers []Principal
-	// Open allows everything on a resource for which there is no rule (allow.everyone.if.no.acl.found).
+	// Open allows all operations on a resource that has no ACL (allow.everyone.if.no.acl.found).
 	Open bool
 }
 
@@ -54,8 +54,8 @@ func (a *Authorizer) IsSuperUser(who *Asker) bool {
 	return false
 }
 
-// Permitted returns what the asker may do with a resource. A nil set stands for ACLs that are not
-// loaded yet: only super users may do anything, whatever Open says.
+// Permitted returns the operations that the client may perform on a resource. A nil set means that the
+// ACLs are not loaded yet: only super users are allowed, regardless of Open.
 func (a *Authorizer) Permitted(s *Set, who *Asker, kind Resource, name string) Operations {
 	if a.IsSuperUser(who) {
 		return everything
@@ -63,19 +63,19 @@ func (a *Authorizer) Permitted(s *Set, who *Asker, kind Resource, name string) O
 	if s == nil {
 		return 0
 	}
-	allowed, denied := s.decided(who, kind, name)
-	if a.Open && allowed|denied == 0 && !s.named(kind, name) {
+	allowed, denied := s.evaluate(who, kind, name)
+	if a.Open && allowed|denied == 0 && !s.hasACL(kind, name) {
 		return everything
 	}
 	return allowed &^ denied
 }
 
-// decided returns what the rules that are for the asker and the resource allow and deny.
-func (s *Set) decided(who *Asker, kind Resource, name string) (allowed, denied Operations) {
+// evaluate returns the operations that the ACLs matching the client and the resource allow and deny.
+func (s *Set) evaluate(who *Asker, kind Resource, name string) (allowed, denied Operations) {
 	var buf [keyBytes]byte
-	for _, p := range [...]Principal{{who.Type, who.Name}, everybody} {
+	for _, p := range [...]Principal{{who.Type, who.Name}, wildcardPrincipal} {
 		key := appendKey(buf[:0], kind, p.Type, p.Name, name)
-		s.byPrincipal.along(key, func(length int, list *tree[held]) bool {
+		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledRule]) bool {
 			for h := range list.values {
 				switch {
 				case h.exact && length < len(key), !h.from(who.Host):
@@ -91,23 +91,23 @@ func (s *Set) decided(who *Asker, kind Resource, name string) (allowed, denied O
 	return allowed, denied
 }
 
-// from reports whether the rule is for clients with that address.
-func (h *held) from(host netip.Addr) bool { return h.all || h.host == host && host.IsValid() }
+// from reports whether the ACL applies to clients with this address.
+func (h *compiledRule) from(host netip.Addr) bool { return h.all || h.host == host && host.IsValid() }
 
-// PermittedSomewhere reports whether the asker may do something with any resource of a kind, one that does not exist yet
-// included (Kafka's authorizeByResourceType).
+// PermittedSomewhere reports whether the client may perform op on at least one resource of a type,
+// including a resource that does not exist yet (Kafka's authorizeByResourceType).
 func (a *Authorizer) PermittedSomewhere(s *Set, who *Asker, op Operation, kind Resource) (found bool) {
-	const any = "hardcode" // Kafka's name for the question whether all may do everything
+	const any = "hardcode" // the resource name that Kafka uses to probe for unrestricted access
 	if a.Permitted(s, who, kind, any).Has(op) {
 		return true
 	}
 	if s == nil {
 		return false
 	}
-	for _, p := range [...]Principal{{who.Type, who.Name}, everybody} {
-		s.byPrincipal.under(string(appendKey(nil, kind, p.Type, p.Name, "")), func(name string, list *tree[held]) bool {
+	for _, p := range [...]Principal{{who.Type, who.Name}, wildcardPrincipal} {
+		s.byPrincipal.under(string(appendKey(nil, kind, p.Type, p.Name, "")), func(name string, list *tree[compiledRule]) bool {
 			for h := range list.values {
-				if h.rule.Permission == Allow && h.from(who.Host) && (h.rule.Operation == op || h.rule.Operation == All) && !s.overruled(who, op, kind, name, h.exact) {
+				if h.rule.Permission == Allow && h.from(who.Host) && (h.rule.Operation == op || h.rule.Operation == All) && !s.deniedEverywhere(who, op, kind, name, h.exact) {
 					found = true
 				}
 			}
@@ -117,11 +117,11 @@ func (a *Authorizer) PermittedSomewhere(s *Set, who *Asker, op Operation, kind R
 	return found
 }
 
-// overruled reports whether rules deny an operation on all that a name stands for.
-func (s *Set) overruled(who *Asker, op Operation, kind Resource, name string, exact bool) (denied bool) {
-	for _, p := range [...]Principal{{who.Type, who.Name}, everybody} {
+// deniedEverywhere reports whether ACLs deny op on every resource that the name or prefix covers.
+func (s *Set) deniedEverywhere(who *Asker, op Operation, kind Resource, name string, exact bool) (denied bool) {
+	for _, p := range [...]Principal{{who.Type, who.Name}, wildcardPrincipal} {
 		key := appendKey(nil, kind, p.Type, p.Name, name)
-		s.byPrincipal.along(key, func(length int, list *tree[held]) bool {
+		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledRule]) bool {
 			for h := range list.values {
 				denied = denied || h.rule.Permission == Deny && h.ops.Has(op) && h.from(who.Host) && (!h.exact || exact && length == len(key))
 			}

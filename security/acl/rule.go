@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Rule allows or denies a principal an operation on resources (Kafka's AclBinding).
+// Rule is one ACL: it allows or denies a principal an operation on resources (Kafka's AclBinding).
 type Rule struct {
 	Resource Resource
-	// Name is that of the resource, or the beginning of the names of several. "*" with Literal stands for all.
+	// Name is the resource name or prefix. "*" with Literal matches all names.
 	Name    string
 	Pattern Pattern
 	// Principal is Type:Name; User:* is everybody.
@@ -20,30 +20,30 @@ type Rule struct {
 	Permission Permission
 }
 
-// Compare orders rules: those of a resource stand together.
+// Compare orders ACLs so that those of one resource are adjacent.
 func (r Rule) Compare(o Rule) int {
 	return cmp.Or(cmp.Compare(r.Resource, o.Resource), strings.Compare(r.Name, o.Name), cmp.Compare(r.Pattern, o.Pattern),
 		strings.Compare(r.Principal, o.Principal), strings.Compare(r.Host, o.Host), cmp.Compare(r.Operation, o.Operation), cmp.Compare(r.Permission, o.Permission))
 }
 
-// Wildcard is the host, and with Literal the name, that stands for all.
+// Wildcard matches all hosts and, with Literal, all resource names.
 const Wildcard = "*"
 
 // ClusterName is the name of the only resource of type Cluster.
 const ClusterName = "kafka-cluster"
 
-// Filter selects rules. The zero values of Name, Principal and Host are nil, which selects all; the others have Any.
+// Filter selects ACLs. A nil Name, Principal or Host matches everything, as do the Any constants.
 type Filter struct {
 	Resource Resource
 	Name     *string
-	// Pattern may also be Match: then Name is that of a resource, and the filter selects the rules that are for it.
+	// Pattern may also be Match, which selects all ACLs that apply to the resource called Name.
 	Pattern         Pattern
 	Principal, Host *string
 	Operation       Operation
 	Permission      Permission
 }
 
-// Matches reports whether the filter selects the rule.
+// Matches reports whether the filter selects the ACL.
 func (f *Filter) Matches(r *Rule) bool {
 	return (f.Resource == AnyResource || f.Resource == r.Resource) && f.matchesName(r) &&
 		(f.Principal == nil || *f.Principal == r.Principal) && (f.Host == nil || *f.Host == r.Host) &&
@@ -64,10 +64,10 @@ func (f *Filter) matchesName(r *Rule) bool {
 	return *f.Name == r.Name || r.Name == Wildcard
 }
 
-// Resource is a kind of thing that rules are for. The numbers of this type and of those below are Kafka's.
+// Resource is a resource type. The values of this type and of the types below are Kafka's codes.
 type Resource int8
 
-// The kinds of resources.
+// The resource types.
 const (
 	AnyResource     Resource = 1 // in a Filter
 	Topic           Resource = 2
@@ -78,7 +78,7 @@ const (
 	User            Resource = 7
 )
 
-// Pattern says what the name of a rule stands for.
+// Pattern is the pattern type: how the name of an ACL matches resource names.
 type Pattern int8
 
 // The patterns.
@@ -89,7 +89,7 @@ const (
 	Prefixed   Pattern = 4
 )
 
-// Operation is what a rule allows or denies.
+// Operation is what an ACL allows or denies.
 type Operation int8
 
 // The operations.
@@ -111,7 +111,7 @@ const (
 	TwoPhaseCommit  Operation = 15
 )
 
-// Permission says whether a rule allows or denies.
+// Permission says whether an ACL allows or denies.
 type Permission int8
 
 // The permissions.
@@ -121,7 +121,7 @@ const (
 	Allow         Permission = 3
 )
 
-// Kafka's names, by number. Those of filters are "ANY" and "MATCH".
+// Kafka's names, indexed by code. "ANY" and "MATCH" occur only in filters.
 var (
 	resourceNames   = []string{"UNKNOWN", "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID", "DELEGATION_TOKEN", "USER"}
 	patternNames    = []string{"UNKNOWN", "ANY", "MATCH", "LITERAL", "PREFIXED"}
@@ -153,12 +153,12 @@ func (o Operation) String() string { return nameOf(operationNames, o) }
 // String returns Kafka's name, such as ALLOW.
 func (p Permission) String() string { return nameOf(permissionNames, p) }
 
-// Known reports whether all numbers of the filter have a name.
+// Known reports whether all codes in the filter are defined.
 func (f *Filter) Known() bool {
 	return f.Resource.String() != unknown && f.Pattern.String() != unknown && f.Operation.String() != unknown && f.Permission.String() != unknown
 }
 
-// Operations is a set of operations: bit n is the one of number n.
+// Operations is a set of operations: bit n represents the operation with code n.
 type Operations uint32
 
 // Has reports whether the operation is in the set.
@@ -173,7 +173,7 @@ func operations(list ...Operation) (s Operations) {
 
 const everything = ^Operations(0)
 
-// Supported are the operations that there are for a kind of resource (Kafka's AclEntry.supportedOperations).
+// Supported returns the operations defined for a resource type (Kafka's AclEntry.supportedOperations).
 func (r Resource) Supported() Operations {
 	if int(r) < len(supported) && r > 0 {
 		return supported[r]
@@ -190,7 +190,7 @@ var supported = [...]Operations{
 	User:            operations(CreateTokens, DescribeTokens),
 }
 
-// granted are the operations that a rule for one decides on.
+// granted returns the operations that the ACL allows or denies, including implied operations.
 func (r *Rule) granted() Operations {
 	switch {
 	case r.Operation == All:

@@ -7,34 +7,36 @@ import (
 	"strings"
 )
 
-// ID names a rule in the metadata of a cluster (a Kafka Uuid).
+// ID identifies an ACL in the cluster metadata (a Kafka Uuid).
 type ID = [16]byte
 
-// Set is an immutable set of rules; the zero value is empty. It may be copied, and used by several goroutines.
+// Set is an immutable set of ACLs; the zero value is empty. It may be copied and used concurrently.
 type Set struct {
 	count int
 	bytes int
 	byID  tree[*Rule]
-	// byPrincipal finds the rules of a principal for a resource: the keys are those of appendKey. A rule for all names has
-	// the key of an empty prefix. The inner keys are Rule.entry and the id: there may be thousands, one for each host.
-	byPrincipal tree[tree[held]]
-	// byName counts the rules for a resource, whoever they are for.
+	// byPrincipal indexes the ACLs by principal and resource (see appendKey). A wildcard name is
+	// stored as the empty prefix. The inner tree is keyed by Rule.entry and the id; it may hold
+	// thousands of ACLs, one per host.
+	byPrincipal tree[tree[compiledRule]]
+	// byName counts the ACLs of each resource, over all principals.
 	byName tree[counts]
 }
 
-// held is a rule as decisions need it.
-type held struct {
+// compiledRule is an ACL in the form that authorization needs.
+type compiledRule struct {
 	rule *Rule
-	host netip.Addr // invalid for one that no client has
-	all  bool       // hosts
-	// exact rules are for one name, not for all that begin with it.
+	host netip.Addr // invalid if the host is not an IP address
+	all  bool       // matches all hosts
+	// exact is true for a literal name and false for a prefix.
 	exact bool
 	ops   Operations
 }
 
 type counts struct{ exact, prefixed int }
 
-// appendKey appends the key of a principal's rules for a name. Lengths keep what belongs to one part out of the next.
+// appendKey appends the byPrincipal key for a principal and a resource name. Length prefixes keep the
+// parts unambiguous.
 func appendKey(dst []byte, kind Resource, principalType, principalName, name string) []byte {
 	dst = append(dst, byte(kind))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(principalType)+1+len(principalName)))
@@ -42,7 +44,7 @@ func appendKey(dst []byte, kind Resource, principalType, principalName, name str
 	return append(dst, name...)
 }
 
-// scope is what the rule's name stands for: a name, or the beginning of names.
+// scope returns the name or prefix that the ACL matches.
 func (r *Rule) scope() (name string, exact bool) {
 	if r.Pattern == Literal && r.Name == Wildcard {
 		return "", false
@@ -50,35 +52,35 @@ func (r *Rule) scope() (name string, exact bool) {
 	return r.Name, r.Pattern == Literal
 }
 
-// keys are the rule's keys in byPrincipal and byName.
+// keys returns the ACL's keys in byPrincipal and byName.
 func (r *Rule) keys() (byPrincipal, byName string) {
 	name, _ := r.scope()
 	kind, who, _ := strings.Cut(r.Principal, ":")
 	return string(appendKey(nil, r.Resource, kind, who, name)), string([]byte{byte(r.Resource)}) + name
 }
 
-// entry tells a rule from the others of its principal and resource.
+// entry distinguishes an ACL from others with the same principal and resource.
 func (r *Rule) entry() string {
 	key := binary.AppendUvarint([]byte{byte(r.Pattern), byte(r.Operation), byte(r.Permission)}, uint64(len(r.Host)))
 	return string(key) + r.Host
 }
 
-// Len is the number of rules.
+// Len returns the number of ACLs.
 func (s Set) Len() int { return s.count }
 
-// Bytes is the sum of Rule.Bytes over all rules.
+// Bytes returns the sum of Rule.Bytes over all ACLs.
 func (s Set) Bytes() int { return s.bytes }
 
-// Bytes is the length of the rule's name, principal and host together.
+// Bytes returns the total length of the ACL's name, principal and host.
 func (r *Rule) Bytes() int { return len(r.Name) + len(r.Principal) + len(r.Host) }
 
-// With returns the set with one more rule.
+// With returns a copy of the set with the ACL added.
 func (s Set) With(id ID, r Rule) Set {
 	if _, ok := s.byID.get(id[:]); ok {
 		s, _ = s.Without(id)
 	}
 	_, exact := r.scope()
-	h := held{rule: &r, all: r.Host == Wildcard, exact: exact, ops: r.granted()}
+	h := compiledRule{rule: &r, all: r.Host == Wildcard, exact: exact, ops: r.granted()}
 	if host, err := netip.ParseAddr(r.Host); err == nil {
 		h.host = host.Unmap().WithZone("")
 	}
@@ -86,14 +88,14 @@ func (s Set) With(id ID, r Rule) Set {
 	s.count++
 	s.bytes += r.Bytes()
 	s.byID = s.byID.with(string(id[:]), func(*Rule) (*Rule, bool) { return &r, true })
-	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[held]) (tree[held], bool) {
-		return list.with(r.entry()+string(id[:]), func(held) (held, bool) { return h, true }), true
+	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[compiledRule]) (tree[compiledRule], bool) {
+		return list.with(r.entry()+string(id[:]), func(compiledRule) (compiledRule, bool) { return h, true }), true
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, 1) })
 	return s
 }
 
-// Without returns the set without the rule of that id; false when it has none.
+// Without returns a copy of the set without the ACL id, or false if there is no such ACL.
 func (s Set) Without(id ID) (Set, bool) {
 	r, ok := s.byID.get(id[:])
 	if !ok {
@@ -104,8 +106,8 @@ func (s Set) Without(id ID) (Set, bool) {
 	s.count--
 	s.bytes -= r.Bytes()
 	s.byID = s.byID.with(string(id[:]), func(*Rule) (*Rule, bool) { return nil, false })
-	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[held]) (tree[held], bool) {
-		rest := list.with(r.entry()+string(id[:]), func(held) (held, bool) { return held{}, false })
+	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[compiledRule]) (tree[compiledRule], bool) {
+		rest := list.with(r.entry()+string(id[:]), func(compiledRule) (compiledRule, bool) { return compiledRule{}, false })
 		return rest, !rest.empty()
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, -1) })
@@ -121,7 +123,7 @@ func (n counts) plus(exact bool, more int) (counts, bool) {
 	return n, n != counts{}
 }
 
-// Get returns the rule of that id.
+// Get returns the ACL with this id.
 func (s Set) Get(id ID) (Rule, bool) {
 	if r, ok := s.byID.get(id[:]); ok {
 		return *r, true
@@ -129,34 +131,34 @@ func (s Set) Get(id ID) (Rule, bool) {
 	return Rule{}, false
 }
 
-// Has reports whether the set has a rule like this one.
+// Has reports whether the set contains an ACL equal to r.
 func (s Set) Has(r Rule) (found bool) {
 	key, _ := r.keys()
 	list, _ := s.byPrincipal.get([]byte(key))
-	list.under(r.entry(), func(_ string, h *held) bool {
+	list.under(r.entry(), func(_ string, h *compiledRule) bool {
 		found = *h.rule == r
 		return !found
 	})
 	return found
 }
 
-// All iterates over the rules by id.
+// All iterates over the ACLs in id order.
 func (s Set) All() iter.Seq2[ID, *Rule] {
 	return func(yield func(ID, *Rule) bool) {
 		s.byID.under("", func(id string, r **Rule) bool { return yield(ID([]byte(id)), *r) })
 	}
 }
 
-// named reports whether there is any rule for the resource.
-func (s Set) named(kind Resource, name string) (found bool) {
+// hasACL reports whether any ACL matches the resource.
+func (s Set) hasACL(kind Resource, name string) (found bool) {
 	var buf [keyBytes]byte
 	key := append(append(buf[:0], byte(kind)), name...)
-	s.byName.along(key, func(length int, n *counts) bool {
+	s.byName.visitPrefixes(key, func(length int, n *counts) bool {
 		found = found || n.prefixed > 0 || n.exact > 0 && length == len(key)
 		return !found
 	})
 	return found
 }
 
-// keyBytes is room for the keys of most names, so that a decision allocates nothing.
+// keyBytes is a buffer size that fits most keys, so that a decision allocates nothing.
 const keyBytes = 512

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// tree is an immutable map whose keys are strings of bytes: a radix tree. The zero value is empty. A change returns a new
-// tree, which shares all nodes with the old one but those on the way to the key.
+// tree is an immutable radix tree with byte-string keys. The zero value is empty. A change returns a
+// new tree that shares all nodes with the old tree, except those on the path to the key.
 type tree[T any] struct{ root *node[T] }
 
 // node is one node of a tree. No two edges begin with the same byte, and a node without value has at least two of them,
 // unless it is the root.
 type node[T any] struct {
-	label string // what the key has more than that of the node above
+	label string // the part of the key that follows the parent's key
 	edges []*node[T]
 	full  bool // value is set
 	value T
@@ -35,9 +35,9 @@ func (n *node[T]) edge(b byte) (at int, ok bool) {
 	return low, false
 }
 
-// along calls visit with the value of each key that key begins with, the shortest first, and with the length of that key.
-// false from visit ends it.
-func (t tree[T]) along(key []byte, visit func(length int, value *T) bool) {
+// visitPrefixes calls visit with the length and value of each stored key that is a prefix of key, shortest
+// first. It stops when visit returns false.
+func (t tree[T]) visitPrefixes(key []byte, visit func(length int, value *T) bool) {
 	done := 0
 	for n := t.root; n != nil; {
 		if n.full && !visit(done, &n.value) || done == len(key) {
@@ -57,7 +57,7 @@ func (t tree[T]) along(key []byte, visit func(length int, value *T) bool) {
 
 // get returns the value of a key, the zero value if there is none.
 func (t tree[T]) get(key []byte) (value T, ok bool) {
-	t.along(key, func(length int, v *T) bool {
+	t.visitPrefixes(key, func(length int, v *T) bool {
 		if length == len(key) {
 			value, ok = *v, true
 		}
@@ -66,8 +66,8 @@ func (t tree[T]) get(key []byte) (value T, ok bool) {
 	return value, ok
 }
 
-// under calls visit with all keys that begin with prefix, in order, without the prefix, and their values. false from visit
-// ends it.
+// under calls visit, in key order, with the suffix and value of each key that starts with prefix. It
+// stops when visit returns false.
 func (t tree[T]) under(prefix string, visit func(rest string, value *T) bool) {
 	n := t.root
 	for n != nil && prefix != "" {
@@ -91,7 +91,7 @@ func (t tree[T]) under(prefix string, visit func(rest string, value *T) bool) {
 	}
 }
 
-// each is under, of a whole node whose key is given.
+// each calls visit for every key in the subtree of n; key is the key of n.
 func (n *node[T]) each(key string, visit func(string, *T) bool) bool {
 	if n.full && !visit(key, &n.value) {
 		return false
@@ -126,8 +126,8 @@ func (n *node[T]) values(yield func(*T) bool) bool {
 // empty reports whether the tree has no key.
 func (t tree[T]) empty() bool { return t.root == nil || !t.root.full && len(t.root.edges) == 0 }
 
-// with returns the tree with another value for the key. change gets the one before, the zero value if there was none;
-// keep false takes the key out.
+// with returns a tree with a new value for key. change receives the old value, or the zero value if
+// there is none. If it returns keep false, the key is removed.
 func (t tree[T]) with(key string, change func(T) (value T, keep bool)) tree[T] {
 	root := t.root
 	if root == nil {
@@ -154,7 +154,7 @@ func (n *node[T]) with(key string, change func(T) (T, bool)) *node[T] {
 		return &c
 	}
 	e := c.edges[at]
-	if common := sameBytes(e.label, key); common < len(e.label) {
+	if common := commonPrefixLen(e.label, key); common < len(e.label) {
 		lower := *e
 		lower.label = e.label[common:]
 		e = &node[T]{label: e.label[:common], edges: []*node[T]{&lower}}
@@ -174,8 +174,8 @@ func (n *node[T]) with(key string, change func(T) (T, bool)) *node[T] {
 	return &c
 }
 
-// sameBytes is how many bytes two strings have in common at their beginning.
-func sameBytes(a, b string) int {
+// commonPrefixLen returns the length of the common prefix of a and b.
+func commonPrefixLen(a, b string) int {
 	n := 0
 	for n < len(a) && n < len(b) && a[n] == b[n] {
 		n++

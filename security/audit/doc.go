@@ -1,10 +1,11 @@
-// Package audit writes down who logged in, who was refused what, and who changed the metadata of the cluster: one line of
-// JSON for each event.
+// Package audit records logins, denied operations and changes to the cluster metadata, as one JSON
+// line per event.
 //
-// Its volume is bounded. Of equal events of one client the first is written at once, and the others are counted for a
-// minute, after which one line says how many there were. A Log remembers so many different events, and has room for so many
-// lines that wait for the disk; what is more is counted, and the next line tells how many events are missing.
-// A quarter of both is kept for successes, so that a flood of refusals does not hide them.
+// Its volume is bounded. The first of a series of identical events is written immediately. Repeats are
+// counted for a minute and then summarized in one line. A Log limits the number of distinct events
+// that it tracks and the number of queued lines. Events over these limits are dropped, and the next
+// line reports how many. A quarter of each limit is reserved for successes, so that a flood of
+// failures cannot hide them.
 //
-// Nobody waits for a Log: Record puts a line into a queue, and a goroutine writes it.
+// Callers never wait for the disk: Record queues a line, and a goroutine writes it.
 package audit

@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// File is a file of lines that begins anew when it is full: the old one stays beside it until the next time, with .1 at the
-// end of its name. It belongs to one goroutine.
+// File is a line-oriented file that rotates when it is full. The previous file is kept with the suffix
+// .1 until the next rotation. A File is not safe for concurrent use.
 type File struct {
 	path     string
 	maxBytes int64
@@ -17,7 +17,7 @@ type File struct {
 	failing  bool
 }
 
-// OpenFile opens a file to append to, which its owner alone may read.
+// OpenFile opens a file for appending. Only its owner may read it.
 func OpenFile(path string, maxBytes int64, log *slog.Logger) (*File, error) {
 	f := &File{path: path, maxBytes: maxBytes, log: log}
 	return f, f.open()
@@ -35,14 +35,14 @@ func (f *File) open() (err error) {
 	return nil
 }
 
-// Write writes a line. The log says when that begins to fail, and when it works again.
+// Write writes a line. It logs when writes start failing and when they recover.
 func (f *File) Write(line []byte) {
 	err := f.write(line)
 	if failing := err != nil; failing != f.failing {
 		if f.failing = failing; failing {
-			f.log.Error("audit lines are lost", "file", f.path, "err", err)
+			f.log.Error("cannot write the audit log: events are lost", "file", f.path, "err", err)
 		} else {
-			f.log.Info("audit lines are written again", "file", f.path)
+			f.log.Info("audit log writes have resumed", "file", f.path)
 		}
 	}
 }

@@ -15,13 +15,14 @@ const (
 	Change  = "change"
 )
 
-// Event is what happened: who asked for what, from where, and what came of it. Two events are equal when all fields are.
+// Event describes a request: its user, origin and result. Events are identical if all fields are
+// equal.
 type Event struct {
 	Event     string `json:"event"`
 	Principal string `json:"principal"`
 	Address   string `json:"address"`
 	Listener  string `json:"listener,omitempty"`
-	// Request is the name of the API, and Mechanism that of the login.
+	// Request is the API name, and Mechanism is the authentication mechanism.
 	Request   string `json:"request,omitempty"`
 	Mechanism string `json:"mechanism,omitempty"`
 	// Operation is what the client wanted to do with Resource, or what it changed.
@@ -31,9 +32,9 @@ type Event struct {
 	Result string `json:"result"`
 }
 
-// room is how much of a capacity the event may use. Any client can cause failures at will, so they leave
-// a quarter of it to successes.
-func (e *Event) room(capacity int) int {
+// allowance returns how much of a capacity the event may use. Any client can cause failures at will,
+// so a quarter is reserved for successes.
+func (e *Event) allowance(capacity int) int {
 	if e.Result == "NONE" {
 		return capacity
 	}
@@ -44,16 +45,16 @@ func (e *Event) room(capacity int) int {
 type line struct {
 	Time time.Time `json:"time"`
 	Event
-	// Repeated is how often the same has happened since the last line about it.
+	// Repeated is the number of identical events since the last line for this event.
 	Repeated int `json:"repeated,omitempty"`
-	// Missing is how many events no line tells of, since the last line.
+	// Missing is the number of events dropped since the last line.
 	Missing int `json:"missing,omitempty"`
 }
 
 const (
-	interval  = time.Minute // in which equal events are counted together
-	mostKinds = 4096        // different events in an interval
-	mostLines = 1024        // that wait to be written
+	interval          = time.Minute // window in which identical events are aggregated
+	maxDistinctEvents = 4096        // distinct events per interval
+	maxQueuedLines    = 1024        // lines waiting to be written
 )
 
 // Log writes events. A nil Log writes none. All methods may be called from any goroutine.
@@ -64,14 +65,14 @@ type Log struct {
 
 	mu      sync.Mutex
 	closed  bool
-	recent  map[Event]int // how often since the line about it
+	recent  map[Event]int // repeats since the event's last line
 	missing int
-	stop    func() // of the timer that ends the interval; nil when nothing is recent
+	stop    func() // stops the timer that ends the interval; nil if recent is empty
 }
 
-// New makes a log. write gets one line after the other, each with its newline, from one goroutine.
+// New creates a Log. One goroutine calls write for each line, including its newline.
 func New(c clock.Clock, write func([]byte)) *Log {
-	l := &Log{clock: c, lines: make(chan []byte, mostLines), ended: make(chan struct{}), recent: make(map[Event]int)}
+	l := &Log{clock: c, lines: make(chan []byte, maxQueuedLines), ended: make(chan struct{}), recent: make(map[Event]int)}
 	go func() {
 		defer close(l.ended)
 		for b := range l.lines {
@@ -81,7 +82,7 @@ func New(c clock.Clock, write func([]byte)) *Log {
 	return l
 }
 
-// Record writes an event down, or counts it.
+// Record writes an event, or counts it if it is a repeat.
 func (l *Log) Record(e Event) {
 	if l == nil {
 		return
@@ -96,19 +97,19 @@ func (l *Log) Record(e Event) {
 	case known:
 		l.recent[e]++
 		return
-	case len(l.recent) >= e.room(mostKinds):
+	case len(l.recent) >= e.allowance(maxDistinctEvents):
 		l.missing++
 		return
 	}
 	l.recent[e] = 0
 	if l.stop == nil {
-		l.stop = l.clock.AfterFunc(interval, l.tell)
+		l.stop = l.clock.AfterFunc(interval, l.flushRepeats)
 	}
 	l.write(e, 0)
 }
 
-// tell ends the interval: it writes how often events were repeated.
-func (l *Log) tell() {
+// flushRepeats ends the interval and writes the repeat counts.
+func (l *Log) flushRepeats() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -129,7 +130,7 @@ func (l *Log) forget() {
 
 // write puts a line into the queue.
 func (l *Log) write(e Event, repeated int) {
-	if len(l.lines) >= e.room(mostLines) {
+	if len(l.lines) >= e.allowance(maxQueuedLines) {
 		l.missing += 1 + repeated
 		return
 	}

@@ -69,7 +69,7 @@ func TestVolumeIsBounded(t *testing.T) {
 		}
 		count, missing = count+1, missing+m.Missing
 	})
-	const events = mostKinds + 1000
+	const events = maxDistinctEvents + 1000
 	for i := range events {
 		l.Record(Event{Event: Login, Principal: fmt.Sprint(i)})
 	}
@@ -80,7 +80,7 @@ func TestVolumeIsBounded(t *testing.T) {
 	}
 	l.Record(Event{Event: Login, Principal: "last"})
 	l.Close()
-	if count > mostLines+3 || count+missing != events+1 {
+	if count > maxQueuedLines+3 || count+missing != events+1 {
 		t.Errorf("%d lines, %d events missing, of %d", count, missing, events+1)
 	}
 }
@@ -91,7 +91,7 @@ func TestNoLog(t *testing.T) {
 	l.Close()
 }
 
-func TestFileBeginsAnew(t *testing.T) {
+func TestFileRotates(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.log")
 	f, err := OpenFile(path, 10, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -121,7 +121,7 @@ func TestFileBeginsAnew(t *testing.T) {
 	}
 	f.Write([]byte("x\n"))
 	f.Write([]byte("x\n"))
-	if n := strings.Count(log.String(), "audit lines are lost"); n != 1 {
+	if n := strings.Count(log.String(), "cannot write the audit log"); n != 1 {
 		t.Errorf("%d messages: %s", n, log.String())
 	}
 }
@@ -134,7 +134,7 @@ func TestRefusalsLeaveRoomForSuccesses(t *testing.T) {
 		<-written // the disk is slow
 		text.Write(b)
 	})
-	for i := range 2 * mostKinds {
+	for i := range 2 * maxDistinctEvents {
 		l.Record(Event{Event: Refusal, Resource: fmt.Sprint(i), Result: "TOPIC_AUTHORIZATION_FAILED"})
 	}
 	l.Record(Event{Event: Login, Principal: "User:admin", Result: "NONE"})

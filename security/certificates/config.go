@@ -5,25 +5,23 @@ import (
 	"strings"
 )
 
-// Config is what the ssl.* settings say about one end of TLS connections.
+// Config holds the ssl.* settings of one side of TLS connections.
 type Config struct {
-	// Keys has this end's private key and certificates. A server needs them, a client only where the
-	// server wants to know who it is.
+	// Keys is the key store. A server needs one; a client needs one only for mutual TLS.
 	Keys Keys
-	// Trust has the certificates that the other end's must come from. Without any, those of the
-	// system count.
+	// Trust is the trust store that verifies the peer. If it is not set, the system's CAs are used.
 	Trust Trust
 
-	Protocol       string   // ssl.protocol: TLSv1.2 leaves out all that is newer
+	Protocol       string   // ssl.protocol: TLSv1.2 disables newer versions
 	Protocols      []string // ssl.enabled.protocols
 	CipherSuites   []string // ssl.cipher.suites, by Java's names; none means the defaults
 	ClientAuth     string   // ssl.client.auth: required, requested or none
 	CheckHost      bool     // ssl.endpoint.identification.algorithm is https: a server's certificate must name its host
-	AllowDNChange  bool     // ssl.allow.dn.changes: a file read anew may have another distinguished name
-	AllowSANChange bool     // ssl.allow.san.changes: it may lack alternative names
+	AllowDNChange  bool     // ssl.allow.dn.changes: a reloaded certificate may have another distinguished name
+	AllowSANChange bool     // ssl.allow.san.changes: a reloaded certificate may drop alternative names
 }
 
-// Keys says where a private key and its certificates are: in a file, or here in PEM form.
+// Keys locates a private key and its certificates: in a file, or inline in PEM format.
 type Keys struct {
 	Type         string // ssl.keystore.type: PEM, PKCS12 or JKS
 	Location     string // ssl.keystore.location
@@ -33,7 +31,7 @@ type Keys struct {
 	Certificates string // ssl.keystore.certificate.chain
 }
 
-// Trust says where trusted certificates are: in a file, or here in PEM form.
+// Trust locates the trusted certificates: in a file, or inline in PEM format.
 type Trust struct {
 	Type         string // ssl.truststore.type
 	Location     string // ssl.truststore.location
@@ -44,7 +42,7 @@ type Trust struct {
 // Given reports whether there is a private key.
 func (k *Keys) Given() bool { return k.setting() != "" }
 
-// setting names the setting that has the store, "" without one.
+// setting returns the configuration key that supplies the store, or "" if none is set.
 func (k *Keys) setting() string {
 	switch {
 	case k.Location != "":
@@ -65,7 +63,7 @@ func (t *Trust) setting() string {
 	return ""
 }
 
-// Read reads the ssl.* settings. get returns the text of one, and false where it is not set and its default holds. The
+// Read parses the ssl.* settings. get returns the value of a key, or false if the key is not set. The
 // error is a *SettingError.
 func Read(get func(key string) (text string, ok bool)) (*Config, error) {
 	text := func(key, otherwise string) string {
@@ -91,13 +89,13 @@ func Read(get func(key string) (text string, ok bool)) (*Config, error) {
 	case strings.EqualFold(algorithm, "https"):
 		c.CheckHost = true
 	case algorithm != "":
-		return nil, wrong("ssl.endpoint.identification.algorithm", "is %q; give https, or nothing to accept a certificate of any host", algorithm)
+		return nil, settingErrorf("ssl.endpoint.identification.algorithm", "is %q; use https, or an empty value to disable host name verification", algorithm)
 	}
 	if err := c.check(); err != nil {
 		return nil, err
 	}
 	if _, set := get("ssl.keystore.password"); !set && c.Keys.Location != "" && c.Keys.Type != typePEM {
-		return nil, wrong("ssl.keystore.password", "is missing: a key store of type %s needs it, even if it is empty", c.Keys.Type)
+		return nil, settingErrorf("ssl.keystore.password", "is missing: a key store of type %s needs it, even if it is empty", c.Keys.Type)
 	}
 	return c, nil
 }
@@ -120,15 +118,15 @@ type SettingError struct {
 // Error returns the key and the message.
 func (e *SettingError) Error() string { return e.Key + " " + e.Message }
 
-func wrong(key, format string, args ...any) error {
+func settingErrorf(key, format string, args ...any) error {
 	return &SettingError{Key: key, Message: fmt.Sprintf(format, args...)}
 }
 
-// check finds settings that contradict each other: what Kafka refuses, too.
+// check rejects contradictory settings, as Kafka does.
 func (c *Config) check() error {
 	for _, s := range []struct{ key, of string }{{"ssl.keystore.type", c.Keys.Type}, {"ssl.truststore.type", c.Trust.Type}} {
 		if s.of != typePEM && s.of != typePKCS12 && s.of != typeJKS {
-			return wrong(s.key, "is %q; give PEM, PKCS12 or JKS", s.of)
+			return settingErrorf(s.key, "is %q; use PEM, PKCS12 or JKS", s.of)
 		}
 	}
 	if err := c.Keys.check(); err != nil {
@@ -145,17 +143,17 @@ func (k *Keys) check() error {
 	pem := k.Type == typePEM
 	switch {
 	case k.Key != "" && k.Location != "":
-		return wrong("ssl.keystore.key", "is set together with ssl.keystore.location; delete one of them")
+		return settingErrorf("ssl.keystore.key", "is set together with ssl.keystore.location; delete one of them")
 	case (k.Key != "" || k.Certificates != "") && !pem:
-		return wrong("ssl.keystore.type", "is %s, and ssl.keystore.key and ssl.keystore.certificate.chain are in PEM form; set it to PEM", k.Type)
+		return settingErrorf("ssl.keystore.type", "is %s, but ssl.keystore.key and ssl.keystore.certificate.chain are in PEM format; set it to PEM", k.Type)
 	case k.Key != "" && k.Certificates == "":
-		return wrong("ssl.keystore.certificate.chain", "is missing beside ssl.keystore.key")
+		return settingErrorf("ssl.keystore.certificate.chain", "is required with ssl.keystore.key")
 	case k.Key == "" && k.Certificates != "":
-		return wrong("ssl.keystore.key", "is missing beside ssl.keystore.certificate.chain")
+		return settingErrorf("ssl.keystore.key", "is required with ssl.keystore.certificate.chain")
 	case pem && k.Password != "":
-		return wrong("ssl.keystore.password", "is not for PEM files; the password of an encrypted key is ssl.key.password")
+		return settingErrorf("ssl.keystore.password", "does not apply to PEM files; the password of an encrypted key is ssl.key.password")
 	case k.Location == "" && k.Password != "":
-		return wrong("ssl.keystore.location", "is missing, and ssl.keystore.password is set")
+		return settingErrorf("ssl.keystore.location", "is missing, but ssl.keystore.password is set")
 	}
 	return nil
 }
@@ -164,13 +162,13 @@ func (t *Trust) check() error {
 	pem := t.Type == typePEM
 	switch {
 	case t.Certificates != "" && t.Location != "":
-		return wrong("ssl.truststore.certificates", "is set together with ssl.truststore.location; delete one of them")
+		return settingErrorf("ssl.truststore.certificates", "is set together with ssl.truststore.location; delete one of them")
 	case t.Certificates != "" && !pem:
-		return wrong("ssl.truststore.type", "is %s, and ssl.truststore.certificates are in PEM form; set it to PEM", t.Type)
+		return settingErrorf("ssl.truststore.type", "is %s, but ssl.truststore.certificates is in PEM format; set it to PEM", t.Type)
 	case pem && t.Password != "":
-		return wrong("ssl.truststore.password", "is not for PEM files; delete it")
+		return settingErrorf("ssl.truststore.password", "does not apply to PEM files; delete it")
 	case t.Location == "" && t.Password != "":
-		return wrong("ssl.truststore.location", "is missing, and ssl.truststore.password is set")
+		return settingErrorf("ssl.truststore.location", "is missing, but ssl.truststore.password is set")
 	}
 	return nil
 }

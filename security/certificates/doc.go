@@ -1,14 +1,15 @@
-// Package certificates turns Kafka's ssl.* settings into what crypto/tls takes, on both ends of a connection, and the
-// name in a client's certificate into a user name.
+// Package certificates converts Kafka's ssl.* settings into crypto/tls configurations for servers and
+// clients, and maps the subject of a client certificate to a user name.
 //
 //	ssl.* settings --Read--> Config --Open--> Store --Server, Client--> *tls.Config
 //	                                           ^ |
-//	         key store and trust store --Watch-+ +--> log: what was read anew, what expires
+//	         key store and trust store --Watch-+ +--> log: reloads, expiring certificates
 //
-// Config is what the settings say; Check finds what contradicts itself. Store has the keys and certificates that the files
-// hold: PEM, PKCS12 and JKS. While it watches, it reads files that change anew: connections made from then on have the new
-// certificates, those that stand keep theirs. A file that cannot be read, or that fails one of the Uses, changes nothing, and
-// the log says why.
+// Config holds the settings. Store holds the keys and certificates loaded from PEM, PKCS12 and JKS
+// files. After Watch, it reloads files that change: new connections use the new certificates, and
+// established connections keep theirs. A file that cannot be read, or that fails the checks for its
+// Uses, is ignored, and the reason is logged.
 //
-// It knows no listener, no Kafka request and no connection. All methods of Store may be called from any goroutine.
+// The package knows nothing of listeners or Kafka requests. All methods of Store are safe for
+// concurrent use.
 package certificates

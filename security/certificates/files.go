@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// file is what a cheap look at a file shows. The zero value stands for one that is not there.
+// file is the result of a stat, used to detect changes. The zero value represents a missing file.
 type file struct {
 	size     int64
 	modified time.Time
-	info     os.FileInfo // tells a file from one that was put in its place
+	info     os.FileInfo // detects that the file was replaced
 }
 
-// look returns how the files of the settings are now.
-func (c *Config) look() (files []file) {
+// statFiles returns the current state of the configured files.
+func (c *Config) statFiles() (files []file) {
 	for _, location := range []string{c.Keys.Location, c.Trust.Location} {
 		var f file
 		if info, err := os.Stat(location); location != "" && err == nil {
@@ -37,16 +37,16 @@ func same(a, b []file) bool {
 func (c *Config) checkRegular() error {
 	for _, store := range [][2]string{{c.Keys.setting(), c.Keys.Location}, {c.Trust.setting(), c.Trust.Location}} {
 		if info, err := os.Stat(store[1]); err == nil && !info.Mode().IsRegular() {
-			return wrong(store[0], "cannot be used: %s is not a regular file", store[1])
+			return settingErrorf(store[0], "cannot be used: %s is not a regular file", store[1])
 		}
 	}
 	return nil
 }
 
-// largestFile bounds the files that are read: a store of all public authorities has a few hundred KiB.
-const largestFile = 16 << 20
+// maxFileBytes limits the size of a store. A bundle of all public CAs has a few hundred KiB.
+const maxFileBytes = 16 << 20
 
-// load returns the contents of the file at a location, or text without one.
+// load returns the contents of the file at location, or text if location is empty.
 func load(location, text string) ([]byte, error) {
 	if location == "" {
 		return []byte(text), nil
@@ -56,9 +56,9 @@ func load(location, text string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, largestFile+1))
-	if err == nil && len(data) > largestFile {
-		err = fmt.Errorf("the file is longer than %d bytes", largestFile)
+	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if err == nil && len(data) > maxFileBytes {
+		err = fmt.Errorf("the file is longer than %d bytes", maxFileBytes)
 	}
 	return data, err
 }

@@ -25,7 +25,7 @@ const (
 // not the declared type: keytool has written PKCS12 for years, whatever the name of the file.
 var jksMagic = []byte{0xfe, 0xed, 0xfe, 0xed}
 
-var errNoKey = errors.New("there is no private key in it")
+var errNoKey = errors.New("it contains no private key")
 
 // entry is a private key with certificates in any order, in DER. Some may belong to other keys.
 type entry struct {
@@ -34,8 +34,8 @@ type entry struct {
 	err          error // why the key cannot be read
 }
 
-// read returns the key of the store with its chain, and all certificates beside it. Of several
-// keys it takes the first that can be read, and one of an authority only if there is no other.
+// read returns the store's key with its chain, and all certificates stored with it. If there are
+// several keys, it takes the first readable key; it takes a CA's key only if there is no other.
 func (k *Keys) read() (own *tls.Certificate, certificates []*x509.Certificate, err error) {
 	entries, err := k.entries()
 	if err != nil {
@@ -72,7 +72,8 @@ func (k *Keys) entries() ([]entry, error) {
 	return pkcs12Entries(data, k.Password, cmp.Or(k.KeyPassword, k.Password))
 }
 
-// read returns the trusted certificates of the store. skipped says which others it has, and why they are not trusted.
+// read returns the trusted certificates of the store. skipped explains why its other certificates are
+// not trusted.
 func (t *Trust) read() (trusted []*x509.Certificate, skipped []error, err error) {
 	data, err := load(t.Location, t.Certificates)
 	var found [][]byte
@@ -90,7 +91,7 @@ func (t *Trust) read() (trusted []*x509.Certificate, skipped []error, err error)
 	}
 	trusted, unsupported, err := parseCertificates(found)
 	if skipped = append(skipped, unsupported...); err == nil && len(trusted) == 0 {
-		err = cmp.Or(cmp.Or(skipped...), errors.New("there is no trusted certificate in it"))
+		err = cmp.Or(cmp.Or(skipped...), errors.New("it contains no trusted certificate"))
 	}
 	return trusted, skipped, err
 }
@@ -117,7 +118,7 @@ func openPKCS12(data []byte, password string) (*pkcs.Store, error) {
 	store, err := pkcs.ReadStore(data, password)
 	switch {
 	case errors.Is(err, pkcs.ErrNotPKCS12) && pemBlock.Match(data):
-		return nil, errors.New("it is in PEM form; set the type of the store to PEM")
+		return nil, errors.New("it is in PEM format; set the store type to PEM")
 	case errors.Is(err, pkcs.ErrNotPKCS12):
 		return nil, errors.New("it is neither JKS nor PKCS12 in DER encoding, or it is damaged")
 	case errors.Is(err, pkcs.ErrPassword) && password == "":

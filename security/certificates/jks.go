@@ -33,7 +33,7 @@ func openJKS(data []byte, password string) (keystore.KeyStore, error) {
 	case !isWrongDigest(err):
 		return store, err
 	case password == "":
-		return store, nil // the digest is the last of the file: all entries are there
+		return store, nil // the digest comes last in the file, so all entries were read
 	}
 	return store, pkcs.ErrPassword
 }

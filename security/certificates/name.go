@@ -22,8 +22,8 @@ var keywords = map[string]string{
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
 }
 
-// Name returns the distinguished name of a certificate (its RawSubject) as Java writes it by RFC 2253, and so as Kafka names a
-// user: CN=client,O=Example.
+// Name formats a distinguished name (a certificate's RawSubject) in Java's RFC 2253 format, which
+// Kafka uses as the user name: CN=client,O=Example.
 func Name(subject []byte) string {
 	var sequence []attributeSET
 	if rest, err := asn1.Unmarshal(subject, &sequence); err != nil || len(rest) > 0 {
@@ -47,8 +47,8 @@ func Name(subject []byte) string {
 // textTags are the types of values that are text.
 var textTags = []int{asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagBMPString, 28}
 
-// String returns TYPE=value. The value of a type without a keyword, and one that is no text, is written as hexadecimal digits.
-// All text is taken for UTF-8, as by Java.
+// String returns TYPE=value. The value is hexadecimal if the type has no keyword or the value is not
+// text. As in Java, all text is treated as UTF-8.
 func (a attribute) String() string {
 	keyword, known := keywords[a.Type.String()]
 	if known && slices.Contains(textTags, a.Value.Tag) {
@@ -57,7 +57,7 @@ func (a attribute) String() string {
 	return cmp.Or(keyword, a.Type.String()) + "=#" + hex.EncodeToString(a.Value.FullBytes)
 }
 
-// escape puts a backslash before what has a meaning in names, and before blanks at either end.
+// escape escapes special characters and leading and trailing spaces with a backslash.
 func escape(text string) string {
 	var out strings.Builder
 	first, last := len(text)-len(strings.TrimLeft(text, " \r")), len(strings.TrimRight(text, " \r"))

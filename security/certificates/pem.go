@@ -35,7 +35,7 @@ func pemCertificates(data []byte) (certificates [][]byte, err error) {
 		}
 	}
 	if len(certificates) == 0 {
-		return nil, errors.New("there is no certificate in PEM form in it")
+		return nil, errors.New("it contains no PEM certificate")
 	}
 	return certificates, nil
 }
@@ -51,7 +51,7 @@ func pemEntries(data []byte, password string) ([]entry, error) {
 			return []entry{{key: key, certificates: certificates}}, err
 		}
 	}
-	return nil, errors.New("there is no private key in PEM form in it")
+	return nil, errors.New("it contains no PEM private key")
 }
 
 func pemKey(block *pem.Block, password string) (crypto.PrivateKey, error) {

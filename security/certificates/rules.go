@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// Rules turn the distinguished name in a client's certificate into a user name (ssl.principal.mapping.rules). The first that
-// matches counts.
+// Rules map the distinguished name of a client certificate to a user name
+// (ssl.principal.mapping.rules). The first matching rule applies.
 type Rules []rule
 
 // rule is RULE:pattern/replacement/[LU], or DEFAULT without a pattern.
 type rule struct {
-	whole, part *regexp.Regexp // the pattern, for all of a name and for any part of it
-	last        *regexp.Regexp // the pattern, for as little as possible at the end; its first group is what comes before
+	whole, part *regexp.Regexp // the pattern, anchored at both ends and unanchored
+	last        *regexp.Regexp // the pattern as the shortest suffix; the first group is the text before it
 	replacement string
 	change      func(string) string // to lower or upper case, or nil
 }
 
-// ParseRules reads rules that commas separate. In a rule a backslash goes before a slash that does not end its part.
+// ParseRules parses comma-separated rules. A literal slash in a rule is escaped with a backslash.
 func ParseRules(text string) (Rules, error) {
 	var rules Rules
 	for rest := strings.TrimSpace(text); rest != ""; {
@@ -39,7 +39,7 @@ func ParseRules(text string) (Rules, error) {
 	return rules, nil
 }
 
-// cutRule takes the first rule off the text; it is nil where there is none before the next comma.
+// cutRule parses the first rule of text. r is nil if there is no rule before the next comma.
 func cutRule(text string) (r *rule, rest string, err error) {
 	if rest, ok := strings.CutPrefix(text, "DEFAULT"); ok {
 		return &rule{}, rest, nil
@@ -49,7 +49,7 @@ func cutRule(text string) (r *rule, rest string, err error) {
 	}
 	body, ok := strings.CutPrefix(text, "RULE:")
 	if !ok {
-		return nil, "", fmt.Errorf("%q is no rule; write DEFAULT or RULE:pattern/replacement/", text)
+		return nil, "", fmt.Errorf("%q is not a rule; write DEFAULT or RULE:pattern/replacement/", text)
 	}
 	pattern, body, ended := cutPart(body)
 	replacement, rest, closed := cutPart(body)
@@ -83,7 +83,8 @@ func cutPart(text string) (part, rest string, found bool) {
 	return text, "", false
 }
 
-// User returns the user of a distinguished name; ok is false when no rule matches, and nobody may connect with that name.
+// User returns the user name for a distinguished name. If no rule matches, ok is false and the client
+// must be rejected.
 func (r Rules) User(name string) (user string, ok bool) {
 	for _, one := range r {
 		if user, ok := one.apply(name); ok {
@@ -93,7 +94,7 @@ func (r Rules) User(name string) (user string, ok bool) {
 	return "", false
 }
 
-// apply replaces each match of the pattern, once it has matched all of the name.
+// apply replaces each match of the pattern, provided that the pattern matches the whole name.
 func (r *rule) apply(name string) (user string, ok bool) {
 	if r.whole == nil {
 		return name, true
@@ -105,7 +106,8 @@ func (r *rule) apply(name string) (user string, ok bool) {
 	end := 0
 	matches := r.part.FindAllStringSubmatchIndex(name, -1)
 	if m := r.last.FindStringSubmatchIndex(name); m[3] == len(name) && matches[len(matches)-1][0] < len(name) {
-		// Java finds nothing once more after the last character, and replaces it: .* becomes its replacement twice.
+		// Java also replaces an empty match after the last character, so .* yields its replacement
+		// twice.
 		matches = append(matches, append([]int{len(name), len(name)}, m[4:]...))
 	}
 	for _, match := range matches {
@@ -120,8 +122,8 @@ func (r *rule) apply(name string) (user string, ok bool) {
 	return user, true
 }
 
-// expand writes the replacement of a match: $1 is its first group and ${name} the one of that name. What names no group stands
-// as it is, and so does what follows a backslash.
+// expand writes the replacement for a match: $1 is the first group and ${name} a named group.
+// References to unknown groups and escaped characters are copied literally.
 func (r *rule) expand(out *strings.Builder, name string, match []int) {
 	for rest := r.replacement; rest != ""; {
 		group, length := r.group(rest, len(match)/2)
@@ -141,8 +143,8 @@ func (r *rule) expand(out *strings.Builder, name string, match []int) {
 	}
 }
 
-// group returns the group that a text begins with, and the length of its name; 0 without one. Of a number as many digits
-// count as there are groups for.
+// group parses the group reference at the start of text and returns its length, or 0 if there is none.
+// A number takes as many digits as still form an existing group number.
 func (r *rule) group(text string, groups int) (group, length int) {
 	if text[0] != '$' {
 		return 0, 0

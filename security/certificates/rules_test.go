@@ -44,7 +44,7 @@ func TestRules(t *testing.T) {
 // TestWrongRules: what Kafka refuses is refused.
 func TestWrongRules(t *testing.T) {
 	for rules, want := range map[string]string{
-		"DEFAULT,FOO": `"FOO" is no rule`, "RULE:a/b": "too few slashes", "RULE:a/b/X": `"X" follows a rule`, "RULE:(/b/": "the pattern of",
+		"DEFAULT,FOO": `"FOO" is not a rule`, "RULE:a/b": "too few slashes", "RULE:a/b/X": `"X" follows a rule`, "RULE:(/b/": "the pattern of",
 		"DEFAULTx": `"x" follows a rule`, "RULE:a/$1/L RULE:.*/b/": "separate rules by commas",
 	} {
 		if _, err := ParseRules(rules); err == nil || !strings.Contains(err.Error(), want) {

@@ -14,38 +14,38 @@ import (
 	"kserver/internal/clock"
 )
 
-// Options are what a Store is made from besides the settings.
+// Options are the parameters of a Store other than the ssl.* settings.
 type Options struct {
-	// Name says in the log whose certificates these are, such as the name of a listener.
+	// Name identifies the store in log messages, for example by its listener.
 	Name string
-	// Uses decides what a certificate is checked for, at the start and before it replaces another.
+	// Uses selects the checks that a certificate must pass, at startup and on reload.
 	Uses Uses
-	// Clock; default the system's.
+	// Clock defaults to the system clock.
 	Clock clock.Clock
-	// Logger; default discards.
+	// Logger defaults to a logger that discards.
 	Logger *slog.Logger
 }
 
-// Store has the keys and certificates of one end of connections.
+// Store holds the keys and certificates of one side of TLS connections.
 type Store struct {
 	options Options
 	current atomic.Pointer[contents]
 
 	mu      sync.Mutex
-	files   []file // as they were when they were read last, be it in vain
-	refused bool   // those files are not in use
+	files   []file // state at the last load attempt, successful or not
+	refused bool   // the last load attempt failed
 	warned  map[string]bool
-	stop    func() // the next look at the files
+	stop    func() // cancels the next poll
 }
 
-// contents is what the files hold.
+// contents holds the parsed key store and trust store.
 type contents struct {
 	cfg     *Config
-	own     *tls.Certificate    // nil without
-	issuers []*x509.Certificate // all that came with the key, own.Certificate among them
+	own     *tls.Certificate    // nil without a key store
+	issuers []*x509.Certificate // all certificates stored with the key, including own.Certificate
 	trusted []*x509.Certificate
 	skipped []error        // why other certificates of the trust store are not trusted
-	roots   *x509.CertPool // of trusted; nil for those of the system
+	roots   *x509.CertPool // pool of trusted; nil for the system's CAs
 	server  *tls.Config
 }
 
@@ -57,7 +57,7 @@ func Open(cfg *Config, options Options) (*Store, error) {
 	if options.Logger == nil {
 		options.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Store{options: options, warned: make(map[string]bool), files: cfg.look()}
+	s := &Store{options: options, warned: make(map[string]bool), files: cfg.statFiles()}
 	now, err := s.read(cfg)
 	if err == nil {
 		err = now.checkStart(options.Uses, options.Clock.Now())
@@ -67,24 +67,24 @@ func Open(cfg *Config, options Options) (*Store, error) {
 	}
 	s.use(now)
 	if _, unknown := cfg.suites(); len(unknown) > 0 {
-		s.options.Logger.Warn("cipher suites left out: they do not exist here", "for", options.Name, "suites", unknown)
+		s.options.Logger.Warn("ignoring unsupported cipher suites", "for", options.Name, "suites", unknown)
 	}
-	s.warnOfDates()
+	s.warnAboutValidity()
 	return s, nil
 }
 
-// read makes contents of what the files hold now.
+// read loads the key store and trust store of cfg.
 func (s *Store) read(cfg *Config) (*contents, error) {
 	c := &contents{cfg: cfg}
 	var err error
 	if setting := cfg.Keys.setting(); setting != "" {
 		if c.own, c.issuers, err = cfg.Keys.read(); err != nil {
-			return nil, wrong(setting, "cannot be used: %v", err)
+			return nil, settingErrorf(setting, "cannot be used: %v", err)
 		}
 	}
 	if setting := cfg.Trust.setting(); setting != "" {
 		if c.trusted, c.skipped, err = cfg.Trust.read(); err != nil {
-			return nil, wrong(setting, "cannot be used: %v", err)
+			return nil, settingErrorf(setting, "cannot be used: %v", err)
 		}
 		c.roots = x509.NewCertPool()
 		for _, t := range c.trusted {
@@ -126,7 +126,8 @@ func (s *Store) Client(host string) *tls.Config {
 	suites, _ := c.cfg.suites()
 	config := &tls.Config{
 		ServerName: host, MinVersion: least, MaxVersion: newest, CipherSuites: suites, Time: s.options.Clock.Now,
-		// VerifyConnection checks the same, and takes the common name for the host as Java does.
+		// VerifyConnection does the verification instead, and accepts the common name as the host
+		// name, as Java does.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			return c.verifyServer(host, state.PeerCertificates, s.options.Clock.Now())
@@ -138,9 +139,10 @@ func (s *Store) Client(host string) *tls.Config {
 	return config
 }
 
-// Visitor is Client for a program that shows no certificate, so that it has no rights of this end. It takes the certificate of this end
-// for good, whatever name it has: then it has reached its own listener.
-func (s *Store) Visitor(host string) *tls.Config {
+// AnonymousClient is like Client but presents no certificate, so the connection does not get the
+// node's permissions. It also accepts the store's own certificate under any host name, since that
+// proves that it has reached the node's own listener.
+func (s *Store) AnonymousClient(host string) *tls.Config {
 	config, own := s.Client(host), s.current.Load().own
 	verify := config.VerifyConnection
 	config.Certificates = nil
@@ -153,7 +155,7 @@ func (s *Store) Visitor(host string) *tls.Config {
 	return config
 }
 
-// Expires is when the certificate of this end ends, the zero time without one.
+// Expires returns the expiry time of the store's own certificate, or the zero time if there is none.
 func (s *Store) Expires() time.Time {
 	if own := s.current.Load().own; own != nil {
 		return own.Leaf.NotAfter
@@ -161,14 +163,14 @@ func (s *Store) Expires() time.Time {
 	return time.Time{}
 }
 
-// lookInterval is the time between two looks at the files.
-const lookInterval = 2 * time.Second
+// pollInterval is the time between checks for changed files.
+const pollInterval = 2 * time.Second
 
-// Watch looks at the files from now on, and reads those that change anew, until Close.
+// Watch polls the files and reloads them when they change, until Close.
 func (s *Store) Watch() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stop = s.options.Clock.AfterFunc(lookInterval, func() {
+	s.stop = s.options.Clock.AfterFunc(pollInterval, func() {
 		s.Refresh()
 		s.mu.Lock()
 		closed := s.stop == nil
@@ -179,7 +181,7 @@ func (s *Store) Watch() {
 	})
 }
 
-// Close ends Watch. What Server and Client returned still works.
+// Close stops Watch. Configurations returned by Server and Client remain valid.
 func (s *Store) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,9 +196,9 @@ func (s *Store) Close() {
 func (s *Store) Refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.warnOfDates()
+	defer s.warnAboutValidity()
 	cfg := s.current.Load().cfg
-	files := cfg.look()
+	files := cfg.statFiles()
 	changed := !same(files, s.files)
 	if !changed && !s.refused {
 		return
@@ -206,12 +208,13 @@ func (s *Store) Refresh() {
 	if s.refused = err != nil; !s.refused {
 		s.replace(next)
 	} else if changed {
-		s.options.Logger.Warn("a changed file is not used, and the certificates from before stay", "for", s.options.Name, "err", err)
+		s.options.Logger.Warn("cannot reload certificates: keeping the previous ones", "for", s.options.Name, "err", err)
 	}
 }
 
-// Configure puts other settings in force, for connections made from now on. After an error those from before stay.
-// Unlike Check it lets the authority change in one step: after a restart, it gets the result of all earlier changes at once.
+// Configure applies new settings to future connections. On error, the previous settings remain. Unlike
+// Check, it allows the CA to change in one step, because after a restart it receives the result of all
+// earlier changes at once.
 func (s *Store) Configure(cfg *Config) error {
 	if reflect.DeepEqual(cfg, s.current.Load().cfg) {
 		s.Refresh()
@@ -219,24 +222,24 @@ func (s *Store) Configure(cfg *Config) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	files := cfg.look()
+	files := cfg.statFiles()
 	next, err := s.next(cfg)
 	if err != nil {
 		return err
 	}
 	s.replace(next)
 	s.files = files
-	s.warnOfDates()
+	s.warnAboutValidity()
 	return nil
 }
 
-// Check says why the settings in use must not be changed to cfg.
+// Check returns an error if the current settings must not be changed to cfg.
 func (s *Store) Check(cfg *Config) error {
 	_, err := s.nextStep(cfg)
 	return err
 }
 
-// nextStep is next for a change that the other nodes may not have made yet.
+// nextStep is like next, for a change that the other nodes may not have applied yet.
 func (s *Store) nextStep(cfg *Config) (*contents, error) {
 	next, err := s.next(cfg)
 	if err != nil {
@@ -245,7 +248,7 @@ func (s *Store) nextStep(cfg *Config) (*contents, error) {
 	return next, s.current.Load().checkPeers(next, s.options.Uses, s.options.Clock.Now())
 }
 
-// next reads what the settings name, and compares it with what is in use.
+// next loads the stores of cfg and validates them against the stores in use.
 func (s *Store) next(cfg *Config) (*contents, error) {
 	if err := cfg.checkRegular(); err != nil {
 		return nil, err
@@ -261,7 +264,7 @@ func (s *Store) next(cfg *Config) (*contents, error) {
 // replace uses next from now on. The caller holds s.mu.
 func (s *Store) replace(next *contents) {
 	s.use(next)
-	s.options.Logger.Info("certificates read anew", "for", s.options.Name, "own", next.describe())
+	s.options.Logger.Info("certificates reloaded", "for", s.options.Name, "own", next.describe())
 }
 
 func (s *Store) use(c *contents) {
@@ -269,7 +272,7 @@ func (s *Store) use(c *contents) {
 	s.refused = false
 	clear(s.warned)
 	for _, err := range c.skipped {
-		s.options.Logger.Warn("a certificate of the trust store is not trusted", "for", s.options.Name, "reason", err)
+		s.options.Logger.Warn("ignoring a certificate in the trust store", "for", s.options.Name, "reason", err)
 	}
 }
 

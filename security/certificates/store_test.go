@@ -130,26 +130,26 @@ func TestWrongSettings(t *testing.T) {
 	}{
 		{settings{"keystore.location", keys}, "ssl.keystore.password is missing"},
 		{settings{"keystore.password", "x"}, "ssl.keystore.location is missing"},
-		{settings{"keystore.type", "PEM", "keystore.location", keys, "keystore.password", "x"}, "ssl.keystore.password is not for PEM files"},
+		{settings{"keystore.type", "PEM", "keystore.location", keys, "keystore.password", "x"}, "ssl.keystore.password does not apply to PEM files"},
 		{settings{"keystore.key", "x"}, "ssl.keystore.type is JKS"},
-		{settings{"keystore.type", "PEM", "keystore.key", "x"}, "ssl.keystore.certificate.chain is missing"},
-		{settings{"keystore.type", "PEM", "keystore.certificate.chain", "x"}, "ssl.keystore.key is missing"},
+		{settings{"keystore.type", "PEM", "keystore.key", "x"}, "ssl.keystore.certificate.chain is required"},
+		{settings{"keystore.type", "PEM", "keystore.certificate.chain", "x"}, "ssl.keystore.key is required"},
 		{settings{"keystore.type", "BKS"}, `ssl.keystore.type is "BKS"`},
 		{settings{"truststore.password", "x"}, "ssl.truststore.location is missing"},
 		{settings{"truststore.certificates", "x"}, "ssl.truststore.type is JKS"},
-		{settings{"enabled.protocols", "TLSv1.1"}, "ssl.enabled.protocols has no version"},
+		{settings{"enabled.protocols", "TLSv1.1"}, "ssl.enabled.protocols has no secure TLS version"},
 		{settings{"enabled.protocols", "TLS1.2"}, `ssl.enabled.protocols has "TLS1.2"`},
-		{settings{"enabled.protocols", "TLSv1.3", "protocol", "TLSv1.2"}, "leaves no version"},
-		{settings{"cipher.suites", "TLS_FOO"}, "ssl.cipher.suites has no suite"},
+		{settings{"enabled.protocols", "TLSv1.3", "protocol", "TLSv1.2"}, "has no TLS version that"},
+		{settings{"cipher.suites", "TLS_FOO"}, "ssl.cipher.suites has no supported cipher suite"},
 		{settings{"endpoint.identification.algorithm", "LDAPS"}, "ssl.endpoint.identification.algorithm is"},
 		{settings{"keystore.location", keys, "keystore.password", "wrong"}, "ssl.keystore.location cannot be used: the password is wrong"},
 		{settings{"keystore.location", keys, "keystore.password", "store secret"}, "ssl.keystore.location cannot be used: the key server: the password is wrong"},
-		{settings{"keystore.location", filepath.Join("testdata", "trust.jks"), "keystore.password", "store secret"}, "there is no private key in it"},
+		{settings{"keystore.location", filepath.Join("testdata", "trust.jks"), "keystore.password", "store secret"}, "it contains no private key"},
 		{settings{"keystore.location", "missing.jks", "keystore.password", "x"}, "no such file"},
 		{settings{"truststore.location", trust, "truststore.password", "wrong"}, "ssl.truststore.location cannot be used: the password is wrong"},
 		{settings{"truststore.location", trust}, "the password of the store is not set"},
-		{settings{"truststore.location", filepath.Join("testdata", "ca.pem")}, "set the type of the store to PEM"},
-		{settings{"truststore.type", "PEM", "truststore.location", filepath.Join("testdata", "make.sh")}, "no certificate in PEM form"},
+		{settings{"truststore.location", filepath.Join("testdata", "ca.pem")}, "set the store type to PEM"},
+		{settings{"truststore.type", "PEM", "truststore.location", filepath.Join("testdata", "make.sh")}, "no PEM certificate"},
 		{settings{"keystore.type", "PEM", "keystore.location", filepath.Join("testdata", "encrypted.pem")}, "ssl.key.password is not set"},
 		{settings{"keystore.type", "PEM", "keystore.location", filepath.Join("testdata", "encrypted.pem"), "key.password", "x"}, "the encrypted key"},
 	} {
@@ -217,7 +217,7 @@ func TestHandshakes(t *testing.T) {
 // TestAmongNodes: a node whose certificate the others would refuse is told so before it joins them.
 func TestAmongNodes(t *testing.T) {
 	ours, strangers := certificatestest.New(t, "Ours"), certificatestest.New(t, "Strangers")
-	for authority, want := range map[*certificatestest.Authority]string{ours: "", strangers: "ssl.truststore.certificates does not fit ssl.keystore.*"} {
+	for authority, want := range map[*certificatestest.Authority]string{ours: "", strangers: "ssl.truststore.certificates does not trust the certificate in ssl.keystore.*"} {
 		cfg, err := read(t, trusting(authority.Issue(t, "broker", nil), ours))
 		if err != nil {
 			t.Fatal(err)
@@ -261,19 +261,19 @@ func TestRefresh(t *testing.T) {
 		log    string
 	}{
 		{"nothing", func() {}, 2, ""},
-		{"a new certificate", func() { write(authority.Issue(t, "broker", nil, "broker", "b2")) }, 3, "certificates read anew"},
+		{"a new certificate", func() { write(authority.Issue(t, "broker", nil, "broker", "b2")) }, 3, "certificates reloaded"},
 		{"another name", func() { write(authority.Issue(t, "other", nil, "broker", "b2")) }, 3, "ssl.allow.dn.changes=true"},
 		{"fewer hosts", func() { write(authority.Issue(t, "broker", nil, "broker")) }, 3, "ssl.allow.san.changes=true"},
-		{"half a file", func() { certificatestest.File(t, dir, "keys.pem", "-----BEGIN") }, 3, "no certificate in PEM form"},
+		{"half a file", func() { certificatestest.File(t, dir, "keys.pem", "-----BEGIN") }, 3, "no PEM certificate"},
 		{"no file", func() { _ = os.Remove(location) }, 3, "no such file"},
-		{"a file again", func() { write(authority.Issue(t, "broker", nil, "broker", "b2", "b3")) }, 6, "certificates read anew"},
+		{"a file again", func() { write(authority.Issue(t, "broker", nil, "broker", "b2", "b3")) }, 6, "certificates reloaded"},
 		{"one that expires", func() {
 			write(authority.Issue(t, "broker", func(c *x509.Certificate) { c.NotAfter = now.Now().Add(time.Hour) }, "broker", "b2", "b3"))
 		}, 7, "a certificate expires soon"},
 	} {
 		log.Reset()
 		c.change()
-		now.Advance(lookInterval)
+		now.Advance(pollInterval)
 		if got := serial(); got != c.serial {
 			t.Errorf("%s: certificate %d, want %d", c.what, got, c.serial)
 		}
@@ -281,7 +281,7 @@ func TestRefresh(t *testing.T) {
 			t.Errorf("%s: the log has %q", c.what, &log)
 		}
 		log.Reset()
-		if now.Advance(lookInterval); log.Len() > 0 {
+		if now.Advance(pollInterval); log.Len() > 0 {
 			t.Errorf("%s, once more: the log has %q", c.what, &log)
 		}
 	}

@@ -21,7 +21,8 @@ type Uses struct {
 	HasPeers bool
 }
 
-// useCheck says why a key store and a trust store are not fit for one use. c.own is not nil.
+// useCheck returns an error if a key store and trust store are unsuitable for one use. c.own is not
+// nil.
 type useCheck func(c *contents, u Uses, now time.Time) error
 
 // useChecks are separate so that a fault of the certificate in use excuses only the same fault in its replacement.
@@ -45,7 +46,7 @@ func (c *contents) checkReplacement(next *contents, u Uses, now time.Time) error
 	case c.own == nil:
 		return nil
 	case next.own == nil:
-		return wrong("ssl.keystore.location", "is missing, and a certificate is in use")
+		return settingErrorf("ssl.keystore.location", "is missing, and a certificate is in use")
 	}
 	for _, check := range useChecks {
 		if err := check(next, u, now); err != nil && check(c, u, now) == nil {
@@ -59,8 +60,8 @@ func (c *contents) checkReplacement(next *contents, u Uses, now time.Time) error
 func (c *contents) checkPeers(next *contents, u Uses, now time.Time) error {
 	mixed := &contents{cfg: next.cfg, own: c.own, issuers: c.issuers, roots: next.roots}
 	if u.HasPeers && c.own != nil && checkTrusted(c, u, now) == nil && checkTrusted(mixed, u, now) != nil {
-		return wrong(next.trustSetting(), "does not trust the certificate in use, and other nodes may have such certificates; "+
-			"trust the old and the new authority until every node has its new certificate")
+		return settingErrorf(next.trustSetting(), "does not trust the current certificate, and other nodes may still use certificates from the same CA; "+
+			"trust both the old and the new CA until every node has its new certificate")
 	}
 	return nil
 }
@@ -69,7 +70,7 @@ func checkDates(c *contents, _ Uses, now time.Time) error {
 	for _, der := range c.own.Certificate {
 		of := c.issuers[slices.IndexFunc(c.issuers, func(i *x509.Certificate) bool { return slices.Equal(i.Raw, der) })]
 		if now.Before(of.NotBefore) || now.After(of.NotAfter) {
-			return wrong(c.cfg.Keys.setting(), "has a certificate of %s that is valid only from %s until %s",
+			return settingErrorf(c.cfg.Keys.setting(), "has a certificate of %s that is valid only from %s until %s",
 				Name(of.RawSubject), of.NotBefore.Format(time.RFC3339), of.NotAfter.Format(time.RFC3339))
 		}
 	}
@@ -79,14 +80,14 @@ func checkDates(c *contents, _ Uses, now time.Time) error {
 // checkSigning is for peers in Java, which check the key usage.
 func checkSigning(c *contents, _ Uses, _ time.Time) error {
 	if usage := c.own.Leaf.KeyUsage; usage != 0 && usage&x509.KeyUsageDigitalSignature == 0 {
-		return wrong(c.cfg.Keys.setting(), "has a certificate without the key usage digitalSignature, which TLS needs")
+		return settingErrorf(c.cfg.Keys.setting(), "has a certificate without the key usage digitalSignature, which TLS needs")
 	}
 	return nil
 }
 
 func checkServerUse(c *contents, u Uses, now time.Time) error {
 	if u.Server && !c.allows(x509.ExtKeyUsageServerAuth, now) {
-		return wrong(c.cfg.Keys.setting(), "has a certificate without the extended key usage serverAuth, which a listener needs")
+		return settingErrorf(c.cfg.Keys.setting(), "has a certificate without the extended key usage serverAuth, which a listener needs")
 	}
 	return nil
 }
@@ -94,7 +95,7 @@ func checkServerUse(c *contents, u Uses, now time.Time) error {
 // checkClientUse assumes that a listener asks for certificates if only other nodes open it.
 func checkClientUse(c *contents, u Uses, now time.Time) error {
 	if u.BetweenNodes && (c.cfg.ClientAuth != "none" || !u.Server) && !c.allows(x509.ExtKeyUsageClientAuth, now) {
-		return wrong(c.cfg.Keys.setting(), "has a certificate without the extended key usage clientAuth, which this node needs to connect to others")
+		return settingErrorf(c.cfg.Keys.setting(), "has a certificate without the extended key usage clientAuth, which this node needs to connect to others")
 	}
 	return nil
 }
@@ -104,7 +105,7 @@ func checkHostName(c *contents, u Uses, _ time.Time) error {
 		return nil
 	}
 	if err := verifyHost(c.own.Leaf, u.Host); err != nil {
-		return wrong(c.cfg.Keys.setting(), "has a certificate that does not name the advertised host %s: %v", u.Host, err)
+		return settingErrorf(c.cfg.Keys.setting(), "has a certificate that does not name the advertised host %s: %v", u.Host, err)
 	}
 	return nil
 }
@@ -114,12 +115,13 @@ func checkTrusted(c *contents, u Uses, now time.Time) error {
 		return nil
 	}
 	if err := c.verify(c.own.Leaf, c.issuers, x509.ExtKeyUsageAny, now); err != nil {
-		return wrong(c.trustSetting(), "does not fit ssl.keystore.*, and other nodes could not connect: %v", err)
+		return settingErrorf(c.trustSetting(), "does not trust the certificate in ssl.keystore.*, so other nodes could not connect: %v", err)
 	}
 	return nil
 }
 
-// allows reports whether the own certificate has an extended key usage. Its issuers can restrict that, too.
+// allows reports whether the store's certificate has an extended key usage. Its issuers can also
+// restrict the usage.
 func (c *contents) allows(usage x509.ExtKeyUsage, now time.Time) bool {
 	leaf := c.own.Leaf
 	restricted := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)

@@ -44,7 +44,7 @@ func TestReplacementIsCheckedForEveryUse(t *testing.T) {
 		"another authority, for clients": {clients, moved, ours.Certificate, ""},
 		"own authority not trusted":      {nodes, issue(nil), next.Certificate, "unknown authority"},
 		"both authorities trusted":       {nodes, moved, ours.Certificate + next.Certificate, ""},
-		"old authority dropped at once":  {nodes, moved, next.Certificate, "does not trust the certificate in use"},
+		"old authority dropped at once":  {nodes, moved, next.Certificate, "does not trust the current certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			write := func(dir string, pair certificatestest.Pair, trusted string) settings {

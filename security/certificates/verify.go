@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// chain puts certificates in order: that of the key, then its issuer, and so on. It leaves out the others.
+// chain orders the certificates: the key's certificate, then its issuer, and so on. It drops the
+// others.
 func chain(key crypto.PrivateKey, certificates []*x509.Certificate) (*tls.Certificate, error) {
 	signer, ok := key.(crypto.Signer)
 	if !ok {
@@ -37,10 +38,10 @@ func chain(key crypto.PrivateKey, certificates []*x509.Certificate) (*tls.Certif
 	}
 }
 
-// verifyServer checks the certificates that a server shows.
+// verifyServer verifies the certificates that a server presents.
 func (c *contents) verifyServer(host string, shown []*x509.Certificate, now time.Time) error {
 	if len(shown) == 0 {
-		return errors.New("the server shows no certificate")
+		return errors.New("the server presented no certificate")
 	}
 	leaf := shown[0]
 	if err := c.verify(leaf, shown[1:], x509.ExtKeyUsageServerAuth, now); err != nil {
@@ -52,7 +53,7 @@ func (c *contents) verifyServer(host string, shown []*x509.Certificate, now time
 	return verifyHost(leaf, host)
 }
 
-// verifyHost works as in Java: without an alternative name of a host, the common name counts.
+// verifyHost follows Java: if the certificate has no DNS alternative name, the common name is used.
 func verifyHost(leaf *x509.Certificate, host string) error {
 	if len(leaf.DNSNames) == 0 && net.ParseIP(host) == nil {
 		leaf = &x509.Certificate{Raw: leaf.Raw, DNSNames: []string{leaf.Subject.CommonName}}
@@ -60,7 +61,7 @@ func verifyHost(leaf *x509.Certificate, host string) error {
 	return leaf.VerifyHostname(host)
 }
 
-// verify checks that a certificate comes from those that are trusted.
+// verify checks that a certificate chains to a trusted certificate.
 func (c *contents) verify(leaf *x509.Certificate, issuers []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) error {
 	between := x509.NewCertPool()
 	for _, issuer := range issuers {
@@ -79,12 +80,12 @@ func (c *Config) checkChange(now, next *tls.Certificate) error {
 		return nil
 	}
 	if before, after := Name(now.Leaf.RawSubject), Name(next.Leaf.RawSubject); !strings.EqualFold(before, after) && !c.AllowDNChange {
-		return wrong("ssl.keystore.location", "has a certificate of %s, and the one in use is of %s; set ssl.allow.dn.changes=true to allow that", after, before)
+		return settingErrorf("ssl.keystore.location", "has a certificate for %s, but the current certificate is for %s; set ssl.allow.dn.changes=true to allow that", after, before)
 	}
 	after := alternatives(next.Leaf)
 	for name := range alternatives(now.Leaf) {
 		if !after[name] && !c.AllowSANChange {
-			return wrong("ssl.keystore.location", "has a certificate without the alternative name %s; set ssl.allow.san.changes=true to allow that", name)
+			return settingErrorf("ssl.keystore.location", "has a certificate without the alternative name %s; set ssl.allow.san.changes=true to allow that", name)
 		}
 	}
 	return nil
@@ -104,11 +105,12 @@ func alternatives(c *x509.Certificate) map[string]bool {
 	return names
 }
 
-// expiresSoon is how long before its end the log tells of a certificate of our own.
+// expiresSoon is how long before its expiry a warning about the store's certificate is logged.
 const expiresSoon = 14 * 24 * time.Hour
 
-// warnOfDates tells once of each certificate that is not valid now, or not for long.
-func (s *Store) warnOfDates() {
+// warnAboutValidity logs one warning for each certificate that is expired, not yet valid, or about to
+// expire.
+func (s *Store) warnAboutValidity() {
 	c, now := s.current.Load(), s.options.Clock.Now()
 	warn := func(message string, of *x509.Certificate) {
 		id := message + string(of.Raw)

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// versions returns the least and the newest version of TLS. Versions before 1.2 are left out, as current Java does.
+// versions returns the minimum and maximum TLS version. Versions before 1.2 are disabled, as in
+// current Java.
 func (c *Config) versions() (least, newest uint16, err error) {
 	const key = "ssl.enabled.protocols"
 	least, newest = tls.VersionTLS13, tls.VersionTLS12
@@ -19,24 +20,24 @@ func (c *Config) versions() (least, newest uint16, err error) {
 			newest, served = tls.VersionTLS13, true
 		case "TLSv1", "TLSv1.1", "SSLv3", "SSLv2Hello":
 		default:
-			return 0, 0, wrong(key, "has %q; give TLSv1.2, TLSv1.3 or both", name)
+			return 0, 0, settingErrorf(key, "has %q; use TLSv1.2, TLSv1.3 or both", name)
 		}
 	}
 	if !served {
-		return 0, 0, wrong(key, "has no version that is still safe; give TLSv1.2, TLSv1.3 or both")
+		return 0, 0, settingErrorf(key, "has no secure TLS version; use TLSv1.2, TLSv1.3 or both")
 	}
 	switch c.Protocol {
 	case "TLS", "TLSv1.3":
 	case "TLSv1.2":
 		newest = tls.VersionTLS12
 	default:
-		return 0, 0, wrong("ssl.protocol", "is %q; give TLSv1.3 or TLSv1.2", c.Protocol)
+		return 0, 0, settingErrorf("ssl.protocol", "is %q; use TLSv1.3 or TLSv1.2", c.Protocol)
 	}
 	if len(c.CipherSuites) > 0 {
-		// A version without a suite of its own in the list is not used.
+		// A version is disabled if the list has no cipher suite for it.
 		suites, unknown := c.suites()
 		if len(unknown) == len(c.CipherSuites) {
-			return 0, 0, wrong("ssl.cipher.suites", "has no suite that there is here; there are %s", strings.Join(suiteNames(), ", "))
+			return 0, 0, settingErrorf("ssl.cipher.suites", "has no supported cipher suite; supported are %s", strings.Join(suiteNames(), ", "))
 		}
 		if !slices.ContainsFunc(c.CipherSuites, isTLS13Suite) {
 			newest = tls.VersionTLS12
@@ -46,17 +47,17 @@ func (c *Config) versions() (least, newest uint16, err error) {
 		}
 	}
 	if least > newest {
-		return 0, 0, wrong(key, "leaves no version of TLS together with ssl.protocol and ssl.cipher.suites")
+		return 0, 0, settingErrorf(key, "has no TLS version that ssl.protocol and ssl.cipher.suites also allow")
 	}
 	return least, newest, nil
 }
 
-// suites returns the cipher suites of TLS 1.2 among c.CipherSuites, and the names that Go does not know. Those of TLS 1.3
-// cannot be chosen: Go has all three.
+// suites returns the TLS 1.2 suites in c.CipherSuites, and the names that Go does not know. TLS 1.3
+// suites are not configurable: Go enables all three.
 func (c *Config) suites() (ids []uint16, unknown []string) {
 	known := slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites())
 	for _, name := range c.CipherSuites {
-		// Java calls old suites SSL_..., as they were when they were new.
+		// Java keeps the historical SSL_ prefix for old suites.
 		plain := strings.Replace(name, "SSL_", "TLS_", 1)
 		i := slices.IndexFunc(known, func(s *tls.CipherSuite) bool { return s.Name == plain })
 		switch {

@@ -1,6 +1,6 @@
-// Package clientconfig reads how a client connects, from a properties file as the tools of Kafka take it with
-// --command-config: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config. Other settings of clients may stand in the
-// file and are not used.
+// Package clientconfig reads a client's connection settings from a properties file, like the
+// --command-config option of Kafka's tools: security.protocol, ssl.*, sasl.mechanism and
+// sasl.jaas.config. Other client settings in the file are ignored.
 package clientconfig
 
 import (
@@ -18,9 +18,9 @@ import (
 	"kserver/security/sasl"
 )
 
-// Connection is how a client connects.
+// Connection holds a client's TLS and SASL settings.
 type Connection struct {
-	// Login is the client's side of SASL, nil where it does not log in.
+	// Login is the client side of SASL, or nil without SASL.
 	Login sasl.Client
 	// Notices name the JAAS options that have no effect.
 	Notices []string
@@ -70,23 +70,23 @@ func (s settings) text(key, otherwise string) string {
 	return otherwise
 }
 
-// wrong adds to an error where its setting stands.
-func (s settings) wrong(key string, err error) error {
+// errorAt adds the location of a setting to an error.
+func (s settings) errorAt(key string, err error) error {
 	if e, ok := s.entries[key]; ok {
 		return fmt.Errorf("%s:%d: %w", s.file, e.Line, err)
 	}
 	return fmt.Errorf("%s: %w", s.file, err)
 }
 
-// expand puts the values of variables into the settings.
+// expand resolves the config provider variables in the settings.
 func (s settings) expand(environ []string) error {
 	all, err := providers.Open(func(key string) string { return s.text(key, "") }, environ)
-	if wrong, ok := errors.AsType[*providers.SettingError](err); ok {
-		return s.wrong(wrong.Key, err)
+	if invalid, ok := errors.AsType[*providers.SettingError](err); ok {
+		return s.errorAt(invalid.Key, err)
 	}
 	for key, e := range s.entries {
 		if e.Value, _, err = all.Expand(e.Value); err != nil {
-			return s.wrong(key, fmt.Errorf("%s: %w", key, err))
+			return s.errorAt(key, fmt.Errorf("%s: %w", key, err))
 		}
 		s.entries[key] = e
 	}
@@ -97,22 +97,22 @@ func (s settings) connection() (*Connection, error) {
 	c := &Connection{}
 	for key := range s.entries {
 		if strings.HasPrefix(key, "security.") && key != protocolKey && key != "security.providers" {
-			return nil, s.wrong(key, fmt.Errorf("%s is no setting; is %s meant?", key, protocolKey))
+			return nil, s.errorAt(key, fmt.Errorf("%s is not a known setting; did you mean %s?", key, protocolKey))
 		}
 	}
 	protocol := strings.ToUpper(s.text(protocolKey, "PLAINTEXT"))
 	switch protocol {
 	case "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL":
 	default:
-		return nil, s.wrong(protocolKey, fmt.Errorf("%s is %q; give PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", protocolKey, protocol))
+		return nil, s.errorAt(protocolKey, fmt.Errorf("%s is %q; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", protocolKey, protocol))
 	}
 	if strings.HasSuffix(protocol, "SSL") {
 		cfg, err := certificates.Read(s.get)
 		if err == nil {
 			c.certificates, err = certificates.Open(cfg, certificates.Options{})
 		}
-		if wrong, ok := errors.AsType[*certificates.SettingError](err); ok {
-			return nil, s.wrong(wrong.Key, err)
+		if invalid, ok := errors.AsType[*certificates.SettingError](err); ok {
+			return nil, s.errorAt(invalid.Key, err)
 		}
 	}
 	if strings.HasPrefix(protocol, "SASL") {
@@ -137,19 +137,19 @@ func (s settings) login(c *Connection) (err error) {
 		section, err = sasl.ReadJAASSection(file, "KafkaClient")
 		jaas, c.Notices = section.ClientModule(mechanism), section.Unused()
 	} else {
-		return s.wrong(protocolKey, fmt.Errorf("%s is %s, and %s is missing", protocolKey, s.text(protocolKey, ""), jaasKey))
+		return s.errorAt(protocolKey, fmt.Errorf("%s is %s, but %s is missing", protocolKey, s.text(protocolKey, ""), jaasKey))
 	}
 	if err == nil {
 		c.Login, err = sasl.NewClient(mechanism, jaas, setting)
 	}
 	if err != nil {
-		return s.wrong(key, fmt.Errorf("%s %w", key, err))
+		return s.errorAt(key, fmt.Errorf("%s %w", key, err))
 	}
 	c.Notices = append(c.Notices, jaas.Unused()...)
 	return nil
 }
 
-// Encrypted reports whether the client speaks TLS.
+// Encrypted reports whether the client uses TLS.
 func (c *Connection) Encrypted() bool { return c.certificates != nil }
 
 // Dial returns a function that connects, by TLS if the settings say so.

@@ -43,13 +43,13 @@ func TestLoad(t *testing.T) {
 		err              string
 	}{
 		{"group.id=x", false, false, ""},
-		{"group.id=x\nsecurity.protocl=SSL", false, false, "c.properties:2: security.protocl is no setting"},
+		{"group.id=x\nsecurity.protocl=SSL", false, false, "c.properties:2: security.protocl is not a known setting"},
 		{"security.protocol=SSL\n" + trusted, true, false, ""},
 		{"security.protocol=sasl_ssl\n" + login + trusted, true, true, ""},
 		{"security.protocol=SASL_PLAINTEXT\n" + login, false, true, ""},
 		{"\nsecurity.protocol=TLS", false, false, `c.properties:2: security.protocol is "TLS"`},
 		{"security.protocol=SASL_PLAINTEXT", false, false, "sasl.jaas.config is missing"},
-		{"security.protocol=SASL_PLAINTEXT\nsasl.jaas.config=x", false, false, "c.properties:2: sasl.jaas.config begins with"},
+		{"security.protocol=SASL_PLAINTEXT\nsasl.jaas.config=x", false, false, "c.properties:2: sasl.jaas.config does not start with one"},
 		{"security.protocol=SSL\nssl.truststore.location=none\nssl.truststore.type=PEM", false, false, "c.properties:2: ssl.truststore.location cannot be used"},
 		{"config.providers=env\nclient.id=${env:NONE}", false, false, "c.properties:2: client.id: ${env:NONE}"},
 		{"config.providers=vault", false, false, "c.properties: config.providers.vault.class is"},

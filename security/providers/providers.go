@@ -1,8 +1,8 @@
-// Package providers looks up values that settings write as variables, ${env:NAME}, ${file:PATH:KEY} and ${dir:PATH:NAME}, as
-// Kafka's config providers do.
+// Package providers resolves the variables ${env:NAME}, ${file:PATH:KEY} and ${dir:PATH:NAME} in
+// configuration values, like Kafka's config providers.
 //
-// The settings config.providers, config.providers.NAME.class and config.providers.NAME.param.PARAMETER say which providers
-// there are, and what they may read.
+// The settings config.providers, config.providers.NAME.class and config.providers.NAME.param.PARAMETER
+// define the providers and what they may read.
 package providers
 
 import (
@@ -25,15 +25,16 @@ type Providers struct {
 // provider returns the value of a variable.
 type provider func(path, key string) (string, error)
 
-// classes make the providers that there are from their parameters, by the class that Kafka has for each.
+// classes maps Kafka's class names to the constructors of the providers.
 var classes = map[string]func(p *Providers, parameter func(string) string) (provider, error){
 	"org.apache.kafka.common.config.provider.EnvVarConfigProvider":    (*Providers).environment,
 	"org.apache.kafka.common.config.provider.FileConfigProvider":      (*Providers).file,
 	"org.apache.kafka.common.config.provider.DirectoryConfigProvider": (*Providers).directory,
 }
 
-// usual are the classes of the names that Kafka's documentation gives its providers. A provider with such a name needs no class.
-var usual = map[string]string{"env": "EnvVarConfigProvider", "file": "FileConfigProvider", "dir": "DirectoryConfigProvider", "directory": "DirectoryConfigProvider"}
+// defaultClasses maps the provider names in Kafka's documentation to their classes. These names need no class
+// setting.
+var defaultClasses = map[string]string{"env": "EnvVarConfigProvider", "file": "FileConfigProvider", "dir": "DirectoryConfigProvider", "directory": "DirectoryConfigProvider"}
 
 // SettingError says which setting of the providers is wrong.
 type SettingError struct{ Key, Message string }
@@ -41,8 +42,8 @@ type SettingError struct{ Key, Message string }
 // Error returns the key and the message.
 func (e *SettingError) Error() string { return e.Key + " " + e.Message }
 
-// Open makes the providers that settings name. get returns a setting, "" without one; environ is as os.Environ returns it. The
-// error is a *SettingError.
+// Open creates the configured providers. get returns a setting, or "" if it is not set; environ has
+// the format of os.Environ. The error is a *SettingError.
 func Open(get func(key string) string, environ []string) (*Providers, error) {
 	p := &Providers{environ: environ, byName: make(map[string]provider)}
 	for name := range strings.SplitSeq(get("config.providers"), ",") {
@@ -51,12 +52,12 @@ func Open(get func(key string) string, environ []string) (*Providers, error) {
 		}
 		prefix := "config.providers." + name + "."
 		class := strings.TrimSpace(get(prefix + "class"))
-		if short, ok := usual[name]; class == "" && ok {
+		if short, ok := defaultClasses[name]; class == "" && ok {
 			class = "org.apache.kafka.common.config.provider." + short
 		}
 		open, ok := classes[class]
 		if !ok {
-			return nil, &SettingError{prefix + "class", fmt.Sprintf("is %q; there are EnvVarConfigProvider, FileConfigProvider and DirectoryConfigProvider of org.apache.kafka.common.config.provider", class)}
+			return nil, &SettingError{prefix + "class", fmt.Sprintf("is %q; use EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider of org.apache.kafka.common.config.provider", class)}
 		}
 		var err error
 		if p.byName[name], err = open(p, func(parameter string) string { return strings.TrimSpace(get(prefix + "param." + parameter)) }); err != nil {
@@ -69,7 +70,8 @@ func Open(get func(key string) string, environ []string) (*Providers, error) {
 // variable is ${PROVIDER:KEY} or ${PROVIDER:PATH:KEY}.
 var variable = regexp.MustCompile(`\$\{([^}:]*):(?:([^}]*):)?([^}:]*)\}`)
 
-// Expand puts the values of variables in their places. What names no provider stays as it is; unknown names the first such.
+// Expand replaces variables with their values. Variables of unknown providers are left unchanged, and
+// unknown reports the first of them.
 func (p *Providers) Expand(text string) (out, unknown string, err error) {
 	if !strings.Contains(text, "${") {
 		return text, "", nil
@@ -92,7 +94,7 @@ func (p *Providers) Expand(text string) (out, unknown string, err error) {
 	return out, unknown, err
 }
 
-// environment reads variables of the environment whose names match allowlist.pattern.
+// environment reads the environment variables whose names match allowlist.pattern.
 func (p *Providers) environment(parameter func(string) string) (provider, error) {
 	allowed, err := regexp.Compile(`\A(?:` + parameter("allowlist.pattern") + `)\z`)
 	if err != nil {
@@ -101,7 +103,7 @@ func (p *Providers) environment(parameter func(string) string) (provider, error)
 	all := parameter("allowlist.pattern") == ""
 	return func(path, key string) (string, error) {
 		if path != "" {
-			return "", fmt.Errorf("a variable of the environment has no path; write ${env:NAME}")
+			return "", fmt.Errorf("an environment variable takes no path; write ${env:NAME}")
 		}
 		if !all && !allowed.MatchString(key) {
 			return "", fmt.Errorf("allowlist.pattern does not allow this name")
@@ -136,18 +138,18 @@ func (p *Providers) file(parameter func(string) string) (provider, error) {
 	}, err
 }
 
-// directory reads files whole: their names are the keys.
+// directory reads whole files; the key is the file name.
 func (p *Providers) directory(parameter func(string) string) (provider, error) {
 	allowed, err := newPaths(parameter("allowed.paths"))
 	return func(path, key string) (string, error) {
 		if key != filepath.Base(key) || key == ".." || key == "." {
-			return "", fmt.Errorf("%q is no name of a file in the directory", key)
+			return "", fmt.Errorf("%q is not a plain file name", key)
 		}
 		return allowed.read(filepath.Join(path, key))
 	}, err
 }
 
-// paths are the files and directories that may be read; none allows all.
+// paths lists the files and directories that may be read. An empty list allows all.
 type paths []string
 
 func newPaths(text string) (out paths, err error) {
@@ -163,8 +165,8 @@ func newPaths(text string) (out paths, err error) {
 	return out, nil
 }
 
-// largest bounds the files that are read.
-const largest = 4 << 20
+// maxFileBytes limits the size of a file that is read.
+const maxFileBytes = 4 << 20
 
 func (p paths) read(path string) (string, error) {
 	path = filepath.Clean(path)
@@ -181,11 +183,11 @@ func (p paths) read(path string) (string, error) {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return "", fmt.Errorf("%s is no regular file", path)
+		return "", fmt.Errorf("%s is not a regular file", path)
 	}
-	text, err := io.ReadAll(io.LimitReader(f, largest+1))
-	if err == nil && len(text) > largest {
-		err = fmt.Errorf("%s is longer than %d bytes", path, largest)
+	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if err == nil && len(text) > maxFileBytes {
+		err = fmt.Errorf("%s is longer than %d bytes", path, maxFileBytes)
 	}
 	return string(text), err
 }

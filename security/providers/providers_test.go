@@ -47,7 +47,7 @@ func TestExpand(t *testing.T) {
 		{"${HOME}", "${HOME}", "", ""},
 		{"${vault:a:b}${env:HOME}", "${vault:a:b}/root", "vault", ""},
 		{"${env:MISSING}", "", "", "${env:MISSING}: the environment has no such variable"},
-		{"${env:a:HOME}", "", "", "has no path"},
+		{"${env:a:HOME}", "", "", "takes no path"},
 		{"${file:DIR/f:k}", "last", "", ""},
 		{"${file:DIR/f:k.2}", "w:x", "", ""},
 		{"${file:DIR/f:none}", "", "", "no such key"},
@@ -56,8 +56,8 @@ func TestExpand(t *testing.T) {
 		{"${dir:DIR/d:none}", "", "", "no such file"},
 		{"${dir:DIR/other:s}", "", "", "allowed.paths does not allow"},
 		{"${dir:DIR/d/../other:s}", "", "", "allowed.paths does not allow"},
-		{"${dir:DIR/d:../other/s}", "", "", "is no name of a file"},
-		{"${dir:DIR:d}", "", "", "is no regular file"},
+		{"${dir:DIR/d:../other/s}", "", "", "is not a plain file name"},
+		{"${dir:DIR:d}", "", "", "is not a regular file"},
 	} {
 		got, unknown, err := p.Expand(strings.ReplaceAll(c.text, "DIR", dir))
 		if (err != nil) != (c.err != "") || err != nil && !strings.Contains(err.Error(), c.err) {

@@ -9,22 +9,22 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// Client is the client's side of logins, with one user's credentials.
+// Client is the client side of a SASL mechanism, with one user's credentials.
 type Client = sasl.Mechanism
 
 // Session is one login of a Client.
 type Session = sasl.Session
 
-// clients make the client's side of a mechanism for a user with a password, or for a delegation token.
+// clients holds the constructors of the mechanisms that take a password or a delegation token.
 var clients = map[string]func(scram.Auth) Client{
 	Plain:       func(a scram.Auth) Client { return plain.Auth{User: a.User, Pass: a.Pass}.AsMechanism() },
 	ScramSHA256: scram.Auth.AsSha256Mechanism,
 	ScramSHA512: scram.Auth.AsSha512Mechanism,
 }
 
-// NewClient makes the client's side of a mechanism from the options username and password of a JAAS line, which is one for
-// the mechanism or empty. For GSSAPI it
-// has a keytab. setting returns the values of Kafka's other settings, "" without one.
+// NewClient creates the client side of a mechanism. j is the mechanism's login module, or empty; it
+// supplies username and password, or the keytab for GSSAPI. setting returns the value of another Kafka
+// setting, or "" if it is not set.
 func NewClient(mechanism string, j JAAS, setting func(key string) string) (Client, error) {
 	if mechanism == OAuthBearer {
 		const credentials = "sasl.oauthbearer.client.credentials."
@@ -48,9 +48,9 @@ func NewClient(mechanism string, j JAAS, setting func(key string) string) (Clien
 	user, password := j.Options["username"], j.Options["password"]
 	switch {
 	case !known:
-		return nil, fmt.Errorf("kserver logs in by PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI, not by %s", mechanism)
+		return nil, fmt.Errorf("kserver supports PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI, not %s", mechanism)
 	case user == "" || password == "":
-		return nil, fmt.Errorf("there are no name and password for %s", mechanism)
+		return nil, fmt.Errorf("username and password are required for %s", mechanism)
 	}
 	return passwordClient{newClient(scram.Auth{User: user, Pass: password, IsToken: j.DelegationToken()}), user}, nil
 }
@@ -60,7 +60,8 @@ type passwordClient struct {
 	user string
 }
 
-// User returns the name that a client of NewClient logs in with, "" if a token or a ticket has it.
+// User returns the user name of a client from NewClient, or "" if the name comes from a token or
+// ticket.
 func User(c Client) string {
 	p, _ := c.(passwordClient)
 	return p.user

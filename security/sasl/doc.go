@@ -1,11 +1,12 @@
-// Package sasl has the mechanisms by which clients log in (RFC 4422), without sockets and without Kafka's requests.
+// Package sasl implements SASL authentication mechanisms (RFC 4422). It knows nothing of sockets or
+// Kafka requests.
 //
-//	message of the client -> Exchange.Next -> answer, and in the end an Identity
+//	client message -> Exchange.Next -> response, and finally an Identity
 //
-// The server's side is PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI. Who may log in comes from
-// the caller: passwords of a JAAS line or file ([ParseJAAS], [ReadJAASSection]), credentials ([Credentials]), a verifier of tokens,
-// or the keys that read the tickets of Kerberos ([Keytab]).
-// The client's side is [Client], for logins between nodes.
+// The server side supports PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI. The caller
+// supplies the credentials: passwords from JAAS ([ParseJAAS], [ReadJAASSection]), SCRAM [Credentials],
+// a [TokenVerifier], or a Kerberos [Keytab]. The client side is [Client], which nodes use to
+// authenticate to each other.
 //
 // An Exchange belongs to one login and to one goroutine at a time. Its work may take milliseconds: keep it off event
 // loops. Everything else may be used by any goroutine.

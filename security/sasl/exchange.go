@@ -16,29 +16,32 @@ const (
 
 // Exchange is the server's side of one login.
 type Exchange interface {
-	// Next takes a message of the client. The answer is to be sent to the client, also an empty one. who is nil until the
-	// client has logged in, which ends the exchange, as an error does: a *Refusal for everything that a client can cause.
-	Next(message []byte) (answer []byte, who *Identity, err error)
+	// Next processes a client message. The response must be sent to the client, even if it is empty.
+	// who is nil until authentication succeeds. Success or an error ends the exchange; every error
+	// that a client can cause is a *Refusal.
+	Next(message []byte) (response []byte, who *Identity, err error)
 }
 
-// Refuser is an Exchange that sends a refusal as an answer, and fails only when the client confirms it.
+// Refuser is an Exchange that sends a refusal as a response, and fails only when the client
+// acknowledges it.
 type Refuser interface {
-	// Refusal is nil until such an answer was returned.
+	// Refusal returns nil until such a response has been returned.
 	Refusal() *Refusal
 }
 
-// Identity is who has logged in.
+// Identity is an authenticated user.
 type Identity struct {
 	User string
-	// Token says that the client showed a delegation token.
+	// Token is true if the client authenticated with a delegation token.
 	Token bool
-	// Expires is when what the client showed ends; zero when it does not.
+	// Expires is when the client's credential expires, or zero if it never does.
 	Expires time.Time
 }
 
-// Refusal is the error of a login that fails.
+// Refusal is the error of a failed authentication.
 type Refusal struct {
-	// Public is what the client is told, "" when it is told no reason: some would say which users there are.
+	// Public is the message for the client. It is "" if the reason is withheld, since some reasons
+	// would reveal which users exist.
 	Public string
 	// Reason is for the log.
 	Reason string
@@ -47,11 +50,11 @@ type Refusal struct {
 // Error implements error.
 func (r *Refusal) Error() string { return r.Reason }
 
-// refuse makes a Refusal whose reason only the log has.
+// refuse returns a Refusal whose reason is only logged.
 func refuse(format string, args ...any) error { return &Refusal{Reason: fmt.Sprintf(format, args...)} }
 
-// tell makes a Refusal whose reason the client is told.
-func tell(format string, args ...any) error {
+// refusePublicly returns a Refusal whose reason is also sent to the client.
+func refusePublicly(format string, args ...any) error {
 	text := fmt.Sprintf(format, args...)
 	return &Refusal{Public: text, Reason: text}
 }

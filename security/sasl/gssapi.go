@@ -21,11 +21,11 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// KerberosConfig says who may log in by GSSAPI.
+// KerberosConfig configures the server side of GSSAPI.
 type KerberosConfig struct {
 	Keytab *Keytab
 	Rules  KerberosRules
-	// Replays remembers logins, for all listeners of a node.
+	// Replays is the replay cache, shared by all listeners of a node.
 	Replays *Replays
 	// Now is the time; default time.Now.
 	Now func() time.Time
@@ -38,15 +38,15 @@ const clockSkew = 5 * time.Minute
 //
 //	client: a ticket, and an authenticator that only the ticket's owner can make (AP-REQ)
 //	server: a proof that it could read them (AP-REP), if the client asks for one. The client then sends an empty message
-//	server: the layers that could protect what follows: there are none. This message and the next are signed
-//	client: the layer it takes, and the user it wants to be
+//	server: the security layers on offer (none). This message and the next are signed
+//	client: the chosen layer and the authorization id
 type gssapiServer struct {
 	cfg KerberosConfig
 	// next takes the client's next message.
 	next func(message []byte) ([]byte, *Identity, error)
 
 	principal string // the client's, as in alice@EXAMPLE.ORG
-	user      string // what the rules make of it
+	user      string // principal after the mapping rules
 	key       types.EncryptionKey
 	sequence  int64
 }
@@ -62,11 +62,11 @@ func NewGSSAPI(cfg KerberosConfig) Exchange {
 }
 
 // Next implements Exchange.
-func (s *gssapiServer) Next(message []byte) (answer []byte, who *Identity, err error) {
+func (s *gssapiServer) Next(message []byte) (response []byte, who *Identity, err error) {
 	defer func() {
-		// The Kerberos library runs past the end of some messages that are too short.
+		// The Kerberos library panics on some truncated messages.
 		if wrong := recover(); wrong != nil {
-			answer, who, err = nil, nil, refuse("the message cannot be read: %v", wrong)
+			response, who, err = nil, nil, refuse("the message cannot be read: %v", wrong)
 		}
 	}()
 	return s.next(message)
@@ -84,7 +84,7 @@ func (s *gssapiServer) accept(message []byte) ([]byte, *Identity, error) {
 	rest, err := asn1.Unmarshal(message, &token)
 	body, isRequest := bytes.CutPrefix(token.Bytes, apReqStart)
 	if err != nil || len(rest) > 0 || token.Class != asn1.ClassApplication || token.Tag != 0 || !isRequest {
-		return nil, nil, refuse("the first message is no request of Kerberos")
+		return nil, nil, refuse("the first message is not a Kerberos AP-REQ")
 	}
 	var req messages.APReq
 	if err := req.Unmarshal(body); err != nil {
@@ -98,23 +98,24 @@ func (s *gssapiServer) accept(message []byte) ([]byte, *Identity, error) {
 		s.key = a.SubKey
 	}
 	if !slices.Contains([]int32{etypeID.AES128_CTS_HMAC_SHA1_96, etypeID.AES256_CTS_HMAC_SHA1_96, etypeID.AES128_CTS_HMAC_SHA256_128, etypeID.AES256_CTS_HMAC_SHA384_192}, s.key.KeyType) {
-		return nil, nil, refuse("the session of %s has a key of type %d: only AES is served", s.principal, s.key.KeyType)
+		return nil, nil, refuse("the session of %s has a key of type %d: only AES is supported", s.principal, s.key.KeyType)
 	}
 	s.sequence = a.SeqNumber
-	// The checksum holds the length of the channel's binding, the binding, and the flags: 4, 16 and 4 bytes, lowest first.
+	// The checksum holds the length of the channel binding, the binding, and the flags: 4, 16 and 4
+	// bytes, little-endian.
 	if a.Cksum.CksumType != chksumtype.GSSAPI || len(a.Cksum.Checksum) < 24 {
-		return nil, nil, refuse("the authenticator of %s has no flags of GSSAPI", s.principal)
+		return nil, nil, refuse("the authenticator of %s has no GSSAPI flags", s.principal)
 	}
 	if a.Cksum.Checksum[20]&gssapi.ContextFlagMutual == 0 {
 		return s.offer(nil)
 	}
 	s.next = s.offer
-	answer, err := proof(&req, s.sequence)
-	return answer, nil, err
+	response, err := proof(&req, s.sequence)
+	return response, nil, err
 }
 
-// verify decrypts a ticket and its authenticator, and finds out who the client is. The name is the one in the ticket: the key
-// distribution center wrote it, and the client cannot change it.
+// verify decrypts a ticket and its authenticator, and identifies the client. It uses the name in the
+// ticket, which the KDC wrote and the client cannot change.
 func (s *gssapiServer) verify(req *messages.APReq) error {
 	ticket, now := &req.Ticket, s.cfg.Now()
 	keys, unread := s.cfg.Keytab.read()
@@ -132,7 +133,7 @@ func (s *gssapiServer) verify(req *messages.APReq) error {
 	made := a.CTime.Add(time.Duration(a.Cusec) * time.Microsecond)
 	switch {
 	case !a.CName.Equal(t.CName) || a.CRealm != t.CRealm:
-		return refuse("%s shows the ticket of %s", a.CName.PrincipalNameString()+"@"+a.CRealm, s.principal)
+		return refuse("%s presented the ticket of %s", a.CName.PrincipalNameString()+"@"+a.CRealm, s.principal)
 	case t.StartTime.Sub(now) > clockSkew || types.IsFlagSet(&t.Flags, flags.Invalid):
 		return refuse("the ticket of %s is not valid yet", s.principal)
 	case now.Sub(t.EndTime) > clockSkew:
@@ -140,7 +141,7 @@ func (s *gssapiServer) verify(req *messages.APReq) error {
 	case made.Sub(now).Abs() > clockSkew:
 		return refuse("the clock of %s differs by %v", s.principal, made.Sub(now).Abs().Round(time.Second))
 	case !s.cfg.Replays.add(req.EncryptedAuthenticator.Cipher, now):
-		return refuse("the login of %s has come before: somebody may have recorded it", s.principal)
+		return refuse("the authenticator of %s was already used: possible replay attack", s.principal)
 	}
 	var err error
 	if s.user, err = s.cfg.Rules.User(t.CName.NameString, t.CRealm); err != nil {
@@ -163,7 +164,8 @@ type (
 	}
 )
 
-// proof shows a client that the server has read its authenticator: it has the time from there.
+// proof builds the AP-REP, which echoes the authenticator's time to prove that the server decrypted
+// it.
 func proof(req *messages.APReq, sequence int64) ([]byte, error) {
 	part, err := application(asnAppTag.EncAPRepPart, apRepPart{req.Authenticator.CTime.UTC(), req.Authenticator.Cusec, sequence})
 	if err != nil {
@@ -184,13 +186,14 @@ func application(tag int, value any) ([]byte, error) {
 	return asn1.MarshalWithParams(value, fmt.Sprintf("application,explicit,tag:%d", tag))
 }
 
-// noLayer is the only protection that there is for what follows a login: TLS protects connections.
+// noLayer is the only security layer offered; connections are protected by TLS instead.
 const noLayer = 1
 
-// offer names the layers and how long a protected message may be, which has no meaning without a layer.
+// offer sends the supported security layers and the maximum message size, which is unused without a
+// layer.
 func (s *gssapiServer) offer(message []byte) ([]byte, *Identity, error) {
 	if len(message) > 0 {
-		return nil, nil, refuse("%s sends a message instead of an empty one", s.principal)
+		return nil, nil, refuse("%s sent data where an empty message was expected", s.principal)
 	}
 	s.next = s.choose
 	t := gssapi.WrapToken{Flags: fromAcceptor, SndSeqNum: uint64(s.sequence), Payload: []byte{noLayer, 0, 0, 0}}
@@ -198,21 +201,21 @@ func (s *gssapiServer) offer(message []byte) ([]byte, *Identity, error) {
 		return nil, nil, err
 	}
 	t.EC = uint16(len(t.CheckSum))
-	answer, err := t.Marshal()
-	return answer, nil, err
+	response, err := t.Marshal()
+	return response, nil, err
 }
 
-// choose takes the layer and the user that the client wants.
+// choose processes the security layer and the authorization id that the client requests.
 func (s *gssapiServer) choose(message []byte) ([]byte, *Identity, error) {
 	choice, err := unwrap(message, s.key)
 	switch {
 	case err != nil:
 		return nil, nil, refuse("the last message of %s: %v", s.principal, err)
 	case len(choice) < 4 || choice[0] != noLayer:
-		return nil, nil, refuse("%s wants to protect the connection by Kerberos: use SASL_SSL", s.principal)
+		return nil, nil, refuse("%s requested a Kerberos security layer, which is not supported: use SASL_SSL", s.principal)
 	}
 	if wanted := string(choice[4:]); wanted != "" && wanted != s.principal && wanted != s.user {
-		return nil, nil, refuse("%s wants to be %q", s.principal, wanted)
+		return nil, nil, refuse("%s requested the different authorization id %q", s.principal, wanted)
 	}
 	return nil, &Identity{User: s.user}, nil
 }
@@ -232,7 +235,7 @@ func unwrap(message []byte, key types.EncryptionKey) ([]byte, error) {
 	if t.Flags&encrypted != 0 {
 		return nil, errors.New("it is encrypted, and must only be signed")
 	}
-	// Some clients move the end of the message to its front, by as many bytes as they say.
+	// Some clients rotate the message; RRC is the number of bytes.
 	if body := message[gssapi.HdrLen:]; t.RRC > 0 && len(body) > 0 {
 		by := int(t.RRC) % len(body)
 		body = slices.Concat(body[by:], body[:by])

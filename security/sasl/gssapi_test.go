@@ -178,11 +178,11 @@ func TestGSSAPI(t *testing.T) {
 		"its principal":         {func(c *kerberosClient) { c.wants = "alice@R" }, ""},
 		"its user":              {func(c *kerberosClient) { c.wants = "alice" }, ""},
 		"a moved end":           {func(c *kerberosClient) { c.rotate, c.wants = 40, "alice" }, ""},
-		"somebody else":         {func(c *kerberosClient) { c.wants = "bob" }, `alice@R wants to be "bob"`},
+		"somebody else":         {func(c *kerberosClient) { c.wants = "bob" }, `alice@R requested the different authorization id "bob"`},
 		"another layer":         {func(c *kerberosClient) { c.layer = 2 }, "use SASL_SSL"},
-		"another's ticket":      {func(c *kerberosClient) { c.shownAs = "bob@R" }, "bob@R shows the ticket of alice@R"},
-		"another realm's":       {func(c *kerberosClient) { c.owner, c.shownAs = "alice@S", "alice@R" }, "alice@R shows the ticket of alice@S"},
-		"a foreign realm":       {func(c *kerberosClient) { c.owner = "alice@S" }, "fits alice@S"},
+		"another's ticket":      {func(c *kerberosClient) { c.shownAs = "bob@R" }, "bob@R presented the ticket of alice@R"},
+		"another realm's":       {func(c *kerberosClient) { c.owner, c.shownAs = "alice@S", "alice@R" }, "alice@R presented the ticket of alice@S"},
+		"a foreign realm":       {func(c *kerberosClient) { c.owner = "alice@S" }, "matches alice@S"},
 		"an old ticket":         {func(c *kerberosClient) { c.ends = -time.Hour }, "has expired"},
 		"an early ticket":       {func(c *kerberosClient) { c.begins = time.Hour }, "not valid yet"},
 		"a clock that is ahead": {func(c *kerberosClient) { c.clock = 10 * time.Minute }, "the clock of alice@R differs by 10m"},
@@ -210,12 +210,12 @@ func TestServersProof(t *testing.T) {
 	c := newKerberosClient(path)
 	c.flags = gssapi.ContextFlagMutual
 	e := NewGSSAPI(cfg)
-	answer, who, err := e.Next(c.first(t))
+	response, who, err := e.Next(c.first(t))
 	if err != nil || who != nil {
 		t.Fatal(who, err)
 	}
 	var token asn1.RawValue
-	if _, err := asn1.Unmarshal(answer, &token); err != nil {
+	if _, err := asn1.Unmarshal(response, &token); err != nil {
 		t.Fatal(err)
 	}
 	body, found := bytes.CutPrefix(token.Bytes, apRepStart)
@@ -249,7 +249,7 @@ func TestReplays(t *testing.T) {
 	if _, _, err := NewGSSAPI(cfg).Next(first); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := NewGSSAPI(cfg).Next(first); err == nil || !strings.Contains(err.Error(), "has come before") {
+	if _, _, err := NewGSSAPI(cfg).Next(first); err == nil || !strings.Contains(err.Error(), "was already used") {
 		t.Error(err)
 	}
 	var r Replays
@@ -275,7 +275,7 @@ func TestNewKeys(t *testing.T) {
 	if _, err := newKerberosClient(writeKeytab(t, path+"-old", service, "s")).login(t, cfg); err != nil {
 		t.Error(err)
 	}
-	if _, err := newKerberosClient(writeKeytab(t, path+"-new", service, "new")).login(t, cfg); err == nil || !strings.Contains(err.Error(), "is no keytab") || strings.Contains(err.Error(), "secret") {
+	if _, err := newKerberosClient(writeKeytab(t, path+"-new", service, "new")).login(t, cfg); err == nil || !strings.Contains(err.Error(), "is not a keytab") || strings.Contains(err.Error(), "secret") {
 		t.Error(err)
 	}
 	writeKeytab(t, path, service, "new")

@@ -28,8 +28,8 @@ var modules = map[string]string{
 	"com.sun.security.auth.module.Krb5LoginModule":                        GSSAPI,
 }
 
-// ParseJAAS reads the value of sasl.jaas.config, with the comments and quotes that Kafka allows. No error has text of
-// the value besides names of options: it may be a password.
+// ParseJAAS parses the value of sasl.jaas.config, with the comments and quotes that Kafka allows.
+// Errors quote only option names, since any other text may be a password.
 func ParseJAAS(text string) (JAAS, error) {
 	tokens, err := jaasTokens(text, "=;")
 	if err != nil {
@@ -39,7 +39,7 @@ func ParseJAAS(text string) (JAAS, error) {
 		return JAAS{}, errors.New("names no login module")
 	}
 	if _, known := modules[tokens[0].text]; !known {
-		return JAAS{}, fmt.Errorf("begins with none of the login modules %s", strings.Join(slices.Sorted(maps.Keys(modules)), ", "))
+		return JAAS{}, fmt.Errorf("does not start with one of the login modules %s", strings.Join(slices.Sorted(maps.Keys(modules)), ", "))
 	}
 	j, rest, err := parseModule(tokens)
 	if len(rest) > 0 {
@@ -85,10 +85,10 @@ type jaasToken struct {
 	quoted bool
 }
 
-// is reports whether the token is that sign.
+// is reports whether the token is this punctuation character.
 func (t jaasToken) is(sign string) bool { return !t.quoted && t.text == sign }
 
-// jaasTokens splits a text into words, quoted texts, and signs.
+// jaasTokens splits text into words, quoted strings and punctuation.
 func jaasTokens(text, signs string) ([]jaasToken, error) {
 	var out []jaasToken
 	for {
@@ -101,14 +101,14 @@ func jaasTokens(text, signs string) ([]jaasToken, error) {
 		case strings.HasPrefix(text, "/*"):
 			var closed bool
 			if _, text, closed = strings.Cut(text[2:], "*/"); !closed {
-				return nil, errors.New("has a comment without an end")
+				return nil, errors.New("has an unterminated comment")
 			}
 		case strings.IndexByte(signs, text[0]) >= 0:
 			out, text = append(out, jaasToken{text: text[:1]}), text[1:]
 		case text[0] == '"' || text[0] == '\'':
 			value, rest, ok := unquote(text)
 			if !ok {
-				return nil, errors.New("has a quoted value without an end")
+				return nil, errors.New("has an unterminated quoted value")
 			}
 			out, text = append(out, jaasToken{value, true}), rest
 		default:

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// The system properties of Java that name files for logins. Here they are settings, too.
+// The Java system properties that locate authentication files. kserver also accepts them as settings.
 const (
 	JAASFileKey = "java.security.auth.login.config"
 	Krb5ConfKey = "java.security.krb5.conf"
@@ -66,7 +66,7 @@ func ReadJAASSection(location string, names ...string) (JAASSection, error) {
 	for _, entry := range sections[names[at]] {
 		for _, option := range slices.Sorted(maps.Keys(entry.Options)) {
 			if systemProperty.MatchString(entry.Options[option]) {
-				return nil, fmt.Errorf("%s has a system property of Java, ${...}, in the option %s: write the value itself", path, option)
+				return nil, fmt.Errorf("%s has a Java system property, ${...}, in the option %s: write the value itself", path, option)
 			}
 		}
 	}
@@ -110,8 +110,8 @@ func parseJAASSection(tokens []jaasToken) (section JAASSection, rest []jaasToken
 	return section, tokens[end+2:], nil
 }
 
-// Module returns the module of a mechanism, an empty one if there is none. Several modules of one
-// class are joined, and the first value of an option counts, as in Kafka.
+// Module returns the login module of a mechanism, or an empty module if there is none. Modules of the
+// same class are merged, and the first value of an option wins, as in Kafka.
 func (s JAASSection) Module(mechanism string) JAAS {
 	joined := JAAS{Options: make(map[string]string)}
 	for _, entry := range slices.Backward(s) {
@@ -138,7 +138,7 @@ func (s JAASSection) ClientModule(mechanism string) JAAS {
 	return j
 }
 
-// Unused has a sentence for each module of a class that kserver does not implement.
+// Unused returns a notice for each module whose class kserver does not implement.
 func (s JAASSection) Unused() (notices []string) {
 	for _, entry := range s {
 		if entry.Mechanism == "" {

@@ -30,7 +30,7 @@ var kerberosFixed = map[string]string{
 	"useTicketCache": "false", "renewTGT": "false", "debug": "false", "refreshKrb5Config": "false",
 }
 
-// Unused has a sentence for each option without effect. It names the option and never its value.
+// Unused returns a notice for each option without effect. A notice never includes the option's value.
 func (j JAAS) Unused() (notices []string) {
 	for _, option := range slices.Sorted(maps.Keys(j.Options)) {
 		if reason := j.whyUnused(option); reason != "" {
@@ -57,7 +57,7 @@ func (j JAAS) whyUnused(option string) string {
 	case j.Mechanism == GSSAPI && isFixed:
 		return "it is always " + fixed
 	case j.Mechanism == Scram && strings.HasPrefix(option, "user_"):
-		return "add users of SCRAM with kserver user add"
+		return "add SCRAM users with kserver user add"
 	case j.Mechanism == OAuthBearer && strings.HasPrefix(option, "unsecuredLogin"):
 		return "kserver does not log in with unsigned tokens, though a listener without keys accepts them"
 	case j.Mechanism == OAuthBearer && strings.HasPrefix(option, "oauth."):
@@ -77,7 +77,7 @@ func (j JAAS) withPrefix(prefix string) map[string]string {
 	return found
 }
 
-// Users are the users of a module for PLAIN with their passwords: its options user_NAME.
+// Users returns the users and passwords of a PLAIN module, from its user_NAME options.
 func (j JAAS) Users() map[string]string { return j.withPrefix("user_") }
 
 // DelegationToken reports whether username and password are the id and the HMAC of a delegation token.

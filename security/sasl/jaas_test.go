@@ -35,16 +35,16 @@ func TestWrongJAAS(t *testing.T) {
 	const module = "org.apache.kafka.common.security.plain.PlainLoginModule"
 	for text, want := range map[string]string{
 		"":                                             "names no login module",
-		"com.example.Login required;":                  "begins with none of the login modules com.sun.",
+		"com.example.Login required;":                  "does not start with one of the login modules com.sun.",
 		module + ";":                                   `has no "required"`,
 		module + ` username="u" password="s3";`:        `has no "required"`,
 		module + ` required username="u"`:              "does not end with a semicolon",
-		module + ` required username="u`:               "has a quoted value without an end",
+		module + ` required username="u`:               "has an unterminated quoted value",
 		module + ` required username;`:                 "has no value for the option username",
 		module + ` required username=;`:                "has no value for the option username",
 		module + ` required "s3" = "x";`:               "has a value without the name",
 		module + ` required; ` + module + ` required;`: "has more than one login module",
-		module + ` required /* x`:                      "has a comment without an end",
+		module + ` required /* x`:                      "has an unterminated comment",
 	} {
 		if _, err := ParseJAAS(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3") {
 			t.Errorf("%s: %v, want %s", text, err, want)

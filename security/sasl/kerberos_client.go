@@ -14,31 +14,32 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/kerberos"
 )
 
-// ticketOwner gets tickets with the keys of a keytab. It opens the file at the first login, and begins anew when that changes.
-type ticketOwner struct {
+// keytabLogin obtains tickets with a keytab. It opens the file at the first login, and logs in again
+// when the file changes.
+type keytabLogin struct {
 	path, principal string
-	service         string // of those that it logs in at, as in kafka of kafka/host
+	service         string // service name of the servers, such as kafka in kafka/host
 	conf            string // the path of krb5.conf, "" for the default
 
 	mu     sync.Mutex
 	keytab *Keytab
-	keys   *keytab.Keytab // those of client
+	keys   *keytab.Keytab // the keys that client uses
 	client *client.Client
 }
 
 // newTicketClient makes the client's side of GSSAPI.
 func newTicketClient(j JAAS, service, conf string) (Client, error) {
-	o := &ticketOwner{path: j.Options["keyTab"], principal: j.Options["principal"], service: cmp.Or(service, j.Options["serviceName"]), conf: conf}
+	o := &keytabLogin{path: j.Options["keyTab"], principal: j.Options["principal"], service: cmp.Or(service, j.Options["serviceName"]), conf: conf}
 	switch {
 	case o.path == "" || o.principal == "":
-		return nil, errors.New("there are no keyTab and principal for GSSAPI")
+		return nil, errors.New("keyTab and principal are required for GSSAPI")
 	case o.service == "":
-		return nil, errors.New("there is no sasl.kerberos.service.name for GSSAPI")
+		return nil, errors.New("sasl.kerberos.service.name is required for GSSAPI")
 	}
 	return kerberos.Kerberos(o.auth), nil
 }
 
-func (o *ticketOwner) auth(context.Context) (kerberos.Auth, error) {
+func (o *keytabLogin) auth(context.Context) (kerberos.Auth, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.keytab == nil {
@@ -62,5 +63,5 @@ func (o *ticketOwner) auth(context.Context) (kerberos.Auth, error) {
 	return kerberos.Auth{Client: o.client, Service: o.service, PersistAfterAuth: true}, nil
 }
 
-// krb5Conf is the path of the file that says where the key distribution centers are.
+// krb5Conf returns the path of krb5.conf, which lists the KDCs.
 func krb5Conf(given string) string { return cmp.Or(given, os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf") }

@@ -24,12 +24,12 @@ type Keytab struct {
 
 	mu    sync.Mutex
 	keys  *keytab.Keytab
-	bytes int64 // of the file when it was read
+	bytes int64 // file size at the last read
 	time  time.Time
 }
 
-// OpenKeytab reads a file, which must have a key of the principal, as in kafka/host.example.org@EXAMPLE.ORG. A principal without
-// a realm is of the DefaultRealm of conf.
+// OpenKeytab reads a keytab, which must contain a key for the principal, such as
+// kafka/host.example.org@EXAMPLE.ORG. A principal without a realm gets the DefaultRealm of conf.
 func OpenKeytab(path, principal, conf string) (*Keytab, error) {
 	k := &Keytab{path: strings.TrimPrefix(path, "FILE:")}
 	k.name, k.realm = types.ParseSPNString(principal)
@@ -43,10 +43,11 @@ func OpenKeytab(path, principal, conf string) (*Keytab, error) {
 	return k, nil
 }
 
-// Principal is whose keys these are.
+// Principal returns the service principal that owns the keys.
 func (k *Keytab) Principal() string { return k.name.PrincipalNameString() + "@" + k.realm }
 
-// read returns the keys that are in the file now. When they cannot be read, it returns those from before, and the error.
+// read returns the current keys of the file. If the file cannot be read, it returns the previous keys
+// and the error.
 func (k *Keytab) read() (*keytab.Keytab, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -71,7 +72,8 @@ func (k *Keytab) read() (*keytab.Keytab, error) {
 	return k.keys, fmt.Errorf("%s has no key of %s", k.path, k.Principal())
 }
 
-// parseKeytab reads the bytes of a file. The library's errors have all of them, and so all keys.
+// parseKeytab parses a keytab. It hides the library's errors, which contain the file's bytes and thus
+// the keys.
 func parseKeytab(text []byte) (keys *keytab.Keytab, err error) {
 	defer func() {
 		if recover() != nil {
@@ -85,23 +87,26 @@ func parseKeytab(text []byte) (keys *keytab.Keytab, err error) {
 	return keys, nil
 }
 
-var errNoKeytab = errors.New("is no keytab, or damaged")
+var errNoKeytab = errors.New("is not a keytab, or is damaged")
 
-// Replays remembers the logins by Kerberos as long as they could be repeated (RFC 4120, section 3.2.3). The zero value is ready.
+// Replays is a replay cache: it remembers authenticators for as long as they could be replayed (RFC
+// 4120, section 3.2.3). The zero value is ready to use.
 type Replays struct {
 	mu          sync.Mutex
 	recent, old map[[32]byte]struct{}
 	since       time.Time // when recent began
 }
 
-// maxReplays is for how many logins there is room in a half. Who has a ticket could fill it, and then repeat only what is older.
+// maxReplays is the capacity of each of the cache's two generations. A client with a valid ticket
+// could fill the cache, and then replay only the evicted, older authenticators.
 const maxReplays = 1 << 17
 
 // add remembers an authenticator, and reports whether it is new.
 func (r *Replays) add(authenticator []byte, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// An authenticator is good until its time and the skew are over, and its time may be ahead by as much.
+	// An authenticator is valid until its timestamp plus the skew, and the timestamp may be ahead by
+	// the skew.
 	if r.recent == nil || now.Sub(r.since) > 2*clockSkew || len(r.recent) >= maxReplays {
 		r.old, r.recent, r.since = r.recent, make(map[[32]byte]struct{}), now
 	}
@@ -115,7 +120,7 @@ func (r *Replays) add(authenticator []byte, now time.Time) bool {
 // DefaultRealm returns the default_realm of krb5.conf, "" without one. conf is the path of that
 // file, or "" for KRB5_CONFIG or /etc/krb5.conf.
 func DefaultRealm(conf string) string {
-	c, _ := config.Load(krb5Conf(conf)) // an error may be only about a line that has no use here
+	c, _ := config.Load(krb5Conf(conf)) // an error may concern only a line that is irrelevant here
 	if c == nil {
 		return ""
 	}

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// KerberosRules turn the names of Kerberos into user names (sasl.kerberos.principal.to.local.rules). The first that fits counts.
+// KerberosRules map Kerberos principals to user names (sasl.kerberos.principal.to.local.rules). The
+// first matching rule applies.
 type KerberosRules struct {
 	realm string
 	rules []kerberosRule
@@ -31,7 +32,8 @@ var (
 	parameter      = regexp.MustCompile(`\$\d*`)
 )
 
-// ParseKerberosRules reads rules. DEFAULT takes the names of the realm, without a host.
+// ParseKerberosRules parses rules. DEFAULT maps a principal of the default realm to its first
+// component.
 func ParseKerberosRules(texts []string, defaultRealm string) (KerberosRules, error) {
 	out := KerberosRules{realm: defaultRealm}
 	for _, text := range texts {
@@ -50,7 +52,7 @@ func parseKerberosRule(text string) (r kerberosRule, err error) {
 	}
 	m := kerberosSyntax.FindStringSubmatch(text)
 	if m == nil {
-		return r, errors.New("is no rule; write DEFAULT or RULE:[n:format](match)s/from/to/")
+		return r, errors.New("is not a rule; write DEFAULT or RULE:[n:format](match)s/from/to/")
 	}
 	if r.components, err = strconv.Atoi(m[1]); err != nil {
 		return r, errors.New("has no number of components")
@@ -73,7 +75,7 @@ func parseKerberosRule(text string) (r kerberosRule, err error) {
 			return r, err
 		}
 		if r.all = m[7] != ""; r.all && r.from.MatchString("") {
-			return r, errors.New("has a g, and a pattern that fits where nothing is")
+			return r, errors.New("has the flag g and a pattern that matches the empty string")
 		}
 		if r.to, err = javaReplacement(m[6], r.from.NumSubexp()); err != nil {
 			return r, err
@@ -83,8 +85,8 @@ func parseKerberosRule(text string) (r kerberosRule, err error) {
 	return r, nil
 }
 
-// javaReplacement rewrites a replacement of Java: $1 is a group, of as many digits as there are groups for, and a backslash
-// takes the meaning of the character behind it.
+// javaReplacement converts a Java replacement string to Go's syntax. $1 is a group reference, with as
+// many digits as still form an existing group number. A backslash escapes the next character.
 func javaReplacement(text string, groups int) (string, error) {
 	var out strings.Builder
 	for i := 0; i < len(text); i++ {
@@ -108,23 +110,24 @@ func javaReplacement(text string, groups int) (string, error) {
 	return out.String(), nil
 }
 
-// User returns the user of a name, such as kafka and host.example.org of a service.
+// User returns the user name for a principal, given as its components (such as kafka and
+// host.example.org) and realm.
 func (r KerberosRules) User(name []string, realm string) (string, error) {
 	full, params := strings.Join(name, "/")+"@"+realm, slices.Concat([]string{realm}, name)
 	if len(name) < 1 || len(name) > 2 || slices.ContainsFunc(params, func(s string) bool { return s == "" || strings.ContainsAny(s, "/@") }) {
-		return "", fmt.Errorf("%s is no name of Kerberos that could be a user", full)
+		return "", fmt.Errorf("the Kerberos principal %s cannot be mapped to a user name", full)
 	}
 	for _, one := range r.rules {
 		user, fits := one.apply(params, r.realm)
 		switch {
 		case !fits:
 		case user == "" || strings.ContainsAny(user, "/@"):
-			return "", fmt.Errorf("the first rule that fits %s makes %q of it, which is no user name", full, user)
+			return "", fmt.Errorf("the first rule that matches %s maps it to %q, which is not a valid user name", full, user)
 		default:
 			return user, nil
 		}
 	}
-	return "", fmt.Errorf("no rule of sasl.kerberos.principal.to.local.rules fits %s; the default realm is %q", full, r.realm)
+	return "", fmt.Errorf("no rule of sasl.kerberos.principal.to.local.rules matches %s; the default realm is %q", full, r.realm)
 }
 
 // apply takes the realm and the components of a name.

@@ -43,15 +43,15 @@ func TestKerberosRules(t *testing.T) {
 		}
 	}
 	for rule, want := range map[string]string{
-		"default":                 "is no rule",
-		"RULE:[1:$1]x":            "is no rule",
+		"default":                 "is not a rule",
+		"RULE:[1:$1]x":            "is not a rule",
 		"RULE:[:$1]":              "no number",
 		"RULE:[1:$2]":             "has $2 in a format for $0 to $1",
 		"RULE:[1:$]":              "has $ in a format",
 		"RULE:[1:$1]((?=a)":       "unsupported",
 		"RULE:[1:$1]([a)":         "missing closing",
 		"RULE:[1:$1]s/*/x/":       "missing argument",
-		"RULE:[1:$1]s/.*/x/g":     "has a g",
+		"RULE:[1:$1]s/.*/x/g":     "has the flag g",
 		"RULE:[1:$1]s/(a)/$2/":    "names no group",
 		"RULE:[1:$1]s/(a)/${nm}/": "names no group",
 	} {

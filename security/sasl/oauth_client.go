@@ -20,15 +20,15 @@ import (
 	"kserver/security/certificates"
 )
 
-// TokenSource says where a node gets the tokens that it logs in with at others.
+// TokenSource configures where a node gets the tokens with which it authenticates to other nodes.
 type TokenSource struct {
-	// URL is the address of the provider's tokens, http or https, or a file that somebody else keeps fresh.
+	// URL is the provider's token endpoint (http or https), or a file that another program refreshes.
 	URL string
 	// ClientID, ClientSecret and Scope are for the provider (RFC 6749, section 4.4).
 	ClientID, ClientSecret, Scope string
 	// Extensions are sent to the broker with each token (KIP-342).
 	Extensions map[string]string
-	// TLS is for connections to the provider; nil trusts the system's authorities.
+	// TLS configures connections to the provider; nil trusts the system's CAs.
 	TLS *certificates.Config
 	// Now is the time; default time.Now.
 	Now func() time.Time
@@ -37,7 +37,7 @@ type TokenSource struct {
 // NewTokenClient makes the client's side of OAUTHBEARER.
 func NewTokenClient(from TokenSource) (Client, error) {
 	if from.URL == "" {
-		return nil, errors.New("there is no sasl.oauthbearer.token.endpoint.url to get tokens from")
+		return nil, errors.New("sasl.oauthbearer.token.endpoint.url is required to get tokens")
 	}
 	if err := CheckKeysURL(from.URL); err != nil {
 		return nil, fmt.Errorf("sasl.oauthbearer.token.endpoint.url %w", err)
@@ -52,9 +52,9 @@ func NewTokenClient(from TokenSource) (Client, error) {
 		})}, nil
 	}
 	if from.ClientID == "" || from.ClientSecret == "" {
-		return nil, errors.New("there are no sasl.oauthbearer.client.credentials.client.id and client.secret to get tokens with")
+		return nil, errors.New("sasl.oauthbearer.client.credentials.client.id and client.secret are required to get tokens")
 	}
-	return tokenClient{oauth.Oauth((&provided{from: from}).get)}, nil
+	return tokenClient{oauth.Oauth((&tokenCache{from: from}).get)}, nil
 }
 
 // tokenClient reports the server's reason for refusing a token, which the library drops.
@@ -84,24 +84,25 @@ func filePath(address string) (path string, isFile bool) {
 	return cmp.Or(u.Path, u.Opaque), true
 }
 
-// provided is the token of a provider, which is good for several logins.
-type provided struct {
+// tokenCache caches a token from the provider, for use in several logins.
+type tokenCache struct {
 	from TokenSource
 
-	mu            sync.Mutex // held while the provider is asked: one request is enough for all
+	mu            sync.Mutex // held during a request to the provider, so that concurrent logins share it
 	token         string
 	renew, expire time.Time
 }
 
-// get returns the token. After four fifths of its life it asks for a new one, and goes on with the old one if there is none.
-func (p *provided) get(ctx context.Context) (oauth.Auth, error) {
+// get returns the token. After 80% of its lifetime it requests a new token, and keeps the old token if
+// that fails.
+func (p *tokenCache) get(ctx context.Context) (oauth.Auth, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.from.Now()
 	if now.Before(p.renew) {
 		return oauth.Auth{Token: p.token, Extensions: p.from.Extensions}, nil
 	}
-	token, life, err := p.from.ask(ctx)
+	token, life, err := p.from.requestToken(ctx)
 	switch {
 	case err == nil:
 		p.token, p.renew, p.expire = token, now.Add(life*4/5), now.Add(life)
@@ -111,8 +112,9 @@ func (p *provided) get(ctx context.Context) (oauth.Auth, error) {
 	return oauth.Auth{Token: p.token, Extensions: p.from.Extensions}, nil
 }
 
-// ask gets a token by the grant for clients. life is how long it is good, 0 when the provider does not say.
-func (s *TokenSource) ask(ctx context.Context) (token string, life time.Duration, err error) {
+// requestToken requests a token with the client credentials grant. life is its lifetime, or 0 if the provider
+// gives none.
+func (s *TokenSource) requestToken(ctx context.Context) (token string, life time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
 	form := url.Values{"grant_type": {"client_credentials"}}
@@ -135,26 +137,26 @@ func (s *TokenSource) ask(ctx context.Context) (token string, life time.Duration
 	if err != nil {
 		return "", 0, err
 	}
-	var answer struct {
+	var response struct {
 		Token   string  `json:"access_token"`
 		Seconds float64 `json:"expires_in"`
 		Error   string  `json:"error"`
 	}
-	wrong := json.Unmarshal(text, &answer)
+	wrong := json.Unmarshal(text, &response)
 	switch {
 	case resp.StatusCode != http.StatusOK:
-		return "", 0, fmt.Errorf("%s answers %s %s", s.URL, resp.Status, answer.Error)
-	case wrong != nil || answer.Token == "":
-		return "", 0, fmt.Errorf("the answer of %s has no access_token", s.URL)
+		return "", 0, fmt.Errorf("%s responded with %s %s", s.URL, resp.Status, response.Error)
+	case wrong != nil || response.Token == "":
+		return "", 0, fmt.Errorf("the response from %s has no access_token", s.URL)
 	}
-	if life = time.Duration(answer.Seconds * float64(time.Second)); life <= 0 {
-		life = max(0, tokenEnd(answer.Token).Sub(s.Now()))
+	if life = time.Duration(response.Seconds * float64(time.Second)); life <= 0 {
+		life = max(0, tokenExpiry(response.Token).Sub(s.Now()))
 	}
-	return answer.Token, life, nil
+	return response.Token, life, nil
 }
 
-// tokenEnd returns when a token in the form of RFC 7519 ends, the zero time for others.
-func tokenEnd(token string) time.Time {
+// tokenExpiry returns the expiry time of a JWT (RFC 7519), or the zero time for other tokens.
+func tokenExpiry(token string) time.Time {
 	var claims struct {
 		Expires float64 `json:"exp"`
 	}

@@ -20,7 +20,7 @@ func firstMessage(t *testing.T, c Client) (string, error) {
 }
 
 func TestTokensOfAProvider(t *testing.T) {
-	clock, asked, answer, status := time.Unix(1e9, 0), 0, "", http.StatusOK
+	clock, asked, response, status := time.Unix(1e9, 0), 0, "", http.StatusOK
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked++
 		id, secret, _ := r.BasicAuth()
@@ -28,7 +28,7 @@ func TestTokensOfAProvider(t *testing.T) {
 			t.Errorf("%s %v of %s:%s", r.Method, r.Form, id, secret)
 		}
 		w.WriteHeader(status)
-		fmt.Fprint(w, answer)
+		fmt.Fprint(w, response)
 	}))
 	defer provider.Close()
 	c, err := NewTokenClient(TokenSource{URL: provider.URL, ClientID: "node", ClientSecret: "s", Scope: "kafka", Now: func() time.Time { return clock }})
@@ -38,7 +38,7 @@ func TestTokensOfAProvider(t *testing.T) {
 	claims := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, clock.Add(300*time.Second).Unix()))
 	for i, step := range []struct {
 		after      time.Duration
-		answer     string
+		response   string
 		status     int
 		want, fail string
 		asked      int
@@ -55,7 +55,7 @@ func TestTokensOfAProvider(t *testing.T) {
 		{10 * time.Second, `{"access_token":"c"}`, 200, "c", "", 8},
 		{0, `{"access_token":"d"}`, 200, "d", "", 9}, // nobody says how long c is good
 	} {
-		clock, answer, status = clock.Add(step.after), step.answer, step.status
+		clock, response, status = clock.Add(step.after), step.response, step.status
 		message, err := firstMessage(t, c)
 		if step.fail != "" && (err == nil || !strings.Contains(err.Error(), step.fail)) || step.fail == "" && message != "n,,\x01auth=Bearer "+step.want+"\x01\x01" || asked != step.asked {
 			t.Errorf("step %d: %q, %v, asked %d times", i, message, err, asked)
@@ -81,8 +81,8 @@ func TestTokensOfAFile(t *testing.T) {
 		}
 	}
 	for want, from := range map[string]TokenSource{
-		"there is no sasl.oauth":   {},
-		"begins neither with":      {URL: "tokens"},
+		"endpoint.url is required": {},
+		"must start with":          {URL: "tokens"},
 		"client.id and client.sec": {URL: "https://example.org/tokens", ClientID: "x"},
 	} {
 		if _, err := NewTokenClient(from); err == nil || !strings.Contains(err.Error(), want) {

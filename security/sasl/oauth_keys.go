@@ -18,17 +18,17 @@ import (
 	"kserver/security/certificates"
 )
 
-// KeysConfig says where the keys are that sign tokens.
+// KeysConfig locates the keys that verify token signatures.
 type KeysConfig struct {
-	// URL is the address of a set of keys in JSON (RFC 7517): http, https or file.
+	// URL is the http, https or file URL of a JWKS (RFC 7517).
 	URL string
-	// TLS is for connections to that address; nil trusts the system's authorities.
+	// TLS configures connections to URL; nil trusts the system's CAs.
 	TLS *certificates.Config
-	// Refresh is the time between two readings. A file is read every 10 s, at least.
+	// Refresh is the reload interval. A file is reloaded at least every 10 s.
 	Refresh time.Duration
-	// Backoff is the pause after a reading that failed. It doubles with each failure up to BackoffMax.
+	// Backoff is the delay after a failed load. It doubles with each failure up to BackoffMax.
 	Backoff, BackoffMax time.Duration
-	// Logger is told when the keys cannot be read, and when they can again.
+	// Logger reports when loading fails and when it recovers.
 	Logger *slog.Logger
 }
 
@@ -37,32 +37,32 @@ func CheckKeysURL(address string) error {
 	u, err := url.Parse(address)
 	switch {
 	case err != nil:
-		return errors.New("is no URL")
+		return errors.New("is not a URL")
 	case u.Scheme == "file" && u.Path != "" && (u.Host == "" || u.Host == "localhost"):
 		return nil
 	case (u.Scheme == "http" || u.Scheme == "https") && u.Host != "":
 		return nil
 	}
-	return errors.New("begins neither with https:// nor with http://, and is no file:///path")
+	return errors.New("must start with https://, http:// or file:///")
 }
 
-// Keys are the keys that sign tokens. A goroutine reads them again and again until Close.
+// Keys holds the keys that verify token signatures. A goroutine reloads them periodically until Close.
 type Keys struct {
 	cfg   KeysConfig
 	set   atomic.Pointer[jose.JSONWebKeySet]
-	again chan struct{} // has a value when a token names a key that is not there
+	again chan struct{} // signaled when a token names an unknown key
 	stop  context.CancelFunc
 	done  chan struct{}
 }
 
 const (
-	keysTimeout   = 10 * time.Second
-	maxKeysBytes  = 1 << 20
-	fileInterval  = 10 * time.Second
-	shortestPause = 10 * time.Second // between readings, when tokens name unknown keys
+	keysTimeout       = 10 * time.Second
+	maxKeysBytes      = 1 << 20
+	fileInterval      = 10 * time.Second
+	minReloadInterval = 10 * time.Second // between reloads caused by unknown keys
 )
 
-// ReadKeys begins to read keys. It does not wait for them: until they are there, no token is good.
+// ReadKeys starts loading keys in the background. All tokens are rejected until the keys are loaded.
 func ReadKeys(cfg KeysConfig) *Keys {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -74,13 +74,14 @@ func ReadKeys(cfg KeysConfig) *Keys {
 	return k
 }
 
-// Close ends the reading.
+// Close stops reloading.
 func (k *Keys) Close() {
 	k.stop()
 	<-k.done
 }
 
-// find returns the keys that may have signed a token: those of the id, or all when the token names none.
+// find returns the keys that may have signed a token: the keys with this id, or all keys if id is
+// empty.
 func (k *Keys) find(id string) []jose.JSONWebKey {
 	set := k.set.Load()
 	if id == "" {
@@ -111,24 +112,24 @@ func (k *Keys) run(ctx context.Context) {
 		switch {
 		case err != nil:
 			if !failed {
-				k.cfg.Logger.Warn("cannot read the keys that verify tokens: trying again", "url", k.cfg.URL, "err", err)
+				k.cfg.Logger.Warn("cannot load the JWKS that verifies tokens: retrying", "url", k.cfg.URL, "err", err)
 			}
 			pause, again, failed = backoff, nil, true
 			backoff = min(2*backoff, k.cfg.BackoffMax)
 		default:
 			if failed {
-				k.cfg.Logger.Info("the keys that verify tokens can be read again", "url", k.cfg.URL)
+				k.cfg.Logger.Info("loaded the JWKS after earlier failures", "url", k.cfg.URL)
 			}
 			k.set.Store(set)
 			backoff, failed = k.cfg.Backoff, false
 		}
-		if !wait(ctx, max(time.Millisecond, min(pause, shortestPause)), nil) || !wait(ctx, pause-shortestPause, again) {
+		if !wait(ctx, max(time.Millisecond, min(pause, minReloadInterval)), nil) || !wait(ctx, pause-minReloadInterval, again) {
 			return
 		}
 	}
 }
 
-// wait returns after d, or when there is a value, and reports whether to go on.
+// wait blocks for d or until value is signaled, and reports whether ctx is still active.
 func wait(ctx context.Context, d time.Duration, value <-chan struct{}) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
@@ -162,11 +163,11 @@ func (k *Keys) read(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	return parseKeys(text)
 }
 
-// parseKeys reads a set of keys, without those of a kind that this release does not know.
+// parseKeys parses a JWKS, skipping keys of unsupported types.
 func parseKeys(text []byte) (*jose.JSONWebKeySet, error) {
 	var raw struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(text, &raw); err != nil {
-		return nil, fmt.Errorf("not a set of keys in JSON: %w", err)
+		return nil, fmt.Errorf("not a valid JWKS: %w", err)
 	}
 	set := &jose.JSONWebKeySet{}
 	for _, r := range raw.Keys {
@@ -202,7 +203,7 @@ func fetch(ctx context.Context, client *http.Client, address string) (io.ReadClo
 	}
 	if resp.StatusCode != http.StatusOK {
 		_ = resp.Body.Close()
-		return nil, fmt.Errorf("the answer is %s", resp.Status)
+		return nil, fmt.Errorf("the response status is %s", resp.Status)
 	}
 	return resp.Body, nil
 }

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// TokenVerifier looks at a token and says whose it is, and until when. Its errors are for the log.
+// TokenVerifier verifies a token and returns its user and expiry time. Its errors are only logged.
 type TokenVerifier interface {
 	Verify(token string) (Identity, error)
 }
 
-// oauthServer is the server's side of OAUTHBEARER (RFC 7628). A token that is not good is answered with an error in JSON;
-// the login fails when the client has confirmed that.
+// oauthServer is the server side of OAUTHBEARER (RFC 7628). It responds to an invalid token with a
+// JSON error, and fails once the client has acknowledged the error.
 type oauthServer struct {
 	verifier TokenVerifier
 	refusal  *Refusal // nil until a token is refused
@@ -53,7 +53,7 @@ func (s *oauthServer) Next(message []byte) ([]byte, *Identity, error) {
 		return []byte(s.refusal.Public), nil, nil
 	}
 	if id, ok := plainName(m[1]); !ok || id != "" && id != who.User {
-		return nil, nil, tell("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", id, who.User)
+		return nil, nil, refusePublicly("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", id, who.User)
 	}
 	return []byte{}, &who, nil
 }

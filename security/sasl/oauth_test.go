@@ -77,20 +77,20 @@ func TestClaims(t *testing.T) {
 		{good.with("aud", "kafka"), ""},
 		{good.with("scope", []string{"write", "read"}), ""},
 		{good.with("exp", now.Unix()-29), ""},
-		{good.with("exp", now.Unix()-30), "the token ended at 2026-01-02T03:03:35Z"},
+		{good.with("exp", now.Unix()-30), "the token expired at 2026-01-02T03:03:35Z"},
 		{good.with("exp", nil), "the claim exp is missing"},
-		{good.with("exp", "soon"), "the claim exp is no time"},
-		{good.with("nbf", now.Unix()+31), "from the future"},
-		{good.with("iat", now.Unix()+31), "from the future"},
+		{good.with("exp", "soon"), "the claim exp is not a timestamp"},
+		{good.with("nbf", now.Unix()+31), "is not valid yet"},
+		{good.with("iat", now.Unix()+31), "is not valid yet"},
 		{good.with("sub", nil), "the claim sub names no user"},
 		{good.with("sub", 7), "the claim sub names no user"},
 		{good.with("sub", " "), "the claim sub names no user"},
 		{good.with("iss", "https://issuer/"), `the issuer is "https://issuer/", not "https://issuer"`},
 		{good.with("iss", nil), `the issuer is ""`},
-		{good.with("aud", nil), "is none of"},
-		{good.with("aud", "Kafka"), "is none of"},
-		{good.with("scope", "readwrite"), `has no "read"`},
-		{good.with("scope", 1), "neither a text nor a list"},
+		{good.with("aud", nil), "is not one of"},
+		{good.with("aud", "Kafka"), "is not one of"},
+		{good.with("scope", "readwrite"), `does not include "read"`},
+		{good.with("scope", 1), "neither a string nor a list"},
 	} {
 		who, err := verifier.Verify(c.token.unsecured())
 		if c.err == "" && (err != nil || who.User != "alice") || c.err != "" && (err == nil || !strings.Contains(err.Error(), c.err)) {
@@ -169,9 +169,9 @@ func TestLoginWithToken(t *testing.T) {
 		t.Error("alice logs in as bob")
 	}
 	s := NewOAuth(verifier)
-	answer, who, err := s.Next([]byte("n,,\x01auth=Bearer " + token + "x\x01\x01"))
-	if string(answer) != `{"status":"invalid_token"}` || who != nil || err != nil {
-		t.Errorf("%s, %v, %v", answer, who, err)
+	response, who, err := s.Next([]byte("n,,\x01auth=Bearer " + token + "x\x01\x01"))
+	if string(response) != `{"status":"invalid_token"}` || who != nil || err != nil {
+		t.Errorf("%s, %v, %v", response, who, err)
 	}
 	_, _, err = s.Next([]byte{1})
 	if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.Public != `{"status":"invalid_token"}` {

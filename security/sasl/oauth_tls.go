@@ -7,8 +7,8 @@ import (
 	"kserver/security/certificates"
 )
 
-// ProviderTLS returns what the ssl.* options of a module for OAUTHBEARER say about connections to
-// the provider, nil without such options. It opens no file.
+// ProviderTLS returns the TLS settings for connections to the identity provider, from the ssl.*
+// options of an OAUTHBEARER module, or nil if there are none. It opens no file.
 func (j JAAS) ProviderTLS() (*certificates.Config, error) {
 	if len(j.withPrefix("ssl.")) == 0 {
 		return nil, nil
@@ -25,7 +25,7 @@ func (j JAAS) ProviderTLS() (*certificates.Config, error) {
 
 func optionError(err error) error { return fmt.Errorf("the JAAS option %w", err) }
 
-// CheckProviderTLS reads the stores of a result of ProviderTLS, so that a mistake shows at the start.
+// CheckProviderTLS loads the stores of a ProviderTLS result, so that mistakes are reported at startup.
 func CheckProviderTLS(cfg *certificates.Config) error {
 	if cfg == nil {
 		return nil

@@ -13,12 +13,12 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// OAuthConfig is what tokens must have.
+// OAuthConfig holds the requirements that tokens must meet.
 type OAuthConfig struct {
 	// Audiences are the names of this cluster, of which a signed token must have one. Without any,
 	// only tokens that name no audience are accepted.
 	Audiences []string
-	// Issuer must have made the token; "" asks for no issuer.
+	// Issuer is the required issuer; "" accepts any issuer.
 	Issuer string
 	// ClockSkew is by how much the clocks of the issuer and this machine may differ.
 	ClockSkew time.Duration
@@ -42,7 +42,8 @@ type verifier struct {
 // NewVerifier accepts tokens that one of the keys has signed.
 func NewVerifier(c OAuthConfig, keys *Keys) TokenVerifier { return newVerifier(c, keys.open) }
 
-// NewUnsecuredVerifier accepts tokens without a signature, as Kafka does for tests and development: anybody can be anybody.
+// NewUnsecuredVerifier accepts unsigned tokens, as Kafka does for tests and development. Any client
+// can then claim any identity.
 func NewUnsecuredVerifier(c OAuthConfig) TokenVerifier {
 	v := newVerifier(c, openUnsecured)
 	v.anyAudience = true
@@ -91,12 +92,12 @@ func (v *verifier) Verify(token string) (Identity, error) {
 	}
 	scope, err := texts(claims[v.ScopeClaim])
 	if err != nil {
-		return Identity{}, fmt.Errorf("the claim %s is neither a text nor a list of them", v.ScopeClaim)
+		return Identity{}, fmt.Errorf("the claim %s is neither a string nor a list of strings", v.ScopeClaim)
 	}
 	scope = strings.Fields(strings.Join(scope, " "))
 	for _, s := range v.RequiredScope {
 		if !slices.Contains(scope, s) {
-			return Identity{}, fmt.Errorf("the scope %q has no %q", scope, s)
+			return Identity{}, fmt.Errorf("the scope %q does not include %q", scope, s)
 		}
 	}
 	return Identity{User: strings.TrimSpace(user), Expires: expires}, nil
@@ -113,12 +114,12 @@ func (v *verifier) checkAudience(claim json.RawMessage) error {
 	case len(v.Audiences) == 0:
 		return fmt.Errorf("the token is for the audience %q, and sasl.oauthbearer.expected.audience is not set", audiences)
 	case !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(v.Audiences, a) }):
-		return fmt.Errorf("the audience %q is none of %q", audiences, v.Audiences)
+		return fmt.Errorf("the audience %q is not one of %q", audiences, v.Audiences)
 	}
 	return nil
 }
 
-// checkTimes compares the token's times with the clock, and returns when it ends.
+// checkTimes validates the token's time claims and returns its expiry time.
 func (v *verifier) checkTimes(claims map[string]json.RawMessage) (expires time.Time, err error) {
 	times := make(map[string]time.Time, 3)
 	for _, name := range []string{"exp", "iat", "nbf"} {
@@ -126,7 +127,7 @@ func (v *verifier) checkTimes(claims map[string]json.RawMessage) (expires time.T
 		switch raw, ok := claims[name]; {
 		case !ok:
 		case json.Unmarshal(raw, &seconds) != nil || seconds < 0 || seconds > math.MaxInt32*1000:
-			return expires, fmt.Errorf("the claim %s is no time", name)
+			return expires, fmt.Errorf("the claim %s is not a timestamp", name)
 		default:
 			times[name] = time.UnixMilli(int64(seconds * 1000))
 		}
@@ -135,16 +136,16 @@ func (v *verifier) checkTimes(claims map[string]json.RawMessage) (expires time.T
 	expires = times["exp"]
 	switch {
 	case expires.IsZero():
-		return expires, errors.New("the token has no end: the claim exp is missing")
+		return expires, errors.New("the token has no expiry time: the claim exp is missing")
 	case !now.Add(-v.ClockSkew).Before(expires):
-		return expires, fmt.Errorf("the token ended at %s", expires.UTC().Format(time.RFC3339))
+		return expires, fmt.Errorf("the token expired at %s", expires.UTC().Format(time.RFC3339))
 	case times["nbf"].After(now.Add(v.ClockSkew)) || times["iat"].After(now.Add(v.ClockSkew)):
-		return expires, errors.New("the token is from the future")
+		return expires, errors.New("the token is not valid yet")
 	}
 	return expires, nil
 }
 
-// texts reads a claim that is a text or a list of them; a missing one is empty.
+// texts parses a claim that is a string or a list of strings. A missing claim is empty.
 func texts(raw json.RawMessage) (out []string, err error) {
 	var one string
 	switch {
@@ -160,16 +161,16 @@ func texts(raw json.RawMessage) (out []string, err error) {
 func openUnsecured(token string) ([]byte, error) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 || parts[2] != "" {
-		return nil, errors.New("the token is not header.claims. without a signature")
+		return nil, errors.New("the token is not an unsigned JWT of the form header.claims.")
 	}
 	var header struct{ Alg string }
 	if raw, err := base64.RawURLEncoding.DecodeString(parts[0]); err != nil || json.Unmarshal(raw, &header) != nil || header.Alg != "none" {
-		return nil, errors.New(`the token's header has not the algorithm "none"`)
+		return nil, errors.New(`the algorithm in the token's header is not "none"`)
 	}
 	return base64.RawURLEncoding.DecodeString(parts[1])
 }
 
-// signatures are the algorithms a token may be signed with: those whose keys for checking are no secret.
+// signatures lists the accepted signature algorithms: only asymmetric ones.
 var signatures = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
@@ -178,7 +179,7 @@ var signatures = []jose.SignatureAlgorithm{
 func (k *Keys) open(token string) ([]byte, error) {
 	signed, err := jose.ParseSignedCompact(token, signatures)
 	if err != nil {
-		return nil, fmt.Errorf("the token is no signed JWT: %w", err)
+		return nil, fmt.Errorf("the token is not a signed JWT: %w", err)
 	}
 	id := signed.Signatures[0].Header.KeyID
 	candidates := k.find(id)

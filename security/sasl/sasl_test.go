@@ -20,11 +20,11 @@ func talk(t *testing.T, m client.Mechanism, server Exchange) (*Identity, error) 
 		t.Fatal(err)
 	}
 	for {
-		answer, who, err := server.Next(message)
+		response, who, err := server.Next(message)
 		if err != nil {
 			return nil, err
 		}
-		done, next, err := session.Challenge(answer)
+		done, next, err := session.Challenge(response)
 		if err != nil {
 			t.Fatalf("the client refuses the server: %v", err)
 		}
@@ -126,16 +126,16 @@ func TestExampleOfTheStandard(t *testing.T) {
 	begin := func() *scramServer {
 		s := NewScram(SHA256, users{ScramSHA256 + "user": SHA256.Credential(salted, salt, 4096)}).(*scramServer)
 		s.nonce = func() string { return "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0" }
-		answer, _, err := s.Next([]byte("n,,n=user,r=rOprNGfwEbeRWgbNEkqO"))
-		if want := "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096"; string(answer) != want || err != nil {
-			t.Fatalf("%s, %v, want %s", answer, err, want)
+		response, _, err := s.Next([]byte("n,,n=user,r=rOprNGfwEbeRWgbNEkqO"))
+		if want := "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096"; string(response) != want || err != nil {
+			t.Fatalf("%s, %v, want %s", response, err, want)
 		}
 		return s
 	}
 	final := "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="
-	answer, who, err := begin().Next([]byte(final))
-	if want := "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="; string(answer) != want || err != nil || who.User != "user" {
-		t.Fatalf("%s, %v, %v, want %s", answer, who, err, want)
+	response, who, err := begin().Next([]byte(final))
+	if want := "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="; string(response) != want || err != nil || who.User != "user" {
+		t.Fatalf("%s, %v, %v, want %s", response, who, err, want)
 	}
 	for _, wrong := range []string{
 		strings.Replace(final, "rOprNGfwEbeRWgbNEkqO", "", 1), // ends as it should
@@ -159,12 +159,12 @@ func TestDoubledNonce(t *testing.T) {
 	for nonces, good := range map[string]bool{"own own server": true, "own server": true, "own own own server": false, "other own server": false, "server": false, "own server server": false} {
 		s := NewScram(SHA256, users{ScramSHA256 + "u": SHA256.Credential(salted, []byte("salt"), MinIterations)}).(*scramServer)
 		s.nonce = func() string { return "server" }
-		answer, _, err := s.Next([]byte("n,,n=u,r=own"))
+		response, _, err := s.Next([]byte("n,,n=u,r=own"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		final := "c=biws,r=" + strings.ReplaceAll(nonces, " ", "")
-		signed := "n=u,r=own," + string(answer) + "," + final
+		signed := "n=u,r=own," + string(response) + "," + final
 		proof, stored := SHA256.hmac(salted, "Client Key"), SHA256.Credential(salted, nil, 0).StoredKey
 		for i, b := range SHA256.hmac(stored, signed) {
 			proof[i] ^= b
@@ -178,11 +178,11 @@ func TestDoubledNonce(t *testing.T) {
 func TestUnknownUsersLookLikeOthers(t *testing.T) {
 	u := newUsers(t)
 	salt := func(name string) string {
-		answer, _, err := NewScram(SHA256, u).Next([]byte("n,,n=" + name + ",r=x"))
+		response, _, err := NewScram(SHA256, u).Next([]byte("n,,n=" + name + ",r=x"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, rest, _ := strings.Cut(string(answer), ",")
+		_, rest, _ := strings.Cut(string(response), ",")
 		return rest
 	}
 	alice, carol, dave := salt("alice"), salt("carol"), salt("dave")
@@ -229,7 +229,7 @@ func FuzzExchanges(f *testing.F) {
 			NewOAuth(NewUnsecuredVerifier(OAuthConfig{})), NewOAuth(NewVerifier(OAuthConfig{}, keys)),
 		}[kind%5]
 		for _, message := range [][]byte{first, second} {
-			answer, who, err := e.Next(message)
+			response, who, err := e.Next(message)
 			if err != nil {
 				if _, ok := errors.AsType[*Refusal](err); !ok || who != nil {
 					t.Fatalf("%v with the error %v", who, err)
@@ -242,7 +242,7 @@ func FuzzExchanges(f *testing.F) {
 				}
 				return
 			}
-			if len(answer) == 0 {
+			if len(response) == 0 {
 				t.Fatal("no answer, no end and no error")
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"math/big"
 )
 
-// MinIterations and MaxIterations bound how often a password is hashed, as in Kafka.
+// MinIterations and MaxIterations bound the iteration count, as in Kafka.
 const (
 	MinIterations = 4096
 	MaxIterations = 16384
@@ -25,10 +25,10 @@ const (
 	SHA512 ScramMechanism = 2
 )
 
-// ScramMechanisms are those there are.
+// ScramMechanisms lists the supported mechanisms.
 var ScramMechanisms = []ScramMechanism{SHA256, SHA512}
 
-// ScramByName finds a mechanism; ok is false for a name of another kind.
+// ScramByName returns the mechanism with this name; ok is false if it is not a SCRAM mechanism.
 func ScramByName(name string) (m ScramMechanism, ok bool) {
 	for _, m := range ScramMechanisms {
 		if m.String() == name {
@@ -65,19 +65,19 @@ func (m ScramMechanism) hmac(key []byte, text string) []byte {
 	return mac.Sum(nil)
 }
 
-// ScramCredential is what a server keeps of a password: enough to recognize it, and too little to log in with.
+// ScramCredential is what a server stores for a password: enough to verify it, but not to log in.
 type ScramCredential struct {
 	Salt, StoredKey, ServerKey []byte
 	Iterations                 int
 }
 
-// SaltedPassword is what a client makes of a password, and what it sends to set one. As Kafka's clients do, it takes the
-// password's bytes as they are.
+// SaltedPassword derives the salted password, which a client also sends to set a credential. Like
+// Kafka's clients, it does not normalize the password.
 func (m ScramMechanism) SaltedPassword(password string, salt []byte, iterations int) ([]byte, error) {
 	return pbkdf2.Key(m.hash, password, salt, iterations, m.KeyBytes())
 }
 
-// Credential is what the server keeps of a salted password.
+// Credential derives the stored credential from a salted password.
 func (m ScramMechanism) Credential(salted, salt []byte, iterations int) ScramCredential {
 	stored := m.hash()
 	stored.Write(m.hmac(salted, "Client Key"))
@@ -94,7 +94,7 @@ func (m ScramMechanism) NewCredential(password string, iterations int) (ScramCre
 	return m.Credential(salted, salt, iterations), nil
 }
 
-// randomText has 130 random bits in the digits and letters that Kafka makes salts and nonces of.
+// randomText returns 130 random bits in the alphabet that Kafka uses for salts and nonces.
 func randomText() string {
 	var b [17]byte
 	_, _ = rand.Read(b[:]) // never fails
@@ -102,8 +102,9 @@ func randomText() string {
 	return new(big.Int).SetBytes(b[:]).Text(36)
 }
 
-// Decoy makes a credential for a user that does not exist. It looks like model, which another user has, and is the same
-// each time, on every broker: so a client cannot find out which users there are.
+// Decoy returns a fake credential for a user that does not exist. It resembles model, a real user's
+// credential, and is the same every time and on every broker, so that clients cannot find out which
+// users exist.
 func (m ScramMechanism) Decoy(model ScramCredential, user string) ScramCredential {
 	secret := sha512.New()
 	secret.Write(model.StoredKey)
@@ -113,7 +114,7 @@ func (m ScramMechanism) Decoy(model ScramCredential, user string) ScramCredentia
 	return ScramCredential{Salt: likeSalt(model.Salt, sum), StoredKey: make([]byte, m.KeyBytes()), ServerKey: sum, Iterations: max(model.Iterations, MinIterations)}
 }
 
-// likeSalt makes a salt from random bytes, in the length and the alphabet of another.
+// likeSalt builds a salt from random bytes, with the length and alphabet of model.
 func likeSalt(model, random []byte) []byte {
 	const alphabet = "0123456789abcdefghijklmnopqrstuvwxyz"
 	length, text := len(model), true

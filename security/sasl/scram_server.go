@@ -11,12 +11,13 @@ import (
 	"unicode/utf8"
 )
 
-// Credentials finds what clients log in with by SCRAM. Any goroutine may call it.
+// Credentials looks up SCRAM credentials. It is safe for concurrent use.
 type Credentials interface {
-	// User finds a user's credential. For one that does not exist, ok is false and the credential a Decoy.
+	// User returns a user's credential. For an unknown user, ok is false and the credential is a
+	// Decoy.
 	User(m ScramMechanism, name string) (c ScramCredential, ok bool)
-	// Token finds the credential of a delegation token, who owns it, and when it ends. For one that does not exist, ok is
-	// false and the credential a Decoy.
+	// Token returns the credential, owner and expiry time of a delegation token. For an unknown token,
+	// ok is false and the credential is a Decoy.
 	Token(m ScramMechanism, id string) (c ScramCredential, owner string, expires time.Time, ok bool)
 }
 
@@ -30,8 +31,8 @@ type scramServer struct {
 	exists     bool
 	credential ScramCredential
 	ownNonce   string // the client's
-	fullNonce  string // that and the server's; "" before the first message
-	begin      string // of the text that both sides sign
+	fullNonce  string // client nonce plus server nonce; "" before the first message
+	begin      string // start of the AuthMessage that both sides sign
 }
 
 // NewScram begins a login by SCRAM.
@@ -51,13 +52,13 @@ func (s *scramServer) Next(message []byte) ([]byte, *Identity, error) {
 		return nil, nil, refuse("the message is not UTF-8")
 	}
 	if s.fullNonce == "" {
-		answer, err := s.first(string(message))
-		return answer, nil, err
+		response, err := s.first(string(message))
+		return response, nil, err
 	}
 	return s.final(string(message))
 }
 
-// first takes the client's name and nonce, and answers with the salt.
+// first processes the client's name and nonce, and responds with the salt.
 func (s *scramServer) first(message string) ([]byte, error) {
 	m := clientFirst.FindStringSubmatch(message)
 	if m == nil {
@@ -69,7 +70,7 @@ func (s *scramServer) first(message string) ([]byte, error) {
 		return nil, refuse("the name %q is not encoded as RFC 5802 says", name)
 	}
 	if id, ok := plainName(authzid); !ok || id != "" && id != user {
-		return nil, tell("Authentication failed: Client requested an authorization id that is different from username")
+		return nil, refusePublicly("Authentication failed: Client requested an authorization id that is different from username")
 	}
 	s.who = Identity{User: user, Token: strings.Contains(strings.ToLower(extensions)+",", ",tokenauth=true,")}
 	if s.who.Token {
@@ -78,14 +79,15 @@ func (s *scramServer) first(message string) ([]byte, error) {
 		s.credential, s.exists = s.credentials.User(s.mechanism, user)
 	}
 	s.ownNonce, s.fullNonce = nonce, nonce+s.nonce()
-	answer := fmt.Sprintf("r=%s,s=%s,i=%d", s.fullNonce, base64.StdEncoding.EncodeToString(s.credential.Salt), s.credential.Iterations)
-	s.begin = bare + "," + answer + ","
-	return []byte(answer), nil
+	response := fmt.Sprintf("r=%s,s=%s,i=%d", s.fullNonce, base64.StdEncoding.EncodeToString(s.credential.Salt), s.credential.Iterations)
+	s.begin = bare + "," + response + ","
+	return []byte(response), nil
 }
 
-// final compares the client's proof, and answers with the server's. librdkafka before 2.6.1 has its own nonce twice: the
-// full one is there all the same. What the client says of channel binding is not
-// compared: the server has none, and the name that it could protect must be the user's.
+// final verifies the client's proof and responds with the server signature. librdkafka before 2.6.1
+// repeats its own nonce, but still includes the full nonce. The client's channel binding data is not
+// checked: the server has no channel binding, and the authorization id that it could protect must
+// equal the user name.
 func (s *scramServer) final(message string) ([]byte, *Identity, error) {
 	m := clientFinal.FindStringSubmatch(message)
 	if m == nil {
@@ -97,9 +99,9 @@ func (s *scramServer) final(message string) ([]byte, *Identity, error) {
 	key := s.mechanism.hmac(s.credential.StoredKey, signed)
 	switch {
 	case nonce != s.fullNonce && nonce != s.ownNonce+s.fullNonce:
-		return nil, nil, refuse("the client's nonce is not the one of this login")
+		return nil, nil, refuse("the client's nonce does not match this exchange")
 	case err != nil || len(proof) != len(key):
-		return nil, nil, refuse("the proof has not the length of a key")
+		return nil, nil, refuse("the client proof has the wrong length")
 	}
 	for i := range key {
 		key[i] ^= proof[i]
@@ -113,13 +115,13 @@ func (s *scramServer) final(message string) ([]byte, *Identity, error) {
 	case !s.exists:
 		return nil, nil, refuse("user %q has no credential for %s", s.who.User, s.mechanism)
 	case !right:
-		return nil, nil, refuse("wrong password of user %q", s.who.User)
+		return nil, nil, refuse("wrong password for user %q", s.who.User)
 	}
 	signature := s.mechanism.hmac(s.credential.ServerKey, signed)
 	return bytes.Join([][]byte{[]byte("v="), base64.StdEncoding.AppendEncode(nil, signature)}, nil), &s.who, nil
 }
 
-// plainName takes back the encoding of '=' and ',' in names.
+// plainName decodes the escaped '=' and ',' in a name.
 func plainName(encoded string) (string, bool) {
 	rest := strings.NewReplacer("=2C", "", "=3D", "").Replace(encoded)
 	return strings.NewReplacer("=2C", ",", "=3D", "=").Replace(encoded), !strings.Contains(rest, "=")

@@ -6,14 +6,14 @@ import (
 	"encoding/base64"
 )
 
-// TokenHMAC is what a client shows of a delegation token: a hash of its id that only those who have the secret can make.
+// TokenHMAC returns the HMAC of a delegation token's id, which only holders of the secret can compute.
 func TokenHMAC(secret, id string) []byte {
 	mac := hmac.New(sha512.New, []byte(secret))
 	mac.Write([]byte(id))
 	return mac.Sum(nil)
 }
 
-// TokenPassword is the password of a delegation token, whose id is the user's name.
+// TokenPassword returns the SCRAM password of a delegation token. The token id is the user name.
 func TokenPassword(secret, id string) string {
 	return base64.StdEncoding.EncodeToString(TokenHMAC(secret, id))
 }

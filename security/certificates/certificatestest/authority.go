@@ -18,7 +18,7 @@ import (
 
 // Authority signs certificates.
 type Authority struct {
-	// Certificate is its own, in PEM form.
+	// Certificate is the CA certificate, in PEM format.
 	Certificate string
 
 	key    *ecdsa.PrivateKey
@@ -46,8 +46,8 @@ func New(t testing.TB, name string) *Authority {
 	return a
 }
 
-// Issue makes a certificate for a common name, valid since yesterday for a year, that names hosts. Change, if it is not nil, may change
-// it before it is signed.
+// Issue creates a certificate for a common name and hosts, valid from yesterday for a year. If change
+// is not nil, it may modify the certificate before signing.
 func (a *Authority) Issue(t testing.TB, name string, change func(*x509.Certificate), hosts ...string) Pair {
 	t.Helper()
 	c := template(name)
@@ -73,7 +73,7 @@ func template(name string) *x509.Certificate {
 	}
 }
 
-// sign signs with the authority's key, or with the new one if it has none.
+// sign signs with the CA key, or self-signs if the CA has no key yet.
 func (a *Authority) sign(t testing.TB, c *x509.Certificate) (Pair, *ecdsa.PrivateKey) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -100,7 +100,8 @@ func (a *Authority) sign(t testing.TB, c *x509.Certificate) (Pair, *ecdsa.Privat
 	}, key
 }
 
-// File writes texts one after the other into a file and returns its path. A file that is there is replaced at once.
+// File writes the concatenated texts to a file and returns its path. An existing file is replaced
+// atomically.
 func File(t testing.TB, dir, name string, texts ...string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)

@@ -2,13 +2,13 @@ package certificatestest
 
 import "testing"
 
-// Password is that of the only user of Listener, alice.
+// Password is the password of alice, the only user of Listener.
 const Password = "hush-alice"
 
 const plain = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 
-// Listener returns the settings of a broker, name and value by turns, whose only listener wants TLS and a login, and a properties
-// file with which clients connect to it.
+// Listener returns broker settings (alternating names and values) for a single SASL_SSL listener, and
+// a properties file with which clients connect to it.
 func Listener(t testing.TB) (settings []string, client string) {
 	t.Helper()
 	a, dir := New(t, "Authority"), t.TempDir()

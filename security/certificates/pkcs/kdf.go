@@ -30,7 +30,7 @@ const (
 	maxKeyBytes     = 256
 )
 
-// hashes are by the OID of the hash, and by that of the HMAC with it.
+// hashes is keyed by the OID of each hash and by the OID of its HMAC.
 var hashes = map[string]func() hash.Hash{
 	"1.3.14.3.2.26": sha1.New, oidHMACSHA1: sha1.New,
 	"2.16.840.1.101.3.4.2.4": sha256.New224, "1.2.840.113549.2.8": sha256.New224,

@@ -159,7 +159,7 @@ func (c contentInfo) bags(password string) (bags []safeBag, err error) {
 			der, err = decrypt(encrypted.Content.Scheme, encrypted.Content.Data, password)
 		}
 	default:
-		err = errors.New("the file is not protected by a password, but by a public key")
+		err = errors.New("the file is protected by a public key instead of a password, which is not supported")
 	}
 	if err == nil {
 		err = unmarshal(der, &bags)
