@@ -149,7 +149,7 @@ func TestAdoptionNamesUnreadableSettings(t *testing.T) {
 		&metadata.ConfigRecord{Resource: metadata.ConfigResource{Type: metadata.ResourceBroker}, Name: "log.cleanup.policy", Value: &policy})
 	var warned []string
 	for _, f := range carry(t, PlanAdoption, fsys).Findings {
-		if f.Severity == Warning && strings.Contains(f.Text, "no records are removed before") {
+		if f.Severity == Warning && strings.Contains(f.Text, "no records are deleted until") {
 			warned = append(warned, f.Subject)
 		}
 	}

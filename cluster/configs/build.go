@@ -48,7 +48,7 @@ func (p *parser) duration(key string) time.Duration { return millis(p.long(key))
 func (p *parser) buildIdentity(b *Broker) {
 	node := p.long("node.id")
 	if broker := p.long("broker.id"); p.isSet("broker.id") && broker != node {
-		p.fail("broker.id", fmt.Sprintf("differs from node.id=%d", node), "set node.id only, to a number from 0 up")
+		p.fail("broker.id", fmt.Sprintf("differs from node.id=%d", node), "set node.id only, to 0 or higher")
 	}
 	b.NodeID = int32(node)
 	b.Rack = p.text("broker.rack")
@@ -94,7 +94,7 @@ func (p *parser) buildNetwork(n *Network) {
 			"raise it, or lower socket.request.max.bytes")
 	}
 	if n.EventLoops > maxEventLoops {
-		p.fail("num.network.threads", fmt.Sprintf("is more than %d event loops", maxEventLoops), "one per core is the most that helps")
+		p.fail("num.network.threads", fmt.Sprintf("is more than %d event loops", maxEventLoops), "use at most one per core")
 	}
 	if n.Workers > maxWorkers {
 		p.fail("num.io.threads", fmt.Sprintf("is more than %d threads", maxWorkers), "lower it")
@@ -241,7 +241,7 @@ func (p *parser) consumerAssignors() (names []string) {
 		case "range", classes + "RangeAssignor":
 			names = append(names, "range")
 		default:
-			p.fail(key, fmt.Sprintf("names %q, and there are only uniform and range", name), "delete it; kserver cannot load Java classes")
+			p.fail(key, fmt.Sprintf("names %q, but only uniform and range are supported", name), "delete it; kserver cannot load Java classes")
 		}
 	}
 	return once(names)
@@ -250,10 +250,10 @@ func (p *parser) consumerAssignors() (names []string) {
 // checkInternalTopic rejects settings with which an internal topic cannot be created.
 func (p *parser) checkInternalTopic(prefix string) {
 	if key, least := prefix+".segment.bytes", int64(1<<20); p.long(key) < least {
-		p.fail(key, fmt.Sprintf("is less than %d, the least segment.bytes a topic may have", least), "raise it")
+		p.fail(key, fmt.Sprintf("is less than %d, the minimum segment.bytes of a topic", least), "raise it")
 	}
 	if key := prefix + ".num.partitions"; p.long(key) > maxNewPartitions {
-		p.fail(key, fmt.Sprintf("is more than %d, the most partitions a topic can be made with", maxNewPartitions), "lower it")
+		p.fail(key, fmt.Sprintf("is more than %d, the maximum partition count of a new topic", maxNewPartitions), "lower it")
 	}
 }
 
@@ -261,10 +261,10 @@ func (p *parser) checkInternalTopic(prefix string) {
 // Kafka also starts with them, and they are harmless if every request gives explicit values.
 func (p *parser) checkNewTopics(b *Broker) {
 	if n := b.Topics.ReplicationFactor; n > 1 && b.Roles.Broker && b.Roles.Controller && len(b.Quorum.Voters) < 2 && len(b.Quorum.Others) == 0 {
-		p.notices = append(p.notices, fmt.Sprintf("default.replication.factor=%d: this broker alone holds one replica of a partition, so no topic is created unless its creator asks for one; set it to 1", n))
+		p.notices = append(p.notices, fmt.Sprintf("default.replication.factor=%d: a single broker holds only one replica per partition, so topic creation fails unless the request sets replication factor 1; set it to 1", n))
 	}
 	if n := b.Topics.NumPartitions; n > maxNewPartitions {
-		p.notices = append(p.notices, fmt.Sprintf("num.partitions=%d: a topic is made with %d partitions at most, so none is created unless its creator asks for fewer; lower it", n, maxNewPartitions))
+		p.notices = append(p.notices, fmt.Sprintf("num.partitions=%d: a new topic can have at most %d partitions, so topic creation fails unless the request asks for fewer; lower it", n, maxNewPartitions))
 	}
 }
 
@@ -273,7 +273,7 @@ func (p *parser) checkNewTopics(b *Broker) {
 func (p *parser) checkRelations() {
 	for _, key := range []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"} {
 		if v, ok := p.values[key].parsed.(int64); ok && v == 0 {
-			p.fail(key, "must be -1, to keep records, or at least 1", "correct it")
+			p.fail(key, "must be -1 (unlimited) or at least 1", "correct it")
 		}
 	}
 	for _, key := range []string{"default.replication.factor", "group.min.session.timeout.ms", "log.flush.offset.checkpoint.interval.ms"} {
@@ -290,11 +290,11 @@ func (p *parser) checkRelations() {
 		p.fail("group.min.session.timeout.ms", fmt.Sprintf("is more than group.max.session.timeout.ms=%d", most), "lower it, or raise the other")
 	}
 	if p.long("connections.max.idle.ms") == 0 {
-		p.fail("connections.max.idle.ms", "would close every connection at once", "give a time, or -1 to close none")
+		p.fail("connections.max.idle.ms", "would close every connection at once", "set a timeout, or -1 to keep idle connections open")
 	}
 	for _, key := range []string{"socket.send.buffer.bytes", "socket.receive.buffer.bytes"} {
 		if v := p.long(key); v < -1 || v == 0 {
-			p.fail(key, "must be -1 or at least 1", "-1 leaves the size to the system")
+			p.fail(key, "must be -1 or at least 1", "-1 uses the OS default")
 		}
 	}
 	if dirs := p.list("log.dirs"); slices.Contains(dirs, "") {

@@ -27,11 +27,11 @@ func (p *parser) buildListeners(b *Broker) {
 	for _, l := range all {
 		switch forControllers := slices.Contains(controllers, l.Name); {
 		case forControllers && !b.Roles.Controller:
-			p.fail("listeners", fmt.Sprintf("listener %s is one of controller.listener.names, and this node is no controller", l.Name), "delete it from one of the two")
+			p.fail("listeners", fmt.Sprintf("listener %s is in controller.listener.names, but this node is not a controller", l.Name), "delete it from one of the two")
 		case forControllers:
 			n.Controller = append(n.Controller, l)
 		case !b.Roles.Broker:
-			p.fail("listeners", fmt.Sprintf("listener %s is for clients, and this node is no broker", l.Name), "delete it, or name it in controller.listener.names")
+			p.fail("listeners", fmt.Sprintf("listener %s is for clients, but this node is not a broker", l.Name), "delete it, or name it in controller.listener.names")
 		default:
 			if _, mapped := protocols[l.Name]; !mapped {
 				p.fail("listeners", fmt.Sprintf("listener %s has no security protocol", l.Name),
@@ -56,7 +56,7 @@ func (p *parser) buildListeners(b *Broker) {
 	}
 	if len(n.Listeners) == 0 {
 		if len(p.problems) == 0 {
-			p.fail("listeners", "leaves no listener for clients", "add one, as in PLAINTEXT://127.0.0.1:9092")
+			p.fail("listeners", "has no listener for clients", "add one, as in PLAINTEXT://127.0.0.1:9092")
 		}
 		return
 	}
@@ -73,13 +73,13 @@ func (p *parser) ownControllerListener(b *Broker, names []string) {
 	}
 	i := slices.IndexFunc(voters, func(v Voter) bool { return v.ID == b.NodeID })
 	if i < 0 {
-		p.fail("listeners", "leaves no listener for the brokers of this controller", "add one, as in CONTROLLER://:9093")
+		p.fail("listeners", "has no controller listener for brokers to connect to", "add one, as in CONTROLLER://:9093")
 		return
 	}
 	l := Listener{Name: names[0], Port: int(voters[i].Port)}
 	if other := slices.IndexFunc(n.Listeners, func(o Listener) bool { return o.Port == l.Port }); other >= 0 {
-		p.fail("controller.quorum.voters", fmt.Sprintf("has port %d for this node, and listener %s has it too", l.Port, n.Listeners[other].Name),
-			"give the controller a port of its own on all nodes")
+		p.fail("controller.quorum.voters", fmt.Sprintf("has port %d for this node, but listener %s uses the same port", l.Port, n.Listeners[other].Name),
+			"use a separate port for the controller on all nodes")
 		return
 	}
 	n.Controller = []Listener{l}
@@ -123,14 +123,14 @@ func (p *parser) buildAdvertised(n *Network, all []Listener, controllers []strin
 	for _, l := range advertised {
 		switch {
 		case !slices.ContainsFunc(all, func(other Listener) bool { return other.Name == l.Name }):
-			p.fail("advertised.listeners", fmt.Sprintf("listener %s is not one of listeners", l.Name), "use the names of listeners: "+strings.Join(names(all), ", "))
+			p.fail("advertised.listeners", fmt.Sprintf("listener %s is not defined in listeners", l.Name), "use the names of listeners: "+strings.Join(names(all), ", "))
 		case l.Host == "0.0.0.0" || l.Host == "::":
 			p.fail("advertised.listeners", fmt.Sprintf("clients cannot connect to %s", l.Host), "name an address or host name they can reach")
 		case slices.Contains(controllers, l.Name):
 		default:
 			advertise("advertised.listeners", l)
 			if !p.isSet("listeners") && !l.local() {
-				p.notices = append(p.notices, fmt.Sprintf("advertised.listeners sends clients to %s, and only this machine reaches the default listeners=%s: set listeners to PLAINTEXT://:9092", l.Addr(), n.Listeners[0]))
+				p.notices = append(p.notices, fmt.Sprintf("advertised.listeners sends clients to %s, but the default listeners=%s accepts only local connections: set listeners to PLAINTEXT://:9092", l.Addr(), n.Listeners[0]))
 			}
 		}
 	}
@@ -157,7 +157,7 @@ func (p *parser) buildInterBroker(n *Network, protocols map[string]Protocol) {
 		}
 		i := slices.IndexFunc(n.Listeners, func(l Listener) bool { return protocols[l.Name] == protocol })
 		if i < 0 && p.isSet("security.inter.broker.protocol") {
-			p.fail("security.inter.broker.protocol", "no listener speaks it", "delete it, or add such a listener")
+			p.fail("security.inter.broker.protocol", "no listener uses this protocol", "delete it, or add such a listener")
 			return
 		}
 		n.InterBroker = n.Listeners[max(i, 0)].Name
@@ -189,7 +189,7 @@ func (p *parser) httpListeners(key, example string, others []Listener) (listener
 			return nil
 		}
 		if i := slices.IndexFunc(others, l[0].collides); i >= 0 {
-			p.fail(key, fmt.Sprintf("has the port of listener %s", others[i]), "choose another, as in "+example)
+			p.fail(key, fmt.Sprintf("uses the same port as listener %s", others[i]), "choose another, as in "+example)
 		}
 		listeners = append(listeners, l...)
 	}

@@ -183,7 +183,7 @@ func (p *parser) buildCluster(b *Broker) {
 		p.fail("broker.heartbeat.interval.ms", "must be at least 1", "correct it")
 	} else if s.HeartbeatInterval > s.Timeout/2 {
 		s.HeartbeatInterval = s.Timeout / 3
-		p.notices = append(p.notices, fmt.Sprintf("broker.heartbeat.interval.ms=%d is more than half of broker.session.timeout.ms=%d: heartbeats come every %d ms",
+		p.notices = append(p.notices, fmt.Sprintf("broker.heartbeat.interval.ms=%d is more than half of broker.session.timeout.ms=%d: heartbeats are sent every %d ms",
 			p.long("broker.heartbeat.interval.ms"), p.long("broker.session.timeout.ms"), s.HeartbeatInterval.Milliseconds()))
 	}
 }
@@ -236,11 +236,11 @@ func (p *parser) checkQuorum(b *Broker) {
 	votes := slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.ID == b.NodeID })
 	switch {
 	case b.Roles.Controller && len(q.Voters) > 0 && !votes:
-		p.fail("controller.quorum.voters", fmt.Sprintf("does not name node.id=%d, and this node is a controller", b.NodeID),
+		p.fail("controller.quorum.voters", fmt.Sprintf("does not include node.id=%d, but this node is a controller", b.NodeID),
 			"add it as ID@HOST:PORT, or set process.roles=broker")
 	case !b.Roles.Controller && votes:
-		p.fail("controller.quorum.voters", fmt.Sprintf("names node.id=%d, and this node is no controller", b.NodeID),
-			"set process.roles=broker,controller, or take it out on all nodes")
+		p.fail("controller.quorum.voters", fmt.Sprintf("includes node.id=%d, but this node is not a controller", b.NodeID),
+			"set process.roles=broker,controller, or remove the entry on all nodes")
 	case !b.Roles.Controller && len(q.Voters) == 0 && len(q.Bootstrap) == 0:
 		p.fail("process.roles", "this broker does not know the controllers", "name them in controller.quorum.voters as ID@HOST:PORT, separated by commas")
 	}
@@ -264,7 +264,7 @@ func (p *parser) findOthers(b *Broker) {
 		}
 	}
 	if q.JoinOnly && len(q.Others) == 0 {
-		p.fail(initialControllersKey, "lets this node only join a cluster, and it knows no other controller",
+		p.fail(initialControllersKey, "allows this node only to join a cluster, but no other controller is configured",
 			"name the others in controller.quorum.bootstrap.servers, or set standalone to form a cluster alone")
 	}
 	if i := slices.IndexFunc(q.Voters, func(v Voter) bool { return v.ID == b.NodeID }); i >= 0 && q.InitialVoters {
@@ -279,10 +279,10 @@ func (p *parser) findOthers(b *Broker) {
 	}
 	if len(q.Others) > 0 && len(n.Controller) == 0 {
 		if len(q.Bootstrap) > 1 {
-			p.fail("listeners", "leaves no listener for the other controllers", "add one, as in CONTROLLER://:9093")
+			p.fail("listeners", "has no listener for the other controllers", "add one, as in CONTROLLER://:9093")
 			return
 		}
-		p.notices = append(p.notices, fmt.Sprintf("controller.quorum.bootstrap.servers=%s: this node has no listener for other controllers and does not join theirs; "+
+		p.notices = append(p.notices, fmt.Sprintf("controller.quorum.bootstrap.servers=%s: this node has no controller listener, so it does not join that quorum; "+
 			"add one to listeners, as in CONTROLLER://:9093", q.Bootstrap[0]))
 		q.Others = nil
 	}

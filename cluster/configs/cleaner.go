@@ -19,8 +19,8 @@ const (
 	cleanerBackoff    = "log.cleaner.backoff.ms"
 )
 
-// mostCleanerThreads is a limit that kserver adds; Kafka has none.
-const mostCleanerThreads = 64
+// maxCleanerThreads is a limit that kserver adds; Kafka has none.
+const maxCleanerThreads = 64
 
 // leastDedupeBytes is the minimum size of each thread's key map, as in Kafka.
 const leastDedupeBytes = 1 << 20
@@ -36,8 +36,8 @@ func cleanerConfig(values map[string]value) (c engine.CleanerConfig, key string,
 		Backoff: max(1, millis(long(cleanerBackoff))),
 	}
 	switch {
-	case threads > mostCleanerThreads:
-		return c, cleanerThreads, fmt.Errorf("is more than %d threads", mostCleanerThreads)
+	case threads > maxCleanerThreads:
+		return c, cleanerThreads, fmt.Errorf("is more than %d threads", maxCleanerThreads)
 	case c.DedupeBufferBytes/int64(c.Threads) <= leastDedupeBytes:
 		return c, cleanerDedupe, errors.New("must be at least 1MB per cleaner thread")
 	case !(c.LoadFactor > 0 && c.LoadFactor <= 1):

@@ -109,7 +109,7 @@ func parseMatch(patterns []string) (map[string]*regexp.Regexp, error) {
 		}
 		if invalid, ok := errors.AsType[*syntax.Error](err); ok {
 			if slices.Contains(javaOnly, invalid.Code) {
-				return nil, protocol.Errorf(protocol.InvalidConfig, "Illegal client matching pattern: %s (%s; expressions here are those of RE2, which has fewer constructs than Java)", pattern, invalid.Code)
+				return nil, protocol.Errorf(protocol.InvalidConfig, "Illegal client matching pattern: %s (%s; kserver uses RE2 syntax, which supports fewer constructs than Java)", pattern, invalid.Code)
 			}
 			return nil, protocol.Errorf(protocol.InvalidConfig, "Illegal client matching pattern: %s", pattern)
 		}

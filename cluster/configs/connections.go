@@ -74,11 +74,11 @@ func parseOverrides(text string) (map[netip.Addr]int, error) {
 		}
 		address, err := netip.ParseAddr(strings.Trim(strings.TrimSpace(item[:i]), "[]"))
 		if err != nil {
-			return nil, fmt.Errorf("%q is no address; host names are not resolved", item[:i])
+			return nil, fmt.Errorf("%q is not an IP address; host names are not resolved", item[:i])
 		}
 		n, err := strconv.ParseInt(strings.TrimSpace(item[i+1:]), 10, 32)
 		if err != nil || n < 0 {
-			return nil, fmt.Errorf("the count of %q is not in 0 to 2147483647", item)
+			return nil, fmt.Errorf("the count of %q is not between 0 and 2147483647", item)
 		}
 		limits[address.Unmap()] = int(n)
 	}

@@ -81,7 +81,7 @@ func deviate(t *table, topic bool) *table {
 
 var (
 	brokerTable = deviate(newTable(networkKeys, logKeys, topicsKeys, groupsKeys, transactionsKeys, quorumKeys,
-		quotasKeys, permissionKeys, tlsKeys, saslKeys, remoteKeys, ourKeys), false)
+		quotasKeys, permissionKeys, tlsKeys, saslKeys, remoteKeys, kserverKeys), false)
 	topicTable = deviate(withSynonyms(newTable(topicKeys), topicSynonyms), true)
 	groupTable = withSynonyms(newTable(groupKeys), groupSynonyms())
 )

@@ -148,7 +148,7 @@ func checkDynamicValues(before, after map[string]string) error {
 		case parsed == int64(0) && (strings.HasSuffix(key, maxConnections) || strings.HasSuffix(key, maxCreationRate)):
 			return protocol.Errorf(protocol.InvalidRequest, "Invalid %s 0", key)
 		case d.refuses(text):
-			return protocol.Errorf(protocol.InvalidConfig, "%s=%s is not served: %s", key, text, d.Note)
+			return protocol.Errorf(protocol.InvalidConfig, "%s=%s is not supported: %s", key, text, d.Note)
 		case !d.changeable():
 			return needsRestart(key)
 		}

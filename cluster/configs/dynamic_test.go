@@ -64,7 +64,7 @@ func TestCheckDynamic(t *testing.T) {
 		{"max.connections.per.ip", "5", "", "", false},
 		{"max.connections.per.ip", "0", "INVALID_REQUEST: requirement failed: max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set", "=", false},
 		{"max.connections.per.ip.overrides", "127.0.0.9:5,[::1]:6", "", "", false},
-		{"max.connections.per.ip.overrides", "somewhere:5", `INVALID_REQUEST: requirement failed: "somewhere" is no address; host names are not resolved`, "=", true},
+		{"max.connections.per.ip.overrides", "somewhere:5", `INVALID_REQUEST: requirement failed: "somewhere" is not an IP address; host names are not resolved`, "=", true},
 		{"listener.name.plaintext.max.connections", "5", "",
 			"INVALID_REQUEST: Cannot update these configs at default cluster level, broker id must be specified: [listener.name.plaintext.max.connections]", false},
 		{"listener.name.plaintext.max.connection.creation.rate", "0", "INVALID_REQUEST: Invalid listener.name.plaintext.max.connection.creation.rate 0",
@@ -270,7 +270,7 @@ func TestUnreadableSettingsKeepRecords(t *testing.T) {
 		idle := l.Update(test.shared, test.own)
 		topic, ignored := ResolveStored(l.Current(), test.topic)
 		ignored = append(ignored, idle...)
-		if len(ignored) != 1 || !strings.Contains(ignored[0].Error(), "no records are removed before ") || topic.Log.Delete || topic.Log.Compact {
+		if len(ignored) != 1 || !strings.Contains(ignored[0].Error(), "no records are deleted until ") || topic.Log.Delete || topic.Log.Compact {
 			t.Errorf("%v: delete %v, compact %v, %v", test, topic.Log.Delete, topic.Log.Compact, ignored)
 		}
 	}

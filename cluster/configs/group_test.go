@@ -41,7 +41,7 @@ func TestValidateClientMetrics(t *testing.T) {
 		want     string
 	}{
 		{"m", pairs("interval.ms", "1000", "metrics", "a,b,a", "match", "client_id=x.*,client_software_name=y"), ""},
-		{"m", pairs("match", "client_id=(?!y)z"), "INVALID_CONFIG: Illegal client matching pattern: client_id=(?!y)z (invalid or unsupported Perl syntax; expressions here are those of RE2, which has fewer constructs than Java)"},
+		{"m", pairs("match", "client_id=(?!y)z"), "INVALID_CONFIG: Illegal client matching pattern: client_id=(?!y)z (invalid or unsupported Perl syntax; kserver uses RE2 syntax, which supports fewer constructs than Java)"},
 		{"m", pairs("match", ""), ""},
 		{"", nil, "INVALID_REQUEST: Subscription name can't be empty"},
 		{"m", pairs("nope", "1"), "INVALID_REQUEST: Unknown client metrics configuration: nope"},

@@ -29,7 +29,7 @@ func (p *parser) buildInitialControllers(b *Broker) {
 	case len(items) == 0:
 	case slices.Equal(items, []string{"none"}):
 		if q.JoinOnly = len(q.Voters) == 0; !q.JoinOnly && b.Roles.Controller {
-			p.notices = append(p.notices, initialControllersKey+"=none has no effect: controller.quorum.voters names the first controllers")
+			p.notices = append(p.notices, initialControllersKey+"=none has no effect: controller.quorum.voters defines the initial voters")
 		}
 	case slices.Equal(items, []string{"standalone"}):
 		if q.Standalone = true; !b.Roles.Controller {
@@ -55,7 +55,7 @@ func (p *parser) buildInitialControllers(b *Broker) {
 		case b.Roles.Controller:
 			q.Voters, q.InitialVoters = named, true
 		default:
-			p.fail(initialControllersKey, fmt.Sprintf("names node.id=%d, and this node is not a controller", b.NodeID),
+			p.fail(initialControllersKey, fmt.Sprintf("includes node.id=%d, but this node is not a controller", b.NodeID),
 				"add controller to process.roles, or give this node another id")
 		}
 	}
@@ -105,9 +105,9 @@ func (p *parser) initialUsers() (users []ScramUser) {
 		switch u, rest, err = cutScramUser(rest); {
 		case err != nil:
 		case slices.ContainsFunc(users, func(o ScramUser) bool { return o.Name == u.Name && o.Mechanism == u.Mechanism }):
-			err = errors.New("has the name and mechanism of an earlier one")
+			err = errors.New("has the same name and mechanism as an earlier entry")
 		case len(users) == maxInitialUsers:
-			err = fmt.Errorf("is more than the %d allowed", maxInitialUsers)
+			err = fmt.Errorf("exceeds the limit of %d entries", maxInitialUsers)
 		}
 		if err != nil {
 			p.fail(initialUsersKey, fmt.Sprintf("entry %d %v", len(users)+1, err),
@@ -158,7 +158,7 @@ func cutScramValue(text string) (value, rest string, more bool, err error) {
 			value, err = strconv.Unquote(quoted)
 		}
 		if err != nil {
-			return "", "", false, errors.New(`has a bad value in quotes: write \" for a quote and \\ for a backslash`)
+			return "", "", false, errors.New(`has an invalid quoted value: write \" for a quote and \\ for a backslash`)
 		}
 		end = len(quoted)
 	} else if end >= 0 {
@@ -191,7 +191,7 @@ func (u *ScramUser) set(field, value string) (err error) {
 			u.SaltedPassword = decoded
 		}
 	default:
-		return errors.New("has another field than name, password, iterations, salt and saltedpassword")
+		return errors.New("has an unknown field; the fields are name, password, iterations, salt and saltedpassword")
 	}
 	return nil
 }

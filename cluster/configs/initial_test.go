@@ -49,7 +49,7 @@ func TestWhoFormsACluster(t *testing.T) {
 		{"127.0.0.2:9093,far:9093", "", "voters [], own :0, others [far:9093]"},
 		{"b:1,c:1", "1@a:1:AAAAAAAAAAAAAAAAAAAAAg,2@b:1", "voters [{1 a 1} {2 b 1}], own :0, others [c:1]"},
 		{"", "2@b:1,3@c:1", "voters [], own :0, others [b:1 c:1]"},
-		{"", "none", "knows no other controller"},
+		{"", "none", "no other controller is configured"},
 		{"", "1@a", "not of the form"},
 	} {
 		b, err := parsePairs("node.id", "1", "listeners", "PLAINTEXT://127.0.0.2:9092,CONTROLLER://127.0.0.2:9093",

@@ -60,7 +60,7 @@ func (p *parser) jaasLine(s scope, mechanism string) loginModule {
 	case j.Serves(mechanism):
 		return loginModule{JAAS: j, setting: v.setting}
 	case strings.HasPrefix(v.setting.Key, s.prefixes[0]):
-		p.problem(v.setting, "has the login module of "+j.Mechanism, "use the one of "+mechanism)
+		p.problem(v.setting, "has the login module of "+j.Mechanism, "use the login module of "+mechanism)
 	}
 	return loginModule{}
 }

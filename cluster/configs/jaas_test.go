@@ -66,7 +66,7 @@ func TestWrongJAASFile(t *testing.T) {
 		"KafkaServer { " + plainModule + "user_a=hush };":       "does not end with a semicolon",
 		"KafkaServer { " + plainModule + `user_a="${hush}"; };`: "in the option user_a",
 		"KafkaServer {}; KafkaServer {};":                       "has the section KafkaServer twice",
-		"KafkaServer { " + scramModule + "user_a=hush; };":      "no user who may log in by PLAIN",
+		"KafkaServer { " + scramModule + "user_a=hush; };":      "has no PLAIN users",
 		plainModule + "user_a=hush;":                            "at the start of section 1",
 	} {
 		if _, err := parseWithJAAS(t, file); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {

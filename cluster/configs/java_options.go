@@ -11,13 +11,13 @@ import (
 // unusedProperties are the prefixes of security-related JVM system properties that have no effect
 // in kserver, each with a hint on what to do instead. The first match wins.
 var unusedProperties = []struct{ prefix, hint string }{
-	{"javax.net.ssl.trustStore", "set ssl.truststore.* for listeners, and as options of OAuthBearerLoginModule for the provider of tokens"},
+	{"javax.net.ssl.trustStore", "set ssl.truststore.* for listeners, and as options of OAuthBearerLoginModule for the identity provider"},
 	{"javax.net.ssl.keyStore", "set ssl.keystore.*"},
 	{"jdk.tls.", "set ssl.enabled.protocols and ssl.cipher.suites"},
-	{"java.security.krb5.", "name realms and their servers in krb5.conf"},
+	{"java.security.krb5.", "configure realms and their KDCs in krb5.conf"},
 	{"http.proxy", "set HTTP_PROXY"},
 	{"https.proxy", "set HTTPS_PROXY"},
-	{"org.apache.kafka.sasl.oauthbearer.allowed.", "only the node's own settings can name these addresses"},
+	{"org.apache.kafka.sasl.oauthbearer.allowed.", "these URLs can only be set in the node's static configuration"},
 	{"java.security.", noJVM},
 	{"javax.net.", noJVM},
 	{"javax.security.", noJVM},

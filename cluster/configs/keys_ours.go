@@ -1,7 +1,7 @@
 package configs
 
-// ourKeys are the broker keys Kafka does not have.
-var ourKeys = []*Def{
+// kserverKeys are the broker keys Kafka does not have.
+var kserverKeys = []*Def{
 	own(String, "cluster.id", null, clusterID{},
 		"Cluster id: 22 characters of URL-safe base64, as printed by kafka-storage random-uuid. If not set, the id stored in the log directory is used, or a new id is generated if the directory is empty."),
 	own(List, initialControllersKey, "", emptyable(),

@@ -38,7 +38,7 @@ func (p *parser) buildAuthorizer() *acl.Authorizer {
 		}
 		return nil
 	default:
-		p.fail("authorizer.class.name", "is not served", "kserver cannot load Java classes; the authorizer there is, is "+standardAuthorizer)
+		p.fail("authorizer.class.name", "is not supported", "kserver cannot load Java classes; the only authorizer is "+standardAuthorizer)
 		return nil
 	}
 	a := &acl.Authorizer{}

@@ -34,7 +34,7 @@ var quorumKeys = []*Def{
 		"Maximum size of one fetch from the metadata log, in bytes."),
 	inert(Int, "controller.quorum.fetch.snapshot.max.bytes", "1048576", atLeast(1), ReadOnly, noteMetadataLog,
 		"Maximum size of one fetch from a metadata snapshot, in bytes."),
-	inert(Int, "controller.socket.timeout.ms", "30000", nil, ReadOnly, noteAskTimeout,
+	inert(Int, "controller.socket.timeout.ms", "30000", nil, ReadOnly, noteRequestTimeout,
 		"Socket timeout of connections to the controller, in milliseconds."),
 	internal(inert(Long, "controller.performance.sample.period.ms", "60000", atLeast(100), ReadOnly, noteMetrics,
 		"Period over which the controller samples slow events, in milliseconds.")),

@@ -51,12 +51,12 @@ func parseListeners(items []string, unique bool) ([]Listener, error) {
 		}
 		port, err := strconv.Atoi(m[4])
 		if err != nil || port > 65535 {
-			return nil, fmt.Errorf("the port of %q is not in 0 to 65535", item)
+			return nil, fmt.Errorf("the port of %q is not between 0 and 65535", item)
 		}
 		l := Listener{Name: strings.ToUpper(m[1]), Host: m[2] + m[3], Port: port}
 		for _, other := range out {
 			if other.Name == l.Name {
-				return nil, fmt.Errorf("listener name %s is used twice; give each listener a name of its own and map it in listener.security.protocol.map", l.Name)
+				return nil, fmt.Errorf("listener name %s is used twice; give each listener a unique name and map it in listener.security.protocol.map", l.Name)
 			}
 			if unique && l.Port != 0 && other.Port == l.Port && !differentFamilies(other.Host, l.Host) {
 				return nil, fmt.Errorf("listeners %s and %s have the same port", other.Name, l.Name)

@@ -77,7 +77,7 @@ var removalKeys = []string{keyCleanupPolicy, keyRetentionMs, keyRetentionBytes, 
 func unreadable(key string, err error) error {
 	for _, name := range removalKeys {
 		if name == key || slices.ContainsFunc(topicTable.byName[name].Synonyms, func(s Synonym) bool { return s.Name == key }) {
-			return fmt.Errorf("no records are removed before %s has a valid value: %w", key, err)
+			return fmt.Errorf("no records are deleted until %s has a valid value: %w", key, err)
 		}
 	}
 	return err

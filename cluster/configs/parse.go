@@ -99,9 +99,9 @@ func unknownKey(s Setting) Problem {
 	if i := strings.IndexFunc(s.Key, invisible); i >= 0 {
 		hint = fmt.Sprintf("it has the invisible character %U; remove it", []rune(s.Key[i:])[0])
 	} else if near := brokerTable.nearest(s.Key); near != "" {
-		hint = "did you mean " + near + "? Else delete it"
+		hint = "did you mean " + near + "? Otherwise delete it"
 	} else if d, topic := topicTable.byName[s.Key]; topic {
-		hint = "this is a key of topics; the broker's default for it is " + d.brokerKey()
+		hint = "this is a topic-level key; the broker-level key is " + d.brokerKey()
 	} else if strings.HasPrefix(s.Key, "//") || strings.HasPrefix(s.Key, ";") {
 		hint = "a comment begins with #"
 	}
@@ -123,7 +123,7 @@ func (p *parser) takeOne(s Setting) {
 		message := strings.TrimPrefix(invalid.Message, invalidValue(s.Key, s.Value, ""))
 		hint := cmp.Or(invalid.Hint, d.hint())
 		if d.Sensitive() || s.Written != "" {
-			message, hint = "is no value for this key", cmp.Or(d.foreignSyntax(s.Value), d.hint())
+			message, hint = "is not a valid value for this key", cmp.Or(d.foreignSyntax(s.Value), d.hint())
 		}
 		p.problems = append(p.problems, Problem{Setting: s, Message: message, Hint: hint, sensitive: d.Sensitive()})
 		return
@@ -133,7 +133,7 @@ func (p *parser) takeOne(s Setting) {
 	}
 	text := format(d.Type, parsed)
 	if d.refuses(text) && !strings.HasPrefix(s.Key, listenerPrefix) { // see checkListenerCopies
-		p.problem(s, "is not served", d.Note)
+		p.problem(s, "is not supported", d.Note)
 		return
 	}
 	if d.Support == Inert && (d.Default == nil || text != *d.Default) {
@@ -148,7 +148,7 @@ func (p *parser) checkListenerCopies() {
 	for _, key := range sortedKeys(p.values) {
 		v := p.values[key]
 		if _, base, own := splitListenerKey(key); own && v.def.Support == Refused && !reflect.DeepEqual(v.parsed, p.values[base].parsed) {
-			p.problem(v.setting, "is not served", v.def.Note)
+			p.problem(v.setting, "is not supported", v.def.Note)
 		}
 	}
 }
@@ -227,7 +227,7 @@ func (p *parser) isSet(key string) bool { return p.values[key].setting.Layer != 
 func (p *parser) long(key string) int64 {
 	n, ok := p.values[key].parsed.(int64)
 	if !ok {
-		panic("configs: " + key + " is no number or null")
+		panic("configs: " + key + " is null or not a number")
 	}
 	return n
 }

@@ -32,7 +32,7 @@ func (p Protocol) SASL() bool { return p == SASLPlaintext || p == SASLSSL }
 func parseProtocol(name string) (Protocol, error) {
 	i := slices.Index(protocolNames, strings.ToUpper(name))
 	if i < 0 {
-		return 0, fmt.Errorf("%q is no security protocol; there are %s", strings.ToUpper(name), strings.Join(protocolNames, ", "))
+		return 0, fmt.Errorf("%q is not a security protocol; use one of %s", strings.ToUpper(name), strings.Join(protocolNames, ", "))
 	}
 	return Protocol(i), nil
 }

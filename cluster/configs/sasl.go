@@ -96,7 +96,7 @@ func (p *parser) buildLogin(listener, key string, alone bool) sasl.Client {
 		first = cmp.Or(first, unreadable, err)
 	}
 	if !alone && len(p.problems) == 0 {
-		p.fail(key, fmt.Sprintf("this node cannot log in at listener %s of other nodes: %s", listener, first), "set what it needs, such as username and password in "+of.prefixes[0]+"MECHANISM.sasl.jaas.config")
+		p.fail(key, fmt.Sprintf("this node cannot authenticate to listener %s of other nodes: %s", listener, first), "set the credentials, such as username and password in "+of.prefixes[0]+"MECHANISM.sasl.jaas.config")
 	}
 	return nil
 }
@@ -107,8 +107,8 @@ func (p *parser) buildSASL(listener string) *SASL {
 	out := &SASL{MaxMessageBytes: int(s.long("sasl.server.max.receive.size"))}
 	for _, name := range s.list("sasl.enabled.mechanisms") {
 		if !slices.Contains(mechanisms, name) {
-			p.problem(s.value("sasl.enabled.mechanisms").setting, fmt.Sprintf("clients of listener %s cannot log in by %q", listener, name),
-				"name some of "+strings.Join(mechanisms, ", "))
+			p.problem(s.value("sasl.enabled.mechanisms").setting, fmt.Sprintf("listener %s does not support the SASL mechanism %q", listener, name),
+				"choose from "+strings.Join(mechanisms, ", "))
 			continue
 		}
 		out.Mechanisms = append(out.Mechanisms, p.buildMechanism(listener, name))
@@ -135,7 +135,7 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 	m := Mechanism{Name: name, MaxSession: max(0, millis(s.long("connections.max.reauth.ms")))}
 	before := len(p.problems)
 	if class := s.text(handlerKey); class != "" && !strings.HasSuffix(class, tokenHandler) && !slices.Contains(defaultHandlers, class) {
-		p.problem(s.value(handlerKey).setting, "names a Java class, and kserver cannot load one", "delete the key if users are to log in without it")
+		p.problem(s.value(handlerKey).setting, "names a Java class, and kserver cannot load one", "delete the key to authenticate users without that class")
 	}
 	jaas, err := p.jaas(listener, name)
 	if err != nil {
@@ -146,7 +146,7 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 	case len(p.problems) > before:
 	case name == sasl.Plain:
 		if m.Passwords = jaas.Users(); len(m.Passwords) == 0 {
-			p.problem(s.value("sasl.enabled.mechanisms").setting, fmt.Sprintf("listener %s has no user who may log in by PLAIN", listener),
+			p.problem(s.value("sasl.enabled.mechanisms").setting, fmt.Sprintf("listener %s has no PLAIN users", listener),
 				"set "+s.prefixes[0]+`sasl.jaas.config to org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME="PASSWORD";`)
 		}
 	case name == sasl.OAuthBearer:
@@ -164,7 +164,7 @@ func (p *parser) buildKerberos(s scope, jaas sasl.JAAS) *Kerberos {
 	const serviceKey, rulesKey = "sasl.kerberos.service.name", "sasl.kerberos.principal.to.local.rules"
 	k := &Kerberos{Keytab: jaas.Options["keyTab"], Principal: jaas.Options["principal"], Rules: s.list(rulesKey), Conf: p.text(sasl.Krb5ConfKey)}
 	if !strings.EqualFold(jaas.Options["useKeyTab"], "true") || k.Keytab == "" || k.Principal == "" {
-		p.problem(s.value("sasl.enabled.mechanisms").setting, "GSSAPI has no keytab to read tickets with", "set "+s.prefixes[0]+
+		p.problem(s.value("sasl.enabled.mechanisms").setting, "GSSAPI needs a keytab to decrypt tickets", "set "+s.prefixes[0]+
 			`sasl.jaas.config to com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true keyTab="FILE" principal="kafka/HOST@REALM";`)
 	}
 	service, other := s.text(serviceKey), jaas.Options["serviceName"]
@@ -172,10 +172,10 @@ func (p *parser) buildKerberos(s scope, jaas sasl.JAAS) *Kerberos {
 		p.problem(s.value(serviceKey).setting, fmt.Sprintf("sasl.jaas.config has the serviceName %q", other), "delete one of them")
 	}
 	if service = cmp.Or(service, other); service != "" && k.Principal != "" && !strings.HasPrefix(k.Principal, service+"/") {
-		p.notices = append(p.notices, fmt.Sprintf("%s: clients with this service name cannot log in: the principal is %s", s.value(serviceKey).setting.Where, k.Principal))
+		p.notices = append(p.notices, fmt.Sprintf("%s: clients with this service name cannot authenticate: the principal is %s", s.value(serviceKey).setting.Where, k.Principal))
 	}
 	if _, err := sasl.ParseKerberosRules(k.Rules, ""); err != nil {
-		p.problem(s.value(rulesKey).setting, err.Error(), "separate rules by commas, and write none into a rule")
+		p.problem(s.value(rulesKey).setting, err.Error(), "separate rules by commas, and use no comma inside a rule")
 	}
 	return k
 }
@@ -201,7 +201,7 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 			}
 		}
 		if err := sasl.CheckKeysURL(o.Keys.URL); err != nil {
-			p.problem(s.value(urlKey).setting, err.Error(), "name the provider's address of its keys, as in https://example.org/keys")
+			p.problem(s.value(urlKey).setting, err.Error(), "set the identity provider's JWKS URL, as in https://example.org/keys")
 		}
 		o.OAuthConfig = sasl.OAuthConfig{
 			Audiences: s.list("sasl.oauthbearer.expected.audience"), Issuer: s.text("sasl.oauthbearer.expected.issuer"),
@@ -210,7 +210,7 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 		}
 		if len(o.Audiences) == 0 {
 			p.notices = append(p.notices, s.value(urlKey).setting.Where+
-				": sasl.oauthbearer.expected.audience is not set: tokens that name an audience (aud) are refused")
+				": sasl.oauthbearer.expected.audience is not set: tokens with an audience (aud) are rejected")
 		}
 		return o
 	}
@@ -220,19 +220,19 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 	}
 	if !allowed || secured {
 		p.problem(s.value("sasl.enabled.mechanisms").setting, "OAUTHBEARER has no keys to verify tokens with",
-			"set "+s.prefixes[0]+urlKey+" to the provider's address of its keys, as in https://example.org/keys")
+			"set "+s.prefixes[0]+urlKey+" to the identity provider's JWKS URL, as in https://example.org/keys")
 		return o
 	}
 	var skew int64
 	if text := jaas.Options[option+"AllowableClockSkewMs"]; text != "" {
 		n, problem := parse(Int, text)
 		if problem != "" || n.(int64) < 0 {
-			p.problem(jaas.setting, "has no number in "+option+"AllowableClockSkewMs", "give milliseconds")
+			p.problem(jaas.setting, "has an invalid number in "+option+"AllowableClockSkewMs", "give milliseconds")
 			return o
 		}
 		skew = n.(int64)
 	}
-	p.notices = append(p.notices, jaas.setting.Where+": tokens without a signature are good: every client can be any user")
+	p.notices = append(p.notices, jaas.setting.Where+": unsigned tokens are accepted: any client can authenticate as any user")
 	o.OAuthConfig = sasl.OAuthConfig{
 		ClockSkew: millis(skew), RequiredScope: strings.Fields(jaas.Options[option+"RequiredScope"]),
 		ScopeClaim: jaas.Options[option+"ScopeClaimName"], SubClaim: jaas.Options[option+"PrincipalClaimName"],

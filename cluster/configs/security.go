@@ -74,7 +74,7 @@ func (p *parser) tellUnused(n *Network, controllers []string, protocols map[stri
 		case own && !protocols[listener].TLS():
 			reason = "this listener is not encrypted"
 		case !own && none:
-			reason = "no listener is encrypted; one of protocol SSL or SASL_SSL would be"
+			reason = "no listener uses SSL or SASL_SSL"
 		}
 		if reason != "" {
 			p.notices = append(p.notices, fmt.Sprintf("%s: %s has no effect: %s", v.setting.Where, v.setting.shown(v.def.Sensitive()), reason))
@@ -154,7 +154,7 @@ func listenerKey(key string) (*Def, bool) {
 	}
 	d := brokerTable.byName[base]
 	if !perListener(base) {
-		own := &Def{Name: key, Type: d.Type, Support: Refused, Note: "this version has one value for all listeners; set " + base}
+		own := &Def{Name: key, Type: d.Type, Support: Refused, Note: "this key cannot be set per listener in this version; set " + base}
 		if d.Support != Obeyed {
 			own.Support, own.Note = Inert, d.Note
 		}

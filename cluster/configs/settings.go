@@ -114,7 +114,7 @@ func ParseEnvironment(environ []string) (settings []Setting, notices []string) {
 			switch {
 			case ofService(rest, value), slices.Contains(otherVariables, rest) && !(known && prefix == EnvPrefix):
 			case !known:
-				notice := s.Where + " names no configuration key and is not used"
+				notice := s.Where + " matches no configuration key and is ignored"
 				if near := NearestBrokerKey(s.Key); near != "" {
 					notice += "; did you mean " + prefix + strings.TrimPrefix(EnvName(near), EnvPrefix) + "?"
 				}

@@ -32,11 +32,11 @@ func (p *parser) buildTLS(name string, protocol Protocol, opened bool) *TLS {
 		return nil
 	}
 	if opened && !t.Certificates.Keys.Given() {
-		p.fail("listeners", fmt.Sprintf("listener %s speaks %s and has no certificate", name, protocol),
+		p.fail("listeners", fmt.Sprintf("listener %s uses %s but has no certificate", name, protocol),
 			fmt.Sprintf("set ssl.keystore.location, or listener.name.%s.ssl.keystore.location for this listener alone", strings.ToLower(name)))
 	}
 	if auth := values.text(clientAuth); protocol == SASLSSL && auth != "none" && t.Certificates.ClientAuth == "none" {
-		p.notices = append(p.notices, fmt.Sprintf("%s=%s does not hold for listener %s, whose clients log in by SASL: set listener.name.%s.%s to have both",
+		p.notices = append(p.notices, fmt.Sprintf("%s=%s does not apply to listener %s, which uses SASL: set listener.name.%s.%s to use both",
 			clientAuth, auth, name, strings.ToLower(name), clientAuth))
 	}
 	return t

@@ -70,7 +70,7 @@ func (d *Def) plainNumberHint(text string) string {
 		if err != nil {
 			return ""
 		}
-		return "the value is digits only" + d.suggest(n)
+		return "the value must contain only digits" + d.suggest(n)
 	}
 	u := unitOf(d.Name)
 	if u.name == "" || !quantities().MatchString(text) {

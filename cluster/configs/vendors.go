@@ -31,11 +31,11 @@ var safeguards = []struct {
 	keys func() *regexp.Regexp
 	loss string
 }{
-	{pattern(`authoriz|rbac|^ranger\.|^confluent\.metadata\.bootstrap\.servers$`), "its access rules would not be enforced; use " + standardAuthorizer},
-	{pattern(`^confluent\.security\.event\.(router\.config|logger\.(authentication\.)?enable)$|\.audit\.`), "its audit would not run; use audit.log"},
+	{pattern(`authoriz|rbac|^ranger\.|^confluent\.metadata\.bootstrap\.servers$`), "its access control would not be enforced; use " + standardAuthorizer},
+	{pattern(`^confluent\.security\.event\.(router\.config|logger\.(authentication\.)?enable)$|\.audit\.`), "its audit log would not be written; use audit.log"},
 	{pattern(`encrypt`), "data would not be encrypted; encrypt the disks"},
 	{pattern(`fips|\.approved\.mode\.`), "ciphers would not be restricted; use ssl.cipher.suites"},
-	{pattern(`^ldap\.|authenticat|multitenant|\.require\.|\.ip\.filter|\.(crl|ocsp)(\.|$)`), "its checks of clients would not be made"},
+	{pattern(`^ldap\.|authenticat|multitenant|\.require\.|\.ip\.filter|\.(crl|ocsp)(\.|$)`), "its client checks would not run"},
 	{pattern(`placement`), "replicas would be placed without these constraints; use broker.rack"},
 	{pattern(`validat|interceptor|\.topic\.policy\.`), "records and requests would not be validated"},
 	{pattern(`^confluent\.tier\.(enable|feature)$|^elasticstream\.enable$`), "records in remote storage could not be read"},
@@ -90,7 +90,7 @@ func (p *parser) takeVendorKeys(settings []Setting) (rest []Setting) {
 		case s.Key == bitnamiLogs && !hasDirs:
 			p.problems = append(p.problems, unknownKey(s))
 		case d.Support == Refused && !switchedOff(s.Key, s.Value):
-			p.problem(s, "is not served", d.Note)
+			p.problem(s, "is not supported", d.Note)
 		default:
 			ignored = append(ignored, s.Key)
 		}

@@ -250,7 +250,7 @@ func TestPrintConfig(t *testing.T) {
 	}
 	// A setting that has no effect is best looked for here.
 	_, changed, warned := execute(t, []string{"KSERVER_NUM_PARTITION=5"}, "--print-config=changed")
-	if want := "kserver: KSERVER_NUM_PARTITION names no configuration key and is not used; did you mean KSERVER_NUM_PARTITIONS?\n"; changed != "" || warned != want {
+	if want := "kserver: KSERVER_NUM_PARTITION matches no configuration key and is ignored; did you mean KSERVER_NUM_PARTITIONS?\n"; changed != "" || warned != want {
 		t.Errorf("a wrong variable: %q, %q", changed, warned)
 	}
 }
