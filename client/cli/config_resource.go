@@ -136,6 +136,15 @@ func (s *session) checkBroker(ctx context.Context, r resource) error {
 	return client.Failf(client.ExitNotFound, "there is no broker %s; the cluster has %s", r.name, ids(m.Brokers.NodeIDs()))
 }
 
+// configValues returns the values of entries by name. A null value becomes "".
+func configValues(entries []configEntry) map[string]string {
+	values := make(map[string]string, len(entries))
+	for _, e := range entries {
+		values[e.Name] = deref(e.Value)
+	}
+	return values
+}
+
 // describeConfig returns the settings of a resource, sorted by name.
 func (s *session) describeConfig(ctx context.Context, r resource) ([]configEntry, error) {
 	if err := s.need(ctx, "reading settings", kmsg.DescribeConfigs); err != nil {

@@ -95,9 +95,5 @@ func (s *session) topicConfig(ctx context.Context, topic string) map[string]stri
 	ctx, cancel := s.optional(ctx)
 	defer cancel()
 	entries, _ := s.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
-	config := make(map[string]string, len(entries))
-	for _, e := range entries {
-		config[e.Name] = deref(e.Value)
-	}
-	return config
+	return configValues(entries)
 }

@@ -169,16 +169,13 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			flush := make(map[string]string)
 			for _, e := range entries {
-				if e.Value != nil {
-					flush[e.Name] = *e.Value
-				}
 				if e.own(kmsg.ConfigResourceTypeTopic) {
 					d.Configs[e.Name] = e.Value
 				}
 			}
-			d.Durability = topicDurability(flush["flush.messages"], flush["flush.ms"])
+			config := configValues(entries)
+			d.Durability = topicDurability(config["flush.messages"], config["flush.ms"])
 			described = append(described, d)
 		}
 		return s.show(described, func(w io.Writer) error {
