@@ -10,7 +10,10 @@ import (
 
 // FuzzPosition: a position that was read lies, in any partition, between its ends.
 func FuzzPosition(f *testing.F) {
-	for _, text := range []string{"start", "end", "7", "-7", "@2024-05-31", "@90m", "@1717113600000", "-9223372036854775808", "9223372036854775807"} {
+	for _, text := range []string{
+		"start", "end", "7", "-7", "@2024-05-31", "@90m", "@1717113600000",
+		"@171711171711363", "@+01717113600", "-9223372036854775808", "9223372036854775807",
+	} {
 		f.Add(text, int64(5), int64(1000), int64(500))
 	}
 	now := time.Date(2024, 5, 31, 12, 0, 0, 0, time.UTC)
@@ -21,8 +24,12 @@ func FuzzPosition(f *testing.F) {
 			t.Fatalf("first %+v, %v; then %+v, %v", p, err, again, err2)
 		}
 		if err != nil {
-			if !strings.Contains(err.Error(), "is no") {
-				t.Errorf("%q: %v", text, err)
+			// The error begins with the value: text in quotes, or a number in its usual form.
+			value := strings.TrimPrefix(text, "@")
+			n, notNumber := strconv.ParseInt(value, 10, 64)
+			first, _, _ := strings.Cut(err.Error(), " ")
+			if !strings.HasPrefix(err.Error(), strconv.Quote(value)) && (notNumber != nil || first != strconv.FormatInt(n, 10)) {
+				t.Errorf("%q: the error does not quote the value: %v", text, err)
 			}
 			return
 		}
