@@ -5,6 +5,7 @@ package installed
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -61,16 +62,19 @@ func Find(root string) (*Service, error) {
 		}
 		return ""
 	}
-	command := words(last("ExecStart"))
+	command, unclosed := words(last("ExecStart"))
+	if unclosed {
+		return nil, fmt.Errorf("%s: ExecStart= has an unclosed quote, so systemd cannot start the service", strings.Join(files, ", "))
+	}
 	if len(command) == 0 {
 		return nil, nil // masked
 	}
 	s := &Service{User: last("User"), Group: last("Group"), WorkingDir: strings.TrimPrefix(last("WorkingDirectory"), "-"), Sources: files}
-	for _, name := range words(strings.Join(keys["StateDirectory"], " ")) {
+	for _, name := range listValues(keys["StateDirectory"]) {
 		s.StateDirs = append(s.StateDirs, path.Join("/var/lib", name))
 	}
 	variables := map[string]string{}
-	for _, assignment := range words(strings.Join(keys["Environment"], " ")) {
+	for _, assignment := range listValues(keys["Environment"]) {
 		name, value, _ := strings.Cut(assignment, "=")
 		variables[name] = value
 	}
@@ -120,7 +124,8 @@ func unitFiles(root string) []string {
 func expand(args []string, variables map[string]string) (out []string) {
 	for _, arg := range args {
 		if name, ok := strings.CutPrefix(arg, "$"); ok && !strings.ContainsAny(name, "{$") {
-			out = append(out, words(variables[name])...)
+			list, _ := words(variables[name]) // systemd accepts an unclosed quote here
+			out = append(out, list...)
 			continue
 		}
 		pairs := []string{"$$", "$"}

@@ -30,8 +30,9 @@ func parseUnit(text string, keys map[string][]string) {
 	}
 }
 
-// words splits a value of a unit at spaces outside of quotes.
-func words(text string) (out []string) {
+// words splits a value of a unit at spaces outside of quotes. unclosed reports that the last word has
+// no closing quote.
+func words(text string) (out []string, unclosed bool) {
 	var word []byte
 	var quote byte
 	begun := false
@@ -61,6 +62,19 @@ func words(text string) (out []string) {
 	if begun {
 		out = append(out, string(word))
 	}
+	return out, quote != 0
+}
+
+// listValues returns the words of all assignments to a key. Like systemd, it drops a word with an
+// unclosed quote, which takes the rest of its line, and keeps the words before it.
+func listValues(assignments []string) (out []string) {
+	for _, text := range assignments {
+		list, unclosed := words(text)
+		if unclosed {
+			list = list[:len(list)-1]
+		}
+		out = append(out, list...)
+	}
 	return out
 }
 
@@ -70,36 +84,45 @@ func parseEnvironment(text string, variables map[string]string) {
 		line, rest, _ := strings.Cut(text, "\n")
 		name, _, assigns := strings.Cut(line, "=")
 		if assigns && !isComment(strings.TrimSpace(line)) {
-			variables[strings.TrimSpace(name)], rest = cutValue(strings.TrimLeft(text[len(name)+1:], " \t"))
+			variables[strings.TrimSpace(name)], rest = cutValue(text[len(name)+1:])
 		}
 		text = rest
 	}
 }
 
-// cutValue reads a value of an environment file. It may span lines, in quotes or after a backslash.
-// Quotes count only at its start.
+// cutValue reads a value of an environment file: any number of quoted parts, then unquoted text to the
+// end of the line. Spaces around the parts are dropped. As in systemd, a quote that is never closed
+// takes the rest of the file.
 func cutValue(text string) (value, rest string) {
-	if quoted, ok := strings.CutPrefix(text, "'"); ok {
-		value, rest, _ = strings.Cut(quoted, "'")
-		return value, rest
-	}
-	text, quoted := strings.CutPrefix(text, `"`)
-	var out []byte
-	i := 0
-	for ; i < len(text); i++ {
-		c := text[i]
-		if quoted && c == '"' || !quoted && c == '\n' {
-			break
+	for {
+		var part string
+		switch text = strings.TrimLeft(text, " \t"); {
+		case strings.HasPrefix(text, "'"):
+			part, text, _ = strings.Cut(text[1:], "'")
+		case strings.HasPrefix(text, `"`):
+			part, text = cutEscaped(text[1:], '"')
+		default:
+			part, rest = cutEscaped(text, '\n')
+			return value + strings.TrimSpace(part), rest
 		}
-		if c == '\\' && i+1 < len(text) && (!quoted || strings.IndexByte("\"\\`$\n", text[i+1]) >= 0) {
+		value += part
+	}
+}
+
+// cutEscaped cuts text at the first unescaped end, which is a double quote or a newline, and resolves
+// backslashes. Inside double quotes, a backslash escapes only the characters that it does in a shell.
+func cutEscaped(text string, end byte) (before, after string) {
+	var out []byte
+	for i := 0; i < len(text); i++ {
+		if text[i] == end {
+			return string(out), text[i+1:]
+		}
+		if text[i] == '\\' && i+1 < len(text) && (end != '"' || strings.IndexByte("\"\\`$\n", text[i+1]) >= 0) {
 			if i++; text[i] == '\n' {
 				continue
 			}
 		}
 		out = append(out, text[i])
 	}
-	if quoted {
-		return string(out), text[i:]
-	}
-	return strings.TrimSpace(string(out)), text[i:]
+	return string(out), ""
 }
