@@ -111,7 +111,8 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 	}
 	after := *p
 	after.ISR = isr
-	if done := finishReassignment(image, &after, change); !done && change.ISR == nil && change.RecoveryState == nil {
+	done := finishReassignment(image, &after, change, c.minISRToFinish(image, t, p))
+	if !done && change.ISR == nil && change.RecoveryState == nil {
 		change = nil
 	}
 	out.LeaderID, out.LeaderEpoch, out.ISR, out.PartitionEpoch = after.Leader, p.LeaderEpoch, after.ISR, p.PartitionEpoch

@@ -361,6 +361,28 @@ func TestReassignment(t *testing.T) {
 	f.expect("t", "3 4 [3]")
 }
 
+// A move does not delete an in-sync copy if that would leave fewer than min.insync.replicas.
+func TestReassignmentWaitsForMinISR(t *testing.T) {
+	for minISR, want := range map[int]string{1: "4 1 [4]", 2: "2 0 [2 4] +[4] -[2]"} {
+		f := newFleetWith(t, func(c *Config) {
+			c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return minISR }
+		})
+		topic := f.topic("t", 2, 3)
+		f.gone(3)
+		f.move(4, 3)
+		f.alter(topic, 2, 0, f.partition("t").PartitionEpoch, 2, 4)
+		f.expect("t", want)
+		if minISR == 1 {
+			continue
+		}
+		f.gone(2) // the failover does not complete the move either
+		f.expect("t", "4 1 [4] +[4] -[2]")
+		f.join(3, 2)
+		f.alter(topic, 4, 1, f.partition("t").PartitionEpoch, 4, 3)
+		f.expect("t", "4 2 [4 3]")
+	}
+}
+
 // A move to fewer replicas waits until all that stay are in sync. Else it would delete a good copy
 // while another one is behind.
 func TestReassignmentToFewerReplicas(t *testing.T) {

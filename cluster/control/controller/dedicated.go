@@ -36,7 +36,7 @@ func (c *Controller) retireMisregistered() {
 	if c.epoch == 0 {
 		return
 	}
-	var r retirement
+	r := retirement{minISR: c.minISRToFinish}
 	for _, b := range c.draft.Brokers() {
 		if b.Fenced && c.misregistered(b) {
 			r.retired = append(r.retired, b.ID)
@@ -65,6 +65,7 @@ const maxRetiredPartitions = 1000
 type retirement struct {
 	retired []int32 // the fenced, misregistered controllers
 	placer  *placer
+	minISR  func(*metadata.MetadataImage, *metadata.Topic, *metadata.Partition) int // Controller.minISRToFinish
 }
 
 // plan returns the partition changes, and the records that unregister the controllers without replicas in image.
@@ -132,7 +133,7 @@ func (r *retirement) move(image *metadata.MetadataImage, t *metadata.Topic, inde
 		TopicID: t.ID, Index: index, Leader: &leader, ISR: after.ISR,
 		Replicas: after.Replicas, Adding: after.Adding, Removing: after.Removing, Directories: after.Directories,
 	}
-	finishReassignment(image, &after, change)
+	finishReassignment(image, &after, change, r.minISR(image, t, &after))
 	return change
 }
 

@@ -122,7 +122,7 @@ func planElection(image *metadata.MetadataImage, kind ElectionType, topic string
 	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index, Leader: &leader}
 	if !inSync { // the new leader's log now overrides those of all other replicas
 		change.ISR = []int32{leader}
-		finishByElection(image, p, change)
+		finishByElection(image, p, change, 0)
 	}
 	return change, nil
 }

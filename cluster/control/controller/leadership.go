@@ -81,18 +81,22 @@ func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean
 	if change.ISR == nil && change.Leader == nil {
 		return nil
 	}
-	finishByElection(image, p, change)
 	return change
 }
 
 // finishByElection completes a reassignment, if possible, in a change that elects a replica from
 // outside the ISR. If the other replicas never return, there is no later ISR change to complete it.
-func finishByElection(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord) {
-	if p.Reassigning() && change.Leader != nil && change.ISR != nil {
-		after := *p
-		after.Leader, after.ISR = *change.Leader, change.ISR
-		finishReassignment(image, &after, change)
+// After an unclean election the other replicas have nothing worth keeping, so minISR does not apply.
+func finishByElection(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord, minISR int) {
+	if !p.Reassigning() || change == nil || change.Leader == nil || change.ISR == nil {
+		return
 	}
+	after := *p
+	after.Leader, after.ISR = *change.Leader, change.ISR
+	if !slices.Contains(p.ISR, after.Leader) && !slices.Contains(p.ELR, after.Leader) {
+		minISR = 0
+	}
+	finishReassignment(image, &after, change, minISR)
 }
 
 // uncleanLeader finds any replica that can lead. The last known ELR comes first, because it may have all
@@ -138,10 +142,13 @@ func (c *Controller) repairs(image *metadata.MetadataImage) (records []metadata.
 
 // repairOf returns the change that a partition needs, nil for none.
 func (c *Controller) repairOf(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
-	if sound(image, t.Partitions[index]) {
+	p := t.Partitions[index]
+	if sound(image, p) {
 		return c.dropOutdatedELR(image, t, index)
 	}
-	return repair(image, t, index, c.cfg.Unclean(image, t))
+	change := repair(image, t, index, c.cfg.Unclean(image, t))
+	finishByElection(image, p, change, c.minISRToFinish(image, t, p))
+	return change
 }
 
 // repairAll proposes the changes of all partitions that need one.

@@ -80,12 +80,13 @@ func (c *Controller) planReassignment(image *metadata.MetadataImage, topic strin
 	if slices.Equal(r.Replicas, p.Replicas) && !p.Reassigning() {
 		return nil, nil
 	}
-	return beginReassignment(image, t, r.Index, p, r.Replicas), nil
+	return c.beginReassignment(image, t, r.Index, r.Replicas), nil
 }
 
 // beginReassignment adds the target replicas to the current ones. Old replicas are removed only when
 // the new ones are in the ISR, or at once if there is no replica to wait for.
-func beginReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32, p *metadata.Partition, target []int32) metadata.Record {
+func (c *Controller) beginReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32, target []int32) metadata.Record {
+	p := t.Partitions[index]
 	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index, Replicas: slices.Clone(target), Adding: []int32{}, Removing: []int32{}}
 	for _, id := range target {
 		if !slices.Contains(p.Replicas, id) || slices.Contains(p.Adding, id) {
@@ -103,7 +104,7 @@ func beginReassignment(image *metadata.MetadataImage, t *metadata.Topic, index i
 	}
 	after := *p
 	after.Replicas, after.Adding, after.Removing, after.Directories = change.Replicas, change.Adding, change.Removing, change.Directories
-	finishReassignment(image, &after, change)
+	finishReassignment(image, &after, change, c.minISRToFinish(image, t, &after))
 	return change
 }
 
@@ -121,10 +122,12 @@ func directoriesOf(image *metadata.MetadataImage, p *metadata.Partition, replica
 }
 
 // finishReassignment completes a reassignment if all new replicas are in the ISR of p, by removing the
-// old replicas. It updates both p and change, and reports whether it did. A reassignment that lowers
-// the replication factor also waits until all remaining replicas are in the ISR, as Kafka's
-// PartitionReassignmentReplicas does. Otherwise it could leave a single in-sync copy.
-func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord) bool {
+// old replicas. It updates both p and change, and reports whether it did.
+//
+// So that it does not delete copies that are still needed, it also waits until minISR of the remaining
+// replicas are in the ISR. A reassignment that lowers the replication factor waits for all of them, as
+// Kafka's PartitionReassignmentReplicas does.
+func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord, minISR int) bool {
 	if !p.Reassigning() {
 		return false
 	}
@@ -136,7 +139,10 @@ func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, ch
 		}
 	}
 	replicas, leaves := selected(p.Replicas, stays), len(p.Removing) > 0
-	if fewer := len(p.Adding) < len(p.Removing); len(isr) == 0 || fewer && len(isr) < len(replicas) {
+	if len(p.Adding) < len(p.Removing) {
+		minISR = len(replicas)
+	}
+	if len(isr) == 0 || len(isr) < min(minISR, len(replicas)) {
 		return false
 	}
 	if p.Directories != nil {
@@ -156,6 +162,14 @@ func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, ch
 		fence(change, p.Leader)
 	}
 	return true
+}
+
+// minISRToFinish returns the minISR argument of finishReassignment for p.
+func (c *Controller) minISRToFinish(image *metadata.MetadataImage, t *metadata.Topic, p *metadata.Partition) int {
+	if len(p.Removing) == 0 {
+		return 0
+	}
+	return c.strictestMinISR(image, t)
 }
 
 // selected returns a new slice of the ids for which keep returns true.

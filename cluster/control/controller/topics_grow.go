@@ -106,7 +106,7 @@ func (c *Controller) addReplicas(image *metadata.MetadataImage, t *metadata.Topi
 		target[0], target[first] = target[first], target[0]
 		leaders[target[0]]++
 		fewest = min(fewest, len(p.Replicas))
-		moves = append(moves, beginReassignment(image, t, int32(i), p, target))
+		moves = append(moves, c.beginReassignment(image, t, int32(i), target))
 	}
 	c.log.Info("adding replicas to an internal topic", "topic", t.Name, "partitions", len(moves), "replication.factor", factor)
 	if minISR <= fewest {

@@ -86,7 +86,7 @@ func (g *growing) catchUp() {
 		after := *p
 		after.ISR = p.Replicas
 		change := &metadata.PartitionChangeRecord{TopicID: g.topic().ID, Index: int32(i), ISR: p.Replicas}
-		finishReassignment(g.draft, &after, change)
+		finishReassignment(g.draft, &after, change, 0)
 		g.apply(change)
 	}
 }
