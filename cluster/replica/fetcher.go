@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/engine"
-	"kserver/internal/clock"
 	"kserver/internal/planted"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -297,7 +296,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 17
 	req.ReplicaState.ID, req.ReplicaState.Epoch = f.m.cfg.NodeID, f.m.cfg.BrokerEpoch()
-	req.MaxWaitMillis, req.MinBytes = int32(clock.InStep(f.m.cfg.Clock, cfg.FetchWaitMax).Milliseconds()), int32(cfg.FetchMinBytes)
+	req.MaxWaitMillis, req.MinBytes = int32(cfg.FetchWaitMax.Milliseconds()), int32(cfg.FetchMinBytes)
 	req.MaxBytes = int32(cfg.FetchResponseMaxBytes)
 	req.SessionID, req.SessionEpoch = f.session, f.epoch
 	if f.session == 0 {

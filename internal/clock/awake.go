@@ -60,10 +60,10 @@ func (a *Awake) Watch(period time.Duration) {
 
 // tick accounts for the pause that has ended, if any, and sets the next timer. mu is held.
 func (a *Awake) tick(period time.Duration) {
-	elapsed, wait := a.clock.Now().Sub(a.start), InStep(a.clock, period)
-	next := &awakeState{due: elapsed + wait, paused: a.state.Load().pausedBy(elapsed)}
+	elapsed := a.clock.Now().Sub(a.start)
+	next := &awakeState{due: elapsed + period, paused: a.state.Load().pausedBy(elapsed)}
 	a.state.Store(next)
-	a.stop = a.clock.AfterFunc(wait, func() {
+	a.stop = a.clock.AfterFunc(period, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.state.Load() == next {

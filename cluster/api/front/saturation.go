@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kserver/internal/clock"
 	"kserver/internal/loglimit"
 )
 
@@ -153,15 +152,11 @@ func (w *watch) wake() {
 	}
 	w.was = nil
 	if w.timer == nil {
-		w.timer = time.AfterFunc(nextSample(), w.tick)
+		w.timer = time.AfterFunc(watchInterval, w.tick)
 		return
 	}
-	w.timer.Reset(nextSample())
+	w.timer.Reset(watchInterval)
 }
-
-// nextSample returns the time until the next sample. In a cluster sampling never stops, because
-// heartbeats count as requests.
-func nextSample() time.Duration { return clock.InStep(clock.System, watchInterval) }
 
 // tick takes a sample.
 func (w *watch) tick() {
@@ -171,7 +166,7 @@ func (w *watch) tick() {
 		return
 	}
 	if w.sample(time.Now(), w.read()) {
-		w.timer.Reset(nextSample())
+		w.timer.Reset(watchInterval)
 		return
 	}
 	w.awake.Store(false)

@@ -245,7 +245,7 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 func (m *Member) beaten(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, err error) {
 	var serving, left func()
 	m.mu.Lock()
-	again := clock.InStep(m.cfg.Clock, m.cfg.HeartbeatInterval)
+	again := m.cfg.HeartbeatInterval
 	if m.urgent {
 		again = 0
 	}

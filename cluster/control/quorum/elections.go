@@ -7,8 +7,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-
-	"kserver/internal/clock"
 )
 
 // leaderGoneDelay is the maximum delay before an election after the connection to the leader closed.
@@ -127,7 +125,7 @@ func (q *Quorum) beat() {
 
 // nextBeat schedules the leader's next heartbeat.
 func (q *Quorum) nextBeat() {
-	wait := clock.InStep(q.cfg.Clock, q.cfg.heartbeatInterval())
+	wait := q.cfg.heartbeatInterval()
 	q.timing.waited += wait
 	q.after(wait)
 }
