@@ -46,7 +46,7 @@ type Log struct {
 	readings int32
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
-	appendMu       appendLock
+	appendMu       sync.Mutex
 	path           string // guarded by appendMu after the log was published; changes when the log is deleted
 	producers      *producerState
 	closed         bool    // no more appends

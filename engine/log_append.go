@@ -159,7 +159,7 @@ func (l *Log) validate(b []byte, cfg *LogConfig, now int64, a *AppendOptions) (c
 // appendLocked does the part of a leader's append that needs the log's lock. relaxedEnd is the new durable
 // end when the topic asks for no sync, else -1.
 func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (info AppendInfo, relaxedEnd int64, err error) {
-	l.appendMu.lockSoon()
+	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.usableLocked(); err != nil {
 		return info, -1, err
