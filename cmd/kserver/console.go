@@ -9,6 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"kserver/client/cli"
 	"kserver/cluster"
@@ -124,4 +127,13 @@ func residentMemory() int64 {
 		}
 	}
 	return 0
+}
+
+// processorTime returns the user and system CPU time of the process so far.
+func processorTime() time.Duration {
+	var u unix.Rusage
+	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
+		panic(err) // only a bad argument can fail
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -9,143 +9,93 @@ import (
 	"runtime/metrics"
 	"strconv"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"kserver/cluster/configs"
 )
 
-// leastHeap is what Go's memory may grow to before the heap is collected more often
-// than its live part alone asks for, in bytes.
+// leastHeap is the lowest soft memory limit, in bytes.
 const leastHeap = 84 << 20
 
-// leastGarbage is what may become garbage before the heap is collected, in bytes, however
-// little of it is alive. A broker keeps a few megabytes only; with as much garbage as
-// that, one stream of requests of many elements had the heap collected fifty times a
-// second, and event loops and committers had to help with it for up to 44 ms.
+// leastGarbage is how many bytes of garbage may accumulate between collections, however small the live
+// heap is. A broker's live heap is only a few megabytes. At Go's default ratio, one stream of large
+// requests caused fifty collections a second, and event loops spent up to 44 ms in GC assists.
 const leastGarbage = leastHeap / 3
 
-// collectPercent is Go's own setting: garbage in percent of what is alive.
+// collectPercent is Go's default GOGC.
 const collectPercent = 100
 
-// limitMemory bounds Go's memory, unless GOMEMLIMIT in the environment does. Requests
-// in the event loops are outside of it.
+// limitMemory sets Go's soft memory limit, unless GOMEMLIMIT does. The request buffers of the event
+// loops are outside the Go heap.
 func limitMemory(b *configs.Broker) {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		r := newRest()
-		h := &heap{
-			most: heapLimit(memoryOf("/"), b.Network.RequestMemoryBytes), pace: os.Getenv("GOGC") == "",
-			collect: runtime.GC, collected: r.await,
-		}
+		h := &heap{most: heapLimit(memoryOf("/"), b.Network.RequestMemoryBytes), pace: os.Getenv("GOGC") == ""}
 		h.adjust()
 		h.watch()
-		r.await() // for the end of the start
 	}
 }
 
-// heapLimit is the most the soft limit of Go's memory may be, in bytes, for so much
-// memory of which requests may take a part: three quarters without that part. So a
-// burst of requests is collected before the kernel has to end the process. Requests that
-// may take more than half of the memory count as half of it.
+// heapLimit returns the highest soft memory limit: three quarters of memory, less the bytes reserved
+// for requests (at most half of memory). The garbage of a burst is then collected before the kernel
+// kills the process.
 func heapLimit(memory, requests int64) int64 {
 	return max(leastHeap, memory/4*3-min(requests, memory/2))
 }
 
-// heap keeps the soft limit of Go's memory near what is alive. Go alone lets the heap
-// grow to twice its live part, so that one burst of large requests, alive when the
-// heap happened to be collected, would allow for several times as much garbage after
-// it. A fixed low limit on the other hand would have the collector never rest once
-// much is alive for good.
+// heap keeps the soft memory limit close to the live heap. With GOGC alone, a burst of large requests
+// that is live during one collection allows as much garbage again afterwards. A fixed low limit would
+// make the collector run continuously once the live heap is large.
 type heap struct {
-	most    int64
-	pace    bool // whether to say how often it is collected
-	percent int  // what was said last
-
-	collected func() // told of each collection, unless nil
-	collect   func()
-	looking   atomic.Bool   // it will be collected again soon
-	wait      time.Duration // how soon
+	most    int64 // the highest limit
+	pace    bool  // whether to set GOGC too
+	percent int   // the current GOGC
 }
 
-// watched is what the collector finds dead each time it has run. It has a pointer,
-// or it would share its memory with others.
+// watched is an object that dies in every collection. The pointer keeps the allocator from packing it
+// with other tiny objects.
 type watched struct{ _ *watched }
 
 // watch adjusts the limit after every collection.
 func (h *heap) watch() {
 	runtime.AddCleanup(new(watched), func(h *heap) {
 		h.adjust()
-		if h.collected != nil {
-			h.collected()
-		}
 		h.watch()
 	}, h)
 }
 
-// adjust sets the limit by what was alive at the last collection.
+// adjust sets the limit from the live heap of the last collection.
 func (h *heap) adjust() {
 	s := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/unused:bytes"},
 	}
 	metrics.Read(s)
-	beside := s[1].Value.Uint64() // the runtime's own and stacks
+	overhead := s[1].Value.Uint64() // stacks and the runtime's own memory
 	for _, part := range s[2:] {
-		beside -= min(beside, part.Value.Uint64())
+		overhead -= min(overhead, part.Value.Uint64())
 	}
 	live := int64(s[0].Value.Uint64())
-	limit := h.limit(live, int64(beside))
-	debug.SetMemoryLimit(limit)
-	h.lookAgain(limit > leastHeap)
+	debug.SetMemoryLimit(h.limit(live, int64(overhead)))
 	if p := garbagePercent(live); h.pace && p != h.percent {
 		h.percent = p
 		debug.SetGCPercent(p)
 	}
 }
 
-// The heap is collected again firstLook after a collection that found much alive, and
-// twice as long after each further one, at most lastLook, which is the runtime's own period.
-const (
-	firstLook = 100 * time.Millisecond
-	lastLook  = 2 * time.Minute
-)
-
-// lookAgain has the heap collected once more when much of it was alive: of a burst that
-// has ended meanwhile, the memory would stay, and as much garbage again come to it before
-// the limit is reached that it has raised.
-func (h *heap) lookAgain(much bool) {
-	if !much {
-		h.wait = firstLook
-		return
-	}
-	if !h.looking.CompareAndSwap(false, true) {
-		return
-	}
-	h.wait = max(h.wait, firstLook)
-	time.AfterFunc(h.wait, func() {
-		h.looking.Store(false) // the collection's own look may be the next
-		h.collect()
-	})
-	h.wait = min(2*h.wait, lastLook)
-}
-
-// garbagePercent is how much garbage there may be beside so many living bytes, in
-// percent of them: as much as Go allows, but leastGarbage at least.
+// garbagePercent returns the GOGC for a live heap of the given size: Go's default, or more if that
+// allows less than leastGarbage.
 func garbagePercent(live int64) int {
 	return max(collectPercent, int(100*leastGarbage/max(live, leastLive)))
 }
 
-// leastLive is what is taken for the living part when it is smaller, or not known yet:
-// the smallest heap that Go's percentages hold for.
+// leastLive is the smallest heap to which Go applies GOGC. It replaces a smaller or unknown live heap.
 const leastLive = 4 << 20
 
-// limit is the soft limit of Go's memory with so many bytes alive on the heap and
-// so many beside it: leastHeap as long as that leaves a third of it for garbage,
-// then as much for garbage as is alive, less that third, and never more than most.
-func (h *heap) limit(live, beside int64) int64 {
-	return min(h.most, max(leastHeap, beside+2*live-leastHeap/3))
+// limit returns the soft memory limit for the given live heap and runtime overhead. It is leastHeap
+// while that leaves a third for garbage, then grows with twice the live heap, up to most.
+func (h *heap) limit(live, overhead int64) int64 {
+	return min(h.most, max(leastHeap, overhead+2*live-leastHeap/3))
 }
 
 // memoryOf is the memory the process may use: the machine's, or that of its

@@ -6,10 +6,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 )
 
 func TestHeapLimit(t *testing.T) {
@@ -59,7 +56,7 @@ func TestGarbagePercent(t *testing.T) {
 
 // Every collection sets the limit anew, not only the first.
 func TestHeapWatched(t *testing.T) {
-	h := &heap{most: 1 << 40, collect: runtime.GC}
+	h := &heap{most: 1 << 40}
 	h.watch() // and it goes on: the limit of the other tests is one that follows
 	for range 3 {
 		debug.SetMemoryLimit(math.MaxInt64)
@@ -68,37 +65,6 @@ func TestHeapWatched(t *testing.T) {
 			runtime.Gosched()
 		}
 	}
-}
-
-// What was a burst is collected soon after it; what stays alive, more and more rarely.
-func TestHeapLookedAtAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var n atomic.Int32
-		h := &heap{collect: func() { n.Add(1) }}
-		after := func(d time.Duration, want int) {
-			t.Helper()
-			time.Sleep(d)
-			synctest.Wait()
-			if got := int(n.Load()); got != want {
-				t.Fatalf("collected %d times, want %d", got, want)
-			}
-		}
-		h.lookAgain(false)
-		after(lastLook, 0)
-		h.lookAgain(true)
-		h.lookAgain(true) // a collection that came meanwhile
-		after(firstLook, 1)
-		h.lookAgain(true)
-		after(firstLook, 1)
-		after(firstLook, 2)
-		h.lookAgain(false)
-		h.lookAgain(true)
-		after(firstLook, 3)
-		for i := range 40 {
-			h.lookAgain(true)
-			after(lastLook, 4+i)
-		}
-	})
 }
 
 func TestProcs(t *testing.T) {
