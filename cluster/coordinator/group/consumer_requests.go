@@ -101,20 +101,15 @@ func (c *Coordinator) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) er
 
 // ConsumerGroupDescribe handles ConsumerGroupDescribe v0-1.
 func (c *Coordinator) ConsumerGroupDescribe(req *kmsg.ConsumerGroupDescribeRequest, reply func(*kmsg.ConsumerGroupDescribeResponse)) {
-	describeModern(c, req.Groups, (*shard).describeConsumers, func(id string, code int16, message *string) kmsg.ConsumerGroupDescribeResponseGroup {
-		g := kmsg.NewConsumerGroupDescribeResponseGroup()
-		g.Group, g.ErrorCode, g.ErrorMessage = id, code, message
-		return g
-	}, func(groups []kmsg.ConsumerGroupDescribeResponseGroup) {
-		for i := range groups {
-			if req.IncludeAuthorizedOperations && groups[i].ErrorCode == 0 {
-				groups[i].AuthorizedOperations = groupOperations
-			}
-		}
-		resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-		resp.Groups = groups
-		reply(resp)
-	})
+	type entry = kmsg.ConsumerGroupDescribeResponseGroup
+	d := describer[entry]{
+		describe: (*shard).describeConsumers,
+		newEntry: kmsg.NewConsumerGroupDescribeResponseGroup,
+		fields: func(g *entry) entryFields {
+			return entryFields{&g.Group, &g.ErrorCode, &g.ErrorMessage, &g.AuthorizedOperations}
+		},
+	}
+	d.run(c, req.Groups, req.IncludeAuthorizedOperations, func(groups []entry) { reply(&kmsg.ConsumerGroupDescribeResponse{Groups: groups}) })
 }
 
 // describeConsumers builds the ConsumerGroupDescribe result for one group, with members sorted by id.

@@ -278,30 +278,16 @@ func (c *Coordinator) OffsetFetch(req *kmsg.OffsetFetchRequest, reply func(*kmsg
 
 // DescribeGroups handles DescribeGroups v0-6.
 func (c *Coordinator) DescribeGroups(req *kmsg.DescribeGroupsRequest, reply func(*kmsg.DescribeGroupsResponse)) {
-	resp := kmsg.NewPtrDescribeGroupsResponse()
-	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
-	all := newGather(len(req.Groups), func() { reply(resp) })
-	for i, id := range req.Groups {
-		result := &resp.Groups[i]
-		fail := func(code protocol.ErrorCode) {
-			*result = describeError(id, code)
-			all.done()
-		}
-		c.do(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
-			described := s.describe(id, req.Version)
-			if req.IncludeAuthorizedOperations && described.ErrorCode == 0 {
-				described.AuthorizedOperations = groupOperations
-			}
-			ev.Answer(func(code protocol.ErrorCode) {
-				if code != protocol.None {
-					fail(code)
-					return
-				}
-				*result = described
-				all.done()
-			})
-		}, fail)
+	type entry = kmsg.DescribeGroupsResponseGroup
+	d := describer[entry]{
+		describe: func(s *shard, id string) (entry, error) { return s.describe(id, req.Version), nil },
+		newEntry: kmsg.NewDescribeGroupsResponseGroup,
+		fields: func(g *entry) entryFields {
+			return entryFields{&g.Group, &g.ErrorCode, &g.ErrorMessage, &g.AuthorizedOperations}
+		},
+		allowEmptyID: true,
 	}
+	d.run(c, req.Groups, req.IncludeAuthorizedOperations, func(groups []entry) { reply(&kmsg.DescribeGroupsResponse{Groups: groups}) })
 }
 
 // ListGroups handles ListGroups v0-5 for all partitions that this broker coordinates. If a

@@ -58,14 +58,6 @@ func (s *shard) describe(id string, version int16) kmsg.DescribeGroupsResponseGr
 	return out
 }
 
-// describeError returns the result for a group that could not be looked up.
-func describeError(id string, code protocol.ErrorCode) kmsg.DescribeGroupsResponseGroup {
-	out := kmsg.NewDescribeGroupsResponseGroup()
-	out.Group = id
-	out.ErrorCode = int16(code)
-	return out
-}
-
 // listFilter holds the filters of a ListGroups request. Matching is case-insensitive.
 type listFilter struct {
 	states, types []string
@@ -91,25 +83,47 @@ func (s *shard) list(f listFilter) []kmsg.ListGroupsResponseGroup {
 	return out
 }
 
-// describeModern runs describe on each group's shard and calls done with all results. failed builds
-// the result for a group with an error.
-func describeModern[G any](c *Coordinator, ids []string, describe func(*shard, string) (G, error), failed func(id string, code int16, message *string) G, done func([]G)) {
+// describer serves the describe request of one group type. G is the response's entry for one group.
+type describer[G any] struct {
+	describe func(s *shard, id string) (G, error)
+	// newEntry returns an entry with default values, and fields the fields that all entries have.
+	newEntry func() G
+	fields   func(*G) entryFields
+	// allowEmptyID is set for classic groups. Other types reject an empty id with INVALID_GROUP_ID.
+	allowEmptyID bool
+}
+
+// entryFields points to the fields that the entries of all describe responses have.
+type entryFields struct {
+	id           *string
+	errorCode    *int16
+	errorMessage **string
+	operations   *int32
+}
+
+// run describes each group on its shard, and calls done with the entries in the order of ids.
+func (d describer[G]) run(c *Coordinator, ids []string, includeOperations bool, done func([]G)) {
 	groups := make([]G, len(ids))
 	all := newGather(len(ids), func() { done(groups) })
 	for i, id := range ids {
+		entry := d.fields(&groups[i])
 		fail := func(err error) {
-			code, message := answerError(err)
-			groups[i] = failed(id, code, message)
+			groups[i] = d.newEntry()
+			*entry.id = id
+			*entry.errorCode, *entry.errorMessage = answerError(err)
 			all.done()
 		}
-		if id == "" {
+		if id == "" && !d.allowEmptyID {
 			fail(&protocol.Error{Code: protocol.InvalidGroupID})
 			continue
 		}
 		c.do(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
-			described, err := describe(s, id)
+			described, err := d.describe(s, id)
 			answerModern(ev, err, fail, func() {
 				groups[i] = described
+				if includeOperations && *entry.errorCode == 0 {
+					*entry.operations = groupOperations
+				}
 				all.done()
 			})
 		}, func(code protocol.ErrorCode) { fail(&protocol.Error{Code: code}) })

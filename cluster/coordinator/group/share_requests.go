@@ -72,20 +72,15 @@ func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) error {
 
 // ShareGroupDescribe handles ShareGroupDescribe v1.
 func (c *Coordinator) ShareGroupDescribe(req *kmsg.ShareGroupDescribeRequest, reply func(*kmsg.ShareGroupDescribeResponse)) {
-	describeModern(c, req.GroupIDs, (*shard).describeShares, func(id string, code int16, message *string) kmsg.ShareGroupDescribeResponseGroup {
-		g := kmsg.NewShareGroupDescribeResponseGroup()
-		g.GroupID, g.ErrorCode, g.ErrorMessage = id, code, message
-		return g
-	}, func(groups []kmsg.ShareGroupDescribeResponseGroup) {
-		for i := range groups {
-			if req.IncludeAuthorizedOperations && groups[i].ErrorCode == 0 {
-				groups[i].AuthorizedOperations = groupOperations
-			}
-		}
-		resp := kmsg.NewPtrShareGroupDescribeResponse()
-		resp.Groups = groups
-		reply(resp)
-	})
+	type entry = kmsg.ShareGroupDescribeResponseGroup
+	d := describer[entry]{
+		describe: (*shard).describeShares,
+		newEntry: kmsg.NewShareGroupDescribeResponseGroup,
+		fields: func(g *entry) entryFields {
+			return entryFields{&g.GroupID, &g.ErrorCode, &g.ErrorMessage, &g.AuthorizedOperations}
+		},
+	}
+	d.run(c, req.GroupIDs, req.IncludeAuthorizedOperations, func(groups []entry) { reply(&kmsg.ShareGroupDescribeResponse{Groups: groups}) })
 }
 
 // describeShares builds the ShareGroupDescribe result for one group, with members sorted by id.

@@ -92,20 +92,15 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) error {
 
 // StreamsGroupDescribe handles StreamsGroupDescribe v0.
 func (c *Coordinator) StreamsGroupDescribe(req *kmsg.StreamsGroupDescribeRequest, reply func(*kmsg.StreamsGroupDescribeResponse)) {
-	describeModern(c, req.Groups, (*shard).describeStreams, func(id string, code int16, message *string) kmsg.StreamsGroupDescribeResponseGroup {
-		g := kmsg.NewStreamsGroupDescribeResponseGroup()
-		g.Group, g.ErrorCode, g.ErrorMessage = id, code, message
-		return g
-	}, func(groups []kmsg.StreamsGroupDescribeResponseGroup) {
-		for i := range groups {
-			if req.IncludeAuthorizedOperations && groups[i].ErrorCode == 0 {
-				groups[i].AuthorizedOperations = groupOperations
-			}
-		}
-		resp := kmsg.NewPtrStreamsGroupDescribeResponse()
-		resp.Groups = groups
-		reply(resp)
-	})
+	type entry = kmsg.StreamsGroupDescribeResponseGroup
+	d := describer[entry]{
+		describe: (*shard).describeStreams,
+		newEntry: kmsg.NewStreamsGroupDescribeResponseGroup,
+		fields: func(g *entry) entryFields {
+			return entryFields{&g.Group, &g.ErrorCode, &g.ErrorMessage, &g.AuthorizedOperations}
+		},
+	}
+	d.run(c, req.Groups, req.IncludeAuthorizedOperations, func(groups []entry) { reply(&kmsg.StreamsGroupDescribeResponse{Groups: groups}) })
 }
 
 // describeStreams builds the StreamsGroupDescribe result for one group, with members sorted by id.
