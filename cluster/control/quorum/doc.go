@@ -28,7 +28,7 @@
 //
 // The voters in its configuration may be out of date. It adopts the leader's member list, which the
 // leader also sends to any member that does not respond. Controllers that have only bootstrap
-// addresses and no voter list can also form a cluster; founding.go explains when that is safe.
+// addresses and no voter list can also form a cluster; forming.go explains when that is safe.
 //
 // A voter whose log was truncated by recovery cannot tell a torn write from damage to entries that it
 // acknowledged. It abstains from elections until it has caught up, or until the other voters have held

@@ -22,23 +22,23 @@
 // (group.go) has the operations common to all types. Two families implement it.
 //
 // In a classic group, the leader member assigns the partitions (JoinGroup, SyncGroup, Heartbeat,
-// LeaveGroup). classic_group.go and member.go hold the data; join.go, sync.go, leave.go,
-// rebalance.go and session.go hold the logic; classic.go implements the group interface.
+// LeaveGroup). The files are classic_*.go: classic_group.go and classic_member.go hold the data, and
+// classic_interface.go implements the group interface.
 //
 // In a "modern" group (consumer, share or streams), the coordinator computes the assignment and
 // members send only heartbeats. Each type embeds modernGroup (modern.go), which has the group
 // epoch, the epoch and time of the target assignment, the members and their epochs, the derived
 // group state, the member epoch checks for heartbeats, commits and fetches, and the assignment
 // interval. modern_timers.go has the session and rebalance timeouts, modern_records.go the common
-// records, subscriptions.go the topic subscriptions, and package assign the assignors. Each type
-// adds its own heartbeat, target assignment and reconciliation:
+// records, modern_subscriptions.go the topic subscriptions, and package assign the assignors. Each
+// type adds its own heartbeat, target assignment and reconciliation:
 //
 //	share      share_*.go      topics by name; members may share a partition once its state is initialized (ShareStates)
 //	consumer   consumer_*.go   topics by name or pattern, static members
 //	streams    streams_*.go    the tasks of a Kafka Streams application, and its internal topics; package streams
 //
-// A group of consumers can migrate online between the classic and consumer protocols. migrate.go
-// converts the group, and consumer_classic.go serves classic members in a consumer group.
+// A group of consumers can migrate online between the classic and consumer protocols.
+// consumer_migration.go converts the group, and consumer_classic.go serves its classic members.
 //
 // The members, epochs and assignments of a modern group are all persisted. A request changes them
 // only through Event.Write, which replays the records it writes, so after a failover the group is
@@ -47,7 +47,7 @@
 // # Classic groups
 //
 // The methods of shard drive a group's state machine; classicGroup and member hold the data and
-// keep it consistent (state.go has the state diagram). A request that waits for other members is
+// keep it consistent (see classic_state.go). A request that waits for other members is
 // parked: member stores its reply callback, and a later event completes it. Every response goes
 // through Event.Answer, so it is sent only when the writes it depends on are durable.
 //
