@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"kserver/cluster/metadata"
 	"kserver/security/sasl"
 )
 
@@ -36,5 +37,20 @@ func TestLoginsComeAlong(t *testing.T) {
 	}
 	if diff := cmp.Diff(theirs.ScramCredentials(), again.ScramCredentials()) + cmp.Diff(theirs.DelegationTokens(), again.DelegationTokens()); diff != "" {
 		t.Errorf("given back: %s", diff)
+	}
+}
+
+func TestDeletedCredentialsStayDeleted(t *testing.T) {
+	fsys := goldenFS(t)
+	carry(t, Adopt, fsys)
+	ours := readLog(t, fsys, metadataDir).draft.Image()
+	for _, c := range ours.ScramCredentials() {
+		appendKafka(t, fsys, &metadata.RemoveUserScramCredentialRecord{User: c.User, Mechanism: c.Mechanism})
+	}
+	appendKafka(t, fsys, &metadata.RemoveDelegationTokenRecord{ID: ours.DelegationTokens()[0].ID})
+	carry(t, GiveBack, fsys)
+	theirs := readLog(t, fsys, metadataDir).draft.Image()
+	if credentials, tokens := len(theirs.ScramCredentials()), len(theirs.DelegationTokens()); credentials+tokens > 0 {
+		t.Errorf("Kafka has %d credentials and %d tokens", credentials, tokens)
 	}
 }

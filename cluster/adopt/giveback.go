@@ -122,7 +122,7 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 		case *metadata.FeatureLevelRecord:
 			continue // Kafka keeps its own
 		case *metadata.RemoveAccessControlEntryRecord, *metadata.RemoveUserScramCredentialRecord, *metadata.RemoveDelegationTokenRecord:
-			if leftBehind(r, ours.draft.Image()) {
+			if leftBehind(r, ours) {
 				kept++
 				continue
 			}
@@ -138,16 +138,20 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 	return nil
 }
 
-// leftBehind reports whether kserver has no entries of the kind that r removes. Earlier releases
-// did not adopt ACLs, SCRAM credentials or delegation tokens, and Kafka must not lose them.
-func leftBehind(r metadata.Record, ours *metadata.MetadataImage) bool {
-	switch r.(type) {
+// leftBehind reports whether the entry that r removes may never have been adopted. Earlier releases
+// did not adopt ACLs, SCRAM credentials or delegation tokens, and Kafka must not lose them. That is
+// assumed if kserver has no entry of the kind, and its log does not show the removal.
+func leftBehind(r metadata.Record, ours *kraftLog) bool {
+	image := ours.draft.Image()
+	switch r := r.(type) {
 	case *metadata.RemoveAccessControlEntryRecord:
-		return ours.ACLs().Len() == 0
+		return !ours.removed[*r] && image.ACLs().Len() == 0
 	case *metadata.RemoveUserScramCredentialRecord:
-		return len(ours.ScramCredentials()) == 0
+		return !ours.removed[*r] && len(image.ScramCredentials()) == 0
+	case *metadata.RemoveDelegationTokenRecord:
+		return !ours.removed[*r] && len(image.DelegationTokens()) == 0
 	}
-	return len(ours.DelegationTokens()) == 0
+	return false
 }
 
 // imageOf returns the image that results from replaying records.

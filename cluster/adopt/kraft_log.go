@@ -38,6 +38,9 @@ type kraftLog struct {
 	voters int
 	// snapshot is the file name of the snapshot that was loaded, or "".
 	snapshot string
+	// removed holds, by value, the records after the snapshot that remove an ACL, a SCRAM credential
+	// or a delegation token.
+	removed map[any]bool
 }
 
 // readKRaftLog reads the log in dir: the newest snapshot, if any, and the batches after it. An
@@ -59,7 +62,7 @@ func replayLog(fsys vfs.FS, dir string, draft *metadata.Draft) (*kraftLog, error
 		return nil, err
 	}
 	var segments []int64
-	l := &kraftLog{draft: draft}
+	l := &kraftLog{draft: draft, removed: make(map[any]bool)}
 	newest := metadata.SnapshotID{EndOffset: -1}
 	for _, e := range entries {
 		if base, ok := parseOffset(e.Name, segmentSuffix); ok && !e.Dir {
@@ -155,6 +158,20 @@ func (l *kraftLog) apply(b recordbatch.Batch) error {
 	if b.IsControl() {
 		_, err := l.control(b)
 		return err
+	}
+	c, err := metadata.DecodeBatch(b)
+	if err != nil {
+		return err
+	}
+	for _, r := range c.Records {
+		switch r := r.(type) {
+		case *metadata.RemoveAccessControlEntryRecord:
+			l.removed[*r] = true
+		case *metadata.RemoveUserScramCredentialRecord:
+			l.removed[*r] = true
+		case *metadata.RemoveDelegationTokenRecord:
+			l.removed[*r] = true
+		}
 	}
 	return l.draft.Apply(b)
 }

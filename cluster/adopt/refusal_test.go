@@ -30,10 +30,16 @@ func replace(t *testing.T, fsys vfs.FS, path string, change func([]byte) []byte)
 // appendKafka appends records to Kafka's metadata, as its controller would.
 func appendKafka(t *testing.T, fsys vfs.FS, records ...metadata.Record) {
 	t.Helper()
-	l := readLog(t, fsys, metadataDir)
+	appendTo(t, fsys, metadataDir, records...)
+}
+
+// appendTo appends records to the metadata log in dir, as a new segment.
+func appendTo(t *testing.T, fsys vfs.FS, dir string, records ...metadata.Record) {
+	t.Helper()
+	l := readLog(t, fsys, dir)
 	b, err := metadata.EncodeBatches(records, l.end, l.epoch, 1)
 	if err == nil {
-		err = vfs.WriteFile(fsys, filepath.Join(goldenDir, metadataDir, offsetName(l.end)+segmentSuffix), b)
+		err = vfs.WriteFile(fsys, filepath.Join(goldenDir, dir, offsetName(l.end)+segmentSuffix), b)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -284,10 +290,18 @@ func TestACLsGoAlong(t *testing.T) {
 	}
 	carry(t, Adopt, fsys)
 	appendKafka(t, fsys, &metadata.RemoveAccessControlEntryRecord{ID: metadata.UUID{1}}, &metadata.RemoveAccessControlEntryRecord{ID: metadata.UUID{3}})
+	carry(t, GiveBack, fsys)
+	if got := names(readLog(t, fsys, metadataDir).draft.Image()); len(got) > 0 {
+		t.Fatalf("given back after all were deleted: %q", got)
+	}
+
+	// An earlier release adopted the directory without its ACLs, so only Kafka's log has them.
+	carry(t, Adopt, fsys)
+	appendTo(t, fsys, keptDir, rule(4, "a"), rule(5, "b"))
 	if p := carry(t, GiveBack, fsys); !slices.ContainsFunc(p.Findings, func(f Finding) bool { return strings.Contains(f.Text, "Kafka keeps 2 ACLs") }) {
 		t.Errorf("no warning among %+v", p.Findings)
 	}
-	if got := names(readLog(t, fsys, metadataDir).draft.Image()); !slices.Equal(got, []string{"kept", "new"}) {
+	if got := names(readLog(t, fsys, metadataDir).draft.Image()); !slices.Equal(got, []string{"a", "b"}) {
 		t.Fatalf("given back without any: %q", got)
 	}
 }
