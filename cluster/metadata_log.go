@@ -42,5 +42,5 @@ func (m metadataLog) Truncate(offset int64) error { return m.log.TruncateTo(offs
 
 // Read implements quorum.Log.
 func (m metadataLog) Read(offset int64, maxBytes int) ([]byte, error) {
-	return readBatches(m.log, offset, maxBytes)
+	return m.log.ReadBatches(offset, maxBytes)
 }

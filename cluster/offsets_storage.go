@@ -55,7 +55,7 @@ func (s *topicStorage) Replay(partition int32, fn func(recordbatch.Batch) error,
 		return err
 	}
 	end := p.Log().LogEndOffset()
-	if err := replay(p.Log(), end, fn); err != nil {
+	if err := p.Log().Replay(end, fn); err != nil {
 		return err
 	}
 	already, err := p.WaitCommitted(end, waitDone(committed), 0)

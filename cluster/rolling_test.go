@@ -36,7 +36,7 @@ func checkLeaders(t *testing.T, b *Broker) (fences int) {
 	t.Helper()
 	log, _ := b.logs.Log(engine.TopicPartition{Topic: metadataTopic})
 	image := metadata.NewImage("")
-	err := replay(log, log.LogEndOffset(), func(batch recordbatch.Batch) error {
+	err := log.Replay(log.LogEndOffset(), func(batch recordbatch.Batch) error {
 		c, err := metadata.DecodeBatch(batch)
 		if err != nil {
 			return err

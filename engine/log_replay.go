@@ -1,10 +1,9 @@
-package cluster
+package engine
 
 import (
 	"errors"
 	"fmt"
 
-	"kserver/engine"
 	"kserver/protocol/recordbatch"
 )
 
@@ -12,14 +11,14 @@ import (
 // whole.
 const replayChunk = 1 << 20
 
-// replay calls fn for every batch of log below upTo, in offset order. The batch
+// Replay calls fn for every batch below upTo, in offset order. The batch
 // is valid during the call. It stops at the first error and returns it.
-func replay(log *engine.Log, upTo int64, fn func(recordbatch.Batch) error) error {
+func (l *Log) Replay(upTo int64, fn func(recordbatch.Batch) error) error {
 	var buf []byte
-	for next := log.LogStartOffset(); next < upTo; {
-		info, err := log.Read(next, replayChunk, upTo, true)
+	for next := l.LogStartOffset(); next < upTo; {
+		info, err := l.Read(next, replayChunk, upTo, true)
 		if err != nil {
-			return fmt.Errorf("replay %s at offset %d: %w", log.TopicPartition(), next, err)
+			return fmt.Errorf("replay %s at offset %d: %w", l.tp, next, err)
 		}
 		if info.Range == nil {
 			return nil
@@ -27,10 +26,10 @@ func replay(log *engine.Log, upTo int64, fn func(recordbatch.Batch) error) error
 		before := next
 		next, buf, err = replayRange(info.Range, next, upTo, buf, fn)
 		if err != nil {
-			return fmt.Errorf("replay %s at offset %d: %w", log.TopicPartition(), next, err)
+			return fmt.Errorf("replay %s at offset %d: %w", l.tp, next, err)
 		}
 		if next == before {
-			return fmt.Errorf("replay %s at offset %d: %w: no whole batch", log.TopicPartition(), next, engine.ErrCorrupt)
+			return fmt.Errorf("replay %s at offset %d: %w: no complete batch", l.tp, next, ErrCorrupt)
 		}
 	}
 	return nil
@@ -38,7 +37,7 @@ func replay(log *engine.Log, upTo int64, fn func(recordbatch.Batch) error) error
 
 // replayRange reads r into buf, calls fn for its whole batches from offset next
 // on, releases r, and returns the offset after the last batch and the buffer.
-func replayRange(r *engine.Range, next, upTo int64, buf []byte, fn func(recordbatch.Batch) error) (int64, []byte, error) {
+func replayRange(r *Range, next, upTo int64, buf []byte, fn func(recordbatch.Batch) error) (int64, []byte, error) {
 	defer r.Release()
 	if cap(buf) < r.Len() {
 		buf = make([]byte, r.Len())
@@ -73,14 +72,14 @@ func replayRange(r *engine.Range, next, upTo int64, buf []byte, fn func(recordba
 	return next, buf, nil
 }
 
-// readBatches returns whole batches starting at offset: at least one, and about maxBytes in total.
-func readBatches(log *engine.Log, offset int64, maxBytes int) ([]byte, error) {
-	info, err := log.Read(offset, maxBytes, log.LogEndOffset(), true)
+// ReadBatches returns whole batches starting at offset: at least one, and about maxBytes in total.
+func (l *Log) ReadBatches(offset int64, maxBytes int) ([]byte, error) {
+	info, err := l.Read(offset, maxBytes, l.LogEndOffset(), true)
 	if err != nil {
 		return nil, err
 	}
 	if info.Range == nil {
-		return nil, fmt.Errorf("%s has nothing at offset %d: %w", log.TopicPartition(), offset, engine.ErrOffsetOutOfRange)
+		return nil, fmt.Errorf("%s has no batch at offset %d: %w", l.tp, offset, ErrOffsetOutOfRange)
 	}
 	defer info.Range.Release()
 	b := make([]byte, info.Range.Len())
