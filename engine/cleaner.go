@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kserver/internal/throttle"
 )
 
 // logCleaner compacts the logs whose cleanup.policy includes compact. It corresponds to Kafka's
@@ -24,7 +26,7 @@ import (
 // (done, after a corrupt or unreadable batch).
 type logCleaner struct {
 	m        *LogManager
-	throttle throttle
+	throttle throttle.Throttle
 
 	grabMu sync.Mutex // held while the next log is chosen; before a directory's checkpointMu
 
@@ -73,7 +75,7 @@ func newLogCleaner(m *LogManager) *logCleaner {
 		m: m, cfg: m.cfg.Cleaner, wakers: make(map[int]chan struct{}), inProgress: make(map[*Log]bool),
 		uncleanable: make(map[*Log]error), held: make(map[*Log]bool), stopping: make(chan struct{}),
 	}
-	c.throttle.clock = m.cfg.Clock
+	c.throttle.SetRate(c.cfg.MaxBytesPerSecond)
 	return c
 }
 
@@ -99,6 +101,7 @@ func (c *logCleaner) configure(cfg CleanerConfig) {
 	c.mu.Lock()
 	cfg.Disabled = c.cfg.Disabled
 	c.cfg = cfg
+	c.throttle.SetRate(cfg.MaxBytesPerSecond)
 	for _, wake := range c.wakers {
 		poke(wake)
 	}

@@ -100,7 +100,7 @@ func (g *cleaning) count() {
 // step is called for every read or write of n bytes. It throttles I/O and checks for an abort.
 func (g *cleaning) step(n int) error {
 	if n > 0 {
-		g.c.throttle.use(n, g.c.config().MaxBytesPerSecond, g.c.stopping)
+		g.c.throttle.Wait(g.c.m.cfg.Clock, n, g.c.stopping)
 	}
 	return g.c.checkDone(&g.logToClean)
 }

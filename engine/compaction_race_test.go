@@ -233,25 +233,3 @@ func TestCompactionLags(t *testing.T) {
 		t.Fatalf("up to %d", at)
 	}
 }
-
-// TestThrottle: the time waited is what the rate asks for.
-func TestThrottle(t *testing.T) {
-	clock := &stepClock{manualClock: newManualClock()}
-	th := throttle{clock: clock}
-	began := clock.Now()
-	for range 100 {
-		th.use(1000, 10_000, nil)
-	}
-	if took := clock.Now().Sub(began); took < 9500*time.Millisecond || took > 10*time.Second {
-		t.Fatalf("100 kB at 10 kB/s took %v", took)
-	}
-}
-
-// stepClock fires timers at once, and moves to their time.
-type stepClock struct{ *manualClock }
-
-func (c *stepClock) AfterFunc(d time.Duration, f func()) func() {
-	c.Advance(d)
-	f()
-	return func() {}
-}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"kserver/engine/vfs"
+	"kserver/internal/clock"
+	"kserver/internal/throttle"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
@@ -24,7 +26,7 @@ import (
 // never modifies a log.
 type scrubber struct {
 	m        *LogManager
-	throttle throttle
+	throttle throttle.Throttle
 	began    time.Time
 	stopping chan struct{}
 	done     chan struct{}
@@ -61,7 +63,7 @@ const (
 
 func newScrubber(m *LogManager) *scrubber {
 	s := &scrubber{m: m, began: m.cfg.Clock.Now(), stopping: make(chan struct{}), done: make(chan struct{})}
-	s.throttle.clock = m.cfg.Clock
+	s.throttle.SetRate(m.cfg.ScrubBytesPerSecond)
 	return s
 }
 
@@ -84,7 +86,7 @@ func (s *scrubber) run() {
 		if s.stopped() {
 			return
 		}
-		s.throttle.wait(wait, s.stopping)
+		clock.Sleep(s.m.cfg.Clock, wait, s.stopping)
 	}
 }
 
@@ -144,7 +146,7 @@ func (s *scrubber) pass(d *logDir) {
 			continue
 		}
 		if !l.loaded.Load() {
-			s.throttle.use(scrubLoadBytes, s.m.cfg.ScrubBytesPerSecond, s.stopping)
+			s.throttle.Wait(s.m.cfg.Clock, scrubLoadBytes, s.stopping)
 		}
 		if l.ensureLoaded() != nil {
 			continue
@@ -215,7 +217,7 @@ func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *headerWalk, pos, expect
 	if int64(cap(s.buf)) < b.size {
 		s.buf = make([]byte, b.size)
 	}
-	s.throttle.use(int(b.size), s.m.cfg.ScrubBytesPerSecond, s.stopping)
+	s.throttle.Wait(s.m.cfg.Clock, int(b.size), s.stopping)
 	s.bytes.Add(uint64(b.size))
 	for range 2 { // on failure, drop the cached pages and read again from disk
 		cold := false

@@ -62,8 +62,8 @@ func (fs *fetchers) close() {
 
 // Configure applies the settings that can change at run time. It must not run concurrently with Apply.
 func (m *Manager) Configure(r *configs.Replication) {
-	m.leading.set(r.LeaderThrottle)
-	m.following.set(r.FollowerThrottle)
+	m.leading.SetRate(float64(r.LeaderThrottle))
+	m.following.SetRate(float64(r.FollowerThrottle))
 	each := max(1, r.Fetchers)
 	if m.fetchers.each == each {
 		return

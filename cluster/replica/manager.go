@@ -14,6 +14,7 @@ import (
 	"kserver/engine"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
+	"kserver/internal/throttle"
 	"kserver/protocol"
 )
 
@@ -88,8 +89,8 @@ type Manager struct {
 	// awake is the clock for follower lag. It skips time in which this process was frozen, because
 	// followers could not fetch then.
 	awake *clock.Awake
-	// leading and following throttle catch-up replication on the leader side and the follower side.
-	leading, following throttle
+	// leading and following throttle catch-up replication (KIP-73) on the leader and the follower side.
+	leading, following throttle.Throttle
 	// early maps a *Partition to its *earlyClients since the last leader change. Few partitions have
 	// any, so a field in Partition would waste memory.
 	early sync.Map

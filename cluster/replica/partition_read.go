@@ -170,7 +170,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		}
 	}
 	if req.Isolation == ReadLogEnd && info.Range != nil && p.leadership.Load().LeaderThrottled {
-		p.m.leading.spend(info.Range.Len(), p.m.cfg.Clock.Now())
+		p.m.leading.Record(info.Range.Len(), p.m.cfg.Clock.Now())
 	}
 	res.Range, res.Empty = info.Range, info.Empty && req.Isolation != ReadLogEnd
 	return res, true
