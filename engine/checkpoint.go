@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // Kafka's names of the files of a log directory.
@@ -79,7 +80,7 @@ func readOffsetCheckpoint(fsys vfs.FS, path string) (map[TopicPartition]int64, e
 			return nil, fmt.Errorf("%w: %s: line %q", ErrCorrupt, path, line)
 		}
 		if partition < 0 {
-			if f[0] != checksumLine || i != len(lines)-1 || offset != checksumOf(lines[:i]) && !planted(bugChecksumIgnored) {
+			if f[0] != checksumLine || i != len(lines)-1 || offset != checksumOf(lines[:i]) && !planted.Is(planted.ChecksumIgnored) {
 				return nil, fmt.Errorf("%w: %s: the checksum does not match", ErrCorrupt, path)
 			}
 			break
@@ -103,7 +104,7 @@ func writeOffsetCheckpoint(fsys vfs.FS, dir, name string, offsets map[TopicParti
 		fmt.Fprintln(&b, line)
 	}
 	path := filepath.Join(dir, name)
-	if planted(bugRenameBeforeSync) {
+	if planted.Is(planted.RenameBeforeSync) {
 		return errors.Join(vfs.WriteFile(fsys, path+tmpSuffix, b.Bytes()), fsys.Rename(path+tmpSuffix, path), fsys.SyncDir(dir))
 	}
 	return vfs.ReplaceFileDurably(fsys, dir, path, b.Bytes())

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kserver/internal/histogram"
+	"kserver/internal/planted"
 	"kserver/pagecache"
 )
 
@@ -142,7 +143,7 @@ func (c *committer) round(logs []*Log, leaving []departure, asked time.Time) {
 		l.beginCommit(&commits[i])
 		bytes += commits[i].bytes()
 	}
-	if planted(bugAckBeforeSync) {
+	if planted.Is(planted.AckBeforeSync) {
 		for i := range logs {
 			logs[i].advanceDurable(commits[i].end)
 		}

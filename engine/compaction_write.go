@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
@@ -141,7 +142,7 @@ func (out *cleanedSegment) makeDurable(written time.Time, cold bool) error {
 	}
 	for i := range segmentFileCount {
 		f, err := out.file(i, false)
-		if err == nil && !planted(bugSwapNotSynced) {
+		if err == nil && !planted.Is(planted.SwapNotSynced) {
 			err = f.Sync()
 		}
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // commitJournal is a log directory's write-ahead log, used for commit rounds with many dirty files or
@@ -270,7 +271,7 @@ func (j *commitJournal) makeFile(i int) (err error) {
 	for off := int64(0); off < j.fileBytes && err == nil; off += int64(len(zeros)) {
 		_, err = f.WriteAt(zeros[:min(int64(len(zeros)), j.fileBytes-off)], off)
 	}
-	if err == nil && !planted(bugJournalUnnamed) {
+	if err == nil && !planted.Is(planted.JournalDirNotSynced) {
 		err = errors.Join(fsys.SyncDir(dir), fsys.SyncDir(j.d.path))
 	}
 	if err != nil {

@@ -3,6 +3,8 @@ package engine
 import (
 	"fmt"
 	"path/filepath"
+
+	"kserver/internal/planted"
 )
 
 // journalBytesPerSync is how many bytes a round will write twice, to the journal and to the segment,
@@ -140,7 +142,7 @@ func (c *committer) sync(targets []syncTarget, names int) error {
 		return c.dir.m.cfg.FS.SyncAll(c.dir.path)
 	}
 	err := c.syncer.syncRound(targets)
-	if err != nil && planted(bugSyncRetried) {
+	if err != nil && planted.Is(planted.SyncRetried) {
 		err = c.syncer.syncRound(targets)
 	}
 	return err

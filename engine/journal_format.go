@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // The commit journal's files hold frames, one for each round that went through the journal. A frame begins at a
@@ -141,7 +142,7 @@ func readJournalFrame(f vfs.File, off, size int64) (frame journalFrame, err erro
 		return frame, err
 	}
 	crc := crc32.Update(0, castagnoli, head[:56])
-	if crc32.Update(crc, castagnoli, b) != binary.BigEndian.Uint32(head[56:]) && !planted(bugJournalUnchecked) {
+	if crc32.Update(crc, castagnoli, b) != binary.BigEndian.Uint32(head[56:]) && !planted.Is(planted.JournalUnchecked) {
 		return frame, errNoFrame
 	}
 	if frame.entries, err = parseJournalTable(b, int(count), frame.payload); err != nil {

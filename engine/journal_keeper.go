@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+
+	"kserver/internal/planted"
 )
 
 // journalKeeper does the work of a directory that commit rounds must not wait for: it starts segment
@@ -169,7 +171,7 @@ func (j *commitJournal) freed(seq uint64) {
 // for at most one small sync. If there are many and alone is set, it syncs the whole file system
 // instead.
 func (d *logDir) syncFlushes(flushes []flush, alone bool) error {
-	if planted(bugJournalFreedEarly) {
+	if planted.Is(planted.JournalFreedEarly) {
 		return nil
 	}
 	var targets []syncTarget

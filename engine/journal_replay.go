@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // foundFrame is a frame read from a journal's file.
@@ -141,7 +142,7 @@ func scanJournalFile(f vfs.File, name string) (frames []foundFrame, err error) {
 func (f *foundFrame) whole(fsys vfs.FS, dir string) (ok bool, err error) {
 	ok = true
 	err = f.eachWrite(fsys, dir, func(e *journalEntry, b []byte) error {
-		if crc32.Checksum(b, castagnoli) != e.crc && !planted(bugJournalUnchecked) {
+		if crc32.Checksum(b, castagnoli) != e.crc && !planted.Is(planted.JournalUnchecked) {
 			ok = false
 		}
 		return nil
@@ -247,7 +248,7 @@ func (r *journalReplay) run(frames []foundFrame) error {
 			return err
 		}
 	}
-	if planted(bugReplayNotSynced) {
+	if planted.Is(planted.ReplayNotSynced) {
 		return nil
 	}
 	return r.sync()

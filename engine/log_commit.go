@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+
+	"kserver/internal/planted"
 )
 
 // commit is one log's share of a commit round.
@@ -237,7 +239,7 @@ func (d *logDir) suspendJournal(logs []*Log) (resume func(), err error) {
 			l.outside.Add(-1)
 		}
 	}
-	if !d.journal.ready.Load() || planted(bugJournalNotLeft) {
+	if !d.journal.ready.Load() || planted.Is(planted.JournalNotSuspended) {
 		return resume, nil // any later round sees the raised outside count
 	}
 	if err := d.committer.leave(logs); err != nil {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // checkpoint writes each log's recovery point, log start offset and high watermark, after syncing the
@@ -152,7 +153,7 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffse
 	l.viewMu.Lock()
 	c = checkpointedOffsets{l.committed, l.logStart.Load(), l.highWatermark.Load()}
 	l.viewMu.Unlock()
-	if planted(bugCheckpointAhead) {
+	if planted.Is(planted.CheckpointAhead) {
 		c.recoveryPoint = l.logEnd.Load()
 	}
 	if end := l.logEnd.Load(); end != l.checkpointEnd {
@@ -272,7 +273,7 @@ func (d *logDir) withRecoveryPoints(most map[TopicPartition]int64, f func() erro
 	}
 	recovery, starts := maps.Clone(d.recovery), maps.Clone(d.starts)
 	lowered := lower(recovery, most)
-	if (lower(starts, most) || lowered) && !planted(bugPointNotLowered) {
+	if (lower(starts, most) || lowered) && !planted.Is(planted.PointNotLowered) {
 		if err := d.writeCheckpointsLocked(recovery, starts, d.watermarks); err != nil {
 			return err
 		}

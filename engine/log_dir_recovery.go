@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kserver/internal/planted"
 )
 
 // recoverer recovers the logs of a directory after an unclean shutdown. A log is recovered on first
@@ -264,7 +266,7 @@ func (d *logDir) stillUnrecovered() int {
 // such bytes and, if they may be new, their directory entries. Without a recovery point it also syncs
 // partition.metadata, which the log's first commit round otherwise covers. loadMu is held.
 func (l *Log) settle(files *logFiles, recoveryPoint int64) error {
-	if planted(bugRecoveryNotSynced) {
+	if planted.Is(planted.RecoveryNotSynced) {
 		return nil
 	}
 	var targets []syncTarget

@@ -3,6 +3,8 @@ package engine
 import (
 	"errors"
 	"path/filepath"
+
+	"kserver/internal/planted"
 )
 
 // flush is one log's share of a flush of the commit journal.
@@ -51,7 +53,7 @@ func (f *flush) targets(t []syncTarget) []syncTarget {
 
 // namesTargets appends the sync targets for a partition's directory and its partition.metadata.
 func namesTargets(t []syncTarget, dir string, names, parent bool) []syncTarget {
-	if names && !planted(bugNoDirSync) {
+	if names && !planted.Is(planted.NoDirSync) {
 		t = append(t, syncTarget{dir: dir, optional: true}) // a delete may have renamed it
 	}
 	if parent {

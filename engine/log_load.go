@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
 )
 
@@ -316,7 +317,7 @@ func (l *Log) loadActive(unclean bool, recoveryPoint int64, settle func() error)
 	}
 	if !unclean {
 		end, _, err = l.openActive(active, false)
-		if err == nil && end < recoveryPoint && !planted(bugOffsetsReused) {
+		if err == nil && end < recoveryPoint && !planted.Is(planted.OffsetsReused) {
 			err = l.endsEarly(end, recoveryPoint)
 		}
 		if err == nil || !wantsRecovery(err) {
@@ -487,7 +488,7 @@ func (l *Log) loadEpochs() bool {
 // loadEpochsFrom trims the leader epochs to the log's offsets. It rebuilds them from the batches if
 // the file was unusable.
 func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
-	if known && !planted(bugEpochsTrusted) {
+	if known && !planted.Is(planted.EpochsTrusted) {
 		l.epochs.truncateFromEnd(end)
 		l.epochs.truncateFromStart(start)
 		holds, err := l.epochsHold(start, end)

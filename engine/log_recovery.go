@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
@@ -51,7 +52,7 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 			}
 		}
 	}
-	if end < recoveryPoint && !planted(bugOffsetsReused) && !planted(bugTailCutBelowDurable) {
+	if end < recoveryPoint && !planted.Is(planted.OffsetsReused) && !planted.Is(planted.TailCutBelowDurable) {
 		return 0, l.endsEarly(end, recoveryPoint)
 	}
 	active := l.segments[len(l.segments)-1]
@@ -118,7 +119,7 @@ func (l *Log) recoverSegment(s *LogSegment, recoveryPoint int64) (end int64, tor
 		return 0, false, err
 	}
 	if torn = pos < size; torn {
-		if end < recoveryPoint && !planted(bugTailCutBelowDurable) {
+		if end < recoveryPoint && !planted.Is(planted.TailCutBelowDurable) {
 			return 0, false, fmt.Errorf("%w: %s.log: no good batch at position %d, offset %d, below the recovery point %d",
 				ErrCorrupt, s.prefix(), pos, end, recoveryPoint)
 		}

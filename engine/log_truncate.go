@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // TruncateTo durably removes every batch that contains offset or a later one. The log then ends at
@@ -172,7 +173,7 @@ func (l *Log) truncateLocked(offset int64) error {
 			return err
 		}
 	}
-	if cutAt > 0 && planted(bugFileReused) {
+	if cutAt > 0 && planted.Is(planted.FileReused) {
 		keep.sealed.Store(false)
 	} else {
 		if err := l.m.cfg.FS.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
@@ -291,7 +292,7 @@ func (l *Log) SetLogStartOffset(offset int64) error {
 		return err
 	}
 	l.logStartMoved(offset)
-	if planted(bugStartNotDurable) {
+	if planted.Is(planted.StartNotDurable) {
 		return nil
 	}
 	return l.dir.writeLogStarts()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+
+	"kserver/internal/planted"
 )
 
 // Create creates the log of a new partition in the online directory with the fewest logs, or returns
@@ -44,7 +46,7 @@ func (m *LogManager) reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 		}
 	}
 	return m.create(tp, topicID, cfg, func() *logDir {
-		if m.away != nil && !planted(bugLogBegunAnew) {
+		if m.away != nil && !planted.Is(planted.LogRecreated) {
 			return m.away
 		}
 		return m.emptiestDir()
@@ -182,11 +184,11 @@ func (l *Log) makeDirLocked() error {
 		return err
 	}
 	// Checkpoint and journal entries of an earlier log with this name must not apply to the new log.
-	if planted(bugOldPointsKept) {
+	if planted.Is(planted.OldPointsKept) {
 	} else if err := l.m.forget(l.tp, l.dir); err != nil {
 		return err
 	}
-	if l.dir.journal.holdsDeleted(l.tp) && !planted(bugJournalNotLeft) {
+	if l.dir.journal.holdsDeleted(l.tp) && !planted.Is(planted.JournalNotSuspended) {
 		if err := l.dir.committer.forgetDeleted(l.tp); err != nil {
 			return err
 		}

@@ -10,35 +10,36 @@ import (
 	"testing"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
 )
 
 // catchers say which test of the ordinary suites has to find each planted bug. They return what it finds: nil
 // without a bug, an error with it.
-var catchers = map[plantedBug]func(t testing.TB) error{
-	bugAckBeforeSync:       crashSeeds,
-	bugNoDirSync:           crashSeeds,
-	bugSyncRetried:         dyingSeeds,
-	bugIndexTrusted:        damageFinding,
-	bugSnapshotTrusted:     damageFinding,
-	bugRenameBeforeSync:    crashSeeds,
-	bugTailCutBelowDurable: damageFinding,
-	bugFileReused:          rangeAcrossTruncation,
-	bugCheckpointAhead:     crashSeeds,
-	bugRecoveryNotSynced:   crashSeeds,
-	bugPointNotLowered:     crashSeeds,
-	bugStartNotDurable:     crashSeeds,
-	bugOldPointsKept:       crashSeeds,
-	bugOffsetsReused:       damageFinding,
-	bugLogBegunAnew:        deadDirectory,
-	bugEpochsTrusted:       damageFinding,
-	bugSwapNotSynced:       compactionLosses,
-	bugChecksumIgnored:     damageFinding,
-	bugJournalFreedEarly:   journalSeeds,
-	bugJournalNotLeft:      journalSeeds,
-	bugJournalUnnamed:      journalSeeds,
-	bugJournalUnchecked:    journalDamageFinding,
-	bugReplayNotSynced:     replayCrashes,
+var catchers = map[planted.Bug]func(t testing.TB) error{
+	planted.AckBeforeSync:       crashSeeds,
+	planted.NoDirSync:           crashSeeds,
+	planted.SyncRetried:         dyingSeeds,
+	planted.IndexTrusted:        damageFinding,
+	planted.SnapshotTrusted:     damageFinding,
+	planted.RenameBeforeSync:    crashSeeds,
+	planted.TailCutBelowDurable: damageFinding,
+	planted.FileReused:          rangeAcrossTruncation,
+	planted.CheckpointAhead:     crashSeeds,
+	planted.RecoveryNotSynced:   crashSeeds,
+	planted.PointNotLowered:     crashSeeds,
+	planted.StartNotDurable:     crashSeeds,
+	planted.OldPointsKept:       crashSeeds,
+	planted.OffsetsReused:       damageFinding,
+	planted.LogRecreated:        deadDirectory,
+	planted.EpochsTrusted:       damageFinding,
+	planted.SwapNotSynced:       compactionLosses,
+	planted.ChecksumIgnored:     damageFinding,
+	planted.JournalFreedEarly:   journalSeeds,
+	planted.JournalNotSuspended: journalSeeds,
+	planted.JournalDirNotSynced: journalSeeds,
+	planted.JournalUnchecked:    journalDamageFinding,
+	planted.ReplayNotSynced:     replayCrashes,
 }
 
 const catchSeeds = 4
@@ -226,15 +227,15 @@ func lastOfEachKey(mem *vfs.Mem, what string) error {
 
 // Each planted bug is found, and without a bug nothing is.
 func TestPlantedBugsAreCaught(t *testing.T) {
-	for bug := noBug + 1; bug < bugCount; bug++ {
+	for bug := planted.FirstStorage; bug < planted.Count; bug++ {
 		catch := catchers[bug]
 		if catch == nil {
 			t.Errorf("nothing is to catch bug %d", bug)
 			continue
 		}
-		plantedNow.Store(int32(bug))
+		planted.Plant(bug)
 		err := caught(t, catch)
-		plantedNow.Store(int32(noBug))
+		planted.Plant(planted.None)
 		if err == nil {
 			t.Errorf("bug %d was not caught", bug)
 		} else {

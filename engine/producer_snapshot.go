@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // Kafka's producer snapshot, version 1: int16 version, uint32 CRC-32C of what follows, int32 count, then per
@@ -124,7 +125,7 @@ func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 	if _, err := io.CopyBuffer(crc, io.NewSectionReader(r, 6, size-6), make([]byte, min(size, snapshotReadBytes))); err != nil {
 		return 0, err
 	}
-	if crc.Sum32() != binary.BigEndian.Uint32(head[2:]) && !planted(bugSnapshotTrusted) {
+	if crc.Sum32() != binary.BigEndian.Uint32(head[2:]) && !planted.Is(planted.SnapshotTrusted) {
 		return 0, fmt.Errorf("%w: producer snapshot checksum", ErrCorrupt)
 	}
 	return producers, nil

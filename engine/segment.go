@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
@@ -257,7 +258,7 @@ func (s *LogSegment) walkTo(f vfs.File, offset, size int64, useIndex, noWait boo
 	expect := s.base
 	for first := indexed; ; first = false {
 		b, _, err = w.at(pos)
-		if first && !planted(bugIndexTrusted) && (errors.Is(err, ErrCorrupt) || err == nil && b.last != s.base+int64(entry.relOffset)) {
+		if first && !planted.Is(planted.IndexTrusted) && (errors.Is(err, ErrCorrupt) || err == nil && b.last != s.base+int64(entry.relOffset)) {
 			return b, false, fmt.Errorf("%w: entry for offset %d does not match its batch", errBadIndex, s.base+int64(entry.relOffset))
 		}
 		if err == io.EOF {

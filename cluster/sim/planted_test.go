@@ -17,7 +17,7 @@ var (
 // TestPlanted: the simulation can fail. Each bug is found.
 func TestPlanted(t *testing.T) {
 	defer planted.Plant(planted.None)
-	for b := planted.None + 1; b < planted.Count; b++ {
+	for b := planted.None + 1; b < planted.FirstStorage; b++ {
 		if *bug > 0 && b != planted.Bug(*bug) {
 			continue
 		}

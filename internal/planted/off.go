@@ -2,5 +2,5 @@
 
 package planted
 
-// Is says whether a bug is planted: never, outside of the tests that need the build tag plantedbugs.
+// Is reports whether a bug is enabled. It is always false without the build tag plantedbugs.
 func Is(Bug) bool { return false }

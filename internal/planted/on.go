@@ -6,8 +6,8 @@ import "sync/atomic"
 
 var now atomic.Int32
 
-// Is says whether a bug is planted.
+// Is reports whether a bug is enabled.
 func Is(b Bug) bool { return Bug(now.Load()) == b }
 
-// Plant plants a bug in place of the one before.
+// Plant enables a bug and disables the previous one.
 func Plant(b Bug) { now.Store(int32(b)) }

@@ -1,51 +1,86 @@
-// Package planted has the bugs that the rooms of a cluster can be made to have with the build tag plantedbugs, to show
-// that the simulation in cluster/sim finds them. The default build has none of them.
+// Package planted lists deliberate bugs, which prove that the fault tests can fail. With the build
+// tag plantedbugs, a test enables one bug at a time and checks that the simulation in cluster/sim or
+// the fault tests of the engine find it. Without the tag, Is is the constant false and the compiler
+// removes the bugs.
+//
+// The enabled bug is global to the process, so tests that plant one must not run in parallel.
 package planted
 
-// Bug is one of them.
+// Bug identifies a deliberate bug.
 type Bug int32
 
-// The bugs. Each breaks one rule.
+// The bugs of a cluster. The comment of each is the rule that it breaks.
 const (
 	None Bug = iota
 
 	// Replicas.
-	LeaderCommitsAlone // what is committed is on all replicas in sync
-	AckedByOne         // acks=all waits for all replicas in sync
-	ReadsAhead         // consumers see what is committed
-	LeaverNotAwaited   // who leaves the ISR counts until the controller has agreed
-	DivergenceIgnored  // a follower is told where its log differs from its leader's
-	CutToWatermark     // a follower cuts off only what its leader does not have
-	LatestTooEarly     // a new leader names no latest offset before it knows what is committed
-	FetchesUnsynced    // a follower says that it has what it has synced
-	JoinerNotAwaited   // who may be in the ISR already counts
-	AnyoneJoins        // who joins the ISR has all that is committed
+	LeaderCommitsAlone // committed records are on all in-sync replicas
+	AckedByOne         // acks=all waits for all in-sync replicas
+	ReadsAhead         // consumers see only committed records
+	LeaverNotAwaited   // a replica that leaves the ISR counts until the controller has agreed
+	DivergenceIgnored  // a follower is told where its log diverges from the leader's
+	CutToWatermark     // a follower truncates only records that the leader does not have
+	LatestTooEarly     // a new leader reports no latest offset until it knows what is committed
+	FetchesUnsynced    // a follower's fetch offset covers only synced records
+	JoinerNotAwaited   // a replica that may already be in the ISR counts for the high watermark
+	AnyoneJoins        // a replica joins the ISR only if it has all committed records
 
 	// Metadata.
-	AnyoneLeads      // who leads was in sync
-	FencedLeads      // who leads is there
-	LeaderEpochKept  // each leader has an epoch of its own
-	PublishedTooSoon // a node that comes back does nothing before it knows what has changed
-	MetadataUnsynced // a controller has synced the metadata that it confirms
-	EmptyDiskVotes   // who votes has what it once confirmed
-	CutLogVotes      // also when its log was damaged
+	AnyoneLeads      // the leader is elected from the ISR
+	FencedLeads      // a fenced broker is not elected
+	LeaderEpochKept  // each leader has its own epoch
+	PublishedTooSoon // a restarted node does not act until it has caught up with the metadata
+	MetadataUnsynced // a controller syncs metadata before it acknowledges it
+	EmptyDiskVotes   // a voter that has lost its disk does not vote
+	CutLogVotes      // a voter whose log was damaged does not vote
 
 	// Transactions.
-	MarkersNotAwaited  // a transaction begins when the one before has all its markers
-	EpochKept          // each transaction has an epoch of its own
-	FencedCommits      // what a producer leaves behind is aborted
-	AnsweredTooSoon    // producers are answered when the decision is on the disks
-	PartitionForgotten // the coordinator knows every partition that is written to
-	MarkersOnce        // a marker is sent until its partition has taken it
-	DecisionForgotten  // a new coordinator ends what the one before has decided
-	ReadsOpen          // read_committed consumers wait for the end of a transaction
-	AbortsUntold       // and are told what was aborted
-	OffsetsAtOnce      // offsets of a transaction count when it is committed
+	MarkersNotAwaited  // a transaction begins only after all markers of the previous one are written
+	EpochKept          // each transaction has its own producer epoch
+	FencedCommits      // the open transaction of a fenced producer is aborted
+	AnsweredTooSoon    // a producer gets its response only after the decision is durable
+	PartitionForgotten // the coordinator knows every partition of a transaction
+	MarkersOnce        // a marker is retried until its partition has accepted it
+	DecisionForgotten  // a new coordinator completes the transactions that the previous one decided
+	ReadsOpen          // read_committed consumers do not read open transactions
+	AbortsUntold       // read_committed consumers are told which transactions were aborted
+	OffsetsAtOnce      // transactional offsets take effect only when the transaction commits
 
 	// Groups.
 	GivenTwice   // a partition has one owner at a time
-	TaskTwice    // and a task of a streams group, too
-	TakenAndLost // what a share group has accepted is stored before that is confirmed
+	TaskTwice    // a task of a streams group has one owner at a time
+	TakenAndLost // a share group stores an acknowledgement before it confirms it
 
-	Count // of the bugs, with None
+	// FirstStorage is the first bug of the storage engine. The bugs below it are those of a cluster.
+	FirstStorage
+)
+
+// The bugs of the storage engine. The comment of each is what goes wrong.
+const (
+	AckBeforeSync       = FirstStorage + iota // records are reported as durable before the sync
+	NoDirSync                                 // a commit round does not sync the directory entries of new segments
+	SyncRetried                               // a failed sync is retried and the retry is trusted
+	IndexTrusted                              // an index position is used without checking the batch there
+	SnapshotTrusted                           // the checksum of a producer snapshot is not compared
+	RenameBeforeSync                          // a checkpoint file is renamed before its contents are durable
+	TailCutBelowDurable                       // a bad batch below the recovery point is treated as a torn tail
+	FileReused                                // after a truncation the log continues in a file that Ranges still refer to
+	CheckpointAhead                           // the recovery point covers unsynced data
+	RecoveryNotSynced                         // recovery serves data that is only in the page cache
+	PointNotLowered                           // a truncation leaves the recovery point above the new end
+	StartNotDurable                           // DeleteRecords returns before the new log start is durable
+	OldPointsKept                             // a new topic inherits the checkpoint entries of its predecessor
+	OffsetsReused                             // a log that lost durable records reuses their offsets
+	LogRecreated                              // a partition of an offline directory is recreated in another
+	EpochsTrusted                             // the leader epoch file is not compared with the log
+	SwapNotSynced                             // a compacted segment replaces other segments before it is durable
+	ChecksumIgnored                           // the checksum of a checkpoint is not compared
+	JournalFreedEarly                         // the journal is freed though its segments are not durable
+	JournalNotSuspended                       // truncated, replaced or deleted data stays in the journal
+	JournalDirNotSynced                       // the directory entries of the journal's files are not synced
+	JournalUnchecked                          // the checksums of the journal are not compared
+	ReplayNotSynced                           // the journal is removed before the replayed data is durable
+
+	// Count is the number of bugs, including None.
+	Count
 )
