@@ -42,7 +42,7 @@ func (w *world) liveOn(disk *vfs.Mem, rng *rand.Rand) (*vfs.Mem, error) {
 		return nil, err
 	}
 	tps := slices.SortedFunc(maps.Keys(w.model), func(a, b TopicPartition) int {
-		if before(a, b) {
+		if a.compare(b) < 0 {
 			return -1
 		}
 		return 1

@@ -7,7 +7,6 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -142,8 +141,12 @@ func (s *scrubber) pass(d *logDir) {
 	}
 	noted := s.m.cfg.Clock.Now()
 	for _, l := range sortedLogs(d.logs()) {
-		if before(l.tp, first) || s.stopped() {
+		if l.tp.compare(first) < 0 {
 			continue
+		}
+		if s.stopped() {
+			s.note(d, map[TopicPartition]int64{l.tp: from[l.tp]})
+			return
 		}
 		if !l.loaded.Load() {
 			s.throttle.Wait(s.m.cfg.Clock, scrubLoadBytes, s.stopping)
@@ -155,22 +158,22 @@ func (s *scrubber) pass(d *logDir) {
 			if l.tp == first && seg.base < from[first] {
 				continue
 			}
-			if now := s.m.cfg.Clock.Now(); now.Sub(noted) >= scrubCheckpointInterval || s.stopped() {
+			if now := s.m.cfg.Clock.Now(); now.Sub(noted) >= scrubCheckpointInterval {
 				noted = now
 				s.note(d, map[TopicPartition]int64{l.tp: seg.base})
 			}
-			if s.stopped() || d.offline() != nil {
+			if d.offline() != nil {
 				return
 			}
 			s.segment(l, seg)
+			if s.stopped() { // the segment may be unfinished, so the next pass starts with it
+				s.note(d, map[TopicPartition]int64{l.tp: seg.base})
+				return
+			}
 		}
 	}
 	s.passes.Add(1)
 	s.note(d, nil)
-}
-
-func before(a, b TopicPartition) bool {
-	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition)) < 0
 }
 
 // segment checks one segment as far as it is written.

@@ -2,8 +2,10 @@ package engine
 
 import (
 	"errors"
+	"math"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -139,5 +141,51 @@ func TestScrubOfANewDirectory(t *testing.T) {
 	clock.Advance(scrubCheckpointInterval)
 	if due := m.scrub.due(m.dirs[0]); due != m.cfg.ScrubInterval || !noted() {
 		t.Errorf("later: due in %v, written %v", due, noted())
+	}
+}
+
+// timerHookClock calls onTimer, if it is set, whenever a timer is started.
+type timerHookClock struct {
+	*manualClock
+	onTimer func()
+}
+
+func (c *timerHookClock) AfterFunc(time.Duration, func()) func() {
+	if c.onTimer != nil {
+		c.onTimer()
+	}
+	return func() {}
+}
+
+// A shutdown in the middle of a segment does not complete the pass, and the next pass reads that segment again.
+func TestScrubInterruptedWithinASegment(t *testing.T) {
+	for name, batchesEach := range map[string]int{"last segment of a log": 3, "earlier segment": 40} {
+		t.Run(name, func(t *testing.T) {
+			clock := &timerHookClock{manualClock: newManualClock()}
+			m := openManager(t, Config{FS: vfs.NewMem(), Clock: clock, Stepped: true, ScrubBytesPerSecond: 1})
+			defer m.Close()
+			var size int64
+			for partition := range int32(2) {
+				l := create(t, m, TopicPartition{"t", partition}, testLogConfig())
+				for range batchesEach {
+					appendBatch(t, l, batchSpec{})
+				}
+				size += l.Size()
+			}
+			m.Step()
+
+			clock.onTimer = func() { close(m.scrub.stopping) } // in the throttle, at the first batch
+			m.scrub.pass(m.dirs[0])
+			clock.onTimer, m.scrub.stopping = nil, make(chan struct{})
+			interrupted := m.ScrubStats()
+			if due := m.scrub.due(m.dirs[0]); interrupted.Passes != 0 || due > 0 {
+				t.Fatalf("%+v of %d bytes, and the next pass is due in %v", interrupted, size, due)
+			}
+			m.scrub.throttle.SetRate(math.MaxInt64)
+			m.scrub.pass(m.dirs[0])
+			if s := m.ScrubStats(); s.Passes != 1 || int64(s.Bytes-interrupted.Bytes) != size {
+				t.Errorf("%+v after %+v, of %d bytes", s, interrupted, size)
+			}
+		})
 	}
 }
