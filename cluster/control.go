@@ -12,12 +12,12 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
 	"kserver/cluster/control/controller"
+	"kserver/cluster/control/loader"
 	"kserver/cluster/control/membership"
 	"kserver/cluster/control/observer"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
-	"kserver/cluster/publish"
 	"kserver/engine"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -36,7 +36,7 @@ type control struct {
 	quorum     *quorum.Quorum     // nil on a broker-only node
 	observer   *observer.Observer // nil on a controller
 	source     *observer.Source   // serves the metadata log to observers; nil on a broker-only node
-	follower   *publish.Follower
+	follower   *loader.MetadataLoader
 	controller *controller.Controller
 	member     atomic.Pointer[membership.Member] // nil until this broker has found its cluster; always nil on a dedicated controller
 	// current is closed when the image has caught up with the metadata that the cluster had when
@@ -76,7 +76,7 @@ func (b *Node) openControl() (*control, error) {
 			}
 		})
 	}
-	c.follower = publish.New(publish.Config{
+	c.follower = loader.New(loader.Config{
 		Publish: b.publisher.Publish, Failed: b.fail, StoredEnd: log.LogEndOffset(), Executor: b.env.Executor(), Logger: b.logger,
 	})
 	b.publisher.stored = c.follower.Stored

@@ -9,11 +9,11 @@ import (
 	"kserver/cluster/api/quota"
 	"kserver/cluster/api/telemetry"
 	"kserver/cluster/control/controller"
+	"kserver/cluster/control/loader"
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/coordinator/share"
 	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/metadata"
-	"kserver/cluster/publish"
 	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/internal/lag"
@@ -59,7 +59,7 @@ type Sources struct {
 	Transactions      *txn.Coordinator
 	Shares            *share.Manager
 	Controller        *controller.Controller
-	Metadata          *publish.Follower
+	Metadata          *loader.MetadataLoader
 	Quotas            *quota.Manager
 	Telemetry         *telemetry.Manager
 }

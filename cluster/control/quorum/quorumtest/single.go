@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"testing"
 
+	"kserver/cluster/control/loader"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
-	"kserver/cluster/publish"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
@@ -15,7 +15,7 @@ import (
 
 // Single is a single-voter quorum together with the image built from its log.
 type Single struct {
-	*publish.Follower
+	*loader.MetadataLoader
 	Quorum *quorum.Quorum
 }
 
@@ -31,7 +31,7 @@ func New(t testing.TB, log *Log, c Callbacks) *Single {
 	t.Helper()
 	failed := func(err error) { t.Logf("quorum: %v", err) }
 	s := &Single{}
-	s.Follower = publish.New(publish.Config{
+	s.MetadataLoader = loader.New(loader.Config{
 		Publish: func(d *metadata.Delta, image *metadata.MetadataImage) error {
 			if c.Publish == nil {
 				return nil
@@ -68,6 +68,6 @@ func New(t testing.TB, log *Log, c Callbacks) *Single {
 // Stop stops the voter. When it returns, the caller owns the log again.
 func (s *Single) Stop() {
 	closed := make(chan struct{}, 1)
-	s.Quorum.Close(func() { s.Follower.Close(func() { closed <- struct{}{} }) })
+	s.Quorum.Close(func() { s.MetadataLoader.Close(func() { closed <- struct{}{} }) })
 	<-closed
 }

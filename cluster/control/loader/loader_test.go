@@ -1,4 +1,4 @@
-package publish
+package loader
 
 import (
 	"log/slog"
