@@ -13,6 +13,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/metrics"
 	"kserver/cluster/peer"
+	"kserver/cluster/transport"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/netio"
@@ -24,7 +25,7 @@ import (
 type Broker struct {
 	*Node
 	warm      *pagecache.Warmer
-	security  *security
+	security  *transport.Security
 	front     *front.Front
 	endpoint  *metrics.Endpoint // nil without metrics.listeners
 	lag       *groupLag         // nil before Start
@@ -47,10 +48,10 @@ func New(cfg Config) (_ *Broker, err error) {
 		b.warm = pagecache.NewWarmer(pagecache.Config{})
 	}
 	n := &cfg.Broker.Network
-	if b.security, err = openSecurity(cfg.Broker, cfg.Logger); err != nil {
+	if b.security, err = transport.OpenSecurity(cfg.Broker, cfg.Logger); err != nil {
 		return nil, err
 	}
-	if b.front, err = front.New(front.Config{Network: n, TLS: b.security.server, MaxOpenFiles: cfg.Broker.Storage.MaxOpenFiles, Disks: b.diskLoad, Logger: cfg.Logger}); err != nil {
+	if b.front, err = front.New(front.Config{Network: n, TLS: b.security.Server, MaxOpenFiles: cfg.Broker.Storage.MaxOpenFiles, Disks: b.diskLoad, Logger: cfg.Logger}); err != nil {
 		return nil, err
 	}
 	endpoints, controller, err := listen(b.front, n)
@@ -61,8 +62,8 @@ func New(cfg Config) (_ *Broker, err error) {
 		return nil, err
 	}
 	b.Node, err = NewNode(cfg, Environment{
-		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Connections: b.front.ClientConnections(), Configure: b.configureNetwork, CheckSecurity: b.security.check, Warm: b.warm,
-		Peers: func(hooks PeerHooks) peer.Client { return newPeers(cfg.Broker, b.security, hooks) },
+		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Connections: b.front.ClientConnections(), Configure: b.configureNetwork, CheckSecurity: b.security.Check, Warm: b.warm,
+		Peers: func(hooks transport.Hooks) peer.Client { return transport.NewPeers(cfg.Broker, b.security, hooks) },
 		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
 	})
 	if err != nil {
@@ -163,7 +164,7 @@ func (b *Broker) Close() error {
 		b.warm.Close()
 	}
 	if b.security != nil {
-		b.security.close()
+		b.security.Close()
 	}
 	return errors.Join(errs...)
 }

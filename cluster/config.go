@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/control/controller"
 	"kserver/cluster/coordinator"
 	"kserver/cluster/coordinator/group"
+	"kserver/cluster/disks"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/netio"
@@ -53,6 +54,10 @@ func (c *Config) fs() vfs.FS {
 		return vfs.OS
 	}
 	return c.FS
+}
+
+func (c *Config) metadataDir() disks.MetadataDir {
+	return disks.MetadataDir{Broker: c.Broker, FS: c.fs()}
 }
 
 // groupConfig returns the configuration of the group coordinator.

@@ -17,7 +17,7 @@ func (b *Node) configure(now *configs.Broker) {
 
 // configureNetwork applies the dynamic settings of listeners and connections.
 func (b *Broker) configureNetwork(n *configs.Network) {
-	b.security.configure(n)
+	b.security.Configure(n)
 	b.front.Configure(n)
 }
 

@@ -257,11 +257,11 @@ func (b *Node) newMember() (*membership.Member, error) {
 	if b.cfg.Broker.Rack != "" {
 		cfg.Rack = &b.cfg.Broker.Rack
 	}
-	cfg.LogDirs, cfg.MissingDirs, cfg.BeginAnew = plan.Register, plan.Gone, len(plan.Anew) > 0
+	cfg.LogDirs, cfg.MissingDirs, cfg.BeginAnew = plan.Register, plan.MissingDirs, len(plan.Recreate) > 0
 	if _, known := image.Broker(cfg.NodeID); known && len(image.Brokers()) == 1 && b.logs.CrashedUnsynced() {
 		cfg.BeginAnew = true // a sole broker is not fenced when it registers, and would lead in its old epochs
 	}
-	if cfg.PreviousEpoch = -1; len(plan.Gone)+len(plan.Anew) == 0 {
+	if cfg.PreviousEpoch = -1; len(plan.MissingDirs)+len(plan.Recreate) == 0 {
 		cfg.PreviousEpoch = b.logs.PreviousBrokerEpoch()
 	}
 	return membership.New(cfg), nil

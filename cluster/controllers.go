@@ -4,7 +4,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
@@ -41,13 +40,6 @@ func (b *Node) findControllers(cfg *quorum.Config) {
 	if len(cfg.Voters) == 0 && (len(cfg.Addresses) == 0 || q.Standalone) {
 		cfg.Voters = []quorum.Member{cfg.Self}
 	}
-}
-
-// joins reports whether the configuration allows this node to join a cluster formed by other nodes.
-func (b *Node) joins() bool { return joins(b.cfg.Broker) }
-
-func joins(b *configs.Broker) bool {
-	return len(b.Quorum.Voters) > 1 || len(b.Quorum.Others) > 0 || !b.Roles.Controller
 }
 
 // controllers returns the voters that this node knows.

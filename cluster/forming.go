@@ -154,7 +154,7 @@ func (b *Node) askedItself(sender quorum.Member) bool {
 // warnIfUnnamed warns once if the quorum has other members but this node's configuration names none.
 func (b *Node) warnIfUnnamed() {
 	q := b.control.quorum
-	if q == nil || b.joins() {
+	if q == nil || b.cfg.Broker.JoinsCluster() {
 		return
 	}
 	s := q.Status()

@@ -24,6 +24,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
+	"kserver/cluster/transport"
 	"kserver/engine"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
@@ -44,7 +45,7 @@ type Environment struct {
 	// Do schedules a function that may block. bytes is the memory that it is expected to use.
 	Do func(bytes int64, run func())
 	// Peers creates the client for requests to other nodes.
-	Peers func(PeerHooks) peer.Client
+	Peers func(transport.Hooks) peer.Client
 	// Connections receives the connection quotas for IP addresses. Configure applies all other
 	// dynamic network settings.
 	Connections *quota.Connections
@@ -203,7 +204,7 @@ func (b *Node) openLogs() (err error) {
 			return err
 		}
 	}
-	if err := b.checkMetadataDir(); err != nil {
+	if err := b.cfg.metadataDir().Check(); err != nil {
 		return err
 	}
 	// An interval of 0 means continuous scrubbing here, but selects the default in the engine.
@@ -226,7 +227,7 @@ func (b *Node) openLogs() (err error) {
 		}
 	}
 	cfg.Needed = func() bool { return b.stall.started.Load() && b.needed() }
-	cfg.JoinsCluster = b.joins()
+	cfg.JoinsCluster = b.cfg.Broker.JoinsCluster()
 	b.failed = make(chan error, 1)
 	b.logs, err = engine.OpenLogManager(cfg)
 	return err
@@ -267,7 +268,7 @@ func (b *Node) Failed() <-chan error { return b.failed }
 // compose creates the data plane, the coordinators and the metadata components.
 func (b *Node) compose() error {
 	b.absences = absences{clock: b.env.Clock, image: b.image, await: func(offset int64, done func(error)) { b.control.follower.Await(offset, done) }}
-	b.peers = b.env.Peers(PeerHooks{ClusterID: b.logs.ClusterID, Disconnected: b.peerDisconnected, OtherCluster: b.reachedOtherCluster})
+	b.peers = b.env.Peers(transport.Hooks{ClusterID: b.logs.ClusterID, CarriesClusterID: func(class string) bool { return class == raftClass }, Disconnected: b.peerDisconnected, OtherCluster: b.reachedOtherCluster})
 	b.toController = &membership.ToController{
 		Local: b.serveHere, Active: b.activeController, Peers: b.peers, Clock: b.env.Clock, RetryPause: b.cfg.Broker.Quorum.RetryBackoff,
 	}
@@ -292,14 +293,14 @@ func (b *Node) compose() error {
 	if err = b.shareGroups(); err != nil {
 		return err
 	}
-	if b.withoutMetadata = b.metadataGone(); b.withoutMetadata != nil && !b.joins() {
+	if b.withoutMetadata = b.cfg.metadataDir().Missing(b.logs); b.withoutMetadata != nil && !b.cfg.Broker.JoinsCluster() {
 		return b.withoutMetadata
 	}
 	if b.withoutMetadata != nil {
 		b.logger.Warn("this node has partitions and no metadata log: it waits for a controller that has one; is a disk not mounted?",
 			"dir", b.cfg.Broker.Storage.AllDirs()[0])
 	}
-	b.updateMetadataPointers()
+	b.cfg.metadataDir().UpdatePointers(b.logs, b.logger)
 	b.control, err = b.openControl()
 	return err
 }

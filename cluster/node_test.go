@@ -16,6 +16,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
+	"kserver/cluster/transport"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -40,7 +41,7 @@ func TestNodesWithoutSockets(t *testing.T) {
 		nodes[i], err = NewNode(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("on", id)}, Environment{
 			Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: fmt.Sprint("node-", id), Port: 9092}},
 			Do:        func(_ int64, f func()) { go f() },
-			Peers: func(PeerHooks) peer.Client {
+			Peers: func(transport.Hooks) peer.Client {
 				return network.Join(id, func(req kmsg.Request, answer func(kmsg.Response)) {
 					nodes[i].Requests().Serve(req, from(handlers.Controllers), answer)
 				})

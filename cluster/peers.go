@@ -1,51 +1,15 @@
 package cluster
 
 import (
-	"errors"
-	"fmt"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/control/quorum"
-	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/protocol"
-	"kserver/security/sasl"
 )
 
 // raftClass is the connection class for Raft messages between controllers.
 const raftClass = "raft"
-
-// PeerHooks connect a peer.Client to its node.
-type PeerHooks struct {
-	// ClusterID and Disconnected are as in peer.Config.
-	ClusterID    func() string
-	Disconnected func(to peer.Node, class string)
-	// OtherCluster is called when a connection was dropped because it reached another cluster.
-	OtherCluster func(to peer.Node, clusterID string)
-}
-
-// newPeers creates the client for requests to other nodes.
-func newPeers(b *configs.Broker, s *security, hooks PeerHooks) peer.Client {
-	n := &b.Network
-	logMistake := s.logMistakes(n)
-	return peer.New(peer.Config{
-		ClientID: fmt.Sprintf("node-%d", b.NodeID), NodeID: b.NodeID, Logger: s.logger,
-		ClusterID: hooks.ClusterID, Disconnected: hooks.Disconnected,
-		CarriesClusterID: func(class string) bool { return class == raftClass },
-		Failed: func(to peer.Node, err error) bool {
-			if wrong, ok := errors.AsType[*peer.WrongNodeError](err); ok && wrong.OtherCluster != "" && hooks.OtherCluster != nil {
-				hooks.OtherCluster(to, wrong.OtherCluster)
-			}
-			return logMistake(to, err)
-		},
-		Protect: s.protect, Login: func(to peer.Node) sasl.Client { return n.Security[to.Listener].Login },
-		ConnectTimeout: n.ConnectTimeout, ConnectTimeoutMax: n.ConnectTimeoutMax,
-		// A single batch, of a topic or of the metadata log, may exceed the fetch size limit.
-		MaxResponseBytes: b.Replication.FetchResponseMaxBytes + max(n.MaxRequestBytes, 2*metadata.MaxBatchBytes),
-	})
-}
 
 // brokerNode returns the address of a broker's inter-broker listener.
 func (b *Node) brokerNode(id int32) (peer.Node, bool) {

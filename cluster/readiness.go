@@ -1,10 +1,9 @@
 package cluster
 
 import (
-	"fmt"
-	"strings"
 	"sync/atomic"
 
+	"kserver/cluster/disks"
 	"kserver/cluster/metrics"
 )
 
@@ -25,7 +24,7 @@ type readiness struct {
 func (r *readiness) conditions() []metrics.Condition {
 	dirs, membership := "the log directories are being opened", "the log directories come first"
 	if b := r.node.Load(); b != nil {
-		dirs, membership = b.unreadyDirs(), "no controller was found yet"
+		dirs, membership = disks.Unready(b.logs), "no controller was found yet"
 		if m := b.control.member.Load(); m != nil {
 			membership = m.Unready(b.cfg.Broker.Session.Timeout)
 		} else if !b.cfg.Broker.Roles.Broker {
@@ -40,25 +39,4 @@ func (r *readiness) conditions() []metrics.Condition {
 		listeners = "this broker stops"
 	}
 	return []metrics.Condition{{Name: "log-dirs", Problem: dirs}, {Name: "cluster", Problem: membership}, {Name: "listeners", Problem: listeners}}
-}
-
-// unreadyDirs returns a problem if one log directory is stalled or all are offline, and ""
-// otherwise. One offline directory is tolerated, because other brokers lead its partitions.
-func (b *Node) unreadyDirs() string {
-	for _, d := range b.logs.Dirs() { // includes a separate metadata.log.dir
-		if d.Stalled {
-			return d.Path + " is stalled: its disk did not finish a write within log.dir.stall.timeout.ms"
-		}
-	}
-	var offline []string
-	dirs := b.logs.PartitionDirs()
-	for _, d := range dirs {
-		if d.Err != nil {
-			offline = append(offline, fmt.Sprintf("%s is offline: %v", d.Path, d.Err))
-		}
-	}
-	if len(offline) < len(dirs) {
-		return ""
-	}
-	return strings.Join(offline, "; ")
 }

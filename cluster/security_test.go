@@ -125,7 +125,7 @@ func TestNewCertificate(t *testing.T) {
 	}
 	before := dial()
 	write()
-	b.security.stores["SSL"].Refresh()
+	b.security.Certificates("SSL").Refresh()
 	if was, is := before.ConnectionState().PeerCertificates[0], dial().ConnectionState().PeerCertificates[0]; was.Equal(is) {
 		t.Error("a new connection has the old certificate")
 	}
@@ -264,7 +264,7 @@ func TestWrongProtocol(t *testing.T) {
 		{"SSL", "PLAINTEXT", "may have another protocol"},
 		{"SSL", "OTHER", "nothing says how listener"},
 	} {
-		err := ask(peer.Config{ClientID: "test", Protect: b.security.protect}, c.at, c.as)
+		err := ask(peer.Config{ClientID: "test", Protect: b.security.Handshake}, c.at, c.as)
 		if (err != nil) != (c.want != "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s as %s: %v", c.at, c.as, err)
 		}

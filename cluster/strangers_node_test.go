@@ -16,6 +16,7 @@ import (
 	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
+	"kserver/cluster/transport"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
@@ -43,7 +44,7 @@ func startBubbleNode(t *testing.T, disk *vfs.Mem, logger *slog.Logger, settings 
 	n.Node, err = NewNode(Config{Broker: cfg, FS: disk, Logger: logger, DisableWarm: true}, Environment{
 		Endpoints:   map[string]handlers.Endpoint{"PLAINTEXT": {Host: "node.invalid", Port: 9}},
 		Do:          func(_ int64, f func()) { go f() },
-		Peers:       func(PeerHooks) peer.Client { return &noPeers{} },
+		Peers:       func(transport.Hooks) peer.Client { return &noPeers{} },
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
 		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
 	})

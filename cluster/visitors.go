@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
 	"net"
 	"slices"
 	"strconv"
@@ -33,7 +31,7 @@ type Figures struct {
 
 // Figures returns the current statistics. Any goroutine may call it.
 func (b *Broker) Figures() Figures {
-	f := Figures{ID: b.cfg.Broker.NodeID, Connections: b.front.Stats().Connections, UnderMinISR: b.replicas.Counts().UnderMinISR, CertificatesExpire: b.security.expire()}
+	f := Figures{ID: b.cfg.Broker.NodeID, Connections: b.front.Stats().Connections, UnderMinISR: b.replicas.Counts().UnderMinISR, CertificatesExpire: b.security.Expiry()}
 	for _, t := range b.replicas.Traffic() {
 		f.BytesIn += t.BytesIn
 		f.BytesOut += t.BytesOut
@@ -71,20 +69,7 @@ func (b *Broker) Dial(ctx context.Context, listener, address string) (net.Conn, 
 	if e := b.env.Endpoints[listener]; address == net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) {
 		address = b.own(listener) // the advertised name may not be reachable from this host
 	}
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", address)
-	if err != nil {
-		return nil, err
-	}
-	store := b.security.stores[listener]
-	if store == nil {
-		return conn, nil
-	}
-	secured := tls.Client(conn, store.AnonymousClient(host))
-	if err := secured.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(err, conn.Close())
-	}
-	return secured, nil
+	return b.security.Dial(ctx, listener, host, address)
 }
 
 // own returns the local address of one of this broker's listeners.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -52,7 +53,7 @@ func (b *Node) refusedBy(to quorum.Member, code protocol.ErrorCode) {
 	case code == protocol.InconsistentClusterID:
 		b.logger.Error("another controller is of another cluster: its log.dirs have the data of one, or this node names the wrong address",
 			"node", to.ID, "host", to.Host, "port", to.Port, "cluster", b.logs.ClusterID())
-	case code == protocol.ClusterAuthorizationFailed: // logMistakes names the principal
+	case code == protocol.ClusterAuthorizationFailed: // package transport logs the principal
 	default:
 		b.logger.Warn("another controller does not take messages of this one", "node", to.ID, "err", code)
 	}
@@ -210,14 +211,14 @@ func (b *Broker) checkAddresses() {
 		b.checkListenersOf(other)
 	}
 	self, ok := b.brokerNode(b.cfg.Broker.NodeID)
-	if !ok || !b.joins() {
+	if !ok || !b.cfg.Broker.JoinsCluster() {
 		return
 	}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", "unknown"
 	b.peers.Send(self, probeClass, req, ownAddressTimeout, func(_ kmsg.Response, err error) {
-		switch {
-		case isError[*peer.WrongNodeError](err):
+		switch _, wrongNode := errors.AsType[*peer.WrongNodeError](err); {
+		case wrongNode:
 			b.logger.Error("another broker answers at the advertised address of this one: correct advertised.listeners", "address", self.Addr())
 		case err != nil:
 			b.logger.Error("this broker does not reach itself at its advertised address, and others may not either: correct advertised.listeners",

@@ -318,3 +318,8 @@ func (p *parser) advertiseController(n *Network, a Address) {
 		n.ControllerAddress.Host, n.ControllerAddress.Port = a.Host, int(a.Port)
 	}
 }
+
+// JoinsCluster reports whether the settings allow this node to join a cluster formed by other nodes.
+func (b *Broker) JoinsCluster() bool {
+	return len(b.Quorum.Voters) > 1 || len(b.Quorum.Others) > 0 || !b.Roles.Controller
+}

@@ -9,8 +9,8 @@ import (
 	"kserver/engine"
 )
 
-// Holding describes the contents of a broker's log directories at startup.
-type Holding struct {
+// Inventory describes the contents of a broker's log directories at startup.
+type Inventory struct {
 	Dirs []Dir
 	// Logs maps each partition found to its topic id, or to the zero UUID if the id is unknown. It
 	// excludes the metadata log.
@@ -34,22 +34,22 @@ type Dir struct {
 type Plan struct {
 	// Strays are logs that the metadata does not assign to this broker. They are set aside.
 	Strays []engine.TopicPartition
-	// Away are partitions that were not found because a directory is missing or unusable. They are
+	// Offline are partitions that were not found because a directory is missing or unusable. They are
 	// offline until it is back.
-	Away []engine.TopicPartition
-	// Gone are the ids of the missing directories.
-	Gone []metadata.UUID
-	// Anew are partitions that restart empty, because their directory is listed in lost.log.dirs.
-	Anew []engine.TopicPartition
+	Offline []engine.TopicPartition
+	// MissingDirs are the ids of the missing directories.
+	MissingDirs []metadata.UUID
+	// Recreate are partitions that restart empty, because their directory is listed in lost.log.dirs.
+	Recreate []engine.TopicPartition
 	// Register are the ids of the directories that the broker registers: those in use and the missing ones.
 	Register []metadata.UUID
 }
 
 // Compare checks a broker's log directories against the partitions that the image assigns to it,
-// and returns the plan for the differences. givenUp are the ids of permanently lost directories.
+// and returns the plan for the differences. lostDirs are the ids of permanently lost directories.
 //
 // An error means that the broker must not start. Its text says what is missing and what to do.
-func Compare(image *metadata.MetadataImage, broker int32, have Holding, givenUp []string) (Plan, error) {
+func Compare(image *metadata.MetadataImage, broker int32, have Inventory, lostDirs []string) (Plan, error) {
 	missing, strays := match(image, broker, have.Logs)
 	if image.Version < 0 && len(strays) > 0 {
 		return Plan{}, noMetadata(have.Dirs, strays)
@@ -80,7 +80,7 @@ func Compare(image *metadata.MetadataImage, broker int32, have Holding, givenUp 
 	for _, id := range append(slices.Clone(registered), directoriesOf(image, broker, missing)...) {
 		switch {
 		case slices.Contains(plan.Register, id), slices.Contains(gone, id):
-		case slices.Contains(givenUp, id.String()):
+		case slices.Contains(lostDirs, id.String()):
 			lost = true
 		default:
 			gone = append(gone, id)
@@ -89,20 +89,20 @@ func Compare(image *metadata.MetadataImage, broker int32, have Holding, givenUp 
 	// A directory that could not be read at the last start has no id there. It may be back.
 	known := slices.DeleteFunc(slices.Clone(gone), metadata.UUID.IsZero)
 	if len(stale) > 0 && len(known) > offline {
-		return Plan{}, olderOne(stale, known)
+		return Plan{}, staleDir(stale, known)
 	}
 	if len(missing) == 0 {
 		return plan, nil
 	}
-	plan.Gone = gone
+	plan.MissingDirs = gone
 	switch {
-	case len(plan.Gone) > offline && len(empty) > 0:
-		return Plan{}, notMounted(empty, len(empty) == len(have.Dirs), plan.Gone, missing, copied(image, missing))
-	case len(plan.Gone) > 0, offline > 0 && !lost:
-		plan.Away = missing
-		plan.Register = append(plan.Register, plan.Gone...)
+	case len(plan.MissingDirs) > offline && len(empty) > 0:
+		return Plan{}, notMounted(empty, len(empty) == len(have.Dirs), plan.MissingDirs, missing, copied(image, missing))
+	case len(plan.MissingDirs) > 0, offline > 0 && !lost:
+		plan.Offline = missing
+		plan.Register = append(plan.Register, plan.MissingDirs...)
 	case lost:
-		plan.Anew = missing
+		plan.Recreate = missing
 	}
 	return plan, nil // any other missing partition was created shortly before a crash and never held a record
 }

@@ -64,7 +64,7 @@ func TestCompare(t *testing.T) {
 		dirs       string // an id each; a capital one is offline and cannot be read
 		logs       map[int32]byte
 		used       string // directories with a meta.properties that the last start did not register
-		givenUp    []string
+		lostDirs   []string
 		want       Plan
 		refused    string
 	}{
@@ -74,22 +74,22 @@ func TestCompare(t *testing.T) {
 		{name: "all partitions copied to a new disk", registered: ids('a', 'b'), dirs: "ac", logs: map[int32]byte{0: 'a', 1: 'c', 2: 'c'}, want: Plan{Register: ids('a', 'c')}},
 		{name: "a disk is not mounted", registered: ids('a', 'b'), dirs: "ac", logs: onlyA, refused: "/c is empty, and 2 partitions of this broker"},
 		{name: "the same, and the metadata knows where they were", assigned: id('b'), registered: ids('a'), dirs: "ac", logs: onlyA, refused: "--lost.log.dirs=" + id('b').String()},
-		{name: "a disk is given up", registered: ids('a', 'b'), dirs: "ac", logs: onlyA, givenUp: []string{id('b').String()},
-			want: Plan{Anew: partitions(1, 2), Register: ids('a', 'c')}},
-		{name: "another disk is given up", registered: ids('a', 'b'), dirs: "ac", logs: onlyA, givenUp: []string{id('x').String()}, refused: "is empty"},
+		{name: "a disk is given up", registered: ids('a', 'b'), dirs: "ac", logs: onlyA, lostDirs: []string{id('b').String()},
+			want: Plan{Recreate: partitions(1, 2), Register: ids('a', 'c')}},
+		{name: "another disk is given up", registered: ids('a', 'b'), dirs: "ac", logs: onlyA, lostDirs: []string{id('x').String()}, refused: "is empty"},
 		{name: "a disk is left out", registered: ids('a', 'b'), dirs: "a", logs: onlyA,
-			want: Plan{Away: partitions(1, 2), Gone: ids('b'), Register: ids('a', 'b')}},
+			want: Plan{Offline: partitions(1, 2), MissingDirs: ids('b'), Register: ids('a', 'b')}},
 		{name: "a disk is dead", registered: ids('a', 'b'), dirs: "aB", logs: onlyA,
-			want: Plan{Away: partitions(1, 2), Gone: ids('b'), Register: ids('a', 'b')}},
+			want: Plan{Offline: partitions(1, 2), MissingDirs: ids('b'), Register: ids('a', 'b')}},
 		{name: "a disk is dead, and a new one is there", registered: ids('a', 'b'), dirs: "aBc", logs: onlyA,
-			want: Plan{Away: partitions(1, 2), Gone: ids('b'), Register: ids('a', 'c', 'b')}},
+			want: Plan{Offline: partitions(1, 2), MissingDirs: ids('b'), Register: ids('a', 'c', 'b')}},
 		{name: "a disk is dead, and another one not mounted", registered: ids('a', 'b', 'c'), dirs: "aBd", logs: onlyA, refused: "/d is empty"},
-		{name: "a dead disk is given up", registered: ids('a', 'b'), dirs: "aB", logs: onlyA, givenUp: []string{id('b').String()},
-			want: Plan{Anew: partitions(1, 2), Register: ids('a')}},
+		{name: "a dead disk is given up", registered: ids('a', 'b'), dirs: "aB", logs: onlyA, lostDirs: []string{id('b').String()},
+			want: Plan{Recreate: partitions(1, 2), Register: ids('a')}},
 		{name: "a disk that was dead at the last start of an older release is not mounted", registered: ids('a', 0), dirs: "ac", logs: onlyA, refused: "is empty"},
 		{name: "a disk is not mounted, and older partitions lie under it", registered: ids('a', 'b'), dirs: "ac", used: "c", logs: map[int32]byte{0: 'a', 1: 'c', 2: 'c'},
 			refused: "/c has older partitions"},
-		{name: "the same, and the disk is given up", registered: ids('a', 'b'), dirs: "ac", used: "c", logs: map[int32]byte{0: 'a', 1: 'c', 2: 'c'}, givenUp: []string{id('b').String()},
+		{name: "the same, and the disk is given up", registered: ids('a', 'b'), dirs: "ac", used: "c", logs: map[int32]byte{0: 'a', 1: 'c', 2: 'c'}, lostDirs: []string{id('b').String()},
 			want: Plan{Register: ids('a', 'c')}},
 		{name: "a disk that was dead at the last start of an older release is back", registered: ids('a', 0), dirs: "ab", used: "b", logs: all, want: Plan{Register: ids('a', 'b')}},
 		{name: "partitions made just before a crash", registered: ids('a', 'b'), dirs: "ab", logs: onlyA, want: Plan{Register: ids('a', 'b')}},
@@ -101,7 +101,7 @@ func TestCompare(t *testing.T) {
 		if test.assigned.IsZero() {
 			test.assigned = unassigned
 		}
-		have := Holding{Logs: map[engine.TopicPartition]metadata.UUID{}}
+		have := Inventory{Logs: map[engine.TopicPartition]metadata.UUID{}}
 		for _, c := range []byte(test.dirs) {
 			d := Dir{Path: fmt.Sprintf("/%c", c), ID: id(c), New: !slices.Contains(test.registered, id(c)) && !strings.Contains(test.used, string(c))}
 			if c < 'a' {
@@ -120,7 +120,7 @@ func TestCompare(t *testing.T) {
 				have.Logs[engine.TopicPartition{Topic: "t", Partition: i}] = id(98)
 			}
 		}
-		plan, err := Compare(image(t, test.assigned, test.registered), broker, have, test.givenUp)
+		plan, err := Compare(image(t, test.assigned, test.registered), broker, have, test.lostDirs)
 		switch {
 		case test.refused != "":
 			if err == nil || !strings.Contains(err.Error(), test.refused) {
@@ -128,8 +128,8 @@ func TestCompare(t *testing.T) {
 			}
 		case err != nil:
 			t.Errorf("%s: %v", test.name, err)
-		case !slices.Equal(plan.Strays, test.want.Strays) || !slices.Equal(plan.Away, test.want.Away) || !slices.Equal(plan.Gone, test.want.Gone) ||
-			!slices.Equal(plan.Anew, test.want.Anew) || !slices.Equal(plan.Register, test.want.Register):
+		case !slices.Equal(plan.Strays, test.want.Strays) || !slices.Equal(plan.Offline, test.want.Offline) || !slices.Equal(plan.MissingDirs, test.want.MissingDirs) ||
+			!slices.Equal(plan.Recreate, test.want.Recreate) || !slices.Equal(plan.Register, test.want.Register):
 			t.Errorf("%s: %+v, want %+v", test.name, plan, test.want)
 		}
 	}
@@ -138,7 +138,7 @@ func TestCompare(t *testing.T) {
 // No metadata makes strays of partitions.
 func TestCompareWithoutMetadata(t *testing.T) {
 	empty := metadata.NewImage("cluster")
-	have := Holding{Dirs: []Dir{{Path: "/a", ID: id('a')}, {Path: "/b", ID: id('b'), Logs: 7}}, Logs: map[engine.TopicPartition]metadata.UUID{}}
+	have := Inventory{Dirs: []Dir{{Path: "/a", ID: id('a')}, {Path: "/b", ID: id('b'), Logs: 7}}, Logs: map[engine.TopicPartition]metadata.UUID{}}
 	if plan, err := Compare(empty, broker, have, nil); err != nil || len(plan.Register) != 2 {
 		t.Fatalf("a first start: %+v, %v", plan, err)
 	}

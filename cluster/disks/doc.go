@@ -4,9 +4,10 @@
 //
 //	metadata.MetadataImage --+
 //	                         +--> Compare --> Plan, or an error that ends the start
-//	Holding ----------------+
+//	Inventory ---------------+
 //
-// Compare is a pure function: it does no I/O and changes nothing.
+// Compare is a pure function: it does no I/O and changes nothing. MetadataDir makes the checks for
+// the metadata log, before there is an image. The package keeps no state.
 //
 // # How a missing directory is detected
 //

@@ -48,9 +48,9 @@ func notMounted(empty []string, all bool, gone []metadata.UUID, partitions []eng
 		dirs, count(len(partitions)), Names(partitions), id, without, id, left)
 }
 
-// olderOne returns the error for a start that finds, in place of a directory, an older one of this
+// staleDir returns the error for a start that finds, in place of a directory, an older one of this
 // broker. An earlier start without the disk left the older directory under the mount point.
-func olderOne(dirs []string, gone []metadata.UUID) error {
+func staleDir(dirs []string, gone []metadata.UUID) error {
 	return fmt.Errorf(`%s has older partitions of this broker, and the log directory with the id %s, which the last start used, is not there
   Is its disk mounted? Then start again. If it is gone for good, start with --lost.log.dirs=%[2]s`, strings.Join(dirs, ","), list(gone))
 }

@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
+	"kserver/cluster/transport"
 	"kserver/engine/vfs"
 )
 
@@ -70,7 +71,7 @@ func (m *machine) start() {
 		Endpoints:  map[string]handlers.Endpoint{clientListener: {Host: m.host(), Port: clientPort}},
 		Controller: handlers.Endpoint{Host: m.host(), Port: controllerPort},
 		Do:         func(_ int64, f func()) { r.AfterFunc(w.upTo(time.Millisecond), f) },
-		Peers: func(hooks cluster.PeerHooks) peer.Client {
+		Peers: func(hooks transport.Hooks) peer.Client {
 			return peers{w.net.Add(m.id, peertest.Machine{
 				Accept: r.accept,
 				Disconnected: func(to peer.Node, class string) {

@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
+	"kserver/cluster/transport"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/security/sasl"
@@ -24,7 +24,7 @@ import (
 // controllers that run, and otherwise assumes that the others have the same settings.
 func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	stored := storedClusterID(b)
-	r, err := cluster.NewRehearsal(b, cmp.Or(stored, b.ClusterID))
+	r, err := transport.NewPreflight(b, cmp.Or(stored, b.ClusterID))
 	if err != nil {
 		return []Finding{{Problem, "certificates", err.Error(), "correct ssl.keystore.* and ssl.truststore.*"}}
 	}
@@ -88,7 +88,7 @@ func reachedAt(b *configs.Broker) []configs.Listener {
 }
 
 // controller calls a controller as this node would.
-func controller(b *configs.Broker, r *cluster.Rehearsal, id int32, host string, port int32) Finding {
+func controller(b *configs.Broker, r *transport.Preflight, id int32, host string, port int32) Finding {
 	check := "controller " + net.JoinHostPort(host, strconv.Itoa(int(port)))
 	mistake, err := r.CallController(id, host, port, dialTimeout)
 	switch {
@@ -107,7 +107,7 @@ func controller(b *configs.Broker, r *cluster.Rehearsal, id int32, host string, 
 
 // certificate compares the certificate of a listener with its host. Clients have their own trust
 // stores and may skip the check of the host, so only other nodes make a mismatch a problem.
-func certificate(r *cluster.Rehearsal, l configs.Listener, betweenNodes bool) Finding {
+func certificate(r *transport.Preflight, l configs.Listener, betweenNodes bool) Finding {
 	check := "certificate " + l.Name
 	err := r.CheckCertificate(l.Name, l.Host)
 	_, otherHost := errors.AsType[x509.HostnameError](err)

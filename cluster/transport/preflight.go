@@ -1,4 +1,4 @@
-package cluster
+package transport
 
 import (
 	"crypto/tls"
@@ -16,44 +16,47 @@ import (
 	"kserver/protocol"
 )
 
-// Rehearsal tests the connections of a node without starting the node.
-type Rehearsal struct {
+// preflightClass is the connection class for the requests of a Preflight.
+const preflightClass = "probe"
+
+// Preflight tests the connections of a node without starting the node.
+type Preflight struct {
 	network  *configs.Network
-	security *security
+	security *Security
 	peers    peer.Client
 }
 
-// NewRehearsal loads the certificates of a node. clusterID is the id in its log directories, or "".
-func NewRehearsal(b *configs.Broker, clusterID string) (*Rehearsal, error) {
-	s, err := openSecurity(b, slog.New(slog.DiscardHandler))
+// NewPreflight loads the certificates of a node. clusterID is the id in its log directories, or "".
+func NewPreflight(b *configs.Broker, clusterID string) (*Preflight, error) {
+	s, err := OpenSecurity(b, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
-	return &Rehearsal{&b.Network, s, newPeers(b, s, PeerHooks{ClusterID: func() string { return clusterID }})}, nil
+	return &Preflight{&b.Network, s, NewPeers(b, s, Hooks{ClusterID: func() string { return clusterID }})}, nil
 }
 
 // Close closes the connections.
-func (r *Rehearsal) Close() {
-	r.peers.Close()
-	r.security.close()
+func (p *Preflight) Close() {
+	p.peers.Close()
+	p.security.Close()
 }
 
 // Principal returns this node's principal on a listener of other nodes. It returns false if the
 // principal is known only after a login.
-func (r *Rehearsal) Principal(listener string) (string, bool) {
-	principal := r.security.principal(listener)
+func (p *Preflight) Principal(listener string) (string, bool) {
+	principal := p.security.principal(listener)
 	return principal, strings.HasPrefix(principal, protocol.UserType+":")
 }
 
 // CallController connects to a controller, authenticates and sends a request that needs
-// ClusterAction. A negative id accepts any controller. The Mistake is nil on success, and also if
+// ClusterAction. A negative id accepts any controller. The Misconfiguration is nil on success, and also if
 // the controller is only unreachable.
-func (r *Rehearsal) CallController(id int32, host string, port int32, timeout time.Duration) (*Mistake, error) {
-	to := peer.Node{ID: id, Host: host, Port: port, Listener: r.network.ToController}
+func (p *Preflight) CallController(id int32, host string, port int32, timeout time.Duration) (*Misconfiguration, error) {
+	to := peer.Node{ID: id, Host: host, Port: port, Listener: p.network.ToController}
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.Version, req.EndpointType = 1, 2 // controller endpoints (KIP-919)
 	done := make(chan error, 1)
-	r.peers.Send(to, probeClass, req, timeout, func(resp kmsg.Response, err error) {
+	p.peers.Send(to, preflightClass, req, timeout, func(resp kmsg.Response, err error) {
 		if err == nil {
 			switch code := protocol.ErrorCode(resp.(*kmsg.DescribeClusterResponse).ErrorCode); code {
 			case protocol.ClusterAuthorizationFailed:
@@ -65,7 +68,7 @@ func (r *Rehearsal) CallController(id int32, host string, port int32, timeout ti
 		done <- err
 	})
 	err := <-done
-	if m, ok := r.security.explain(r.network, to, err); ok {
+	if m, ok := p.security.explain(p.network, to, err); ok {
 		return &m, err
 	}
 	return nil, err
@@ -73,8 +76,8 @@ func (r *Rehearsal) CallController(id int32, host string, port int32, timeout ti
 
 // CheckCertificate returns an error if a node with the same settings would reject the certificate
 // of a listener at host.
-func (r *Rehearsal) CheckCertificate(listener, host string) error {
-	client := r.security.stores[listener].Client(host)
+func (p *Preflight) CheckCertificate(listener, host string) error {
+	client := p.security.stores[listener].Client(host)
 	var shown tls.ConnectionState
 	for _, own := range client.Certificates {
 		chain, err := x509.ParseCertificates(slices.Concat(own.Certificate...))

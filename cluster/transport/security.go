@@ -1,4 +1,4 @@
-package cluster
+package transport
 
 import (
 	"context"
@@ -17,17 +17,17 @@ import (
 	"kserver/security/certificates"
 )
 
-// security holds the TLS and SASL settings for the inbound and outbound connections of this node.
-type security struct {
+// Security holds the TLS and SASL settings for the inbound and outbound connections of this node.
+type Security struct {
 	listeners map[string]configs.Security
 	stores    map[string]*certificates.Store // of the listeners with TLS
 	logger    *slog.Logger
 }
 
-// openSecurity loads the certificates of all listeners, and reloads them whenever their files change.
-func openSecurity(b *configs.Broker, logger *slog.Logger) (*security, error) {
+// OpenSecurity loads the certificates of all listeners, and reloads them whenever their files change.
+func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
 	n := &b.Network
-	s := &security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger}
+	s := &Security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger}
 	for name, l := range n.Security {
 		if l.TLS == nil {
 			continue
@@ -36,7 +36,7 @@ func openSecurity(b *configs.Broker, logger *slog.Logger) (*security, error) {
 			Name: "listener " + name, Clock: clock.System, Logger: logger, Uses: certificateUses(b, name),
 		})
 		if err != nil {
-			s.close()
+			s.Close()
 			return nil, fmt.Errorf("listener %s: %w", name, err)
 		}
 		store.Watch()
@@ -51,7 +51,7 @@ func certificateUses(b *configs.Broker, listener string) certificates.Uses {
 	named := func(l configs.Listener) bool { return l.Name == listener }
 	uses := certificates.Uses{
 		Server:       slices.ContainsFunc(slices.Concat(n.Listeners, n.Controller), named),
-		BetweenNodes: listener == n.InterBroker || listener == n.ToController, HasPeers: joins(b),
+		BetweenNodes: listener == n.InterBroker || listener == n.ToController, HasPeers: b.JoinsCluster(),
 	}
 	advertised := append(slices.Clone(n.Advertised), n.ControllerAddress)
 	if at := slices.IndexFunc(advertised, named); at >= 0 {
@@ -60,8 +60,8 @@ func certificateUses(b *configs.Broker, listener string) certificates.Uses {
 	return uses
 }
 
-// configure applies dynamic changes of the certificate settings.
-func (s *security) configure(n *configs.Network) {
+// Configure applies dynamic changes of the certificate settings.
+func (s *Security) Configure(n *configs.Network) {
 	for name, store := range s.stores {
 		if err := store.Configure(n.Security[name].TLS.Certificates); err != nil {
 			s.logger.Warn("changed certificates are not used, and those from before stay", "for", "listener "+name, "err", err)
@@ -69,8 +69,8 @@ func (s *security) configure(n *configs.Network) {
 	}
 }
 
-// check returns an error if the given certificates cannot replace those in use.
-func (s *security) check(listeners map[string]configs.Security) error {
+// Check returns an error if the given certificates cannot replace those in use.
+func (s *Security) Check(listeners map[string]configs.Security) error {
 	for name, store := range s.stores {
 		if err := store.Check(listeners[name].TLS.Certificates); err != nil {
 			return fmt.Errorf("listener %s: %w", name, err)
@@ -79,14 +79,15 @@ func (s *security) check(listeners map[string]configs.Security) error {
 	return nil
 }
 
-func (s *security) close() {
+// Close stops watching the certificate files.
+func (s *Security) Close() {
 	for _, store := range s.stores {
 		store.Close()
 	}
 }
 
-// expire returns the earliest expiry of a listener certificate, or the zero time if there is none.
-func (s *security) expire() (first time.Time) {
+// Expiry returns the earliest expiry of a listener certificate, or the zero time if there is none.
+func (s *Security) Expiry() (first time.Time) {
 	for _, store := range s.stores {
 		if t := store.Expires(); first.IsZero() || !t.IsZero() && t.Before(first) {
 			first = t
@@ -95,16 +96,19 @@ func (s *security) expire() (first time.Time) {
 	return first
 }
 
-// server returns the TLS configuration of a listener, or nil if the listener does not use TLS.
-func (s *security) server(listener string) *tls.Config {
+// Certificates returns the certificates of a listener, or nil if the listener does not use TLS.
+func (s *Security) Certificates(listener string) *certificates.Store { return s.stores[listener] }
+
+// Server returns the TLS configuration of a listener, or nil if the listener does not use TLS.
+func (s *Security) Server(listener string) *tls.Config {
 	if store := s.stores[listener]; store != nil {
 		return store.Server()
 	}
 	return nil
 }
 
-// protect performs the TLS handshake on a new connection to another node, if the listener uses TLS.
-func (s *security) protect(ctx context.Context, conn net.Conn, to peer.Node) (net.Conn, error) {
+// Handshake performs the TLS handshake on a new connection to another node, if the listener uses TLS.
+func (s *Security) Handshake(ctx context.Context, conn net.Conn, to peer.Node) (net.Conn, error) {
 	l, ok := s.listeners[to.Listener]
 	if !ok {
 		return nil, fmt.Errorf("nothing says how listener %q of node %d is protected", to.Listener, to.ID)
@@ -118,6 +122,25 @@ func (s *security) protect(ctx context.Context, conn net.Conn, to peer.Node) (ne
 			err = fmt.Errorf("%w: %w", err, peer.ErrSecurityProtocol)
 		}
 		return nil, fmt.Errorf("TLS handshake for listener %s: %w", to.Listener, err)
+	}
+	return secured, nil
+}
+
+// Dial connects to a listener at address as an ordinary client, without a client certificate. If the
+// listener uses TLS, its certificate must be valid for host.
+func (s *Security) Dial(ctx context.Context, listener, host, address string) (net.Conn, error) {
+	var d net.Dialer
+	conn, err := d.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	store := s.stores[listener]
+	if store == nil {
+		return conn, nil
+	}
+	secured := tls.Client(conn, store.AnonymousClient(host))
+	if err := secured.HandshakeContext(ctx); err != nil {
+		return nil, errors.Join(err, conn.Close())
 	}
 	return secured, nil
 }
