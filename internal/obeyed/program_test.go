@@ -63,7 +63,7 @@ func isServer(importPath string) bool { return !strings.HasPrefix(importPath, "k
 // keys or fields and only check that the server survives.
 func testsBehaviour(importPath, file string) bool {
 	return importPath != "kserver/cluster/configs" && importPath != "kserver/protocol" &&
-		!strings.HasSuffix(file, "_bounds_test.go") && !strings.HasPrefix(file, "strangers")
+		!strings.HasSuffix(file, "_bounds_test.go") && !strings.HasPrefix(file, "protocol_fuzz")
 }
 
 func load() (*program, error) {
