@@ -12,7 +12,7 @@ import (
 func TestOffsetsKeepTheirGroupAfterAnUnfinishedJoin(t *testing.T) {
 	for name, member := range map[string]string{"new member": "", "unknown member": "unknown"} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, rand.New(rand.NewPCG(1, 1)), func(r *strangerRound) {
+			inBubble(t, rand.New(rand.NewPCG(1, 1)), func(r *fuzzRound) {
 				r.startEmpty()
 				defer r.stop()
 				r.prepare()

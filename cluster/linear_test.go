@@ -20,7 +20,7 @@ func numberedEntries[T any](n int, entry func(name string) T) []T {
 	return out
 }
 
-// TestLargeRequestsHaveLinearCost applies the cost checks of TestStrangers to requests that invite a product:
+// TestLargeRequestsHaveLinearCost applies the cost checks of TestProtocolFuzzing to requests that invite a product:
 // comparing each entry with all the others or with those of an earlier request, or quoting a long name for each.
 func TestLargeRequestsHaveLinearCost(t *testing.T) {
 	longName := strings.Repeat("x", 4000)
@@ -35,9 +35,9 @@ func TestLargeRequestsHaveLinearCost(t *testing.T) {
 		}
 	}
 	// Each case gets a new group id. It may send requests that prepare the one that it returns.
-	for name, build := range map[string]func(r *strangerRound, group string, n int) kmsg.Request{
-		"JoinGroup": func(_ *strangerRound, group string, n int) kmsg.Request { return join(group, "a", n) },
-		"JoinGroup to a consumer group": func(r *strangerRound, group string, n int) kmsg.Request {
+	for name, build := range map[string]func(r *fuzzRound, group string, n int) kmsg.Request{
+		"JoinGroup": func(_ *fuzzRound, group string, n int) kmsg.Request { return join(group, "a", n) },
+		"JoinGroup to a consumer group": func(r *fuzzRound, group string, n int) kmsg.Request {
 			askAsAdmin[kmsg.Response](r, &kmsg.ConsumerGroupHeartbeatRequest{
 				Version: 1, Group: group, MemberID: "m", RebalanceTimeoutMillis: 30_000,
 				SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
@@ -45,10 +45,10 @@ func TestLargeRequestsHaveLinearCost(t *testing.T) {
 			askAsAdmin[kmsg.Response](r, join(group, "a", n))
 			return join(group, "b", n)
 		},
-		"DeleteGroups": func(_ *strangerRound, _ string, n int) kmsg.Request {
+		"DeleteGroups": func(_ *fuzzRound, _ string, n int) kmsg.Request {
 			return &kmsg.DeleteGroupsRequest{Groups: numberedEntries(n, same)}
 		},
-		"OffsetDelete of a streams group": func(r *strangerRound, group string, n int) kmsg.Request {
+		"OffsetDelete of a streams group": func(r *fuzzRound, group string, n int) kmsg.Request {
 			none := []kmsg.TaskIDs{}
 			askAsAdmin[kmsg.Response](r, &kmsg.StreamsGroupHeartbeatRequest{
 				Group: group, MemberID: "m", RebalanceTimeoutMillis: 30_000, ProcessID: new("p"),
@@ -61,18 +61,18 @@ func TestLargeRequestsHaveLinearCost(t *testing.T) {
 				return kmsg.OffsetDeleteRequestTopic{Topic: name}
 			})}
 		},
-		"ElectLeaders": func(_ *strangerRound, _ string, n int) kmsg.Request {
+		"ElectLeaders": func(_ *fuzzRound, _ string, n int) kmsg.Request {
 			topic := kmsg.ElectLeadersRequestTopic{Topic: longName, Partitions: make([]int32, n)}
 			return &kmsg.ElectLeadersRequest{TimeoutMillis: 1000, Topics: []kmsg.ElectLeadersRequestTopic{topic}}
 		},
-		"AlterPartitionReassignments": func(_ *strangerRound, _ string, n int) kmsg.Request {
+		"AlterPartitionReassignments": func(_ *fuzzRound, _ string, n int) kmsg.Request {
 			topics := []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: longName}}
 			for i := range int32(n) {
 				topics[0].Partitions = append(topics[0].Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: i})
 			}
 			return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 1000, Topics: topics}
 		},
-		"ShareFetch": func(_ *strangerRound, group string, n int) kmsg.Request {
+		"ShareFetch": func(_ *fuzzRound, group string, n int) kmsg.Request {
 			return &kmsg.ShareFetchRequest{
 				Version: 1, GroupID: &group, MemberID: new("m"), MaxBytes: 1, MaxRecords: 1,
 				Topics: numberedEntries(n, func(name string) kmsg.ShareFetchRequestTopic {
@@ -83,7 +83,7 @@ func TestLargeRequestsHaveLinearCost(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, rand.New(rand.NewPCG(1, 1)), func(r *strangerRound) {
+			inBubble(t, rand.New(rand.NewPCG(1, 1)), func(r *fuzzRound) {
 				g := r.startEmpty()
 				defer r.stop()
 				req := &odd.Request{}

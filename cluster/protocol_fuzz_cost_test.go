@@ -53,7 +53,7 @@ const (
 )
 
 // checkBytes compares the size of the responses and the allocated memory with their budgets.
-func (r *strangerRound) checkBytes(calls []*strangerCall, used processUsage) {
+func (r *fuzzRound) checkBytes(calls []*fuzzCall, used processUsage) {
 	var bytes, entries, response int64
 	for _, c := range calls {
 		checked, _ := protocol.Check(c.Key(), c.GetVersion(), c.body)
@@ -74,7 +74,7 @@ func (r *strangerRound) checkBytes(calls []*strangerCall, used processUsage) {
 	check("the memory", used.allocated, allocationBudget)
 }
 
-func (r *strangerRound) storedBytes() (n int64) {
+func (r *fuzzRound) storedBytes() (n int64) {
 	for _, log := range r.node.logs.Logs() {
 		n += storedPerPartition + log.Size()
 	}
@@ -98,7 +98,7 @@ const (
 )
 
 // grow sends a request in two sizes and compares the CPU time.
-func (r *strangerRound) grow(req *odd.Request) {
+func (r *fuzzRound) grow(req *odd.Request) {
 	var few, many time.Duration
 	for range cpuAttempts {
 		whole := req.Grow(fewEntries, manyBytes)
@@ -120,19 +120,19 @@ func (r *strangerRound) grow(req *odd.Request) {
 const maxRetainedBytes = 1 << 20
 
 // heapInUse drops the requests of the scene, and measures the heap.
-func (r *strangerRound) heapInUse() int64 {
+func (r *fuzzRound) heapInUse() int64 {
 	r.calls, r.scratch = nil, nil
 	return heaptest.InUse()
 }
 
 // checkRetained checks what the node keeps after the connections of a scene have closed.
-func (r *strangerRound) checkRetained(before int64) {
+func (r *fuzzRound) checkRetained(before int64) {
 	// Everybody who has logged in may have tokens.
-	largeToken := func(c *strangerCall) bool { return c.Key() == kmsg.CreateDelegationToken.Int16() && len(c.body) > 1000 }
+	largeToken := func(c *fuzzCall) bool { return c.Key() == kmsg.CreateDelegationToken.Int16() && len(c.body) > 1000 }
 	if r.failed || slices.ContainsFunc(r.calls, largeToken) {
 		return
 	}
-	largest := slices.MaxFunc(r.calls, func(a, b *strangerCall) int { return len(a.body) - len(b.body) }).String()
+	largest := slices.MaxFunc(r.calls, func(a, b *fuzzCall) int { return len(a.body) - len(b.body) }).String()
 	if retained := r.heapInUse() - before; retained > maxRetainedBytes {
 		r.failf("memory is kept without permission", "%d bytes; the largest request was\n%s", retained, largest)
 	}

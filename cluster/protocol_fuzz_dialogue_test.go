@@ -19,8 +19,8 @@ import (
 const (
 	// dialogueRounds is how often the dialogues of a connection say something.
 	dialogueRounds = 30
-	// dialoguePatience is how long an answer may wait for other members of a group.
-	dialoguePatience = 300 * time.Millisecond
+	// dialogueTimeout is how long an answer may wait for other members of a group.
+	dialogueTimeout = 300 * time.Millisecond
 )
 
 // said is a request on its way. Answers to repeated ones are read, but not observed.
@@ -93,7 +93,7 @@ func talk(address string, rng *rand.Rand, accepted []atomic.Int64) (answers int,
 
 // hear reads the answer to a request.
 func (s *said) hear(c net.Conn) error {
-	if err := c.SetReadDeadline(time.Now().Add(dialoguePatience)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(dialogueTimeout)); err != nil {
 		return err
 	}
 	var head [8]byte

@@ -54,16 +54,16 @@ const (
 // The node runs in a synctest bubble. So the test knows when all effects of a request have happened,
 // no timer fires unless the test lets time pass, and the load of the machine decides nothing.
 //
-// Each round is a subtest that depends only on its number and -strangers.seed, and on the order in which
+// Each round is a subtest that depends only on its number and -protocolfuzz.seed, and on the order in which
 // goroutines run. To repeat one:
 //
-//	go test ./cluster -run 'TestStrangers/generated/^17$' -strangers.requests 200000 -strangers.seed 1 -strangers.trace
+//	go test ./cluster -run 'TestProtocolFuzzing/generated/^17$' -protocolfuzz.requests 200000 -protocolfuzz.seed 1 -protocolfuzz.trace
 func generateRequests(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and collecting it would take much of the time
 	accepted := map[int16]int{}
-	for round := range (*strangerRequests + roundRequests - 1) / roundRequests {
+	for round := range (*fuzzRequests + roundRequests - 1) / roundRequests {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
-			inBubble(t, rand.New(rand.NewPCG(*strangerSeed, uint64(round))), func(r *strangerRound) {
+			inBubble(t, rand.New(rand.NewPCG(*fuzzSeed, uint64(round))), func(r *fuzzRound) {
 				r.accepted = accepted
 				for first := round == 0; r.sent < roundRequests; first = false {
 					r.useNode(first)
@@ -79,16 +79,16 @@ func generateRequests(t *testing.T) {
 }
 
 // inBubble runs a round in a synctest bubble.
-func inBubble(t *testing.T, rng *rand.Rand, run func(*strangerRound)) {
+func inBubble(t *testing.T, rng *rand.Rand, run func(*fuzzRound)) {
 	// The zstd coders in sync.Pools have channels, which must not leave their bubble. Two collections empty the pools.
 	defer runtime.GC()
 	defer runtime.GC()
 	cryptotest.SetGlobalRandom(t, rng.Uint64())
-	synctest.Test(t, func(t *testing.T) { run(&strangerRound{t: t, rng: rng, accepted: map[int16]int{}}) })
+	synctest.Test(t, func(t *testing.T) { run(&fuzzRound{t: t, rng: rng, accepted: map[int16]int{}}) })
 }
 
-// strangerRound is the state of a round.
-type strangerRound struct {
+// fuzzRound is the state of a round.
+type fuzzRound struct {
 	t        *testing.T
 	rng      *rand.Rand
 	sent     int
@@ -106,17 +106,17 @@ type strangerRound struct {
 	// The current scene.
 	scene *odd.Scene
 	user  string
-	conns map[strangerConn]*bubbleConn
-	calls []*strangerCall
+	conns map[fuzzConn]*bubbleConn
+	calls []*fuzzCall
 }
 
-type strangerConn struct {
+type fuzzConn struct {
 	actor int
 	to    handlers.Audience
 }
 
-// strangerCall is a generated request that was sent.
-type strangerCall struct {
+// fuzzCall is a generated request that was sent.
+type fuzzCall struct {
 	*odd.Request
 	*bubbleCall
 	body     []byte
@@ -124,7 +124,7 @@ type strangerCall struct {
 }
 
 // startEmpty starts a node with an empty disk, and returns a generator of requests for it.
-func (r *strangerRound) startEmpty() *odd.Generator {
+func (r *fuzzRound) startEmpty() *odd.Generator {
 	r.alarms, r.failed, r.topicNames = &alarmLog{}, false, map[[16]byte]string{}
 	r.settings = map[string]string{
 		"log.dirs": "/data", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -144,7 +144,7 @@ func (r *strangerRound) startEmpty() *odd.Generator {
 }
 
 // useNode plays scenes on a new node until the round is over, the node is full, or a check fails.
-func (r *strangerRound) useNode(everyVersion bool) {
+func (r *fuzzRound) useNode(everyVersion bool) {
 	g := r.startEmpty()
 	defer r.stop()
 	if everyVersion {
@@ -166,7 +166,7 @@ func (r *strangerRound) useNode(everyVersion bool) {
 	}
 }
 
-func (r *strangerRound) generatorConfig() odd.Config {
+func (r *fuzzRound) generatorConfig() odd.Config {
 	cfg := odd.Config{
 		APIs:   handlers.Advertised(handlers.Everybody),
 		NodeID: r.node.cfg.Broker.NodeID, ClusterID: r.node.image().ClusterID, LogDir: "/data",
@@ -199,7 +199,7 @@ func (r *strangerRound) generatorConfig() odd.Config {
 }
 
 // sendEveryVersion makes sure that even a short run sends every version of every API as every principal.
-func (r *strangerRound) sendEveryVersion(g *odd.Generator) {
+func (r *fuzzRound) sendEveryVersion(g *odd.Generator) {
 	for _, user := range []string{adminUser, tenantUser, nobodyUser} {
 		r.play(g, user, func() {
 			for _, api := range handlers.Advertised(handlers.Everybody) {
@@ -212,7 +212,7 @@ func (r *strangerRound) sendEveryVersion(g *odd.Generator) {
 }
 
 // prepare creates the topics and the tenant's ACLs, which an earlier scene may have deleted.
-func (r *strangerRound) prepare() {
+func (r *fuzzRound) prepare() {
 	topics := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1000}
 	for _, name := range odd.Topics() {
 		topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: odd.Partitions, ReplicationFactor: 1}
@@ -236,10 +236,10 @@ func (r *strangerRound) prepare() {
 
 // play runs a scene. Time passes only after those of the administrator, so whatever changes during
 // another principal's scene was changed by that principal.
-func (r *strangerRound) play(g *odd.Generator, user string, send func()) {
+func (r *fuzzRound) play(g *odd.Generator, user string, send func()) {
 	r.prepare()
 	r.scene, r.user, r.calls = g.NewScene(user == adminUser), user, nil
-	r.conns = map[strangerConn]*bubbleConn{}
+	r.conns = map[fuzzConn]*bubbleConn{}
 	var before nodeState
 	if user != adminUser {
 		before = r.state()
@@ -260,7 +260,7 @@ func (r *strangerRound) play(g *odd.Generator, user string, send func()) {
 }
 
 // hangUp closes the connections of the scene.
-func (r *strangerRound) hangUp() {
+func (r *fuzzRound) hangUp() {
 	for _, c := range r.calls {
 		if c.conn.last == c.bubbleCall {
 			c.conn.close()
@@ -271,7 +271,7 @@ func (r *strangerRound) hangUp() {
 }
 
 // step sends the next request of the scene, or a few at the same time.
-func (r *strangerRound) step() {
+func (r *fuzzRound) step() {
 	switch req := r.scene.Next(); {
 	case req.Grow != nil && r.rng.IntN(12) == 0:
 		r.grow(req)
@@ -286,15 +286,15 @@ func (r *strangerRound) step() {
 }
 
 // exchange sends requests, waits until the node is idle, and checks the responses. Some requests go on waiting.
-func (r *strangerRound) exchange(requests ...*odd.Request) processUsage {
-	var calls []*strangerCall
+func (r *fuzzRound) exchange(requests ...*odd.Request) processUsage {
+	var calls []*fuzzCall
 	for _, req := range requests {
 		r.scratch = req.AppendTo(r.scratch[:0])
-		calls = append(calls, &strangerCall{Request: req, body: bytes.Clone(r.scratch)})
+		calls = append(calls, &fuzzCall{Request: req, body: bytes.Clone(r.scratch)})
 	}
 	before := readUsage()
 	for _, c := range calls {
-		key := strangerConn{c.Actor, handlers.Lookup(c.Key()).From}
+		key := fuzzConn{c.Actor, handlers.Lookup(c.Key()).From}
 		if key.to == handlers.Everybody {
 			key.to = []handlers.Audience{handlers.Controllers, handlers.Clients, handlers.Clients, handlers.Clients}[r.rng.IntN(4)]
 		}
@@ -308,7 +308,7 @@ func (r *strangerRound) exchange(requests ...*odd.Request) processUsage {
 	synctest.Wait()
 	used := readUsage().since(before)
 	r.sent, r.calls = r.sent+len(calls), append(r.calls, calls...)
-	if *strangerTrace {
+	if *fuzzTrace {
 		for _, c := range calls {
 			fmt.Fprintln(r.t.Output(), time.Now().Format(time.TimeOnly), r.user, c)
 		}
@@ -321,7 +321,7 @@ func (r *strangerRound) exchange(requests ...*odd.Request) processUsage {
 }
 
 // observe checks the responses that have arrived, and gives them to the scene.
-func (r *strangerRound) observe() {
+func (r *fuzzRound) observe() {
 	synctest.Wait()
 	for _, c := range r.calls {
 		if c.observed || !c.done || len(c.response) == 0 {
@@ -383,7 +383,7 @@ var kafkaDiscloses = map[kmsg.Key][]string{
 }
 
 // checkDisclosure looks for names that the principal may not see and did not send, and for records that it may not read.
-func (r *strangerRound) checkDisclosure(c *strangerCall, resp kmsg.Response) {
+func (r *fuzzRound) checkDisclosure(c *fuzzCall, resp kmsg.Response) {
 	var topic string
 	sent := map[string]bool{}
 	eachLeaf(reflect.ValueOf(resp), "", func(field string, v reflect.Value) {
@@ -409,15 +409,15 @@ func (r *strangerRound) checkDisclosure(c *strangerCall, resp kmsg.Response) {
 }
 
 // named reports whether a request has the name. A fetch session repeats the names of earlier requests.
-func (r *strangerRound) named(c *strangerCall, name string) bool {
-	return slices.ContainsFunc(r.calls, func(other *strangerCall) bool {
+func (r *fuzzRound) named(c *fuzzCall, name string) bool {
+	return slices.ContainsFunc(r.calls, func(other *fuzzCall) bool {
 		sameSession := c.Key() == kmsg.Fetch.Int16() && other.Key() == c.Key()
 		return (other == c || sameSession) && bytes.Contains(other.body, []byte(name))
 	})
 }
 
 // checkUnchanged compares the state before and after the scene of a principal that is not the administrator.
-func (r *strangerRound) checkUnchanged(before, after nodeState) {
+func (r *fuzzRound) checkUnchanged(before, after nodeState) {
 	// A topic that appears or disappears changes the offsets and assignments of other groups.
 	topicsChanged := before.changes(after, func(f stateFact) bool { return f.what != "id" }) != ""
 	changes := before.changes(after, func(f stateFact) bool {
@@ -436,7 +436,7 @@ func (r *strangerRound) checkUnchanged(before, after nodeState) {
 }
 
 // checkHealth reports what no request may cause.
-func (r *strangerRound) checkHealth() {
+func (r *fuzzRound) checkHealth() {
 	r.alarms.mu.Lock()
 	lines := r.alarms.lines
 	r.alarms.lines = nil
@@ -462,7 +462,7 @@ func (r *strangerRound) checkHealth() {
 }
 
 // restart stops or kills the node, and compares its state after the next start.
-func (r *strangerRound) restart() {
+func (r *fuzzRound) restart() {
 	before, disk := r.state(), r.node.disk
 	if r.rng.IntN(2) == 0 {
 		disk = disk.Kill()
@@ -484,7 +484,7 @@ func (r *strangerRound) restart() {
 	}
 }
 
-func (r *strangerRound) start(disk *vfs.Mem) {
+func (r *fuzzRound) start(disk *vfs.Mem) {
 	var err error
 	if r.node, err = startBubbleNode(r.t, disk, slog.New(r.alarms), maps.Clone(r.settings)); err != nil {
 		r.failf("the node does not start", "%v", err)
@@ -498,7 +498,7 @@ func (r *strangerRound) start(disk *vfs.Mem) {
 	r.checkHealth()
 }
 
-func (r *strangerRound) stop() {
+func (r *fuzzRound) stop() {
 	if r.node == nil {
 		return
 	}
@@ -509,7 +509,7 @@ func (r *strangerRound) stop() {
 }
 
 // failf reports the first failure of a node, with the last requests.
-func (r *strangerRound) failf(what, format string, args ...any) {
+func (r *fuzzRound) failf(what, format string, args ...any) {
 	if r.failed {
 		return
 	}
@@ -522,7 +522,7 @@ func (r *strangerRound) failf(what, format string, args ...any) {
 }
 
 // String describes the request and its response in two lines.
-func (c *strangerCall) String() string {
+func (c *fuzzCall) String() string {
 	req, resp := protocol.NewRequest(c.Key(), c.GetVersion()), c.ResponseKind()
 	req.ReadFrom(c.body) // the generated request may have grown since, and has fields of other versions
 	outcome := fmt.Sprintf("done: %t, %d bytes, closed: %v", c.done, len(c.response), c.closed)

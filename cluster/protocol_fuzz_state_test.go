@@ -47,7 +47,7 @@ func (s nodeState) changes(after nodeState, mayChange func(stateFact) bool) stri
 }
 
 // state reads the metadata and the logs, and asks the coordinators what they have.
-func (r *strangerRound) state() nodeState {
+func (r *fuzzRound) state() nodeState {
 	s := nodeState{}
 	s.addMetadata(r.node.image())
 	r.addLogs(s)
@@ -94,7 +94,7 @@ func (s nodeState) addMetadata(image *metadata.MetadataImage) {
 	}
 }
 
-func (r *strangerRound) addLogs(s nodeState) {
+func (r *fuzzRound) addLogs(s nodeState) {
 	fact := func(topic string, partition int32) stateFact {
 		return stateFact{"log", topic, fmt.Sprint("partition ", partition), protocol.IsInternalTopic(topic)}
 	}
@@ -115,7 +115,7 @@ func (r *strangerRound) addLogs(s nodeState) {
 	}
 }
 
-func (r *strangerRound) addGroups(s nodeState) {
+func (r *fuzzRound) addGroups(s nodeState) {
 	list := askAsAdmin[*kmsg.ListGroupsResponse](r, &kmsg.ListGroupsRequest{Version: 5})
 	if list.ErrorCode != 0 {
 		r.failf("the groups cannot be listed", "%v", protocol.ErrorCode(list.ErrorCode))
@@ -174,7 +174,7 @@ func (r *strangerRound) addGroups(s nodeState) {
 }
 
 // askAsAdmin sends a request that has to be answered without any time passing.
-func askAsAdmin[R kmsg.Response](r *strangerRound, req kmsg.Request) R {
+func askAsAdmin[R kmsg.Response](r *fuzzRound, req kmsg.Request) R {
 	h := protocol.RequestHeader{Key: req.Key(), Version: req.GetVersion()}
 	x := r.node.connect(adminUser, handlers.Clients).send(h, req.AppendTo(nil))
 	synctest.Wait()

@@ -29,45 +29,45 @@ import (
 )
 
 var (
-	strangerBursts = flag.Int("strangers.bursts", 300, "bursts of requests TestStrangers sends to each back-end")
-	strangerSeed   = flag.Uint64("strangers.seed", 1, "seed of the bursts and of the generated requests")
+	fuzzBursts = flag.Int("protocolfuzz.bursts", 300, "bursts of requests TestProtocolFuzzing sends to each back-end")
+	fuzzSeed   = flag.Uint64("protocolfuzz.seed", 1, "seed of the bursts and of the generated requests")
 
-	strangerRequests = flag.Int("strangers.requests", 3000, "number of requests that TestStrangers generates")
-	strangerTrace    = flag.Bool("strangers.trace", false, "print every generated request with its response")
+	fuzzRequests = flag.Int("protocolfuzz.requests", 3000, "number of requests that TestProtocolFuzzing generates")
+	fuzzTrace    = flag.Bool("protocolfuzz.trace", false, "print every generated request with its response")
 )
 
 const (
-	strangers      = 4 // connections at the same time
-	strangersTopic = "kept"
-	strangersGroup = "kept-group"
-	// burstPatience is how long a stranger waits for one more answer. Many requests deserve none, or one that waits.
-	burstPatience = 30 * time.Millisecond
+	fuzzConnections = 4 // connections at the same time
+	keptTopic       = "kept"
+	keptGroup       = "kept-group"
+	// burstTimeout is how long a connection waits for another response. Many requests get none, or a delayed one.
+	burstTimeout = 30 * time.Millisecond
 	// dialogueShare is how many bursts there are to each dialogue.
 	dialogueShare = 4
 )
 
-// TestStrangers sends bursts of requests nobody asked for: every key and version, with values that are valid and
+// TestProtocolFuzzing sends bursts of requests nobody asked for: every key and version, with values that are valid and
 // extreme, damaged, cut, repeated and out of order, several on one connection, and dialogues in which they follow from
 // the answers. Afterwards the broker has logged no
 // error, everything acknowledged to others is there, at its offset, and nothing else; what it says of its topics and
 // groups fits together, every log can be read to its end, and a restart finds the same. It leaves no goroutine and no
 // descriptor behind.
 //
-// The bursts are those of a seed, which ones meet is not. -strangers.bursts and -strangers.seed make it longer and
+// The bursts are those of a seed, which ones meet is not. -protocolfuzz.bursts and -protocolfuzz.seed make it longer and
 // different.
 //
 // The subtest "generated" sends requests that are well-formed; see generateRequests.
-func TestStrangers(t *testing.T) {
+func TestProtocolFuzzing(t *testing.T) {
 	t.Run("generated", generateRequests)
 	onBothBackends(t, func(t *testing.T, backend string) {
 		goroutines, descriptors := runtime.NumGoroutine(), openDescriptors(t)
-		t.Run("run", func(t *testing.T) { meetStrangers(t, backend) })
+		t.Run("run", func(t *testing.T) { sendBursts(t, backend) })
 		waitFor(t, fmt.Sprintf("%d goroutines", goroutines), func() bool { return runtime.NumGoroutine() <= goroutines })
 		waitFor(t, fmt.Sprintf("%d descriptors", descriptors), func() bool { return openDescriptors(t) <= descriptors })
 	})
 }
 
-func meetStrangers(t *testing.T, backend string) {
+func sendBursts(t *testing.T, backend string) {
 	alarms := &alarmLog{}
 	dir := t.TempDir()
 	b := startBrokerWith(t, backend, dir, slog.New(alarms))
@@ -77,14 +77,14 @@ func meetStrangers(t *testing.T, backend string) {
 	var next, answers atomic.Int64
 	accepted := make([]atomic.Int64, malformed.Dialogues)
 	var wg sync.WaitGroup
-	for range strangers {
+	for range fuzzConnections {
 		wg.Go(func() {
 			for {
 				i := next.Add(1) - 1
-				if i >= int64(*strangerBursts) {
+				if i >= int64(*fuzzBursts) {
 					return
 				}
-				rng := rand.New(rand.NewPCG(*strangerSeed, uint64(i)))
+				rng := rand.New(rand.NewPCG(*fuzzSeed, uint64(i)))
 				var n int
 				var err error
 				if i%dialogueShare == 0 {
@@ -93,7 +93,7 @@ func meetStrangers(t *testing.T, backend string) {
 					n, err = sendBurst(address, rng)
 				}
 				if err != nil {
-					t.Errorf("burst %d of seed %d: %v", i, *strangerSeed, err)
+					t.Errorf("burst %d of seed %d: %v", i, *fuzzSeed, err)
 				}
 				answers.Add(int64(n))
 			}
@@ -104,10 +104,10 @@ func meetStrangers(t *testing.T, backend string) {
 	kept.produce(stop)
 	<-stop
 	if n := answers.Load(); n == 0 {
-		t.Errorf("%d answers to %d bursts", n, *strangerBursts)
+		t.Errorf("%d answers to %d bursts", n, *fuzzBursts)
 	}
 	for kind := range accepted {
-		if n := accepted[kind].Load(); n < int64(*strangerBursts)/dialogueShare {
+		if n := accepted[kind].Load(); n < int64(*fuzzBursts)/dialogueShare {
 			t.Errorf("%d requests of dialogues of kind %d were accepted", n, kind)
 		}
 	}
@@ -260,7 +260,7 @@ func sendBurst(address string, rng *rand.Rand) (answers int, err error) {
 		p = p[n:]
 	}
 	for {
-		if err := c.SetReadDeadline(time.Now().Add(burstPatience)); err != nil {
+		if err := c.SetReadDeadline(time.Now().Add(burstTimeout)); err != nil {
 			return answers, err
 		}
 		var head [8]byte
@@ -308,18 +308,18 @@ func newKeeper(t *testing.T, address string) *keeper {
 	k := &keeper{t: t}
 	k.reopen(address)
 	retention := "987654321"
-	createTopic(t, k.cl, strangersTopic, 2, map[string]*string{"retention.ms": &retention})
-	topics, err := k.adm.ListTopics(testContext(t), strangersTopic)
+	createTopic(t, k.cl, keptTopic, 2, map[string]*string{"retention.ms": &retention})
+	topics, err := k.adm.ListTopics(testContext(t), keptTopic)
 	if err != nil {
 		t.Fatal(err)
 	}
-	k.id = topics[strangersTopic].ID
+	k.id = topics[keptTopic].ID
 	return k
 }
 
 func (k *keeper) reopen(address string) {
 	k.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(strangersTopic))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(keptTopic))
 	if err != nil {
 		k.t.Fatal(err)
 	}
@@ -343,8 +343,8 @@ func (k *keeper) produce(stop <-chan struct{}) {
 		k.values[p] = append(k.values[p], value)
 		if i%10 == 0 {
 			var o kadm.Offsets
-			o.AddOffset(strangersTopic, 0, int64(i), -1)
-			if err := k.adm.CommitAllOffsets(testContext(k.t), strangersGroup, o); err != nil {
+			o.AddOffset(keptTopic, 0, int64(i), -1)
+			if err := k.adm.CommitAllOffsets(testContext(k.t), keptGroup, o); err != nil {
 				k.t.Fatalf("commit: %v", err)
 			}
 			k.commits = int64(i)
@@ -362,14 +362,14 @@ func (k *keeper) check() {
 	t := k.t
 	t.Helper()
 	ctx := testContext(t)
-	topics, err := k.adm.ListTopics(ctx, strangersTopic)
+	topics, err := k.adm.ListTopics(ctx, keptTopic)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d := topics[strangersTopic]; d.Err != nil || d.ID != k.id || len(d.Partitions) != len(k.values) {
+	if d := topics[keptTopic]; d.Err != nil || d.ID != k.id || len(d.Partitions) != len(k.values) {
 		t.Errorf("the topic is %+v", d)
 	}
-	settings, err := k.adm.DescribeTopicConfigs(ctx, strangersTopic)
+	settings, err := k.adm.DescribeTopicConfigs(ctx, keptTopic)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -378,14 +378,14 @@ func (k *keeper) check() {
 			t.Errorf("retention.ms is %s", c.MaybeValue())
 		}
 	}
-	offsets, err := k.adm.FetchOffsets(ctx, strangersGroup)
+	offsets, err := k.adm.FetchOffsets(ctx, keptGroup)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o, _ := offsets.Lookup(strangersTopic, 0); o.At != k.commits {
+	if o, _ := offsets.Lookup(keptTopic, 0); o.At != k.commits {
 		t.Errorf("committed offset %d, want %d", o.At, k.commits)
 	}
-	reader, err := kgo.NewClient(kgo.SeedBrokers(k.cl.OptValue(kgo.SeedBrokers).([]string)...), kgo.ConsumeTopics(strangersTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	reader, err := kgo.NewClient(kgo.SeedBrokers(k.cl.OptValue(kgo.SeedBrokers).([]string)...), kgo.ConsumeTopics(keptTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		t.Fatal(err)
 	}

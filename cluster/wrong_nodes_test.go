@@ -86,8 +86,8 @@ func TestDuplicateNodeID(t *testing.T) {
 	}
 }
 
-// TestStrangersAtTheController: who calls the port of the controllers by mistake is sent away, and does no harm.
-func TestStrangersAtTheController(t *testing.T) {
+// TestClientsAtTheControllerPort: a client that connects to the controller listener by mistake is refused and does no harm.
+func TestClientsAtTheControllerPort(t *testing.T) {
 	nodes := startNodes(t, 3)
 	before := epochOf(nodes[0])
 	for _, b := range nodes {
