@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -189,16 +188,17 @@ func TestHostileCounts(t *testing.T) {
 		{"overlong varint", 15, 5, []byte{0x80, 0x80, 0x80, 0x80, 0x80, 0}, false},
 		{"known tag too long", 1, 18, nil, false},
 	} {
-		start := time.Now()
-		err := Decode(NewRequest(tt.key, tt.version), tt.body)
+		// Check must refuse the body, before kmsg allocates or loops for a count. Each element that it accepts has a byte.
+		checked, err := Check(tt.key, tt.version, tt.body)
+		if (err == nil) != tt.ok || checked.Elements > len(tt.body) {
+			t.Fatalf("%s: %d elements in %d bytes, error %v", tt.name, checked.Elements, len(tt.body), err)
+		}
+		err = Decode(NewRequest(tt.key, tt.version), tt.body)
 		if (err == nil) != tt.ok {
 			t.Errorf("%s: %v", tt.name, err)
 		}
 		if err != nil && !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: error %v", tt.name, err)
-		}
-		if d := time.Since(start); d > 5*time.Second {
-			t.Errorf("%s: took %s", tt.name, d)
 		}
 	}
 	if err := Decode(&kmsg.ProduceRequest{Version: 2}, nil); !errors.Is(err, ErrUnknownAPI) {

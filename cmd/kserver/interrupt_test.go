@@ -172,11 +172,10 @@ func TestInterruptWhileConnecting(t *testing.T) {
 		if _, err := conn.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}
-		raised := time.Now()
 		raise(syscall.SIGINT)()
-		// Without the signal the command ends when its request has waited for 10 s.
-		if code, took := <-done, time.Since(raised); code != client.ExitInterrupted || took > 8*time.Second {
-			t.Errorf("%s: exit code %d after %v, want %d at once", line, code, took, client.ExitInterrupted)
+		// TestPingEndsWithItsContext in package client checks in virtual time that the command does not wait.
+		if code := <-done; code != client.ExitInterrupted {
+			t.Errorf("%s: exit code %d, want %d", line, code, client.ExitInterrupted)
 		}
 	}
 }
