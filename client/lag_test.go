@@ -17,11 +17,13 @@ import (
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/internal/lag"
+	"kserver/internal/slowtest"
 )
 
 // startBroker runs a broker in this process until the test ends and returns its address.
 func startBroker(t *testing.T) string {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	cfg, err := configs.ParseBroker(
 		configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", t.TempDir()),
 		configs.FlagSetting("group.initial.rebalance.delay.ms", "0"), configs.FlagSetting("log.flush.interval.messages", "1000"),

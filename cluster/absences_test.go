@@ -10,6 +10,7 @@ import (
 
 // TestAbsences: clients that ask for leaders wait while it is open what has become of a broker, and no longer.
 func TestAbsences(t *testing.T) {
+	t.Parallel()
 	apply := func(image *metadata.MetadataImage, r metadata.Record) *metadata.MetadataImage {
 		d := metadata.NewDelta(image)
 		if err := d.Apply(image.Version+1, r); err != nil {

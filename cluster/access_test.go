@@ -386,6 +386,7 @@ func walk(v reflect.Value, visit func(string, reflect.Value)) {
 // TestEveryRequestIsJudged asks for everything that there is in every version: without rights, with all but one, and with all.
 // A new API needs a line in everyAPI.
 func TestEveryRequestIsJudged(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 	defer stopBroker(t, b)
 	j := &judge{Broker: b, t: t}
@@ -441,6 +442,7 @@ func TestEveryRequestIsJudged(t *testing.T) {
 
 // TestAudit reads what a broker writes down: refusals, counted, and changes of the metadata.
 func TestAudit(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "audit.log")
 	b := startBroker(t, "epoll", t.TempDir(), "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "audit.log", file)
 	j := &judge{Broker: b, t: t}

@@ -64,6 +64,7 @@ func described(t *testing.T, cl *kgo.Client, kind kmsg.ConfigResourceType, name,
 // A setting is in force, and described, when its change is answered: for a topic,
 // for the broker and all its topics, and after a restart.
 func TestSettingsTakeEffect(t *testing.T) {
+	t.Parallel()
 	const topic, broker, group = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeGroupConfig
 	dir := t.TempDir()
 	b := startBroker(t, "epoll", dir)
@@ -146,6 +147,7 @@ func TestSettingsTakeEffect(t *testing.T) {
 
 // Deleted records stay deleted, and the directory's description says what is left.
 func TestDeleteRecords(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b := startBroker(t, "epoll", dir)
 	cl := client(t, b, kgo.DefaultProduceTopic("t"))
@@ -220,6 +222,7 @@ func TestDeleteRecords(t *testing.T) {
 
 // Groups are deleted with their offsets, and the sequences of producers described.
 func TestDescribeProducersAndDeleteGroups(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
 	defer stopBroker(t, b)
 	cl := client(t, b, kgo.DefaultProduceTopic("t"))
@@ -256,6 +259,7 @@ func TestDescribeProducersAndDeleteGroups(t *testing.T) {
 
 // With two directories a replica is told to stay where it is, or refused to move.
 func TestAlterReplicaLogDirs(t *testing.T) {
+	t.Parallel()
 	first, second := t.TempDir(), t.TempDir()
 	b := startBroker(t, "epoll", first+","+second)
 	defer stopBroker(t, b)

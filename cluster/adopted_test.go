@@ -42,6 +42,7 @@ func kafkaDirectory(t *testing.T) (dir string, served []string) {
 // A directory written by Kafka serves after its adoption what Kafka served: every record, in both isolations, with its
 // offset, leader epoch, time and headers, the offsets of partitions and groups, and producer states.
 func TestAdoptedDirectoryServesWhatKafkaServed(t *testing.T) {
+	t.Parallel()
 	dir, served := kafkaDirectory(t)
 	if p, err := adopt.Adopt(adopt.Options{Dirs: []string{dir}}); err != nil || !p.Done {
 		t.Fatalf("%v: %+v", err, p)

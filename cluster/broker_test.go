@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 	"kserver/protocol"
 )
 
@@ -33,6 +34,7 @@ func onBothBackends(t *testing.T, test func(t *testing.T, backend string)) {
 // startBroker starts a broker on a free port with its data in dir.
 func startBroker(t *testing.T, backend, dir string, settings ...string) *Broker {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	all := append([]string{
 		"listeners", "PLAINTEXT://127.0.0.1:0", "log.dirs", dir, "io.backend", backend, "num.network.threads", "2",
 		"group.initial.rebalance.delay.ms", "0",
@@ -60,6 +62,9 @@ func startBroker(t *testing.T, backend, dir string, settings ...string) *Broker 
 
 // newBroker is New with an end: a broker that never serves fails its test, which shows its log.
 func newBroker(cfg Config) (*Broker, error) {
+	if testing.Short() {
+		panic("a test starts a broker without slowtest.SkipIfShort")
+	}
 	until, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	cfg.Until = until
@@ -127,6 +132,7 @@ func consume(t *testing.T, b *Broker, topic string, n int) []*kgo.Record {
 
 // What is produced is read back identically, and again after a restart.
 func TestProduceConsumeRestart(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		dir := t.TempDir()
 		b := startBroker(t, backend, dir)
@@ -162,32 +168,28 @@ func TestProduceConsumeRestart(t *testing.T) {
 
 // A fetch that waits is answered by the append, not by its deadline.
 func TestFetchWakesOnAppend(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
-		cl := client(t, b, kgo.ConsumeTopics("t"), kgo.FetchMaxWait(25*time.Second), kgo.DefaultProduceTopic("t"))
-		createTopic(t, cl, "t", 1, nil)
+		createTopic(t, client(t, b), "t", 1, nil)
+		cl := client(t, b, kgo.ConsumeTopics("t"), kgo.FetchMaxWait(time.Hour), kgo.DefaultProduceTopic("t"))
 		got := make(chan error, 1)
 		ctx := testContext(t)
 		go func() { got <- cl.PollFetches(ctx).Err0() }()
-		for b.Stats().Frames < 4 { // the consumer has begun to look around
-			time.Sleep(time.Millisecond)
-		}
-		start := time.Now()
+		watching(t, b, "t", 1)
 		if err := cl.ProduceSync(ctx, &kgo.Record{Value: []byte("x")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		if err := <-got; err != nil {
 			t.Fatal(err)
 		}
-		if d := time.Since(start); d > 20*time.Second {
-			t.Fatalf("the record took %v", d)
-		}
 	})
 }
 
 // A group's offsets survive a restart.
 func TestGroupOffsetsSurvive(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		dir := t.TempDir()
 		b := startBroker(t, backend, dir)
@@ -272,6 +274,7 @@ func (c *rawConn) receive(correlation int32, resp kmsg.Response) {
 
 // Requests that are not served end the connection; a newer ApiVersions does not.
 func TestUnservedRequests(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -310,6 +313,7 @@ func TestUnservedRequests(t *testing.T) {
 // Answers leave in the order of the requests, and each request sees what the
 // ones before it did.
 func TestPipelining(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -373,6 +377,7 @@ func watching(t *testing.T, b *Broker, topic string, n int) {
 
 // A client that goes away while its fetch waits leaves nothing behind.
 func TestClosedConnectionLeavesPurgatory(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -396,6 +401,7 @@ func TestClosedConnectionLeavesPurgatory(t *testing.T) {
 
 // An unknown partition beside a good one does not end the wait for the good one.
 func TestFetchWaitsBesideAnUnknownPartition(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -419,6 +425,7 @@ func TestFetchWaitsBesideAnUnknownPartition(t *testing.T) {
 // A reader beyond the end of the log is told where its epoch ends, if it says
 // what it has read last (KIP-320).
 func TestFetchBeyondTheEndTellsDivergence(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
 	defer stopBroker(t, b)
 	cl := client(t, b, kgo.DefaultProduceTopic("t"))
@@ -445,6 +452,7 @@ func TestFetchBeyondTheEndTellsDivergence(t *testing.T) {
 
 // A stopping broker answers what waits, whatever its deadline.
 func TestStopAnswersWaitingFetches(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		createTopic(t, client(t, b), "t", 1, nil)
@@ -462,7 +470,7 @@ func TestStopAnswersWaitingFetches(t *testing.T) {
 
 func waitFor(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !cond(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out waiting for %s", what)
 		}
@@ -472,6 +480,7 @@ func waitFor(t *testing.T, what string, cond func() bool) {
 // Logs that the metadata does not know are kept, out of the way: a deletion
 // whose rename a crash undid, and a topic of the same name made since.
 func TestStrayLogsAreSetAside(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b := startBroker(t, "epoll", dir)
 	cl := client(t, b, kgo.DefaultProduceTopic("t"))

@@ -11,6 +11,7 @@ import (
 // A broker with nothing but ClusterAction creates the topics that it needs. The same permission lets no
 // client create a topic.
 func TestBrokerWithClusterActionCreatesTopics(t *testing.T) {
+	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", []string{"controller", "broker"}, append(openACLs, "offsets.topic.num.partitions", "1")...)
 	c.start(1, 2)
 	cl := client(t, c.nodes[1])

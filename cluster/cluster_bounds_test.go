@@ -25,6 +25,7 @@ var clusterSpoilers = map[string][]string{
 
 // TestClusterSettingBounds: three nodes replicate with every value of the keys between nodes, also after a restart of one.
 func TestClusterSettingBounds(t *testing.T) {
+	t.Parallel()
 	for _, bound := range settingBounds[:2] {
 		t.Run(bound.name, func(t *testing.T) {
 			parse := func(key, value string) error {

@@ -70,6 +70,7 @@ func (c *rawConn) untilEmpty(topic string, inSession bool, maxBytes int32) (keys
 // A program that stops at the first answer without records reads all of a compacted topic, however it fetches: large
 // answers by sendfile and small ones that are copied, one request or a session, before and after a restart.
 func TestCompactedTopicIsReadToTheEnd(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		dir := t.TempDir()
 		b := startBroker(t, backend, dir, "log.cleaner.backoff.ms", "3600000")
@@ -113,6 +114,7 @@ func TestCompactedTopicIsReadToTheEnd(t *testing.T) {
 // still belongs to the first partition with records. A producer whose aborted transaction lies before the answer is
 // not taken for aborted in it.
 func TestMarkersAloneAreNoAnswer(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 2, nil)

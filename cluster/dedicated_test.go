@@ -25,6 +25,7 @@ func dedicatedSettings(t *testing.T) (controller, broker []string) {
 
 // TestDedicatedController: a node with process.roles=controller is ready without being a broker.
 func TestDedicatedController(t *testing.T) {
+	t.Parallel()
 	asController, asBroker := dedicatedSettings(t)
 	controller, stop := startNode(t, 1, append(asController, "metrics.listeners", "http://127.0.0.1:0")...)
 	for _, c := range controller.readiness.conditions() {
@@ -135,6 +136,7 @@ func TestControllerThatWasRegisteredAsBroker(t *testing.T) {
 
 // TestDedicatedControllerJoins: a new dedicated controller finds the quorum by its bootstrap servers and becomes a voter.
 func TestDedicatedControllerJoins(t *testing.T) {
+	t.Parallel()
 	dedicated := []string{"process.roles", "controller", "listeners", "CONTROLLER://127.0.0.1:0"}
 	first, _ := startNode(t, 1, dedicated...)
 	second, _ := startNode(t, 2, append(dedicated,

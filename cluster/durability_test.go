@@ -12,6 +12,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/engine/vfs"
+	"kserver/internal/slowtest"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -82,6 +83,7 @@ func (f gateFile) Sync() error {
 // startOn starts a broker whose data is in fs.
 func startOn(t *testing.T, fs vfs.FS, more ...configs.Setting) *Broker {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	cfg, err := configs.ParseBroker(append(more,
 		configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", "/data"),
 		configs.FlagSetting("io.backend", "epoll"))...)
@@ -128,6 +130,7 @@ func (c *rawConn) produced(correlation int32, req *kmsg.ProduceRequest) kmsg.Pro
 // D2: an acknowledgement, of acks=1 and of acks=all, waits for the disk, and so
 // does what consumers see.
 func TestD2AcknowledgedAfterSync(t *testing.T) {
+	t.Parallel()
 	for _, acks := range []int16{1, -1} {
 		gate := newGateFS(vfs.NewMem(), "/t-0/")
 		b := startOn(t, gate)
@@ -164,6 +167,7 @@ func TestD2AcknowledgedAfterSync(t *testing.T) {
 // A produce that is not acknowledged in its time is answered with
 // REQUEST_TIMED_OUT, and its record stands.
 func TestProduceTimesOut(t *testing.T) {
+	t.Parallel()
 	gate := newGateFS(vfs.NewMem(), "/t-0/")
 	b := startOn(t, gate)
 	defer stopBroker(t, b)
@@ -184,6 +188,7 @@ func TestProduceTimesOut(t *testing.T) {
 // F1: what waits for a sync that fails gets KAFKA_STORAGE_ERROR, and so does
 // what comes after.
 func TestF1FailedSyncFailsProduce(t *testing.T) {
+	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := startOn(t, fault)
 	defer stopBroker(t, b)
@@ -201,6 +206,7 @@ func TestF1FailedSyncFailsProduce(t *testing.T) {
 
 // acks=0 has no answer; an error ends the connection.
 func TestAcksZero(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -221,6 +227,7 @@ func TestAcksZero(t *testing.T) {
 
 // With flush.messages above 1 an acknowledgement does not wait for the disk.
 func TestRelaxedDurability(t *testing.T) {
+	t.Parallel()
 	gate := newGateFS(vfs.NewMem(), "/t-0/")
 	b := startOn(t, gate)
 	defer stopBroker(t, b)

@@ -31,6 +31,7 @@ func (s slowListFS) List(name string) ([]vfs.Entry, error) {
 // What needs a log that was not used since the start waits for it off the event loop, at its place in the order of
 // its connection; what does not goes on.
 func TestFirstUseLeavesTheLoop(t *testing.T) {
+	t.Parallel()
 	for _, crash := range []bool{false, true} {
 		mem := vfs.NewMem()
 		b := startOn(t, mem)

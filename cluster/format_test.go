@@ -25,6 +25,7 @@ var formats = []string{"d64f118", "9a4c061", "41a1711"}
 // TestEarlierFormats: what a broker of an earlier release has acknowledged is served, all of it: by that broker, and by
 // each of three nodes when it has become the first of them.
 func TestEarlierFormats(t *testing.T) {
+	t.Parallel()
 	for _, commit := range formats {
 		t.Run(commit, func(t *testing.T) {
 			root := t.TempDir()

@@ -29,6 +29,7 @@ func withoutVoters(t *testing.T, n int, shared ...string) (c *restartable, serve
 
 // Each controller logs in as a user of its own, which only the first users make known to the others.
 func TestFormWithInitialSettings(t *testing.T) {
+	t.Parallel()
 	const users = `SCRAM-SHA-512=[name=n1,password=p1],SCRAM-SHA-512=[name=n2,password="p2"],SCRAM-SHA-512=[name=n3,password=p3]`
 	for _, way := range []string{"bootstrap servers", "initial controllers", "standalone"} {
 		t.Run(way, func(t *testing.T) {
@@ -58,6 +59,7 @@ func TestFormWithInitialSettings(t *testing.T) {
 }
 
 func TestBootstrapServerThatLeadsBack(t *testing.T) {
+	t.Parallel()
 	c, servers := withoutVoters(t, 1)
 	c.set(1, "controller.quorum.bootstrap.servers", servers[0])
 	cfg, log := c.config(1), &logText{}
@@ -77,6 +79,7 @@ func TestBootstrapServerThatLeadsBack(t *testing.T) {
 }
 
 func TestFirstNodeLosesItsDisk(t *testing.T) {
+	t.Parallel()
 	for name, clusterID := range map[string][]string{"new id": nil, "same id": {"cluster.id", "AAAAAAAAAAAAAAAAAAAAAg"}} {
 		t.Run(name, func(t *testing.T) {
 			c, servers := withoutVoters(t, 3, clusterID...)
@@ -116,6 +119,7 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 }
 
 func TestOnlyProofStopsASingleNode(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "auto", t.TempDir(), growable...)
 	defer stopBroker(t, b)
 	self := b.control.forming.self
@@ -140,6 +144,7 @@ func TestOnlyProofStopsASingleNode(t *testing.T) {
 
 // A second cluster may have several controllers by the time the first one calls.
 func TestSecondClusterOfSeveralStops(t *testing.T) {
+	t.Parallel()
 	for name, listed := range map[string]int{"joined by another": 1, "formed together": 2} {
 		t.Run(name, func(t *testing.T) {
 			c, servers := withoutVoters(t, 2)

@@ -34,6 +34,7 @@ func (l *lineLog) line(with string) string {
 
 // The log names the protocol of a client that does not speak Kafka's.
 func TestGreetings(t *testing.T) {
+	t.Parallel()
 	for greeting, want := range map[string]string{
 		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03": "the client speaks TLS",
 		"GET / HTTP/1.1\r\nHost: x\r\n\r\n":            "the client speaks HTTP",

@@ -29,6 +29,7 @@ func value(t *testing.T, text, series string) (v float64, ok bool) {
 
 // The coordinator of a group shows how far the group is behind, in partitions that it leads and in those of others.
 func TestGroupLag(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 2, "metrics.listeners", "http://127.0.0.1:0", "metrics.partitions", "true")
 	ctx := testContext(t)
 	cl := client(t, nodes[0], kgo.RecordPartitioner(kgo.ManualPartitioner()))

@@ -108,6 +108,7 @@ func replicateAll(t *testing.T, nodes []*Broker, leader int) {
 
 // TestGrow: a single node with data becomes the first of three, and any two of them go on without the third.
 func TestGrow(t *testing.T) {
+	t.Parallel()
 	first := startBroker(t, "auto", t.TempDir(), growable...)
 	createTopic(t, client(t, first), "t", 3, nil)
 	nodes := joinNodes(t, first, 3)

@@ -14,6 +14,7 @@ import (
 // Brokers that have only ClusterAction see no transactional id in each other's ListTransactions responses. They still
 // abort a hanging transaction, and leave alone one that a coordinator has.
 func TestHangingSearchWithClusterActionOnly(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 2, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found", "true", "transaction.state.log.num.partitions", "1",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms", "50")
@@ -59,6 +60,7 @@ func TestHangingSearchWithClusterActionOnly(t *testing.T) {
 
 // The report to an inquiry bypasses the ACLs of transactional ids and topics, so it needs ClusterAction.
 func TestInquiryNeedsClusterAction(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 	defer stopBroker(t, b)
 	c := dialRaw(t, b)

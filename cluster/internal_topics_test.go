@@ -11,6 +11,7 @@ import (
 
 // TestInternalTopicsReachTheirFactor: a configured factor waits for brokers, and a default one grows when they come.
 func TestInternalTopicsReachTheirFactor(t *testing.T) {
+	t.Parallel()
 	controller := freeAddresses(t, 1)[0]
 	common := []string{
 		"controller.quorum.voters", "1@" + controller, "min.insync.replicas", "2",

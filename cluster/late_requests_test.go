@@ -27,6 +27,7 @@ var lateSeed = flag.Uint64("late.seed", 1, "seed of what TestLateRequests does t
 // Clients of version 1 of transactions give all transactions of a producer the same epoch, so that nobody can tell the end of
 // one from the end of the next, nor their offsets. Only the requests that can be told are late there.
 func TestLateRequests(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		keys []int16
@@ -242,6 +243,7 @@ func (c *lateCopies) finished() bool {
 // TestLateCommits: offsets that a member of a group commits count no more once it has left and another one has come, though
 // they arrive only then.
 func TestLateCommits(t *testing.T) {
+	t.Parallel()
 	b := startOn(t, vfs.NewMem(), configs.FlagSetting("group.initial.rebalance.delay.ms", "0"))
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)

@@ -54,6 +54,7 @@ func dialFrom(t *testing.T, b *Broker, ip string) (answered bool) {
 // The limits of connections change while the broker runs: above max.connections
 // new ones wait, above that of their address they are closed.
 func TestConnectionLimits(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -82,6 +83,7 @@ func TestConnectionLimits(t *testing.T) {
 
 // An address that connects too fast is turned away, others are not.
 func TestConnectionCreationRate(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -112,6 +114,7 @@ func TestConnectionCreationRate(t *testing.T) {
 // A client above controller_mutation_rate is refused, or, with an old version, told
 // to pause.
 func TestMutationQuota(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
 	defer stopBroker(t, b)
 	cl := client(t, b)

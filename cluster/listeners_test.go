@@ -51,6 +51,7 @@ func askNode(t *testing.T, to peer.Node, req kmsg.Request) (resp kmsg.Response, 
 // TestControllerListener: brokers and administrators reach the controller at a listener of its own, which
 // serves no clients.
 func TestControllerListener(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0")
 	defer stopBroker(t, b)
 	served := func(listener string) (keys []int16) {

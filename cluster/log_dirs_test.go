@@ -63,6 +63,7 @@ func checkAll(t *testing.T, mem *vfs.Mem) {
 
 // A disk that is not mounted is an empty directory. A start must not make anew what is on the disk.
 func TestStartWithADiskNotMounted(t *testing.T) {
+	t.Parallel()
 	for _, disk := range []string{"/one", "/two"} { // with the metadata, and without
 		mem, _, _ := twoDisks(t)
 		if err := mem.Rename(disk, "/disk"); err != nil {
@@ -82,6 +83,7 @@ func TestStartWithADiskNotMounted(t *testing.T) {
 // A disk left out of log.dirs takes its partitions offline, at every start, until it is named
 // again. The metadata cannot be left out.
 func TestStartWithADiskLeftOut(t *testing.T) {
+	t.Parallel()
 	mem, inOne, inTwo := twoDisks(t)
 	if said := refuseStart(t, mem, "/two"); !strings.Contains(said, "log.dirs") {
 		t.Errorf("without the metadata: %s", said)
@@ -105,6 +107,7 @@ func TestStartWithADiskLeftOut(t *testing.T) {
 // A disk that is gone for good is given up by its id. Its partitions begin anew in a new leader
 // epoch, from which a consumer sees that the records it has read are not those it would go on with.
 func TestStartWithADiskGivenUp(t *testing.T) {
+	t.Parallel()
 	mem, inOne, inTwo := twoDisks(t)
 	if err := mem.RemoveAll("/two"); err != nil {
 		t.Fatal(err)
@@ -154,6 +157,7 @@ func TestStartWithADiskGivenUp(t *testing.T) {
 
 // A metadata log that is gone is not made anew beside partitions.
 func TestStartWithoutTheMetadataLog(t *testing.T) {
+	t.Parallel()
 	mem, _, _ := twoDisks(t)
 	if err := mem.Rename("/one/__cluster_metadata-0", "/saved"); err != nil {
 		t.Fatal(err)
@@ -169,6 +173,7 @@ func TestStartWithoutTheMetadataLog(t *testing.T) {
 
 // A new directory takes partitions at once.
 func TestStartWithANewDisk(t *testing.T) {
+	t.Parallel()
 	mem, _, _ := twoDisks(t)
 	b := serveOn(t, mem, "/one,/two,/three")
 	createTopic(t, client(t, b), "new", 1, nil)

@@ -46,6 +46,7 @@ func brokerOn(t *testing.T, id int, voters string, disk vfs.FS, settings ...stri
 // TestReplicaThatLostRecordsDoesNotLead: both replicas of a partition go, and one returns alone. It leads
 // only if it certainly has all records. The controller itself has the default flush setting.
 func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
+	t.Parallel()
 	const records = 10
 	relaxed := []string{"log.flush.interval.messages", "9223372036854775807"}
 	must := func(t *testing.T, err error) {

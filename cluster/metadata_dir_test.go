@@ -15,6 +15,7 @@ import (
 )
 
 func TestSeparateMetadataDir(t *testing.T) {
+	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/data", "metadata.log.dir", "/meta")
 	createTopic(t, client(t, b), "t", 4, nil)
@@ -56,6 +57,7 @@ func TestSeparateMetadataDir(t *testing.T) {
 
 // The node has no partitions, so only the directories tell that it has metadata, such as ACLs and users.
 func TestMetadataDirDoesNotBeginEmpty(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct{ before, dirs, after, want string }{
 		"left in log.dirs":       {"", "/a,/b", "/meta", "the metadata log is in /a"},
 		"another of log.dirs":    {"/b", "/a,/b", "/a", "the metadata log is in /b"},
@@ -75,6 +77,7 @@ func TestMetadataDirDoesNotBeginEmpty(t *testing.T) {
 }
 
 func TestMetadataLogMovesToItsOwnDir(t *testing.T) {
+	t.Parallel()
 	mem, _, _ := twoDisks(t)
 	if _, err := newOn(t, mem, "/two", "metadata.log.dir", "/one"); err == nil || !strings.Contains(err.Error(), "add it to log.dirs") {
 		t.Fatalf("with partitions in metadata.log.dir: %v", err)
@@ -93,6 +96,7 @@ func TestMetadataLogMovesToItsOwnDir(t *testing.T) {
 }
 
 func TestMetadataLogMovesBackToLogDirs(t *testing.T) {
+	t.Parallel()
 	mem := vfs.NewMem()
 	stopBroker(t, serveOn(t, mem, "/a,/b", "metadata.log.dir", "/meta"))
 	if err := mem.Rename("/meta/__cluster_metadata-0", "/a/__cluster_metadata-0"); err != nil {
@@ -123,6 +127,7 @@ func amongSilentVoters(t *testing.T, settings ...string) []string {
 
 // The first start leaves an empty metadata log. A restart must not take that for the log of a new cluster.
 func TestMetadataLogStaysMissingAfterRestart(t *testing.T) {
+	t.Parallel()
 	mem := vfs.NewMem()
 	b := serveOn(t, mem, "/data", "metadata.log.dir", "/meta")
 	createTopic(t, client(t, b), "t", 1, nil)
@@ -136,6 +141,7 @@ func TestMetadataLogStaysMissingAfterRestart(t *testing.T) {
 }
 
 func TestMetadataDirOfControllerIsNotMounted(t *testing.T) {
+	t.Parallel()
 	mem := vfs.NewMem()
 	stopBroker(t, serveOn(t, mem, "/data", "metadata.log.dir", "/meta"))
 	settings := amongSilentVoters(t, "process.roles", "controller", "listeners", "CONTROLLER://127.0.0.1:0", "metadata.log.dir", "/unmounted")

@@ -24,6 +24,7 @@ const contradictingLog = "testdata/contradicting-41a1711.tar.gz"
 
 // TestContradictingLog starts those nodes. They agree on the metadata, have what was acknowledged, and take changes.
 func TestContradictingLog(t *testing.T) {
+	t.Parallel()
 	root := t.TempDir()
 	if err := adopttest.Unpack(contradictingLog, root); err != nil {
 		t.Fatal(err)
@@ -99,6 +100,7 @@ func TestMakeContradictingLog(t *testing.T) {
 // TestBatchLargerThanARequest checks that a small request, whose records exceed socket.request.max.bytes, reaches all
 // controllers and a broker-only node.
 func TestBatchLargerThanARequest(t *testing.T) {
+	t.Parallel()
 	small := []string{"socket.request.max.bytes", "65536", "replica.fetch.response.max.bytes", "65536"}
 	nodes := startNodes(t, 3, small...)
 	broker, _ := startNode(t, 4, append(small, "process.roles", "broker", "controller.quorum.bootstrap.servers", nodes[0].controllerAddress())...)

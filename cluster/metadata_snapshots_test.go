@@ -24,6 +24,7 @@ func (b *Broker) metadataStart() int64 {
 // TestMetadataSnapshots: a node starts from a snapshot of the metadata, and nodes that join later get one, too: a controller
 // and one that is none.
 func TestMetadataSnapshots(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	first := startBroker(t, "auto", dir, frequentSnapshots...)
 	const topics = 60
@@ -56,6 +57,7 @@ func TestMetadataSnapshots(t *testing.T) {
 // TestBrokerTrimsMetadata checks that a broker-only node trims its metadata log, restarts from its own snapshot, and can
 // then become a controller.
 func TestBrokerTrimsMetadata(t *testing.T) {
+	t.Parallel()
 	first := startBroker(t, "auto", t.TempDir(), growable...)
 	defer stopBroker(t, first)
 	dir := t.TempDir()

@@ -52,6 +52,7 @@ func has(t *testing.T, text string, lines ...string) {
 
 // What goes through a broker is in its metrics, in a form that Prometheus' own checks like.
 func TestMetrics(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		dir := t.TempDir()
 		b := startBroker(t, backend, dir, "metrics.listeners", "http://127.0.0.1:0")
@@ -108,6 +109,7 @@ const namespace = "kserver_"
 
 // A stop ends the endpoint, also one that follows a failed start.
 func TestMetricsEnd(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "metrics.listeners", "http://127.0.0.1:0")
 	url := b.Metrics()[0]
 	stopBroker(t, b)
@@ -130,6 +132,7 @@ func ask[R kmsg.Response](t *testing.T, cl *kgo.Client, req kmsg.Request) R {
 // A subscription is found in the metadata, told to the clients it matches, followed when it changes, and what they push is
 // shown.
 func TestTelemetry(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		dir := t.TempDir()
 		b := startBroker(t, backend, dir, "metrics.listeners", "http://127.0.0.1:0")
@@ -188,6 +191,7 @@ func TestTelemetry(t *testing.T) {
 
 // The end of a connection is the end of the instance on it.
 func TestTelemetryDisconnect(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
 	defer stopBroker(t, b)
 	cl := client(t, b, kgo.DisableClientMetrics())

@@ -19,11 +19,14 @@ import (
 	"kserver/cluster/transport"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
+	"kserver/internal/slowtest"
 	"kserver/protocol"
 )
 
 // TestNodesWithoutSockets: nodes of one process form a cluster over a network in memory.
 func TestNodesWithoutSockets(t *testing.T) {
+	t.Parallel()
+	slowtest.SkipIfShort(t)
 	network := peertest.NewNetwork(clock.System, 1)
 	from := func(a handlers.Audience) *handlers.Client {
 		return &handlers.Client{From: a, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Listener: "PLAINTEXT", Principal: protocol.Anonymous}

@@ -15,6 +15,7 @@ import (
 // TestNodeWithoutItsMetadataDisk: the disk with a node's metadata is replaced by an empty one. The node names the
 // partitions that were on it, and when they are given up it takes them, and the metadata, from the other nodes.
 func TestNodeWithoutItsMetadataDisk(t *testing.T) {
+	t.Parallel()
 	disks := []vfs.FS{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}
 	nodes := startNodesOn(t, disks, "log.dirs", "/one,/two")
 	ctx := testContext(t)
@@ -56,6 +57,7 @@ func TestNodeWithoutItsMetadataDisk(t *testing.T) {
 
 // TestNodeOfAnotherCluster: a node whose directories are of another cluster does not start, and says so.
 func TestNodeOfAnotherCluster(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	stopBroker(t, nodes[1])
 	cfg := nodes[1].cfg
@@ -76,6 +78,7 @@ func TestNodeOfAnotherCluster(t *testing.T) {
 // TestDiskOfSoleControllerFails: the only controller is a broker too. Other brokers take over the partitions
 // of its failed log directory.
 func TestDiskOfSoleControllerFails(t *testing.T) {
+	t.Parallel()
 	address, disk := freeAddresses(t, 1)[0], vfs.NewFault(vfs.NewMem())
 	voters := "1@" + address
 	first := serveOn(t, disk, "/one,/two", "controller.quorum.voters", voters, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+address)

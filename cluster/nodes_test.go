@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -20,15 +21,27 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/internal/slowtest"
 	"kserver/protocol"
 )
 
-// freeAddresses are addresses of this machine that nobody listens at. Their ports lie below those that the kernel gives to
-// connections, which would take them before the nodes listen.
+// Tests take their fixed ports from this range. It lies below the ephemeral ports, which a connection
+// could take before the node listens.
+const firstPort, portCount = 12_000, 20_000
+
+var (
+	portOffset = rand.IntN(portCount) // keeps two test processes apart
+	portsTaken atomic.Int64
+)
+
+// freeAddresses returns loopback addresses that nothing listens on. Each port is returned only once,
+// because a parallel test may own a port while its node is stopped.
 func freeAddresses(t *testing.T, n int) (out []string) {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	for tries := 0; len(out) < n; tries++ {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 12_000+rand.IntN(20_000)))
+		port := firstPort + (portOffset+int(portsTaken.Add(1)))%portCount
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
 			if tries > 100 {
 				t.Fatal(err)
@@ -130,6 +143,7 @@ func minInSync(n int) map[string]*string {
 
 // TestThreeNodes: nodes find each other, one leads, and each takes what its leader has to do.
 func TestThreeNodes(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	for i, b := range nodes {
 		createTopic(t, client(t, b), fmt.Sprintf("t%d", i), 1, nil)
@@ -143,6 +157,7 @@ func TestThreeNodes(t *testing.T) {
 // TestBrokerGone: the controller notices at once when a broker has gone, also if it was the
 // controller.
 func TestBrokerGone(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, "broker.session.timeout.ms", "3600000", "broker.heartbeat.interval.ms", "200")
 	controller := slices.IndexFunc(nodes, func(b *Broker) bool { return controlPlane{b.Node}.Leads() })
 	if err := nodes[controller].Close(); err != nil {
@@ -159,6 +174,7 @@ func TestBrokerGone(t *testing.T) {
 
 // TestFailover: what was acknowledged by all replicas is there after the death of its leader, and writes go on.
 func TestFailover(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	ctx := testContext(t)
 	cl := client(t, nodes[0], kgo.SeedBrokers(nodes[0].address(), nodes[1].address(), nodes[2].address()), kgo.DefaultProduceTopic("t"))
@@ -190,6 +206,7 @@ func TestFailover(t *testing.T) {
 // TestG1CommitsMove: the group coordinator moves with its partition's leader. Whoever asks gets the last commit that was
 // acknowledged, or waits; never an older one, or none.
 func TestG1CommitsMove(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, "offsets.topic.num.partitions", "1", "offsets.topic.replication.factor", "3")
 	ctx := testContext(t)
 	newAdmin := func() *kadm.Client {
@@ -274,6 +291,7 @@ func moveLeader(t *testing.T, admin *kadm.Client, on *Broker, topic string, part
 // TestF1DirectoryOfALeaderFails: others lead the partitions of a log directory that cannot be synced. The broker keeps the
 // rest.
 func TestF1DirectoryOfALeaderFails(t *testing.T) {
+	t.Parallel()
 	disks, faults := make([]vfs.FS, 3), make([]*vfs.Fault, 3)
 	for i := range disks {
 		faults[i] = vfs.NewFault(vfs.NewMem())
@@ -317,6 +335,7 @@ func TestF1DirectoryOfALeaderFails(t *testing.T) {
 
 // TestF2DiskOfALeaderFull: others lead while a broker has no room for records, and it comes back by itself.
 func TestF2DiskOfALeaderFull(t *testing.T) {
+	t.Parallel()
 	disks, mems := make([]vfs.FS, 3), make([]*vfs.Mem, 3)
 	for i := range disks {
 		mems[i] = vfs.NewMem()
@@ -361,6 +380,7 @@ func metadataDir(t *testing.T, b *Broker) string {
 // TestReadInOwnRack: the leader sends a consumer to the replica in its rack, which serves it as soon as records are
 // committed (KIP-392).
 func TestReadInOwnRack(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, "replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector", "broker.rack", "rack-%d")
 	ctx := testContext(t)
 	cl := client(t, nodes[0], kgo.DefaultProduceTopic("t"))
@@ -398,6 +418,7 @@ func TestReadInOwnRack(t *testing.T) {
 
 // TestLeaderHints: whoever asks the wrong broker hears in the answer who leads, and where that one is (KIP-951).
 func TestLeaderHints(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	ctx := testContext(t)
 	cl := client(t, nodes[0])
@@ -449,6 +470,7 @@ func TestLeaderHints(t *testing.T) {
 
 // TestSettingsOfEachBroker: each broker takes changes of its own settings, whoever leads the metadata.
 func TestSettingsOfEachBroker(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	admin := kadm.NewClient(client(t, nodes[0]))
 	rate := "1000000"
@@ -469,6 +491,7 @@ func TestSettingsOfEachBroker(t *testing.T) {
 // TestThrottledMove: a throttled follower gets records again when the leader's pause is over, not
 // when its fetch has waited in vain.
 func TestThrottledMove(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 2, "replica.fetch.wait.max.ms", "25000", "replica.fetch.max.bytes", "1000")
 	ctx := testContext(t)
 	cl := client(t, nodes[0], kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -512,6 +535,7 @@ func TestIdleConnectionsStartNoElection(t *testing.T) {
 
 // TestControllerReadsSettingsFromItsImage: a default counts from its record on, before this node has applied it.
 func TestControllerReadsSettingsFromItsImage(t *testing.T) {
+	t.Parallel()
 	cfg, err := configs.ParseBroker()
 	if err != nil {
 		t.Fatal(err)

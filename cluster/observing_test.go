@@ -9,12 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 )
 
 // startNode starts a node of a cluster with these settings. It stops at the end of the test at the
 // latest.
 func startNode(t *testing.T, id int, settings ...string) (b *Broker, stop func()) {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	list := []configs.Setting{
 		configs.FlagSetting("node.id", fmt.Sprint(id)), configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"),
 		configs.FlagSetting("num.network.threads", "1"), configs.FlagSetting("log.dirs", t.TempDir()),
@@ -41,6 +43,7 @@ func startNode(t *testing.T, id int, settings ...string) (b *Broker, stop func()
 // TestBrokersWithoutVote: nodes that are no controllers follow one that is, take topics to lead, pass
 // on what clients ask of the controller, and find it again after its restart.
 func TestBrokersWithoutVote(t *testing.T) {
+	t.Parallel()
 	address := freeAddresses(t, 1)[0]
 	controller := []string{"controller.quorum.voters", "1@" + address, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://" + address, "log.dirs", t.TempDir()}
 	first, stop := startNode(t, 1, controller...)

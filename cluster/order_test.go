@@ -108,6 +108,7 @@ func rawListOffsets(topic string) *kmsg.ListOffsetsRequest {
 // What follows a Produce on the same connection sees its records, as it does in
 // Kafka, although Produces among themselves do not wait for the disk.
 func TestRequestsBehindProduceSeeIt(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -154,6 +155,7 @@ func TestRequestsBehindProduceSeeIt(t *testing.T) {
 // A connection that ends while a request waits behind a Produce leaves nothing
 // behind, and a stop does not wait for it.
 func TestRequestBehindProduceOfAClosedConnection(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		createTopic(t, client(t, b), "t", 1, nil)
@@ -169,6 +171,7 @@ func TestRequestBehindProduceOfAClosedConnection(t *testing.T) {
 // A request that cannot be read takes no answer along: what came before it is
 // answered first.
 func TestAnswersBeforeABrokenRequest(t *testing.T) {
+	t.Parallel()
 	metadata := kmsg.NewPtrMetadataRequest()
 	broken := encodeRaw(metadata, 7, 3)
 	broken = broken[:len(broken)-2] // it ends within a field
@@ -210,6 +213,7 @@ func TestAnswersBeforeABrokenRequest(t *testing.T) {
 // Batches that take long are validated on workers, and still every append keeps
 // its place among the connection's, and what is refused is refused for its size.
 func TestCostlyProducesKeepTheirOrder(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -251,6 +255,7 @@ func TestCostlyProducesKeepTheirOrder(t *testing.T) {
 
 // A request that names many partitions does not keep its loop.
 func TestProduceToManyPartitions(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
@@ -282,6 +287,7 @@ func TestProduceToManyPartitions(t *testing.T) {
 // A fetch of very many partitions is served off the loop, without a session, and
 // waits for its deadline.
 func TestFetchOfVeryManyPartitions(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)

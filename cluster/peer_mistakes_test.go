@@ -45,6 +45,7 @@ func (l *logText) hasLine(texts ...string) bool {
 
 // TestMistakesBetweenNodes: both the node that calls (1) and the one that is called (2) name the setting to change.
 func TestMistakesBetweenNodes(t *testing.T) {
+	t.Parallel()
 	const protocols = "listener.security.protocol.map"
 	ours, other := certificatestest.New(t, "ours"), certificatestest.New(t, "other")
 	tls := func(ca *certificatestest.Authority, host string) []string {
@@ -94,6 +95,7 @@ func TestMistakesBetweenNodes(t *testing.T) {
 
 // TestSwappedControllers: a node whose names for two controllers lead to each other takes neither for the other.
 func TestSwappedControllers(t *testing.T) {
+	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", []string{"controller", "controller", "controller"})
 	v := c.config(1).Broker.Quorum.Voters
 	v[1].Port, v[2].Port = v[2].Port, v[1].Port

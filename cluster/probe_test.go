@@ -27,6 +27,7 @@ func (*answers) Close() {}
 
 // TestProbe: a node is gone when its port refuses, which that of a killed process does after a moment.
 func TestProbe(t *testing.T) {
+	t.Parallel()
 	refused := fmt.Errorf("%w: %w", peer.ErrUnreachable, syscall.ECONNREFUSED)
 	reset := fmt.Errorf("%w: %w", peer.ErrDisconnected, syscall.ECONNRESET)
 	for name, test := range map[string]struct {

@@ -61,7 +61,11 @@ const (
 func generateRequests(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and collecting it would take much of the time
 	accepted := map[int16]int{}
-	for round := range (*fuzzRequests + roundRequests - 1) / roundRequests {
+	rounds := (*fuzzRequests + roundRequests - 1) / roundRequests
+	if testing.Short() {
+		rounds = 1
+	}
+	for round := range rounds {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			inBubble(t, rand.New(rand.NewPCG(*fuzzSeed, uint64(round))), func(r *fuzzRound) {
 				r.accepted = accepted

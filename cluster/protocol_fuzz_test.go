@@ -26,6 +26,7 @@ import (
 	"kserver/bench/hostile/malformed"
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 )
 
 var (
@@ -132,6 +133,7 @@ func sendBursts(t *testing.T, backend string) {
 // startBrokerWith is startBroker with a logger.
 func startBrokerWith(t *testing.T, backend, dir string, logger *slog.Logger) *Broker {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	var list []configs.Setting
 	for key, value := range map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": dir, "io.backend": backend, "num.network.threads": "2",

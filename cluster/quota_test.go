@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -53,13 +54,10 @@ func produceOf(t *testing.T, acks int16, n int) *kmsg.ProduceRequest {
 	return req
 }
 
-// milliseconds after which a pause must not have ended, with room for two clocks
-// that are read at different places.
-func shortly(ms int32) time.Duration { return time.Duration(ms)*time.Millisecond - 5*time.Millisecond }
-
-// A client over its quota is answered at once and told how long to pause; its next
-// request waits that long, and others do not.
+// A client over its quota gets its response at once, with the throttle time. Its next request waits
+// until the throttle time is over; those of other connections do not.
 func TestQuotaPausesConnection(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		dir := t.TempDir()
 		b := startBroker(t, backend, dir)
@@ -75,7 +73,7 @@ func TestQuotaPausesConnection(t *testing.T) {
 		}
 		c, other := dialRaw(t, b), dialRaw(t, b)
 		versions := kmsg.NewPtrApiVersionsRequest()
-		produce := func(acks int16, n int) (pause int32) {
+		produce := func(c *rawConn, acks int16, n int) (pause int32) {
 			req := produceOf(t, acks, n)
 			c.send(1, req)
 			if acks != 0 {
@@ -92,34 +90,38 @@ func TestQuotaPausesConnection(t *testing.T) {
 			c.send(2, versions)
 			c.receive(2, versions.ResponseKind())
 		}
-		if pause := produce(1, 1000); pause != 0 {
+		throttled := func(n int64) {
+			t.Helper()
+			waitFor(t, fmt.Sprint(n, " throttled requests"), func() bool { return b.front.Throttled() == n })
+		}
+		if pause := produce(c, 1, 1000); pause != 0 {
 			t.Fatalf("pause %d ms below the quota", pause)
 		}
-		// Some 20,000 bytes above ten windows, which are 2 s, less what has passed.
+		// Ten windows allow 100,000 bytes. The 20,000 bytes above that take 2 s, and then the connection is served again.
 		began := time.Now()
-		pause := produce(1, 119_000)
+		pause := produce(c, 1, 119_000)
 		if pause <= 0 || pause > 5000 {
 			t.Fatalf("pause %d ms", pause)
 		}
-		// A connection of its own is not paused before it asks for too much.
-		asked := time.Now()
-		next(other)
-		if took := time.Since(asked); took >= shortly(pause) {
-			t.Errorf("another connection waited %v", took)
-		}
 		next(c)
-		if took := time.Since(began); took < shortly(pause) { // it begins with the answer, so not before
-			t.Errorf("the next request was answered after %v, pause %d ms", took, pause)
+		// A lower bound, which a slow machine cannot break. The event loop's clock may be a few milliseconds old.
+		if took := time.Since(began).Milliseconds(); took < int64(pause)-5 {
+			t.Errorf("the next request was served after %d ms, pause %d ms", took, pause)
 		}
-		// Without an answer the pause is the same: 10,000 bytes are 1 s.
-		sent := time.Now()
-		produce(0, 10_000)
-		next(c)
-		if took := time.Since(sent); took < shortly(100) {
-			t.Errorf("after acks=0 the next request was answered after %v", took)
+		// This pause outlasts the test.
+		if pause := produce(c, 1, 1_000_000); pause < 60_000 {
+			t.Fatalf("pause %d ms", pause)
 		}
+		c.send(2, versions)
+		throttled(1)
+		next(other) // it has not exceeded the quota itself
+		throttled(1)
+		// With acks=0 there is no response, but the same pause.
+		produce(other, 0, 10_000)
+		other.send(2, versions)
+		throttled(2)
 		setQuota(t, cl, "producer_byte_rate", 0)
-		if pause := produce(1, 200_000); pause != 0 || quotas(t, cl) != 0 {
+		if pause := produce(dialRaw(t, b), 1, 200_000); pause != 0 || quotas(t, cl) != 0 {
 			t.Errorf("pause %d ms and %d quotas after the quota was taken back", pause, quotas(t, cl))
 		}
 	})
@@ -128,6 +130,7 @@ func TestQuotaPausesConnection(t *testing.T) {
 // A fetch over the quota is answered empty; a stop waits for no pause, nor does a
 // connection that goes away in one leave anything.
 func TestQuotaEmptiesFetch(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		cl := client(t, b, kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -161,11 +164,7 @@ func TestQuotaEmptiesFetch(t *testing.T) {
 		}
 		gone.Close()
 		waitFor(t, "one request in a pause", func() bool { return b.front.Throttled() == 1 })
-		began := time.Now()
-		stopBroker(t, b)
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("the stop took %v", took)
-		}
+		stopBroker(t, b) // its timeout is far shorter than the pause
 		c.receive(2, versions.ResponseKind())
 	})
 }

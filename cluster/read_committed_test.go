@@ -73,6 +73,7 @@ func values(t *testing.T, b *Broker, topic string, opts ...kgo.Opt) (out []strin
 // A read_committed consumer does not see what was aborted, however it fetches: small answers that are copied, large
 // ones by sendfile, one request or a session, before and after a restart.
 func TestReadCommittedDropsWhatWasAborted(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		dir := t.TempDir()
 		b := startBroker(t, backend, dir)
@@ -115,6 +116,7 @@ func TestReadCommittedDropsWhatWasAborted(t *testing.T) {
 // The list of a fetch is null for read_uncommitted, empty without aborted transactions, and ends at the last stable
 // offset: a transaction that lies behind one that is still open is not in it.
 func TestAbortedTransactionsOfAFetch(t *testing.T) {
+	t.Parallel()
 	b := startOn(t, vfs.NewMem())
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)

@@ -41,6 +41,7 @@ func get(t *testing.T, address, path string) (code int, text string) {
 
 // A broker that waits for its cluster is live, and says what it waits for.
 func TestLiveBeforeReady(t *testing.T) {
+	t.Parallel()
 	free := freeAddresses(t, 4)
 	var settings []configs.Setting
 	for key, value := range map[string]string{
@@ -111,6 +112,7 @@ func TestReadyWhileServing(t *testing.T) {
 
 // A broker is ready while one of its log directories works.
 func TestReadyWithOneOfTwoDirectories(t *testing.T) {
+	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/one,/two")
 	createTopic(t, client(t, b), "t", 4, nil)

@@ -43,6 +43,7 @@ func inSync(t *testing.T, b *Broker, topic string) {
 
 // TestReplacedDisk: a broker whose disk was replaced copies everything anew, and its replicas are in sync again.
 func TestReplacedDisk(t *testing.T) {
+	t.Parallel()
 	nodes := startNodesOn(t, []vfs.FS{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}, "log.dirs", "/data")
 	ctx := testContext(t)
 	cl := client(t, nodes[0], kgo.DefaultProduceTopic("t"))
@@ -72,6 +73,7 @@ func TestReplacedDisk(t *testing.T) {
 
 // TestMoveToBrokerWithoutADisk: a broker that misses a log directory takes new replicas in the others.
 func TestMoveToBrokerWithoutADisk(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewMem()
 	nodes := startNodesOn(t, []vfs.FS{vfs.NewMem(), vfs.NewMem(), disk}, "log.dirs", "/one,/two")
 	ctx := testContext(t)

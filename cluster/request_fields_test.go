@@ -33,6 +33,7 @@ func (s *subject) latestOffset(replicaID int32, isolation int8) any {
 // TestReadLimits: a consumer sees nothing past the high watermark, whatever isolation level it names. ListOffsets with
 // another replica id sees the log end, and with the id -2 a follower answers too.
 func TestReadLimits(t *testing.T) {
+	t.Parallel()
 	asController, asBroker := dedicatedSettings(t)
 	startNode(t, 1, asController...)
 	first, stopFirst := startNode(t, 2, asBroker...)
@@ -68,6 +69,7 @@ func TestReadLimits(t *testing.T) {
 
 // TestRequestFieldsChangeAnswers sends requests that differ in a field which no other test sets.
 func TestRequestFieldsChangeAnswers(t *testing.T) {
+	t.Parallel()
 	address := freeAddresses(t, 1)[0]
 	s := newSubject(t, "controller.quorum.voters", "1@"+address, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+address,
 		"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users", "User:ANONYMOUS",
@@ -181,6 +183,7 @@ func TestRequestFieldsChangeAnswers(t *testing.T) {
 
 // TestStreamsTopicReplicas: the internal topics of a streams group get the replication factor that its topology names.
 func TestStreamsTopicReplicas(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 2, append(longSessions, "offsets.topic.num.partitions", "1")...)
 	cl := client(t, nodes[0])
 	createOnNodes(t, nodes, cl, "t", 1, 1, nil)
@@ -205,6 +208,7 @@ func TestStreamsTopicReplicas(t *testing.T) {
 
 // TestTokenOwnerAndRenewers: a delegation token is made for the owner and the renewers that the request names.
 func TestTokenOwnerAndRenewers(t *testing.T) {
+	t.Parallel()
 	b, _ := startNode(t, 1, withSASL("delegation.token.secret.key", "secret")...)
 	cl := client(t, b, adminLogin)
 	create := func(renewerType string) protocol.ErrorCode {

@@ -77,6 +77,7 @@ func checkLeaders(t *testing.T, b *Broker) (fences int) {
 // TestRollingRestart: nodes are restarted one after the other while records are written. Others lead the partitions of
 // a node before it stops, so none is without a leader at any time.
 func TestRollingRestart(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, "broker.session.timeout.ms", "3600000", "broker.heartbeat.interval.ms", "200")
 	ctx := testContext(t)
 	cl := client(t, nodes[0], kgo.SeedBrokers(nodes[0].address(), nodes[1].address(), nodes[2].address()),

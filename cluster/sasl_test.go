@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 )
 
 const saslListener = "listener.name.sasl_plaintext."
@@ -39,6 +40,7 @@ func withSASL(more ...string) []string {
 var adminLogin = kgo.SASL(plain.Auth{User: "admin", Pass: "admin-secret"}.AsMechanism())
 
 func TestClientsLogIn(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b := startBroker(t, "epoll", dir, withSASL()...)
 	admin := kadm.NewClient(client(t, b, adminLogin))
@@ -77,6 +79,7 @@ func (c *rawConn) ended() bool {
 }
 
 func TestWhatIsServedBeforeALogin(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), withSASL("connection.failed.authentication.delay.ms", "1")...)
 	defer stopBroker(t, b)
 	handshake := func(c *rawConn, version int16, mechanism string) *kmsg.SASLHandshakeResponse {
@@ -174,6 +177,8 @@ const unsecuredTokens = `org.apache.kafka.common.security.oauthbearer.OAuthBeare
 
 // TestRefusedTokenIsLogged: the client hangs up without confirming the refusal.
 func TestRefusedTokenIsLogged(t *testing.T) {
+	t.Parallel()
+	slowtest.SkipIfShort(t)
 	cfg, err := configs.ParseBroker(
 		configs.FlagSetting("listeners", "SASL_PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", t.TempDir()),
 		configs.FlagSetting("sasl.enabled.mechanisms", "OAUTHBEARER"), configs.FlagSetting("sasl.jaas.config", unsecuredTokens))
@@ -208,6 +213,7 @@ func TestRefusedTokenIsLogged(t *testing.T) {
 
 // TestNodesLogInWithTokens: they read them from a file.
 func TestNodesLogInWithTokens(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(path, []byte(unsecuredToken("node", time.Hour)), 0o600); err != nil {
 		t.Fatal(err)
@@ -224,6 +230,7 @@ func TestNodesLogInWithTokens(t *testing.T) {
 
 // TestTokensOfAProvider: a client comes in with a token, and goes on with new ones.
 func TestTokensOfAProvider(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "OAUTHBEARER",
 		"sasl.jaas.config", unsecuredTokens)
 	defer stopBroker(t, b)

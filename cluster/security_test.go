@@ -20,6 +20,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
+	"kserver/internal/slowtest"
 	"kserver/security/certificates/certificatestest"
 	"kserver/security/clientconfig"
 )
@@ -54,6 +55,7 @@ func certified(t *testing.T, a *certificatestest.Authority, pair certificatestes
 
 // TestNodesOverTLS: controllers, replicas and clients meet at listeners that want a certificate of each.
 func TestNodesOverTLS(t *testing.T) {
+	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
 	nodes := startNodes(t, 3, withTLS(t, authority, 3)...)
 	ctx := testContext(t)
@@ -69,6 +71,7 @@ func TestNodesOverTLS(t *testing.T) {
 
 // TestCertifiedUsers: who a client is follows from its certificate, and one without a rule may not connect.
 func TestCertifiedUsers(t *testing.T) {
+	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
 	settings := append(withTLS(t, authority, 1), "ssl.principal.mapping.rules", "RULE:^CN=(a.*?),.*$/$1/U", "io.backend", "epoll")
 	for i := range settings {
@@ -106,6 +109,7 @@ func TestCertifiedUsers(t *testing.T) {
 
 // TestNewCertificate: a new file is used for new connections, and those that stand stay.
 func TestNewCertificate(t *testing.T) {
+	t.Parallel()
 	authority, dir := certificatestest.New(t, "Ours"), t.TempDir()
 	write := func() string {
 		pair := authority.Issue(t, "broker", nil, "127.0.0.1")
@@ -139,6 +143,7 @@ func TestNewCertificate(t *testing.T) {
 
 // TestAlterCertificate: an administrator names another file while the broker runs, and hears of one that cannot be used.
 func TestAlterCertificate(t *testing.T) {
+	t.Parallel()
 	authority, dir := certificatestest.New(t, "Ours"), t.TempDir()
 	file := func(name, subject string) string {
 		pair := authority.Issue(t, subject, nil, "127.0.0.1")
@@ -176,6 +181,8 @@ func TestAlterCertificate(t *testing.T) {
 
 // TestSecretsStayHidden: no password of a running broker is in its log, at whatever level, nor in what it tells clients.
 func TestSecretsStayHidden(t *testing.T) {
+	t.Parallel()
+	slowtest.SkipIfShort(t)
 	pairs, file := certificatestest.Listener(t)
 	const store = "store secret"
 	pairs = append(pairs, "log.dirs", t.TempDir(), "listener.name.sasl_ssl.ssl.keystore.type", "PKCS12",
@@ -239,6 +246,7 @@ func (l *lines) Write(p []byte) (int, error) {
 
 // TestWrongProtocol: whoever connects with and without TLS where it is the other way round is told so.
 func TestWrongProtocol(t *testing.T) {
+	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
 	settings := withTLS(t, authority, 1)
 	for i := range settings {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 )
 
 // bits are the sizes of the numbers that keys have.
@@ -124,6 +125,8 @@ var (
 
 // A broker starts with every value that its configuration accepts, serves, and starts again.
 func TestBrokerSettingBounds(t *testing.T) {
+	t.Parallel()
+	slowtest.SkipIfShort(t)
 	parse := func(dir string, settings ...configs.Setting) (*configs.Broker, error) {
 		return configs.ParseBroker(append([]configs.Setting{
 			configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", dir),
@@ -161,6 +164,7 @@ func TestBrokerSettingBounds(t *testing.T) {
 
 // A broker starts again with every value that it accepts from clients, for topics and for itself, and serves.
 func TestClientSettingBounds(t *testing.T) {
+	t.Parallel()
 	for _, bound := range settingBounds {
 		t.Run(bound.name, func(t *testing.T) {
 			dir := t.TempDir()

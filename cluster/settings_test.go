@@ -218,6 +218,7 @@ func afterTwoReleases(s *subject) any {
 // TestSettingsChangeBehaviour runs each probe on a broker without the settings and on one with them. A setting after
 // the word "topic" is for the topic "t", and one after "group" for the group "g".
 func TestSettingsChangeBehaviour(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		settings      string
 		without, with any
@@ -350,6 +351,7 @@ func TestSettingsChangeBehaviour(t *testing.T) {
 
 // TestAuditLogMaxBytes: a full audit log is moved aside.
 func TestAuditLogMaxBytes(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit")
 	s := newSubject(t, "audit.log", path, "audit.log.max.bytes", "4096")
 	cl := client(t, s.Broker)
@@ -365,6 +367,7 @@ func TestAuditLogMaxBytes(t *testing.T) {
 // TestAutoCreationUsesBrokerDefaults: a topic that is created on first use gets the num.partitions and the
 // default.replication.factor of the broker that was asked if that broker sets them, else those of the controller.
 func TestAutoCreationUsesBrokerDefaults(t *testing.T) {
+	t.Parallel()
 	asController, asBroker := dedicatedSettings(t)
 	startNode(t, 1, append(asController, "num.partitions", "2")...)
 	plain, _ := startNode(t, 2, asBroker...)
@@ -386,6 +389,7 @@ func TestAutoCreationUsesBrokerDefaults(t *testing.T) {
 
 // TestControlledShutdownSetting: only with controlled.shutdown.enable does the controller learn at once that a broker stops.
 func TestControlledShutdownSetting(t *testing.T) {
+	t.Parallel()
 	asController, asBroker := dedicatedSettings(t)
 	silently := append(slices.Clip(asBroker), "controlled.shutdown.enable", "false")
 	controller, _ := startNode(t, 1, asController...)
@@ -406,6 +410,7 @@ func TestControlledShutdownSetting(t *testing.T) {
 // TestControllerMechanism: a broker logs in at the controller by sasl.mechanism.controller.protocol, not by the first
 // mechanism that it has a password for.
 func TestControllerMechanism(t *testing.T) {
+	t.Parallel()
 	const prefix, module = "listener.name.controller.", "org.apache.kafka.common.security."
 	asController, asBroker := dedicatedSettings(t)
 	shared := []string{

@@ -91,6 +91,7 @@ func beginShareGroup(t *testing.T, b *Broker, topic [16]byte) {
 
 // Members of a share group get each record once; what is not acknowledged comes again, after a restart too.
 func TestShareFetch(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		dir := t.TempDir()
 		b := startBroker(t, backend, dir)
@@ -151,6 +152,7 @@ func TestShareFetch(t *testing.T) {
 // TestShareGroupsMove: leaders of the topic and of the stored state change while members read. Each record is accepted in
 // the end, and none comes again after its acknowledgement was answered.
 func TestShareGroupsMove(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, "share.coordinator.state.topic.num.partitions", "1", "min.insync.replicas", "2")
 	cl := client(t, nodes[0], kgo.DefaultProduceTopic("t"))
 	admin := kadm.NewClient(cl)
@@ -177,7 +179,8 @@ func TestShareGroupsMove(t *testing.T) {
 	})
 	accepted, twice := make(map[int64]bool), 0
 	seen := make(map[int64]bool)
-	deadline := time.Now().Add(100 * time.Second)
+	const stalled = 100 * time.Second // without an accepted record
+	deadline := time.Now().Add(stalled)
 	for life := 0; len(accepted) < n; life++ { // each has a session on one broker
 		now, _ := nodes[0].image().Topic("t")
 		m := &shareMember{t: t, cl: client(t, nodes[now.Partitions[0].Leader-1]), id: fmt.Sprint("m", life), topic: topic.ID}
@@ -189,6 +192,7 @@ func TestShareGroupsMove(t *testing.T) {
 			_, p := m.fetch(100*time.Millisecond, acks...)
 			if p.AcknowledgeErrorCode == 0 {
 				for _, a := range acks {
+					deadline = time.Now().Add(stalled)
 					for o := a.FirstOffset; o <= a.LastOffset; o++ {
 						if accepted[o] = true; len(accepted)%50 == 0 {
 							select {
@@ -225,6 +229,7 @@ func TestShareGroupsMove(t *testing.T) {
 
 // Two members of a group of franz-go read a topic together. What one rejects is gone, what it releases comes again.
 func TestShareConsumers(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "group.share.min.heartbeat.interval.ms", "100", "group.share.heartbeat.interval.ms", "100")
 	defer stopBroker(t, b)
 	cl := client(t, b, kgo.DefaultProduceTopic("t"))

@@ -161,6 +161,7 @@ func (c *restartable) withoutSockets(id int, net *peertest.Network) (node *Node,
 
 // TestEmptyControllerAsksForACLs: a controller with an empty disk does not take that for a cluster without ACLs.
 func TestEmptyControllerAsksForACLs(t *testing.T) {
+	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 2), append(openACLs, "super.users", "User:ANONYMOUS")...)
 	c.start(1, 2)
 	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpClusterAction}, "User:node")
@@ -189,6 +190,7 @@ func TestEmptyControllerAsksForACLs(t *testing.T) {
 
 // TestAnswersWithoutACLsAdmitNobody: an answer of another controller does not prove that the cluster has no ACLs.
 func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		voters int
 		answer protocol.RaftMessagesResponse
@@ -220,6 +222,7 @@ func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
 // TestOutdatedACLsAdmitNobody: a cluster forms without super users, and gets its first ACL while a voter is down.
 // That voter relies neither on its own log nor, with an empty disk, on a voter with such a log.
 func TestOutdatedACLsAdmitNobody(t *testing.T) {
+	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3), openACLs...)
 	c.start(1, 2, 3)
 	c.stop(3)
@@ -257,6 +260,7 @@ func TestOutdatedACLsAdmitNobody(t *testing.T) {
 // TestControllerMissedACLsOfItsPeers: nodes with users of their own form a cluster without being super users. One is down
 // while the others get new users, and then loses its disk.
 func TestControllerMissedACLsOfItsPeers(t *testing.T) {
+	t.Parallel()
 	login := func(user string) []string {
 		return []string{"sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required username="` + user +
 			`" password="p" user_old1="p" user_old2="p" user_old3="p" user_new1="p" user_new2="p";`}
@@ -285,6 +289,7 @@ func TestControllerMissedACLsOfItsPeers(t *testing.T) {
 // TestAuthorizationBeforeMetadataIsCurrent: a node that has not found its quorum yet serves only
 // super users, but takes messages of the quorum from users with ClusterAction in its own log.
 func TestAuthorizationBeforeMetadataIsCurrent(t *testing.T) {
+	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller"}, append(openACLs, "super.users", "User:ANONYMOUS")...)
 	c.start(1)
 	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpAll}, "User:node")
@@ -313,6 +318,7 @@ func scramLogin(user, password string) []string {
 // TestSecuredClusterRestarts: dedicated controllers and a broker that log in by SCRAM over TLS, and
 // have ClusterAction by ACL, find each other after changes of users and passwords and after a cold start.
 func TestSecuredClusterRestarts(t *testing.T) {
+	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
 	c := newRestartable(t, "SASL_SSL", []string{"controller", "controller", "controller", "broker"}, slices.Concat(
 		withTLS(t, authority, 4), openACLs, scramLogin("node", "first"), []string{
@@ -357,6 +363,7 @@ func TestSecuredClusterRestarts(t *testing.T) {
 
 // TestTopicRecreatedWhileNodeIsDown: the node sets the old topic's log aside and replicates the new topic.
 func TestTopicRecreatedWhileNodeIsDown(t *testing.T) {
+	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3))
 	c.start(1, 2, 3)
 	// A follower stops: the leader goes on to send it heartbeats with the commit index that it had.

@@ -13,12 +13,14 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/engine/vfs"
+	"kserver/internal/slowtest"
 	"kserver/protocol"
 )
 
 // newOn composes a broker whose data is in directories of fs.
 func newOn(t *testing.T, fs vfs.FS, dirs string, settings ...string) (*Broker, error) {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	list := []configs.Setting{
 		configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", dirs),
 		configs.FlagSetting("io.backend", "epoll"), configs.FlagSetting("group.initial.rebalance.delay.ms", "0"),
@@ -158,6 +160,7 @@ func checkDegraded(t *testing.T, b *Broker, dead, alive int32) {
 
 // F1: one of two directories dies under load, then the broker restarts without it, then with it again.
 func TestF1DirectoryDies(t *testing.T) {
+	t.Parallel()
 	mem := vfs.NewMem()
 	fault := vfs.NewFault(mem)
 	b := serveOn(t, fault, "/one,/two")
@@ -205,6 +208,7 @@ func TestF1DirectoryDies(t *testing.T) {
 
 // F1: a topic with partitions in a dead directory can be deleted.
 func TestF1DeleteOfAnOfflinePartition(t *testing.T) {
+	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/one,/two")
 	defer stopBroker(t, b)
@@ -229,6 +233,7 @@ func TestF1DeleteOfAnOfflinePartition(t *testing.T) {
 
 // F1: without the directory of the metadata a broker ends, and does not start.
 func TestF1MetadataDirectoryEndsTheBroker(t *testing.T) {
+	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/one,/two")
 	createTopic(t, client(t, b), "t", 4, nil)
@@ -265,6 +270,7 @@ func TestF1MetadataDirectoryEndsTheBroker(t *testing.T) {
 // F2: below the reserve produce is refused with a retriable error that says why; reads, commits, topics and
 // deletions go on; with space back produce goes on, and a restart on the full disk works.
 func TestF2DiskFull(t *testing.T) {
+	t.Parallel()
 	mem := vfs.NewMem()
 	b := serveOn(t, mem, "/data", "log.dir.reserve.bytes", "1000000")
 	createTopic(t, client(t, b), "t", 2, nil)
@@ -310,6 +316,7 @@ func TestF2DiskFull(t *testing.T) {
 
 // F2: a topic made while not a byte is free serves as soon as there is room, without a restart.
 func TestF2TopicMadeOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/data")
 	defer stopBroker(t, b)
@@ -326,6 +333,7 @@ func TestF2TopicMadeOnAFullDisk(t *testing.T) {
 
 // F2: the metadata log takes changes again when there is room.
 func TestF2MetadataOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/data")
 	defer stopBroker(t, b)

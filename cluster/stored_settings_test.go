@@ -9,6 +9,7 @@ import (
 
 // TestControllerReadsTopicsAsBrokersDo: a topic's settings decide elections by the value that its brokers take them for.
 func TestControllerReadsTopicsAsBrokersDo(t *testing.T) {
+	t.Parallel()
 	cfg, err := configs.ParseBroker()
 	if err != nil {
 		t.Fatal(err)

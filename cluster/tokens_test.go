@@ -14,6 +14,7 @@ import (
 
 // TestLifeOfADelegationToken: a client makes a token, logs in by it, has it end sooner, and ends it.
 func TestLifeOfADelegationToken(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), withSASL("delegation.token.secret.key", "secret")...)
 	defer stopBroker(t, b)
 	ctx, admin := testContext(t), kadm.NewClient(client(t, b, adminLogin))

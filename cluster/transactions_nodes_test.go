@@ -15,6 +15,7 @@ import (
 // Transactions over the partitions of three brokers are whole, also when the broker that coordinates them goes, and
 // nothing stays open.
 func TestTransactionsSurviveTheirCoordinator(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	addresses := kgo.SeedBrokers(nodes[0].address(), nodes[1].address(), nodes[2].address())
 	cl := client(t, nodes[0], addresses, kgo.TransactionalID("id"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.RetryTimeout(20*time.Second))

@@ -35,6 +35,7 @@ func transact(t *testing.T, cl *kgo.Client, topic string, commit kgo.Transaction
 
 // A consumer of committed records sees whole transactions, and nothing of aborted ones.
 func TestTransactionalProducer(t *testing.T) {
+	t.Parallel()
 	b := startOn(t, vfs.NewMem())
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 3, nil)
@@ -74,6 +75,7 @@ func committedValues(t *testing.T, b *Broker, topic string, n int) (out []string
 // Offsets that are committed within a transaction count when it is committed, and until then a consumer that wants stable
 // offsets waits. Together with the records they give each input exactly one output, whatever is aborted in between.
 func TestConsumeTransformProduce(t *testing.T) {
+	t.Parallel()
 	b := startOn(t, vfs.NewMem())
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "in", 2, nil)
@@ -122,6 +124,7 @@ func TestConsumeTransformProduce(t *testing.T) {
 // A transaction that is open on a partition, and that no coordinator knows, is ended, so that consumers of committed records
 // go on. One that its coordinator knows stays open until its time is up.
 func TestHangingTransactionEnds(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "transaction.abort.timed.out.transaction.cleanup.interval.ms", "100")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)
@@ -151,6 +154,7 @@ func TestHangingTransactionEnds(t *testing.T) {
 // A partition refuses a marker with an old epoch. The coordinator is told that it is done with the partition, unless
 // records of the marker's transaction may be open there.
 func TestLateMarkerIsDoneUnlessTransactionIsOpen(t *testing.T) {
+	t.Parallel()
 	b := startOn(t, vfs.NewMem())
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 )
 
 // logText is a log to be searched.
@@ -46,6 +47,7 @@ func votersOf(nodes []*Broker) string {
 // startWrong starts a node in the background that will not come to serve, and returns its log.
 func startWrong(t *testing.T, settings ...string) *logText {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	log := &logText{}
 	list := []configs.Setting{configs.FlagSetting("num.network.threads", "1"), configs.FlagSetting("initial.broker.registration.timeout.ms", "3000")}
 	for i := 0; i < len(settings); i += 2 {
@@ -111,6 +113,7 @@ func TestClientsAtTheControllerPort(t *testing.T) {
 // TestWrongAddresses: a broker that advertises an address where nobody, or another one, answers says so, and one that
 // looks for the others by a listener they do not have.
 func TestWrongAddresses(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	nobody := freeAddresses(t, 1)[0]
 	for name, test := range map[string]struct{ settings, want string }{
@@ -151,6 +154,7 @@ func TestWrongAddresses(t *testing.T) {
 // TestOtherVoters: a new node whose list of controllers is not that of the cluster says so, and takes no part in elections. So
 // does one that has been of the cluster before.
 func TestOtherVoters(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3)
 	dir := t.TempDir()
 	two, own := strings.Join(strings.Split(votersOf(nodes), ",")[:2], ","), freeAddresses(t, 1)[0]
@@ -178,6 +182,7 @@ func TestOtherVoters(t *testing.T) {
 
 // TestControllerWithDiskOfAnotherCluster: such a node is refused from its first message on, and its metadata stays as it is.
 func TestControllerWithDiskOfAnotherCluster(t *testing.T) {
+	t.Parallel()
 	roles := []string{"controller", "controller", "controller"}
 	ours, theirs := newRestartable(t, "PLAINTEXT", roles), newRestartable(t, "PLAINTEXT", roles)
 	theirs.start(1, 2, 3)

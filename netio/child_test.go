@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kserver/internal/slowtest"
 	"kserver/netio/uring/uringtest"
 )
 
@@ -71,6 +72,7 @@ func serveDenied(errno unix.Errno) error {
 
 // Where io_uring is forbidden, auto serves on epoll and says why.
 func TestFallback(t *testing.T) {
+	slowtest.SkipIfShort(t)
 	for _, errno := range []unix.Errno{unix.EPERM, unix.ENOSYS} {
 		t.Run(unix.ErrnoName(errno), func(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$")

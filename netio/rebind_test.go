@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"kserver/internal/slowtest"
 )
 
 // rebindEnv makes the test binary serve on the named back-end until it is
@@ -33,6 +35,7 @@ func serveUntilKilled(b Backend) error {
 // A server that is killed, with an accept of io_uring under way, leaves its
 // port to one that starts at once.
 func TestRebindAfterKill(t *testing.T) {
+	slowtest.SkipIfShort(t)
 	eachBackend(t, func(t *testing.T, b transport) {
 		for range 5 {
 			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$")

@@ -8,6 +8,7 @@ import (
 
 // TestClocksApart: nodes whose clocks are an hour apart are told so, and keep all promises.
 func TestClocksApart(t *testing.T) {
+	t.Parallel()
 	var log strings.Builder
 	w := newWorld(Config{Log: &log})
 	s := plainShape(3)

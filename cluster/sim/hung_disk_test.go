@@ -24,10 +24,11 @@ func busyCluster(s shape) *world {
 
 // TestHungDisk hangs the disk of each broker in turn: leaders, followers and the active controller.
 func TestHungDisk(t *testing.T) {
+	t.Parallel()
 	const hang = 30 * time.Second
 	for _, roles := range [][]role{layout(0, 3, 0), layout(1, 0, 3)} {
 		for _, single := range []bool{false, true} {
-			for i := range 3 {
+			for i := range sweep(3) {
 				t.Run(fmt.Sprint(len(roles), " nodes, broker ", i, ", single replicas ", single), func(t *testing.T) {
 					s := plainShape(3)
 					s.Roles, s.Timeouts = roles, []timeouts{defaultTimeouts}
@@ -65,6 +66,7 @@ func TestHungDisk(t *testing.T) {
 
 // TestSlowDiskKeepsLeading: a disk that stops again and again, each time for less than the timeout, changes nothing.
 func TestSlowDiskKeepsLeading(t *testing.T) {
+	t.Parallel()
 	s := plainShape(3)
 	s.Roles, s.Timeouts = layout(1, 0, 3), []timeouts{defaultTimeouts}
 	w := busyCluster(s)
@@ -81,12 +83,13 @@ func TestSlowDiskKeepsLeading(t *testing.T) {
 
 // TestAllDisksHangRepeatedly: the growing wait before a disk is trusted again must not stop a cluster that has no other disks.
 func TestAllDisksHangRepeatedly(t *testing.T) {
+	t.Parallel()
 	const hang = 3 * stallTimeout
 	for _, roles := range [][]role{layout(0, 3, 0), layout(1, 0, 3)} {
 		s := plainShape(3)
 		s.Roles, s.Timeouts, s.MinISR = roles, []timeouts{defaultTimeouts}, 2
 		w := busyCluster(s)
-		for round := range 6 {
+		for round := range sweep(6) {
 			for _, m := range w.withRole(brokerRole) {
 				m.hangDisk(hang)
 			}

@@ -8,9 +8,10 @@ import (
 // TestLateMarkers: markers that arrive when their coordinator has given them up, and sent others, end no later transaction.
 // All transactions of a client of version 1 have the same epoch, so that markers do not say which one they end.
 func TestLateMarkers(t *testing.T) {
+	t.Parallel()
 	const late = 30*time.Second + 150*time.Millisecond // a little more than request.timeout.ms
 	const enough = 100                                 // transactions
-	for seed := range uint64(8) {
+	for seed := range sweep(8) {
 		w := newWorld(Config{Seed: seed})
 		w.begin(plainShape(3))
 		w.consume(partition{topicName, 0}) // so that the topic is there, whose offsets transactions move

@@ -13,6 +13,7 @@ import (
 // TestSoleBrokerAfterLoss: a single node that may have lost records leads in a new epoch, so that
 // consumers can detect the truncation (KIP-320). One that syncs every record keeps its epoch.
 func TestSoleBrokerAfterLoss(t *testing.T) {
+	t.Parallel()
 	for _, unsynced := range []float64{0, 1} {
 		r := simulate(Config{}, func(w *world) {
 			s, name := plainShape(1), partition{topicName, 0}
@@ -35,6 +36,7 @@ func TestSoleBrokerAfterLoss(t *testing.T) {
 // TestLogWithoutTopicID: a power loss can keep records of a new log and lose its topic id. If the
 // topic was deleted and created again meanwhile, they must not become records of the new topic.
 func TestLogWithoutTopicID(t *testing.T) {
+	t.Parallel()
 	r := simulate(Config{}, func(w *world) {
 		name := scratchTopics[0]
 		fill := func() {
@@ -68,6 +70,7 @@ func TestLogWithoutTopicID(t *testing.T) {
 // TestLeaderlessLogWithoutTopicID: also when the partition has no leader to copy from, a log without
 // a topic id is kept only if its topic was not deleted. Node 3 is a voter and node 4 is only a broker.
 func TestLeaderlessLogWithoutTopicID(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		node, other int32
 		recreate    bool
@@ -123,6 +126,7 @@ func TestLeaderlessLogWithoutTopicID(t *testing.T) {
 // TestLastRegisteredBroker: a broker leads in a new epoch after a restart also when the brokers of
 // the other replicas are unregistered. They may come back with records that it has lost.
 func TestLastRegisteredBroker(t *testing.T) {
+	t.Parallel()
 	r := simulate(Config{}, func(w *world) {
 		s := plainShape(2)
 		s.Roles, s.Replicas, s.MinISR = layout(0, 1, 1), 2, 1

@@ -19,6 +19,7 @@ var (
 
 // TestIdleNodesWakeTogether: what an idle cluster repeats happens at a few moments of each second.
 func TestIdleNodesWakeTogether(t *testing.T) {
+	t.Parallel()
 	const seconds, most = 10, 9 // five beats, and two voters that look twice whether their leader is silent
 	w := newWorld(Config{})
 	w.begin(plainShape(3))
@@ -42,6 +43,7 @@ func TestIdleNodesWakeTogether(t *testing.T) {
 //
 //	go test ./cluster/sim -run TestLargeCluster -v -timeout 1h -sim.partitions 100000 -sim.brokers 100
 func TestLargeCluster(t *testing.T) {
+	t.Parallel()
 	w := newWorld(Config{})
 	w.begin(plainShape(*largeBrokers))
 	w.checks.off = *largePartitions > 1000

@@ -22,6 +22,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// sweep returns how many of n seeds or variants a test runs: all of them, or one with -short.
+func sweep(n uint64) uint64 {
+	if testing.Short() {
+		return 1
+	}
+	return n
+}
+
 // TestSeeds simulates many histories. The log of one that fails: -sim.seeds 1 -sim.seed N -v
 func TestSeeds(t *testing.T) {
 	sum := Counts{Faults: map[string]int{}}
@@ -85,11 +93,8 @@ func (c *Counts) add(o *Counts) {
 
 // TestSameSeed: a seed makes one history. What is done for all entries of a map has to be done in an order.
 func TestSameSeed(t *testing.T) {
-	seeds := uint64(8)
-	if testing.Short() {
-		seeds = 1
-	}
-	for seed := range seeds {
+	t.Parallel()
+	for seed := range sweep(8) {
 		first, again := Run(Config{Seed: seed, Faults: 10}), Run(Config{Seed: seed, Faults: 10})
 		if first.Trace != again.Trace {
 			t.Errorf("seed %d: two runs differ: %+v, %+v", seed, first, again)

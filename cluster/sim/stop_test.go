@@ -11,8 +11,9 @@ import (
 // TestControlledStop: when a broker stops that leads, clients write to others at once, also when a new leader is the last to
 // hear that it leads. Neither a client nor a follower makes a pause because it comes too early.
 func TestControlledStop(t *testing.T) {
+	t.Parallel()
 	const late, most = 6 * time.Millisecond, 18 * time.Millisecond
-	for seed := range uint64(8) {
+	for seed := range sweep(8) {
 		w := newWorld(Config{Seed: seed})
 		w.pace = 2 * time.Millisecond
 		w.begin(plainShape(3))

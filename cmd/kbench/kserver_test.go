@@ -13,12 +13,14 @@ import (
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/cmd/kbench/internal/report"
+	"kserver/internal/slowtest"
 	"kserver/security/certificates/certificatestest"
 )
 
 // startKserver starts a broker in this process, with settings besides those of every test: name and value by turns.
 func startKserver(t *testing.T, settings ...string) (address string) {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	settings = append([]string{"listeners", "PLAINTEXT://127.0.0.1:0", "log.dirs", t.TempDir(), "group.initial.rebalance.delay.ms", "0"}, settings...)
 	var list []configs.Setting
 	for i := 0; i < len(settings); i += 2 {

@@ -20,12 +20,14 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 	"kserver/security/certificates/certificatestest"
 )
 
 // startBroker runs a broker in this process until the test ends and returns its address.
 func startBroker(t *testing.T, settings ...configs.Setting) string {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	settings = append([]configs.Setting{
 		configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"),
 		configs.FlagSetting("log.dirs", t.TempDir()),

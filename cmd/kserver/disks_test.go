@@ -13,11 +13,13 @@ import (
 
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 )
 
 // serveWith runs a broker with some settings, as key, value, key, ..., until stop is called.
 func serveWith(t *testing.T, settings ...string) (u user, stop func()) {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	list := []configs.Setting{configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0")}
 	for i := 0; i < len(settings); i += 2 {
 		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))

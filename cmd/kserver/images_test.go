@@ -27,6 +27,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -35,6 +36,7 @@ const composeClusterID = "q1Sh-9_ISia_zwGINzRvyQ"
 // TestComposeEnvironments starts a secured cluster from the environment of each image in testdata/images, with the
 // settings file of kserver's image and a volume where the other image has its data.
 func TestComposeEnvironments(t *testing.T) {
+	slowtest.SkipIfShort(t)
 	authority := certificatestest.New(t, "authority")
 	files := mountedSecrets(t, authority)
 	roots := x509.NewCertPool()

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"kserver/internal/slowtest"
 )
 
 // built is the directory of kserver and kbench, "" when no test has needed them.
@@ -24,6 +26,7 @@ var build = sync.OnceValue(func() (err error) {
 // program is the path of kserver or kbench.
 func program(t *testing.T, name string) string {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	if err := build(); err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"kserver/internal/slowtest"
 )
 
 // root is the directory of the module.
@@ -47,6 +49,7 @@ var loadOnce = sync.OnceValues(load)
 // source returns the analysed program.
 func source(t *testing.T) *program {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	p, err := loadOnce()
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster"
 	"kserver/cluster/configs"
+	"kserver/internal/slowtest"
 )
 
 // browser reads the pages of a console that runs in this process, together with its broker.
@@ -30,6 +31,7 @@ type browser struct {
 // open starts a broker with these settings, key after value, and a console for it.
 func open(t *testing.T, settings ...string) *browser {
 	t.Helper()
+	slowtest.SkipIfShort(t)
 	settings = append([]string{
 		"listeners", "PLAINTEXT://127.0.0.1:0", "log.dirs", t.TempDir(), "group.initial.rebalance.delay.ms", "0", "offsets.topic.num.partitions", "2",
 		"log.flush.interval.messages", "1000", // nothing here outlives the process

@@ -27,6 +27,7 @@ var reading = strings.Fields(`topic-list topic-describe group-list group-describ
 
 // TestEveryChangeHasAForm: what the command line changes can be changed in the console.
 func TestEveryChangeHasAForm(t *testing.T) {
+	t.Parallel()
 	var walk func(cmd *cobra.Command, name string)
 	walk = func(cmd *cobra.Command, name string) {
 		for _, below := range cmd.Commands() {
@@ -77,6 +78,7 @@ func (b *browser) change(path string, in, more url.Values, want ...string) {
 }
 
 func TestForms(t *testing.T) {
+	t.Parallel()
 	b := open(t)
 	b.change("/topic/create", url.Values{"topic": {"t"}, "partitions": {"2"}, "config": {"retention.ms=1000\r\n"}}, nil,
 		"<h1>Create topic t?</h1>", "<td>604800000</td><td>1000</td>", "kserver topic create --bootstrap-server="+b.address+" --partitions=2 --config=retention.ms=1000 t")
@@ -101,6 +103,7 @@ func TestForms(t *testing.T) {
 }
 
 func TestFormsForGroupsAndRights(t *testing.T) {
+	t.Parallel()
 	b := open(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users", "User:ANONYMOUS")
 	admin := b.admin()
 	if _, err := admin.CreateTopics(t.Context(), 1, 1, nil, "t"); err != nil {
@@ -126,6 +129,7 @@ func TestFormsForGroupsAndRights(t *testing.T) {
 
 // TestFormsRefuse: errors stand beside the field that they are about, and nothing is done without a valid confirmation.
 func TestFormsRefuse(t *testing.T) {
+	t.Parallel()
 	b := open(t)
 	for _, c := range []struct {
 		path string

@@ -8,6 +8,7 @@ import (
 
 // TestGuard: pages of other sites neither read the console nor change anything by it.
 func TestGuard(t *testing.T) {
+	t.Parallel()
 	h := guard([]string{"kafka.example.org"}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	for _, c := range []struct {
 		method, host, site, origin string

@@ -14,6 +14,7 @@ import (
 
 // TestLogin: people log in with a password that the cluster knows, and have the rights of that user.
 func TestLogin(t *testing.T) {
+	t.Parallel()
 	b := open(t, "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"security.inter.broker.protocol", "SASL_PLAINTEXT", "sasl.mechanism.inter.broker.protocol", "PLAIN", "sasl.enabled.mechanisms", "PLAIN",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config",
@@ -40,6 +41,7 @@ func TestLogin(t *testing.T) {
 // A user who was removed cannot log in, and open sessions end, although the console still has an
 // authenticated connection of that user.
 func TestRemovedUserIsLoggedOut(t *testing.T) {
+	t.Parallel()
 	b := open(t, "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "SCRAM-SHA-256,PLAIN",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config",
 		`org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="a";`)
@@ -72,6 +74,7 @@ func TestRemovedUserIsLoggedOut(t *testing.T) {
 // After a login the browser goes only to pages of the console. Browsers drop tabs and line breaks
 // from an address, and read a backslash as a slash.
 func TestLoginRedirectsToOwnPages(t *testing.T) {
+	t.Parallel()
 	for next, want := range map[string]string{
 		"/topics?q=a%5Cb": "/topics?q=a%5Cb", "/topic?name=a&x=//b": "/topic?name=a&x=//b",
 		"": "/", "topics": "/", "//host/": "/", "///host/": "/", "https://host/": "/", "https:/host": "/", "javascript:alert(1)": "/",
@@ -86,6 +89,7 @@ func TestLoginRedirectsToOwnPages(t *testing.T) {
 
 // TestSessionsEnd: a session that nobody uses ends, and so does the oldest when there are too many.
 func TestSessionsEnd(t *testing.T) {
+	t.Parallel()
 	var s sessions
 	first := s.begin(login{"ann", "b"})
 	if l, ok := s.find(first, true); !ok || l.user != "ann" {

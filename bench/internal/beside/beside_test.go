@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
+
+	"kserver/internal/slowtest"
 )
 
 // The test's program is the one that Start runs.
@@ -32,6 +34,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestStart(t *testing.T) {
+	slowtest.SkipIfShort(t)
 	p, err := Start(19, "echo", "-7") // looks like a flag, and is none
 	if err != nil {
 		t.Fatal(err)

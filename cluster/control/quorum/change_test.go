@@ -149,6 +149,7 @@ func TestAutoJoin(t *testing.T) {
 // TestChangesAtRandom lets controllers come and go while others die, lose their disks or are cut off: all agree on what is
 // committed, and nothing that was acknowledged is lost.
 func TestChangesAtRandom(t *testing.T) {
+	t.Parallel()
 	seeds := uint64(30)
 	if testing.Short() {
 		seeds = 10

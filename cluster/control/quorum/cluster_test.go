@@ -446,6 +446,7 @@ func TestOneVoterLeadsAtOnce(t *testing.T) {
 // TestVotersAgree lets voters die, lose their disks, and lose each other, and looks at everything that
 // is called committed.
 func TestVotersAgree(t *testing.T) {
+	t.Parallel()
 	seeds := uint64(60)
 	if testing.Short() {
 		seeds = 15

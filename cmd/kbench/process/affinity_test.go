@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/internal/slowtest"
 )
 
 // allowed are the processors this test may run on.
@@ -22,6 +24,7 @@ func allowed(t *testing.T) (set unix.CPUSet, first int) {
 
 // A process and its child are bound to one processor and get back what each had.
 func TestPin(t *testing.T) {
+	slowtest.SkipIfShort(t)
 	all, first := allowed(t)
 	// The child reads what the test keeps open, so that both live on: a shell gives /dev/null to what it runs beside itself.
 	cmd := exec.Command("sh", "-c", "exec 3<&0; cat <&3 & echo $!; wait")
@@ -76,6 +79,7 @@ func TestPin(t *testing.T) {
 
 // A processor that the machine does not have leaves everything as it was.
 func TestPinRefuses(t *testing.T) {
+	slowtest.SkipIfShort(t)
 	all, _ := allowed(t)
 	cmd := exec.Command("cat")
 	in, err := cmd.StdinPipe()

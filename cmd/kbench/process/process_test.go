@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"kserver/internal/slowtest"
 )
 
 func TestParseStat(t *testing.T) {
@@ -24,6 +26,7 @@ func TestParseStat(t *testing.T) {
 }
 
 func TestReadSelfWithChild(t *testing.T) {
+	slowtest.SkipIfShort(t)
 	cmd := exec.Command("cat") // waits for its input to end
 	in, err := cmd.StdinPipe()
 	if err != nil {

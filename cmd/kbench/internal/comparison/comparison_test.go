@@ -21,6 +21,7 @@ import (
 	"kserver/cmd/kbench/internal/limits"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/scenario"
+	"kserver/internal/slowtest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
@@ -529,6 +530,7 @@ func helper(mode, file string) int {
 }
 
 func TestExecute(t *testing.T) {
+	slowtest.SkipIfShort(t)
 	for mode, tt := range map[string]struct{ fault, err string }{
 		"good": {}, "fault": {fault: "3 records failed"}, "silent": {err: "it wrote no result"}, "garbage": {err: "no JSON"},
 	} {
