@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Runs the interop suite on kserver, or on Apache Kafka.
 #
-#   interop/run.sh                          what CI runs: see the last lines
+#   interop/run.sh                          both parts, as .ci/run all runs them
+#   interop/run.sh --part clients           real clients and the protocol tests, on one node on io_uring
+#   interop/run.sh --part rest              Kafka's tools and brokers, epoll, and the dedicated cluster
 #   interop/run.sh --backends io_uring,epoll everything on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
 #   interop/run.sh --nodes dedicated        the same on three controllers and three brokers, with TLS, SCRAM and ACLs
@@ -21,17 +23,19 @@ backends=io_uring,epoll
 nodes=
 server=kserver
 select=
-arguments=$#
+parts=
+[ $# -gt 0 ] || parts='clients rest'
 # For one run: the tests' own limit, and the shell's behind it.
 limit_seconds=900
 
 while [ $# -gt 0 ]; do
 	case $1 in
+	--part) parts=$2; shift 2 ;;
 	--backends) backends=$2; shift 2 ;;
 	--nodes) nodes=$2; shift 2 ;;
 	--server) server=$2; shift 2 ;;
 	--run) select=$2; shift 2 ;;
-	*) sed -n '2,9p' "$0"; exit 2 ;;
+	*) sed -n '2,11p' "$0"; exit 2 ;;
 	esac
 done
 
@@ -87,11 +91,18 @@ run() {
 	table+=("$(printf '%-14s %7d %7d %7d %8ds %7d' "$name" "$p" "$f" "$s" $((SECONDS - begin)) $status)")
 }
 
-if [ "$arguments" = 0 ]; then
-	run io_uring io_uring ''
-	run epoll epoll '' -test.skip "$clients|$once"
-	run dedicated epoll dedicated -test.run "$clients"
-else
+for part in $parts; do
+	case $part in
+	clients) run io_uring io_uring '' -test.skip "$once" ;;
+	rest)
+		run kafka io_uring '' -test.run "$once"
+		run epoll epoll '' -test.skip "$clients|$once"
+		run dedicated epoll dedicated -test.run "$clients"
+		;;
+	*) echo "no such part: $part" >&2; exit 2 ;;
+	esac
+done
+if [ -z "$parts" ]; then
 	[ -n "$select" ] || select=${nodes:+$clients}
 	for backend in ${backends//,/ }; do run "$backend" "$backend" "$nodes" -test.run "$select"; done
 fi

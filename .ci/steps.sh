@@ -1,0 +1,332 @@
+# The steps of .ci/run. The step NAME is the function step_NAME. It runs in a subshell with errexit, in the root of
+# the repository. $work is a temporary directory that all steps of a run share.
+#
+# Each set of build flags and tags compiles the packages again, so a new step should use a set that is already here.
+
+staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
+largest_binary=$((42 * 1024 * 1024))
+
+# The giouring back-end uses internals of the runtime, which the linker forbids by default.
+giouring=(-tags giouring -ldflags=-checklinkname=0)
+
+# Only race-rest runs these packages under the race detector: they are slow there, and they are tools, run on one
+# goroutine, or (netio) are also exercised by the tests of ./cluster.
+rarely_raced='^kserver/(bench|cmd/kbench|netio$|protocol|cluster/(adopt|sim)|internal/(manual|obeyed|rules))'
+
+# files PATTERN... lists the matching files of the working tree that git does not ignore.
+files() {
+	git ls-files --cached --others --exclude-standard -- "$@" | while read -r file; do
+		[ ! -e "$file" ] || echo "$file"
+	done
+}
+
+# modules lists the directories that have a go.mod, the root first.
+modules() { git ls-files 'go.mod' '*/go.mod' | sed 's#/*go.mod$##; s#^$#.#' | sort; }
+
+# in_module DIRECTORY COMMAND... runs a command in a module. The interop suite finds its Java and Python programs by
+# the paths of its source files, so it is built without -trimpath.
+in_module() (
+	cd "$1"
+	[ "$1" != interop ] || export GOFLAGS=-mod=readonly
+	"${@:2}"
+)
+
+# with_invariants lists the packages that check their invariants when built with the tag "invariants".
+with_invariants() { git grep -l '^//go:build invariants' -- '*.go' | xargs -n 1 dirname | sort -u | sed 's#^#./#'; }
+
+# go_test is "go test" with its usual output. It also records the time of each test for the summary.
+go_test() { go test -json "$@" | python3 "$root/.ci/test_output.py" "$step" "$work/test-times"; }
+
+# race_test runs tests with the race detector and the invariants. The step vet has already vetted them.
+race_test() {
+	command -v "$(go env CC)" >/dev/null || { echo "the race detector needs a C compiler: apt-get install gcc"; return 1; }
+	CGO_ENABLED=1 go_test -race -tags invariants -vet=off -timeout 20m "$@"
+}
+
+# race_packages GREP_ARGUMENT... runs race_test on the packages that grep selects. Packages whose tests start brokers or
+# processes run in full, because -short would skip those tests. The others run with -short: a share of their sweeps.
+race_packages() {
+	local packages full short status=0
+	packages=$(go list -f '{{.ImportPath}}' ./... | grep -E "$@")
+	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $packages)
+	full=$(awk '/internal\/slowtest/ { print $1 }' <<<"$packages")
+	short=$(awk '!/internal\/slowtest/ { print $1 }' <<<"$packages")
+	race_test $full || status=1
+	race_test -short $short || status=1
+	return $status
+}
+
+need_binary() { [ -x "$work/kserver" ] || step_binary; }
+
+# differential BACKEND [FLAG...] sends some 1,200 scripts of requests and compares the responses with those recorded
+# from Apache Kafka, except for the listed differences.
+differential() {
+	need_binary
+	unset KSERVER_ENDPOINT
+	KSERVER_BINARY="$work/kserver" KSERVER_IO_BACKEND=$1 in_module interop go_test -count=1 ./differential "${@:2}"
+}
+
+# simulate FIRST COUNT runs clusters in virtual time, with faults. A seed always gives the same history.
+simulate() { go test -count=1 -v -run '^TestSeeds$' -timeout 30m ./cluster/sim -sim.seed "$1" -sim.seeds "$2"; }
+
+# generate FLAG... sends generated requests to a broker that checks its invariants, in numbered rounds of 1,000.
+generate() {
+	go_test -tags invariants -vet=off -count=1 -timeout 30m ./cluster "$@" \
+		-protocolfuzz.requests "${PROTOCOL_FUZZ_REQUESTS:-40000}" -protocolfuzz.seed "${PROTOCOL_FUZZ_SEED:-1}"
+}
+
+# ---- The steps of .ci/run quick. $affected holds the packages, and $affected_modules the other modules.
+
+step_quick-vet() {
+	local m
+	[ -z "$affected" ] || go vet $affected
+	for m in $affected_modules; do
+		in_module "$m" go vet ./...
+	done
+}
+
+step_quick-lint() { [ -z "$affected" ] || go run "$staticcheck" $affected; }
+
+step_quick-test() { [ -z "$affected" ] || go test -short -vet=off $affected; }
+
+# ---- The default steps.
+
+step_format() {
+	local wrong
+	wrong=$(files '*.go' | xargs -r gofmt -l)
+	[ -z "$wrong" ] || { echo "not formatted, run gofmt -w on:"; echo "$wrong"; return 1; }
+	files '*.sh' .ci/run | xargs -r -n 1 bash -n
+}
+
+step_modules() {
+	local m
+	for m in $(modules); do
+		# go mod verify fails for a module that is replaced by a directory. A build still verifies the other modules.
+		(cd "$m" && { grep -q '=> \.' go.mod || go mod verify; } && go mod tidy -diff)
+	done
+}
+
+step_vet() {
+	local m
+	for m in $(modules); do
+		in_module "$m" go vet ./...
+	done
+	go vet -tags invariants $(with_invariants)
+	go vet -tags giouring ./netio/...
+}
+
+step_lint() {
+	go run "$staticcheck" ./...
+	go run "$staticcheck" -tags invariants $(with_invariants)
+}
+
+# The type check of the console's JavaScript and of its browser tests.
+step_javascript() { web/console/browser/run.sh --types; }
+
+step_build() {
+	local m
+	for m in $(modules); do
+		in_module "$m" go build -o /dev/null ./... # without -o, a module with one program would leave it in the tree
+	done
+}
+
+# The program that is shipped: one static file without symbols.
+step_binary() {
+	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o "$work/kserver" ./cmd/kserver
+	local size
+	size=$(stat -c %s "$work/kserver")
+	echo "kserver is $size bytes"
+	[ "$size" -lt "$largest_binary" ] || { echo "more than $largest_binary bytes"; return 1; }
+	# An ELF file that names an interpreter is not static.
+	if command -v readelf >/dev/null; then
+		! readelf -l "$work/kserver" | grep -q INTERP || { echo "the binary is not static"; return 1; }
+	fi
+	"$work/kserver" version
+	"$work/kserver" --print-config >"$work/printed.properties"
+	"$work/kserver" --config "$work/printed.properties" --print-config >/dev/null
+}
+
+# The shipped program starts without configuration, responds on its port, and shuts down cleanly.
+step_smoke() {
+	need_binary
+	local pid port
+	"$work/kserver" --listeners PLAINTEXT://127.0.0.1:0 --log.dirs "$work/data" >"$work/smoke.out" 2>"$work/smoke.log" &
+	pid=$!
+	for _ in $(seq 100); do
+		port=$(sed -n 's#^listening .*PLAINTEXT://127.0.0.1:\([0-9]*\).*#\1#p' "$work/smoke.out")
+		[ -z "$port" ] || break
+		kill -0 "$pid" || { cat "$work/smoke.log"; return 1; }
+		sleep 0.1
+	done
+	cat "$work/smoke.out"
+	[ -n "$port" ] || { cat "$work/smoke.log"; return 1; }
+	python3 - "$port" <<-'PY'
+	import socket, struct, sys
+	s = socket.create_connection(("127.0.0.1", int(sys.argv[1])), timeout=10)
+	request = struct.pack(">hhih", 18, 0, 7, -1)  # ApiVersions v0, correlation id 7, no client id
+	s.sendall(struct.pack(">i", len(request)) + request)
+	size, = struct.unpack(">i", s.recv(4, socket.MSG_WAITALL))
+	correlation, code = struct.unpack(">ih", s.recv(size, socket.MSG_WAITALL)[:6])
+	assert (correlation, code) == (7, 0), (correlation, code)
+	PY
+	kill -TERM "$pid"
+	wait "$pid" || { echo "exit code $?"; cat "$work/smoke.log"; return 1; }
+	[ -e "$work/data/.kafka_cleanshutdown" ] || { echo "the data directory is not marked clean"; ls -la "$work/data"; return 1; }
+}
+
+# The test command of README.md. The parallel tests mostly wait, so more of them run at once than there are cores.
+step_test() { go_test -parallel 4 -timeout 20m ./...; }
+
+step_race() { race_packages -v "$rarely_raced"; }
+
+step_simulation() { simulate "${SIM_SEED:-0}" "${SIM_SEEDS:-50}"; }
+
+# Rounds 0 to 9 of the generated requests.
+step_protocol-fuzz() { generate -run '^TestProtocolFuzzing$/^generated$/^.$'; }
+
+step_differential() { differential io_uring; }
+
+# Real clients against the shipped program.
+step_interop() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part clients
+}
+
+step_clean() {
+	local left
+	left=$(git status --porcelain)
+	[ -z "$left" ] || { echo "the run left changes in the tree:"; echo "$left"; return 1; }
+}
+
+# ---- The steps that .ci/run all adds. A step NAME-rest runs what the default step NAME leaves out.
+
+# Builds the release for this architecture, then installs, uses and removes its deb as a user would.
+step_package() {
+	ARCHES=$(go env GOARCH) release/build.sh 0.0.0 "$work/dist"
+	release/check.sh "$work"/dist/*.deb
+}
+
+# The last command runs the scenarios of the simulator that -short cuts down.
+step_race-rest() {
+	local status=0
+	race_packages "$rarely_raced" || status=1
+	race_test ./cluster/sim -run '^Test(AllDisksHangRepeatedly|ControlledStop|HungDisk|LateMarkers)$' || status=1
+	return $status
+}
+
+step_simulation-rest() { simulate 50 150; }
+
+# More bursts of malformed requests under the race detector, and the rounds of generated requests from 10 on.
+step_protocol-fuzz-rest() {
+	race_test -count=1 ./cluster -run '^TestProtocolFuzzing$' -skip '^TestProtocolFuzzing$/^generated$' \
+		-protocolfuzz.bursts "${PROTOCOL_FUZZ_BURSTS:-1000}" -protocolfuzz.seed "${PROTOCOL_FUZZ_SEED:-1}"
+	generate -run '^TestProtocolFuzzing$/^generated$/^..'
+}
+
+# Checks that the fault tests can fail: each planted bug must be found by one of them.
+step_planted() {
+	go vet -tags plantedbugs ./engine
+	go test -tags plantedbugs -run TestPlanted ./engine
+	go vet -tags plantedbugs ./cluster/... ./internal/planted
+	go test -tags plantedbugs -run TestPlanted -timeout 30m ./cluster/sim
+}
+
+# The second io_uring back-end must build, agree with our encoding of every SQE, and pass the tests of netio.
+step_giouring() {
+	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
+	go test "${giouring[@]}" ./netio/...
+}
+
+# Fuzzes each decoder for a few seconds, or for FUZZ_TIME (such as 10m). "go test" replays earlier findings. A new
+# finding leaves its input in testdata/fuzz, which also fails the step clean.
+step_fuzz() {
+	local cache dir target
+	cache=$(go env GOCACHE)/fuzz/kserver
+	git grep -l '^func Fuzz' -- '*_test.go' ':!interop' | xargs -n 1 dirname | sort -u | while read -r dir; do
+		go test -c -fuzz=. -o "$work/fuzz.test" "./$dir" # once for all targets of the package
+		sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(f \*testing\.F).*/\1/p' "$dir"/*_test.go | while read -r target; do
+			echo "$dir $target"
+			if ! (cd "$dir" && "$work/fuzz.test" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "${FUZZ_TIME:-2s}" \
+				-test.fuzzminimizetime 10x -test.fuzzcachedir "$cache/$dir") </dev/null >"$work/fuzz.out" 2>&1; then
+				cat "$work/fuzz.out"
+				# On a loaded machine, the end of the fuzzing time is sometimes reported as a failure without an input.
+				if grep -q 'Failing input' "$work/fuzz.out" || ! grep -q 'context deadline exceeded' "$work/fuzz.out"; then
+					return 1
+				fi
+			fi
+			sed -n '/execs/h; ${g; p}' "$work/fuzz.out"
+		done
+	done
+}
+
+# kill -9 under load: no acknowledged record is lost or duplicated, and transactions are atomic. The restart time is
+# not checked here; bench/start measures it.
+step_kill() {
+	need_binary
+	local backend
+	for backend in io_uring epoll; do
+		go run ./bench/killloop --binary "$work/kserver" --backend "$backend" -n "${KILL_CYCLES:-10}" \
+			--transactions 3 --max-restart 0 --dir "$work"
+	done
+}
+
+# Three nodes under load, with kill -9, network partitions, pauses, full and failed disks, and restarts. Writes resume,
+# no acknowledged record is lost or duplicated, and a consumer group misses nothing. Without root, the faults that need
+# a network namespace or a file system of their own are left out.
+step_failover() {
+	need_binary
+	if [ "$(id -u)" = 0 ] && ! { command -v nft && command -v ip; } >/dev/null; then
+		apt-get update -q
+		DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends nftables iproute2
+	fi
+	go build -o "$work/killloop" ./bench/killloop
+	"$work/killloop" --binary "$work/kserver" --nodes 3 -n 1 --faults kill,kill@controller,stop@controller --transactions 3 --dir "$work"
+	KILLLOOP="$work/killloop" bench/killloop/network.sh --binary "$work/kserver" -n "${FAULT_ROUNDS:-1}" \
+		--rate 5000 --transactions 3 --dir "$work"
+}
+
+# Misbehaving clients must not harm a well-behaved client. Another HOSTILE_SEED tries other inputs.
+step_hostile() {
+	need_binary
+	local backend
+	for backend in io_uring epoll; do
+		go run ./bench/hostile --binary "$work/kserver" --backend "$backend" --inputs "${HOSTILE_INPUTS:-20000}" \
+			--seed "${HOSTILE_SEED:-1}" --dir "$work"
+	done
+}
+
+# The alerts fire when they should, and each panel of the dashboard has data when Prometheus scrapes a cluster. Debian's
+# package is only unpacked, so its service does not start.
+step_monitoring() {
+	local PATH=$PATH
+	if ! command -v prometheus >/dev/null; then
+		command -v apt-get >/dev/null || { echo "there is neither prometheus nor apt-get: skipped"; return 0; }
+		(cd "$work" && { apt-get download prometheus || { apt-get update -q && apt-get download prometheus; }; })
+		dpkg -x "$work"/prometheus_*.deb "$work/prometheus"
+		PATH="$work/prometheus/usr/bin:$PATH"
+	fi
+	promtool check rules monitoring/alerts.yaml
+	promtool test rules monitoring/alerts_test.yaml
+	go test -count=1 -v -run '^TestPrometheus$' ./cluster
+}
+
+# The other back-end, and a node in a cluster of three.
+step_differential-rest() {
+	differential epoll
+	differential "${KSERVER_IO_BACKEND:-}" -nodes 3
+}
+
+# Kernel TLS, in a virtual machine with Debian's kernel, because the kernel of this machine may lack it.
+step_kerneltls() { netio/kerneltls.sh; }
+
+# Kafka's tools and brokers, adoption and upgrades; the other back-end; a secured cluster with dedicated controllers.
+step_interop-rest() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part rest
+}
+
+# The console in Chromium: keyboard, screen readers, narrow screens, both colour schemes.
+step_console() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" web/console/browser/run.sh
+}
