@@ -33,7 +33,6 @@ type Loop struct {
 	turnNo     uint64 // incremented before every wait
 	shares     int    // connections served in turn sharesTurn
 	sharesTurn uint64
-	restsUntil uint64 // resting reports true until this turn
 
 	conns     []*Conn  // by slot, nil: free
 	gens      []uint32 // by slot
@@ -155,26 +154,11 @@ func (l *Loop) turn() {
 	err := l.drv.wait(timeout)
 	l.mail.asleep.Store(false)
 	l.stats.turns.Add(1)
-	if time.Duration(l.nowNs-end) >= longWait {
-		l.restsUntil = l.turnNo + restTurns
-	}
 	if err != nil {
 		l.fail(err)
 	}
 	// Work caused by the completions is done in the next turn, which starts at once.
 }
-
-const (
-	// longWait is the length of a wait after which the loop counts as mostly idle. The Go runtime
-	// takes the P from a thread that waits this long anyway.
-	longWait = 10 * time.Millisecond
-	// restTurns is the number of turns for which the loop then counts as mostly idle: enough to
-	// answer the heartbeats of a few nodes.
-	restTurns = 32
-)
-
-// resting reports whether the loop is mostly idle, so that its next wait is likely to be long.
-func (l *Loop) resting() bool { return l.turnNo < l.restsUntil }
 
 // tick updates the loop's cached time. The driver calls it after each wait, and the value is used
 // for the dispatch and the following turn.

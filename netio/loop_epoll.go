@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"kserver/netio/doze"
 )
 
 const (
@@ -71,11 +69,7 @@ func (d *epollDriver) wait(timeout time.Duration) error {
 		ms = int(min((timeout+time.Millisecond-1)/time.Millisecond, 1<<30))
 	}
 	d.loop.stats.enters.Add(1)
-	wait := unix.EpollWait
-	if ms != 0 && d.loop.resting() {
-		wait = doze.EpollWait
-	}
-	n, err := wait(d.fd, d.events, ms)
+	n, err := unix.EpollWait(d.fd, d.events, ms)
 	if err != nil && err != unix.EINTR {
 		return fmt.Errorf("netio: epoll_wait: %w", err)
 	}

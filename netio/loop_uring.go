@@ -109,7 +109,6 @@ func (d *uringDriver) wait(timeout time.Duration) error {
 		timeout = uring.NoTimeout
 	}
 	if d.err == nil {
-		d.ring.SetIdle(d.loop.resting())
 		d.err = d.ring.Wait(1, timeout)
 	}
 	if d.err != nil {

@@ -13,8 +13,6 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"kserver/netio/doze"
 )
 
 // Implementation names the code behind Ring.
@@ -26,7 +24,6 @@ type Ring struct {
 	enterFd  uintptr // fd, or its index once registered
 	enterReg uintptr // enterRegisteredRing once registered, otherwise 0
 	flags    uint32
-	idle     bool
 
 	ringMem, sqeMem []byte
 
@@ -209,9 +206,6 @@ func (r *Ring) Wait(n int, timeout time.Duration) error {
 	return nil
 }
 
-// SetIdle sets whether waits are expected to be long. Package doze explains what this saves.
-func (r *Ring) SetIdle(idle bool) { r.idle = idle }
-
 func (r *Ring) enter(wait uint32, flags uintptr, timeout time.Duration) error {
 	atomic.StoreUint32(r.sqTail, r.next)
 	atomic.StoreUint32(r.cqHead, r.head)
@@ -224,11 +218,7 @@ func (r *Ring) enter(wait uint32, flags uintptr, timeout time.Duration) error {
 		flags |= enterExtArg
 	}
 	r.count.Enters++
-	call := syscall.Syscall6
-	if r.idle && wait > 0 {
-		call = doze.Syscall6
-	}
-	_, _, e := call(unix.SYS_IO_URING_ENTER, r.enterFd, uintptr(r.next-before), uintptr(wait), flags|r.enterReg, arg, size)
+	_, _, e := syscall.Syscall6(unix.SYS_IO_URING_ENTER, r.enterFd, uintptr(r.next-before), uintptr(wait), flags|r.enterReg, arg, size)
 	// The head shows how many entries the kernel consumed, even if the call failed.
 	r.count.Submitted += uint64(atomic.LoadUint32(r.sqHead) - before)
 	switch e {

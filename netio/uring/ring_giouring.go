@@ -125,9 +125,6 @@ func (r *Ring) Wait(n int, timeout time.Duration) error {
 	return nil
 }
 
-// SetIdle does nothing: giouring makes its system calls itself.
-func (r *Ring) SetIdle(bool) {}
-
 // enter runs f, a call that submits entries, and updates the counters.
 func (r *Ring) enter(f func() error) error {
 	before := r.Pending()
