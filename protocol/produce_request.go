@@ -17,7 +17,6 @@ const (
 	produceLogStartOffset = 5
 	produceRecordErrors   = 8
 	produceFlexible       = 9
-	produceLeaderHints    = 10
 	produceTopicIDs       = 13
 )
 

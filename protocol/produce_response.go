@@ -10,7 +10,8 @@ import (
 // AppendProduceResponse appends a Produce response in the version of resp, with the response header
 // but without the frame length. It writes the same bytes as kmsg, except that it omits unknown tags
 // and truncates overlong error messages. Unlike kmsg, which uses reflection to detect default
-// values, it normally allocates only to grow dst.
+// values, it normally allocates only to grow dst. The caller must leave the leader hints of KIP-951
+// (CurrentLeader and Brokers) unset before version 10.
 func AppendProduceResponse(dst []byte, correlationID int32, resp *kmsg.ProduceResponse) []byte {
 	e := produceEncoder{version: resp.Version, flexible: resp.Version >= produceFlexible}
 	if e.version < ProduceMinVersion || e.version > ProduceMaxVersion {
@@ -32,7 +33,7 @@ func AppendProduceResponse(dst []byte, correlationID int32, resp *kmsg.ProduceRe
 		dst = e.noTags(dst)
 	}
 	dst = kbin.AppendInt32(dst, resp.ThrottleMillis)
-	if e.flexible && len(resp.Brokers) > 0 { // clients ignore this field before version 10
+	if e.flexible && len(resp.Brokers) > 0 {
 		return e.brokers(dst, resp.Brokers)
 	}
 	return e.noTags(dst)
