@@ -45,7 +45,7 @@ func New(cfg Config) (_ *Broker, err error) {
 		}
 	}()
 	if !cfg.DisableWarm {
-		b.warm = pagecache.NewWarmer(pagecache.Config{})
+		b.warm = pagecache.NewWarmer(pagecache.Config{DisablePacing: !cfg.Broker.Storage.PaceColdReads})
 	}
 	n := &cfg.Broker.Network
 	if b.security, err = transport.OpenSecurity(cfg.Broker, cfg.Logger); err != nil {

@@ -18,8 +18,9 @@ const (
 // them. Any goroutine may call its methods, and they never block for long. The methods of a nil
 // Commits do nothing.
 type Commits struct {
-	begun atomic.Uint64
-	now   func() time.Time
+	begun   atomic.Uint64
+	now     func() time.Time
+	unpaced bool // Config.DisablePacing
 
 	mu      sync.Mutex
 	running int
@@ -70,14 +71,22 @@ func (c *Commits) yield(bytes int64) time.Duration {
 		return 0
 	}
 	began := c.now()
-	c.mu.Lock()
-	pause := c.pace.reserve(began, bytes)
-	c.mu.Unlock()
+	pause := c.reserve(began, bytes)
 	time.Sleep(pause)
 	if waited := c.awaitEnd(); !waited && pause == 0 {
 		return 0
 	}
 	return c.now().Sub(began)
+}
+
+// reserve returns how long the pacer delays a read of the given size.
+func (c *Commits) reserve(now time.Time, bytes int64) time.Duration {
+	if c.unpaced {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.pace.reserve(now, bytes)
 }
 
 // awaitEnd waits up to commitYield for running commits to end, and reports whether any was running.

@@ -47,6 +47,9 @@ type Config struct {
 	// MaxReaders limits the tracked readers of cold files; default 4096. With more readers, each
 	// range may be treated as the first range of a new reader.
 	MaxReaders int
+	// DisablePacing turns off the pacer, so reads are not spaced out when they slow down commits.
+	// The in-flight limits and the short wait for a running commit still apply.
+	DisablePacing bool
 
 	disk disk             // nil is the kernel
 	now  func() time.Time // nil is time.Now
@@ -135,7 +138,7 @@ func (w *Warmer) deviceLocked(id uint64) *device {
 	d := w.devices[id]
 	if d == nil {
 		d = &device{}
-		d.commits.now = w.cfg.now
+		d.commits.now, d.commits.unpaced = w.cfg.now, w.cfg.DisablePacing
 		w.devices[id] = d
 	}
 	return d

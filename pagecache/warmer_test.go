@@ -342,6 +342,25 @@ func TestReadsYieldToCommits(t *testing.T) {
 	})
 }
 
+// After a very slow commit, reads are spaced out unless pacing is disabled.
+func TestDisablePacing(t *testing.T) {
+	for _, disabled := range []bool{false, true} {
+		bubble(t, Config{DisablePacing: disabled}, func(r *rig) {
+			c := &r.deviceLocked(1).commits
+			c.End(c.Begin(0), 0)
+			c.yield(pieceBytes)
+			c.End(c.Begin(90*time.Millisecond), 0)
+			var waited time.Duration
+			for range 10 {
+				waited += c.yield(pieceBytes)
+			}
+			if (waited == 0) != disabled {
+				t.Errorf("DisablePacing=%v: 10 reads waited for %v", disabled, waited)
+			}
+		})
+	}
+}
+
 // Beside commits the disk has less to do at a time.
 func TestLessInFlightBesideCommits(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {

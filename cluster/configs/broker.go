@@ -123,6 +123,7 @@ type Storage struct {
 	LostDirs                []string             // lost.log.dirs
 	RecoveryThreads         int                  // num.recovery.threads.per.data.dir
 	MaxOpenFiles            int                  // log.max.open.files
+	PaceColdReads           bool                 // log.cold.read.pacing.enable
 	JournalBytes            int64                // log.journal.max.bytes; negative disables the journal
 	StallTimeout            time.Duration        // log.dir.stall.timeout.ms
 	ReserveBytes            int64                // log.dir.reserve.bytes; 0 is the default, negative no reserve

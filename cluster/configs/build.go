@@ -117,6 +117,7 @@ func (p *parser) buildStorage(s *Storage) {
 		LostDirs:                p.list("lost.log.dirs"),
 		RecoveryThreads:         min(64, p.integer("num.recovery.threads.per.data.dir")),
 		MaxOpenFiles:            p.integer("log.max.open.files"),
+		PaceColdReads:           p.boolean("log.cold.read.pacing.enable"),
 		RetentionCheckInterval:  p.duration("log.retention.check.interval.ms"),
 		RecoveryPointInterval:   p.duration("log.flush.offset.checkpoint.interval.ms"),
 		ProducerIDExpiration:    p.duration("producer.id.expiration.ms"),
