@@ -17,7 +17,7 @@ import (
 type Admission interface {
 	// Arrive is called for each accepted socket. It returns how long the listener must pause,
 	// accepting nothing, before Enter is called for the socket.
-	Arrive(listener string, now time.Time) (rest time.Duration)
+	Arrive(listener string, now time.Time) (pause time.Duration)
 	// Enter reserves a connection slot for an accepted socket, or returns the reason for refusing
 	// it. With TooFast, wait is how long the socket stays open before it is closed.
 	Enter(listener string, from netip.Addr, now time.Time) (e Entrance, wait time.Duration)
@@ -48,20 +48,20 @@ const (
 )
 
 // ErrCrowdedOut closes a connection in favour of one of another listener.
-var ErrCrowdedOut = errors.New("netio: too many connections, another listener needs the place")
+var ErrCrowdedOut = errors.New("netio: connection limit reached: closed to admit a connection on another listener")
 
 // maxLingering bounds the rejected sockets per listener that wait for a delayed close. Further
 // sockets are closed at once.
 const maxLingering = 256
 
-// everybody is the default Admission. It admits every socket.
-type everybody struct{}
+// admitAll is the default Admission. It admits every socket.
+type admitAll struct{}
 
-func (everybody) Arrive(string, time.Time) time.Duration { return 0 }
-func (everybody) Enter(string, netip.Addr, time.Time) (Entrance, time.Duration) {
+func (admitAll) Arrive(string, time.Time) time.Duration { return 0 }
+func (admitAll) Enter(string, netip.Addr, time.Time) (Entrance, time.Duration) {
 	return Entered, 0
 }
-func (everybody) Leave(string, netip.Addr) {}
+func (admitAll) Leave(string, netip.Addr) {}
 
 // arrival is an accepted socket that is not a connection yet.
 type arrival struct {
@@ -78,16 +78,16 @@ func (l *Loop) arrive(ln *listener, fd int) {
 		return
 	}
 	a := arrival{fd, remote, local}
-	rest := l.srv.arrive(ln)
-	if rest <= 0 {
+	pause := l.srv.arrive(ln)
+	if pause <= 0 {
 		l.enter(ln, a)
 		return
 	}
-	l.stats.acceptRests.Add(1)
-	l.warn("connections come too fast, accepting rests", "listener", ln.name, "rest", rest)
+	l.stats.acceptPauses.Add(1)
+	l.warn("connection creation rate exceeded: pausing the listener", "listener", ln.name, "pause", pause)
 	l.hold(ln, a)
-	ln.resting = l.After(rest, func() {
-		ln.resting = nil
+	ln.pauseTimer = l.After(pause, func() {
+		ln.pauseTimer = nil
 		l.readmit(ln)
 	})
 }
@@ -101,7 +101,7 @@ func (l *Loop) hold(ln *listener, a arrival) {
 
 // readmit retries the admission of the socket that the listener holds.
 func (l *Loop) readmit(ln *listener) {
-	if ln.held == nil || ln.resting != nil || ln.closing {
+	if ln.held == nil || ln.pauseTimer != nil || ln.closing {
 		return
 	}
 	a := *ln.held
@@ -120,27 +120,27 @@ func (l *Loop) enter(ln *listener, a arrival) {
 	switch e {
 	case busyWithTLS:
 		l.stats.handshakesFull.Add(1)
-		l.warn("too many TLS handshakes at a time, new connections wait", "listener", ln.name)
+		l.warn("too many concurrent TLS handshakes: new connections wait", "listener", ln.name)
 		l.hold(ln, a)
-		l.After(s.handshakes.patience, func() { l.readmit(ln) })
+		l.After(s.handshakes.stallTimeout, func() { l.readmit(ln) })
 		return
 	case Full:
 		l.stats.acceptsFull.Add(1)
-		l.warn("too many connections, new ones wait", "listener", ln.name)
+		l.warn("connection limit reached: new connections wait", "listener", ln.name)
 		l.hold(ln, a)
 		return
 	case TooMany:
 		l.stats.rejectedPerIP.Add(1)
-		l.warn("too many connections of one address, closing a new one", "remote", a.remote)
+		l.warn("connection limit per IP address reached: closing the new connection", "remote", a.remote)
 		closeSocket(l, a.fd)
 		return
 	case TooFast:
 		l.stats.rejectedRate.Add(1)
-		l.warn("connections of one address come too fast, closing a new one", "remote", a.remote, "after", wait)
+		l.warn("connection creation rate per IP address exceeded: closing the new connection", "remote", a.remote, "after", wait)
 		l.linger(ln, a.fd, wait)
 		return
 	case EnteredOver:
-		s.makeRoom(ln, 0)
+		s.evictConnection(ln, 0)
 	}
 	if ln.tls != nil {
 		s.handshakes.start(func() { s.handshake(ln, a) })
@@ -155,7 +155,7 @@ func (l *Loop) enter(ln *listener, a arrival) {
 }
 
 // assign hands a socket to the loop that will serve it.
-func (s *Server) assign(to *Loop, ln *listener, a arrival, t *secured) {
+func (s *Server) assign(to *Loop, ln *listener, a arrival, t *tlsSession) {
 	to.open.Add(1)
 	if !to.post(func() { to.adopt(ln, a, t) }) {
 		to.open.Add(-1)
@@ -179,10 +179,10 @@ func (l *Loop) linger(ln *listener, fd int, wait time.Duration) {
 	})
 }
 
-// turnAway closes the sockets of a closing listener that have not been admitted.
-func (l *Loop) turnAway(ln *listener) {
-	if ln.resting != nil {
-		ln.resting.Stop()
+// rejectPending closes the sockets of a closing listener that have not been admitted.
+func (l *Loop) rejectPending(ln *listener) {
+	if ln.pauseTimer != nil {
+		ln.pauseTimer.Stop()
 	}
 	if ln.held != nil {
 		closeSocket(l, ln.held.fd)
@@ -197,21 +197,21 @@ func (l *Loop) turnAway(ln *listener) {
 
 func closeSocket(l *Loop, fd int) {
 	if err := unix.Close(fd); err != nil {
-		l.log.Error("closing a socket", "err", err)
+		l.log.Error("cannot close a socket", "err", err)
 	}
 }
 
 func (s *Server) arrive(ln *listener) time.Duration {
-	s.doorMu.Lock()
-	defer s.doorMu.Unlock()
+	s.admissionMu.Lock()
+	defer s.admissionMu.Unlock()
 	return s.cfg.Admission.Arrive(ln.name, ln.loop.now)
 }
 
 // enter asks Admission for a connection slot, after reserving a handshake slot if the listener uses
 // TLS. A listener that has to wait is woken by Readmit.
 func (s *Server) enter(ln *listener, from netip.Addr, now time.Time) (Entrance, time.Duration) {
-	s.doorMu.Lock()
-	defer s.doorMu.Unlock()
+	s.admissionMu.Lock()
+	defer s.admissionMu.Unlock()
 	if ln.tls != nil && !s.handshakes.reserve() {
 		s.full = append(s.full, ln)
 		return busyWithTLS, 0
@@ -228,27 +228,27 @@ func (s *Server) enter(ln *listener, from netip.Addr, now time.Time) (Entrance, 
 
 // leave releases a connection slot. Any goroutine may call it.
 func (s *Server) leave(ln *listener, from netip.Addr) {
-	s.doorMu.Lock()
+	s.admissionMu.Lock()
 	s.cfg.Admission.Leave(ln.name, from)
-	s.doorMu.Unlock()
+	s.admissionMu.Unlock()
 	s.Readmit()
 }
 
 // Readmit retries admission on the listeners that wait for a free slot. Call it after raising a
 // limit of the Admission. Any goroutine may call it.
 func (s *Server) Readmit() {
-	s.doorMu.Lock()
+	s.admissionMu.Lock()
 	full := s.full
 	s.full = nil // a listener adds itself again if there is still no free slot
-	s.doorMu.Unlock()
+	s.admissionMu.Unlock()
 	for _, ln := range full {
 		ln.loop.Post(func() { ln.loop.readmit(ln) })
 	}
 }
 
-// makeRoom closes one connection that does not belong to ln. It picks the least recently active
+// evictConnection closes one connection that does not belong to ln. It picks the least recently active
 // such connection on the first loop, starting at index i, that has any.
-func (s *Server) makeRoom(ln *listener, i int) {
+func (s *Server) evictConnection(ln *listener, i int) {
 	if i == len(s.loops) {
 		return
 	}
@@ -256,11 +256,11 @@ func (s *Server) makeRoom(ln *listener, i int) {
 	l.Post(func() {
 		for c := l.idle.head; c != nil; c = c.links[listIdle].next {
 			if c.ln != ln && c.state == connOpen {
-				l.stats.crowdedOut.Add(1)
+				l.stats.evicted.Add(1)
 				c.Close(ErrCrowdedOut)
 				return
 			}
 		}
-		s.makeRoom(ln, i+1)
+		s.evictConnection(ln, i+1)
 	})
 }

@@ -140,18 +140,18 @@ func benchFetch(b *testing.B, addr string, size int, used func() time.Duration) 
 			b.Fatal(err)
 		}
 	}
-	patience := func(tv unix.Timeval) {
+	setTimeout := func(tv unix.Timeval) {
 		if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &tv); err != nil {
 			b.Fatal(err)
 		}
 	}
-	patience(unix.Timeval{Usec: 500_000})
+	setTimeout(unix.Timeval{Usec: 500_000})
 	records := 0 // bytes of an answer
 	for range 3 {
 		ask()
 		records = receive(2 * size)
 	}
-	patience(unix.Timeval{Sec: 60})
+	setTimeout(unix.Timeval{Sec: 60})
 	fetch := func() {
 		ask()
 		if got := receive(records); got != records {

@@ -7,37 +7,37 @@ import (
 
 // inputBudget tracks, over all loops, the memory of received bytes, of what handlers allocate for
 // requests, and of unsent responses. It limits growth and reserves nothing, so usage can exceed it:
-// by the data already in receive buffers when it ran out, by one frame per loop (see Loop.pass) and
+// by the data already in receive buffers when it ran out, by one frame per loop (see Loop.budgetExempt) and
 // by the responses to delivered requests. Loops update it in batches (see Loop.charge).
 type inputBudget struct {
 	limit int64
 	used  atomic.Int64
 }
 
-func (b *inputBudget) spent() bool { return b.used.Load() >= b.limit }
+func (b *inputBudget) exhausted() bool { return b.used.Load() >= b.limit }
 
-// begun reports whether an eighth of the budget is in use. Above that level, unread responses and
+// underPressure reports whether an eighth of the budget is in use. Above that level, unread responses and
 // queued requests must not accumulate.
-func (b *inputBudget) begun() bool { return b.used.Load() >= b.limit/8 }
+func (b *inputBudget) underPressure() bool { return b.used.Load() >= b.limit/8 }
 
-// spentFor reports whether the budget is exhausted for a connection that buffers held bytes. The
+// exhaustedFor reports whether the budget is exhausted for a connection that buffers held bytes. The
 // last quarter is reserved for connections that buffer little, so that a few large senders do not
 // block all others.
-func (b *inputBudget) spentFor(held int) bool {
-	if held <= modestBytes {
-		return b.spent()
+func (b *inputBudget) exhaustedFor(held int) bool {
+	if held <= smallBufferBytes {
+		return b.exhausted()
 	}
 	return b.used.Load() >= b.limit-b.limit/4
 }
 
 const (
-	// modestBytes is how much a connection may buffer and still use the last quarter of the budget.
-	modestBytes = 1 << 20
+	// smallBufferBytes is how much a connection may buffer and still use the last quarter of the budget.
+	smallBufferBytes = 1 << 20
 	// chargeStep is the change in a loop's usage, in bytes, at which it updates the shared budget.
 	chargeStep = 64 << 10
-	// unreadPatience is how long a connection's output may stall while usage is at 150% of the
+	// unreadTimeout is how long a connection's output may stall while usage is at 150% of the
 	// budget or more. After that the connection is closed.
-	unreadPatience = time.Second
+	unreadTimeout = time.Second
 )
 
 // charge adds n bytes to the loop's memory usage. A negative n releases bytes.
@@ -60,8 +60,8 @@ func (l *Loop) settleCharge() {
 	after := s.budget.used.Add(n)
 	if n < 0 && after < s.budget.limit && after-n >= s.budget.limit-s.budget.limit/4 {
 		for _, other := range s.loops {
-			if other.hungry.CompareAndSwap(true, false) {
-				other.Post(other.feed)
+			if other.wantsMemory.CompareAndSwap(true, false) {
+				other.Post(other.resumeStarved)
 			}
 		}
 	}
@@ -70,10 +70,10 @@ func (l *Loop) settleCharge() {
 	}
 }
 
-// watchBudget schedules onFeedTick, which repeats until the budget is no longer exhausted.
+// watchBudget schedules onBudgetTimer, which repeats until the budget is no longer exhausted.
 func (l *Loop) watchBudget() {
-	if l.feedTick == nil {
-		l.feedTick = l.After(feedRetry, l.onFeedTick)
+	if l.budgetTimer == nil {
+		l.budgetTimer = l.After(budgetRetry, l.onBudgetTimer)
 	}
 }
 
@@ -82,7 +82,7 @@ func (l *Loop) watchBudget() {
 // call it.
 func (l *Loop) HasMemory(n int64) bool {
 	b := &l.srv.budget
-	if !b.spent() {
+	if !b.exhausted() {
 		return true
 	}
 	var conns int64
@@ -92,8 +92,8 @@ func (l *Loop) HasMemory(n int64) bool {
 	return n <= b.limit/max(1, conns)
 }
 
-// feedRetry is how often a loop retries its starved connections and checks for stalled frames.
-const feedRetry = 100 * time.Millisecond
+// budgetRetry is how often a loop retries its starved connections and checks for stalled frames.
+const budgetRetry = 100 * time.Millisecond
 
 // takeBlock allocates a block for received bytes or a response and charges it to the budget.
 func (l *Loop) takeBlock(n int) []byte {
@@ -102,8 +102,8 @@ func (l *Loop) takeBlock(n int) []byte {
 	return b
 }
 
-// giveBlock releases a block and its charge.
-func (l *Loop) giveBlock(b []byte) {
+// releaseBlock releases a block and its charge.
+func (l *Loop) releaseBlock(b []byte) {
 	if b == nil {
 		return
 	}
@@ -113,24 +113,24 @@ func (l *Loop) giveBlock(b []byte) {
 }
 
 // starve reports whether the connection must stop reading because it buffers input and the budget
-// is exhausted; if so, it adds the connection to Loop.starved. One connection per loop (Loop.pass)
+// is exhausted; if so, it adds the connection to Loop.starved. One connection per loop (Loop.budgetExempt)
 // is exempt. Otherwise incomplete frames could fill the budget and none would ever complete.
 func (c *Conn) starve() bool {
 	l, in := c.loop, &c.input
 	if in.starving {
 		return true
 	}
-	if in.buf == nil || !l.srv.budget.spentFor(len(in.buf)) || l.pass == c {
+	if in.buf == nil || !l.srv.budget.exhaustedFor(len(in.buf)) || l.budgetExempt == c {
 		return false
 	}
-	if l.pass == nil && !c.blocked() {
-		l.pass = c
+	if l.budgetExempt == nil && !c.blocked() {
+		l.budgetExempt = c
 		return false
 	}
 	in.starving = true
 	l.starved = append(l.starved, c)
 	l.stats.budgetPauses.Add(1)
-	l.hungry.Store(true)
+	l.wantsMemory.Store(true)
 	l.watchBudget()
 	return true
 }
@@ -139,10 +139,10 @@ func (c *Conn) starve() bool {
 // longer buffers any input.
 func (c *Conn) leaveStarved() {
 	l := c.loop
-	if l.pass == c {
-		l.pass = nil
+	if l.budgetExempt == c {
+		l.budgetExempt = nil
 		if len(l.starved) > 0 {
-			l.feedOne()
+			l.resumeOldest()
 		}
 	}
 	if !c.input.starving {
@@ -158,15 +158,15 @@ func (c *Conn) leaveStarved() {
 	l.enqueue(c)
 }
 
-// feedOne resumes reading on the connection that has been starved longest.
-func (l *Loop) feedOne() {
+// resumeOldest resumes reading on the connection that has been starved longest.
+func (l *Loop) resumeOldest() {
 	c := l.starved[0]
 	l.starved[0] = nil
 	l.starved = l.starved[1:]
-	l.fed(c)
+	l.resumeReading(c)
 }
 
-func (l *Loop) fed(c *Conn) {
+func (l *Loop) resumeReading(c *Conn) {
 	c.input.starving = false
 	c.touch() // the pause was not the client's fault
 	if c.links[listFrames].in {
@@ -176,53 +176,53 @@ func (l *Loop) fed(c *Conn) {
 	l.enqueue(c)
 }
 
-// feed resumes reading on as many starved connections as the free budget allows, assuming that each
+// resumeStarved resumes reading on as many starved connections as the free budget allows, assuming that each
 // will use readAheadBytes.
-func (l *Loop) feed() {
+func (l *Loop) resumeStarved() {
 	b := &l.srv.budget
-	room := b.limit - b.used.Load()
+	free := b.limit - b.used.Load()
 	kept := l.starved[:0]
 	for _, c := range l.starved {
-		if room <= 0 || b.spentFor(len(c.input.buf)) {
+		if free <= 0 || b.exhaustedFor(len(c.input.buf)) {
 			kept = append(kept, c)
 			continue
 		}
-		l.fed(c)
-		room -= readAheadBytes
+		l.resumeReading(c)
+		free -= readAheadBytes
 	}
 	clear(l.starved[len(kept):])
 	l.starved = kept
-	l.hungry.Store(len(l.starved) > 0)
+	l.wantsMemory.Store(len(l.starved) > 0)
 }
 
-// onFeedTick runs periodically while the budget is exhausted or connections are starved. It hands
+// onBudgetTimer runs periodically while the budget is exhausted or connections are starved. It hands
 // out free memory that caused no wake-up, and tells every loop to shed memory and close stalled
 // connections.
-func (l *Loop) onFeedTick() {
-	l.feedTick = nil
-	l.feed()
+func (l *Loop) onBudgetTimer() {
+	l.budgetTimer = nil
+	l.resumeStarved()
 	b := &l.srv.budget
 	if b.used.Load() >= b.limit+b.limit/2 {
 		for _, other := range l.srv.loops {
-			other.Post(func() { other.closeUnread(unreadPatience) })
+			other.Post(func() { other.closeUnread(unreadTimeout) })
 		}
 	}
-	if b.spent() {
+	if b.exhausted() {
 		for _, other := range l.srv.loops {
 			other.Post(other.shedMemory)
 		}
 	}
 	if len(l.starved) == 0 {
-		if b.spent() {
+		if b.exhausted() {
 			l.watchBudget()
 		}
 		return
 	}
-	if l.pass == nil || l.pass.blocked() {
+	if l.budgetExempt == nil || l.budgetExempt.blocked() {
 		// No connection is exempt, or the exempt connection is blocked on a response that may
 		// itself depend on a frame of a starved connection.
-		l.pass = nil
-		l.feedOne()
+		l.budgetExempt = nil
+		l.resumeOldest()
 	}
 	for _, other := range l.srv.loops {
 		other.Post(other.closeInputStalled)
@@ -237,7 +237,7 @@ func (l *Loop) onFeedTick() {
 // is exhausted.
 func (l *Loop) shedMemory() {
 	for _, c := range l.conns {
-		if !l.srv.budget.spent() {
+		if !l.srv.budget.exhausted() {
 			return
 		}
 		if c != nil && c.state == connOpen && c.input.held != nil {
@@ -262,7 +262,7 @@ func (l *Loop) closeInputStalled() {
 // closeUnread closes connections whose output has stalled for at least limit, longest stall first,
 // for as long as the budget is exhausted.
 func (l *Loop) closeUnread(limit time.Duration) {
-	for c := l.stalled.head; c != nil && l.srv.budget.spent() && c.links[listStalled].at+int64(limit) <= l.nowNs; c = l.stalled.head {
+	for c := l.stalled.head; c != nil && l.srv.budget.exhausted() && c.links[listStalled].at+int64(limit) <= l.nowNs; c = l.stalled.head {
 		l.stalled.remove(c)
 		l.stats.stallClosed.Add(1)
 		l.stats.outputStalled.Add(1)

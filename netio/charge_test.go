@@ -77,7 +77,7 @@ func TestRelieve(t *testing.T) {
 			c.send([]byte("large"))
 			large = append(large, c)
 		}
-		eventually(t, "the budget has room", func() bool { return !s.budget.spent() && s.Stats().Frames == 4 })
+		eventually(t, "the budget has room", func() bool { return !s.budget.exhausted() && s.Stats().Frames == 4 })
 		// Beside what the handler charges there are the bytes of frames for as long as they arrive.
 		eventually(t, "the modest request is left waiting", func() bool {
 			used := s.budget.used.Load()

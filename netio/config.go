@@ -159,7 +159,7 @@ func (c *Config) EnsureDefaults() {
 	def(&c.RingBuffers, defaultRingCount)
 	def(&c.RingBufferBytes, defaultRingBytes)
 	if c.Admission == nil {
-		c.Admission = everybody{}
+		c.Admission = admitAll{}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -48,7 +48,7 @@ type Conn struct {
 	err    error
 
 	io    connIO
-	tls   *secured // nil: plaintext
+	tls   *tlsSession // nil: plaintext
 	links [numLists]connLink
 
 	turn      uint64        // the loop turn to which the next three fields apply
@@ -137,7 +137,7 @@ func (c *Conn) work() {
 // yield postpones the connection to a later turn if it has used up its share of this turn and has
 // more to deliver.
 func (c *Conn) yield() {
-	if c.state == connOpen && c.input.buffered() > 0 && c.shareSpent() {
+	if c.state == connOpen && c.input.buffered() > 0 && c.shareExhausted() {
 		c.loop.postpone(c)
 	}
 }
@@ -195,7 +195,7 @@ func (l *Loop) onDetached(c *Conn) {
 	c.state = connClosed
 	c.output.release(l)
 	if err := unix.Close(c.fd); err != nil {
-		l.log.Error("closing a socket", "conn", c.id, "err", err)
+		l.log.Error("cannot close a socket", "conn", c.id, "err", err)
 	}
 	c.fd = -1
 	slot := c.handle.slot
@@ -217,7 +217,7 @@ func (l *Loop) conn(h handle) *Conn {
 
 // adopt creates the connection for an admitted socket. It runs on the loop that will serve the
 // connection; the caller has already counted it in Loop.open. t is nil for plaintext.
-func (l *Loop) adopt(ln *listener, a arrival, t *secured) {
+func (l *Loop) adopt(ln *listener, a arrival, t *tlsSession) {
 	c := &Conn{
 		loop: l, ln: ln, id: l.srv.nextID.Add(1), remote: a.remote, local: a.local, fd: a.fd, tls: t,
 	}

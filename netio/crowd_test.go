@@ -9,7 +9,7 @@ import (
 // While many connections have output that does not leave, those that send get little
 // room in their sockets, and the system's again when few are left.
 func TestSocketsAreBoundedInACrowd(t *testing.T) {
-	const clients, answer = 2 * standingCrowd, 64 << 10
+	const clients, answer = 2 * maxBackedUp, 64 << 10
 	eachBackend(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{InputBudgetBytes: 1 << 30, SendBufferBytes: 16 << 10, ReceiveBufferBytes: 16 << 10}, &testHandler{request: func(r *Request) {
 			if string(r.Frame()) == "small" {
@@ -58,7 +58,7 @@ func TestSocketsAreBoundedInACrowd(t *testing.T) {
 			return all
 		})
 		ask()
-		if n := bounded(); n < clients-standingCrowd { // those that began in the crowd, and ask
+		if n := bounded(); n < clients-maxBackedUp { // those that began in the crowd, and ask
 			t.Errorf("%d connections bounded of %d", n, clients+1)
 		}
 		for _, c := range crowd {

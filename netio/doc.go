@@ -27,7 +27,7 @@
 // unless they say otherwise. Other goroutines reach a loop only through Loop.Post. Server's methods
 // may be called from any goroutine that is not a loop.
 //
-// Lock order: Server.mu, Server.doorMu, handshakes.mu. mailbox.mu is a leaf lock.
+// Lock order: Server.mu, Server.admissionMu, handshakes.mu. mailbox.mu is a leaf lock.
 // Server.mu is held during Listen, Accept, Start and Close, and while Drain posts to the loops.
 //
 // The process should run with GOMAXPROCS >= 2. A loop that sleeps in the kernel keeps its P until

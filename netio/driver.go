@@ -52,12 +52,12 @@ type connIO struct {
 	ending   bool // the peer has closed its side, or the connection is broken
 
 	// io_uring
-	ops       int  // operations in flight
-	receiving bool // a receive is armed
-	canceling bool // the armed receive is being cancelled
-	large     bool // the armed receive uses large buffers
-	much      bool // a recent receive filled a small buffer
-	little    int  // receives since then that would have fit in a small buffer
+	ops               int  // operations in flight
+	receiving         bool // a receive is armed
+	canceling         bool // the armed receive is being cancelled
+	large             bool // the armed receive uses large buffers
+	wantsLargeBuffers bool // a recent receive filled a small buffer
+	smallReceives     int  // receives since then that would have fit in a small buffer
 
 	reading   bool // reading is on
 	detaching bool

@@ -12,15 +12,15 @@ var (
 	// ErrIdle closes a connection after Config.IdleTimeout.
 	ErrIdle = errors.New("netio: connection idle for too long")
 	// ErrOutputStalled closes a connection after Config.OutputStallTimeout.
-	ErrOutputStalled = errors.New("netio: peer takes no output")
+	ErrOutputStalled = errors.New("netio: peer is not reading its responses")
 	// ErrFrameTimeout closes a connection whose incomplete frame arrived more slowly than
 	// Config.FrameBytesPerSecond, on average over Config.FrameTimeout.
-	ErrFrameTimeout = errors.New("netio: frame takes too long to arrive")
+	ErrFrameTimeout = errors.New("netio: request is arriving too slowly")
 	// ErrInputStalled closes a connection after Config.InputStallTimeout.
-	ErrInputStalled = errors.New("netio: frame stands still while input memory is short")
+	ErrInputStalled = errors.New("netio: incomplete request stalled while request memory is exhausted")
 	// ErrHalfClosed closes a connection whose peer has closed its side and whose pending requests
 	// did not finish within 30 seconds.
-	ErrHalfClosed = errors.New("netio: peer has closed and answers are overdue")
+	ErrHalfClosed = errors.New("netio: half-closed connection timed out waiting for its responses")
 	// ErrServerClosed is the close reason of connections closed by Server.Close. Listen and Start
 	// return it on a closed server.
 	ErrServerClosed = errors.New("netio: server closed")

@@ -15,18 +15,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// silentPatience is the total time that a handshake may wait for its client while other clients
+// handshakeStallTimeout is the total time that a handshake may wait for its client while other clients
 // wait for a handshake slot.
-const silentPatience = time.Second
+const handshakeStallTimeout = time.Second
 
 // handshakes tracks the TLS handshakes in progress. crypto/tls blocks during a handshake, so each
 // runs on its own goroutine, outside the loops. Only a few may use the CPU at a time, because a
 // loop that returns from the kernel has to queue after all runnable goroutines.
 type handshakes struct {
-	limit    int
-	timeout  time.Duration
-	patience time.Duration // silentPatience
-	turns    chan struct{} // semaphore: one element for each handshake that is using the CPU
+	limit        int
+	timeout      time.Duration
+	stallTimeout time.Duration // handshakeStallTimeout
+	turns        chan struct{} // semaphore: one element for each handshake that is using the CPU
 
 	mu       sync.Mutex
 	reserved int                           // guarded by mu; handshakes started or about to start
@@ -39,13 +39,13 @@ type handshakes struct {
 }
 
 func (h *handshakes) init(cfg *Config) {
-	h.limit, h.timeout, h.patience = cfg.MaxHandshakes, cfg.HandshakeTimeout, silentPatience
+	h.limit, h.timeout, h.stallTimeout = cfg.MaxHandshakes, cfg.HandshakeTimeout, handshakeStallTimeout
 	h.turns = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-cfg.Loops))
 	h.sockets = make(map[*handshakeSocket]struct{})
 }
 
 // reserve takes a handshake slot and reports whether one was free. If not, it aborts the handshakes
-// that have waited silentPatience for their client, so that silent or very slow clients cannot lock
+// that have waited handshakeStallTimeout for their client, so that silent or very slow clients cannot lock
 // others out.
 func (h *handshakes) reserve() bool {
 	h.mu.Lock()
@@ -55,7 +55,7 @@ func (h *handshakes) reserve() bool {
 		return true
 	}
 	for s := range h.sockets {
-		if since := s.silentSince.Load(); since != nil && time.Since(*since) >= h.patience {
+		if since := s.silentSince.Load(); since != nil && time.Since(*since) >= h.stallTimeout {
 			s.abort()
 		}
 	}
@@ -69,7 +69,7 @@ func (h *handshakes) release() {
 	h.reserved--
 }
 
-func (h *handshakes) underWay() int64 {
+func (h *handshakes) inProgress() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return int64(h.reserved)
@@ -147,7 +147,7 @@ func (s *Server) handshake(ln *listener, a arrival) {
 }
 
 // run does the handshake of one socket.
-func (h *handshakes) run(config *tls.Config, a arrival) (*secured, error) {
+func (h *handshakes) run(config *tls.Config, a arrival) (*tlsSession, error) {
 	sock, err := h.open(a.fd)
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (h *handshakes) run(config *tls.Config, a arrival) (*secured, error) {
 		return nil, err
 	}
 	state := conn.ConnectionState()
-	t := &secured{conn: conn, wire: w, state: &state}
+	t := &tlsSession{conn: conn, wire: w, state: &state}
 	if w.keys {
 		_ = t.offload(a.fd) // on failure, this process encrypts
 	}
@@ -201,13 +201,13 @@ func (s *handshakeSocket) wait(call func([]byte) (int, error), p []byte) (int, e
 
 // handshakeFailures holds the name and log message for each cause of a failed handshake.
 var handshakeFailures = [...]struct{ name, message string }{
-	failedPlaintext:    {"plaintext", "a client without TLS came to a TLS listener: set security.protocol=SSL or SASL_SSL in the client"},
+	failedPlaintext:    {"plaintext", "a plaintext client connected to a TLS listener: set security.protocol=SSL or SASL_SSL in the client"},
 	failedTimeout:      {"timeout", "a client did not finish its TLS handshake in time"},
-	failedClientGone:   {"client_gone", "a client went away during its TLS handshake"},
+	failedClientGone:   {"client_gone", "a client disconnected during its TLS handshake"},
 	failedRefused:      {"refused_by_client", "a client refused the TLS handshake: it may not trust the broker's certificate"},
 	failedClientCert:   {"client_certificate", "a client's certificate was not accepted"},
 	failedNegotiation:  {"negotiation", "a TLS handshake failed"},
-	numHandshakeFailed: {"other", "a TLS handshake could not be served"},
+	numHandshakeFailed: {"other", "a TLS handshake failed because of a broker error"},
 }
 
 const (
@@ -307,7 +307,7 @@ func (s *Server) logTLS() {
 			continue
 		}
 		if err := s.kernelTLS(); err != nil {
-			s.cfg.Logger.Info("TLS is encrypted by this process, without sendfile", "reason", err)
+			s.cfg.Logger.Info("TLS is encrypted in user space, without sendfile", "reason", err)
 		} else {
 			s.cfg.Logger.Info("TLS 1.3 is encrypted by the kernel, with sendfile")
 		}

@@ -28,8 +28,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// patience is how long a test waits for what must happen.
-const patience = 60 * time.Second
+// testTimeout is how long a test waits for what must happen.
+const testTimeout = 60 * time.Second
 
 // transport is how a test's server and clients talk.
 type transport struct {
@@ -194,9 +194,9 @@ func openFiles(t *testing.T) []string {
 // eventually waits for a condition that nothing announces.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("not reached in %v: %s", patience, what)
+			t.Fatalf("not reached in %v: %s", testTimeout, what)
 		}
 	}
 }
@@ -264,7 +264,7 @@ func frame(p []byte) []byte {
 // extend gives what the client does next its time.
 func (c *client) extend() {
 	c.t.Helper()
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -331,15 +331,15 @@ func wait[T any](t *testing.T, ch <-chan T) (v T) {
 	t.Helper()
 	select {
 	case v = <-ch:
-	case <-time.After(patience):
-		t.Fatalf("nothing came in %v", patience)
+	case <-time.After(testTimeout):
+		t.Fatalf("nothing came in %v", testTimeout)
 	}
 	return v
 }
 
-// testContext ends with patience.
+// testContext ends after testTimeout.
 func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -437,7 +437,7 @@ func echoOnce(addr string) error {
 		return err
 	}
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		return err
 	}
 	if _, err := c.Write(frame([]byte("hello"))); err != nil {

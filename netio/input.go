@@ -12,10 +12,10 @@ const (
 	// blocked (for example by Hold or by too many pending requests). It is small enough to bound
 	// memory, and large enough that a short pause needs no system call.
 	readAheadBytes = 64 << 10
-	// littleAheadBytes replaces readAheadBytes while the peer is slow to read its responses: such a
+	// minReadAheadBytes replaces readAheadBytes while the peer is slow to read its responses: such a
 	// peer gains nothing if more of its requests are read. It applies to all connections while an
 	// eighth of the budget is in use.
-	littleAheadBytes = 4 << 10
+	minReadAheadBytes = 4 << 10
 	// directBytes is the number of missing bytes of a frame at which epoll and TLS reads go
 	// straight into the frame's buffer.
 	directBytes = 16 << 10
@@ -55,24 +55,24 @@ func (c *Conn) blocked() bool {
 // turn has served fullShares connections and lasted turnTime, a share is one request. A lightly
 // loaded connection therefore waits for about one request of each busy connection.
 //
-// A connection with at most modestRequests frames ready may deliver them all. Otherwise each of its
+// A connection with at most typicalInFlight frames ready may deliver them all. Otherwise each of its
 // requests would have to wait for one request of every busy connection.
 const (
-	shareRequests  = 64
-	shareStep      = 4
-	shareTime      = 500 * time.Microsecond
-	fullShares     = 4
-	turnTime       = fullShares * shareTime
-	modestRequests = 5 // the clients' default limit of in-flight requests
+	shareRequests   = 64
+	shareStep       = 4
+	shareTime       = 500 * time.Microsecond
+	fullShares      = 4
+	turnTime        = fullShares * shareTime
+	typicalInFlight = 5 // the clients' default limit of in-flight requests
 )
 
-// shareSpent reports that no further frame may be delivered in this turn.
-func (c *Conn) shareSpent() bool {
+// shareExhausted reports that no further frame may be delivered in this turn.
+func (c *Conn) shareExhausted() bool {
 	return c.turn == c.loop.turnNo && c.delivered >= c.share
 }
 
 // mayDeliver reports that a frame may be delivered now.
-func (c *Conn) mayDeliver() bool { return !c.blocked() && !c.late && !c.shareSpent() }
+func (c *Conn) mayDeliver() bool { return !c.blocked() && !c.late && !c.shareExhausted() }
 
 // beginShare computes the connection's share, once per turn. b holds the connection's undelivered
 // input, starting at its next frame.
@@ -84,8 +84,8 @@ func (c *Conn) beginShare(b []byte) {
 	c.turn, c.delivered, c.share = l.turnNo, 0, shareRequests
 	switch waiting, long := len(l.later), l.long(); {
 	case waiting <= fullShares && !long:
-	case modest(b):
-		c.share = modestRequests
+	case fewRequests(b):
+		c.share = typicalInFlight
 	case long:
 		c.share = 1
 	default:
@@ -93,9 +93,9 @@ func (c *Conn) beginShare(b []byte) {
 	}
 }
 
-// modest reports whether b holds at most modestRequests frames.
-func modest(b []byte) bool {
-	for range modestRequests {
+// fewRequests reports whether b holds at most typicalInFlight frames.
+func fewRequests(b []byte) bool {
+	for range typicalInFlight {
 		if len(b) < lengthBytes {
 			return true
 		}
@@ -360,16 +360,16 @@ func (c *Conn) onReadEnd(err error) {
 
 // readAhead is how much the connection may buffer while its frames are not delivered.
 func (c *Conn) readAhead() int {
-	if c.unread() || c.loop.srv.budget.begun() {
-		return littleAheadBytes
+	if c.unread() || c.loop.srv.budget.underPressure() {
+		return minReadAheadBytes
 	}
 	return readAheadBytes
 }
 
-// readLittle reports whether to receive only one small buffer at a time: an eighth of the budget is
+// limitsReadAhead reports whether to receive only one small buffer at a time: an eighth of the budget is
 // in use, and no large frame is in progress.
-func (c *Conn) readLittle() bool {
-	return c.loop.srv.budget.begun() && c.frameEnd()-c.input.end < directBytes
+func (c *Conn) limitsReadAhead() bool {
+	return c.loop.srv.budget.underPressure() && c.frameEnd()-c.input.end < directBytes
 }
 
 // updateReading tells the driver whether to read.
@@ -388,7 +388,7 @@ func (c *Conn) updateReading() {
 // releaseInput releases the input buffer.
 func (c *Conn) releaseInput() {
 	in := &c.input
-	c.loop.giveBlock(in.buf)
+	c.loop.releaseBlock(in.buf)
 	in.buf, in.start, in.end = nil, 0, 0
 	c.leaveStarved()
 }

@@ -41,8 +41,8 @@ const (
 )
 
 var (
-	errKeyUpdate    = errors.New("netio: the client asks for new TLS keys, which this connection cannot have")
-	errNotForKernel = errors.New("netio: kernel TLS is used for TLS 1.3 with AES-GCM")
+	errKeyUpdate    = errors.New("netio: the client requested a TLS key update, which is not supported with kernel TLS")
+	errNotForKernel = errors.New("netio: kernel TLS requires TLS 1.3 with AES-GCM")
 )
 
 // trafficKeys encrypt one direction of a connection with TLS 1.3 (RFC 8446, 7.3).
@@ -100,9 +100,9 @@ func (k *trafficKeys) aead() (cipher.AEAD, error) {
 // server sends unprompted after the handshake.
 const ticketRecords = 8
 
-// following returns how many records have been sent with these keys, given the connection's most
+// nextSequence returns how many records have been sent with these keys, given the connection's most
 // recent record. The result is 0 if last is a handshake record, which uses other keys.
-func (k *trafficKeys) following(last []byte) (uint64, error) {
+func (k *trafficKeys) nextSequence(last []byte) (uint64, error) {
 	aead, err := k.aead()
 	if err != nil || len(last) < recordHeadBytes {
 		return 0, err
@@ -115,8 +115,8 @@ func (k *trafficKeys) following(last []byte) (uint64, error) {
 	return 0, nil
 }
 
-// give passes the keys to the kernel, with n as the sequence number of the next record.
-func (k *trafficKeys) give(fd int, n uint64) error {
+// install passes the keys to the kernel, with n as the sequence number of the next record.
+func (k *trafficKeys) install(fd int, n uint64) error {
 	if err := unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_ULP, "tls"); err != nil {
 		return os.NewSyscallError("setsockopt TCP_ULP", err)
 	}
@@ -143,7 +143,7 @@ func KernelTLS() error {
 	case unix.ENOTCONN: // kernel TLS is available, but needs a connected socket
 		err = nil
 	case unix.ENOENT:
-		err = errors.New("the kernel has no TLS, or its module is not loaded (modprobe tls)")
+		err = errors.New("the kernel does not support TLS, or its module is not loaded (modprobe tls)")
 	default:
 		err = os.NewSyscallError("setsockopt TCP_ULP", err)
 	}
@@ -161,7 +161,7 @@ func (l keyLog) Write(line []byte) (int, error) {
 	if f := bytes.Fields(line); len(f) == 3 && string(f[0]) == "SERVER_TRAFFIC_SECRET_0" {
 		secret, err := hex.DecodeString(string(f[2]))
 		if err != nil {
-			return 0, fmt.Errorf("netio: a line of the key log: %w", err)
+			return 0, fmt.Errorf("netio: invalid line in the TLS key log: %w", err)
 		}
 		l.wire.secret = secret
 	}
@@ -187,7 +187,7 @@ func (c *Conn) pushRecords() {
 
 // offload moves the encryption of all further output to the kernel. If it fails, this process
 // continues to encrypt.
-func (t *secured) offload(fd int) error {
+func (t *tlsSession) offload(fd int) error {
 	w := t.wire
 	secret, last := w.secret, w.last
 	w.secret, w.last = nil, nil
@@ -201,11 +201,11 @@ func (t *secured) offload(fd int) error {
 	if size, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF); err != nil || size < minKernelSendBuffer {
 		return errors.Join(errNotForKernel, err)
 	}
-	n, err := k.following(last)
+	n, err := k.nextSequence(last)
 	if err != nil {
 		return err
 	}
-	if err := k.give(fd, n); err != nil {
+	if err := k.install(fd, n); err != nil {
 		return err
 	}
 	w.kernel = true

@@ -61,7 +61,7 @@ func TestKernelRecords(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer f.Close()
-			if err := k.give(int(f.Fd()), first); err != nil {
+			if err := k.install(int(f.Fd()), first); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := conn.Write([]byte("hello")); err != nil {

@@ -10,7 +10,7 @@ import (
 // how long such a client occupies a connection slot.
 const halfCloseGrace = 30 * time.Second
 
-var errTruncatedFrame = errors.New("netio: connection ended inside a frame")
+var errTruncatedFrame = errors.New("netio: connection closed in the middle of a request")
 
 // touch records activity on the connection, which restarts its idle timeout.
 func (c *Conn) touch() { c.loop.idle.touch(c, c.loop.nowNs) }

@@ -434,7 +434,7 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 				}
 			}
 		}
-		eventually(t, "unread answers fill the budget", func() bool { return s.Stats().OutputStalled > 0 || s.budget.spent() })
+		eventually(t, "unread answers fill the budget", func() bool { return s.Stats().OutputStalled > 0 || s.budget.exhausted() })
 		small := s.dial()
 		small.send([]byte("small"))
 		small.expect([]byte("small"))

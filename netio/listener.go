@@ -15,13 +15,13 @@ import (
 // acceptBackoff is how long a listener pauses after accept has failed for lack of descriptors or memory.
 const acceptBackoff = 100 * time.Millisecond
 
-// Binding is retried every bindRetry for up to bindPatience while the port is in use. A process
+// Binding is retried every bindRetry for up to bindTimeout while the port is in use. A process
 // that was killed during an io_uring accept keeps its port for a few more milliseconds, because the
 // kernel tears down the ring after the process has exited. An immediate restart must not fail for
 // that reason. A real port conflict is reported a little later.
 const (
-	bindPatience = time.Second
-	bindRetry    = 2 * time.Millisecond
+	bindTimeout = time.Second
+	bindRetry   = 2 * time.Millisecond
 )
 
 // listener is one listening socket. A single loop accepts from it and assigns each socket to the
@@ -44,7 +44,7 @@ type listener struct {
 	armed      bool // an io_uring accept is in flight
 	queued     bool // epoll may have more to accept
 	closing    bool
-	resting    *Timer         // ends a pause in accepting
+	pauseTimer *Timer         // ends a pause in accepting
 	held       *arrival       // waits for admission; nothing is accepted meanwhile
 	lingering  map[int]*Timer // rejected descriptors that wait for a delayed close
 }
@@ -56,7 +56,7 @@ func bindListener(cfg *Config, network, addr, name string) (*listener, error) {
 		return nil, fmt.Errorf("netio: listen on %s: %w", addr, err)
 	}
 	fd, err := bindSocket(cfg, network, tcp)
-	for end := time.Now().Add(bindPatience); errors.Is(err, unix.EADDRINUSE) && time.Now().Before(end); {
+	for end := time.Now().Add(bindTimeout); errors.Is(err, unix.EADDRINUSE) && time.Now().Before(end); {
 		time.Sleep(bindRetry)
 		fd, err = bindSocket(cfg, network, tcp)
 	}
@@ -168,14 +168,14 @@ func (l *Loop) closeListener(ln *listener) {
 		return
 	}
 	ln.closing = true
-	l.turnAway(ln)
+	l.rejectPending(ln)
 	l.drv.unlisten(ln)
 }
 
 // onUnlistened closes a listener's socket. The driver calls it when the kernel no longer uses the socket.
 func (l *Loop) onUnlistened(ln *listener) {
 	if err := unix.Close(ln.fd); err != nil {
-		l.log.Error("closing a listener", "listener", ln.name, "err", err)
+		l.log.Error("cannot close a listener", "listener", ln.name, "err", err)
 	}
 	ln.fd = -1
 	l.listeners[ln.index] = nil
@@ -207,8 +207,8 @@ func (l *Loop) onAccept(ln *listener, fd int, err error) {
 	default:
 		l.stats.acceptErrors.Add(1)
 		l.warn("accept failed, pausing", "listener", ln.name, "err", err)
-		ln.resting = l.After(acceptBackoff, func() {
-			ln.resting = nil
+		ln.pauseTimer = l.After(acceptBackoff, func() {
+			ln.pauseTimer = nil
 			l.relisten(ln)
 		})
 	}

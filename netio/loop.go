@@ -51,21 +51,21 @@ type Loop struct {
 	frames    connList // connections with an incomplete frame, least recently checked first
 	frameTick *Timer   // for the head of frames
 
-	charged  int64   // bytes not yet applied to the shared budget
-	starved  []*Conn // stopped reading because the input budget is exhausted
-	pass     *Conn   // may finish its frame although the budget is exhausted
-	feedTick *Timer  // runs while the budget is exhausted or starved is not empty
-	hungry   atomic.Bool
+	charged      int64   // bytes not yet applied to the shared budget
+	starved      []*Conn // stopped reading because the input budget is exhausted
+	budgetExempt *Conn   // may finish its frame although the budget is exhausted
+	budgetTimer  *Timer  // runs while the budget is exhausted or starved is not empty
+	wantsMemory  atomic.Bool
 
 	listeners []*listener
 	draining  bool
 	stopping  bool
 	kept      int // kept frames that are not answered yet
 
-	done   chan struct{} // closed when the loop has ended
-	quiet  chan struct{} // closed when the last connection of a draining loop is gone
-	told   bool          // quiet has been closed
-	failed error         // the error that ended the loop; nil after a normal stop
+	done        chan struct{} // closed when the loop has ended
+	quiet       chan struct{} // closed when the last connection of a draining loop is gone
+	quietClosed bool          // quiet has been closed
+	failed      error         // the error that ended the loop; nil after a normal stop
 }
 
 func newLoop(s *Server, index int) (*Loop, error) {
@@ -116,7 +116,7 @@ func (l *Loop) run(backend Backend, opened chan<- error, proceed <-chan bool) {
 	l.drv = drv
 	if !<-proceed {
 		if err := drv.close(); err != nil {
-			l.log.Error("closing the event queue", "err", err)
+			l.log.Error("cannot close the event queue", "err", err)
 		}
 		return
 	}
@@ -137,8 +137,8 @@ func (l *Loop) turn() {
 	l.mail.run()
 	l.runTimers()
 	l.runReady()
-	if l.draining && !l.told && l.nconns == 0 && len(l.listeners) == 0 {
-		l.told = true
+	if l.draining && !l.quietClosed && l.nconns == 0 && len(l.listeners) == 0 {
+		l.quietClosed = true
 		close(l.quiet)
 	}
 	timeout := l.timeout()
@@ -297,15 +297,15 @@ func (l *Loop) shutdown() {
 	}
 	l.settleCharge()
 	if err := l.drv.close(); err != nil {
-		l.log.Error("closing the event queue", "err", err)
+		l.log.Error("cannot close the event queue", "err", err)
 	}
 	if err := l.mail.close(); err != nil {
-		l.log.Error("closing the eventfd", "err", err)
+		l.log.Error("cannot close the eventfd", "err", err)
 	}
 	if l.kept > 0 || l.failed != nil {
 		// A worker may still be reading a kept frame, or the kernel a buffer:
 		// the memory stays mapped until the process ends.
-		l.log.Warn("requests unanswered at shutdown", "requests", l.kept)
+		l.log.Warn("requests still pending at shutdown", "requests", l.kept)
 		return
 	}
 	l.mem.close()

@@ -147,7 +147,7 @@ func (d *uringDriver) dispatch(e uring.CQE) {
 	case opSend, opPoll:
 		c := d.loop.conn(h)
 		if c == nil {
-			panic(fmt.Sprintf("netio: completion of kind %d for %+v, which is gone", k, h))
+			panic(fmt.Sprintf("netio: completion of kind %d for %+v, which is closed", k, h))
 		}
 		if k == opSend {
 			d.sent(c, e)
@@ -181,7 +181,7 @@ func (d *uringDriver) received(h handle, e uring.CQE) {
 	c := d.loop.conn(h)
 	if c == nil {
 		// Impossible: the slot is not freed until the receive has ended.
-		panic(fmt.Sprintf("netio: receive for %+v, which is gone", h))
+		panic(fmt.Sprintf("netio: receive for %+v, which is closed", h))
 	}
 	if id, ok := e.Buffer(); ok {
 		group := d.buffers.group(c.io.large)
@@ -233,11 +233,11 @@ func (d *uringDriver) receive(c *Conn) {
 		return
 	}
 	s := d.sqe()
-	if c.readLittle() {
+	if c.limitsReadAhead() {
 		c.io.large = false
 		s.PrepRecv(c.fd, smallGroup)
 	} else {
-		c.io.large = c.io.much && d.buffers.hasLarge(d.ring, d.loop)
+		c.io.large = c.io.wantsLargeBuffers && d.buffers.hasLarge(d.ring, d.loop)
 		s.PrepRecvMultishot(c.fd, groupOf(c.io.large))
 	}
 	s.UserData = userData(opReceive, c.handle)
@@ -311,7 +311,7 @@ func (d *uringDriver) detach(c *Conn) {
 		return
 	}
 	if err := unix.Shutdown(c.fd, unix.SHUT_RDWR); err != nil && err != unix.ENOTCONN {
-		d.loop.log.Error("shutting a socket down", "conn", c.id, "err", err)
+		d.loop.log.Error("cannot shut down a socket", "conn", c.id, "err", err)
 	}
 	d.endReceive(c)
 	switch c.output.wait {

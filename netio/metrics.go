@@ -58,7 +58,7 @@ type Stats struct {
 // loopStats are one loop's counters: written by its thread (wakeups by any),
 // read by Stats.
 type loopStats struct {
-	accepted, acceptRests, acceptsFull, rejectedPerIP, rejectedRate, crowdedOut, acceptErrors, idleClosed, stallClosed, outputStalled,
+	accepted, acceptPauses, acceptsFull, rejectedPerIP, rejectedRate, evicted, acceptErrors, idleClosed, stallClosed, outputStalled,
 	frameTimeouts, frameLengths, handshakesFull, tlsErrors, bytesEncrypted, bytesKernelTLS,
 	frames, bytesReceived,
 	bytesMemory, bytesSendfile, bytesCopied, bytesUnsendable, socketFull, coldWaits, sendStalls, sendStalled,
@@ -93,7 +93,7 @@ func (s *Server) LongestTurns() []time.Duration {
 // Stats returns the sum over all loops. Any goroutine may call it; the counters
 // are read one after another, not at one instant.
 func (s *Server) Stats() Stats {
-	t := Stats{InputBytes: s.budget.used.Load(), Handshakes: s.handshakes.underWay(), HandshakesDone: s.handshakes.done.Load()}
+	t := Stats{InputBytes: s.budget.used.Load(), Handshakes: s.handshakes.inProgress(), HandshakesDone: s.handshakes.done.Load()}
 	for _, l := range s.loops {
 		t.Connections += l.open.Load()
 		c := &l.stats
@@ -102,11 +102,11 @@ func (s *Server) Stats() Stats {
 			from *atomic.Int64
 		}{
 			{&t.Accepted, &c.accepted},
-			{&t.AcceptRests, &c.acceptRests},
+			{&t.AcceptRests, &c.acceptPauses},
 			{&t.AcceptsFull, &c.acceptsFull},
 			{&t.RejectedPerIP, &c.rejectedPerIP},
 			{&t.RejectedRate, &c.rejectedRate},
-			{&t.CrowdedOut, &c.crowdedOut},
+			{&t.CrowdedOut, &c.evicted},
 			{&t.AcceptErrors, &c.acceptErrors},
 			{&t.IdleClosed, &c.idleClosed},
 			{&t.StallClosed, &c.stallClosed},

@@ -69,10 +69,10 @@ func (o *output) busy() bool {
 	return len(o.buf) > 0 || o.file.n > 0 || o.gather != nil || o.wait != waitNothing
 }
 
-// standing reports whether the output is backed up in the given turn: the socket is full, or staged
+// backedUp reports whether the output is backed up in the given turn: the socket is full, or staged
 // data is still unsent. An asynchronous send counts only if it is late. With enough socket space,
 // it completes in the wait that submits it, which belongs to the next turn.
-func (o *output) standing(turn uint64) bool {
+func (o *output) backedUp(turn uint64) bool {
 	switch o.wait {
 	case waitNothing:
 		return len(o.buf) > 0 || o.file.n > 0
@@ -92,7 +92,7 @@ const unreadBytes = 4 << 10
 // high, because output queued in a turn is normally sent in the same turn.
 func (c *Conn) unread() bool {
 	o, s := &c.output, c.loop.srv
-	return o.standing(c.loop.turnNo) || o.queued > s.cfg.MaxQueuedOutputBytes || o.queued > unreadBytes && s.budget.begun()
+	return o.backedUp(c.loop.turnNo) || o.queued > s.cfg.MaxQueuedOutputBytes || o.queued > unreadBytes && s.budget.underPressure()
 }
 
 // pump sends output until none is ready, it has to wait, or turnBytes have been sent.
@@ -128,10 +128,10 @@ func (c *Conn) pump() {
 // The kernel buffers twice Config.SendBufferBytes of a connection's responses, or by default up to
 // 4 MiB (net.ipv4.tcp_wmem). That helps fast readers, but the memory is outside our budget:
 // thousands of clients that read nothing could use up the kernel's socket memory and still be
-// served. So while more than standingCrowd connections of a loop have unsent output, each sending
+// served. So while more than maxBackedUp connections of a loop have unsent output, each sending
 // socket accepts only sendAheadBytes beyond the peer's receive window.
 const (
-	standingCrowd  = 64
+	maxBackedUp    = 64
 	sendAheadBytes = 128 << 10
 )
 
@@ -140,10 +140,10 @@ const (
 func (c *Conn) boundSocket() {
 	o, n := &c.output, c.loop.stalled.len
 	switch {
-	case !o.bounded && n > standingCrowd:
+	case !o.bounded && n > maxBackedUp:
 		c.setSendAhead(sendAheadBytes)
 		o.bounded = true
-	case o.bounded && n < standingCrowd/2:
+	case o.bounded && n < maxBackedUp/2:
 		c.setSendAhead(0) // the system default
 		o.bounded = false
 	}
@@ -471,7 +471,7 @@ func (o *output) abandon(c *Conn) {
 		o.file = part{}
 	}
 	if o.gather != nil {
-		c.loop.giveBlock(o.gather)
+		c.loop.releaseBlock(o.gather)
 		o.gather = nil
 	}
 	o.left, o.queued = 0, 0
@@ -480,7 +480,7 @@ func (o *output) abandon(c *Conn) {
 // release frees the memory of output that has been sent or abandoned.
 func (o *output) release(l *Loop) {
 	for i, b := range o.blocks {
-		l.giveBlock(b)
+		l.releaseBlock(b)
 		o.blocks[i] = nil
 	}
 	o.blocks, o.buf, o.sealed = o.blocks[:0], nil, false

@@ -18,9 +18,9 @@ const (
 	// Large buffers are largeFactor times the size of small buffers, and fewerLarge times fewer.
 	largeFactor = 16
 	fewerLarge  = 32
-	// littleReceives is the number of consecutive small receives after which a connection switches
+	// maxSmallReceives is the number of consecutive small receives after which a connection switches
 	// back to small buffers.
-	littleReceives = 64
+	maxSmallReceives = 64
 )
 
 func groupOf(large bool) uint16 {
@@ -48,7 +48,7 @@ func (b *receiveBuffers) hasLarge(ring *uring.Ring, l *Loop) bool {
 	if b.large == nil && !b.refused {
 		var err error
 		if b.large, err = ring.NewBuffers(largeGroup, b.count, b.bytes); err != nil {
-			l.log.Warn("no large receive buffers, requests of many bytes will cost more", "err", err)
+			l.log.Warn("cannot allocate large receive buffers: large requests will use more CPU", "err", err)
 			b.large, b.refused = nil, true
 		}
 	}
@@ -83,13 +83,13 @@ func (b *receiveBuffers) close() error {
 func (c *Conn) fitBuffers(n, small int) (change bool) {
 	io := &c.io
 	if n >= small {
-		change, io.much, io.little = !io.much, true, 0
+		change, io.wantsLargeBuffers, io.smallReceives = !io.wantsLargeBuffers, true, 0
 		return change
 	}
-	if io.much {
-		io.little++
-		change = io.little == littleReceives
-		io.much = !change
+	if io.wantsLargeBuffers {
+		io.smallReceives++
+		change = io.smallReceives == maxSmallReceives
+		io.wantsLargeBuffers = !change
 	}
 	return change
 }

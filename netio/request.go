@@ -174,7 +174,7 @@ func (r *Request) answered() {
 func (r *Request) dropFrame() {
 	r.frame = nil
 	if r.kept != nil {
-		r.conn.loop.giveBlock(r.kept)
+		r.conn.loop.releaseBlock(r.kept)
 		r.kept = nil
 		r.conn.loop.kept--
 	}

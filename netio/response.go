@@ -52,7 +52,7 @@ func (w *Response) Write(p []byte) {
 	l := w.request.conn.loop
 	w.begin(l, len(p))
 	for len(p) > 0 {
-		k := copy(w.room(l, len(p)), p)
+		k := copy(w.space(l, len(p)), p)
 		w.extend(k)
 		p = p[k:]
 	}
@@ -82,13 +82,13 @@ func (w *Response) begin(l *Loop, hint int) {
 	if w.size > 0 {
 		return
 	}
-	clear(w.room(l, lengthBytes+hint)[:lengthBytes])
+	clear(w.space(l, lengthBytes+hint)[:lengthBytes])
 	w.extend(lengthBytes)
 }
 
-// room returns up to n bytes of free space after the last byte, allocating a block if the current
+// space returns up to n bytes of free space after the last byte, allocating a block if the current
 // block is full.
-func (w *Response) room(l *Loop, n int) []byte {
+func (w *Response) space(l *Loop, n int) []byte {
 	if len(w.tail) == 0 {
 		b := l.takeBlock(min(n, maxBlock))
 		w.blocks = append(w.blocks, b)
@@ -97,7 +97,7 @@ func (w *Response) room(l *Loop, n int) []byte {
 	return w.tail[:min(n, len(w.tail))]
 }
 
-// extend adds the first n bytes of the space returned by room to the response.
+// extend adds the first n bytes of the space returned by Response.space to the response.
 func (w *Response) extend(n int) {
 	if w.open {
 		p := &w.parts[len(w.parts)-1].p
@@ -130,7 +130,7 @@ func (w *Response) release(l *Loop) {
 		}
 	}
 	for _, b := range w.blocks {
-		l.giveBlock(b)
+		l.releaseBlock(b)
 	}
 	clear(w.parts)
 	clear(w.blocks)

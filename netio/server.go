@@ -31,8 +31,8 @@ type Server struct {
 	handshakes handshakes
 	kernelTLS  func() error // returns nil if the kernel can encrypt
 
-	doorMu sync.Mutex  // held for every call of cfg.Admission
-	full   []*listener // guarded by doorMu; listeners that wait for a connection or handshake slot
+	admissionMu sync.Mutex  // held for every call of cfg.Admission
+	full        []*listener // guarded by admissionMu; listeners that wait for a connection or handshake slot
 
 	mu        sync.Mutex
 	state     serverState // guarded by mu
@@ -62,7 +62,7 @@ func New(cfg Config, h Handler) (*Server, error) {
 	s.handshakes.init(&s.cfg)
 	s.kernelTLS = sync.OnceValue(func() error {
 		if cfg.NoSendfile {
-			return errors.New("sendfile is switched off")
+			return errors.New("sendfile is disabled")
 		}
 		return KernelTLS()
 	})

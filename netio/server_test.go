@@ -475,7 +475,7 @@ func TestManyConnectsAndDisconnects(t *testing.T) {
 						t.Error(err)
 						return
 					}
-					c.SetDeadline(time.Now().Add(patience))
+					c.SetDeadline(time.Now().Add(testTimeout))
 					switch (k + i) % 4 {
 					case 0: // nothing at all
 					case 1: // half a frame
@@ -553,7 +553,7 @@ func TestDrain(t *testing.T) {
 		onLoop(t, r.Conn().Loop(), func() {}) // it drains by now
 		busy.send([]byte("too late"))
 		if c, err := net.Dial("tcp", s.addr); err == nil {
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(testTimeout))
 			if _, err := c.Read(make([]byte, 1)); err == nil {
 				t.Error("a connection was served while draining")
 			}

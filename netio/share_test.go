@@ -20,9 +20,9 @@ func TestShareShrinks(t *testing.T) {
 		{"some wait", shareRequests / 2, false, shareRequests, 2},
 		{"many wait", 10 * shareRequests, false, shareRequests, 1},
 		{"long turn", 0, true, shareRequests, 1},
-		{"many wait for few", 10 * shareRequests, false, modestRequests, modestRequests},
-		{"few in a long turn", 0, true, modestRequests, modestRequests},
-		{"one more than few", 10 * shareRequests, true, modestRequests + 1, 1},
+		{"many wait for few", 10 * shareRequests, false, typicalInFlight, typicalInFlight},
+		{"few in a long turn", 0, true, typicalInFlight, typicalInFlight},
+		{"one more than few", 10 * shareRequests, true, typicalInFlight + 1, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := &Loop{srv: &Server{}, start: time.Now(), turnNo: 1, later: make([]*Conn, tt.waiting)}
@@ -34,7 +34,7 @@ func TestShareShrinks(t *testing.T) {
 			c := &Conn{loop: l}
 			frames := bytes.Repeat([]byte{0, 0, 0, 1, 'x'}, tt.here)
 			n := 0
-			for !c.shareSpent() {
+			for !c.shareExhausted() {
 				c.beginShare(frames[5*n:])
 				c.takeShare()
 				n++
@@ -44,7 +44,7 @@ func TestShareShrinks(t *testing.T) {
 				t.Errorf("share of %d requests, want %d", n, tt.want)
 			}
 			l.turnNo++
-			if c.shareSpent() {
+			if c.shareExhausted() {
 				t.Error("nothing left for the next turn")
 			}
 		})

@@ -137,7 +137,7 @@ func TestRecordsSentBeforeTheKernel(t *testing.T) {
 			if tickets {
 				want = 2
 			}
-			if n, err := k.following(lastRecord(wire.got)); n != want || err != nil {
+			if n, err := k.nextSequence(lastRecord(wire.got)); n != want || err != nil {
 				t.Errorf("tickets %v, mutual %v: the answer is record %d (%v), want %d", tickets, mutual, n, err, want)
 			}
 			if err := s.Close(); err != nil {

@@ -116,7 +116,7 @@ func TestFailedHandshakes(t *testing.T) {
 				c.send([]byte("a request"))
 				c.expectEnd()
 			}},
-			"client_gone": {"went away", func(c *client) {
+			"client_gone": {"disconnected", func(c *client) {
 				if _, err := c.Write([]byte{22, 3}); err != nil {
 					t.Fatal(err)
 				}
@@ -202,7 +202,7 @@ func TestTLSClientAtPlaintextPort(t *testing.T) {
 func TestSilentClientsMakeRoom(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{MaxHandshakes: 3}, &testHandler{})
-		onLoop(t, s.loops[0], func() { s.handshakes.patience = time.Millisecond })
+		onLoop(t, s.loops[0], func() { s.handshakes.stallTimeout = time.Millisecond })
 		for range 10 {
 			s.dialPlain()
 		}
@@ -219,7 +219,7 @@ func TestSilentClientsMakeRoom(t *testing.T) {
 func TestSlowClientsMakeRoom(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{MaxHandshakes: 3, HandshakeTimeout: time.Hour}, &testHandler{})
-		onLoop(t, s.loops[0], func() { s.handshakes.patience = 500 * time.Millisecond })
+		onLoop(t, s.loops[0], func() { s.handshakes.stallTimeout = 500 * time.Millisecond })
 		var all sync.WaitGroup
 		defer all.Wait()
 		done := make(chan struct{})

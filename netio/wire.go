@@ -30,7 +30,7 @@ func (moreInput) Error() string   { return "netio: no more input yet" }
 func (moreInput) Timeout() bool   { return true }
 func (moreInput) Temporary() bool { return true }
 
-var errNotTaken = errors.New("netio: the peer does not take the messages of TLS")
+var errNotTaken = errors.New("netio: peer is not reading TLS control messages")
 
 // wire is the net.Conn that crypto/tls uses. During the handshake it wraps the socket, and its
 // calls block. Afterwards the loop owns it, and it works on memory: Read returns bytes that the
@@ -51,15 +51,15 @@ type wire struct {
 	notices []byte // control records written by crypto/tls: alerts and replies to key updates
 
 	// For the kernel's TLS.
-	keys   bool   // the handshake must record secret and last
-	secret []byte // traffic secret for sending
-	last   []byte // latest record sent
-	kernel bool   // the kernel encrypts, and crypto/tls no longer sends
-	spoke  bool   // crypto/tls tried to send although the kernel encrypts; Read returns no more data
+	keys           bool   // the handshake must record secret and last
+	secret         []byte // traffic secret for sending
+	last           []byte // latest record sent
+	kernel         bool   // the kernel encrypts, and crypto/tls no longer sends
+	writeAttempted bool   // crypto/tls tried to send although the kernel encrypts; Read returns no more data
 }
 
 func (w *wire) Read(p []byte) (int, error) {
-	if len(w.in) == 0 || w.spoke {
+	if len(w.in) == 0 || w.writeAttempted {
 		if w.sock == nil {
 			return 0, errMoreInput
 		}
@@ -94,7 +94,7 @@ func (w *wire) Write(p []byte) (int, error) {
 		}
 		return w.sock.Write(p)
 	case w.kernel:
-		w.spoke = true
+		w.writeAttempted = true
 	case w.block != nil:
 		n := copy(w.block[w.used:], p)
 		w.used += n

@@ -38,7 +38,7 @@ type job struct {
 
 func (j *job) bytes() int64 { return int64(len(j.pieces)) << pieceShift }
 
-// enqueue queues piece p, in state pieceComing, to be read for s.
+// enqueue queues piece p, in state pieceLoading, to be read for s.
 func (d *device) enqueue(s *stream, p *piece) {
 	s.queue = append(s.queue, p)
 	d.queued++

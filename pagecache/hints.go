@@ -39,8 +39,8 @@ func Resident(fd int, off int64, n int) (bool, error) {
 // if cachestat(2) is unavailable.
 func missingPages(fd int, off, n int64) (missing, known bool) {
 	first, last := off/pageBytes, (off+n-1)/pageBytes
-	there, known := cachedPages(fd, first*pageBytes, (last-first+1)*pageBytes)
-	return there < uint64(last-first+1), known
+	present, known := cachedPages(fd, first*pageBytes, (last-first+1)*pageBytes)
+	return present < uint64(last-first+1), known
 }
 
 // noCachestat is set once the kernel has refused cachestat(2).

@@ -8,10 +8,10 @@ import (
 const (
 	// maxGap bounds the gap between reads. With 512 KiB per read, readers get at least 260 MB/s.
 	maxGap = 2 * time.Millisecond
-	// If commits are still late after the gap has been at least wideGap for cureTime, reads are not
+	// If commits are still late after the gap has been at least wideGap for blameTime, reads are not
 	// the cause.
-	wideGap  = maxGap * 9 / 10
-	cureTime = time.Second
+	wideGap   = maxGap * 9 / 10
+	blameTime = time.Second
 	// latePercent is the percentage of the usual latency above which a commit is late. Requests may
 	// take twice as long during reads, but part of that time is spent in the event loops.
 	latePercent = 140
@@ -20,13 +20,13 @@ const (
 	gapStep = 20 * time.Microsecond
 	// gapHalfLife makes the gap decay over time, in case there are too few commits to narrow it.
 	gapHalfLife = 10 * time.Second
-	// leastUsual is the lower bound of the usual commit latency. Waking a thread can take that
+	// minBaseline is the lower bound of the usual commit latency. Waking a thread can take that
 	// long, and fewer reads would not help.
-	leastUsual = 500 * time.Microsecond
-	// usualStep controls the estimate of the usual latency, which rises by 1/32 after a slower
+	minBaseline = 500 * time.Microsecond
+	// baselineStep controls the estimate of the usual latency, which rises by 1/32 after a slower
 	// commit. It falls 100 times more slowly, so it settles at the p99 of the last few thousand
 	// commits.
-	usualStep = 32
+	baselineStep = 32
 	// forgetStep controls how the estimate decays with each commit that overlaps reads, since such
 	// commits cannot be used as samples. An estimate that is too high is thus tested again within
 	// minutes.
@@ -50,18 +50,18 @@ const (
 // commits widen the gap between reads, and other commits narrow it. If reads do not delay commits,
 // there is no gap.
 type pacer struct {
-	usual  time.Duration // p99 commit latency when reads do not interfere
-	gap    time.Duration // time between the starts of two reads, last decayed at asked
-	narrow time.Time     // when a commit last found gap below wideGap
-	asked  time.Time     // when the last read called reserve
-	turn   time.Time     // the start time given to the last paced read
-	credit int64         // bytes that may be read without a gap
+	baseline time.Duration // p99 commit latency when reads do not interfere
+	gap      time.Duration // time between the starts of two reads, last decayed at asked
+	narrow   time.Time     // when a commit last found gap below wideGap
+	asked    time.Time     // when the last read called reserve
+	turn     time.Time     // the start time given to the last paced read
+	credit   int64         // bytes that may be read without a gap
 }
 
 // committed updates the gap and the usual latency after a commit of the given size.
 func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	took, reading := ended.Sub(began), began.Sub(p.asked) < readsLinger
-	p.usual = max(p.usual, leastUsual)
+	p.baseline = max(p.baseline, minBaseline)
 	if reading {
 		p.credit = min(p.credit+catchUpFactor*bytes, maxCredit)
 		p.gap = min(max(0, p.gap+p.widening(took)), maxGap)
@@ -70,19 +70,19 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 		p.narrow = ended
 	}
 	switch {
-	case reading && ended.Sub(p.narrow) < cureTime: // the reads may be to blame
-		p.usual -= p.usual / forgetStep
-	case took > p.usual:
-		p.usual += p.usual / usualStep
+	case reading && ended.Sub(p.narrow) < blameTime: // the reads may be to blame
+		p.baseline -= p.baseline / forgetStep
+	case took > p.baseline:
+		p.baseline += p.baseline / baselineStep
 	default:
-		p.usual -= p.usual / (100 * usualStep)
+		p.baseline -= p.baseline / (100 * baselineStep)
 	}
 }
 
 // widening returns the change of the gap after a commit that overlapped reads. A very slow commit
 // has delayed many requests, so it counts proportionally more.
 func (p *pacer) widening(took time.Duration) time.Duration {
-	if late := p.usual * latePercent / 100; took > late {
+	if late := p.baseline * latePercent / 100; took > late {
 		return gapStep * (took / late)
 	}
 	return -gapStep / 100

@@ -104,14 +104,14 @@ func TestPacerLearnsThatCommitsHaveBecomeSlow(t *testing.T) {
 // The usual time of a burst of writes does not excuse late commits for as long as reads go on.
 func TestPacerForgetsBesideReads(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
-	p := pacer{usual: 20 * time.Millisecond, asked: now, turn: now}
+	p := pacer{baseline: 20 * time.Millisecond, asked: now, turn: now}
 	for range 600_000 {
 		now = now.Add(time.Millisecond)
 		p.reserve(now, pieceBytes)
 		p.committed(now, now.Add(200*time.Microsecond), 0)
 	}
 	if p.committed(now, now.Add(10*time.Millisecond), 0); p.gap == 0 {
-		t.Errorf("after 10 minutes of commits of 0.2 ms one of 10 ms is not late: the usual time is %v", p.usual)
+		t.Errorf("after 10 minutes of commits of 0.2 ms one of 10 ms is not late: the usual time is %v", p.baseline)
 	}
 }
 

@@ -36,9 +36,9 @@ func (k pieceKey) offset() int64 { return k.index << pieceShift }
 type pieceState uint8
 
 const (
-	pieceComing pieceState = iota + 1 // waits to be read, or is being read
-	pieceCached                       // in the page cache, as far as we know
-	piecePassed                       // cached, and to be dropped soon
+	pieceLoading pieceState = iota + 1 // waits to be read, or is being read
+	pieceCached                        // in the page cache, as far as we know
+	piecePassed                        // cached, and to be dropped soon
 )
 
 // piece is an entry of pieceTable. prev and next link cached and passed pieces in LRU order.
@@ -76,10 +76,10 @@ func newPieceTable(limit int) *pieceTable {
 // get returns a piece, or nil if it is not tracked.
 func (t *pieceTable) get(k pieceKey) *piece { return t.index[k] }
 
-// queue adds an untracked piece in state pieceComing.
+// queue adds an untracked piece in state pieceLoading.
 func (t *pieceTable) queue(k pieceKey, keep bool) *piece {
 	p := t.take(k)
-	p.state, p.keep = pieceComing, keep
+	p.state, p.keep = pieceLoading, keep
 	return p
 }
 
@@ -120,7 +120,7 @@ func (t *pieceTable) touch(p *piece) {
 
 // remove forgets a piece.
 func (t *pieceTable) remove(p *piece) {
-	if p.state != pieceComing {
+	if p.state != pieceLoading {
 		t.unlink(p)
 	}
 	delete(t.index, p.key)

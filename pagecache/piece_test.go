@@ -50,7 +50,7 @@ func TestPieceTableAgainstModel(t *testing.T) {
 			for index := range int64(8) {
 				k := pieceKey{file, index}
 				p := table.get(k)
-				if known := slices.Contains(model, k) || coming[k]; known != (p != nil) || p != nil && (p.key != k || (p.state == pieceComing) != coming[k]) {
+				if known := slices.Contains(model, k) || coming[k]; known != (p != nil) || p != nil && (p.key != k || (p.state == pieceLoading) != coming[k]) {
 					t.Fatalf("%v: %+v, cached %v, coming %v", k, p, model, coming)
 				}
 			}

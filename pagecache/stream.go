@@ -10,11 +10,11 @@ const (
 	// to that stream. A reader asks again for data that it received only in part, and readers this
 	// close together count as one.
 	streamSlack = 1 << 20
-	// passedBehind is how far a reader must be past a piece before the piece counts as passed.
-	passedBehind = 2 << 20
-	// nearBehind is the largest distance at which passed pieces are kept for a second reader that
+	// passedDistance is how far a reader must be past a piece before the piece counts as passed.
+	passedDistance = 2 << 20
+	// nearDistance is the largest distance at which passed pieces are kept for a second reader that
 	// follows the first.
-	nearBehind = 64 << 20
+	nearDistance = 64 << 20
 	// streamIdle is the idle time after which no pieces are kept for a reader.
 	streamIdle = 10 * time.Second
 	// streamKept is the idle time after which a stream is removed, along with its reference to a
@@ -142,7 +142,7 @@ func (t *streamTable) share(total int, now time.Time) int {
 func (t *streamTable) near(k pieceKey, now time.Time) bool {
 	end := k.offset() + pieceBytes
 	for _, s := range t.files[k.file] {
-		if behind := end - (s.next - passedBehind); behind > 0 && behind <= nearBehind+passedBehind && now.Sub(s.used) < streamIdle {
+		if behind := end - (s.next - passedDistance); behind > 0 && behind <= nearDistance+passedDistance && now.Sub(s.used) < streamIdle {
 			return true
 		}
 	}

@@ -160,7 +160,7 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 	for i := first; i <= last && known; i++ {
 		p := w.pieces.get(pieceKey{r.ID, i})
 		known = p != nil
-		cached = known && cached && p.state != pieceComing
+		cached = known && cached && p.state != pieceLoading
 	}
 	suspect := w.suspects[r.ID] > 0
 	if !known || suspect && cached {
@@ -168,14 +168,14 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 		// Probe whole pieces, because the table tracks whole pieces.
 		from := first << pieceShift
 		to := min((last+1)<<pieceShift, max(r.Size, r.Off+int64(r.N)))
-		there, err := w.cfg.disk.resident(r.FD, from, int(to-from))
+		present, err := w.cfg.disk.resident(r.FD, from, int(to-from))
 		if err != nil { // unsupported, or an error that the sender will hit and report
 			w.stalled.Add(1)
 			return true
 		}
 		w.mu.Lock()
 		switch {
-		case there:
+		case present:
 			w.foundLocked(r.ID, first, last)
 		case cached:
 			w.evictedLocked(r.ID)
@@ -186,21 +186,21 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 }
 
 func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake func()) bool {
-	left, ours := 0, false
+	left, warmed := 0, false
 	keep := r.Tail || w.streams.readOften(r.ID, max(r.Size, r.Off+int64(r.N)))
 	for i := first; i <= last; i++ {
 		switch p := w.pieces.get(pieceKey{r.ID, i}); {
-		case p == nil || p.state == pieceComing:
+		case p == nil || p.state == pieceLoading:
 			left++
 		default:
 			w.pieces.touch(p)
 			p.keep = p.keep || keep
-			ours = ours || p.warmed
+			warmed = warmed || p.warmed
 		}
 	}
 	s := w.streams.find(r.ID, r.Off)
-	goesOn := s != nil
-	if s == nil && (left > 0 || ours) {
+	sequential := s != nil
+	if s == nil && (left > 0 || warmed) {
 		s = w.newStreamLocked(r)
 	}
 	if s == nil {
@@ -208,7 +208,7 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 		return true
 	}
 	s.file, s.keep = r.File, keep
-	if ours && goesOn && r.Off+int64(r.N) > s.next {
+	if warmed && sequential && r.Off+int64(r.N) > s.next {
 		// Read ahead at least one range. Otherwise the sender would trigger the kernel's read-ahead.
 		s.ahead = max(s.ahead, int(last-first)+1)
 	}
@@ -218,7 +218,7 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 		w.resident.Add(1)
 	case w.waitLocked(s, r.ID, first, last, left, wake):
 		w.warmed.Add(1)
-		if goesOn || s.ahead > 0 { // a sequential reader whose read-ahead was too small
+		if sequential || s.ahead > 0 { // a sequential reader whose read-ahead was too small
 			s.ahead = max(2*s.ahead, firstAhead)
 		}
 	default:
@@ -256,7 +256,7 @@ func (w *Warmer) waitLocked(s *stream, id FileID, first, last int64, left int, w
 			p = w.pieces.queue(k, s.keep)
 			s.dev.enqueue(s, p)
 		}
-		if p.state == pieceComing {
+		if p.state == pieceLoading {
 			p.waiters = append(p.waiters, wait)
 		}
 	}
@@ -285,7 +285,7 @@ func (w *Warmer) readAheadLocked(s *stream, from, size int64, now time.Time) {
 // passLocked queues the pieces that the reader has passed for dropping. It skips pieces that the
 // Warmer did not load and pieces marked keep.
 func (w *Warmer) passLocked(s *stream) {
-	to := (s.next - passedBehind) >> pieceShift / folioPieces * folioPieces
+	to := (s.next - passedDistance) >> pieceShift / folioPieces * folioPieces
 	for ; s.passedTo < to; s.passedTo++ {
 		p := w.pieces.get(pieceKey{s.id, s.passedTo})
 		if p != nil && p.state == pieceCached && p.warmed && !p.keep {

@@ -73,7 +73,7 @@ func TestWhatIsPassedIsDropped(t *testing.T) {
 		rd := r.reader(f)
 		rd.through(f.size, time.Millisecond)
 		r.settle()
-		if n := r.disk.count(f.id); n > passedLag+passedBehind/pieceBytes+dropAtOnce+1 {
+		if n := r.disk.count(f.id); n > passedLag+passedDistance/pieceBytes+dropAtOnce+1 {
 			t.Errorf("%d pieces are still cached", n)
 		}
 		if r.disk.dropped[here] != 0 || !r.disk.cached[here] {
@@ -98,7 +98,7 @@ func TestFileThatIsReadOverAndOverStays(t *testing.T) {
 			r.settle()
 			return r.Stats().WarmedBytes - before, r.disk.count(f.id)
 		}
-		const few = passedLag + passedBehind/pieceBytes + dropAtOnce + 1
+		const few = passedLag + passedDistance/pieceBytes + dropAtOnce + 1
 		for i := range 2 {
 			if _, cached := pass(); cached > few {
 				t.Errorf("%d pieces are cached after pass %d", cached, i+1)
@@ -162,7 +162,7 @@ func TestReadersNearEachOtherShare(t *testing.T) {
 		if n, again := r.disk.loadCounts(f.id); n != 800 || again > 80 {
 			t.Errorf("%d of 800 pieces were read, %d again", n, again)
 		}
-		if n := r.disk.count(f.id); n > passedLag+passedBehind/pieceBytes+dropAtOnce+1 {
+		if n := r.disk.count(f.id); n > passedLag+passedDistance/pieceBytes+dropAtOnce+1 {
 			t.Errorf("%d pieces are still cached when both have passed", n)
 		}
 		if s := r.Stats(); s.Readers != 2 {
@@ -508,7 +508,7 @@ func TestReadyAllocatesNothing(t *testing.T) {
 
 // A commit that stalls beside reads slows them down.
 func TestLateCommitSlowsReads(t *testing.T) {
-	const stall = maxGap / gapStep * leastUsual * latePercent / 100
+	const stall = maxGap / gapStep * minBaseline * latePercent / 100
 	for name, commit := range map[string]func(*Commits){
 		"at the device": func(c *Commits) {
 			began := c.Begin(0)

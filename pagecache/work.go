@@ -83,8 +83,8 @@ func (w *Warmer) isCold(s *stream, fd int, k pieceKey) bool {
 	if s.survey.wasCold(w.cfg.disk, fd, k.index) {
 		return true
 	}
-	there, err := w.cfg.disk.resident(fd, k.offset(), pieceBytes) // it may have been evicted since
-	return err != nil || !there
+	present, err := w.cfg.disk.resident(fd, k.offset(), pieceBytes) // it may have been evicted since
+	return err != nil || !present
 }
 
 // doneLocked updates the pieces of a finished job and returns the wake functions to call.

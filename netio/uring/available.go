@@ -85,20 +85,20 @@ func (r *Ring) check() error {
 	if r.flags&SetupSingleIssuer == 0 {
 		// Multishot receive (Linux 6.0) cannot be probed, so require the setup flags of Linux 6.1
 		// instead.
-		return &UnavailableError{Step: "setting up a ring", Reason: "the kernel lacks multishot receive, Linux 6.1 has it"}
+		return &UnavailableError{Step: "setting up a ring", Reason: "the kernel lacks multishot receive; use Linux 6.1 or later"}
 	}
 	ok, err := r.supports(OpNop, OpFsync, OpPollAdd, OpAccept, OpAsyncCancel, OpRead, OpSend, OpRecv)
 	if err != nil {
-		return unavailable("asking for the operations", err)
+		return unavailable("probing the supported operations", err)
 	}
 	if !ok {
-		return &UnavailableError{Step: "asking for the operations", Reason: "the kernel lacks one that is needed"}
+		return &UnavailableError{Step: "probing the supported operations", Reason: "the kernel lacks a required operation"}
 	}
 	b, err := r.NewBuffers(0, 2, 64)
 	if err != nil {
 		return unavailable("providing buffers", err)
 	}
-	return errors.Join(r.tryNop(), unavailable("taking buffers back", b.Close()))
+	return errors.Join(r.tryNop(), unavailable("unregistering buffers", b.Close()))
 }
 
 func (r *Ring) tryNop() error {

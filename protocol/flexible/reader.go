@@ -30,7 +30,7 @@ func (r *Reader) Len() int { return len(r.b) }
 // Finish returns the first error. Unread bytes count as an error.
 func (r *Reader) Finish() error {
 	if len(r.b) > 0 {
-		r.Fail("%d bytes too many", len(r.b))
+		r.Fail("%d trailing bytes", len(r.b))
 	}
 	return r.err
 }

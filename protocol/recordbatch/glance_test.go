@@ -56,7 +56,7 @@ func TestGlance(t *testing.T) {
 // sameAsParse compares the two readers on the record at the start of b, and reports whether glance took it.
 func sameAsParse(t *testing.T, b []byte) bool {
 	t.Helper()
-	got, n := glance(b)
+	got, n := parseRecordFast(b)
 	if n == 0 {
 		return false
 	}

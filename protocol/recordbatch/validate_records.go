@@ -51,7 +51,7 @@ func (v *validation) plain() error {
 		if len(rest) == 0 {
 			return v.o.parseError(errRecordsEnd)
 		}
-		view, n := glance(rest)
+		view, n := parseRecordFast(rest)
 		if n == 0 {
 			var err error
 			if n, err = r.parse(rest); err != nil {
@@ -72,10 +72,10 @@ func (v *validation) plain() error {
 	return nil
 }
 
-// glance is the fast path for parsing the record at the start of b; n is the record's size. It
+// parseRecordFast is the fast path for parsing the record at the start of b; n is the record's size. It
 // handles only the common case: no headers, and varints of at most two bytes. For all other
 // records, valid or not, n is 0 and the caller must use Record.parse.
-func glance(b []byte) (r recordView, n int) {
+func parseRecordFast(b []byte) (r recordView, n int) {
 	const most = 2 + 1 + 2 + 2 + 2 // length, attributes, timestamp delta, offset delta, size of the key
 	if len(b) < most {
 		return r, 0

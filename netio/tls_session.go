@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// secured is the TLS state of a connection after the handshake. crypto/tls runs on the loop, where
+// tlsSession is the TLS state of a connection after the handshake. crypto/tls runs on the loop, where
 // it reads and writes only memory buffers and never blocks.
-type secured struct {
+type tlsSession struct {
 	conn    *tls.Conn
 	wire    *wire
 	state   *tls.ConnectionState
@@ -63,7 +63,7 @@ func (c *Conn) decrypt(p []byte) {
 	if len(t.wire.notices) > 0 {
 		l.enqueue(c)
 	}
-	if t.wire.spoke {
+	if t.wire.writeAttempted {
 		c.Finish(errKeyUpdate) // a key update is the only client message that needs a TLS reply
 	}
 	c.settle()
