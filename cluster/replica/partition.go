@@ -193,8 +193,8 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	acked, _ := p.advance()
 	early := p.takeEarly()
 	p.mu.Unlock()
+	p.signal() // before the acknowledgements: see tell
 	acked.Done(nil)
-	p.signal()
 	p.goOn(early)
 }
 

@@ -1,0 +1,40 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/engine"
+)
+
+// When a metadata change shrinks the ISR and so commits records, consumers are woken before the
+// producer is acknowledged. Otherwise a fetch session could skip the partition after the
+// acknowledgement.
+func TestLeadSignalsBeforeAcknowledging(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(time.Second)
+	s.idleDisks = []int32{3}
+	leader := s.nodes[0]
+	p, _ := leader.m.Partition("t", 0)
+	info, err := p.Append(s.record(), AnyEpoch, true, engine.AppendOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.run(20 * time.Millisecond)
+	signals, acknowledged := p.Signals(ReadUncommitted), false
+	already, err := p.WaitAppended(info, true, whenReached(func(err error) {
+		acknowledged = err == nil
+		if p.Signals(ReadUncommitted) == signals {
+			t.Error("the producer was acknowledged before the consumers were woken")
+		}
+	}), 0)
+	if already || err != nil {
+		t.Fatalf("the append does not wait for broker 3: %v, %v", already, err)
+	}
+	s.change(&metadata.PartitionChangeRecord{TopicID: testID, ISR: []int32{1, 2}})
+	leader.publish()
+	if !acknowledged {
+		t.Error("the smaller ISR did not commit the record")
+	}
+}
