@@ -247,7 +247,7 @@ func TestCostlyProducesKeepTheirOrder(t *testing.T) {
 			}
 			offset++
 		}
-		if n := b.front.MostWaiting(); n == 0 {
+		if n := b.front.PeakQueued(); n == 0 {
 			t.Error("no worker was asked")
 		}
 	})
@@ -278,7 +278,7 @@ func TestProduceToManyPartitions(t *testing.T) {
 		if part := resp.Topics[0].Partitions[0]; part.ErrorCode != 0 || part.BaseOffset != 1 {
 			t.Fatalf("%+v", part)
 		}
-		if n := b.front.MostWaiting(); n == 0 {
+		if n := b.front.PeakQueued(); n == 0 {
 			t.Error("no worker was asked")
 		}
 	})

@@ -31,12 +31,12 @@ func (p *Partition) DeleteRecords(offset int64, timeout time.Duration, done func
 		d.Reached(0, nil)
 		return
 	}
-	if p.state.others == nil { // this broker has become a follower, and its log was truncated
+	if p.state.asLeader == nil { // this broker has become a follower, and its log was truncated
 		p.mu.Unlock()
 		done(-1, errNotLeader)
 		return
 	}
-	p.state.others.deletions.Wait(start, d, 0)
+	p.state.asLeader.deletions.Wait(start, d, 0)
 	p.mu.Unlock()
 	p.m.cfg.Clock.AfterFunc(timeout, func() { d.Reached(0, errDeletionTimedOut) })
 }
@@ -78,12 +78,12 @@ func (p *Partition) deleteBelow(offset int64) (int64, *protocol.Error) {
 // not reported its offset yet. Called with mu held.
 func (p *Partition) lowWatermark() int64 {
 	low := p.log.LogStartOffset()
-	if p.state.others == nil {
+	if p.state.asLeader == nil {
 		return low
 	}
 	image := p.m.cfg.Image()
-	for i := range p.state.others.followers {
-		f := &p.state.others.followers[i]
+	for i := range p.state.asLeader.followers {
+		f := &p.state.asLeader.followers[i]
 		if b, ok := image.Broker(f.id); ok && b.Active() {
 			low = min(low, f.start)
 		}
@@ -91,16 +91,16 @@ func (p *Partition) lowWatermark() int64 {
 	return low
 }
 
-// startedAnew removes and returns the deletions that all live replicas have applied. Called with mu held.
-func (p *Partition) startedAnew() *purgatory.Waiters {
-	if p.state.others == nil || p.state.others.deletions.Len() == 0 {
+// takeCompletedDeletions removes and returns the deletions that all live replicas have applied. Called with mu held.
+func (p *Partition) takeCompletedDeletions() *purgatory.Waiters {
+	if p.state.asLeader == nil || p.state.asLeader.deletions.Len() == 0 {
 		return nil
 	}
-	return p.state.others.deletions.Take(p.lowWatermark())
+	return p.state.asLeader.deletions.Take(p.lowWatermark())
 }
 
 // allDeletions removes and returns all pending deletions.
-func (o *others) allDeletions() *purgatory.Waiters {
+func (o *leaderState) allDeletions() *purgatory.Waiters {
 	if o == nil {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 type FetchContext struct {
 	// Partitions lists the partitions to read, in order. Quiet partitions of a session are left out.
 	Partitions []FetchPartition
-	told       []int
+	included   []int
 	quiet      []*sessionWatch // by result index: the watch if the partition became quiet, else nil
 	awaited    []*sessionWatch // the watches that Wait registers
 	cache      *SessionCache
@@ -32,7 +32,7 @@ type FetchHead struct {
 // Begin looks up or creates the session of a request and resets x for that request. x copies what it
 // needs from h, except for the topic names, which it shares.
 func (c *SessionCache) Begin(h *FetchHead, x *FetchContext) *protocol.Error {
-	*x = FetchContext{Partitions: x.Partitions[:0], told: x.told[:0], quiet: x.quiet[:0], awaited: x.awaited[:0], cache: c}
+	*x = FetchContext{Partitions: x.Partitions[:0], included: x.included[:0], quiet: x.quiet[:0], awaited: x.awaited[:0], cache: c}
 	if h.SessionEpoch == FinalEpoch || h.SessionEpoch == InitialEpoch {
 		c.beginFull(h, x)
 		return nil
@@ -85,7 +85,7 @@ func (c *SessionCache) beginFull(h *FetchHead, x *FetchContext) {
 // begin is Begin for an incremental fetch, which lists only the changes to the session.
 func (s *FetchSession) begin(h *FetchHead, x *FetchContext) *protocol.Error {
 	s.mu.Lock()
-	if err := s.refuse(h); err != nil {
+	if err := s.checkRequest(h); err != nil {
 		s.mu.Unlock()
 		return err
 	}
@@ -100,19 +100,19 @@ func (s *FetchSession) begin(h *FetchHead, x *FetchContext) *protocol.Error {
 		for _, p := range s.parts {
 			p.Isolation = h.Isolation
 		}
-		s.noteAll()
+		s.markAllToRead()
 	}
 	for i := range h.Partitions {
 		s.put(&h.Partitions[i])
 	}
 	var left []*sessionWatch
 	for _, k := range h.Forgotten {
-		if w := s.leave(k); w != nil {
+		if w := s.remove(k); w != nil {
 			left = append(left, w)
 		}
 	}
 	if len(h.Forgotten) > 0 {
-		s.settle()
+		s.dropUnchanged()
 		s.shrink()
 	}
 	x.session, x.epoch, x.subscribed = s, s.epoch, len(s.parts)
@@ -122,8 +122,8 @@ func (s *FetchSession) begin(h *FetchHead, x *FetchContext) *protocol.Error {
 	return nil
 }
 
-// refuse returns an error if the request may not continue the session. Called with mu held.
-func (s *FetchSession) refuse(h *FetchHead) *protocol.Error {
+// checkRequest returns an error if the request may not continue the session. Called with mu held.
+func (s *FetchSession) checkRequest(h *FetchHead) *protocol.Error {
 	switch {
 	case s.epoch != h.SessionEpoch:
 		return protocol.Errorf(protocol.InvalidFetchSessionEpoch, "fetch session %d expects epoch %d, not %d", h.SessionID, s.epoch, h.SessionEpoch)
@@ -144,7 +144,7 @@ func (x *FetchContext) SessionID() int32 {
 }
 
 // InSession reports whether the fetch belongs to a session. Only such a fetch may call Wait, Unwait
-// and Again.
+// and Refresh.
 func (x *FetchContext) InSession() bool { return x.session != nil }
 
 // Quiet returns the number of session partitions that are not read because they have not changed.
@@ -172,7 +172,7 @@ func (x *FetchContext) Wait(w Waiter, parts []*Partition) {
 		}
 	}
 	x.awaited = x.awaited[:0]
-	for _, p := range s.news {
+	for _, p := range s.toRead {
 		p.counted = 0
 		if p.watch != nil {
 			x.awaited = append(x.awaited, p.watch)
@@ -201,20 +201,20 @@ func (x *FetchContext) Unwait(w Waiter) {
 	s.mu.Unlock()
 }
 
-// Again rebuilds x.Partitions after a wait. It fails if another request has used the session in the
+// Refresh rebuilds x.Partitions after a wait. It fails if another request has used the session in the
 // meantime.
-func (x *FetchContext) Again() *protocol.Error {
+func (x *FetchContext) Refresh() *protocol.Error {
 	s := x.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.epoch != x.epoch {
-		return s.movedOn()
+		return s.errSuperseded()
 	}
 	x.Partitions = s.list(x.Partitions[:0])
 	return nil
 }
 
-func (s *FetchSession) movedOn() *protocol.Error {
+func (s *FetchSession) errSuperseded() *protocol.Error {
 	return protocol.Errorf(protocol.InvalidFetchSessionEpoch, "fetch session %d was used by another request meanwhile", s.ID)
 }
 
@@ -231,36 +231,36 @@ func (x *FetchContext) GiveUp() int32 {
 // Finish returns the indexes of the results that belong in the response, in order, and records in the
 // session what the client is sent. parts is as for Wait. Finish fails if another request used the
 // session while the fetch waited.
-func (x *FetchContext) Finish(results []FetchResult, parts []*Partition) (told []int, err *protocol.Error) {
+func (x *FetchContext) Finish(results []FetchResult, parts []*Partition) (included []int, err *protocol.Error) {
 	s := x.session
 	if s == nil {
 		for i := range results {
-			x.told = append(x.told, i)
+			x.included = append(x.included, i)
 		}
-		return x.told, nil
+		return x.included, nil
 	}
 	s.mu.Lock()
 	if s.epoch != x.epoch {
 		s.mu.Unlock()
-		return nil, s.movedOn()
+		return nil, s.errSuperseded()
 	}
 	for i := range results {
 		r, p := &results[i], x.Partitions[i].state
-		if p.tell(r) || x.full {
-			x.told = append(x.told, i)
+		if p.markSent(r) || x.full {
+			x.included = append(x.included, i)
 		}
 		if r.Range != nil { // move it to the end of the read order, for fairness
 			s.lastTurn++
 			p.turn = s.lastTurn
 		}
 		if r.quiet() {
-			p.news = false
+			p.listed = false
 			x.quiet = append(x.quiet, p.watchOf(parts[i]))
 		} else {
 			x.quiet = append(x.quiet, nil)
 		}
 	}
-	s.settle()
+	s.dropUnchanged()
 	s.mu.Unlock()
 	for i, w := range x.quiet {
 		if w != nil {
@@ -268,5 +268,5 @@ func (x *FetchContext) Finish(results []FetchResult, parts []*Partition) (told [
 		}
 	}
 	clear(x.quiet)
-	return x.told, nil
+	return x.included, nil
 }

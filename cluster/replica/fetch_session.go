@@ -12,11 +12,11 @@ import (
 // only what has changed. The broker keeps the list, with the offsets it last sent for each partition.
 //
 // The cost of a fetch depends on the number of changed partitions, not on the size of the session. A
-// fetch reads only the partitions that may have changed (FetchSession.news). The others are "quiet":
+// fetch reads only the partitions that may have changed (FetchSession.toRead). The others are "quiet":
 // the last read found no records at the fetch offset, the client has the current offsets, and the
 // partition has not signalled since.
 //
-//	Begin: put   ---> news ---> read, sent, at its end (Finish) ---> quiet
+//	Begin: put --> toRead --> read, sent, at its end (Finish) ---> quiet
 //	                   ^                                               |
 //	                   +------------------ Signal ---------------------+
 //
@@ -87,7 +87,7 @@ type FetchSession struct {
 	epoch     int32 // expected in the next request
 	isolation Isolation
 	parts     map[SessionKey]*sessionPartition
-	news      []*sessionPartition // the partitions to read: those that are not quiet
+	toRead    []*sessionPartition // the partitions to read: those that are not quiet
 	peak      int                 // the largest size that parts has reached
 	lastTurn  int64
 	waiting   Waiter // the waiting fetch, or nil
@@ -114,7 +114,7 @@ type sessionPartition struct {
 	highWatermark  int64 // as last sent; -1 if never sent, or after an error
 	logStartOffset int64
 	turn           int64 // position in the read order; lower is read first
-	news           bool  // listed in FetchSession.news
+	listed         bool  // listed in FetchSession.toRead
 	gone           bool  // removed from the session
 	counted        int64 // bytes already reported to the waiting fetch
 	watch          *sessionWatch
@@ -152,53 +152,53 @@ func (s *FetchSession) put(p *FetchPartition) {
 		k.highWatermark = -1 // send it again: a follower ignores it in a response that is stale or makes it truncate
 	}
 	k.FetchRequest = p.FetchRequest
-	s.note(k)
+	s.markToRead(k)
 }
 
-// note marks p to be read by the next fetch. Called with mu held.
-func (s *FetchSession) note(p *sessionPartition) {
-	if !p.news && !p.gone {
-		p.news, p.counted = true, 0
-		s.news = append(s.news, p)
+// markToRead marks p to be read by the next fetch. Called with mu held.
+func (s *FetchSession) markToRead(p *sessionPartition) {
+	if !p.listed && !p.gone {
+		p.listed, p.counted = true, 0
+		s.toRead = append(s.toRead, p)
 	}
 }
 
-// noteAll marks all partitions to be read by the next fetch. Called with mu held.
-func (s *FetchSession) noteAll() {
+// markAllToRead marks all partitions to be read by the next fetch. Called with mu held.
+func (s *FetchSession) markAllToRead() {
 	for _, p := range s.parts {
-		s.note(p)
+		s.markToRead(p)
 	}
 }
 
-// settle removes quiet and removed partitions from the list to read. Called with mu held.
-func (s *FetchSession) settle() {
-	s.news = slices.DeleteFunc(s.news, func(p *sessionPartition) bool { return !p.news })
+// dropUnchanged removes quiet and removed partitions from the list to read. Called with mu held.
+func (s *FetchSession) dropUnchanged() {
+	s.toRead = slices.DeleteFunc(s.toRead, func(p *sessionPartition) bool { return !p.listed })
 }
 
 // shrink frees the memory of removed partitions, which a Go map would keep. Called with mu held.
 func (s *FetchSession) shrink() {
 	if len(s.parts) < s.peak/2 {
-		s.parts, s.news, s.peak = maps.Collect(maps.All(s.parts)), slices.Clone(s.news), len(s.parts)
+		s.parts, s.toRead, s.peak = maps.Collect(maps.All(s.parts)), slices.Clone(s.toRead), len(s.parts)
 	}
 }
 
-// leave removes a partition from the session and returns its watch, or nil. Called with mu held; the
+// remove removes a partition from the session and returns its watch, or nil. Called with mu held; the
 // caller passes the watch to forget after releasing mu.
-func (s *FetchSession) leave(k SessionKey) *sessionWatch {
+func (s *FetchSession) remove(k SessionKey) *sessionWatch {
 	p := s.parts[k]
 	if p == nil {
 		return nil
 	}
 	delete(s.parts, k)
-	p.news, p.gone = false, true
+	p.listed, p.gone = false, true
 	return p.watch
 }
 
 // list appends copies of the partitions that are not quiet, in the session's order.
 // Called with mu, or before the session is shared.
 func (s *FetchSession) list(out []FetchPartition) []FetchPartition {
-	slices.SortFunc(s.news, func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) })
-	for _, p := range s.news {
+	slices.SortFunc(s.toRead, func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) })
+	for _, p := range s.toRead {
 		out = append(out, p.FetchPartition)
 	}
 	return out
@@ -285,7 +285,7 @@ func (w *sessionWatch) Signal(token int32) (done bool) {
 	if s.closed || p.gone || p.watch != w {
 		done = true
 	} else {
-		s.note(p)
+		s.markToRead(p)
 		done = s.waiting == nil || s.count(p, w.on)
 	}
 	if done && token == w.link { // unless the watch was registered again in the meantime
@@ -302,27 +302,27 @@ func (s *FetchSession) count(p *sessionPartition, on *Partition) (done bool) {
 	bytes, older, err := on.Available(&p.FetchRequest)
 	more := bytes - p.counted
 	p.counted = bytes
-	tells := s.follower() && (on.log.LogStartOffset() > p.logStartOffset || on.m.cfg.Replication.RackAware && on.HighWatermark() > p.highWatermark)
-	if done = s.waiting.Counted(more, older || err != nil || tells); done {
+	notify := s.follower() && (on.log.LogStartOffset() > p.logStartOffset || on.m.cfg.Replication.RackAware && on.HighWatermark() > p.highWatermark)
+	if done = s.waiting.Counted(more, older || err != nil || notify); done {
 		s.waiting = nil
 	}
 	return done
 }
 
-// tell records the offsets in r as sent, and reports whether r has anything new for the client.
-func (p *sessionPartition) tell(r *FetchResult) bool {
+// markSent records the offsets in r as sent, and reports whether r has anything new for the client.
+func (p *sessionPartition) markSent(r *FetchResult) bool {
 	if r.Err != nil {
 		// Make sure the partition is sent when it recovers, even with unchanged offsets.
 		p.highWatermark, p.logStartOffset = -1, -1
 		return true
 	}
-	news := r.Range != nil || r.Diverging != nil || r.Elsewhere ||
+	changed := r.Range != nil || r.Diverging != nil || r.Redirected ||
 		p.highWatermark != r.HighWatermark || p.logStartOffset != r.LogStartOffset
 	p.highWatermark, p.logStartOffset = r.HighWatermark, r.LogStartOffset
-	return news
+	return changed
 }
 
 // quiet reports whether, once r is sent, the partition has nothing new until it signals.
 func (r *FetchResult) quiet() bool {
-	return r.AtEnd && r.Err == nil && r.Range == nil && r.Diverging == nil && !r.Elsewhere
+	return r.AtEnd && r.Err == nil && r.Range == nil && r.Diverging == nil && !r.Redirected
 }

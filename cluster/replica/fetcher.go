@@ -37,21 +37,21 @@ type fetcher struct {
 	index  int             // among the fetchers for this leader
 	exec   serial.Executor // shared by both fetchers of the pair
 
-	twin      *fetcher
-	catchesUp bool // this is the catch-up fetcher of the pair
+	pair      *fetcher
+	isCatchUp bool // this is the catch-up fetcher of the pair
 
-	parts   map[partitionKey]*fetched
-	changed []*fetched // partitions to list in the next request, each once
-	gone    []*fetched // partitions to remove from the session
-	behind  []*fetched // partitions whose next record the leader has deleted
-	// longer lists the partitions that have diverged from the leader, with the offsets to truncate to.
+	parts      map[partitionKey]*fetcherPartition
+	changed    []*fetcherPartition // partitions to list in the next request, each once
+	forgotten  []*fetcherPartition // partitions to remove from the session
+	outOfRange []*fetcherPartition // partitions whose next record the leader has deleted
+	// truncations lists the partitions that have diverged from the leader, with the offsets to truncate to.
 	// They are truncated together.
-	longer []truncation
+	truncations []truncation
 
-	session int32 // session id, 0 for none
-	epoch   int32 // session epoch of the next request
-	sent    int   // number of fetches sent; they alternate between two connections
-	waiting int   // number of fetches in flight
+	session  int32 // session id, 0 for none
+	epoch    int32 // session epoch of the next request
+	sent     int   // number of fetches sent; they alternate between two connections
+	inFlight int   // number of fetches in flight
 	// brokerEpoch is this broker's epoch when the session was created.
 	brokerEpoch int64
 	// sessionless is set when the leader did not create a session.
@@ -71,31 +71,31 @@ type partitionKey struct {
 func keyOf(p *Partition) partitionKey { return partitionKey{p.TopicID(), p.TopicPartition().Partition} }
 
 const (
-	// maxFetchesWaiting limits the in-flight fetches of one fetcher.
-	maxFetchesWaiting = 2
-	// restAfterError is a partition's initial backoff after an error from the leader, which usually
-	// does not know yet that it leads. The backoff doubles up to restAfterErrors.
-	restAfterError  = time.Millisecond
-	restAfterErrors = 50 * time.Millisecond
-	// restAfterFailure is a partition's backoff after an error of the local log, such as a full disk.
-	restAfterFailure = time.Second
+	// maxFetchesInFlight limits the in-flight fetches of one fetcher.
+	maxFetchesInFlight = 2
+	// minErrorBackoff is a partition's initial backoff after an error from the leader, which usually
+	// does not know yet that it leads. The backoff doubles up to maxErrorBackoff.
+	minErrorBackoff = time.Millisecond
+	maxErrorBackoff = 50 * time.Millisecond
+	// logFailureBackoff is a partition's backoff after an error of the local log, such as a full disk.
+	logFailureBackoff = time.Second
 )
 
 // newFetcher creates the index-th fetcher for a leader, together with its catch-up fetcher.
 func newFetcher(m *Manager, leader int32, index int) *fetcher {
 	exec := m.cfg.Executor()
-	f := &fetcher{m: m, leader: leader, index: 2 * index, exec: exec, parts: map[partitionKey]*fetched{}}
-	f.twin = &fetcher{m: m, leader: leader, index: 2*index + 1, exec: exec, parts: map[partitionKey]*fetched{}, twin: f, catchesUp: true}
+	f := &fetcher{m: m, leader: leader, index: 2 * index, exec: exec, parts: map[partitionKey]*fetcherPartition{}}
+	f.pair = &fetcher{m: m, leader: leader, index: 2*index + 1, exec: exec, parts: map[partitionKey]*fetcherPartition{}, pair: f, isCatchUp: true}
 	return f
 }
 
 // assign starts to replicate a partition in the given leader epoch.
 func (f *fetcher) assign(p *Partition, epoch int32) { f.begin(f.takeOver(p, epoch)) }
 
-// takeOver moves a partition to this fetcher. The caller must then call begin or rest.
-func (f *fetcher) takeOver(p *Partition, epoch int32) *fetched {
+// takeOver moves a partition to this fetcher. The caller must then call begin or backOff.
+func (f *fetcher) takeOver(p *Partition, epoch int32) *fetcherPartition {
 	f.unassign(p)
-	part := &fetched{partitionKey: keyOf(p), p: p, epoch: epoch}
+	part := &fetcherPartition{partitionKey: keyOf(p), p: p, epoch: epoch}
 	f.parts[part.partitionKey] = part
 	return part
 }
@@ -103,11 +103,11 @@ func (f *fetcher) takeOver(p *Partition, epoch int32) *fetched {
 // unassign stops replicating a partition, in whichever fetcher of the pair has it.
 func (f *fetcher) unassign(p *Partition) {
 	f.drop(keyOf(p))
-	f.twin.drop(keyOf(p))
+	f.pair.drop(keyOf(p))
 }
 
 // begin starts to fetch a partition from its log end offset, once the log is synced.
-func (f *fetcher) begin(part *fetched) {
+func (f *fetcher) begin(part *fetcherPartition) {
 	part.state = starting
 	begin := func(err error) {
 		f.exec.Post(func() {
@@ -117,7 +117,7 @@ func (f *fetcher) begin(part *fetched) {
 				f.failed(part, err)
 			default:
 				part.state = fetching
-				f.locate(part)
+				f.seekToLogEnd(part)
 				f.fetch()
 			}
 		})
@@ -152,15 +152,15 @@ func (f *fetcher) drop(key partitionKey) {
 }
 
 // forget removes a partition from the session with the next request.
-func (f *fetcher) forget(part *fetched) {
+func (f *fetcher) forget(part *fetcherPartition) {
 	if part.inSession {
 		part.inSession = false
-		f.gone = append(f.gone, part)
+		f.forgotten = append(f.forgotten, part)
 	}
 }
 
 // end stops replicating a partition until a metadata change assigns it again.
-func (f *fetcher) end(part *fetched, err error) {
+func (f *fetcher) end(part *fetcherPartition, err error) {
 	if part.state == ended {
 		return
 	}
@@ -175,7 +175,7 @@ func (f *fetcher) end(part *fetched, err error) {
 // or is closed, or if the leader has changed; the metadata then decides what comes next. Other errors
 // may be temporary (a full disk, too many open files, bytes damaged in transit), so the partition is
 // retried after a backoff.
-func (f *fetcher) failed(part *fetched, err error) {
+func (f *fetcher) failed(part *fetcherPartition, err error) {
 	if part.p.log.Err() != nil || errors.Is(err, engine.ErrLogClosed) || errors.Is(err, engine.ErrFencedEpoch) || errors.Is(err, errNotLeader) {
 		f.end(part, err)
 		return
@@ -185,24 +185,24 @@ func (f *fetcher) failed(part *fetched, err error) {
 			"partition", part.index, "leader", f.leader, "err", err)
 	}
 	part.failing = true
-	f.rest(part, restAfterFailure)
+	f.backOff(part, logFailureBackoff)
 }
 
-// rest leaves a partition out of the fetches for the duration d.
-func (f *fetcher) rest(part *fetched, d time.Duration) {
-	part.state = resting
+// backOff leaves a partition out of the fetches for the duration d.
+func (f *fetcher) backOff(part *fetcherPartition, d time.Duration) {
+	part.state = backingOff
 	f.forget(part)
 	f.m.cfg.Clock.AfterFunc(d, func() {
 		f.exec.Post(func() {
-			if part.state == resting {
+			if part.state == backingOff {
 				f.begin(part)
 			}
 		})
 	})
 }
 
-// locate sets a partition's fetch position to the end of its log, which must be synced.
-func (f *fetcher) locate(part *fetched) {
+// seekToLogEnd sets a partition's fetch position to the end of its log, which must be synced.
+func (f *fetcher) seekToLogEnd(part *fetcherPartition) {
 	if planted.Is(planted.CutToWatermark) && part.p.log.Loaded() {
 		_ = part.p.log.TruncateTo(part.p.log.HighWatermark())
 		part.p.truncated()
@@ -213,18 +213,18 @@ func (f *fetcher) locate(part *fetched) {
 		return
 	}
 	part.moveTo(end, epoch)
-	f.tell(part)
+	f.markChanged(part)
 }
 
 // synced reports whether all records before the partition's fetch offset are durable. It is false if
 // the log has failed, or after a metadata change that has not reached the fetcher yet.
-func (part *fetched) synced() bool {
+func (part *fetcherPartition) synced() bool {
 	log := part.p.log
 	return log.Err() == nil && (!log.Loaded() || part.next <= log.DurableEndOffset() || planted.Is(planted.FetchesUnsynced))
 }
 
-// tell adds a partition to the next fetch request.
-func (f *fetcher) tell(part *fetched) {
+// markChanged adds a partition to the next fetch request.
+func (f *fetcher) markChanged(part *fetcherPartition) {
 	if !part.listed {
 		part.listed = true
 		f.changed = append(f.changed, part)
@@ -233,14 +233,14 @@ func (f *fetcher) tell(part *fetched) {
 
 // fetch sends the next request, if one is due.
 func (f *fetcher) fetch() {
-	if f.closed || f.paused || f.unsynced.Load() > 0 || f.waiting == maxFetchesWaiting {
+	if f.closed || f.paused || f.unsynced.Load() > 0 || f.inFlight == maxFetchesInFlight {
 		return
 	}
-	f.changed = slices.DeleteFunc(f.changed, func(part *fetched) bool {
+	f.changed = slices.DeleteFunc(f.changed, func(part *fetcherPartition) bool {
 		part.listed = part.state == fetching && part.synced()
 		return !part.listed
 	})
-	if f.waiting > 0 && (f.session == 0 || len(f.changed) == 0 && len(f.gone) == 0) {
+	if f.inFlight > 0 && (f.session == 0 || len(f.changed) == 0 && len(f.forgotten) == 0) {
 		return
 	}
 	node, ok := f.m.cfg.Nodes(f.leader)
@@ -248,29 +248,29 @@ func (f *fetcher) fetch() {
 		f.pause()
 		return
 	}
-	if epoch := f.m.cfg.BrokerEpoch(); epoch > f.brokerEpoch && f.waiting == 0 {
+	if epoch := f.m.cfg.BrokerEpoch(); epoch > f.brokerEpoch && f.inFlight == 0 {
 		// The leader keeps the old broker epoch for each partition until a request lists it again, and
 		// does not admit that epoch to the ISR. A new session lists all partitions.
 		f.session, f.brokerEpoch = 0, epoch
 	}
 	if f.session == 0 {
-		f.tellAll()
+		f.markAllChanged()
 	}
-	if len(f.changed) == 0 && !f.any() {
+	if len(f.changed) == 0 && !f.hasSessionPartitions() {
 		return // no partitions, or all are backing off
 	}
 	cfg := &f.m.cfg.Replication
-	f.waiting++
+	f.inFlight++
 	f.sent++
 	number, req := f.sent, f.request()
-	class := "fetch-" + strconv.Itoa(f.index*maxFetchesWaiting+number%maxFetchesWaiting)
+	class := "fetch-" + strconv.Itoa(f.index*maxFetchesInFlight+number%maxFetchesInFlight)
 	f.m.cfg.Peers.Send(node, class, req, cfg.FetchWaitMax+cfg.SocketTimeout, func(r kmsg.Response, err error) {
-		f.exec.Post(func() { f.answered(number, r, err) })
+		f.exec.Post(func() { f.handleResponse(number, r, err) })
 	})
 }
 
-// any reports whether the session has a partition.
-func (f *fetcher) any() bool {
+// hasSessionPartitions reports whether the session has a partition.
+func (f *fetcher) hasSessionPartitions() bool {
 	for _, part := range f.parts {
 		if part.inSession {
 			return true
@@ -279,15 +279,15 @@ func (f *fetcher) any() bool {
 	return false
 }
 
-// tellAll adds all partitions that are ready to the next request, which starts a new session.
-func (f *fetcher) tellAll() {
+// markAllChanged adds all partitions that are ready to the next request, which starts a new session.
+func (f *fetcher) markAllChanged() {
 	for _, part := range f.parts {
 		part.inSession = false
 		if part.state == fetching && part.synced() {
-			f.tell(part)
+			f.markChanged(part)
 		}
 	}
-	f.gone = nil
+	f.forgotten = nil
 }
 
 // request builds the next fetch request from the changed and removed partitions.
@@ -307,7 +307,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	} else if f.epoch++; f.epoch < 0 {
 		f.epoch = InitialEpoch + 1
 	}
-	byKey := func(a, b *fetched) int {
+	byKey := func(a, b *fetcherPartition) int {
 		return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.index, b.index))
 	}
 	slices.SortFunc(f.changed, byKey)
@@ -325,12 +325,12 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 		p.PartitionMaxBytes = int32(cfg.FetchMaxBytes)
 		t.Partitions = append(t.Partitions, p)
 		part.listed, part.inSession = false, true
-		if part.named == 0 {
-			part.named = f.sent
+		if part.requestedIn == 0 {
+			part.requestedIn = f.sent
 		}
 	}
-	slices.SortFunc(f.gone, byKey)
-	for _, part := range f.gone {
+	slices.SortFunc(f.forgotten, byKey)
+	for _, part := range f.forgotten {
 		if f.parts[part.partitionKey] != nil && f.parts[part.partitionKey].inSession {
 			continue // it was added again
 		}
@@ -342,13 +342,13 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 		t := &req.ForgottenTopics[len(req.ForgottenTopics)-1]
 		t.Partitions = append(t.Partitions, part.index)
 	}
-	f.changed, f.gone = f.changed[:0], f.gone[:0]
+	f.changed, f.forgotten = f.changed[:0], f.forgotten[:0]
 	return req
 }
 
-// answered handles the response to the fetch with the given number.
-func (f *fetcher) answered(number int, r kmsg.Response, err error) {
-	f.waiting--
+// handleResponse handles the response to the fetch with the given number.
+func (f *fetcher) handleResponse(number int, r kmsg.Response, err error) {
+	f.inFlight--
 	if f.closed {
 		return
 	}
@@ -371,7 +371,7 @@ func (f *fetcher) answered(number int, r kmsg.Response, err error) {
 		if !overtaken && f.session != resp.SessionID {
 			f.session, f.epoch, f.sessionless = resp.SessionID, InitialEpoch+1, resp.SessionID == InvalidSessionID
 		}
-		f.take(number, resp)
+		f.processPartitions(number, resp)
 		return
 	}
 	f.fetch()
@@ -394,20 +394,20 @@ func (f *fetcher) pause() {
 // maxFetchBackoff limits the pause after a failure. The connection has its own, growing backoff.
 const maxFetchBackoff = 50 * time.Millisecond
 
-// take processes the partitions of a fetch response.
-func (f *fetcher) take(number int, resp *kmsg.FetchResponse) {
+// processPartitions processes the partitions of a fetch response.
+func (f *fetcher) processPartitions(number int, resp *kmsg.FetchResponse) {
 	f.unsynced.Add(1) // hold back the next fetch until all partitions are processed
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			data := &t.Partitions[j]
-			if part := f.parts[partitionKey{t.TopicID, data.Partition}]; part != nil && part.state == fetching && part.named > 0 && number >= part.named {
-				f.takePartition(part, data)
+			if part := f.parts[partitionKey{t.TopicID, data.Partition}]; part != nil && part.state == fetching && part.requestedIn > 0 && number >= part.requestedIn {
+				f.processPartition(part, data)
 			}
 		}
 	}
 	f.truncate()
-	f.findStarts()
+	f.fetchLogStartOffsets()
 	f.Reached(0, nil)
 }
 

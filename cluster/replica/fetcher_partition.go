@@ -10,8 +10,8 @@ import (
 	"kserver/protocol"
 )
 
-// fetched is a fetcher's state for one partition.
-type fetched struct {
+// fetcherPartition is a fetcher's state for one partition.
+type fetcherPartition struct {
 	partitionKey
 	p     *Partition
 	epoch int32 // leader epoch
@@ -21,14 +21,14 @@ type fetched struct {
 	lastEpoch int32
 	start     int64 // the log start offset last sent to the leader
 	state     fetchState
-	// named is the number of the first fetch that requested the offset next, or 0 if none has yet. Two
+	// requestedIn is the number of the first fetch that requested the offset next, or 0 if none has yet. Two
 	// fetches can be in flight. The response to an earlier fetch is about another offset, so its
 	// records and its diverging epoch are stale.
-	named     int
-	listed    bool // in fetcher.changed
-	failing   bool // the records fetched last could not be written
-	refused   int  // number of errors from the leader in this epoch
-	inSession bool
+	requestedIn  int
+	listed       bool // in fetcher.changed
+	failing      bool // the records fetched last could not be written
+	leaderErrors int  // number of errors from the leader in this epoch
+	inSession    bool
 }
 
 type fetchState int8
@@ -36,27 +36,27 @@ type fetchState int8
 const (
 	starting fetchState = iota // waiting for the log to be synced
 	fetching
-	resting // backing off after an error, or throttled
-	ended   // removed from the fetcher
+	backingOff // backing off after an error, or throttled
+	ended      // removed from the fetcher
 )
 
 // moveTo sets the partition's fetch offset and last fetched epoch.
-func (part *fetched) moveTo(next int64, lastEpoch int32) {
-	part.next, part.lastEpoch, part.named = next, lastEpoch, 0
+func (part *fetcherPartition) moveTo(next int64, lastEpoch int32) {
+	part.next, part.lastEpoch, part.requestedIn = next, lastEpoch, 0
 }
 
-// takePartition processes one partition of a fetch response.
-func (f *fetcher) takePartition(part *fetched, data *kmsg.FetchResponseTopicPartition) {
+// processPartition processes one partition of a fetch response.
+func (f *fetcher) processPartition(part *fetcherPartition, data *kmsg.FetchResponseTopicPartition) {
 	switch code := protocol.ErrorCode(data.ErrorCode); {
 	case code == protocol.FencedLeaderEpoch: // the metadata will name the new leader
 		f.end(part, errNotLeader)
 	case code == protocol.OffsetOutOfRange:
-		part.state = resting
+		part.state = backingOff
 		f.forget(part)
-		f.behind = append(f.behind, part)
+		f.outOfRange = append(f.outOfRange, part)
 	case code != protocol.None:
-		f.rest(part, min(restAfterError<<min(part.refused, 10), restAfterErrors))
-		part.refused++
+		f.backOff(part, min(minErrorBackoff<<min(part.leaderErrors, 10), maxErrorBackoff))
+		part.leaderErrors++
 	case data.DivergingEpoch.EndOffset >= 0:
 		f.diverged(part, data)
 	default:
@@ -65,13 +65,13 @@ func (f *fetcher) takePartition(part *fetched, data *kmsg.FetchResponseTopicPart
 		} else if ok {
 			f.append(part, data)
 		} else {
-			f.beginAnew(part, data.LogStartOffset, "the leader may have removed tombstones that this replica lacks")
+			f.truncateFully(part, data.LogStartOffset, "the leader may have removed tombstones that this replica lacks")
 		}
 	}
 }
 
 // append appends the fetched records and applies the leader's high watermark and log start offset.
-func (f *fetcher) append(part *fetched, data *kmsg.FetchResponseTopicPartition) {
+func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPartition) {
 	log := part.p.log
 	if len(data.RecordBatches) > 0 {
 		info, err := log.AppendAsFollower(data.RecordBatches, part.epoch)
@@ -85,41 +85,41 @@ func (f *fetcher) append(part *fetched, data *kmsg.FetchResponseTopicPartition) 
 		}
 		part.failing = false
 		part.moveTo(info.LastOffset+1, log.LatestEpoch())
-		f, part = f.goOn(part, len(data.RecordBatches), part.next < data.HighWatermark)
+		f, part = f.scheduleNext(part, len(data.RecordBatches), part.next < data.HighWatermark)
 	}
-	part.p.heard(part.epoch, data.HighWatermark, protocol.UnderReplicated(data))
+	part.p.setLeaderHighWatermark(part.epoch, data.HighWatermark, protocol.UnderReplicated(data))
 	if err := log.FollowLogStart(data.LogStartOffset); err != nil {
 		f.failed(part, err)
 	} else if log.LogStartOffset() != part.start {
-		f.tell(part)
+		f.markChanged(part)
 	}
 }
 
-// goOn schedules a partition's next fetch after an append of the given size. behind is true if the log
-// ends below the leader's high watermark. goOn returns the fetcher that now has the partition, and the
+// scheduleNext schedules a partition's next fetch after an append of the given size. behind is true if the log
+// ends below the leader's high watermark. scheduleNext returns the fetcher that now has the partition, and the
 // partition's state in that fetcher.
 //
 // A partition moves to the other fetcher of the pair only while this one has no fetch in flight. The
 // next fetch removes the partition from this session, so the leader never receives an old offset from
 // this session after a newer offset from the other.
-func (f *fetcher) goOn(part *fetched, bytes int, behind bool) (*fetcher, *fetched) {
-	if behind != f.catchesUp && f.waiting == 0 {
-		f, part = f.twin, f.twin.takeOver(part.p, part.epoch)
+func (f *fetcher) scheduleNext(part *fetcherPartition, bytes int, behind bool) (*fetcher, *fetcherPartition) {
+	if behind != f.isCatchUp && f.inFlight == 0 {
+		f, part = f.pair, f.pair.takeOver(part.p, part.epoch)
 	}
 	switch pause := part.p.pauseCopying(bytes, behind); {
 	case pause > 0:
-		f.rest(part, pause)
+		f.backOff(part, pause)
 	case part.state == starting:
 		f.begin(part)
 	default:
-		f.tell(part)
+		f.markChanged(part)
 		f.awaitSync(part)
 	}
 	return f, part
 }
 
 // awaitSync delays the next fetch until the records appended to the partition are synced.
-func (f *fetcher) awaitSync(part *fetched) {
+func (f *fetcher) awaitSync(part *fetcherPartition) {
 	if planted.Is(planted.FetchesUnsynced) {
 		return
 	}
@@ -131,62 +131,62 @@ func (f *fetcher) awaitSync(part *fetched) {
 
 // truncation is a pending truncation of a log to the offset end.
 type truncation struct {
-	part *fetched
+	part *fetcherPartition
 	end  int64
 }
 
 // diverged schedules the truncation of a partition to the end of the largest epoch that it shares with
 // the leader (KIP-101, KIP-279). If that offset is below the log start offset, the two logs share no
 // offsets, and the log is truncated fully.
-func (f *fetcher) diverged(part *fetched, data *kmsg.FetchResponseTopicPartition) {
+func (f *fetcher) diverged(part *fetcherPartition, data *kmsg.FetchResponseTopicPartition) {
 	log := part.p.log
 	epoch, end := data.DivergingEpoch.Epoch, data.DivergingEpoch.EndOffset
 	if _, own := log.EndOffsetForEpoch(epoch, -1); own >= 0 {
 		end = min(end, own)
 	}
 	if end < log.LogStartOffset() {
-		f.beginAnew(part, data.LogStartOffset, noSharedOffsets)
+		f.truncateFully(part, data.LogStartOffset, noSharedOffsets)
 		return
 	}
 	f.m.cfg.Logger.Info("truncating a partition to what its leader has", "topic", part.p.TopicPartition().Topic,
 		"partition", part.index, "leader", f.leader, "epoch", part.epoch, "from", log.LogEndOffset(), "to", end)
-	f.longer = append(f.longer, truncation{part, end})
+	f.truncations = append(f.truncations, truncation{part, end})
 }
 
 // truncate truncates all diverged partitions in one step. The next fetch continues from their new log
 // end offsets.
 func (f *fetcher) truncate() {
-	if len(f.longer) == 0 {
+	if len(f.truncations) == 0 {
 		return
 	}
-	to := make(map[*engine.Log]int64, len(f.longer))
-	for _, t := range f.longer {
+	to := make(map[*engine.Log]int64, len(f.truncations))
+	for _, t := range f.truncations {
 		to[t.part.p.log] = t.end
 	}
 	failed := f.m.cfg.Logs.Truncate(to)
-	for _, t := range f.longer {
+	for _, t := range f.truncations {
 		if err := failed[t.part.p.log]; err != nil {
 			f.failed(t.part, err)
 			continue
 		}
 		t.part.p.truncated()
-		f.locate(t.part)
+		f.seekToLogEnd(t.part)
 	}
-	f.longer = nil
+	f.truncations = nil
 }
 
-// findStarts asks the leader for the log start offsets of the partitions that got OFFSET_OUT_OF_RANGE.
-func (f *fetcher) findStarts() {
-	if len(f.behind) == 0 {
+// fetchLogStartOffsets asks the leader for the log start offsets of the partitions that got OFFSET_OUT_OF_RANGE.
+func (f *fetcher) fetchLogStartOffsets() {
+	if len(f.outOfRange) == 0 {
 		return
 	}
 	node, ok := f.m.cfg.Nodes(f.leader)
-	parts := f.behind
-	f.behind = nil
+	parts := f.outOfRange
+	f.outOfRange = nil
 	again := func() {
 		for _, part := range parts {
-			if part.state == resting {
-				f.rest(part, askAgain)
+			if part.state == backingOff {
+				f.backOff(part, retryBackoff)
 			}
 		}
 	}
@@ -196,7 +196,7 @@ func (f *fetcher) findStarts() {
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 7, f.m.cfg.NodeID
-	byTopic := map[string]*fetched{}
+	byTopic := map[string]*fetcherPartition{}
 	for _, part := range parts {
 		t, p := kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
 		t.Topic = part.p.TopicPartition().Topic
@@ -211,8 +211,8 @@ func (f *fetcher) findStarts() {
 				for _, t := range resp.Topics {
 					for _, p := range t.Partitions {
 						part := byTopic[engine.TopicPartition{Topic: t.Topic, Partition: p.Partition}.String()]
-						if part != nil && part.state == resting && p.ErrorCode == 0 && part.lacks(p.Offset) {
-							f.beginAnew(part, p.Offset, noSharedOffsets)
+						if part != nil && part.state == backingOff && p.ErrorCode == 0 && part.mustRestartAt(p.Offset) {
+							f.truncateFully(part, p.Offset, noSharedOffsets)
 						}
 					}
 				}
@@ -223,9 +223,9 @@ func (f *fetcher) findStarts() {
 	})
 }
 
-// lacks reports whether a leader with the log start offset start has deleted the records that this
+// mustRestartAt reports whether a leader with the log start offset start has deleted the records that this
 // replica needs next, or this replica is empty. Otherwise the next fetch decides what to do.
-func (part *fetched) lacks(start int64) bool {
+func (part *fetcherPartition) mustRestartAt(start int64) bool {
 	log := part.p.log
 	end := log.LogEndOffset()
 	return start > end || log.LogStartOffset() == end
@@ -233,8 +233,8 @@ func (part *fetched) lacks(start int64) bool {
 
 const noSharedOffsets = "the replica shares no offsets with its leader"
 
-// beginAnew truncates a partition fully and restarts it at the leader's log start offset.
-func (f *fetcher) beginAnew(part *fetched, start int64, reason string) {
+// truncateFully truncates a partition fully and restarts it at the leader's log start offset.
+func (f *fetcher) truncateFully(part *fetcherPartition, start int64, reason string) {
 	log := part.p.log
 	f.m.cfg.Logger.Info("truncating a replica fully", "reason", reason, "topic", part.p.TopicPartition().Topic,
 		"partition", part.index, "leader", f.leader, "epoch", part.epoch, "from", log.LogEndOffset(), "to", start)
@@ -244,5 +244,5 @@ func (f *fetcher) beginAnew(part *fetched, start int64, reason string) {
 	}
 	part.p.truncated()
 	part.state = fetching
-	f.locate(part)
+	f.seekToLogEnd(part)
 }

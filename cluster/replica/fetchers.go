@@ -10,9 +10,9 @@ import (
 // fetchers holds the replica fetchers, num.replica.fetchers for each leader. A partition maps to the
 // same fetcher as long as that number is unchanged. It is not safe for concurrent use.
 type fetchers struct {
-	m    *Manager
-	each int // number of fetchers per leader
-	all  map[fetcherKey]*fetcher
+	m         *Manager
+	perLeader int // number of fetchers per leader
+	all       map[fetcherKey]*fetcher
 }
 
 type fetcherKey struct {
@@ -23,7 +23,7 @@ type fetcherKey struct {
 // key identifies the fetcher that replicates a partition from a leader.
 func (fs *fetchers) key(leader int32, p *Partition) fetcherKey {
 	id := p.TopicID()
-	return fetcherKey{leader, int((binary.BigEndian.Uint32(id[:]) + uint32(p.TopicPartition().Partition)) % uint32(fs.each))}
+	return fetcherKey{leader, int((binary.BigEndian.Uint32(id[:]) + uint32(p.TopicPartition().Partition)) % uint32(fs.perLeader))}
 }
 
 // of returns the fetcher that replicates a partition from a leader, creating it if needed.
@@ -55,7 +55,7 @@ func (fs *fetchers) assign(p *Partition, before, leader, epoch int32) {
 // close stops all fetchers.
 func (fs *fetchers) close() {
 	for _, f := range fs.all {
-		f.exec.Post(func() { f.closed, f.twin.closed = true, true })
+		f.exec.Post(func() { f.closed, f.pair.closed = true, true })
 	}
 	clear(fs.all)
 }
@@ -65,11 +65,11 @@ func (m *Manager) Configure(r *configs.Replication) {
 	m.leading.SetRate(float64(r.LeaderThrottle))
 	m.following.SetRate(float64(r.FollowerThrottle))
 	each := max(1, r.Fetchers)
-	if m.fetchers.each == each {
+	if m.fetchers.perLeader == each {
 		return
 	}
 	m.fetchers.close()
-	m.fetchers.each = each
+	m.fetchers.perLeader = each
 	topics, _ := m.snapshot()
 	for _, t := range topics {
 		for _, p := range t.Partitions {

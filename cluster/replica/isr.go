@@ -42,33 +42,33 @@ type ISRResult struct {
 }
 
 const (
-	// awaitFollower is how long the high watermark waits for a follower that is about to catch up,
+	// followerWait is how long the high watermark waits for a follower that is about to catch up,
 	// counted from its last fetch.
-	awaitFollower = time.Second
-	// askAgain is the pause after the controller's response. It gives the metadata time to catch up.
-	askAgain = 100 * time.Millisecond
+	followerWait = time.Second
+	// retryBackoff is the pause after the controller's response. It gives the metadata time to catch up.
+	retryBackoff = 100 * time.Millisecond
 )
 
 // review updates the time-dependent state of the followers. end is the leader's log end offset, and
 // now is in ms. A follower that has reached end is caught up as of now, so the followers of an idle
 // partition need not report their offset repeatedly. review reports whether the high watermark waits
 // for a follower that is about to catch up.
-func (o *others) review(end, now int64, eligible eligibility) (awaits bool) {
+func (o *leaderState) review(end, now int64, eligible eligibility) (awaits bool) {
 	for i := range o.followers {
 		f := &o.followers[i]
 		if f.end >= end {
 			f.caughtUp = now
 		}
-		f.awaited = f.awaited && now-f.fetched < awaitFollower.Milliseconds() && eligible(f.id, f.epoch)
+		f.awaited = f.awaited && now-f.fetched < followerWait.Milliseconds() && eligible(f.id, f.epoch)
 		awaits = awaits || f.awaited
 	}
 	return awaits
 }
 
 // nextExpiry reports whether an in-sync follower reaches maxLag (ms) before the next periodic review.
-// wait is the time until it does, and awaitFollower at most.
-func (o *others) nextExpiry(now, maxLag int64) (wait time.Duration, expires bool) {
-	ms := awaitFollower.Milliseconds()
+// wait is the time until it does, and followerWait at most.
+func (o *leaderState) nextExpiry(now, maxLag int64) (wait time.Duration, expires bool) {
+	ms := followerWait.Milliseconds()
 	for i := range o.followers {
 		f := &o.followers[i]
 		if lag := now - f.caughtUp; f.inSync && lag > maxLag/2 && lag <= maxLag {
@@ -87,17 +87,17 @@ type eligibility func(id int32, epoch int64) bool
 // up; there a stalled follower joins and leaves repeatedly while the ISR is too small for the high
 // watermark to rise.
 func (r *replication) nextISR(end, now, maxLag int64, eligible eligibility) (isr []BrokerState) {
-	if !r.leading || r.others == nil || r.others.changing {
+	if !r.leading || r.asLeader == nil || r.asLeader.proposing {
 		return nil
 	}
 	changes := false
 	isr = append(isr, BrokerState{r.self, -1})
-	for i := range r.others.followers {
-		f := &r.others.followers[i]
+	for i := range r.asLeader.followers {
+		f := &r.asLeader.followers[i]
 		keepsUp := f.end >= end || now-f.caughtUp <= maxLag
 		stays := f.inSync && keepsUp
 		joins := !f.inSync && eligible(f.id, f.epoch) &&
-			(keepsUp && f.end >= r.highWatermark && r.others.begin >= 0 && f.end >= r.others.begin || planted.Is(planted.AnyoneJoins))
+			(keepsUp && f.end >= r.highWatermark && r.asLeader.epochStart >= 0 && f.end >= r.asLeader.epochStart || planted.Is(planted.AnyoneJoins))
 		changes = changes || stays != f.inSync || joins
 		if stays || joins {
 			isr = append(isr, BrokerState{f.id, f.epoch})
@@ -109,22 +109,22 @@ func (r *replication) nextISR(end, now, maxLag int64, eligible eligibility) (isr
 	return isr
 }
 
-// asked records that isr has been proposed to the controller.
-func (r *replication) asked(isr []BrokerState) {
-	r.others.changing = true
-	for i := range r.others.followers {
-		f := &r.others.followers[i]
+// markProposed records that isr has been proposed to the controller.
+func (r *replication) markProposed(isr []BrokerState) {
+	r.asLeader.proposing = true
+	for i := range r.asLeader.followers {
+		f := &r.asLeader.followers[i]
 		next := slices.ContainsFunc(isr, func(b BrokerState) bool { return b.ID == f.id })
 		f.joining = !f.inSync && next
 		f.inSync = f.inSync && (next || !planted.Is(planted.LeaverNotAwaited))
 	}
 }
 
-// answered records that the controller has responded, so no ISR change is in flight.
-func (r *replication) answered() {
-	r.others.changing = false
-	for i := range r.others.followers {
-		r.others.followers[i].joining = false
+// clearProposal records that the controller has responded, so no ISR change is in flight.
+func (r *replication) clearProposal() {
+	r.asLeader.proposing = false
+	for i := range r.asLeader.followers {
+		r.asLeader.followers[i].joining = false
 	}
 }
 
@@ -137,39 +137,39 @@ func eligible(image *metadata.MetadataImage) eligibility {
 }
 
 // reviewISR proposes an ISR change to the controller if one is needed.
-func (p *Partition) reviewISR() { p.reviewISRBy(p.m.cfg.Image()) }
+func (p *Partition) reviewISR() { p.reviewISRWith(p.m.cfg.Image()) }
 
-func (p *Partition) reviewISRBy(image *metadata.MetadataImage) {
+func (p *Partition) reviewISRWith(image *metadata.MetadataImage) {
 	cfg := &p.m.cfg
 	if cfg.Alter == nil {
 		return
 	}
 	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
-	if !p.state.leading || p.state.others == nil || !p.activated.Load() {
+	if !p.state.leading || p.state.asLeader == nil || !p.activated.Load() {
 		p.mu.Unlock()
 		return
 	}
 	end := p.log.LogEndOffset()
 	maxLag := p.m.maxLag()
-	awaits := p.state.others.review(end, now, eligible(image))
-	if wait, expires := p.state.others.nextExpiry(now, maxLag); (awaits || expires) && !p.state.others.reviewDue {
-		p.state.others.reviewDue = true
+	awaits := p.state.asLeader.review(end, now, eligible(image))
+	if wait, expires := p.state.asLeader.nextExpiry(now, maxLag); (awaits || expires) && !p.state.asLeader.reviewDue {
+		p.state.asLeader.reviewDue = true
 		cfg.Clock.AfterFunc(wait, p.reviewAgain)
 	}
 	isr := p.state.nextISR(end, now, maxLag, eligible(image))
 	if isr != nil {
-		p.state.asked(isr)
+		p.state.markProposed(isr)
 	}
 	of := p.state.partition
 	acked, rose := p.advance()
-	started := p.startedAnew() // the low watermark may rise when a broker goes down
+	started := p.takeCompletedDeletions() // the low watermark may rise when a broker goes down
 	p.mu.Unlock()
-	p.tell(acked, rose)
+	p.notifyWaiters(acked, rose)
 	started.Done(nil)
 	if isr != nil {
 		isr[0].Epoch = cfg.BrokerEpoch()
-		p.askISR(of, isr)
+		p.proposeISR(of, isr)
 	}
 }
 
@@ -187,16 +187,16 @@ func (m *Manager) maxLag() int64 {
 // waits for a follower, or a follower is close to its lag limit.
 func (p *Partition) reviewAgain() {
 	p.mu.Lock()
-	if p.state.others != nil {
-		p.state.others.reviewDue = false
+	if p.state.asLeader != nil {
+		p.state.asLeader.reviewDue = false
 	}
 	p.mu.Unlock()
 	p.reviewISR()
 }
 
-// askISR proposes isr to the controller, and retries until there is a definite result or the
+// proposeISR proposes isr to the controller, and retries until there is a definite result or the
 // partition's metadata changes.
-func (p *Partition) askISR(of *metadata.Partition, isr []BrokerState) {
+func (p *Partition) proposeISR(of *metadata.Partition, isr []BrokerState) {
 	change := ISRChange{
 		TopicID: p.TopicID(), Partition: p.TopicPartition().Partition,
 		LeaderEpoch: of.LeaderEpoch, PartitionEpoch: of.PartitionEpoch, ISR: isr,
@@ -221,18 +221,18 @@ func (p *Partition) askISR(of *metadata.Partition, isr []BrokerState) {
 			next.ELR = slices.DeleteFunc(slices.Concat(now.ISR, now.ELR), func(id int32) bool { return slices.Contains(r.ISR, id) })
 			l := *p.leadership.Load()
 			l.ISR = len(r.ISR)
-			p.state.answered()
+			p.state.clearProposal()
 			p.state.lead(&next, p.log.LogEndOffset(), p.m.awake.Now().UnixMilli())
 			p.leadership.Store(&l)
 		case definite(r.Err.Code):
-			p.state.answered()
+			p.state.clearProposal()
 		default: // the ISR may have changed despite the error
-			again = func() { p.askISR(of, isr) }
+			again = func() { p.proposeISR(of, isr) }
 		}
 		acked, rose := p.advance()
 		p.mu.Unlock()
-		p.tell(acked, rose)
-		p.m.cfg.Clock.AfterFunc(askAgain, again)
+		p.notifyWaiters(acked, rose)
+		p.m.cfg.Clock.AfterFunc(retryBackoff, again)
 	})
 }
 
@@ -255,17 +255,17 @@ func (m *Manager) reviewAll(image *metadata.MetadataImage) {
 				continue
 			}
 			if l := p.leadership.Load(); l.IsLeader && l.Replicas > 1 {
-				p.reviewISRBy(image)
+				p.reviewISRWith(image)
 			}
 		}
 	}
 }
 
-// reviewNow reviews all ISRs, and schedules itself again after half of replica.lag.time.max.ms.
-func (m *Manager) reviewNow() {
+// reviewPeriodically reviews all ISRs, and schedules itself again after half of replica.lag.time.max.ms.
+func (m *Manager) reviewPeriodically() {
 	if m.closed.Load() {
 		return
 	}
 	m.reviewAll(m.cfg.Image())
-	m.cfg.Clock.AfterFunc(m.cfg.Replication.LagTimeMax/2, m.reviewNow)
+	m.cfg.Clock.AfterFunc(m.cfg.Replication.LagTimeMax/2, m.reviewPeriodically)
 }

@@ -42,7 +42,7 @@ func (p *Partition) findOffset(timestamp int64, iso Isolation) (OffsetAndTimesta
 	bound := p.readBound(iso)
 	switch timestamp {
 	case LatestTimestamp:
-		if iso != ReadLogEnd && p.fresh() {
+		if iso != ReadLogEnd && p.highWatermarkStale() {
 			return nothingFound, errOffsetNotAvailable
 		}
 		return OffsetAndTimestamp{Offset: bound, Timestamp: -1, LeaderEpoch: p.leadership.Load().LeaderEpoch}, nil
@@ -71,7 +71,7 @@ func (p *Partition) findOffset(timestamp int64, iso Isolation) (OffsetAndTimesta
 	case err != nil:
 		return nothingFound, KafkaError(err)
 	case !ok || found.Offset >= bound:
-		if iso != ReadLogEnd && p.fresh() {
+		if iso != ReadLogEnd && p.highWatermarkStale() {
 			return nothingFound, errOffsetNotAvailable
 		}
 		return nothingFound, nil

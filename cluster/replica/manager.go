@@ -120,7 +120,7 @@ func NewManager(cfg Config) *Manager {
 	m.Configure(&cfg.Replication)
 	if cfg.Alter != nil {
 		m.awake.Watch(m.cfg.Replication.LagTimeMax / 4)
-		m.cfg.Clock.AfterFunc(m.cfg.Replication.LagTimeMax/2, m.reviewNow)
+		m.cfg.Clock.AfterFunc(m.cfg.Replication.LagTimeMax/2, m.reviewPeriodically)
 	}
 	return m
 }
@@ -132,15 +132,15 @@ func (m *Manager) Topic(name string) (*Topic, *protocol.Error) {
 	m.mu.RUnlock()
 	if t == nil {
 		if t, ok := m.cfg.Image().Topic(name); ok {
-			return m.elsewhere(t), nil
+			return m.remoteTopic(t), nil
 		}
 		return nil, errUnknownTopic
 	}
 	return t, nil
 }
 
-// elsewhere returns a placeholder for a topic that has no replica on this broker.
-func (m *Manager) elsewhere(t *metadata.Topic) *Topic {
+// remoteTopic returns a placeholder for a topic that has no replica on this broker.
+func (m *Manager) remoteTopic(t *metadata.Topic) *Topic {
 	return &Topic{Name: t.Name, ID: t.ID, Internal: t.Internal, m: m}
 }
 
@@ -162,7 +162,7 @@ func (m *Manager) TopicByID(id [16]byte) (*Topic, *protocol.Error) {
 	m.mu.RUnlock()
 	if t == nil {
 		if t, ok := m.cfg.Image().TopicByID(id); ok {
-			return m.elsewhere(t), nil
+			return m.remoteTopic(t), nil
 		}
 		return nil, errUnknownTopicID
 	}
@@ -235,7 +235,7 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 	case old != nil:
 		delete(m.byID, old.ID)
 		delete(m.byName, old.Name)
-		m.unname(old)
+		m.stopCounting(old)
 		return nil
 	case hosted == 0:
 		return nil
@@ -331,7 +331,7 @@ func (m *Manager) Remove(id [16]byte) error {
 	if t != nil {
 		delete(m.byID, id)
 		delete(m.byName, t.Name)
-		m.unname(t)
+		m.stopCounting(t)
 	}
 	m.mu.Unlock()
 	if t == nil {

@@ -65,7 +65,7 @@ func (m *Manager) Traffic() []Traffic {
 
 // Counts counts what this broker hosts.
 func (m *Manager) Counts() (c Counts) {
-	topics, _ := m.unsorted()
+	topics, _ := m.unsortedSnapshot()
 	c.Topics = len(topics)
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -91,13 +91,13 @@ func (m *Manager) Counts() (c Counts) {
 
 // snapshot returns the topics sorted by name, so that the caller can iterate without holding mu.
 func (m *Manager) snapshot() (topics []*Topic, deleted Traffic) {
-	topics, deleted = m.unsorted()
+	topics, deleted = m.unsortedSnapshot()
 	slices.SortFunc(topics, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
 	return topics, deleted
 }
 
-// unsorted is snapshot for callers that only count.
-func (m *Manager) unsorted() (topics []*Topic, deleted Traffic) {
+// unsortedSnapshot is snapshot for callers that only count.
+func (m *Manager) unsortedSnapshot() (topics []*Topic, deleted Traffic) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return slices.AppendSeq(make([]*Topic, 0, len(m.byName)), maps.Values(m.byName)), m.deleted
@@ -111,9 +111,9 @@ func (m *Manager) name(t *Topic) {
 	}
 }
 
-// unname stops counting a deleted topic. A named topic frees its slot. The traffic of any other topic
+// stopCounting stops counting a deleted topic. A named topic frees its slot. The traffic of any other topic
 // moves to m.deleted, so that the total does not decrease. Called with mu held.
-func (m *Manager) unname(t *Topic) {
+func (m *Manager) stopCounting(t *Topic) {
 	if t.named {
 		m.named--
 		return

@@ -30,10 +30,10 @@ func TestTrafficIsBounded(t *testing.T) {
 	}
 	check("full", Traffic{BytesIn: 110}, Traffic{Topic: "a", BytesIn: 1})
 	delete(m.byName, other.Name)
-	m.unname(other)
+	m.stopCounting(other)
 	check("an unnamed one deleted", Traffic{BytesIn: 110}, Traffic{Topic: "a", BytesIn: 1})
 	delete(m.byName, own.Name)
-	m.unname(own)
+	m.stopCounting(own)
 	check("a named one deleted", Traffic{BytesIn: 110})
 	add(3, 5)
 	check("another in its place", Traffic{BytesIn: 110}, Traffic{Topic: "d", BytesIn: 5})

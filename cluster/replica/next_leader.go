@@ -2,9 +2,9 @@ package replica
 
 import "time"
 
-// newsPatience is how long a request waits for this broker to become the leader. A leader change
+// leaderChangeWait is how long a request waits for this broker to become the leader. A leader change
 // reaches all brokers at about the same time.
-const newsPatience = 20 * time.Millisecond
+const leaderChangeWait = 20 * time.Millisecond
 
 // earlyClients holds the requests that reach this broker as the leader while it is still a follower.
 // Their clients learned of the leader change from another broker before this broker did. An error
@@ -12,7 +12,7 @@ const newsPatience = 20 * time.Millisecond
 //
 //	MayLead --> AwaitLead --> the leader changes, or newsPatience expires
 type earlyClients struct {
-	since   time.Time // when the first request arrived; requests after newsPatience do not wait
+	since   time.Time // when the first request arrived; requests after leaderChangeWait do not wait
 	waiting []func()
 }
 
@@ -29,7 +29,7 @@ func (p *Partition) mayLead() bool {
 		return false
 	}
 	early := p.early()
-	return early == nil || p.m.cfg.Clock.Now().Sub(early.since) < newsPatience
+	return early == nil || p.m.cfg.Clock.Now().Sub(early.since) < leaderChangeWait
 }
 
 // early returns the early clients since the last leader change, or nil.
@@ -48,7 +48,7 @@ func (p *Partition) takeEarly() *earlyClients {
 	return nil
 }
 
-// AwaitLead calls done when the metadata names another leader, or after newsPatience. If there is
+// AwaitLead calls done when the metadata names another leader, or after leaderChangeWait. If there is
 // nothing to wait for, it returns false and does not call done.
 func (p *Partition) AwaitLead(done func()) bool {
 	p.mu.Lock()
@@ -60,14 +60,14 @@ func (p *Partition) AwaitLead(done func()) bool {
 	if early == nil {
 		early = &earlyClients{since: p.m.cfg.Clock.Now()}
 		p.m.early.Store(p, early)
-		p.m.cfg.Clock.AfterFunc(newsPatience, func() { p.goOn(early) })
+		p.m.cfg.Clock.AfterFunc(leaderChangeWait, func() { p.resumeEarly(early) })
 	}
 	early.waiting = append(early.waiting, done)
 	return true
 }
 
-// goOn resumes the waiting requests of early.
-func (p *Partition) goOn(early *earlyClients) {
+// resumeEarly resumes the waiting requests of early.
+func (p *Partition) resumeEarly(early *earlyClients) {
 	if early == nil {
 		return
 	}

@@ -114,12 +114,12 @@ func (p *Partition) Durable() {
 	synced := p.synced.Take(p.state.durable)
 	acked, rose := p.advance()
 	p.mu.Unlock()
-	p.tell(acked, rose)
+	p.notifyWaiters(acked, rose)
 	synced.Done(nil)
 }
 
 // advance raises the log's high watermark as far as the replicas allow, and returns the waiters that
-// are now due. Called with mu held; the caller calls tell after releasing mu.
+// are now due. Called with mu held; the caller calls notifyWaiters after releasing mu.
 func (p *Partition) advance() (acked *purgatory.Waiters, rose bool) {
 	if !p.activated.Load() || !p.state.advance() {
 		return nil, false
@@ -128,9 +128,9 @@ func (p *Partition) advance() (acked *purgatory.Waiters, rose bool) {
 	return p.acked.Take(p.state.highWatermark), true
 }
 
-// tell wakes consumers before it acknowledges producers. So a fetch that follows an acknowledgement
+// notifyWaiters wakes consumers before it acknowledges producers. So a fetch that follows an acknowledgement
 // finds the records, even in a session whose partitions were all quiet.
-func (p *Partition) tell(acked *purgatory.Waiters, rose bool) {
+func (p *Partition) notifyWaiters(acked *purgatory.Waiters, rose bool) {
 	if rose {
 		p.signal()
 	}
@@ -163,7 +163,7 @@ func (p *Partition) fail(err *protocol.Error) {
 	if p.failed == nil {
 		p.failed = err
 	}
-	synced, acked, started := p.synced.TakeAll(), p.acked.TakeAll(), p.state.others.allDeletions()
+	synced, acked, started := p.synced.TakeAll(), p.acked.TakeAll(), p.state.asLeader.allDeletions()
 	p.mu.Unlock()
 	synced.Done(err)
 	acked.Done(err)
@@ -193,9 +193,9 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	acked, _ := p.advance()
 	early := p.takeEarly()
 	p.mu.Unlock()
-	p.signal() // before the acknowledgements: see tell
+	p.signal() // before the acknowledgements: see notifyWaiters
 	acked.Done(nil)
-	p.goOn(early)
+	p.resumeEarly(early)
 }
 
 // follow makes this broker a follower. Requests that still wait for it as the leader fail with
@@ -203,7 +203,7 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 func (p *Partition) follow(to *metadata.Partition, l *Leadership) {
 	p.mu.Lock()
 	p.state.minISR = int32(l.MinISR)
-	synced, acked, started := p.synced.TakeAll(), p.acked.TakeAll(), p.state.others.allDeletions()
+	synced, acked, started := p.synced.TakeAll(), p.acked.TakeAll(), p.state.asLeader.allDeletions()
 	p.state.follow(to)
 	p.leadership.Store(l)
 	early := p.takeEarly()
@@ -213,7 +213,7 @@ func (p *Partition) follow(to *metadata.Partition, l *Leadership) {
 	acked.Done(errNotLeader)
 	started.Done(errNotLeader)
 	p.signal()
-	p.goOn(early)
+	p.resumeEarly(early)
 }
 
 // configure changes the settings of a leader.
@@ -225,7 +225,7 @@ func (p *Partition) configure(to *Leadership) {
 	p.leadership.Store(&l)
 	acked, rose := p.advance()
 	p.mu.Unlock()
-	p.tell(acked, rose)
+	p.notifyWaiters(acked, rose)
 }
 
 // update applies a metadata change within the same leader epoch to a follower.
@@ -368,11 +368,11 @@ func (p *Partition) WaitCommitted(offset int64, w purgatory.Reached, token int32
 	return false, nil
 }
 
-// fresh reports whether the high watermark may still be lower than one that a previous leader exposed.
-func (p *Partition) fresh() bool {
+// highWatermarkStale reports whether the high watermark may still be lower than one that a previous leader exposed.
+func (p *Partition) highWatermarkStale() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.begin() > p.state.highWatermark && !planted.Is(planted.LatestTooEarly)
+	return p.state.epochStartOffset() > p.state.highWatermark && !planted.Is(planted.LatestTooEarly)
 }
 
 // waitSynced registers w to be called when this follower has synced all records before offset. If it
@@ -393,16 +393,16 @@ func (p *Partition) waitSynced(offset int64, w purgatory.Reached) (already bool,
 	return false, nil
 }
 
-// heard records the high watermark from the leader of epoch, and whether that leader reported the
+// setLeaderHighWatermark records the high watermark from the leader of epoch, and whether that leader reported the
 // partition as under-replicated.
-func (p *Partition) heard(epoch int32, highWatermark int64, underReplicated bool) {
+func (p *Partition) setLeaderHighWatermark(epoch int32, highWatermark int64, underReplicated bool) {
 	p.mu.Lock()
 	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {
-		p.state.leaderMark, p.state.leaderHasAll = highWatermark, !underReplicated
+		p.state.leaderHighWatermark, p.state.leaderHasFullISR = highWatermark, !underReplicated
 	}
 	acked, rose := p.advance()
 	p.mu.Unlock()
-	p.tell(acked, rose)
+	p.notifyWaiters(acked, rose)
 }
 
 // truncated updates the replication state after the log was truncated.

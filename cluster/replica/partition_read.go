@@ -93,10 +93,10 @@ type FetchResult struct {
 	// Throttled is how long the available records are withheld from a follower. There is no signal
 	// when this time ends.
 	Throttled time.Duration
-	// Elsewhere means that the consumer should read from the replica Preferred (KIP-392). The result
+	// Redirected means that the consumer should read from the replica Preferred (KIP-392). The result
 	// has no records.
-	Elsewhere bool
-	Preferred int32
+	Redirected bool
+	Preferred  int32
 	// Aborted lists the aborted transactions that overlap the range. It is set only for ReadCommitted.
 	Aborted []engine.AbortedTxn
 }
@@ -226,11 +226,11 @@ func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 	if err == errUnknownEpoch && req.CurrentLeaderEpoch < 0 {
 		err = errNotLeader // without an epoch, it is unknown which side has stale metadata
 	}
-	mayJoin := err == nil && !p.state.others.changing && !p.state.others.find(req.Replica).inSync
+	mayJoin := err == nil && !p.state.asLeader.proposing && !p.state.asLeader.find(req.Replica).inSync
 	acked, rose := p.advance()
-	started := p.startedAnew()
+	started := p.takeCompletedDeletions()
 	p.mu.Unlock()
-	p.tell(acked, rose)
+	p.notifyWaiters(acked, rose)
 	started.Done(nil)
 	if mayJoin {
 		p.reviewISR()

@@ -23,12 +23,12 @@ func (p *Partition) Preferred(rack string, offset int64) (id int32, ok bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.state.others == nil {
+	if p.state.asLeader == nil {
 		return 0, false
 	}
 	var best *follower
-	for i := range p.state.others.followers {
-		f := &p.state.others.followers[i]
+	for i := range p.state.asLeader.followers {
+		f := &p.state.asLeader.followers[i]
 		if !f.inSync || f.start > offset || f.end < offset || !near(f.id) {
 			continue
 		}
@@ -47,7 +47,7 @@ func (p *Partition) Preferred(rack string, offset int64) (id int32, ok bool) {
 func (p *Partition) ReadPreferred(req *FetchRequest, id int32) FetchResult {
 	res, _ := p.Read(req, 0, false, false)
 	if res.Err == nil && res.Diverging == nil {
-		res.Elsewhere, res.Preferred = true, id
+		res.Redirected, res.Preferred = true, id
 	}
 	return res
 }

@@ -232,8 +232,8 @@ func TestReassignment(t *testing.T) {
 	if s.total != 2 || s.asked != 1 {
 		t.Errorf("%d records acknowledged, the controller was asked for %d ISRs", s.total, s.asked)
 	}
-	if p, _ := s.nodes[0].m.Partition("t", 0); len(p.state.others.followers) != 1 || p.state.others.changing {
-		t.Errorf("the leader knows of %+v", p.state.others)
+	if p, _ := s.nodes[0].m.Partition("t", 0); len(p.state.asLeader.followers) != 1 || p.state.asLeader.proposing {
+		t.Errorf("the leader knows of %+v", p.state.asLeader)
 	}
 }
 

@@ -24,8 +24,8 @@ type replication struct {
 	leading bool
 	// replaced is set if this broker was the previous leader.
 	replaced bool
-	// leaderHasAll is set if the leader's last fetch response in this epoch reported a full ISR.
-	leaderHasAll bool
+	// leaderHasFullISR is set if the leader's last fetch response in this epoch reported a full ISR.
+	leaderHasFullISR bool
 	// since is the first leader epoch of this broker's uninterrupted leadership. Everything it has
 	// appended since then is still in its log.
 	since int32
@@ -34,21 +34,21 @@ type replication struct {
 
 	durable       int64
 	highWatermark int64
-	// leaderMark is the high watermark that this follower last received from the leader.
-	leaderMark int64
+	// leaderHighWatermark is the high watermark that this follower last received from the leader.
+	leaderHighWatermark int64
 
-	others *others // nil when this broker does not lead, or has the only replica
+	asLeader *leaderState // nil when this broker does not lead, or has the only replica
 }
 
-// others holds a leader's view of its followers. A partition with one replica needs none.
-type others struct {
-	// begin is the log end offset when the leader epoch began, or when the first follower was
+// leaderState holds a leader's view of its followers. A partition with one replica needs none.
+type leaderState struct {
+	// epochStart is the log end offset when the leader epoch began, or when the first follower was
 	// assigned; -1 while the log is not loaded. A follower must reach it to be sure to have everything
 	// that previous leaders committed.
-	begin     int64
-	followers []follower // in the order of the assignment
-	// changing is set while an ISR change is in flight to the controller.
-	changing bool
+	epochStart int64
+	followers  []follower // in the order of the assignment
+	// proposing is set while an ISR change is in flight to the controller.
+	proposing bool
 	// reviewDue is set while a timer for the next ISR review is pending.
 	reviewDue bool
 	// deletions wait for the low watermark, see Partition.DeleteRecords.
@@ -90,17 +90,17 @@ func (r *replication) lead(to *metadata.Partition, end, now int64) {
 	if !r.leading {
 		r.since = to.LeaderEpoch
 	}
-	before := r.others
+	before := r.asLeader
 	if before == nil {
-		before = &others{begin: end}
+		before = &leaderState{epochStart: end}
 	} else if !sameEpoch {
-		before = &others{begin: end, deletions: before.deletions}
+		before = &leaderState{epochStart: end, deletions: before.deletions}
 	}
-	r.partition, r.leading, r.others = to, true, nil
+	r.partition, r.leading, r.asLeader = to, true, nil
 	if len(to.Replicas) == 1 {
 		return
 	}
-	r.others = &others{begin: before.begin, deletions: before.deletions, changing: before.changing && sameState}
+	r.asLeader = &leaderState{epochStart: before.epochStart, deletions: before.deletions, proposing: before.proposing && sameState}
 	for _, id := range to.Replicas {
 		if id == r.self {
 			continue
@@ -113,12 +113,12 @@ func (r *replication) lead(to *metadata.Partition, end, now int64) {
 		} else if f.inSync {
 			f.caughtUp = now // give it the full lag time for its first fetch
 		}
-		r.others.followers = append(r.others.followers, f)
+		r.asLeader.followers = append(r.asLeader.followers, f)
 	}
 }
 
 // find returns the follower with the given id, or nil.
-func (o *others) find(id int32) *follower {
+func (o *leaderState) find(id int32) *follower {
 	if o == nil {
 		return nil
 	}
@@ -140,8 +140,8 @@ func (r *replication) follow(to *metadata.Partition) {
 
 // loaded sets the offsets after the log was loaded.
 func (r *replication) loaded(end, durable, highWatermark int64) {
-	if r.others != nil && r.others.begin < 0 {
-		r.others.begin = end
+	if r.asLeader != nil && r.asLeader.epochStart < 0 {
+		r.asLeader.epochStart = end
 	}
 	r.durable, r.highWatermark = durable, highWatermark
 }
@@ -149,15 +149,15 @@ func (r *replication) loaded(end, durable, highWatermark int64) {
 // truncated sets the offsets after the log was truncated.
 func (r *replication) truncated(durable, highWatermark int64) {
 	r.durable, r.highWatermark = durable, highWatermark
-	r.leaderMark = min(r.leaderMark, highWatermark)
+	r.leaderHighWatermark = min(r.leaderHighWatermark, highWatermark)
 }
 
-// begin returns the log end offset at the start of the leader epoch, or 0 if there are no followers.
-func (r *replication) begin() int64 {
-	if r.others == nil {
+// epochStartOffset returns the log end offset at the start of the leader epoch, or 0 if there are no followers.
+func (r *replication) epochStartOffset() int64 {
+	if r.asLeader == nil {
 		return 0
 	}
-	return r.others.begin
+	return r.asLeader.epochStart
 }
 
 // enoughInSync reports whether acks=all can be served: the ISR has at least min.insync.replicas
@@ -170,21 +170,21 @@ func (r *replication) enoughInSync() bool {
 // needs the leader's confirmation, because its metadata may be older than the high watermark it has
 // received.
 func (r *replication) fullyReplicated() bool {
-	return r.partition != nil && len(r.partition.ISR) == len(r.partition.Replicas) && (r.leading || r.leaderHasAll)
+	return r.partition != nil && len(r.partition.ISR) == len(r.partition.Replicas) && (r.leading || r.leaderHasFullISR)
 }
 
 // advance raises the high watermark as far as possible, and reports whether it rose. The high
 // watermark does not move while the ISR is smaller than min.insync.replicas, or while the controller
 // may elect a replica that has left the ISR (KIP-966).
 func (r *replication) advance() bool {
-	at := min(r.durable, r.leaderMark)
+	at := min(r.durable, r.leaderHighWatermark)
 	if r.leading {
 		if !r.enoughInSync() || hasELR(r.partition) {
 			return false
 		}
 		at = r.durable
-		if r.others != nil && !planted.Is(planted.LeaderCommitsAlone) {
-			at = min(at, r.others.synced())
+		if r.asLeader != nil && !planted.Is(planted.LeaderCommitsAlone) {
+			at = min(at, r.asLeader.synced())
 		}
 	}
 	if at <= r.highWatermark {
@@ -201,7 +201,7 @@ func hasELR(p *metadata.Partition) bool {
 }
 
 // synced returns the lowest durable end offset among the followers that count for the high watermark.
-func (o *others) synced() int64 {
+func (o *leaderState) synced() int64 {
 	end := int64(math.MaxInt64)
 	for i := range o.followers {
 		if f := &o.followers[i]; f.counts() {
@@ -214,7 +214,7 @@ func (o *others) synced() int64 {
 // fetched records a follower's fetch at offset: the follower has synced the records from start up to
 // offset. end is the leader's log end offset, and now is in ms.
 func (r *replication) fetched(id int32, epoch, start, offset, end, now int64) *protocol.Error {
-	f := r.others.find(id)
+	f := r.asLeader.find(id)
 	if f == nil { // this broker has not seen the reassignment yet
 		return errUnknownEpoch
 	}
@@ -228,7 +228,7 @@ func (r *replication) fetched(id int32, epoch, start, offset, end, now int64) *p
 	case hadAll:
 		f.caughtUp = max(f.caughtUp, f.fetched)
 	}
-	f.awaited = hadAll && now-f.fetched < awaitFollower.Milliseconds() && !f.inSync && !f.joining
+	f.awaited = hadAll && now-f.fetched < followerWait.Milliseconds() && !f.inSync && !f.joining
 	f.epoch, f.start, f.end, f.leaderEnd, f.fetched = epoch, start, offset, end, now
 	return nil
 }

@@ -52,9 +52,9 @@ func (m *Manager) countReplicas() (n int) {
 	return n
 }
 
-// followerRoom returns the limit on the partitions in all follower sessions. It counts the replicas
+// followerLimit returns the limit on the partitions in all follower sessions. It counts the replicas
 // only if the total n is large enough for that to matter.
-func (c *SessionCache) followerRoom(n int) int {
+func (c *SessionCache) followerLimit(n int) int {
 	if n <= spareFollowerPartitions {
 		return spareFollowerPartitions
 	}
@@ -69,7 +69,7 @@ func (c *SessionCache) fits(parts []FetchPartition, reads Isolation) bool {
 		}
 	}
 	if reads == ReadLogEnd {
-		return len(parts) <= c.followerRoom(len(parts))
+		return len(parts) <= c.followerLimit(len(parts))
 	}
 	return len(parts) <= maxSessionPartitions
 }
@@ -128,7 +128,7 @@ func (c *SessionCache) resize(s *FetchSession, size int) bool {
 	s.size = size
 	if s.follower() {
 		c.followerParts += grown
-		large = grown > 0 && c.followerParts > c.followerRoom(c.followerParts)
+		large = grown > 0 && c.followerParts > c.followerLimit(c.followerParts)
 	} else {
 		c.parts += grown
 		large = size > maxSessionPartitions || c.parts > maxCachedPartitions
@@ -166,7 +166,7 @@ func (c *SessionCache) addFollower(parts []FetchPartition, usesTopicID bool) *Fe
 		}
 	}
 	slices.SortFunc(followers, func(a, b *FetchSession) int { return a.lastUsed.Compare(b.lastUsed) })
-	now, room := c.now(), c.followerRoom(c.followerParts+len(parts))
+	now, room := c.now(), c.followerLimit(c.followerParts+len(parts))
 	for i, s := range followers {
 		full := len(followers)-i >= maxFollowerSessions || c.followerParts+len(parts) > room
 		if !full && now.Sub(s.lastUsed) <= sessionEvictionAge {

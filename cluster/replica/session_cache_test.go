@@ -61,7 +61,7 @@ func TestSessionFreesForgottenPartitions(t *testing.T) {
 	for _, p := range parts[1:] {
 		forgotten = append(forgotten, p.SessionKey)
 	}
-	if x := begin(t, c, id, 1, forgotten); len(x.Partitions) != 1 || cap(x.session.news) > 10 {
-		t.Errorf("%d partitions, and room for %d", len(x.Partitions), cap(x.session.news))
+	if x := begin(t, c, id, 1, forgotten); len(x.Partitions) != 1 || cap(x.session.toRead) > 10 {
+		t.Errorf("%d partitions, and room for %d", len(x.Partitions), cap(x.session.toRead))
 	}
 }

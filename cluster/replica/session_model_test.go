@@ -338,7 +338,7 @@ func TestSessionCountsForTheWaitingFetch(t *testing.T) {
 	if !w.over {
 		t.Fatalf("not over with %d bytes", w.bytes)
 	}
-	if err := x.Again(); err != nil || len(x.Partitions) != 3 {
+	if err := x.Refresh(); err != nil || len(x.Partitions) != 3 {
 		t.Fatalf("%d partitions, %v", len(x.Partitions), err)
 	}
 }
@@ -400,7 +400,7 @@ func TestSessionMissesNothing(t *testing.T) {
 				t.Fatalf("nobody woke the fetch after %d of %d records", seen, writers*each)
 			}
 			x.Unwait(w)
-			if err := x.Again(); err != nil {
+			if err := x.Refresh(); err != nil {
 				t.Fatal(err)
 			}
 			results = readIn(x.Partitions, parts, 1<<20)

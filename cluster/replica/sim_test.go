@@ -547,7 +547,7 @@ func (f *simFetch) Counted(more int64, over bool) bool {
 		f.over = true
 		f.n.Post(func() {
 			f.ctx.Unwait(f)
-			if err := f.ctx.Again(); err != nil {
+			if err := f.ctx.Refresh(); err != nil {
 				f.fail(int16(err.Code))
 				return
 			}

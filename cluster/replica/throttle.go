@@ -11,7 +11,7 @@ func (p *Partition) throttled(req *FetchRequest) time.Duration {
 	pause := p.m.leading.Pause(p.m.cfg.Clock.Now())
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f := p.state.others.find(req.Replica); f == nil || f.counts() {
+	if f := p.state.asLeader.find(req.Replica); f == nil || f.counts() {
 		return 0
 	}
 	return pause

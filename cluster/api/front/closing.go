@@ -16,9 +16,9 @@ import (
 // peer, API and error, at most one line per second.
 
 var (
-	errShortFrame = errors.New("frame is shorter than a request header")
-	errUnserved   = errors.New("API key or version is not served")
-	errHandlerBug = errors.New("internal error")
+	errShortFrame     = errors.New("frame is shorter than a request header")
+	errUnsupportedAPI = errors.New("API key or version is not served")
+	errHandlerBug     = errors.New("internal error")
 )
 
 // closeReasons maps errors to reason names. The first matching entry applies.
@@ -28,13 +28,13 @@ var closeReasons = []struct {
 }{
 	{"malformed_request", protocol.ErrMalformed},
 	{"short_frame", errShortFrame},
-	{"unserved_api", errUnserved},
+	{"unserved_api", errUnsupportedAPI},
 	{"unserved_api", protocol.ErrUnknownAPI},
 	{"handler_panic", errHandlerBug},
 	{"failed_login", login.ErrRefused},
 	{"no_login", login.ErrNotLoggedIn},
 	{"no_login", errLoginTimeout},
-	{"no_login", errLoginCrowd},
+	{"no_login", errTooManyLogins},
 	{"no_login", errLoginRequests},
 	{"expired_session", login.ErrExpired},
 	{"unknown_certificate", errNoUser},

@@ -26,7 +26,7 @@ type connHandler struct {
 	workers *workers
 	logger  *slog.Logger
 	closes  closeCounts
-	watch   *watch
+	monitor *saturationMonitor
 	// closeLines rate-limits the warnings about closed connections.
 	closeLines loglimit.Limiter[struct{}]
 	// nodeLogins rate-limits the warnings about failed logins of other nodes.
@@ -41,9 +41,9 @@ type connHandler struct {
 	loginBytes int       // reserved for their large frames
 }
 
-func newConnHandler(w *workers, watch *watch, logger *slog.Logger) *connHandler {
+func newConnHandler(w *workers, watch *saturationMonitor, logger *slog.Logger) *connHandler {
 	return &connHandler{
-		workers: w, watch: watch, logger: logger, closeLines: loglimit.Limiter[struct{}]{Interval: time.Second},
+		workers: w, monitor: watch, logger: logger, closeLines: loglimit.Limiter[struct{}]{Interval: time.Second},
 		conns: map[*netio.Conn]*conn{}, shards: map[*netio.Loop]*shard{},
 	}
 }
@@ -76,14 +76,14 @@ const noRequest = -1
 // Opened implements netio.Handler.
 func (f *connHandler) Opened(c *netio.Conn) {
 	addr := c.RemoteAddr()
-	principal, err := f.certified(c)
+	principal, err := f.certificatePrincipal(c)
 	k := &conn{client: handlers.Client{
 		Addr: addr, Host: "/" + addr.Addr().Unmap().String(), Listener: c.Listener(), From: f.audience(c.Listener()),
 		Principal: principal, Login: f.broker.Logins.Session(c.Listener()),
 	}}
 	k.header.Key = noRequest
 	c.Attachment = k
-	f.watch.wake()
+	f.monitor.wake()
 	f.mu.Lock()
 	if k.shard = f.shards[c.Loop()]; k.shard == nil {
 		k.shard = &shard{times: f.broker.Metrics.Shard()}
@@ -137,7 +137,7 @@ func (f *connHandler) Closed(c *netio.Conn, err error) {
 	delete(f.conns, c)
 	f.mu.Unlock()
 	k := c.Attachment.(*conn)
-	f.loginOver(c, k)
+	f.endLogin(c, k)
 	k.client.Disconnected(f.broker, errors.Is(err, netio.ErrIdle))
 	if k.waiting != nil {
 		k.waiting.req.Cancel()
@@ -159,7 +159,7 @@ func (f *connHandler) dropNext(k *conn) {
 // Request implements netio.Handler.
 func (f *connHandler) Request(nr *netio.Request) {
 	k := nr.Conn().Attachment.(*conn)
-	f.watch.wake()
+	f.monitor.wake()
 	if !k.throttle.until.IsZero() && f.delay(nr, k) {
 		return
 	}
@@ -170,8 +170,8 @@ func (f *connHandler) Request(nr *netio.Request) {
 // frame can hold thousands of elements, and decoding them would delay the loop's other connections.
 const loopFrameBytes = 16 << 10
 
-// row returns the API table entry for a frame, or an error if the request is not allowed on this connection.
-func (k *conn) row(frame []byte) (*handlers.API, error) {
+// lookupAPI returns the API table entry for a frame, or an error if the request is not allowed on this connection.
+func (k *conn) lookupAPI(frame []byte) (*handlers.API, error) {
 	if k.login != nil {
 		if k.login.requests++; k.login.requests > maxLoginRequests {
 			return nil, errLoginRequests
@@ -192,7 +192,7 @@ func (k *conn) row(frame []byte) (*handlers.API, error) {
 		}
 	}
 	if api == nil || api.From&k.client.From == 0 {
-		return nil, fmt.Errorf("%w: key %d", errUnserved, key)
+		return nil, fmt.Errorf("%w: key %d", errUnsupportedAPI, key)
 	}
 	return api, nil
 }
@@ -209,7 +209,7 @@ func (k *conn) parse(api *handlers.API, frame []byte) (body []byte, err error) {
 	case served && errors.Is(err, protocol.ErrUnknownAPI): // ApiVersions newer than we know
 		return body, nil
 	case err == nil && !served:
-		err = fmt.Errorf("%w: key %d version %d", errUnserved, k.header.Key, k.header.Version)
+		err = fmt.Errorf("%w: key %d version %d", errUnsupportedAPI, k.header.Key, k.header.Version)
 	}
 	return body, err
 }
@@ -219,7 +219,7 @@ func (k *conn) parse(api *handlers.API, frame []byte) (body []byte, err error) {
 func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 	x := f.newContext(nr, k)
 	frame := nr.Frame()
-	api, err := k.row(frame)
+	api, err := k.lookupAPI(frame)
 	if err != nil {
 		x.Close(err)
 		return
@@ -246,7 +246,7 @@ func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 	x.req.Metrics = &f.broker.Metrics
 	if api.Pipelined {
 		x.pipelined, x.delayed = true, delayed
-		k.order.unanswered++
+		k.order.pending++
 		x.run(api)
 		if !x.done && !x.detached {
 			if x.pause(); delayed {

@@ -41,7 +41,7 @@ type Front struct {
 	descriptors int // available for connections
 	server      *netio.Server
 	handler     *connHandler
-	watch       *watch
+	monitor     *saturationMonitor
 	listening   []string
 }
 
@@ -58,9 +58,9 @@ func New(cfg Config) (*Front, error) {
 	// Heavy tasks may use half of the processors and half of the request memory.
 	processors := min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) // GOMAXPROCS may be raised for the event loops
 	f.workers = newWorkers(n.Workers, max(1, processors/2), n.RequestMemoryBytes/2)
-	f.watch = newWatch(cfg.Logger, f.load)
+	f.monitor = newSaturationMonitor(cfg.Logger, f.load)
 	f.admission = newAdmission(n, connectionLimits(n, f.descriptors))
-	f.handler = newConnHandler(f.workers, f.watch, cfg.Logger)
+	f.handler = newConnHandler(f.workers, f.monitor, cfg.Logger)
 	var err error
 	f.server, err = netio.New(netio.Config{
 		Backend: netio.Backend(n.Backend), Loops: n.EventLoops, MaxFrameBytes: n.MaxRequestBytes, Admission: f.admission,
@@ -138,7 +138,7 @@ func (f *Front) Drain(ctx context.Context) error {
 
 // Close closes all sockets at once, then waits for the queued worker tasks.
 func (f *Front) Close() error {
-	f.watch.close()
+	f.monitor.close()
 	var err error
 	if f.server != nil {
 		err = f.server.Close()
@@ -167,10 +167,10 @@ func (f *Front) LongestTurns() []time.Duration { return f.server.LongestTurns() 
 func (f *Front) HandshakeFailures() map[string]int64 { return f.server.HandshakeFailures() }
 
 // Saturated reports, by resource name, whether the resource is saturated.
-func (f *Front) Saturated() map[string]bool { return f.watch.saturated() }
+func (f *Front) Saturated() map[string]bool { return f.monitor.saturated() }
 
 // Throttled returns the number of connections whose next request is being throttled.
 func (f *Front) Throttled() int64 { return f.handler.throttled.Load() }
 
-// MostWaiting returns the peak length of the worker queue.
-func (f *Front) MostWaiting() int { return f.workers.most() }
+// PeakQueued returns the peak length of the worker queue.
+func (f *Front) PeakQueued() int { return f.workers.peakQueued() }

@@ -39,7 +39,7 @@ func TestLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	eventually(t, "the watch to be woken", f.watch.awake.Load)
+	eventually(t, "the watch to be woken", f.monitor.awake.Load)
 	release := make(chan struct{})
 	for range cfg.Network.Workers + 1 {
 		f.Do(0, func() { <-release })

@@ -35,7 +35,7 @@ const (
 var (
 	errLoginTimeout  = errors.New("the client did not log in in time")
 	errLoginRequests = errors.New("too many requests before the login")
-	errLoginCrowd    = errors.New("too many connections wait for a login")
+	errTooManyLogins = errors.New("too many connections wait for a login")
 )
 
 // pendingLogin tracks the limits of an unauthenticated connection.
@@ -56,12 +56,12 @@ func (f *connHandler) awaitLogin(c *netio.Conn, k *conn) {
 	k.login.place = f.logins.PushBack(c)
 	if f.logins.Len() > maxLogins {
 		oldest := f.logins.Remove(f.logins.Front()).(*netio.Conn)
-		oldest.Loop().Post(func() { oldest.Close(errLoginCrowd) })
+		oldest.Loop().Post(func() { oldest.Close(errTooManyLogins) })
 	}
 }
 
 // reserveLoginBytes reserves memory for a frame of an unauthenticated client, and reports whether it
-// succeeded. The memory stays reserved until loginOver.
+// succeeded. The memory stays reserved until endLogin.
 func (f *connHandler) reserveLoginBytes(l *pendingLogin, length int) bool {
 	if length <= max(shortLoginFrame, l.reserved) {
 		return true
@@ -76,8 +76,8 @@ func (f *connHandler) reserveLoginBytes(l *pendingLogin, length int) bool {
 	return true
 }
 
-// loginOver lifts the limits of awaitLogin when the client has authenticated or the connection has closed.
-func (f *connHandler) loginOver(c *netio.Conn, k *conn) {
+// endLogin lifts the limits of awaitLogin when the client has authenticated or the connection has closed.
+func (f *connHandler) endLogin(c *netio.Conn, k *conn) {
 	if k.login == nil {
 		return
 	}
@@ -103,7 +103,7 @@ func (f *connHandler) loginStep(nr *netio.Request, k *conn, answered bool) (fail
 	err := session.Err()
 	if err == nil {
 		if k.login != nil && session.Done() {
-			f.loginOver(c, k)
+			f.endLogin(c, k)
 		}
 		return false
 	}

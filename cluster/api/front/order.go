@@ -12,34 +12,34 @@ import "kserver/netio"
 
 // order is the request ordering state of a connection. It belongs to the connection's loop.
 type order struct {
-	unanswered int // pipelined requests in progress
-	behind     *netio.Request
+	pending int // pipelined requests in progress
+	queued  *netio.Request
 }
 
 // wait queues nr if pipelined requests are in progress, and reports whether it did. delayed means
 // that nr already holds the connection.
 func (o *order) wait(nr *netio.Request, delayed bool) bool {
-	if o.unanswered == 0 {
+	if o.pending == 0 {
 		return false
 	}
 	nr.Keep()
 	if !delayed {
 		nr.Hold()
 	}
-	o.behind = nr
+	o.queued = nr
 	return true
 }
 
 // take removes and returns the queued request, or nil if there is none.
 func (o *order) take() *netio.Request {
-	nr := o.behind
-	o.behind = nil
+	nr := o.queued
+	o.queued = nil
 	return nr
 }
 
 // next handles the queued request once all pipelined requests are complete.
 func (f *connHandler) next(k *conn) {
-	if k.order.behind != nil && k.order.unanswered == 0 {
+	if k.order.queued != nil && k.order.pending == 0 {
 		f.handle(k.order.take(), k, true)
 	}
 }

@@ -11,9 +11,9 @@ import (
 
 var errNoUser = errors.New("no rule of ssl.principal.mapping.rules is for the client's certificate")
 
-// certified returns the principal of the client's TLS certificate. It returns Anonymous if there is
+// certificatePrincipal returns the principal of the client's TLS certificate. It returns Anonymous if there is
 // no certificate or the listener uses SASL.
-func (f *connHandler) certified(c *netio.Conn) (protocol.Principal, error) {
+func (f *connHandler) certificatePrincipal(c *netio.Conn) (protocol.Principal, error) {
 	l := f.broker.Configs.Network.Security[c.Listener()]
 	state := c.TLS()
 	if state == nil || len(state.PeerCertificates) == 0 || l.Protocol.SASL() {

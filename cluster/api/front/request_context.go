@@ -198,7 +198,7 @@ func (x *requestContext) end() bool {
 		x.conn.waiting = nil
 	}
 	if x.pipelined {
-		x.conn.order.unanswered--
+		x.conn.order.pending--
 	}
 	return true
 }

@@ -15,12 +15,12 @@ import (
 // once per second, but only while clients send data, so that an idle broker does not wake up.
 
 const (
-	watchInterval = time.Second
+	sampleInterval = time.Second
 	// saturatedAfter and calmAfter are the numbers of consecutive samples that start and end saturation.
 	saturatedAfter = 2
 	calmAfter      = 5
-	// saturatedLines is the minimum time between two log lines for the same resource.
-	saturatedLines = 10 * time.Second
+	// saturationLogInterval is the minimum time between two log lines for the same resource.
+	saturationLogInterval = 10 * time.Second
 
 	// busyShare is the utilization at which a resource counts as exhausted.
 	busyShare = 0.9
@@ -65,8 +65,8 @@ var resources = [...]struct {
 	why func(was, is *load, d time.Duration) string
 }{
 	{"disk", "records arrive faster than they become durable: use faster disks or more directories in log.dirs, or bound producers with quotas", diskBusy},
-	{"request_memory", "connections that hold unfinished requests or unread answers are not read: raise queued.max.request.bytes, or bound clients with quotas", memorySpent},
-	{"workers", "requests wait for a thread, large ones for each other: raise num.io.threads if processors are idle, or bound clients with quotas", workersBehind},
+	{"request_memory", "connections that hold unfinished requests or unread answers are not read: raise queued.max.request.bytes, or bound clients with quotas", memoryExhausted},
+	{"workers", "requests wait for a thread, large ones for each other: raise num.io.threads if processors are idle, or bound clients with quotas", workersBusy},
 	{"event_loops", "connections wait for their turn: raise num.network.threads if processors are idle, or bound clients with quotas", loopsBusy},
 }
 
@@ -86,7 +86,7 @@ func diskBusy(was, is *load, d time.Duration) string {
 	return ""
 }
 
-func memorySpent(was, is *load, _ time.Duration) string {
+func memoryExhausted(was, is *load, _ time.Duration) string {
 	// Above three quarters, connections that hold a lot of memory are paused.
 	if pauses := is.memoryPauses - was.memoryPauses; pauses > 0 || is.memory >= is.memoryLimit/4*3 {
 		return fmt.Sprintf("%d of %d bytes are taken, %d connections had to wait", is.memory, is.memoryLimit, pauses)
@@ -94,7 +94,7 @@ func memorySpent(was, is *load, _ time.Duration) string {
 	return ""
 }
 
-func workersBehind(was, is *load, d time.Duration) string {
+func workersBusy(was, is *load, d time.Duration) string {
 	if s := share(is.queued-was.queued, d); s >= busyShare {
 		return fmt.Sprintf("requests waited in %.0f %% of the time", 100*s)
 	}
@@ -116,13 +116,13 @@ func share(part, d time.Duration) float64 { return min(1, float64(part)/float64(
 // saturation is the state of one resource.
 type saturation struct {
 	since time.Time // start of the current period of saturation
-	spent int       // consecutive samples without spare capacity
+	busy  int       // consecutive samples without spare capacity
 	calm  int       // consecutive samples with spare capacity
 	on    bool
 }
 
-// watch detects saturation by comparing samples while the node is active. It is safe for concurrent use.
-type watch struct {
+// saturationMonitor detects saturation by comparing samples while the node is active. It is safe for concurrent use.
+type saturationMonitor struct {
 	logger *slog.Logger
 	read   func() *load
 	awake  atomic.Bool
@@ -136,12 +136,12 @@ type watch struct {
 	states [len(resources)]saturation
 }
 
-func newWatch(logger *slog.Logger, read func() *load) *watch {
-	return &watch{logger: logger, read: read, lines: loglimit.Limiter[string]{Interval: saturatedLines}}
+func newSaturationMonitor(logger *slog.Logger, read func() *load) *saturationMonitor {
+	return &saturationMonitor{logger: logger, read: read, lines: loglimit.Limiter[string]{Interval: saturationLogInterval}}
 }
 
 // wake starts sampling, which continues until the node is idle.
-func (w *watch) wake() {
+func (w *saturationMonitor) wake() {
 	if w.awake.Load() || !w.awake.CompareAndSwap(false, true) {
 		return
 	}
@@ -152,28 +152,28 @@ func (w *watch) wake() {
 	}
 	w.was = nil
 	if w.timer == nil {
-		w.timer = time.AfterFunc(watchInterval, w.tick)
+		w.timer = time.AfterFunc(sampleInterval, w.tick)
 		return
 	}
-	w.timer.Reset(watchInterval)
+	w.timer.Reset(sampleInterval)
 }
 
 // tick takes a sample.
-func (w *watch) tick() {
+func (w *saturationMonitor) tick() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
 		return
 	}
 	if w.sample(time.Now(), w.read()) {
-		w.timer.Reset(watchInterval)
+		w.timer.Reset(sampleInterval)
 		return
 	}
 	w.awake.Store(false)
 }
 
 // sample compares a sample with the previous one and reports whether to keep sampling. The caller holds mu.
-func (w *watch) sample(now time.Time, is *load) bool {
+func (w *saturationMonitor) sample(now time.Time, is *load) bool {
 	was, d := w.was, now.Sub(w.at)
 	w.was, w.at = is, now
 	if was == nil {
@@ -183,32 +183,32 @@ func (w *watch) sample(now time.Time, is *load) bool {
 	for i := range resources {
 		why := resources[i].why(was, is, d)
 		s := &w.states[i]
-		if s.note(now, d, why != ""); why != "" && s.on && w.lines.Allow(resources[i].name, now) {
+		if s.record(now, d, why != ""); why != "" && s.on && w.lines.Allow(resources[i].name, now) {
 			w.logger.Warn("saturated", "resource", resources[i].name, "since", s.since.UTC().Format(time.RFC3339), "for", now.Sub(s.since).Round(time.Second), "seen", why, "advice", resources[i].advice)
 		}
-		more = more || s.on || s.spent > 0
+		more = more || s.on || s.busy > 0
 	}
 	return more
 }
 
-// note records a sample that covers the duration d before now.
-func (s *saturation) note(now time.Time, d time.Duration, spent bool) {
+// record records a sample that covers the duration d before now.
+func (s *saturation) record(now time.Time, d time.Duration, spent bool) {
 	if spent {
-		if s.spent++; s.spent == 1 && !s.on {
+		if s.busy++; s.busy == 1 && !s.on {
 			s.since = now.Add(-d)
 		}
 		s.calm = 0
-		s.on = s.on || s.spent >= saturatedAfter
+		s.on = s.on || s.busy >= saturatedAfter
 		return
 	}
-	s.spent = 0
+	s.busy = 0
 	if s.calm++; s.calm >= calmAfter {
 		s.on = false
 	}
 }
 
 // saturated reports, by resource name, whether the resource is saturated.
-func (w *watch) saturated() map[string]bool {
+func (w *saturationMonitor) saturated() map[string]bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	out := make(map[string]bool, len(resources))
@@ -219,7 +219,7 @@ func (w *watch) saturated() map[string]bool {
 }
 
 // close stops sampling.
-func (w *watch) close() {
+func (w *saturationMonitor) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.closed = true

@@ -11,7 +11,7 @@ import (
 // watched is a watch with a clock of its own and a log.
 type watched struct {
 	t   *testing.T
-	w   *watch
+	w   *saturationMonitor
 	now time.Time
 	is  load
 	log bytes.Buffer
@@ -19,7 +19,7 @@ type watched struct {
 
 func newWatched(t *testing.T) *watched {
 	x := &watched{t: t, now: time.Unix(1000, 0)}
-	x.w = newWatch(slog.New(slog.NewTextHandler(&x.log, nil)), nil)
+	x.w = newSaturationMonitor(slog.New(slog.NewTextHandler(&x.log, nil)), nil)
 	x.is = load{memoryLimit: 1000, loops: make([]time.Duration, 2), disks: make([]DiskLoad, 2)}
 	x.second(func(*load) {})
 	return x
@@ -133,7 +133,7 @@ func TestSaturationLasts(t *testing.T) {
 
 // The watch sleeps until a client comes, and again when it is silent.
 func TestWatchSleeps(t *testing.T) {
-	w := newWatch(slog.New(slog.DiscardHandler), func() *load { return &load{memoryLimit: 1000} })
+	w := newSaturationMonitor(slog.New(slog.DiscardHandler), func() *load { return &load{memoryLimit: 1000} })
 	w.wake()
 	w.timer.Stop()
 	for range 2 { // the second sample is as the first

@@ -17,21 +17,21 @@ type workers struct {
 	heavyMax    int
 	heavyMemory int64
 
-	mu         sync.Mutex
-	max        int // if it is lowered, excess goroutines exit after their task
-	light      []task
-	heavy      []task
-	heavyCount int   // running heavy tasks
-	heavyBytes int64 // their estimated memory
-	heavyLast  bool  // the last task started was heavy
-	running    int
-	waiting    int
-	queued     int           // peak combined length of the queues
-	behind     time.Duration // total time with a non-empty queue, excluding the current period
-	since      time.Time     // start of the current such period
-	closed     bool
-	wake       *sync.Cond
-	wg         sync.WaitGroup
+	mu          sync.Mutex
+	max         int // if it is lowered, excess goroutines exit after their task
+	light       []task
+	heavy       []task
+	heavyCount  int   // running heavy tasks
+	heavyBytes  int64 // their estimated memory
+	heavyLast   bool  // the last task started was heavy
+	running     int
+	waiting     int
+	queued      int           // peak combined length of the queues
+	backlogTime time.Duration // total time with a non-empty queue, excluding the current period
+	since       time.Time     // start of the current such period
+	closed      bool
+	wake        *sync.Cond
+	wg          sync.WaitGroup
 }
 
 // task is a function and its estimated memory use.
@@ -91,7 +91,7 @@ func (w *workers) next() (t task, heavy, ok bool) {
 		return task{}, false, false
 	}
 	if len(w.light)+len(w.heavy) == 0 {
-		w.behind += time.Since(w.since)
+		w.backlogTime += time.Since(w.since)
 	}
 	w.heavyLast = heavy
 	return t, heavy, true
@@ -154,8 +154,8 @@ func (w *workers) run() {
 	}
 }
 
-// most returns the peak number of queued tasks.
-func (w *workers) most() int {
+// peakQueued returns the peak number of queued tasks.
+func (w *workers) peakQueued() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.queued
@@ -166,9 +166,9 @@ func (w *workers) waited() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.light)+len(w.heavy) == 0 {
-		return w.behind
+		return w.backlogTime
 	}
-	return w.behind + time.Since(w.since)
+	return w.backlogTime + time.Since(w.since)
 }
 
 // Close waits until all queued tasks have run.

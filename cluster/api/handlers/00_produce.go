@@ -92,13 +92,13 @@ type delayedProduce struct {
 	// still decompress.
 	stage  produceStage
 	budget int64
-	// enlisted holds the coordinator's result for each partition on which the request starts a transaction.
-	enlisted map[at]*enlisting
+	// txnStarts holds the coordinator's result for each partition on which the request starts a transaction.
+	txnStarts map[position]*txnStart
 	// appended lists the partitions that wait for acknowledgement.
 	appended []appended
 	leaders  []int32
-	// refused is set if the client is not authorized to use the request's transactional id.
-	refused bool
+	// txnDenied is set if the client is not authorized to use the request's transactional id.
+	txnDenied bool
 
 	waits     []producePart // by token
 	delayed   purgatory.Delayed
@@ -140,9 +140,9 @@ func newProduce(b *Broker, r *Request) *delayedProduce {
 	return d
 }
 
-// spent marks the request as reusable. The next call to its Responder must end the request, and only
+// markReusable marks the request as reusable. The next call to its Responder must end the request, and only
 // the caller may still refer to it.
-func (d *delayedProduce) spent() {
+func (d *delayedProduce) markReusable() {
 	if cap(d.appended) > keptParts || cap(d.req.Topics) > keptParts || cap(d.resp.Topics) > keptParts {
 		d.r.produce = nil
 	}
@@ -201,7 +201,7 @@ func (d *delayedProduce) resume(stop appendStop) {
 		case err != nil:
 			d.r.Close(err)
 		case stop.reason == stopUnverified:
-			d.enlist(d.retry)
+			d.addPartitionsToTxn(d.retry)
 		default:
 			d.appendOnWorker()
 		}
@@ -236,11 +236,11 @@ func (d *delayedProduce) finish() {
 			d.r.Close(err)
 			return
 		}
-		d.spent()
+		d.markReusable()
 		d.r.NoResponse()
 	case len(d.appended) == 0:
-		d.spent()
-		d.answer()
+		d.markReusable()
+		d.respond()
 	default:
 		d.wait()
 	}
@@ -259,13 +259,13 @@ type appended struct {
 func (d *delayedProduce) append() appendStop {
 	topics := d.req.Topics
 	if len(d.resp.Topics) == 0 {
-		d.refused = !d.mayTransact()
+		d.txnDenied = !d.mayTransact()
 	}
 	for i := max(len(d.resp.Topics)-1, 0); i < len(topics); i++ {
 		rt := &topics[i]
 		topic, terr := d.topic(rt)
 		if i == len(d.resp.Topics) {
-			d.answerTopic(rt, topic)
+			d.addResponseTopic(rt, topic)
 		}
 		for j := len(d.resp.Topics[i].Partitions); j < len(rt.Partitions); j++ {
 			if stop := d.appendPartition(i, j, topic, terr); stop.reason != notStopped {
@@ -276,8 +276,8 @@ func (d *delayedProduce) append() appendStop {
 	return appendStop{}
 }
 
-// answerTopic adds a topic to the response, reusing an earlier partition slice if there is one.
-func (d *delayedProduce) answerTopic(rt *protocol.ProduceTopic, topic *replica.Topic) {
+// addResponseTopic adds a topic to the response, reusing an earlier partition slice if there is one.
+func (d *delayedProduce) addResponseTopic(rt *protocol.ProduceTopic, topic *replica.Topic) {
 	out := kmsg.NewProduceResponseTopic()
 	out.TopicID, out.Topic = rt.ID, rt.Name
 	if topic != nil {
@@ -307,17 +307,17 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	if p != nil && d.stage == stageLoop && !p.Loaded() {
 		return appendStop{reason: stopNotLoaded}
 	}
-	where := at{i, j}
+	where := position{i, j}
 	switch info, aerr := d.appendBatch(p, err, where, rp.Records, limit); {
 	case errors.Is(aerr, engine.ErrCostly):
 		return appendStop{reason: stopTooCostly}
-	case errors.Is(aerr, engine.ErrTxnNotVerified) && d.enlisted[where] == nil:
+	case errors.Is(aerr, engine.ErrTxnNotVerified) && d.txnStarts[where] == nil:
 		return appendStop{reason: stopUnverified}
 	case aerr != nil && p != nil && replica.KafkaError(aerr).Code == protocol.NotLeaderOrFollower && p.MayLead():
 		return appendStop{reason: stopLeadership, partition: p}
 	case aerr != nil:
 		d.leaders = failPartition(&part, topic, aerr, d.req.Version, d.leaders)
-		if p != nil && refusedByLog(aerr) {
+		if p != nil && rejectedByLog(aerr) {
 			part.LogStartOffset = p.Log().LogStartOffset()
 		}
 	default:
@@ -343,7 +343,7 @@ func (d *delayedProduce) allow(records []byte) (limit int64, ok bool) {
 	}
 	ratio := int64(produceLoopRatio)
 	if d.stage == stageLight {
-		ratio = packs(batch.Codec())
+		ratio = maxCompressionRatio(batch.Codec())
 	}
 	limit = ratio * int64(len(records))
 	if d.budget-limit <= 0 || ratio == 0 {
@@ -353,9 +353,9 @@ func (d *delayedProduce) allow(records []byte) (limit int64, ok bool) {
 	return limit, true
 }
 
-// packs returns the approximate maximum compression ratio of a codec, for light tasks. It returns 0
+// maxCompressionRatio returns the approximate maximum compression ratio of a codec, for light tasks. It returns 0
 // for a codec that may need megabytes of memory to decompress a few bytes.
-func packs(codec recordbatch.Codec) int64 {
+func maxCompressionRatio(codec recordbatch.Codec) int64 {
 	switch codec {
 	case recordbatch.CodecGzip:
 		return 1032 // deflate: 258 bytes from 2 bits
@@ -369,7 +369,7 @@ func packs(codec recordbatch.Codec) int64 {
 
 // topic looks up a topic of the request. It rejects internal topics and unauthorized writes.
 func (d *delayedProduce) topic(rt *protocol.ProduceTopic) (*replica.Topic, *protocol.Error) {
-	if d.refused {
+	if d.txnDenied {
 		return nil, errNoTransactionalID
 	}
 	t, err := d.r.topic(d.b, acl.Write, d.r.Version >= 13, rt.Name, rt.ID)
@@ -386,7 +386,7 @@ var (
 
 // appendBatch appends one partition's records, unless they decompress to more than limit bytes. perr
 // is the error from looking up p, if any.
-func (d *delayedProduce) appendBatch(p *replica.Partition, perr *protocol.Error, where at, records []byte, limit int64) (engine.AppendInfo, error) {
+func (d *delayedProduce) appendBatch(p *replica.Partition, perr *protocol.Error, where position, records []byte, limit int64) (engine.AppendInfo, error) {
 	req := &d.req
 	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit}
 	switch {
@@ -395,7 +395,7 @@ func (d *delayedProduce) appendBatch(p *replica.Partition, perr *protocol.Error,
 	case req.Acks < -1 || req.Acks > 1:
 		return engine.AppendInfo{}, errRequiredAcks
 	case req.TransactionID != nil:
-		if e := d.enlisted[where]; e != nil && e.err != nil {
+		if e := d.txnStarts[where]; e != nil && e.err != nil {
 			return engine.AppendInfo{}, e.err
 		}
 		d.txnOptions(where, &o)
@@ -429,10 +429,10 @@ func failPartition(part *kmsg.ProduceResponseTopicPartition, topic *replica.Topi
 	return leaders
 }
 
-// refusedByLog reports whether the log validated a batch and rejected it for its content. The
+// rejectedByLog reports whether the log validated a batch and rejected it for its content. The
 // response then includes the log start offset, as in Kafka. A batch that is corrupt or has the wrong
 // size or format does not get that far.
-func refusedByLog(err error) bool {
+func rejectedByLog(err error) bool {
 	var before *protocol.Error // rejected before it reached the log
 	if errors.As(err, &before) || errors.Is(err, recordbatch.ErrTruncated) || errors.Is(err, recordbatch.ErrMagic) {
 		return false
@@ -506,8 +506,8 @@ func (d *delayedProduce) reached() {
 func (d *delayedProduce) expire() {
 	if d.delayed.Complete() {
 		d.endWait()
-		d.settle()
-		d.answer()
+		d.setWaitErrors()
+		d.respond()
 	}
 }
 
@@ -527,13 +527,13 @@ func (d *delayedProduce) endWait() {
 // finished responds when every partition is acknowledged or has failed, so that no partition refers
 // to the request any more. Loop only.
 func (d *delayedProduce) finished() {
-	d.settle()
-	d.spent()
-	d.answer()
+	d.setWaitErrors()
+	d.markReusable()
+	d.respond()
 }
 
-// settle sets the errors of the unacknowledged partitions in the response.
-func (d *delayedProduce) settle() {
+// setWaitErrors sets the errors of the unacknowledged partitions in the response.
+func (d *delayedProduce) setWaitErrors() {
 	for i := range d.waits {
 		w := &d.waits[i]
 		switch {
@@ -546,8 +546,8 @@ func (d *delayedProduce) settle() {
 	}
 }
 
-// answer encodes the response and sends it. Loop only.
-func (d *delayedProduce) answer() {
+// respond encodes the response and sends it. Loop only.
+func (d *delayedProduce) respond() {
 	r := d.r
 	r.chargeTime()
 	d.resp.ThrottleMillis = r.throttleMs()
@@ -557,7 +557,7 @@ func (d *delayedProduce) answer() {
 		d.resp.Brokers = append(d.resp.Brokers, e)
 	}
 	r.Metrics.errorsOf(r.Key, &d.resp)
-	buf := takeBuffer()
+	buf := getBuffer()
 	*buf = protocol.AppendProduceResponse(*buf, r.CorrelationID, &d.resp)
 	r.sendBuffer(buf)
 }

@@ -14,11 +14,11 @@ import (
 func TestAppendBatchChecksPartitionBeforeAcks(t *testing.T) {
 	unknown := protocol.Errorf(protocol.UnknownTopicOrPartition, "unknown")
 	d := &delayedProduce{req: protocol.ProduceRequest{Version: 9, Acks: 2}}
-	_, err := d.appendBatch(nil, unknown, at{}, nil, 0)
+	_, err := d.appendBatch(nil, unknown, position{}, nil, 0)
 	if got := protocol.CodeOf(err); got != protocol.UnknownTopicOrPartition {
 		t.Errorf("an unknown partition and acks=2: %v", got)
 	}
-	_, err = d.appendBatch(nil, nil, at{}, nil, 0)
+	_, err = d.appendBatch(nil, nil, position{}, nil, 0)
 	if got := protocol.CodeOf(err); got != protocol.InvalidRequiredAcks {
 		t.Errorf("acks=2: %v", got)
 	}
@@ -46,7 +46,7 @@ func TestRefusedByLog(t *testing.T) {
 		{errInternalTopic, false},
 	}
 	for _, c := range cases {
-		if got := refusedByLog(c.err); got != c.want {
+		if got := rejectedByLog(c.err); got != c.want {
 			t.Errorf("%v: %v, want %v", c.err, got, c.want)
 		}
 	}

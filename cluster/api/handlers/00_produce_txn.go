@@ -14,15 +14,15 @@ import (
 
 // Versions at which Produce changes for transactions.
 const (
-	produceAbortable = 11 // the response may contain TRANSACTION_ABORTABLE
-	produceEnlists   = 12 // the broker adds partitions to the transaction
+	produceAbortable      = 11 // the response may contain TRANSACTION_ABORTABLE
+	produceAddsPartitions = 12 // the broker adds partitions to the transaction
 )
 
-// at is the position of a partition in a request.
-type at struct{ topic, partition int }
+// position is the position of a partition in a request.
+type position struct{ topic, partition int }
 
-// enlisting is a partition on which the request starts a transaction.
-type enlisting struct {
+// txnStart is a partition on which the request starts a transaction.
+type txnStart struct {
 	log   *engine.Log
 	guard *engine.TxnGuard
 	err   *protocol.Error // from the coordinator; nil if the partition belongs to the transaction
@@ -32,9 +32,9 @@ type enlisting struct {
 // against a marker that arrives after the coordinator's response. Newer clients use a new epoch for
 // each transaction: a batch that follows its own transaction's marker is rejected by its epoch, and
 // the previous transaction's marker may legitimately still be in flight.
-func (d *delayedProduce) txnOptions(where at, o *engine.AppendOptions) {
-	e := d.enlisted[where]
-	if d.req.Version >= produceEnlists {
+func (d *delayedProduce) txnOptions(where position, o *engine.AppendOptions) {
+	e := d.txnStarts[where]
+	if d.req.Version >= produceAddsPartitions {
 		o.CheckTxn = e == nil
 		return
 	}
@@ -44,24 +44,24 @@ func (d *delayedProduce) txnOptions(where at, o *engine.AppendOptions) {
 	}
 }
 
-// release drops the guard that enlist took for one partition.
-func (d *delayedProduce) release(where at) {
-	if e := d.enlisted[where]; e != nil {
+// release drops the guard that addPartitionsToTxn took for one partition.
+func (d *delayedProduce) release(where position) {
+	if e := d.txnStarts[where]; e != nil {
 		e.log.UnguardTxn(e.guard)
-		delete(d.enlisted, where)
+		delete(d.txnStarts, where)
 	}
 }
 
-// enlist asks the coordinator to add or verify all remaining partitions on which the request starts a
+// addPartitionsToTxn asks the coordinator to add or verify all remaining partitions on which the request starts a
 // transaction. It calls then afterwards, on any goroutine. It may block on the disk.
-func (d *delayedProduce) enlist(then func()) {
+func (d *delayedProduce) addPartitionsToTxn(then func()) {
 	a := txn.Addition{TransactionalID: string(d.req.TransactionID), ProducerID: recordbatch.NoProducerID, Broker: true}
-	var places []at
+	var places []position
 	several := false
-	for where := range d.enlisted { // left from the previous call
+	for where := range d.txnStarts { // left from the previous call
 		d.release(where)
 	}
-	d.enlisted = make(map[at]*enlisting)
+	d.txnStarts = make(map[position]*txnStart)
 	for i := max(len(d.resp.Topics)-1, 0); i < len(d.req.Topics); i++ {
 		rt := &d.req.Topics[i]
 		topic, err := d.topic(rt)
@@ -88,13 +88,13 @@ func (d *delayedProduce) enlist(then func()) {
 			several = several || len(places) > 0 && (a.ProducerID != batch.ProducerID() || a.ProducerEpoch != batch.ProducerEpoch())
 			a.ProducerID, a.ProducerEpoch = batch.ProducerID(), batch.ProducerEpoch()
 			a.Partitions = append(a.Partitions, p.TopicPartition())
-			places = append(places, at{i, j})
-			d.enlisted[at{i, j}] = &enlisting{log: p.Log(), guard: guard}
+			places = append(places, position{i, j})
+			d.txnStarts[position{i, j}] = &txnStart{log: p.Log(), guard: guard}
 		}
 	}
-	answer := func(codes []protocol.ErrorCode) {
+	record := func(codes []protocol.ErrorCode) {
 		for i, where := range places {
-			d.enlisted[where].err = enlistError(codes[i], d.req.Version)
+			d.txnStarts[where].err = addPartitionsError(codes[i], d.req.Version)
 		}
 		then()
 	}
@@ -103,11 +103,11 @@ func (d *delayedProduce) enlist(then func()) {
 		then()
 	case several:
 		for _, where := range places {
-			d.enlisted[where].err = errSeveralProducers
+			d.txnStarts[where].err = errSeveralProducers
 		}
 		then()
 	default:
-		d.b.TxnLink.Enlist(a, d.req.Version < produceEnlists, answer)
+		d.b.TxnLink.Enlist(a, d.req.Version < produceAddsPartitions, record)
 	}
 }
 
@@ -118,9 +118,9 @@ var (
 	errNoTransactionalID = protocol.Errorf(protocol.TransactionalIDAuthorizationFailed, "%s", protocol.TransactionalIDAuthorizationFailed.Message())
 )
 
-// enlistError maps a coordinator's error code to one that producers of the given version understand,
+// addPartitionsError maps a coordinator's error code to one that producers of the given version understand,
 // and that is retriable if a retry can help.
-func enlistError(code protocol.ErrorCode, version int16) *protocol.Error {
+func addPartitionsError(code protocol.ErrorCode, version int16) *protocol.Error {
 	switch code {
 	case protocol.None:
 		return nil
@@ -133,7 +133,7 @@ func enlistError(code protocol.ErrorCode, version int16) *protocol.Error {
 			return errNotInTransaction
 		}
 	case protocol.ConcurrentTransactions:
-		if version < produceEnlists {
+		if version < produceAddsPartitions {
 			return errUnverified(code)
 		}
 	case protocol.NetworkException, protocol.CoordinatorLoadInProgress, protocol.CoordinatorNotAvailable, protocol.NotCoordinator,

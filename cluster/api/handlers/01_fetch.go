@@ -86,9 +86,9 @@ func newFetch(b *Broker, r *Request) *delayedFetch {
 	return f
 }
 
-// spent marks the request as reusable. The next call to its Responder must end the request, and only
+// markReusable marks the request as reusable. The next call to its Responder must end the request, and only
 // the caller may still refer to it.
-func (f *delayedFetch) spent() {
+func (f *delayedFetch) markReusable() {
 	if cap(f.parts) > keptFetchParts || cap(f.head.Partitions) > keptFetchParts || cap(f.head.Forgotten) > keptFetchParts || f.req.Elements > keptFetchParts {
 		f.r.fetch = nil
 	}
@@ -117,23 +117,23 @@ func handle01Fetch(b *Broker, r *Request) {
 		return
 	}
 	f.maxWait = time.Duration(f.req.MaxWaitMs) * time.Millisecond
-	f.maxBytes = min(int64(f.req.MaxBytes), int64(b.Configs.Network.FetchMaxBytes), r.use.client.MostBytes(quota.ConsumerBytes))
+	f.maxBytes = min(int64(f.req.MaxBytes), int64(b.Configs.Network.FetchMaxBytes), r.use.client.MaxBytes(quota.ConsumerBytes))
 	f.minBytes = min(int64(f.req.MinBytes), f.maxBytes)
 	r.ChargeMemory(int64(len(f.ctx.Partitions)) * fetchPartitionMemory)
 	f.resolve()
 	if r.async { // a large request, already on a worker
 		f.read(false)
-		r.Post(f.answerOrWait)
+		r.Post(f.respondOrWait)
 		return
 	}
 	if len(f.parts) <= fetchOnLoop && f.read(true) {
-		f.answerOrWait()
+		f.respondOrWait()
 		return
 	}
 	r.Async()
 	b.Workers(small(0), func() {
 		f.read(false)
-		r.Post(f.answerOrWait)
+		r.Post(f.respondOrWait)
 	})
 }
 
@@ -148,8 +148,8 @@ const (
 	fetchWatched = 10_000
 )
 
-// answerOrWait responds after the first read, or parks the fetch. Loop only.
-func (f *delayedFetch) answerOrWait() {
+// respondOrWait responds after the first read, or parks the fetch. Loop only.
+func (f *delayedFetch) respondOrWait() {
 	if f.maxWait <= 0 || f.b.Stopping.Load() || f.found == 0 || f.bytes >= f.minBytes || f.failed || !f.r.mayWait() {
 		f.reply()
 		return
@@ -282,7 +282,7 @@ func (f *delayedFetch) release() {
 func (f *delayedFetch) finish() {
 	f.unwatch()
 	if f.ctx.InSession() {
-		if err := f.ctx.Again(); err != nil {
+		if err := f.ctx.Refresh(); err != nil {
 			f.r.chargeTime()
 			f.r.async = false
 			f.replyNoData(err.Code, f.ctx.SessionID())
@@ -305,25 +305,25 @@ func (f *delayedFetch) finish() {
 func (f *delayedFetch) reply() {
 	f.r.chargeTime()
 	f.r.async = false
-	if !f.r.chargeFetch(f.answerBytes()) {
+	if !f.r.chargeFetch(f.responseBytes()) {
 		f.release()
 		f.replyNoData(protocol.None, f.ctx.GiveUp())
 		return
 	}
-	told, err := f.ctx.Finish(f.results, f.parts)
+	included, err := f.ctx.Finish(f.results, f.parts)
 	if err != nil {
 		f.release()
 		f.replyNoData(err.Code, f.ctx.SessionID())
 		return
 	}
-	f.replyData(told)
+	f.replyData(included)
 }
 
 // fetchPartitionBytes is the approximate size of a partition header in a response.
 const fetchPartitionBytes = 60
 
-// answerBytes estimates the size of the response: the records plus their partitions' headers.
-func (f *delayedFetch) answerBytes() (n int64) {
+// responseBytes estimates the size of the response: the records plus their partitions' headers.
+func (f *delayedFetch) responseBytes() (n int64) {
 	for i := range f.results {
 		if rg := f.results[i].Range; rg != nil {
 			n += int64(rg.Len()) + fetchPartitionBytes
@@ -332,33 +332,33 @@ func (f *delayedFetch) answerBytes() (n int64) {
 	return n
 }
 
-// replyData encodes the response around its file ranges and sends it. told holds the indexes of the
+// replyData encodes the response around its file ranges and sends it. included holds the indexes of the
 // partitions to include; adjacent partitions of the same topic share a topic entry.
-func (f *delayedFetch) replyData(told []int) {
+func (f *delayedFetch) replyData(included []int) {
 	r, parts := f.r, f.ctx.Partitions
 	topics := 0
-	for i := range told {
-		if i == 0 || !parts[told[i-1]].SameTopic(&parts[told[i]].SessionKey) {
+	for i := range included {
+		if i == 0 || !parts[included[i-1]].SameTopic(&parts[included[i]].SessionKey) {
 			topics++
 		}
 	}
-	w := fetchWriter{f: f, buf: takeBuffer()}
+	w := fetchWriter{f: f, buf: getBuffer()}
 	b := w.enc.Begin((*w.buf)[:0], r.Version, r.CorrelationID, r.throttleMs(), protocol.None, f.ctx.SessionID(), topics)
-	for len(told) > 0 {
-		first, n := &parts[told[0]].SessionKey, 1
-		for n < len(told) && parts[told[n]].SameTopic(first) {
+	for len(included) > 0 {
+		first, n := &parts[included[0]].SessionKey, 1
+		for n < len(included) && parts[included[n]].SameTopic(first) {
 			n++
 		}
 		b = w.enc.Topic(b, first.Topic, first.ID, n)
-		for _, i := range told[:n] {
+		for _, i := range included[:n] {
 			b = w.partition(b, i)
 		}
 		b = w.enc.TopicTail(b)
-		told = told[n:]
+		included = included[n:]
 	}
 	*w.buf = w.enc.End(b, endpoints(f.b, r.Client.Listener, w.leaders))
 	f.release()
-	f.spent()
+	f.markReusable()
 	r.sendBuffer(w.buf)
 }
 
@@ -380,7 +380,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 		LastStable: res.LastStableOffset, LogStartOffset: res.LogStartOffset,
 		PreferredReadReplica: -1, Diverging: res.Diverging, UnderReplicated: res.UnderReplicated,
 	}
-	if res.Elsewhere {
+	if res.Redirected {
 		p.PreferredReadReplica = res.Preferred
 	}
 	if f.parts[i] == nil || req.Isolation == replica.ReadCommitted && res.Err == nil {
@@ -436,10 +436,10 @@ func fetchCode(c protocol.ErrorCode, version int16) protocol.ErrorCode {
 func (f *delayedFetch) replyNoData(code protocol.ErrorCode, sessionID int32) {
 	r := f.r
 	r.Metrics.Error(r.Key, code)
-	buf := takeBuffer()
+	buf := getBuffer()
 	var enc protocol.FetchEncoder
 	b := enc.Begin((*buf)[:0], r.Version, r.CorrelationID, r.throttleMs(), code, sessionID, 0)
 	*buf = enc.End(b, nil)
-	f.spent()
+	f.markReusable()
 	r.sendBuffer(buf)
 }

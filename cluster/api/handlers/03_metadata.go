@@ -40,49 +40,49 @@ func handle03Metadata(b *Broker, r *Request) {
 		r.Reply(metadataRefused(&req))
 		return
 	}
-	answer := func() {
-		answerMetadata(b, r, &req, b.Configs.Topics.AutoCreate && (r.Version < 4 || req.AllowAutoTopicCreation), false)
+	respond := func() {
+		respondMetadata(b, r, &req, b.Configs.Topics.AutoCreate && (r.Version < 4 || req.AllowAutoTopicCreation), false)
 	}
 	onWorker := r.async // true for large frames
 	r.Async()
-	if b.Control.AwaitLeaders(func() { r.Post(answer) }) {
+	if b.Control.AwaitLeaders(func() { r.Post(respond) }) {
 		return
 	}
 	r.async = onWorker
-	answer()
+	respond()
 }
 
 // metadataOnLoop is the maximum number of topics described on the event loop. That many take well
 // under a millisecond.
 const metadataOnLoop = 200
 
-// answerMetadata responds to the request. If create is set, it first creates the missing topics; done
+// respondMetadata responds to the request. If create is set, it first creates the missing topics; done
 // means that this has already been tried.
-func answerMetadata(b *Broker, r *Request, req *kmsg.MetadataRequest, create, done bool) {
+func respondMetadata(b *Broker, r *Request, req *kmsg.MetadataRequest, create, done bool) {
 	image := b.Image()
 	all := req.Topics == nil || r.Version == 0 && len(req.Topics) == 0
-	answer := func() {
-		resp, missing := metadataAnswer(b, r, image, req, all, create)
+	respond := func() {
+		resp, missing := metadataResponse(b, r, image, req, all, create)
 		if create && !done && len(missing) > 0 && !b.Stopping.Load() {
-			createTopics(b, r, missing, func() { answerMetadata(b, r, req, create, true) })
+			createTopics(b, r, missing, func() { respondMetadata(b, r, req, create, true) })
 			return
 		}
 		r.Reply(resp)
 	}
 	if n := len(req.Topics); all && image.TopicCount() > metadataOnLoop || n > metadataOnLoop {
 		r.Async()
-		b.Workers(small(0), answer)
+		b.Workers(small(0), respond)
 		return
 	}
-	answer()
+	respond()
 }
 
-// createPatience is how long a Metadata request waits for auto-created topics. It is well below the
+// autoCreateTimeout is how long a Metadata request waits for auto-created topics. It is well below the
 // request timeout of clients.
-const createPatience = 2 * time.Second
+const autoCreateTimeout = 2 * time.Second
 
 // createTopics creates topics and calls done on the request's loop when each topic is ready or has
-// failed, or after createPatience.
+// failed, or after autoCreateTimeout.
 func createTopics(b *Broker, r *Request, names []string, done func()) {
 	r.Async()
 	r.Post(func() {
@@ -93,7 +93,7 @@ func createTopics(b *Broker, r *Request, names []string, done func()) {
 				done()
 			}
 		}
-		r.Await(createPatience, end, end)
+		r.Await(autoCreateTimeout, end, end)
 		b.Workers(small(0), func() {
 			var pending atomic.Int64
 			pending.Store(int64(len(names)))
@@ -141,9 +141,9 @@ func metadataTopic(name *string, code protocol.ErrorCode) kmsg.MetadataResponseT
 	return t
 }
 
-// metadataAnswer builds the response and lists the missing topics that could be created. It may run
+// metadataResponse builds the response and lists the missing topics that could be created. It may run
 // on the loop or on a worker.
-func metadataAnswer(b *Broker, r *Request, image *metadata.MetadataImage, req *kmsg.MetadataRequest, all, create bool) (resp *kmsg.MetadataResponse, missing []string) {
+func metadataResponse(b *Broker, r *Request, image *metadata.MetadataImage, req *kmsg.MetadataRequest, all, create bool) (resp *kmsg.MetadataResponse, missing []string) {
 	resp = kmsg.NewPtrMetadataResponse()
 	resp.ClusterID = &image.ClusterID
 	alive := aliveBrokers(image, r.Client.Listener)

@@ -33,6 +33,6 @@ func handle18APIVersions(b *Broker, r *Request) {
 	}
 	r.Client.SoftwareName = strings.Clone(req.ClientSoftwareName)
 	r.Client.SoftwareVersion = strings.Clone(req.ClientSoftwareVersion)
-	b.introduce(r, &req, resp)
+	b.exchangeIdentity(r, &req, resp)
 	r.Reply(resp)
 }

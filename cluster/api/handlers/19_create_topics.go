@@ -26,9 +26,9 @@ func handle19CreateTopics(b *Broker, r *Request) {
 		topics[i] = creatableTopic(&req.Topics[i])
 	}
 	permit := r.mutations(6)
-	b.Controller.CreateTopics(timeout(req.TimeoutMillis), topics, req.ValidateOnly, permit.ask, onceChanged(b, r, func(results []controller.TopicResult) {
+	b.Controller.CreateTopics(timeout(req.TimeoutMillis), topics, req.ValidateOnly, permit.ask, respondOnWorker(b, r, func(results []controller.TopicResult) {
 		resp := kmsg.NewPtrCreateTopicsResponse()
-		r.pauseFor(permit)
+		r.throttleByPermit(permit)
 		for _, result := range results {
 			resp.Topics = append(resp.Topics, createdTopic(b, r.Version, result))
 		}

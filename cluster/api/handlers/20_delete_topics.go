@@ -25,9 +25,9 @@ func handle20DeleteTopics(b *Broker, r *Request) {
 		refs = append(refs, controller.TopicRef{Name: cloneOf(t.Topic), ID: t.TopicID})
 	}
 	permit := r.mutations(5)
-	b.Controller.DeleteTopics(timeout(req.TimeoutMillis), refs, permit.ask, onceChanged(b, r, func(results []controller.DeleteResult) {
+	b.Controller.DeleteTopics(timeout(req.TimeoutMillis), refs, permit.ask, respondOnWorker(b, r, func(results []controller.DeleteResult) {
 		resp := kmsg.NewPtrDeleteTopicsResponse()
-		r.pauseFor(permit)
+		r.throttleByPermit(permit)
 		for _, result := range results {
 			if result.Err != nil && result.Err.Code == protocol.TopicDeletionDisabled && r.Version < 3 {
 				result.Err = &protocol.Error{Code: protocol.InvalidRequest}

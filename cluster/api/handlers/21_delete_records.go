@@ -44,7 +44,7 @@ func handle21DeleteRecords(b *Broker, r *Request) {
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
 			result := &resp.Topics[i].Partitions[j]
-			told := func(low int64, err *protocol.Error) {
+			setResult := func(low int64, err *protocol.Error) {
 				result.LowWatermark = low
 				if err != nil {
 					result.ErrorCode = int16(err.Code)
@@ -52,9 +52,9 @@ func handle21DeleteRecords(b *Broker, r *Request) {
 				decided()
 			}
 			if p, err := b.Replicas.Partition(req.Topics[i].Topic, result.Partition); err != nil {
-				told(-1, err)
+				setResult(-1, err)
 			} else {
-				p.DeleteRecords(req.Topics[i].Partitions[j].Offset, timeout, told)
+				p.DeleteRecords(req.Topics[i].Partitions[j].Offset, timeout, setResult)
 			}
 		}
 	}

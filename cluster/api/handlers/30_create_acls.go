@@ -21,17 +21,17 @@ func handle30CreateACLs(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
-	rules := make([]acl.Rule, len(req.Creations))
+	acls := make([]acl.Rule, len(req.Creations))
 	for i := range req.Creations {
-		c, rule := &req.Creations[i], &rules[i]
+		c, rule := &req.Creations[i], &acls[i]
 		*rule = acl.Rule{
 			Resource: acl.Resource(c.ResourceType), Name: strings.Clone(c.ResourceName), Pattern: acl.Pattern(c.ResourcePatternType),
 			Principal: strings.Clone(c.Principal), Host: strings.Clone(c.Host), Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
 		}
 	}
-	answer := func(results []*protocol.Error) {
+	respond := func(results []*protocol.Error) {
 		resp := kmsg.NewPtrCreateACLsResponse()
-		for i := range rules {
+		for i := range acls {
 			result := kmsg.NewCreateACLsResponseResult()
 			if result.ErrorMessage = new(string); results[i] != nil { // on success Kafka's message is empty, not null
 				result.ErrorCode, result.ErrorMessage = codeAndMessage(results[i])
@@ -41,12 +41,12 @@ func handle30CreateACLs(b *Broker, r *Request) {
 		r.Reply(resp)
 	}
 	if b.Configs.Authorizer == nil {
-		results := make([]*protocol.Error, len(rules))
+		results := make([]*protocol.Error, len(acls))
 		for i := range results {
 			results[i] = errNoAuthorizer
 		}
-		answer(results)
+		respond(results)
 		return
 	}
-	b.Controller.CreateACLs(alterTimeout, rules, onceChanged(b, r, answer))
+	b.Controller.CreateACLs(alterTimeout, acls, respondOnWorker(b, r, respond))
 }

@@ -25,7 +25,7 @@ func handle31DeleteACLs(b *Broker, r *Request) {
 			Principal: cloneOf(f.Principal), Host: cloneOf(f.Host), Operation: acl.Operation(f.Operation), Permission: acl.Permission(f.PermissionType),
 		}
 	}
-	answer := func(results []controller.DeletedACLs) {
+	respond := func(results []controller.DeletedACLs) {
 		resp := kmsg.NewPtrDeleteACLsResponse()
 		for _, result := range results {
 			out := kmsg.NewDeleteACLsResponseResult()
@@ -46,8 +46,8 @@ func handle31DeleteACLs(b *Broker, r *Request) {
 		for i := range results {
 			results[i].Err = errNoAuthorizer
 		}
-		answer(results)
+		respond(results)
 		return
 	}
-	b.Controller.DeleteACLs(alterTimeout, filters, onceChanged(b, r, answer))
+	b.Controller.DeleteACLs(alterTimeout, filters, respondOnWorker(b, r, respond))
 }

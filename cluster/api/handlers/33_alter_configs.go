@@ -15,11 +15,11 @@ func handle33AlterConfigs(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
-	resources := replaced(&req)
-	alterConfigs(b, r, resources, req.ValidateOnly, func() { r.Reply(replacedAnswer(resources)) })
+	resources := replacedResources(&req)
+	alterConfigs(b, r, resources, req.ValidateOnly, func() { r.Reply(alterConfigsResponse(resources)) })
 }
 
-func replaced(req *kmsg.AlterConfigsRequest) []alteredResource {
+func replacedResources(req *kmsg.AlterConfigsRequest) []alteredResource {
 	resources := make([]alteredResource, len(req.Resources))
 	for i := range req.Resources {
 		resources[i] = replacedResource(&req.Resources[i])
@@ -27,7 +27,7 @@ func replaced(req *kmsg.AlterConfigsRequest) []alteredResource {
 	return resources
 }
 
-func replacedAnswer(resources []alteredResource) kmsg.Response {
+func alterConfigsResponse(resources []alteredResource) kmsg.Response {
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	for i := range resources {
 		resp.Resources = append(resp.Resources, replacedResult(&resources[i]))

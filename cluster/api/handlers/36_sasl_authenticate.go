@@ -24,13 +24,13 @@ func handle36SaslAuthenticate(b *Broker, r *Request) {
 		r.Reply(resp)
 		return
 	}
-	answer, lifetime, refusal := r.Client.Login.Next(req.SASLAuthBytes)
+	challenge, lifetime, refusal := r.Client.Login.Next(req.SASLAuthBytes)
 	if refusal == nil {
 		r.Client.loggedIn()
 	}
 	b.auditLogin(r, refusal)
 	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(refusal)
-	resp.SASLAuthBytes, resp.SessionLifetimeMillis = answer, lifetime.Milliseconds()
+	resp.SASLAuthBytes, resp.SessionLifetimeMillis = challenge, lifetime.Milliseconds()
 	r.Reply(resp)
 }
 
@@ -39,7 +39,7 @@ func handle36SaslAuthenticate(b *Broker, r *Request) {
 var BareToken = &API{
 	Key: protocol.KeySaslAuthenticate, From: Everybody, Mode: OnWorker, Estimate: small,
 	Handle: func(b *Broker, r *Request) {
-		answer, _, refusal := r.Client.Login.Next(r.Body)
+		challenge, _, refusal := r.Client.Login.Next(r.Body)
 		if refusal != nil {
 			b.auditLogin(r, refusal)
 			r.Close(r.Client.Login.Err())
@@ -47,8 +47,8 @@ var BareToken = &API{
 		}
 		r.Client.loggedIn()
 		b.auditLogin(r, nil)
-		buf := takeBuffer()
-		*buf = append(*buf, answer...)
+		buf := getBuffer()
+		*buf = append(*buf, challenge...)
 		r.sendBuffer(buf)
 	},
 }

@@ -33,9 +33,9 @@ func handle37CreatePartitions(b *Broker, r *Request) {
 		}
 	}
 	permit := r.mutations(3)
-	b.Controller.CreatePartitions(timeout(req.TimeoutMillis), topics, req.ValidateOnly, permit.ask, onceChanged(b, r, func(results []controller.PartitionsResult) {
+	b.Controller.CreatePartitions(timeout(req.TimeoutMillis), topics, req.ValidateOnly, permit.ask, respondOnWorker(b, r, func(results []controller.PartitionsResult) {
 		resp := kmsg.NewPtrCreatePartitionsResponse()
-		r.pauseFor(permit)
+		r.throttleByPermit(permit)
 		for _, result := range results {
 			out := kmsg.NewCreatePartitionsResponseTopic()
 			out.Topic = result.Name

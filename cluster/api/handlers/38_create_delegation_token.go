@@ -22,7 +22,7 @@ func handle38CreateDelegationToken(b *Broker, r *Request) {
 		return
 	}
 	requester, owner := r.Client.Principal, tokenOwner(r, &req)
-	answer := func(t metadata.DelegationToken, err *protocol.Error) {
+	respond := func(t metadata.DelegationToken, err *protocol.Error) {
 		resp := noToken(r, owner, codeOf(err))
 		if err == nil {
 			resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = t.Issued, t.Expires, t.Max
@@ -31,18 +31,18 @@ func handle38CreateDelegationToken(b *Broker, r *Request) {
 		r.Reply(resp)
 	}
 	if !r.Client.mayHaveTokens() {
-		answer(metadata.DelegationToken{}, &protocol.Error{Code: protocol.DelegationTokenRequestNotAllowed})
+		respond(metadata.DelegationToken{}, &protocol.Error{Code: protocol.DelegationTokenRequestNotAllowed})
 		return
 	}
 	wanted := controller.NewToken{Owner: owner.String(), Requester: requester.String(), MaxLifetime: tokenMillis(req.MaxLifetimeMillis)}
 	for _, renewer := range req.Renewers {
 		if renewer.PrincipalType != protocol.UserType {
-			answer(metadata.DelegationToken{}, &protocol.Error{Code: protocol.InvalidPrincipalType})
+			respond(metadata.DelegationToken{}, &protocol.Error{Code: protocol.InvalidPrincipalType})
 			return
 		}
 		wanted.Renewers = append(wanted.Renewers, protocol.Principal{Type: renewer.PrincipalType, Name: renewer.PrincipalName}.String())
 	}
-	b.Controller.CreateToken(alterTimeout, wanted, onceTokenChanged(b, r, answer))
+	b.Controller.CreateToken(alterTimeout, wanted, respondWithToken(b, r, respond))
 }
 
 // tokenOwner is the owner that the request names, or else the client.
@@ -66,10 +66,10 @@ func noToken(r *Request, owner protocol.Principal, code protocol.ErrorCode) *kms
 	return resp
 }
 
-// onceTokenChanged is onceChanged for a change of a token.
-func onceTokenChanged(b *Broker, r *Request, answer func(metadata.DelegationToken, *protocol.Error)) func(metadata.DelegationToken, *protocol.Error) {
+// respondWithToken is respondOnWorker for a change of a token.
+func respondWithToken(b *Broker, r *Request, respond func(metadata.DelegationToken, *protocol.Error)) func(metadata.DelegationToken, *protocol.Error) {
 	r.Async()
 	return func(t metadata.DelegationToken, err *protocol.Error) {
-		b.Workers(answerBytes, func() { answer(t, err) })
+		b.Workers(responseBytes, func() { respond(t, err) })
 	}
 }

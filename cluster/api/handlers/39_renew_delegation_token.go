@@ -10,7 +10,7 @@ func handle39RenewDelegationToken(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
-	endToken(b, r, b.Controller.RenewToken, req.HMAC, req.RenewTimeMillis, func(code int16, expires int64) {
+	changeTokenExpiry(b, r, b.Controller.RenewToken, req.HMAC, req.RenewTimeMillis, func(code int16, expires int64) {
 		resp := kmsg.NewPtrRenewDelegationTokenResponse()
 		resp.ErrorCode, resp.ExpiryTimestamp = code, expires
 		r.Reply(resp)

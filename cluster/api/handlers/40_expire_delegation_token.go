@@ -11,7 +11,7 @@ func handle40ExpireDelegationToken(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
-	endToken(b, r, b.Controller.ExpireToken, req.HMAC, req.ExpiryPeriodMillis, func(code int16, expires int64) {
+	changeTokenExpiry(b, r, b.Controller.ExpireToken, req.HMAC, req.ExpiryPeriodMillis, func(code int16, expires int64) {
 		resp := kmsg.NewPtrExpireDelegationTokenResponse()
 		resp.ErrorCode, resp.ExpiryTimestamp = code, expires
 		r.Reply(resp)

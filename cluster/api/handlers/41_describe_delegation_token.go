@@ -35,7 +35,7 @@ func handle41DescribeDelegationToken(b *Broker, r *Request) {
 			return protocol.Principal{Type: o.PrincipalType, Name: o.PrincipalName}.String()
 		})
 		for t := range r.visibleTokens(b.Image()) {
-			if t.Expires >= now && (req.Owners == nil || slices.ContainsFunc(holders(t), func(who string) bool { return owners[who] > 0 })) {
+			if t.Expires >= now && (req.Owners == nil || slices.ContainsFunc(tokenViewers(t), func(who string) bool { return owners[who] > 0 })) {
 				resp.TokenDetails = append(resp.TokenDetails, describeToken(t, secret))
 			}
 		}
@@ -43,8 +43,8 @@ func handle41DescribeDelegationToken(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// holders are the principals that see a token without an ACL: its owner, requester and renewers.
-func holders(t *metadata.DelegationToken) []string {
+// tokenViewers are the principals that see a token without an ACL: its owner, requester and renewers.
+func tokenViewers(t *metadata.DelegationToken) []string {
 	return append([]string{t.Owner, t.Requester}, t.Renewers...)
 }
 

@@ -37,7 +37,7 @@ func handle43ElectLeaders(b *Broker, r *Request) {
 		r.Reply(failElections(resp, topics, err))
 		return
 	}
-	b.Controller.ElectLeaders(timeout(req.TimeoutMillis), kind, topics, onceChanged(b, r, func(outcomes controller.Outcomes) {
+	b.Controller.ElectLeaders(timeout(req.TimeoutMillis), kind, topics, respondOnWorker(b, r, func(outcomes controller.Outcomes) {
 		if outcomes.Err != nil {
 			r.Reply(failElections(resp, topics, outcomes.Err))
 			return

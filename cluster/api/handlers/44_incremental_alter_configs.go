@@ -20,7 +20,7 @@ func handle44IncrementalAlterConfigs(b *Broker, r *Request) {
 		return
 	}
 	resources := incrementallyAltered(&req)
-	alterConfigs(b, r, resources, req.ValidateOnly, func() { r.Reply(incrementalAnswer(resources)) })
+	alterConfigs(b, r, resources, req.ValidateOnly, func() { r.Reply(incrementalAlterResponse(resources)) })
 }
 
 func incrementallyAltered(req *kmsg.IncrementalAlterConfigsRequest) []alteredResource {
@@ -39,7 +39,7 @@ func changedResource(rr *kmsg.IncrementalAlterConfigsRequestResource) alteredRes
 	return out
 }
 
-func incrementalAnswer(resources []alteredResource) kmsg.Response {
+func incrementalAlterResponse(resources []alteredResource) kmsg.Response {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for i := range resources {
 		resp.Resources = append(resp.Resources, changedResult(&resources[i]))

@@ -27,7 +27,7 @@ func handle45AlterPartitionReassignments(b *Broker, r *Request) {
 			topics[i].Partitions = append(topics[i].Partitions, controller.PartitionReassignment{Index: p.Partition, Replicas: p.Replicas})
 		}
 	}
-	b.Controller.AlterReassignments(timeout(req.TimeoutMillis), topics, onceChanged(b, r, func(outcomes controller.Outcomes) {
+	b.Controller.AlterReassignments(timeout(req.TimeoutMillis), topics, respondOnWorker(b, r, func(outcomes controller.Outcomes) {
 		resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 		resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 		if outcomes.Err != nil {

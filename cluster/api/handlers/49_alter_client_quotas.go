@@ -31,7 +31,7 @@ func handle49AlterClientQuotas(b *Broker, r *Request) {
 			a.Changes = append(a.Changes, controller.QuotaChange{Key: op.Key, Value: op.Value, Remove: op.Remove})
 		}
 	}
-	b.Controller.AlterClientQuotas(alterTimeout, alterations, req.ValidateOnly, onceChanged(b, r, func(results []*protocol.Error) {
+	b.Controller.AlterClientQuotas(alterTimeout, alterations, req.ValidateOnly, respondOnWorker(b, r, func(results []*protocol.Error) {
 		resp := kmsg.NewPtrAlterClientQuotasResponse()
 		for i := range req.Entries {
 			out := kmsg.NewAlterClientQuotasResponseEntry()

@@ -26,7 +26,7 @@ func handle51AlterUserScramCredentials(b *Broker, r *Request) {
 			User: u.Name, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt, SaltedPassword: u.SaltedPassword,
 		})
 	}
-	b.Controller.AlterCredentials(alterTimeout, changes, onceChanged(b, r, func(results []*protocol.Error) {
+	b.Controller.AlterCredentials(alterTimeout, changes, respondOnWorker(b, r, func(results []*protocol.Error) {
 		resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 		for i, user := range credentialUsers(&req) {
 			if user == nil {

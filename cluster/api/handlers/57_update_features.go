@@ -30,7 +30,7 @@ func handle57UpdateFeatures(b *Broker, r *Request) {
 			}
 		}
 	}
-	b.Controller.UpdateFeatures(alterTimeout, updates, req.ValidateOnly, onceChanged(b, r, func(err *protocol.Error) {
+	b.Controller.UpdateFeatures(alterTimeout, updates, req.ValidateOnly, respondOnWorker(b, r, func(err *protocol.Error) {
 		resp := kmsg.NewPtrUpdateFeaturesResponse()
 		switch {
 		case err == nil:

@@ -13,9 +13,9 @@ import (
 // change, 8 bytes. Kafka ignores it.
 const changeTag = 10000
 
-// askedTag is the tagged field of an Envelope request that holds the id of the forwarding broker, 4
+// forwarderTag is the tagged field of an Envelope request that holds the id of the forwarding broker, 4
 // bytes. Kafka ignores it.
-const askedTag = 10001
+const forwarderTag = 10001
 
 // Envelope (key 58), version 0 (KIP-590).
 //
@@ -50,10 +50,10 @@ func handle58Envelope(b *Broker, r *Request) {
 		From: r.Client.From, Principal: principal,
 	}
 	inner := NewRequest(h, body, client, r.w, r.Logger)
-	inner.Metrics, inner.async, inner.asked = r.Metrics, true, anyBroker
+	inner.Metrics, inner.async, inner.forwarder = r.Metrics, true, anyBroker
 	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == askedTag && len(value) == 4 {
-			inner.asked = int32(binary.BigEndian.Uint32(value))
+		if tag == forwarderTag && len(value) == 4 {
+			inner.forwarder = int32(binary.BigEndian.Uint32(value))
 		}
 	})
 	if inner.checked, err = protocol.Check(h.Key, h.Version, body); err != nil {
@@ -62,12 +62,12 @@ func handle58Envelope(b *Broker, r *Request) {
 	}
 	inner.isChecked = true
 	inner.ChargeMemory(inner.checked.Memory)
-	inner.enclosed = func(answer kmsg.Response) {
-		if hasCode(answer, protocol.NotController) {
+	inner.enclosed = func(response kmsg.Response) {
+		if hasCode(response, protocol.NotController) {
 			refuse(protocol.NotController)
 			return
 		}
-		data, err := protocol.AppendResponse(nil, h.CorrelationID, answer)
+		data, err := protocol.AppendResponse(nil, h.CorrelationID, response)
 		if err != nil {
 			refuse(protocol.UnknownServerError)
 			return

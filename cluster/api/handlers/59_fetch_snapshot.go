@@ -14,5 +14,5 @@ func handle59FetchSnapshot(b *Broker, r *Request) {
 	}
 }
 
-// piece estimates the memory of a FetchSnapshot response.
-func piece(int) int64 { return 2 << 20 }
+// snapshotChunk estimates the memory of a FetchSnapshot response.
+func snapshotChunk(int) int64 { return 2 << 20 }

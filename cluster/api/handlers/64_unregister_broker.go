@@ -16,7 +16,7 @@ func handle64UnregisterBroker(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
-	b.Controller.UnregisterBroker(alterTimeout, req.BrokerID, onceChanged(b, r, func(err *protocol.Error) {
+	b.Controller.UnregisterBroker(alterTimeout, req.BrokerID, respondOnWorker(b, r, func(err *protocol.Error) {
 		resp := kmsg.NewPtrUnregisterBrokerResponse()
 		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err)
 		r.Reply(resp)

@@ -33,7 +33,7 @@ func handle75DescribeTopicPartitions(b *Broker, r *Request) {
 	}
 	image := b.Image()
 	limit := max(min(b.Configs.Network.MaxDescribed, int(req.ResponsePartitionLimit)), 1)
-	page := describePage{b: b, r: r, image: image, cursor: req.Cursor, room: limit, resp: resp}
+	page := describePage{b: b, r: r, image: image, cursor: req.Cursor, remaining: limit, resp: resp}
 	if len(req.Topics) == 0 {
 		page.all()
 	} else {
@@ -62,12 +62,12 @@ func describedTopic(name *string, code protocol.ErrorCode) kmsg.DescribeTopicPar
 
 // describePage builds one page of the response.
 type describePage struct {
-	b      *Broker
-	r      *Request
-	image  *metadata.MetadataImage
-	cursor *kmsg.DescribeTopicPartitionsRequestCursor
-	room   int // partitions that still fit in the page
-	resp   *kmsg.DescribeTopicPartitionsResponse
+	b         *Broker
+	r         *Request
+	image     *metadata.MetadataImage
+	cursor    *kmsg.DescribeTopicPartitionsRequestCursor
+	remaining int // partitions that still fit in the page
+	resp      *kmsg.DescribeTopicPartitionsResponse
 }
 
 func (p *describePage) all() {
@@ -110,7 +110,7 @@ func (p *describePage) named(topics []kmsg.DescribeTopicPartitionsRequestTopic) 
 // add describes as much of a topic as fits in the page; t is nil for a missing topic. It returns
 // false if the page ends here.
 func (p *describePage) add(name string, t *metadata.Topic) bool {
-	if p.room == 0 {
+	if p.remaining == 0 {
 		p.end(name, 0)
 		return false
 	}
@@ -127,14 +127,14 @@ func (p *describePage) add(name string, t *metadata.Topic) bool {
 	if p.cursor != nil && name == p.cursor.Topic {
 		first = min(int(p.cursor.Partition), len(t.Partitions))
 	}
-	last := min(len(t.Partitions), first+p.room)
+	last := min(len(t.Partitions), first+p.remaining)
 	out := describedTopic(&t.Name, protocol.None)
 	out.TopicID, out.IsInternal, out.AuthorizedOperations = t.ID, t.Internal, p.r.operations(acl.Topic, name)
 	for i := first; i < last; i++ {
 		out.Partitions = append(out.Partitions, p.partition(t.Name, int32(i), t.Partitions[i]))
 	}
 	p.resp.Topics = append(p.resp.Topics, out)
-	p.room -= last - first
+	p.remaining -= last - first
 	if last < len(t.Partitions) {
 		p.end(name, int32(last))
 		return false

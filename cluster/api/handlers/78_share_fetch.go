@@ -197,7 +197,7 @@ func (f *shareFetch) resolve() {
 func (f *shareFetch) fetch() (any bool) {
 	bytes := min(int(f.req.MaxBytes), f.b.Configs.Network.FetchMaxBytes)
 	if c := f.r.use.client; c != nil {
-		bytes = int(min(int64(bytes), c.MostBytes(quota.ConsumerBytes)))
+		bytes = int(min(int64(bytes), c.MaxBytes(quota.ConsumerBytes)))
 	}
 	records := int64(f.req.MaxRecords)
 	batch := int64(f.req.BatchSize)
@@ -249,15 +249,15 @@ func (f *shareFetch) reply() {
 		}
 	}
 	if r.gone || !r.chargeFetch(bytes) {
-		f.giveBack()
+		f.releaseAcquired()
 	}
 	r.async = false
-	w := shareFetchWriter{r: r, buf: takeBuffer()}
-	w.send(f.answer())
+	w := shareFetchWriter{r: r, buf: getBuffer()}
+	w.send(f.respond())
 }
 
-// giveBack releases acquired records that will not be sent to the member.
-func (f *shareFetch) giveBack() {
+// releaseAcquired releases acquired records that will not be sent to the member.
+func (f *shareFetch) releaseAcquired() {
 	for i := range f.results {
 		if f.results[i].Range != nil {
 			f.parts[i].GiveBack(f.member, &f.results[i])
@@ -266,10 +266,10 @@ func (f *shareFetch) giveBack() {
 	}
 }
 
-// answer builds the response. It includes the partitions with records, an error or an
+// respond builds the response. It includes the partitions with records, an error or an
 // acknowledgement, and all partitions if the request opens the session.
-func (f *shareFetch) answer() *shareFetchAnswer {
-	a := &shareFetchAnswer{lock: f.b.Shares.Lock(f.group), index: map[[16]byte]int{}}
+func (f *shareFetch) respond() *shareFetchResponse {
+	a := &shareFetchResponse{lock: f.b.Shares.Lock(f.group), index: map[[16]byte]int{}}
 	var leaders []int32
 	for i := range f.results {
 		got, id := &f.results[i], f.ids[i]

@@ -89,20 +89,20 @@ func (b *Broker) controllerListener() string {
 
 // changeVoters submits a voter change and responds when it is committed. If refused is not nil, it
 // responds with that error at once.
-func (b *Broker) changeVoters(r *Request, c quorum.Change, refused *protocol.Error, answer func(*protocol.Error) kmsg.Response) {
+func (b *Broker) changeVoters(r *Request, c quorum.Change, refused *protocol.Error, response func(*protocol.Error) kmsg.Response) {
 	if refused != nil {
-		r.Reply(answer(refused))
+		r.Reply(response(refused))
 		return
 	}
 	r.Async()
 	b.Control.ChangeControllers(c, func(refused, err error) {
 		switch {
 		case err != nil:
-			r.Reply(answer(&protocol.Error{Code: protocol.CodeOf(err)}))
+			r.Reply(response(&protocol.Error{Code: protocol.CodeOf(err)}))
 		case refused != nil:
-			r.Reply(answer(protocol.Errorf(refusedChanges[refused], "Controller %d (directory %s): %v", c.Member.ID, metadata.UUID(c.Member.Directory), refused)))
+			r.Reply(response(protocol.Errorf(refusedChanges[refused], "Controller %d (directory %s): %v", c.Member.ID, metadata.UUID(c.Member.Directory), refused)))
 		default:
-			r.Reply(answer(nil))
+			r.Reply(response(nil))
 		}
 	})
 }

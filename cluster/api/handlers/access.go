@@ -68,9 +68,9 @@ type access struct {
 	broker *Broker
 	// forwarded is set if the active controller will authorize the request. Decode then skips the check.
 	forwarded bool
-	// complete holds functions that add the denied entries to the response and remove what the client
+	// edits holds functions that add the denied entries to the response and remove what the client
 	// may not see.
-	complete []func(kmsg.Response)
+	edits []func(kmsg.Response)
 	// changes is the audit log for a request that changes metadata, and nil for other requests.
 	changes *audit.Log
 	// changed records the audit event, given the final response.
@@ -164,7 +164,7 @@ func (r *Request) unlessDisabled(code protocol.ErrorCode) protocol.ErrorCode {
 	return code
 }
 
-// completed registers a function that edits the response before it is sent. The functions run in
+// editResponse registers a function that edits the response before it is sent. The functions run in
 // reverse order, like deferred calls, so each one sees a response that matches the request as it was
 // at registration.
-func (r *Request) completed(f func(kmsg.Response)) { r.access.complete = append(r.access.complete, f) }
+func (r *Request) editResponse(f func(kmsg.Response)) { r.access.edits = append(r.access.edits, f) }

@@ -81,35 +81,35 @@ func byLookup(*Request, kmsg.Request) kmsg.Response { return nil }
 func failed(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	resp := req.ResponseKind()
 	reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").SetInt(int64(code))
-	explain(reflect.ValueOf(resp).Elem())
+	setDefaultMessages(reflect.ValueOf(resp).Elem())
 	return resp
 }
 
 // refused is Refusal with error messages.
 func refused(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	resp := Refusal(req, code)
-	explain(reflect.ValueOf(resp).Elem())
+	setDefaultMessages(reflect.ValueOf(resp).Elem())
 	return resp
 }
 
-// explain sets the default message for each error in a response that has a message field.
-func explain(v reflect.Value) {
+// setDefaultMessages sets the default message for each error in a response that has a message field.
+func setDefaultMessages(v reflect.Value) {
 	if message, code := v.FieldByName("ErrorMessage"), v.FieldByName("ErrorCode"); message.IsValid() && code.IsValid() && code.Int() != 0 {
 		message.Set(reflect.ValueOf(new(protocol.ErrorCode(code.Int()).Message())))
 	}
 	for i := range v.NumField() {
 		if f := v.Field(i); f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct {
 			for j := range f.Len() {
-				explain(f.Index(j))
+				setDefaultMessages(f.Index(j))
 			}
 		}
 	}
 }
 
-// withhold removes the unauthorized entries from a list in the request. They are added to the
+// removeDenied removes the unauthorized entries from a list in the request. They are added to the
 // response with the given code, unless the response has a top-level error. left is false if all
 // entries were removed.
-func withhold[T any](r *Request, req kmsg.Request, list *[]T, code protocol.ErrorCode, may func(*T) bool) (left bool) {
+func removeDenied[T any](r *Request, req kmsg.Request, list *[]T, code protocol.ErrorCode, may func(*T) bool) (left bool) {
 	var kept, withheld []T
 	for i := range *list {
 		if e := &(*list)[i]; may(e) {
@@ -124,7 +124,7 @@ func withhold[T any](r *Request, req kmsg.Request, list *[]T, code protocol.Erro
 	*list = withheld
 	refusal := refused(req, code)
 	*list = kept
-	r.completed(func(resp kmsg.Response) {
+	r.editResponse(func(resp kmsg.Response) {
 		to := reflect.ValueOf(resp).Elem()
 		if whole := to.FieldByName("ErrorCode"); !whole.IsValid() || whole.Int() == 0 {
 			addLists(to, reflect.ValueOf(refusal).Elem())
@@ -133,10 +133,10 @@ func withhold[T any](r *Request, req kmsg.Request, list *[]T, code protocol.Erro
 	return len(kept) > 0
 }
 
-// screen is withhold for entries whose errors differ. refusal returns the result of an entry that is
+// filterEntries is removeDenied for entries whose errors differ. refusal returns the result of an entry that is
 // refused, and nil for one that passes. results finds the list of results in a response. If the handler
 // gives one result for each entry, the response is in the order of the request.
-func screen[T, A any, R kmsg.Response](r *Request, list *[]T, results func(R) *[]A, refusal func(*T) *A) (left bool) {
+func filterEntries[T, A any, R kmsg.Response](r *Request, list *[]T, results func(R) *[]A, refusal func(*T) *A) (left bool) {
 	var kept []T
 	var refusals []A
 	var places []int // index of each refusal in the request
@@ -151,7 +151,7 @@ func screen[T, A any, R kmsg.Response](r *Request, list *[]T, results func(R) *[
 		return true
 	}
 	*list = kept
-	r.completed(func(resp kmsg.Response) {
+	r.editResponse(func(resp kmsg.Response) {
 		to := results(resp.(R))
 		rest, merged := *to, make([]A, 0, len(*to)+len(refusals))
 		for i, place := range places {
@@ -181,9 +181,9 @@ func addLists(to, from reflect.Value) {
 	}
 }
 
-// answered returns nil if the request has entries left. Otherwise it returns an empty response, to
+// responseIfEmpty returns nil if the request has entries left. Otherwise it returns an empty response, to
 // which Reply adds the denied entries.
-func answered(req kmsg.Request, left bool) kmsg.Response {
+func responseIfEmpty(req kmsg.Request, left bool) kmsg.Response {
 	if left {
 		return nil
 	}

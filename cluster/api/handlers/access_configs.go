@@ -32,7 +32,7 @@ func (r *Request) checkSettings(op acl.Operation, kind metadata.ResourceType, na
 func checkDescribeConfigs(r *Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	type result = kmsg.DescribeConfigsResponseResource
 	results := func(resp *kmsg.DescribeConfigsResponse) *[]result { return &resp.Resources }
-	return answered(req, screen(r, &req.Resources, results, func(e *kmsg.DescribeConfigsRequestResource) *result {
+	return responseIfEmpty(req, filterEntries(r, &req.Resources, results, func(e *kmsg.DescribeConfigsRequestResource) *result {
 		err := r.checkSettings(acl.DescribeConfigs, metadata.ResourceType(e.ResourceType), e.ResourceName)
 		if err == nil {
 			return nil
@@ -44,28 +44,28 @@ func checkDescribeConfigs(r *Request, req *kmsg.DescribeConfigsRequest) kmsg.Res
 func checkAlterConfigs(r *Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 	type result = kmsg.AlterConfigsResponseResource
 	results := func(resp *kmsg.AlterConfigsResponse) *[]result { return &resp.Resources }
-	return answered(req, screenAltered(r, &req.Resources, replacedResource, results, replacedResult))
+	return responseIfEmpty(req, filterAltered(r, &req.Resources, replacedResource, results, replacedResult))
 }
 
 func checkIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
 	type result = kmsg.IncrementalAlterConfigsResponseResource
 	results := func(resp *kmsg.IncrementalAlterConfigsResponse) *[]result { return &resp.Resources }
-	return answered(req, screenAltered(r, &req.Resources, changedResource, results, changedResult))
+	return responseIfEmpty(req, filterAltered(r, &req.Resources, changedResource, results, changedResult))
 }
 
-// screenAltered removes the resources whose configs the client may not change. As in Kafka, a denied
+// filterAltered removes the resources whose configs the client may not change. As in Kafka, a denied
 // resource that is also duplicate or malformed gets that error instead.
-func screenAltered[T, A any, R kmsg.Response](
+func filterAltered[T, A any, R kmsg.Response](
 	r *Request, list *[]T, read func(*T) alteredResource, results func(R) *[]A, result func(*alteredResource) A,
 ) (left bool) {
 	times := count(*list, func(e *T) metadata.ConfigResource { return new(read(e)).resource() })
-	return screen(r, list, results, func(e *T) *A {
+	return filterEntries(r, list, results, func(e *T) *A {
 		one := read(e)
 		err := r.checkSettings(acl.AlterConfigs, metadata.ResourceType(one.kind), one.name)
 		if err == nil {
 			return nil
 		}
-		one.err = cmp.Or(one.check(nameable(r.access.broker, r), times), err)
+		one.err = cmp.Or(one.check(targetBrokerID(r.access.broker, r), times), err)
 		return new(result(&one))
 	})
 }

@@ -32,8 +32,8 @@ func checkSyncGroup(r *Request, req *kmsg.SyncGroupRequest) kmsg.Response {
 	return failed(req, refusedGroup)
 }
 
-// withholdGroups removes the unauthorized groups from a request, and calls refused for each of them.
-func (r *Request) withholdGroups(op acl.Operation, groups *[]string, refused func(group string)) (left bool) {
+// removeDeniedGroups removes the unauthorized groups from a request, and calls refused for each of them.
+func (r *Request) removeDeniedGroups(op acl.Operation, groups *[]string, refused func(group string)) (left bool) {
 	n := len(*groups)
 	*groups = slices.DeleteFunc(*groups, func(group string) bool {
 		if r.may(op, acl.Group, group) {
@@ -45,9 +45,9 @@ func (r *Request) withholdGroups(op acl.Operation, groups *[]string, refused fun
 	return len(*groups) > 0 || n == 0
 }
 
-// describing gives generic access to a request that describes groups. G is the type of a group in its
+// groupDescriber gives generic access to a request that describes groups. G is the type of a group in its
 // response.
-type describing[G any] struct {
+type groupDescriber[G any] struct {
 	groups     *[]string
 	operations bool // the client asked for authorized operations
 	list       func(kmsg.Response) *[]G
@@ -57,7 +57,7 @@ type describing[G any] struct {
 }
 
 // check denies a group if the client may not describe the group or one of its topics.
-func (d describing[G]) check(r *Request, req kmsg.Request) kmsg.Response {
+func (d groupDescriber[G]) check(r *Request, req kmsg.Request) kmsg.Response {
 	var refused []G
 	refuse := func(group string, code protocol.ErrorCode) (g G) {
 		if any, ok := any(&g).(interface{ Default() }); ok {
@@ -67,8 +67,8 @@ func (d describing[G]) check(r *Request, req kmsg.Request) kmsg.Response {
 		*name, *c = group, int16(code)
 		return g
 	}
-	left := r.withholdGroups(acl.Describe, d.groups, func(group string) { refused = append(refused, refuse(group, refusedGroup)) })
-	r.completed(func(resp kmsg.Response) {
+	left := r.removeDeniedGroups(acl.Describe, d.groups, func(group string) { refused = append(refused, refuse(group, refusedGroup)) })
+	r.editResponse(func(resp kmsg.Response) {
 		list := d.list(resp)
 		for i := range *list {
 			g := &(*list)[i]
@@ -93,11 +93,11 @@ func (d describing[G]) check(r *Request, req kmsg.Request) kmsg.Response {
 		}
 		*list = append(refused, *list...)
 	})
-	return answered(req, left)
+	return responseIfEmpty(req, left)
 }
 
 func checkDescribeGroups(r *Request, req *kmsg.DescribeGroupsRequest) kmsg.Response {
-	return describing[kmsg.DescribeGroupsResponseGroup]{
+	return groupDescriber[kmsg.DescribeGroupsResponseGroup]{
 		groups: &req.Groups, operations: req.IncludeAuthorizedOperations,
 		list: func(resp kmsg.Response) *[]kmsg.DescribeGroupsResponseGroup {
 			return &resp.(*kmsg.DescribeGroupsResponse).Groups
@@ -109,7 +109,7 @@ func checkDescribeGroups(r *Request, req *kmsg.DescribeGroupsRequest) kmsg.Respo
 }
 
 func checkConsumerGroupDescribe(r *Request, req *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
-	return describing[kmsg.ConsumerGroupDescribeResponseGroup]{
+	return groupDescriber[kmsg.ConsumerGroupDescribeResponseGroup]{
 		groups: &req.Groups, operations: req.IncludeAuthorizedOperations,
 		list: func(resp kmsg.Response) *[]kmsg.ConsumerGroupDescribeResponseGroup {
 			return &resp.(*kmsg.ConsumerGroupDescribeResponse).Groups
@@ -134,7 +134,7 @@ func checkConsumerGroupDescribe(r *Request, req *kmsg.ConsumerGroupDescribeReque
 }
 
 func checkShareGroupDescribe(r *Request, req *kmsg.ShareGroupDescribeRequest) kmsg.Response {
-	return describing[kmsg.ShareGroupDescribeResponseGroup]{
+	return groupDescriber[kmsg.ShareGroupDescribeResponseGroup]{
 		groups: &req.GroupIDs, operations: req.IncludeAuthorizedOperations,
 		list: func(resp kmsg.Response) *[]kmsg.ShareGroupDescribeResponseGroup {
 			return &resp.(*kmsg.ShareGroupDescribeResponse).Groups
@@ -157,7 +157,7 @@ func checkShareGroupDescribe(r *Request, req *kmsg.ShareGroupDescribeRequest) km
 }
 
 func checkStreamsGroupDescribe(r *Request, req *kmsg.StreamsGroupDescribeRequest) kmsg.Response {
-	return describing[kmsg.StreamsGroupDescribeResponseGroup]{
+	return groupDescriber[kmsg.StreamsGroupDescribeResponseGroup]{
 		groups: &req.Groups, operations: req.IncludeAuthorizedOperations,
 		list: func(resp kmsg.Response) *[]kmsg.StreamsGroupDescribeResponseGroup {
 			return &resp.(*kmsg.StreamsGroupDescribeResponse).Groups
@@ -186,7 +186,7 @@ func checkListGroups(r *Request, _ *kmsg.ListGroupsRequest) kmsg.Response {
 	if r.maySee(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return nil
 	}
-	r.completed(func(resp kmsg.Response) {
+	r.editResponse(func(resp kmsg.Response) {
 		l := resp.(*kmsg.ListGroupsResponse)
 		l.Groups = slices.DeleteFunc(l.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !r.maySee(acl.Describe, acl.Group, g.Group) })
 	})
@@ -197,16 +197,16 @@ func checkDeleteGroups(r *Request, req *kmsg.DeleteGroupsRequest) kmsg.Response 
 	var refused []kmsg.DeleteGroupsResponseGroup
 	slices.Sort(req.Groups)
 	req.Groups = slices.Compact(req.Groups)
-	left := r.withholdGroups(acl.Delete, &req.Groups, func(group string) {
+	left := r.removeDeniedGroups(acl.Delete, &req.Groups, func(group string) {
 		g := kmsg.NewDeleteGroupsResponseGroup()
 		g.Group, g.ErrorCode = group, int16(refusedGroup)
 		refused = append(refused, g)
 	})
-	r.completed(func(resp kmsg.Response) {
+	r.editResponse(func(resp kmsg.Response) {
 		d := resp.(*kmsg.DeleteGroupsResponse)
 		d.Groups = append(d.Groups, refused...)
 	})
-	return answered(req, left)
+	return responseIfEmpty(req, left)
 }
 
 // Heartbeats of groups with server-side assignment. A member may subscribe only to topics that it may
@@ -296,7 +296,7 @@ func checkFindCoordinator(r *Request, req *kmsg.FindCoordinatorRequest) kmsg.Res
 		return true
 	})
 	if len(withheld) > 0 {
-		r.completed(func(resp kmsg.Response) {
+		r.editResponse(func(resp kmsg.Response) {
 			f := resp.(*kmsg.FindCoordinatorResponse)
 			for _, c := range foundCoordinators(r.Version, coordinator.NotFound(withheld, refused)).Coordinators {
 				c.ErrorMessage = new(string) // as in Kafka
@@ -304,5 +304,5 @@ func checkFindCoordinator(r *Request, req *kmsg.FindCoordinatorRequest) kmsg.Res
 			}
 		})
 	}
-	return answered(req, len(req.CoordinatorKeys) > 0) // even without keys the handler would create the internal topic
+	return responseIfEmpty(req, len(req.CoordinatorKeys) > 0) // even without keys the handler would create the internal topic
 }

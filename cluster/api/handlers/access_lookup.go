@@ -150,7 +150,7 @@ func (r *Request) mayCreateTopic(name string) bool {
 func (r *Request) visibleTokens(image *metadata.MetadataImage) iter.Seq[*metadata.DelegationToken] {
 	return func(yield func(*metadata.DelegationToken) bool) {
 		for _, t := range image.DelegationTokens() {
-			visible := slices.Contains(holders(t), r.Client.Principal.String()) ||
+			visible := slices.Contains(tokenViewers(t), r.Client.Principal.String()) ||
 				r.maySee(acl.Describe, acl.DelegationToken, t.ID) || r.maySee(acl.DescribeTokens, acl.User, t.Owner)
 			if visible && !yield(t) {
 				return

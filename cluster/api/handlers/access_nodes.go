@@ -9,15 +9,15 @@ import (
 	"kserver/security/acl"
 )
 
-// nodeMistake is the rate limit key for warnings about a misconfigured peer node.
-type nodeMistake struct {
+// misconfiguredNode is the rate limit key for warnings about a misconfigured peer node.
+type misconfiguredNode struct {
 	host, principal string
 	node            int32
 }
 
-// introduce records another node's identity from its ApiVersions request, and adds this node's
+// exchangeIdentity records another node's identity from its ApiVersions request, and adds this node's
 // identity to the response.
-func (b *Broker) introduce(r *Request, req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse) {
+func (b *Broker) exchangeIdentity(r *Request, req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse) {
 	other, ok := protocol.NodeIdentityIn(&req.UnknownTags)
 	if !ok {
 		return
@@ -25,7 +25,7 @@ func (b *Broker) introduce(r *Request, req *kmsg.ApiVersionsRequest, resp *kmsg.
 	r.Client.IsNode, r.Client.NodeID = true, other.NodeID
 	own := protocol.NodeIdentity{NodeID: b.Configs.NodeID, ClusterID: b.ClusterID(), SASL: r.Client.Login != nil}
 	own.AddTo(&resp.UnknownTags)
-	if own.SASL != other.SASL && b.mistakes.Allow(nodeMistake{host: r.Client.Host, node: other.NodeID}, time.Now()) {
+	if own.SASL != other.SASL && b.nodeWarnings.Allow(misconfiguredNode{host: r.Client.Host, node: other.NodeID}, time.Now()) {
 		r.Logger.Warn("another node uses another security protocol for this listener", append(r.Client.logAttrs(),
 			"sasl_here", own.SASL, "sasl_there", other.SASL,
 			"fix", "give the listener the same protocol in listener.security.protocol.map of all nodes")...)
@@ -48,7 +48,7 @@ func (r *Request) logRefusedNode(op acl.Operation) {
 		return
 	}
 	principal := c.Principal.String()
-	if !b.mistakes.Allow(nodeMistake{c.Host, principal, c.NodeID}, time.Now()) {
+	if !b.nodeWarnings.Allow(misconfiguredNode{c.Host, principal, c.NodeID}, time.Now()) {
 		return
 	}
 	fix := "if it is a node of this cluster, add " + principal + " to super.users on all nodes, or allow it ClusterAction on the cluster"

@@ -17,7 +17,7 @@ func checkOffsetCommit(r *Request, req *kmsg.OffsetCommitRequest) kmsg.Response 
 	}
 	type result = kmsg.OffsetCommitResponseTopic
 	results := func(resp *kmsg.OffsetCommitResponse) *[]result { return &resp.Topics }
-	return answered(req, screen(r, &req.Topics, results, func(t *kmsg.OffsetCommitRequestTopic) *result {
+	return responseIfEmpty(req, filterEntries(r, &req.Topics, results, func(t *kmsg.OffsetCommitRequestTopic) *result {
 		code := r.checkOffsetsTopic(acl.Read, t.Topic, t.TopicID)
 		if code == protocol.None {
 			return nil
@@ -46,7 +46,7 @@ func checkOffsetDelete(r *Request, req *kmsg.OffsetDeleteRequest) kmsg.Response 
 	if refusal := r.checkGroup(req, acl.Delete, req.Group); refusal != nil {
 		return refusal
 	}
-	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetDeleteRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) })
+	removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetDeleteRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) })
 	return nil
 }
 
@@ -59,7 +59,7 @@ func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	type result = kmsg.OffsetFetchResponseGroup
 	var refusedTopics [][]kmsg.OffsetFetchResponseGroupTopic // by index of the entries that pass: groups may repeat
 	results := func(resp *kmsg.OffsetFetchResponse) *[]result { return &resp.Groups }
-	left := screen(r, &req.Groups, results, func(g *kmsg.OffsetFetchRequestGroup) *result {
+	left := filterEntries(r, &req.Groups, results, func(g *kmsg.OffsetFetchRequestGroup) *result {
 		if !r.may(acl.Describe, acl.Group, g.Group) {
 			return &result{Group: g.Group, ErrorCode: int16(refusedGroup)}
 		}
@@ -80,7 +80,7 @@ func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 		return nil
 	})
 	passed := req.Groups
-	r.completed(func(resp kmsg.Response) {
+	r.editResponse(func(resp kmsg.Response) {
 		groups := resp.(*kmsg.OffsetFetchResponse).Groups
 		for i := range groups {
 			g := &groups[i]
@@ -95,7 +95,7 @@ func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 			g.Topics = append(g.Topics, refusedTopics[i]...)
 		}
 	})
-	return answered(req, left)
+	return responseIfEmpty(req, left)
 }
 
 // noOffset returns a partition result with an error and no offset.
@@ -113,12 +113,12 @@ func checkOffsetFetchOne(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response
 	case !r.may(acl.Describe, acl.Group, req.Group):
 		return failed(req, refusedGroup)
 	case req.Topics != nil:
-		withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetFetchRequestTopic) bool { return r.mayTopic(acl.Describe, t.Topic) })
+		removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetFetchRequestTopic) bool { return r.mayTopic(acl.Describe, t.Topic) })
 		if req.Topics == nil {
 			req.Topics = []kmsg.OffsetFetchRequestTopic{} // null asks for all
 		}
 	default:
-		r.completed(func(resp kmsg.Response) {
+		r.editResponse(func(resp kmsg.Response) {
 			o := resp.(*kmsg.OffsetFetchResponse)
 			o.Topics = slices.DeleteFunc(o.Topics, func(t kmsg.OffsetFetchResponseTopic) bool {
 				return !r.maySee(acl.Describe, acl.Topic, t.Topic)
@@ -163,7 +163,7 @@ func checkDescribeShareGroupOffsets(r *Request, req *kmsg.DescribeShareGroupOffs
 			return true
 		})
 	}
-	r.completed(func(resp kmsg.Response) {
+	r.editResponse(func(resp kmsg.Response) {
 		d := resp.(*kmsg.DescribeShareGroupOffsetsResponse)
 		for i := range d.Groups {
 			if g := &d.Groups[i]; g.ErrorCode == 0 {
@@ -175,7 +175,7 @@ func checkDescribeShareGroupOffsets(r *Request, req *kmsg.DescribeShareGroupOffs
 		}
 		d.Groups = append(d.Groups, refused...)
 	})
-	return answered(req, len(req.Groups) > 0 || len(refused) == 0)
+	return responseIfEmpty(req, len(req.Groups) > 0 || len(refused) == 0)
 }
 
 func checkAlterShareGroupOffsets(r *Request, req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
@@ -185,7 +185,7 @@ func checkAlterShareGroupOffsets(r *Request, req *kmsg.AlterShareGroupOffsetsReq
 	if refusal := r.checkGroup(req, acl.Read, req.GroupID); refusal != nil {
 		return refusal
 	}
-	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) bool {
+	removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) bool {
 		return r.mayTopic(acl.Read, t.Topic)
 	})
 	return nil
@@ -198,7 +198,7 @@ func checkDeleteShareGroupOffsets(r *Request, req *kmsg.DeleteShareGroupOffsetsR
 	if refusal := r.checkGroup(req, acl.Delete, req.GroupID); refusal != nil {
 		return refusal
 	}
-	withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) bool {
+	removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) bool {
 		return r.mayTopic(acl.Read, t.Topic)
 	})
 	return nil

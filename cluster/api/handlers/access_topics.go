@@ -33,13 +33,13 @@ func checkListOffsets(r *Request, req *kmsg.ListOffsetsRequest) kmsg.Response {
 	if req.ReplicaID >= 0 && r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		return nil
 	}
-	return answered(req, withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.ListOffsetsRequestTopic) bool {
+	return responseIfEmpty(req, removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.ListOffsetsRequestTopic) bool {
 		return r.mayTopic(acl.Describe, t.Topic)
 	}))
 }
 
 func checkDeleteRecords(r *Request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
-	return answered(req, withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.DeleteRecordsRequestTopic) bool {
+	return responseIfEmpty(req, removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.DeleteRecordsRequestTopic) bool {
 		return r.mayTopic(acl.Delete, t.Topic)
 	}))
 }
@@ -49,13 +49,13 @@ func checkOffsetForLeaderEpoch(r *Request, req *kmsg.OffsetForLeaderEpochRequest
 	if r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		return nil
 	}
-	return answered(req, withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetForLeaderEpochRequestTopic) bool {
+	return responseIfEmpty(req, removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetForLeaderEpochRequestTopic) bool {
 		return r.mayTopic(acl.Describe, t.Topic)
 	}))
 }
 
 func checkDescribeProducers(r *Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
-	return answered(req, withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.DescribeProducersRequestTopic) bool {
+	return responseIfEmpty(req, removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.DescribeProducersRequestTopic) bool {
 		return r.mayTopic(acl.Read, t.Topic)
 	}))
 }
@@ -88,7 +88,7 @@ func withoutRefusedRepeats[T any, K comparable](list *[]T, key func(*T) K, autho
 func checkCreateTopics(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 	type entry = kmsg.CreateTopicsRequestTopic
 	type result = kmsg.CreateTopicsResponseTopic
-	r.completed(func(resp kmsg.Response) {
+	r.editResponse(func(resp kmsg.Response) {
 		topics := resp.(*kmsg.CreateTopicsResponse).Topics
 		for i := range topics {
 			if t := &topics[i]; t.ErrorCode == 0 && r.Version >= 5 && !r.maySee(acl.DescribeConfigs, acl.Topic, t.Topic) {
@@ -103,7 +103,7 @@ func checkCreateTopics(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response 
 	authorized := func(t *entry) bool { return r.mayCreateTopic(t.Topic) }
 	times := withoutRefusedRepeats(&req.Topics, func(t *entry) string { return t.Topic }, authorized)
 	results := func(resp *kmsg.CreateTopicsResponse) *[]result { return &resp.Topics }
-	return answered(req, screen(r, &req.Topics, results, func(t *entry) *result {
+	return responseIfEmpty(req, filterEntries(r, &req.Topics, results, func(t *entry) *result {
 		if authorized(t) {
 			return nil
 		}
@@ -126,7 +126,7 @@ func checkCreatePartitions(r *Request, req *kmsg.CreatePartitionsRequest) kmsg.R
 	authorized := func(t *entry) bool { return r.mayTopic(acl.Alter, t.Topic) }
 	times := withoutRefusedRepeats(&req.Topics, func(t *entry) string { return t.Topic }, authorized)
 	results := func(resp *kmsg.CreatePartitionsResponse) *[]result { return &resp.Topics }
-	return answered(req, screen(r, &req.Topics, results, func(t *entry) *result {
+	return responseIfEmpty(req, filterEntries(r, &req.Topics, results, func(t *entry) *result {
 		if authorized(t) {
 			return nil
 		}
@@ -176,7 +176,7 @@ func checkDeleteTopics(r *Request, req *kmsg.DeleteTopicsRequest) kmsg.Response 
 	topics := deletedTopics(req)
 	times := withoutRefusedRepeats(&topics, deletionOf, authorized)
 	results := func(resp *kmsg.DeleteTopicsResponse) *[]result { return &resp.Topics }
-	left := screen(r, &topics, results, func(t *entry) *result {
+	left := filterEntries(r, &topics, results, func(t *entry) *result {
 		if authorized(t) {
 			return nil
 		}
@@ -184,7 +184,7 @@ func checkDeleteTopics(r *Request, req *kmsg.DeleteTopicsRequest) kmsg.Response 
 		return &result{Topic: name, TopicID: t.TopicID, ErrorCode: int16(err.Code), ErrorMessage: &err.Message}
 	})
 	req.TopicNames, req.Topics = nil, topics
-	return answered(req, left)
+	return responseIfEmpty(req, left)
 }
 
 // whyNotDeleted is the error of a refused entry, and the topic name to report with it. Only a client that

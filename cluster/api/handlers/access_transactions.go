@@ -98,7 +98,7 @@ func checkTxnOffsetCommit(r *Request, req *kmsg.TxnOffsetCommitRequest) kmsg.Res
 	case !r.may(acl.Read, acl.Group, req.Group):
 		return refused(req, protocol.GroupAuthorizationFailed)
 	}
-	return answered(req, withhold(r, req, &req.Topics, refusedTopic, func(t *kmsg.TxnOffsetCommitRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) }))
+	return responseIfEmpty(req, removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.TxnOffsetCommitRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) }))
 }
 
 // checkDescribeTransactions hides the topics that the client may not see.
@@ -113,7 +113,7 @@ func checkDescribeTransactions(r *Request, req *kmsg.DescribeTransactionsRequest
 		refused = append(refused, s)
 		return true
 	})
-	r.completed(func(resp kmsg.Response) {
+	r.editResponse(func(resp kmsg.Response) {
 		d := resp.(*kmsg.DescribeTransactionsResponse)
 		for i := range d.TransactionStates {
 			s := &d.TransactionStates[i]
@@ -123,7 +123,7 @@ func checkDescribeTransactions(r *Request, req *kmsg.DescribeTransactionsRequest
 		}
 		d.TransactionStates = append(d.TransactionStates, refused...)
 	})
-	return answered(req, len(req.TransactionalIDs) > 0 || len(refused) == 0)
+	return responseIfEmpty(req, len(req.TransactionalIDs) > 0 || len(refused) == 0)
 }
 
 // checkListTransactions hides the transactional ids that the client may not describe. The unfiltered
@@ -132,7 +132,7 @@ func checkListTransactions(r *Request, req *kmsg.ListTransactionsRequest) kmsg.R
 	if txn.IsInquiry(req) && !r.mayCluster(acl.ClusterAction) {
 		return Refusal(req, protocol.ClusterAuthorizationFailed)
 	}
-	r.completed(func(resp kmsg.Response) {
+	r.editResponse(func(resp kmsg.Response) {
 		l := resp.(*kmsg.ListTransactionsResponse)
 		l.TransactionStates = slices.DeleteFunc(l.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
 			return !r.maySee(acl.Describe, acl.TransactionalID, s.TransactionalID)

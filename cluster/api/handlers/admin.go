@@ -13,15 +13,15 @@ import (
 // on arrival: the request gets REQUEST_TIMED_OUT and changes nothing.
 func timeout(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// onceChanged returns a completion callback for a controller operation, which runs answer on a
+// respondOnWorker returns a completion callback for a controller operation, which runs respond on a
 // worker. The request occupies no worker while it waits.
-func onceChanged[R any](b *Broker, r *Request, answer func(R)) func(R) {
+func respondOnWorker[R any](b *Broker, r *Request, respond func(R)) func(R) {
 	r.Async()
-	return func(result R) { b.Workers(answerBytes, func() { answer(result) }) }
+	return func(result R) { b.Workers(responseBytes, func() { respond(result) }) }
 }
 
-// answerBytes is the estimated memory of the response to an admin request.
-const answerBytes = 16 << 10
+// responseBytes is the estimated memory of the response to an admin request.
+const responseBytes = 16 << 10
 
 // codeAndMessage converts err to response fields. A nil message tells clients to use the code's
 // default message.

@@ -39,23 +39,23 @@ type alteredEntry struct {
 // anyBroker is used in place of a broker id when a request may name any broker.
 const anyBroker int32 = -1
 
-// nameable returns the broker whose configs a request may change: the broker that received it from
+// targetBrokerID returns the broker whose configs a request may change: the broker that received it from
 // the client. It returns anyBroker for a request sent directly to a controller, and for one forwarded
 // by a Kafka broker, which does this check itself.
-func nameable(b *Broker, r *Request) int32 {
+func targetBrokerID(b *Broker, r *Request) int32 {
 	switch {
 	case r.enclosed != nil:
-		return r.asked
+		return r.forwarder
 	case r.Client.From == Controllers:
 		return anyBroker
 	}
 	return b.Configs.NodeID
 }
 
-// alterConfigs validates the resources of a request and changes the valid ones. It calls answer once,
+// alterConfigs validates the resources of a request and changes the valid ones. It calls respond once,
 // after setting each resource's err.
-func alterConfigs(b *Broker, r *Request, resources []alteredResource, validateOnly bool, answer func()) {
-	nodeID, times := nameable(b, r), count(resources, (*alteredResource).resource)
+func alterConfigs(b *Broker, r *Request, resources []alteredResource, validateOnly bool, respond func()) {
+	nodeID, times := targetBrokerID(b, r), count(resources, (*alteredResource).resource)
 	var alterations []controller.ConfigAlteration
 	var owners []*alteredResource
 	for i := range resources {
@@ -69,14 +69,14 @@ func alterConfigs(b *Broker, r *Request, resources []alteredResource, validateOn
 		alterations, owners = append(alterations, r.alteration()), append(owners, r)
 	}
 	if len(alterations) == 0 {
-		answer()
+		respond()
 		return
 	}
-	b.Controller.AlterConfigs(alterTimeout, alterations, validateOnly, onceChanged(b, r, func(results []*protocol.Error) {
+	b.Controller.AlterConfigs(alterTimeout, alterations, validateOnly, respondOnWorker(b, r, func(results []*protocol.Error) {
 		for i, err := range results {
 			owners[i].err = err
 		}
-		answer()
+		respond()
 	}))
 }
 
@@ -115,12 +115,12 @@ func (r *alteredResource) checkCertificates(b *Broker) *protocol.Error {
 // use, and nil for a request that may be forwarded. The controller refuses a client without permission.
 func refuseCertificates(b *Broker, r *Request, req kmsg.Request) kmsg.Response {
 	var resources []alteredResource
-	var answer func([]alteredResource) kmsg.Response
+	var response func([]alteredResource) kmsg.Response
 	switch req := req.(type) {
 	case *kmsg.AlterConfigsRequest:
-		resources, answer = replaced(req), replacedAnswer
+		resources, response = replacedResources(req), alterConfigsResponse
 	case *kmsg.IncrementalAlterConfigsRequest:
-		resources, answer = incrementallyAltered(req), incrementalAnswer
+		resources, response = incrementallyAltered(req), incrementalAlterResponse
 	}
 	own := r.ownCertificates(b, resources)
 	if own == nil {
@@ -135,7 +135,7 @@ func refuseCertificates(b *Broker, r *Request, req kmsg.Request) kmsg.Response {
 			resources[i].err = others
 		}
 	}
-	return answer(resources)
+	return response(resources)
 }
 
 func (r *alteredResource) resource() metadata.ConfigResource {

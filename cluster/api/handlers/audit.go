@@ -64,7 +64,7 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 		return
 	}
 	e := r.event(audit.Change)
-	e.Resource = changed(req)
+	e.Resource = changedResources(req)
 	r.access.changed = func(resp kmsg.Response) {
 		e.Result = firstError(reflect.ValueOf(resp).Elem()).String()
 		log.Record(e)
@@ -74,8 +74,8 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 // maxResourceBytes bounds the resource of an event: the log keeps recent events in memory.
 const maxResourceBytes = 1000
 
-// changed describes the resources that a request changes. It omits values, which may be secrets.
-func changed(req kmsg.Request) string {
+// changedResources describes the resources that a request changes. It omits values, which may be secrets.
+func changedResources(req kmsg.Request) string {
 	var words []string
 	size := 0
 	add := func(word string) bool {

@@ -45,7 +45,7 @@ type Broker struct {
 	// Stopping is set during shutdown. New requests must then not wait.
 	Stopping atomic.Bool
 
-	mistakes loglimit.Limiter[nodeMistake]
+	nodeWarnings loglimit.Limiter[misconfiguredNode]
 }
 
 // Identity describes this node: its configuration, its cluster and its addresses.

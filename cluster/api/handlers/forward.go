@@ -26,14 +26,14 @@ func forward(b *Broker, r *Request) {
 	envelope.RequestData = append(protocol.AppendRequestHeader(nil, r.RequestHeader), r.Body...)
 	envelope.RequestPrincipal = r.Client.Principal.Append(nil)
 	envelope.ClientHostAddress = r.Client.Addr.Addr().Unmap().AsSlice()
-	envelope.UnknownTags.Set(askedTag, binary.BigEndian.AppendUint32(nil, uint32(b.Configs.NodeID)))
+	envelope.UnknownTags.Set(forwarderTag, binary.BigEndian.AppendUint32(nil, uint32(b.Configs.NodeID)))
 	r.Async()
-	b.Control.Ask("forward", envelope, patience(b, req), func(answer kmsg.Response, err error) {
+	b.Control.Ask("forward", envelope, forwardTimeout(b, req), func(response kmsg.Response, err error) {
 		if err != nil {
 			r.Reply(Refusal(req, protocol.RequestTimedOut))
 			return
 		}
-		e := answer.(*kmsg.EnvelopeResponse)
+		e := response.(*kmsg.EnvelopeResponse)
 		resp, err := unwrap(req, e)
 		if err != nil {
 			r.Logger.Warn("the controller refused a client's request", "api", protocol.APIName(r.Key), "client", r.Client.Principal, "err", err)
@@ -41,14 +41,14 @@ func forward(b *Broker, r *Request) {
 			return
 		}
 		b.Control.Await(lastChange(e), func(error) {
-			r.pauseAs(resp)
+			r.throttleByResponse(resp)
 			r.Reply(resp)
 		})
 	})
 }
 
-// patience returns the timeout for a forwarded request: its own, or else the configured default.
-func patience(b *Broker, req kmsg.Request) time.Duration {
+// forwardTimeout returns the timeout for a forwarded request: its own, or else the configured default.
+func forwardTimeout(b *Broker, req kmsg.Request) time.Duration {
 	if t, ok := req.(kmsg.TimeoutRequest); ok {
 		return time.Duration(max(t.Timeout(), 0)) * time.Millisecond
 	}

@@ -23,7 +23,7 @@ type fakeControl struct {
 	leads    bool
 	ask      func(kmsg.Request) (kmsg.Response, error)
 	awaited  []int64
-	patience time.Duration
+	timeout  time.Duration
 	received *protocol.RaftMessagesRequest
 	gone     []int32
 	changed  []quorum.Change
@@ -39,7 +39,7 @@ func newForwardingBroker(cfg *configs.Broker, control ControlPlane) *Broker {
 func (c *fakeControl) Leads() bool { return c.leads }
 
 func (c *fakeControl) Ask(_ string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error)) {
-	c.patience = timeout
+	c.timeout = timeout
 	done(c.ask(req))
 }
 
@@ -139,8 +139,8 @@ func TestForward(t *testing.T) {
 	if _, ok := leader.Image().Topic("t"); !ok {
 		t.Error("the topic is not there")
 	}
-	if !slices.Equal(control.awaited, []int64{77}) || control.patience != 10*time.Second {
-		t.Errorf("waited for %v, and %v for the answer", control.awaited, control.patience)
+	if !slices.Equal(control.awaited, []int64{77}) || control.timeout != 10*time.Second {
+		t.Errorf("waited for %v, and %v for the answer", control.awaited, control.timeout)
 	}
 
 	// The controller has moved to the broker that was asked.

@@ -104,14 +104,14 @@ func (p *permit) ask(partitions int) *protocol.Error {
 	return nil
 }
 
-// pauseFor applies the throttle time of p to the request.
-func (r *Request) pauseFor(p *permit) {
+// throttleByPermit applies the throttle time of p to the request.
+func (r *Request) throttleByPermit(p *permit) {
 	r.use.pause = max(r.use.pause, time.Duration(p.pause.Load()))
 }
 
-// pauseAs applies the throttle time in the controller's response to the request.
-func (r *Request) pauseAs(answer kmsg.Response) {
-	if t, ok := answer.(kmsg.ThrottleResponse); ok {
+// throttleByResponse applies the throttle time in the controller's response to the request.
+func (r *Request) throttleByResponse(response kmsg.Response) {
+	if t, ok := response.(kmsg.ThrottleResponse); ok {
 		ms, _ := t.Throttle()
 		r.use.pause = max(r.use.pause, time.Duration(ms)*time.Millisecond)
 	}

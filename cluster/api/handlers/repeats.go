@@ -100,7 +100,7 @@ func limitNames[A any, P interface {
 	Default()
 }, R kmsg.Response](r *Request, names *[]string, results func(R) *[]A, refuse func(P, string)) {
 	seen := repeats[string]{}
-	screen(r, names, results, func(name *string) *A {
+	filterEntries(r, names, results, func(name *string) *A {
 		if !seen.excess(*name) {
 			return nil
 		}
@@ -119,7 +119,7 @@ func limitDescribeConfigs(r *Request, req *kmsg.DescribeConfigsRequest) {
 	}
 	seen, unstored := repeats[resource]{}, 0
 	results := func(resp *kmsg.DescribeConfigsResponse) *[]result { return &resp.Resources }
-	screen(r, &req.Resources, results, func(e *kmsg.DescribeConfigsRequestResource) *result {
+	filterEntries(r, &req.Resources, results, func(e *kmsg.DescribeConfigsRequestResource) *result {
 		key, tooMany := resource{e.ResourceType, e.ResourceName}, false
 		switch e.ResourceType {
 		case kmsg.ConfigResourceTypeBroker:
@@ -163,7 +163,7 @@ func limitShareGroupOffsets(r *Request, req *kmsg.DescribeShareGroupOffsetsReque
 	type result = kmsg.DescribeShareGroupOffsetsResponseGroup
 	seen := repeats[string]{}
 	results := func(resp *kmsg.DescribeShareGroupOffsetsResponse) *[]result { return &resp.Groups }
-	screen(r, &req.Groups, results, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) *result {
+	filterEntries(r, &req.Groups, results, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) *result {
 		if g.Topics != nil || !seen.excess(g.GroupID) {
 			return nil
 		}
@@ -177,13 +177,13 @@ func limitOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) {
 	type result = kmsg.OffsetFetchResponseGroup
 	seen := repeats[string]{}
 	results := func(resp *kmsg.OffsetFetchResponse) *[]result { return &resp.Groups }
-	screen(r, &req.Groups, results, func(g *kmsg.OffsetFetchRequestGroup) *result {
+	filterEntries(r, &req.Groups, results, func(g *kmsg.OffsetFetchRequestGroup) *result {
 		if g.Topics != nil || !seen.excess(g.Group) {
 			return nil
 		}
 		return &result{Group: g.Group, ErrorCode: invalidRequest}
 	})
-	r.completed(func(resp kmsg.Response) { limitOffsetMetadata(resp.(*kmsg.OffsetFetchResponse)) })
+	r.editResponse(func(resp kmsg.Response) { limitOffsetMetadata(resp.(*kmsg.OffsetFetchResponse)) })
 }
 
 func limitOffsetMetadata(resp *kmsg.OffsetFetchResponse) {

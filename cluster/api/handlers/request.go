@@ -112,8 +112,8 @@ type Request struct {
 	async bool
 	// enclosed receives the response to an enveloped or in-process request. It is nil for other requests.
 	enclosed func(kmsg.Response)
-	// asked is the forwarding broker of an enveloped request, or anyBroker if the envelope does not name it.
-	asked int32
+	// forwarder is the forwarding broker of an enveloped request, or anyBroker if the envelope does not name it.
+	forwarder int32
 	// checked is the result of Check, if isChecked is set.
 	checked   protocol.Checked
 	isChecked bool
@@ -274,7 +274,7 @@ func (r *Request) Due() { r.w.Due() }
 // goroutine may call it. Exactly once.
 func (r *Request) Reply(resp kmsg.Response) {
 	resp.SetVersion(r.Version)
-	for _, complete := range slices.Backward(r.access.complete) {
+	for _, complete := range slices.Backward(r.access.edits) {
 		complete(resp)
 	}
 	if r.access.changed != nil {
@@ -289,7 +289,7 @@ func (r *Request) Reply(resp kmsg.Response) {
 		r.enclosed(resp)
 		return
 	}
-	buf := takeBuffer()
+	buf := getBuffer()
 	var err error
 	if *buf, err = protocol.AppendResponse(*buf, r.CorrelationID, resp); err != nil {
 		r.Close(err)
@@ -311,7 +311,7 @@ func (r *Request) sendBuffer(buf *[]byte) {
 func (r *Request) send(buf *[]byte) {
 	r.wait = nil
 	r.w.Write(*buf)
-	giveBuffer(buf)
+	putBuffer(buf)
 	r.w.Send()
 }
 
@@ -339,9 +339,9 @@ const maxPooledBuffer = 64 << 10
 
 var buffers = sync.Pool{New: func() any { b := make([]byte, 0, 1024); return &b }}
 
-func takeBuffer() *[]byte { return buffers.Get().(*[]byte) }
+func getBuffer() *[]byte { return buffers.Get().(*[]byte) }
 
-func giveBuffer(b *[]byte) {
+func putBuffer(b *[]byte) {
 	if cap(*b) > maxPooledBuffer {
 		return
 	}

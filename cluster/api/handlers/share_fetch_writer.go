@@ -9,8 +9,8 @@ import (
 	"kserver/protocol/flexible"
 )
 
-// shareFetchAnswer is a ShareFetch response whose records are file ranges.
-type shareFetchAnswer struct {
+// shareFetchResponse is a ShareFetch response whose records are file ranges.
+type shareFetchResponse struct {
 	lock      time.Duration // acquisition lock duration
 	topics    []shareFetchTopic
 	index     map[[16]byte]int // into topics
@@ -34,7 +34,7 @@ type shareFetchPartition struct {
 }
 
 // partition adds a partition to the response.
-func (a *shareFetchAnswer) partition(id share.PartitionID) *shareFetchPartition {
+func (a *shareFetchResponse) partition(id share.PartitionID) *shareFetchPartition {
 	i, ok := a.index[id.Topic]
 	if !ok {
 		i, a.index[id.Topic] = len(a.topics), len(a.topics)
@@ -45,14 +45,14 @@ func (a *shareFetchAnswer) partition(id share.PartitionID) *shareFetchPartition 
 	return &t.partitions[len(t.partitions)-1]
 }
 
-// shareFetchWriter encodes a shareFetchAnswer around its file ranges.
+// shareFetchWriter encodes a shareFetchResponse around its file ranges.
 type shareFetchWriter struct {
 	r   *Request
 	buf *[]byte
 }
 
 // send writes the response and ends the request. Loop only.
-func (w *shareFetchWriter) send(a *shareFetchAnswer) {
+func (w *shareFetchWriter) send(a *shareFetchResponse) {
 	r := w.r
 	b := protocol.AppendResponseHeader((*w.buf)[:0], r.Key, r.Version, r.CorrelationID)
 	b = flexible.AppendInt32(b, r.throttleMs())

@@ -30,13 +30,13 @@ func tokenMillis(ms int64) time.Duration {
 	return time.Duration(max(-1, min(ms, most))) * time.Millisecond
 }
 
-// changeEnd is a controller method that changes a token's expiry time: RenewToken or ExpireToken.
-type changeEnd func(timeout time.Duration, hmac []byte, who string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error))
+// expiryChange is a controller method that changes a token's expiry time: RenewToken or ExpireToken.
+type expiryChange func(timeout time.Duration, hmac []byte, who string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error))
 
-// endToken changes a token's expiry time through the controller, and replies with the new time, or
+// changeTokenExpiry changes a token's expiry time through the controller, and replies with the new time, or
 // with an error and -1.
-func endToken(b *Broker, r *Request, change changeEnd, hmac []byte, ms int64, reply func(code int16, expires int64)) {
-	answer := func(t metadata.DelegationToken, err *protocol.Error) {
+func changeTokenExpiry(b *Broker, r *Request, change expiryChange, hmac []byte, ms int64, reply func(code int16, expires int64)) {
+	respond := func(t metadata.DelegationToken, err *protocol.Error) {
 		if err != nil {
 			reply(int16(err.Code), -1)
 			return
@@ -44,8 +44,8 @@ func endToken(b *Broker, r *Request, change changeEnd, hmac []byte, ms int64, re
 		reply(0, t.Expires)
 	}
 	if !r.Client.mayHaveTokens() {
-		answer(metadata.DelegationToken{}, &protocol.Error{Code: protocol.DelegationTokenRequestNotAllowed})
+		respond(metadata.DelegationToken{}, &protocol.Error{Code: protocol.DelegationTokenRequestNotAllowed})
 		return
 	}
-	change(alterTimeout, hmac, r.Client.Principal.String(), tokenMillis(ms), onceTokenChanged(b, r, answer))
+	change(alterTimeout, hmac, r.Client.Principal.String(), tokenMillis(ms), respondWithToken(b, r, respond))
 }

@@ -77,7 +77,7 @@ func New(cfg Config) (*Logins, error) {
 		}
 		out := &listener{maxMessageBytes: s.SASL.MaxMessageBytes}
 		for _, m := range s.SASL.Mechanisms {
-			begin, err := l.beginner(m, cfg)
+			begin, err := l.exchangeFactory(m, cfg)
 			if err != nil {
 				l.Close()
 				return nil, fmt.Errorf("%s at listener %s: %w", m.Name, name, err)
@@ -90,8 +90,8 @@ func New(cfg Config) (*Logins, error) {
 	return l, nil
 }
 
-// beginner returns a function that starts a SASL exchange for the mechanism.
-func (l *Logins) beginner(m configs.Mechanism, cfg Config) (func() sasl.Exchange, error) {
+// exchangeFactory returns a function that starts a SASL exchange for the mechanism.
+func (l *Logins) exchangeFactory(m configs.Mechanism, cfg Config) (func() sasl.Exchange, error) {
 	if scram, ok := sasl.ScramByName(m.Name); ok {
 		c := newCredentials(scram, m.Own, l)
 		c.initial = cfg.InitialUsers
@@ -119,7 +119,7 @@ func (l *Logins) beginner(m configs.Mechanism, cfg Config) (func() sasl.Exchange
 	return func() sasl.Exchange { return sasl.NewOAuth(verifier) }, nil
 }
 
-// kerberos is beginner for GSSAPI. It opens the keytab of the node's principal.
+// kerberos is exchangeFactory for GSSAPI. It opens the keytab of the node's principal.
 func (l *Logins) kerberos(k *configs.Kerberos) (func() sasl.Exchange, error) {
 	if k.Conf != "" {
 		if _, err := os.Stat(k.Conf); err != nil {

@@ -28,7 +28,7 @@ type Session struct {
 	mechanism *mechanism    // of the most recent login attempt
 	exchange  sasl.Exchange // nil if no login is in progress
 	bare      bool          // messages are raw, without a request header (SaslHandshake v0)
-	who       protocol.Principal
+	principal protocol.Principal
 	done      bool      // the client has logged in
 	expires   time.Time // zero if the session never expires
 	err       error     // of a login that failed
@@ -48,7 +48,7 @@ func (s *Session) Err() error { return s.err }
 func (s *Session) Announced() error { return s.announced }
 
 // Principal returns the client's identity, once it has authenticated.
-func (s *Session) Principal() protocol.Principal { return s.who }
+func (s *Session) Principal() protocol.Principal { return s.principal }
 
 // MaxMessageBytes returns the size limit of a SASL message; a value <= 0 means no limit.
 func (s *Session) MaxMessageBytes() int { return s.listener.maxMessageBytes }
@@ -115,7 +115,7 @@ func (f failing) Next([]byte) ([]byte, *sasl.Identity, error) {
 // Next processes a SASL message from the client. lifetime is the remaining session time, or 0 if the
 // session never expires or the exchange is not complete. refusal is the error to send to the client
 // if the login failed.
-func (s *Session) Next(message []byte) (answer []byte, lifetime time.Duration, refusal *protocol.Error) {
+func (s *Session) Next(message []byte) (challenge []byte, lifetime time.Duration, refusal *protocol.Error) {
 	if s.exchange == nil {
 		if s.done {
 			return nil, 0, protocol.Errorf(protocol.IllegalSASLState, "SaslAuthenticate request received after successful authentication")
@@ -126,7 +126,7 @@ func (s *Session) Next(message []byte) (answer []byte, lifetime time.Duration, r
 		text := fmt.Sprintf("The SASL message has %d bytes, more than sasl.server.max.receive.size.", len(message))
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, text, text)
 	}
-	answer, who, err := s.exchange.Next(message)
+	challenge, who, err := s.exchange.Next(message)
 	switch {
 	case err != nil:
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, s.public(err), err.Error())
@@ -135,11 +135,11 @@ func (s *Session) Next(message []byte) (answer []byte, lifetime time.Duration, r
 			s.announced = fmt.Errorf("%w: %s: %s", ErrRefused, s.mechanism.name, r.Refusal().Reason)
 			s.logins.refused.Add(1)
 		}
-		return answer, 0, nil
+		return challenge, 0, nil
 	}
 	principal := protocol.Principal{Type: protocol.UserType, Name: who.User, TokenAuthenticated: who.Token}
-	if s.done && (principal.Type != s.who.Type || principal.Name != s.who.Name) {
-		text := fmt.Sprintf("Cannot change principals during re-authentication from %s.%s: %s.%s", s.who.Type, s.who.Name, principal.Type, principal.Name)
+	if s.done && (principal.Type != s.principal.Type || principal.Name != s.principal.Name) {
+		text := fmt.Sprintf("Cannot change principals during re-authentication from %s.%s: %s.%s", s.principal.Type, s.principal.Name, principal.Type, principal.Name)
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, text, text)
 	}
 	if s.done {
@@ -147,8 +147,8 @@ func (s *Session) Next(message []byte) (answer []byte, lifetime time.Duration, r
 	} else {
 		s.logins.first.Add(1)
 	}
-	s.who, s.done, s.exchange = principal, true, nil
-	return answer, s.end(who.Expires), nil
+	s.principal, s.done, s.exchange = principal, true, nil
+	return challenge, s.setExpiry(who.Expires), nil
 }
 
 // refuse fails the login. text is for the client, and reason for the log.
@@ -180,9 +180,9 @@ func (s *Session) public(err error) string {
 	return fmt.Sprintf("Authentication failed during %s due to invalid credentials with SASL mechanism %s", what, s.mechanism.name)
 }
 
-// end sets the session's expiry time: when the client's credential expires, but no later than the
+// setExpiry sets the session's expiry time: when the client's credential expires, but no later than the
 // mechanism's maximum session time allows.
-func (s *Session) end(credential time.Time) (lifetime time.Duration) {
+func (s *Session) setExpiry(credential time.Time) (lifetime time.Duration) {
 	now := s.now()
 	s.expires = credential
 	if most := s.mechanism.maxSession; most > 0 && (credential.IsZero() || credential.After(now.Add(most))) {

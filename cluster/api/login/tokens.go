@@ -14,8 +14,8 @@ import (
 type tokens struct {
 	secret string // "" if tokens are disabled
 
-	mu   sync.Mutex
-	made map[tokenKey]sasl.ScramCredential
+	mu      sync.Mutex
+	derived map[tokenKey]sasl.ScramCredential
 }
 
 type tokenKey struct {
@@ -36,18 +36,18 @@ func (t *tokens) find(image *metadata.MetadataImage, m sasl.ScramMechanism, id s
 func (t *tokens) credential(image *metadata.MetadataImage, key tokenKey) sasl.ScramCredential {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c, ok := t.made[key]; ok {
+	if c, ok := t.derived[key]; ok {
 		return c
 	}
 	c := newCredential(key.mechanism, sasl.TokenPassword(t.secret, key.id))
-	for old := range t.made {
+	for old := range t.derived {
 		if _, exists := image.DelegationToken(old.id); !exists {
-			delete(t.made, old)
+			delete(t.derived, old)
 		}
 	}
-	if t.made == nil {
-		t.made = make(map[tokenKey]sasl.ScramCredential)
+	if t.derived == nil {
+		t.derived = make(map[tokenKey]sasl.ScramCredential)
 	}
-	t.made[key] = c
+	t.derived[key] = c
 	return c
 }

@@ -108,10 +108,10 @@ func (c *Connections) Arrive(listener string, now time.Time) (rest time.Duration
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if listener != c.limits.Protected {
-		rest = restFor(&c.broker, c.limits.Rate, now)
+		rest = acceptDelay(&c.broker, c.limits.Rate, now)
 	}
 	if l, ok := c.limits.Listeners[listener]; ok {
-		rest = max(rest, restFor(&c.listener(listener).rate, l.Rate, now))
+		rest = max(rest, acceptDelay(&c.listener(listener).rate, l.Rate, now))
 	}
 	if rest > 0 {
 		c.Metrics.Delayed.Add(1)
@@ -119,16 +119,16 @@ func (c *Connections) Arrive(listener string, now time.Time) (rest time.Duration
 	return rest
 }
 
-// restFor records a connection in b and returns the delay that the rate limit requires.
-func restFor(b *bucket, bound int, now time.Time) time.Duration {
+// acceptDelay records a connection in b and returns the delay that the rate limit requires.
+func acceptDelay(b *bucket, bound int, now time.Time) time.Duration {
 	if bound >= NoLimit {
 		return 0
 	}
-	rest, _ := b.take(now, arrivalTerms(float64(bound)), 1, never)
+	rest, _ := b.take(now, arrivalConfig(float64(bound)), 1, never)
 	return rest
 }
 
-func arrivalTerms(bound float64) terms { return terms{bound, rateBurst, MaxShortPause} }
+func arrivalConfig(bound float64) bucketConfig { return bucketConfig{bound, rateBurst, MaxShortPause} }
 
 // Enter decides whether to admit a connection after Arrive. wait is the delay for TooFast.
 func (c *Connections) Enter(listener string, from netip.Addr, now time.Time) (e Entrance, wait time.Duration) {
@@ -188,7 +188,7 @@ func (c *Connections) tooFast(from netip.Addr, now time.Time) time.Duration {
 		c.Metrics.Overflow.Add(1)
 		b = &c.shared
 	}
-	if wait, given := b.take(now, arrivalTerms(bound), 1, whenTooMuch); !given {
+	if wait, given := b.take(now, arrivalConfig(bound), 1, whenOverCapacity); !given {
 		return wait
 	}
 	return 0

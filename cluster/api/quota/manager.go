@@ -89,12 +89,12 @@ func (c *Client) Take(k Kind, now time.Time, n float64) time.Duration {
 // the response must be empty, and its bytes are not recorded. A response larger than the burst size
 // is allowed when the bucket is full, because the client could never get it otherwise.
 func (c *Client) TakeFetch(now time.Time, n float64) (pause time.Duration, give bool) {
-	return c.take(ConsumerBytes, now, n, whenTooMuch)
+	return c.take(ConsumerBytes, now, n, whenOverCapacity)
 }
 
-// MostBytes returns the bucket's capacity, which a single response should not exceed (KIP-13), or
+// MaxBytes returns the bucket's capacity, which a single response should not exceed (KIP-13), or
 // math.MaxInt64 without a quota.
-func (c *Client) MostBytes(k Kind) int64 {
+func (c *Client) MaxBytes(k Kind) int64 {
 	if c == nil {
 		return math.MaxInt64
 	}
@@ -110,7 +110,7 @@ func (c *Client) MostBytes(k Kind) int64 {
 // nothing is recorded.
 func (c *Client) TakeMutations(now time.Time, n float64, strict bool) (pause time.Duration, given bool) {
 	if strict {
-		return c.take(Mutations, now, n, whenOwing)
+		return c.take(Mutations, now, n, whenInDebt)
 	}
 	return c.take(Mutations, now, n, never)
 }
@@ -126,22 +126,22 @@ func (c *Client) take(k Kind, now time.Time, n float64, refuse refusal) (pause t
 	}
 	c.m.mu.Lock()
 	defer c.m.mu.Unlock()
-	pause, given = c.m.sensor(key, bound, now).take(now, k.terms(bound), n, refuse)
+	pause, given = c.m.sensor(key, bound, now).take(now, k.bucketConfig(bound), n, refuse)
 	if pause > 0 {
 		c.m.Metrics.Pauses[k].Add(1)
 	}
 	return pause, given
 }
 
-// terms returns the bucket parameters for a quota of this kind.
-func (k Kind) terms(bound float64) terms {
+// bucketConfig returns the bucket parameters for a quota of this kind.
+func (k Kind) bucketConfig(bound float64) bucketConfig {
 	switch k {
 	case RequestTime:
-		return terms{bound, rateBurst, MaxShortPause}
+		return bucketConfig{bound, rateBurst, MaxShortPause}
 	case Mutations:
-		return terms{bound, mutationBurst, MaxPause}
+		return bucketConfig{bound, mutationBurst, MaxPause}
 	}
-	return terms{bound, rateBurst, MaxPause}
+	return bucketConfig{bound, rateBurst, MaxPause}
 }
 
 // sensor returns the bucket of key. If the names are too long or there are too many buckets, it

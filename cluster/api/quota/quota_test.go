@@ -110,7 +110,7 @@ func TestTakeFetch(t *testing.T) {
 	m := NewManager()
 	m.Update([]Quota{{ConsumerBytes, Name{}, Name{Scope: Default}, 100}})
 	c := m.Client("u", "c")
-	if most := c.MostBytes(ConsumerBytes); most != 1000 {
+	if most := c.MaxBytes(ConsumerBytes); most != 1000 {
 		t.Errorf("most bytes %d, want 1000", most)
 	}
 	for i, w := range []struct {
@@ -141,7 +141,7 @@ func TestNoQuota(t *testing.T) {
 		t.Fatal("a client without a quota in the cluster")
 	}
 	pause, give := c.TakeFetch(epoch, 1e12)
-	if pause != 0 || !give || c.Take(RequestTime, epoch, 1e12) != 0 || c.MostBytes(ConsumerBytes) != math.MaxInt64 {
+	if pause != 0 || !give || c.Take(RequestTime, epoch, 1e12) != 0 || c.MaxBytes(ConsumerBytes) != math.MaxInt64 {
 		t.Error("no quota bounds something")
 	}
 	m.Update([]Quota{{ProducerBytes, Name{}, Name{Scope: Default}, 1}})

@@ -16,8 +16,8 @@ import (
 const (
 	// MaxInstances is the maximum number of tracked client instances, as in Kafka.
 	MaxInstances = 16384
-	// leastExpiry is the minimum time that an instance is kept after its last request: see expiry.
-	leastExpiry = time.Minute
+	// minExpiry is the minimum time that an instance is kept after its last request: see expiry.
+	minExpiry = time.Minute
 	// sweepInterval is the time between scans for expired instances.
 	sweepInterval = 10 * time.Second
 )
@@ -60,7 +60,7 @@ type Metrics struct {
 type instance struct {
 	id     ID
 	client *Client // nil if its names are too long to keep
-	wanted wanted
+	wanted mergedSubscription
 	// version is the Manager.version from which wanted was computed.
 	version int
 	// lastGet and lastPush are the times of the last accepted Get and Push, or zero.
@@ -141,21 +141,21 @@ func (m *Manager) Push(c *Client, connection any, p *Push) protocol.ErrorCode {
 		return code
 	}
 	if len(p.Payload) > 0 {
-		if err := m.take(c, p, w); err != nil {
+		if err := m.storePayload(c, p, w); err != nil {
 			m.metrics.InvalidPushes.Add(1)
-			m.note(p.InstanceID, protocol.InvalidRecord)
+			m.recordResult(p.InstanceID, protocol.InvalidRecord)
 			return protocol.InvalidRecord
 		}
 	}
 	if p.Terminating {
 		m.store.forget(p.InstanceID)
 	}
-	m.note(p.InstanceID, protocol.None)
+	m.recordResult(p.InstanceID, protocol.None)
 	return protocol.None
 }
 
 // admit validates a push and returns the instance's subscription.
-func (m *Manager) admit(c *Client, connection any, p *Push) (wanted, protocol.ErrorCode) {
+func (m *Manager) admit(c *Client, connection any, p *Push) (mergedSubscription, protocol.ErrorCode) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.now()
@@ -187,9 +187,9 @@ func (m *Manager) check(in *instance, p *Push, now time.Time) protocol.ErrorCode
 	return protocol.None
 }
 
-// take decompresses, decodes and stores a payload. It stores nothing if the client's subscription has
+// storePayload decompresses, decodes and stores a payload. It stores nothing if the client's subscription has
 // no metrics.
-func (m *Manager) take(c *Client, p *Push, w wanted) error {
+func (m *Manager) storePayload(c *Client, p *Push, w mergedSubscription) error {
 	data, err := recordbatch.Decompress(recordbatch.Codec(p.Compression), p.Payload, int64(m.maxBytes))
 	if err != nil {
 		return errors.Join(errPayload, err)
@@ -210,8 +210,8 @@ func (m *Manager) take(c *Client, p *Push, w wanted) error {
 	return nil
 }
 
-// note records the result of an instance's last request, if the instance still exists.
-func (m *Manager) note(id ID, code protocol.ErrorCode) {
+// recordResult records the result of an instance's last request, if the instance still exists.
+func (m *Manager) recordResult(id ID, code protocol.ErrorCode) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e, ok := m.instances[id]; ok {
@@ -222,7 +222,7 @@ func (m *Manager) note(id ID, code protocol.ErrorCode) {
 // instance finds or creates an instance and extends its expiry. If the subscriptions have changed,
 // the instance is recreated, so it may call Get and Push at once. The caller holds mu.
 func (m *Manager) instance(c *Client, connection any, id ID, now time.Time) *instance {
-	m.settle(now)
+	m.removeEnded(now)
 	e, ok := m.instances[id]
 	if ok {
 		if in := e.Value.(*instance); now.After(in.expires) {
@@ -256,7 +256,7 @@ func (m *Manager) instance(c *Client, connection any, id ID, now time.Time) *ins
 }
 
 // expiry returns how long an instance and its metrics are kept after its last request.
-func expiry(interval time.Duration) time.Duration { return max(leastExpiry, 3*interval) }
+func expiry(interval time.Duration) time.Duration { return max(minExpiry, 3*interval) }
 
 // remove forgets an instance. Called with mu.
 func (m *Manager) remove(e *list.Element) {
@@ -267,9 +267,9 @@ func (m *Manager) remove(e *list.Element) {
 	}
 }
 
-// settle removes the instances of closed connections and, every sweepInterval, the expired ones. The
+// removeEnded removes the instances of closed connections and, every sweepInterval, the expired ones. The
 // caller holds mu.
-func (m *Manager) settle(now time.Time) {
+func (m *Manager) removeEnded(now time.Time) {
 	m.endedMu.Lock()
 	ended := m.ended
 	m.ended = nil
@@ -308,7 +308,7 @@ func (m *Manager) Disconnected(connection any) {
 func (m *Manager) Instances() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.settle(m.now())
+	m.removeEnded(m.now())
 	return len(m.instances)
 }
 

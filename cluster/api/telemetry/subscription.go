@@ -80,16 +80,16 @@ func (c *Client) property(name string, id ID) (value string, ok bool) {
 	return "", false
 }
 
-// wanted is the merged result of all subscriptions that match a client.
-type wanted struct {
+// mergedSubscription is the merged result of all subscriptions that match a client.
+type mergedSubscription struct {
 	subscriptionID int32
 	metrics        []string // sorted, without duplicates
 	interval       time.Duration
 }
 
 // match merges the subscriptions that match a client: the union of their metrics, at the shortest interval.
-func match(subscriptions []Subscription, c *Client, id ID) wanted {
-	w := wanted{interval: defaultInterval}
+func match(subscriptions []Subscription, c *Client, id ID) mergedSubscription {
+	w := mergedSubscription{interval: defaultInterval}
 	for i := range subscriptions {
 		s := &subscriptions[i]
 		if s.matches(c, id) {

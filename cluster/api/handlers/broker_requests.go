@@ -6,7 +6,7 @@ import (
 	"kserver/protocol"
 )
 
-// handleOfBroker handles the requests that brokers send to the controller:
+// handleBrokerRequest handles the requests that brokers send to the controller:
 //
 //   - AlterPartition (key 56), versions 2-3: ISR changes (KIP-497); v3 broker epochs (KIP-903)
 //   - BrokerRegistration (key 62), versions 0-4: v2 log directories (KIP-858), v4 previous broker
@@ -15,7 +15,7 @@ import (
 //     (KIP-1066)
 //   - AllocateProducerIds (key 67), version 0
 //   - AssignReplicasToDirs (key 73), version 0 (KIP-858)
-func handleOfBroker(b *Broker, r *Request) {
+func handleBrokerRequest(b *Broker, r *Request) {
 	req := protocol.NewRequest(r.Key, r.Version)
 	if !r.Decode(req) {
 		return
