@@ -36,8 +36,8 @@ func (l *lineLog) line(with string) string {
 func TestGreetings(t *testing.T) {
 	t.Parallel()
 	for greeting, want := range map[string]string{
-		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03": "the client speaks TLS",
-		"GET / HTTP/1.1\r\nHost: x\r\n\r\n":            "the client speaks HTTP",
+		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03": "the client uses TLS",
+		"GET / HTTP/1.1\r\nHost: x\r\n\r\n":            "the client uses HTTP",
 		"PROXY TCP4 127.0.0.1 127.0.0.1 1 2\r\n":       "PROXY protocol",
 		"\r\n\r\n\x00\r\nQUIT\n":                       "PROXY protocol",
 		"\xff\xff\xff\xff":                             "-1 bytes",

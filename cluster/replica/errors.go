@@ -23,7 +23,7 @@ var (
 
 // ErrUnsupportedTimestamp is returned when ListOffsets names a special timestamp that is unknown, or
 // not valid in the request's version.
-var ErrUnsupportedTimestamp = protocol.Errorf(protocol.UnsupportedVersion, "The timestamp names a position that this version of the request does not have.")
+var ErrUnsupportedTimestamp = protocol.Errorf(protocol.UnsupportedVersion, "This version of the request does not support the special timestamp value.")
 
 // KafkaError maps an engine error, or an error that already has a code, to the code and message for
 // the client. It is the only place where data plane errors become Kafka errors.

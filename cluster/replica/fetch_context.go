@@ -128,9 +128,9 @@ func (s *FetchSession) checkRequest(h *FetchHead) *protocol.Error {
 	case s.epoch != h.SessionEpoch:
 		return protocol.Errorf(protocol.InvalidFetchSessionEpoch, "fetch session %d expects epoch %d, not %d", h.SessionID, s.epoch, h.SessionEpoch)
 	case s.follower() != (h.Isolation == ReadLogEnd):
-		return protocol.Errorf(protocol.FetchSessionIDNotFound, "fetch session %d is not a follower's, or only a follower's", h.SessionID)
+		return protocol.Errorf(protocol.FetchSessionIDNotFound, "fetch session %d cannot switch between a follower and a consumer", h.SessionID)
 	case s.usesTopicID != h.UsesTopicID:
-		return protocol.Errorf(protocol.FetchSessionTopicIDError, "fetch session %d names its topics the other way", h.SessionID)
+		return protocol.Errorf(protocol.FetchSessionTopicIDError, "fetch session %d cannot switch between topic names and topic ids", h.SessionID)
 	}
 	return nil
 }
@@ -215,7 +215,7 @@ func (x *FetchContext) Refresh() *protocol.Error {
 }
 
 func (s *FetchSession) errSuperseded() *protocol.Error {
-	return protocol.Errorf(protocol.InvalidFetchSessionEpoch, "fetch session %d was used by another request meanwhile", s.ID)
+	return protocol.Errorf(protocol.InvalidFetchSessionEpoch, "fetch session %d was used by another request while this fetch waited", s.ID)
 }
 
 // GiveUp prepares a response without partitions and returns the session id for it. If this request

@@ -166,7 +166,7 @@ func (f *fetcher) end(part *fetcherPartition, err error) {
 	}
 	f.drop(part.partitionKey)
 	if !errors.Is(err, engine.ErrLogClosed) && !errors.Is(err, engine.ErrFencedEpoch) && !errors.Is(err, errNotLeader) {
-		f.m.cfg.Logger.Error("stopped to copy a partition from its leader", "topic", part.p.TopicPartition().Topic,
+		f.m.cfg.Logger.Error("stopped replicating a partition", "topic", part.p.TopicPartition().Topic,
 			"partition", part.index, "leader", f.leader, "epoch", part.epoch, "err", err)
 	}
 }
@@ -181,7 +181,7 @@ func (f *fetcher) failed(part *fetcherPartition, err error) {
 		return
 	}
 	if !part.failing {
-		f.m.cfg.Logger.Warn("cannot copy a partition from its leader: trying again", "topic", part.p.TopicPartition().Topic,
+		f.m.cfg.Logger.Warn("cannot replicate a partition: retrying", "topic", part.p.TopicPartition().Topic,
 			"partition", part.index, "leader", f.leader, "err", err)
 	}
 	part.failing = true
@@ -364,7 +364,7 @@ func (f *fetcher) handleResponse(number int, r kmsg.Response, err error) {
 	case resp.ErrorCode != 0: // the session is lost; start a new one
 		f.session = 0
 		if c := protocol.ErrorCode(resp.ErrorCode); c != protocol.FetchSessionIDNotFound && c != protocol.InvalidFetchSessionEpoch {
-			f.m.cfg.Logger.Warn("the leader refused a fetch", "leader", f.leader, "err", c)
+			f.m.cfg.Logger.Warn("the leader rejected a replica fetch", "leader", f.leader, "err", c)
 			f.pause()
 		}
 	default:

@@ -148,7 +148,7 @@ func (f *fetcher) diverged(part *fetcherPartition, data *kmsg.FetchResponseTopic
 		f.truncateFully(part, data.LogStartOffset, noSharedOffsets)
 		return
 	}
-	f.m.cfg.Logger.Info("truncating a partition to what its leader has", "topic", part.p.TopicPartition().Topic,
+	f.m.cfg.Logger.Info("truncating a replica that diverges from its leader", "topic", part.p.TopicPartition().Topic,
 		"partition", part.index, "leader", f.leader, "epoch", part.epoch, "from", log.LogEndOffset(), "to", end)
 	f.truncations = append(f.truncations, truncation{part, end})
 }

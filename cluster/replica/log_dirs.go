@@ -42,7 +42,7 @@ func (m *Manager) LogDirs(wanted func(engine.TopicPartition) bool) []LogDir {
 		err := d.Err
 		if err == nil && m.cfg.Space != nil {
 			if dir.Free, dir.Total, err = m.cfg.Space(d.Path); err != nil {
-				m.cfg.Logger.Warn("log directory cannot be reached", "dir", d.Path, "err", err)
+				m.cfg.Logger.Warn("log directory is not accessible", "dir", d.Path, "err", err)
 			}
 		}
 		if err != nil {
@@ -102,7 +102,7 @@ func (m *Manager) CheckMove(tp engine.TopicPartition, path string) *protocol.Err
 	case err != nil:
 		return err
 	case p.log.Dir() != dirs[at].Path:
-		return protocol.Errorf(protocol.InvalidReplicaAssignment, "Log directory %s takes no replicas of other directories", path)
+		return protocol.Errorf(protocol.InvalidReplicaAssignment, "Log directory %s does not accept replicas from other log directories", path)
 	}
 	return nil
 }

@@ -197,7 +197,7 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 	old := m.byName[to.Name]
 	m.mu.RUnlock()
 	if old != nil && old.ID != to.ID {
-		return fmt.Errorf("replica: topic %s has another id", to.Name)
+		return fmt.Errorf("replica: topic %s already exists with a different topic id", to.Name)
 	}
 	t := &Topic{Name: to.Name, ID: to.ID, Internal: to.Internal, Partitions: make([]*Partition, len(to.Partitions)), m: m}
 	hosted := 0
@@ -317,7 +317,7 @@ func (m *Manager) SetAside(strays []engine.TopicPartition) error {
 			return fmt.Errorf("replica: set %s aside: %w", tp, err)
 		}
 		if dir != "" {
-			m.cfg.Logger.Warn("moved a log aside: no topic owns it", "topic", tp.Topic, "partition", tp.Partition, "dir", dir)
+			m.cfg.Logger.Warn("moved a stray log aside: it belongs to no topic", "topic", tp.Topic, "partition", tp.Partition, "dir", dir)
 		}
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 
 var (
 	errShortFrame     = errors.New("frame is shorter than a request header")
-	errUnsupportedAPI = errors.New("API key or version is not served")
+	errUnsupportedAPI = errors.New("unsupported API key or version")
 	errHandlerBug     = errors.New("internal error")
 )
 
@@ -115,12 +115,12 @@ func (f *connHandler) logNodeLogin(k *conn, err error) {
 	if !f.nodeLogins.Allow(nodeLogin{c.Host, c.Listener, c.NodeID}, time.Now()) {
 		return
 	}
-	fix := "add the mechanism to sasl.enabled.mechanisms here, or change sasl.mechanism.inter.broker.protocol or " +
-		"sasl.mechanism.controller.protocol there"
+	fix := "add the mechanism to sasl.enabled.mechanisms on this node, or change sasl.mechanism.inter.broker.protocol or " +
+		"sasl.mechanism.controller.protocol on the other node"
 	if mechanism := c.Login.Mechanism(); mechanism != "" {
-		fix = "correct the credentials in listener.name." + strings.ToLower(c.Listener+"."+mechanism) + ".sasl.jaas.config there, or the user here"
+		fix = "correct the credentials in listener.name." + strings.ToLower(c.Listener+"."+mechanism) + ".sasl.jaas.config on the other node, or the user on this node"
 	}
-	f.logger.Warn("login of another node failed", "peer", c.Addr, "listener", c.Listener, "node", c.NodeID, "reason", "failed_login",
+	f.logger.Warn("another node failed to authenticate", "peer", c.Addr, "listener", c.Listener, "node", c.NodeID, "reason", "failed_login",
 		"err", err, "fix", fix)
 }
 

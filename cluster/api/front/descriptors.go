@@ -26,7 +26,7 @@ func connectionDescriptors(limit uint64, maxOpenFiles int) int {
 func descriptorsForConnections(maxOpenFiles int, logger *slog.Logger) int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		logger.Warn("cannot read the limit of open files, connections are not bounded by it", "err", err)
+		logger.Warn("cannot read the open file limit: it does not limit the number of connections", "err", err)
 		return math.MaxInt32
 	}
 	return connectionDescriptors(limit.Cur, maxOpenFiles)

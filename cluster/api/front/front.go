@@ -80,7 +80,7 @@ func (f *Front) Listen() (ports map[string]int, err error) {
 	for _, l := range slices.Concat(f.cfg.Network.Listeners, f.cfg.Network.Controller) {
 		config := f.cfg.TLS(l.Name)
 		if protocol := f.cfg.Network.Security[l.Name].Protocol; protocol.TLS() != (config != nil) {
-			panic(fmt.Sprintf("front: listener %s speaks %s, and its TLS configuration is %v", l, protocol, config))
+			panic(fmt.Sprintf("front: listener %s has the security protocol %s, but its TLS configuration is %v", l, protocol, config))
 		}
 		addr, err := f.server.Listen("tcp", l.Addr(), l.Name, config)
 		if err != nil {

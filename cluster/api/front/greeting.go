@@ -11,7 +11,7 @@ import (
 // greetings holds the first bytes of other protocols that clients use on a listener by mistake. The
 // broker reads those bytes as a frame length.
 var greetings = []struct{ begin, hint string }{
-	{"\x16\x03", "the client speaks TLS, and this listener is PLAINTEXT: set security.protocol=PLAINTEXT in the client; " +
+	{"\x16\x03", "the client uses TLS, but this listener is PLAINTEXT: set security.protocol=PLAINTEXT in the client; " +
 		sameProtocol},
 	{"GET ", speaksHTTP}, {"HEAD", speaksHTTP}, {"POST", speaksHTTP}, {"PUT ", speaksHTTP}, {"OPTI", speaksHTTP}, {"PRI ", speaksHTTP},
 	{"PROX", speaksProxy}, {"\r\n\r\n", speaksProxy},
@@ -19,8 +19,8 @@ var greetings = []struct{ begin, hint string }{
 
 const (
 	sameProtocol = "if the client is another node, give the listener the same protocol in listener.security.protocol.map of all nodes"
-	speaksHTTP   = "the client speaks HTTP, and this listener is for Kafka clients: metrics.listeners serves HTTP"
-	speaksProxy  = "a proxy in front of the broker sends the PROXY protocol: switch that off in the proxy"
+	speaksHTTP   = "the client uses HTTP, but this listener is for Kafka clients: HTTP is served on metrics.listeners"
+	speaksProxy  = "a proxy in front of the broker sends the PROXY protocol: disable it in the proxy"
 )
 
 // handshakeAdvice maps the cause of a failed TLS handshake to advice on the settings to check.
@@ -28,8 +28,8 @@ var handshakeAdvice = map[string]string{
 	"plaintext": sameProtocol,
 	"refused_by_client": "the certificate in ssl.keystore.location must name the host that the client connects to, " +
 		"and come from a CA in the client's ssl.truststore.location",
-	"client_certificate": "the client needs a certificate in its ssl.keystore.location from a CA in ssl.truststore.location here; " +
-		"ssl.client.auth asks for it",
+	"client_certificate": "the client needs a certificate in its ssl.keystore.location from a CA in this node's ssl.truststore.location, " +
+		"because ssl.client.auth requests one",
 	"negotiation": "ssl.enabled.protocols and ssl.cipher.suites must overlap with those of the client",
 }
 

@@ -33,9 +33,9 @@ const (
 )
 
 var (
-	errLoginTimeout  = errors.New("the client did not log in in time")
-	errLoginRequests = errors.New("too many requests before the login")
-	errTooManyLogins = errors.New("too many connections wait for a login")
+	errLoginTimeout  = errors.New("the client did not authenticate in time")
+	errLoginRequests = errors.New("too many requests before authentication")
+	errTooManyLogins = errors.New("too many unauthenticated connections")
 )
 
 // pendingLogin tracks the limits of an unauthenticated connection.

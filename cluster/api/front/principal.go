@@ -9,7 +9,7 @@ import (
 	"kserver/security/certificates"
 )
 
-var errNoUser = errors.New("no rule of ssl.principal.mapping.rules is for the client's certificate")
+var errNoUser = errors.New("no rule in ssl.principal.mapping.rules matches the client's certificate")
 
 // certificatePrincipal returns the principal of the client's TLS certificate. It returns Anonymous if there is
 // no certificate or the listener uses SASL.

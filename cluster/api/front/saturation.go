@@ -64,10 +64,10 @@ var resources = [...]struct {
 	// why describes the evidence of saturation between two samples, or returns "" if there is none.
 	why func(was, is *load, d time.Duration) string
 }{
-	{"disk", "records arrive faster than they become durable: use faster disks or more directories in log.dirs, or bound producers with quotas", diskBusy},
-	{"request_memory", "connections that hold unfinished requests or unread answers are not read: raise queued.max.request.bytes, or bound clients with quotas", memoryExhausted},
-	{"workers", "requests wait for a thread, large ones for each other: raise num.io.threads if processors are idle, or bound clients with quotas", workersBusy},
-	{"event_loops", "connections wait for their turn: raise num.network.threads if processors are idle, or bound clients with quotas", loopsBusy},
+	{"disk", "records arrive faster than they can be synced: use faster disks, add directories to log.dirs, or set producer quotas", diskBusy},
+	{"request_memory", "reading is paused on connections with unfinished requests or unread responses: raise queued.max.request.bytes, or set client quotas", memoryExhausted},
+	{"workers", "requests wait for an I/O thread, and large requests wait for each other: raise num.io.threads if CPUs are idle, or set client quotas", workersBusy},
+	{"event_loops", "connections wait for a network thread: raise num.network.threads if CPUs are idle, or set client quotas", loopsBusy},
 }
 
 func diskBusy(was, is *load, d time.Duration) string {
@@ -80,7 +80,7 @@ func diskBusy(was, is *load, d time.Duration) string {
 			rounds++
 		}
 		if each := max(b.Running, (b.Took+b.Running-a.Took)/time.Duration(max(1, rounds))); share(busy, d) >= busyShare && each >= slowRound {
-			return fmt.Sprintf("commit rounds of %s follow each other and take %v", b.Path, each.Round(time.Millisecond))
+			return fmt.Sprintf("%s is syncing continuously, and each group commit takes %v", b.Path, each.Round(time.Millisecond))
 		}
 	}
 	return ""
@@ -89,14 +89,14 @@ func diskBusy(was, is *load, d time.Duration) string {
 func memoryExhausted(was, is *load, _ time.Duration) string {
 	// Above three quarters, connections that hold a lot of memory are paused.
 	if pauses := is.memoryPauses - was.memoryPauses; pauses > 0 || is.memory >= is.memoryLimit/4*3 {
-		return fmt.Sprintf("%d of %d bytes are taken, %d connections had to wait", is.memory, is.memoryLimit, pauses)
+		return fmt.Sprintf("%d of %d bytes are in use, %d connections had to wait", is.memory, is.memoryLimit, pauses)
 	}
 	return ""
 }
 
 func workersBusy(was, is *load, d time.Duration) string {
 	if s := share(is.queued-was.queued, d); s >= busyShare {
-		return fmt.Sprintf("requests waited in %.0f %% of the time", 100*s)
+		return fmt.Sprintf("requests were queued %.0f %% of the time", 100*s)
 	}
 	return ""
 }
@@ -104,7 +104,7 @@ func workersBusy(was, is *load, d time.Duration) string {
 func loopsBusy(was, is *load, d time.Duration) string {
 	for i := range min(len(was.loops), len(is.loops)) {
 		if s := share(is.loops[i]-was.loops[i], d); s >= busyShare {
-			return fmt.Sprintf("event loop %d was busy in %.0f %% of the time", i, 100*s)
+			return fmt.Sprintf("event loop %d was busy %.0f %% of the time", i, 100*s)
 		}
 	}
 	return ""

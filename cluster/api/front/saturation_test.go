@@ -72,7 +72,7 @@ func TestSaturation(t *testing.T) {
 			"disk",
 			func(l *load) { l.disks[0].Rounds++; l.disks[0].Took += s / 2 }, // a pause after each
 			func(l *load) { l.disks[0].Running += s },
-			"follow each other",
+			"syncing continuously",
 		},
 		{"request_memory", func(l *load) { l.memory = 749 }, func(l *load) { l.memory = 750 }, "750 of 1000 bytes"},
 		{"request_memory", func(l *load) {}, func(l *load) { l.memoryPauses += 3 }, "3 connections"},

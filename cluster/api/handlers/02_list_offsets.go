@@ -67,7 +67,7 @@ func listOffsetsCode(c protocol.ErrorCode, version int16) protocol.ErrorCode {
 	return c
 }
 
-var errDuplicatePartition = protocol.Errorf(protocol.InvalidRequest, "The partition is in the request twice.")
+var errDuplicatePartition = protocol.Errorf(protocol.InvalidRequest, "The request lists the partition twice.")
 
 // minVersionOf maps each special timestamp to the first version that supports it.
 var minVersionOf = map[int64]int16{

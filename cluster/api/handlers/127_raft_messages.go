@@ -21,7 +21,7 @@ func handle127RaftMessages(b *Broker, r *Request) {
 	if to, ok := quorum.Addressee(req.Messages); ok && to != b.Configs.NodeID {
 		// Earlier releases do not check which node they reached. Closing the connection makes them
 		// resolve the host name again.
-		r.Close(fmt.Errorf("node %d sends messages of the quorum for node %d to this one", req.From, to))
+		r.Close(fmt.Errorf("node %d sent Raft messages for node %d to this node", req.From, to))
 		return
 	}
 	r.Client.broker.Store(req.From + 1)
@@ -38,4 +38,4 @@ func handle127RaftMessages(b *Broker, r *Request) {
 	})
 }
 
-var errOwnRequest = errors.New("the request comes from this node itself")
+var errOwnRequest = errors.New("this node sent the request to itself")

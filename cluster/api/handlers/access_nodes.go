@@ -26,7 +26,7 @@ func (b *Broker) exchangeIdentity(r *Request, req *kmsg.ApiVersionsRequest, resp
 	own := protocol.NodeIdentity{NodeID: b.Configs.NodeID, ClusterID: b.ClusterID(), SASL: r.Client.Login != nil}
 	own.AddTo(&resp.UnknownTags)
 	if own.SASL != other.SASL && b.nodeWarnings.Allow(misconfiguredNode{host: r.Client.Host, node: other.NodeID}, time.Now()) {
-		r.Logger.Warn("another node uses another security protocol for this listener", append(r.Client.logAttrs(),
+		r.Logger.Warn("another node uses a different security protocol for this listener", append(r.Client.logAttrs(),
 			"sasl_here", own.SASL, "sasl_there", other.SASL,
 			"fix", "give the listener the same protocol in listener.security.protocol.map of all nodes")...)
 	}
@@ -55,5 +55,5 @@ func (r *Request) logRefusedNode(op acl.Operation) {
 	if b.ACLs(r.Key) == nil {
 		fix += "; ACLs apply only once this node has caught up with the quorum"
 	}
-	r.Logger.Warn("request of another node is not authorized", append(c.logAttrs(), "request", protocol.APIName(r.Key), "fix", fix)...)
+	r.Logger.Warn("request from another node is not authorized", append(c.logAttrs(), "request", protocol.APIName(r.Key), "fix", fix)...)
 }

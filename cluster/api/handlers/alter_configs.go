@@ -129,7 +129,7 @@ func refuseCertificates(b *Broker, r *Request, req kmsg.Request) kmsg.Response {
 	if own.err = own.checkCertificates(b); own.err == nil {
 		return nil
 	}
-	others := protocol.Errorf(protocol.InvalidRequest, "Not changed, because the request names certificates that cannot be used.")
+	others := protocol.Errorf(protocol.InvalidRequest, "Not changed: the certificates in the request cannot be used.")
 	for i := range resources {
 		if resources[i].err == nil {
 			resources[i].err = others

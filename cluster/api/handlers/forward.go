@@ -36,7 +36,7 @@ func forward(b *Broker, r *Request) {
 		e := response.(*kmsg.EnvelopeResponse)
 		resp, err := unwrap(req, e)
 		if err != nil {
-			r.Logger.Warn("the controller refused a client's request", "api", protocol.APIName(r.Key), "client", r.Client.Principal, "err", err)
+			r.Logger.Warn("the controller rejected a forwarded client request", "api", protocol.APIName(r.Key), "client", r.Client.Principal, "err", err)
 			r.Reply(Refusal(req, protocol.UnknownServerError))
 			return
 		}
@@ -66,12 +66,12 @@ func unwrap(req kmsg.Request, e *kmsg.EnvelopeResponse) (kmsg.Response, error) {
 		kmsg.SkipTags(&b)
 	}
 	if err := b.Complete(); err != nil {
-		return nil, fmt.Errorf("header of the answer: %w", err)
+		return nil, fmt.Errorf("response header: %w", err)
 	}
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
 	if err := resp.ReadFrom(b.Src); err != nil {
-		return nil, fmt.Errorf("answer: %w", err)
+		return nil, fmt.Errorf("response body: %w", err)
 	}
 	return resp, nil
 }

@@ -24,7 +24,7 @@ func (b *Broker) Serve(req kmsg.Request, from *Client, done func(kmsg.Response))
 // is written here.
 type local struct{ refused func() }
 
-var errLocal = errors.New("handlers: a request without a connection cannot wait on its loop")
+var errLocal = errors.New("handlers: an in-process request has no connection and no event loop")
 
 func (local) Post(f func())                       { f() }
 func (local) Await(time.Duration, func(), func()) { panic(errLocal) }

@@ -30,7 +30,7 @@ const (
 
 const invalidRequest = int16(protocol.InvalidRequest)
 
-var errRepeated = protocol.Errorf(protocol.InvalidRequest, "The request has too many entries like this one.")
+var errRepeated = protocol.Errorf(protocol.InvalidRequest, "The request has too many entries of this kind.")
 
 // repeats counts the entries of a request by key.
 type repeats[K comparable] map[K]int

@@ -80,7 +80,7 @@ func New(cfg Config) (*Logins, error) {
 			begin, err := l.exchangeFactory(m, cfg)
 			if err != nil {
 				l.Close()
-				return nil, fmt.Errorf("%s at listener %s: %w", m.Name, name, err)
+				return nil, fmt.Errorf("%s on listener %s: %w", m.Name, name, err)
 			}
 			out.names = append(out.names, m.Name)
 			out.mechanisms = append(out.mechanisms, mechanism{m.Name, m.MaxSession, begin})

@@ -11,9 +11,9 @@ import (
 
 var (
 	// ErrNotLoggedIn means that a client sent a request before authenticating.
-	ErrNotLoggedIn = errors.New("the client has not logged in")
+	ErrNotLoggedIn = errors.New("the client has not authenticated")
 	// ErrExpired means that a client sent a request after its session expired (KIP-368).
-	ErrExpired = errors.New("the client's session has ended, and it has not logged in again")
+	ErrExpired = errors.New("the client's session has expired without re-authentication")
 	// ErrRefused means that authentication failed.
 	ErrRefused = errors.New("login refused")
 )
@@ -94,7 +94,7 @@ func (s *Session) Begin(name string, bare bool) protocol.ErrorCode {
 	}
 	m, ok := s.listener.find(name)
 	if !ok {
-		s.fail(fmt.Errorf("%w: the listener has no mechanism %q", ErrRefused, name))
+		s.fail(fmt.Errorf("%w: the mechanism %q is not enabled on this listener", ErrRefused, name))
 		return protocol.UnsupportedSASLMechanism
 	}
 	if s.bare = bare; s.done && m != s.mechanism {

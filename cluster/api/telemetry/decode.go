@@ -49,7 +49,7 @@ const (
 )
 
 // errPayload is wrapped by decoding and decompression errors.
-var errPayload = errors.New("telemetry: payload is no OTLP metrics data")
+var errPayload = errors.New("telemetry: payload is not OTLP metrics data")
 
 // decoder collects the points of one push.
 type decoder struct {
@@ -83,7 +83,7 @@ type field struct {
 	bytes  []byte
 }
 
-var errType = errors.New("field of another type")
+var errType = errors.New("field has the wrong type")
 
 func (f field) message(parse func([]byte) error) error {
 	if f.typ != protowire.BytesType {
