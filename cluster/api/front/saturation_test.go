@@ -66,7 +66,7 @@ func TestSaturation(t *testing.T) {
 			"disk",
 			func(l *load) { l.disks[1].Rounds += 1000; l.disks[1].Took += s }, // many short rounds
 			func(l *load) { l.disks[1].Rounds += 2; l.disks[1].Took += s },
-			"take 500ms",
+			"takes 500ms",
 		},
 		{
 			"disk",
@@ -77,7 +77,7 @@ func TestSaturation(t *testing.T) {
 		{"request_memory", func(l *load) { l.memory = 749 }, func(l *load) { l.memory = 750 }, "750 of 1000 bytes"},
 		{"request_memory", func(l *load) {}, func(l *load) { l.memoryPauses += 3 }, "3 connections"},
 		{"workers", func(l *load) { l.queued += s / 2 }, func(l *load) { l.queued += s }, "100 %"},
-		{"event_loops", func(l *load) { l.loops[0] += s / 2; l.loops[1] += s / 2 }, func(l *load) { l.loops[1] += s * 95 / 100 }, "loop 1 was busy in 95 %"},
+		{"event_loops", func(l *load) { l.loops[0] += s / 2; l.loops[1] += s / 2 }, func(l *load) { l.loops[1] += s * 95 / 100 }, "loop 1 was busy 95 %"},
 	} {
 		x := newWatched(t)
 		for range 30 {
