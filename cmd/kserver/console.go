@@ -16,6 +16,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster"
 	"kserver/cluster/configs"
+	"kserver/web"
 	"kserver/web/console"
 )
 
@@ -50,7 +51,7 @@ func consoleListener(b *configs.Broker) (listener, login string, err error) {
 			}
 			continue
 		}
-		for _, mechanism := range console.Logins {
+		for _, mechanism := range web.Mechanisms {
 			if slices.ContainsFunc(security.SASL.Mechanisms, func(m configs.Mechanism) bool { return m.Name == mechanism }) {
 				return l.Name, mechanism, nil
 			}
@@ -58,20 +59,20 @@ func consoleListener(b *configs.Broker) (listener, login string, err error) {
 	}
 	if listener == "" {
 		err = errors.New("console.listeners: the console reaches no listener: add one without a login, or one of protocol SASL_PLAINTEXT or SASL_SSL with one of " +
-			strings.Join(console.Logins, ", ") + " in sasl.enabled.mechanisms and without ssl.client.auth=required")
+			strings.Join(web.Mechanisms, ", ") + " in sasl.enabled.mechanisms and without ssl.client.auth=required")
 	}
 	return listener, "", err
 }
 
 // serveConsole has the console answer, if there is one.
-func serveConsole(web *console.Console, b *configs.Broker, n node, logger *slog.Logger) {
+func serveConsole(ui *console.Console, b *configs.Broker, n node, logger *slog.Logger) {
 	broker, ok := n.(*cluster.Broker)
-	if web == nil || !ok { // tests have other nodes
+	if ui == nil || !ok { // tests have other nodes
 		return
 	}
 	listener, login, _ := consoleListener(b) // openConsole has seen its error
 	cfg := console.Config{Hosts: ownNames(b), Commands: cli.Runner{}, Node: thisNode{broker}, Logger: logger}
-	cfg.Cluster.Login = login
+	cfg.Cluster.Mechanism = login
 	cfg.Cluster.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 		return broker.Dial(ctx, listener, address)
 	}
@@ -80,18 +81,18 @@ func serveConsole(web *console.Console, b *configs.Broker, n node, logger *slog.
 			cfg.Cluster.Seeds = []string{address}
 		}
 	}
-	web.Serve(cfg)
+	ui.Serve(cfg)
 }
 
 // withConsole is a broker with a console, which ends first: it looks at the broker.
 type withConsole struct {
 	node
-	web *console.Console
+	ui *console.Console
 }
 
 // Stop implements node.
 func (n withConsole) Stop(ctx context.Context) error {
-	return errors.Join(n.web.Close(), n.node.Stop(ctx))
+	return errors.Join(n.ui.Close(), n.node.Stop(ctx))
 }
 
 // ownNames are the names by which browsers may call the console of this machine.

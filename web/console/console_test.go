@@ -18,6 +18,7 @@ import (
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/internal/slowtest"
+	"kserver/web"
 )
 
 // browser reads the pages of a console that runs in this process, together with its broker.
@@ -59,9 +60,9 @@ func open(t *testing.T, settings ...string) *browser {
 		t.Fatal(err)
 	}
 	listener, address, _ := strings.Cut(broker.Listening()[0], "://")
-	to := Cluster{Seeds: []string{address}}
+	to := web.Cluster{Seeds: []string{address}}
 	if security := cfg.Network.Security[listener]; security.SASL != nil {
-		to.Login = security.SASL.Mechanisms[0].Name
+		to.Mechanism = security.SASL.Mechanisms[0].Name
 	}
 	return browse(t, address, Config{Cluster: to})
 }

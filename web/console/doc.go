@@ -1,50 +1,53 @@
-// Package console serves kserver's web pages: what runs in a cluster, what is wrong, and forms that change it.
+// Package console serves kserver's web UI: the state of a cluster, its problems, and forms that
+// change it.
 //
-// The console is a client of the cluster. It connects to a listener of a broker and asks and changes everything by Kafka's
-// protocol, with the rights of the person who looks: see login.go. Pages are HTML made here by html/template. They work without
-// JavaScript; what scripts add lies in static/. No page refers to another machine.
+// The console is a Kafka client. It reads and changes everything through a broker's listener, with
+// the permissions of the user who is logged in. Package web provides the HTTP server, the sessions
+// and the per-user clients. Pages are rendered by html/template and work without JavaScript; the
+// optional scripts are in static/. No page loads anything from another host.
 //
 // # Add a page
 //
-//  1. Write a view in a file of its own, func (v *visit) (any, error). The visit has the HTTP request, v.cluster to ask the
-//     cluster (kgo and kadm clients, and the metadata that all pages share), and v.ctx, which ends in time. What the view returns is .Data in
-//     the template. An error becomes a page with one sentence; problem() makes one in your own words.
-//  2. Write templates/NAME.html with {{define "main"}}. Begin with an h1. table.html has the parts that lists share.
+//  1. Write a view, func(v *visit) (any, error), in its own file. The visit has the HTTP request,
+//     v.cluster (Kafka clients and cached metadata) and v.ctx (with a timeout). The result becomes
+//     .Data in the template. An error is shown as an error page; use problem() to word it yourself.
+//  2. Write templates/NAME.html with {{define "main"}}, starting with an h1. table.html has the
+//     shared parts of lists.
 //  3. Add a line to the table in pages.go.
 //
-// Names of topics, groups and users are text that anybody may choose. They belong into the query of an address, as in
-// /topic?name={{.Name}}: html/template escapes them there, and "." or "a/b" stay whole. Never use template.HTML and its like
-// for anything that came from outside.
+// Names of topics, groups and users are untrusted text. Put them in the query of a URL, as in
+// /topic?name={{.Name}}: html/template escapes them there, and names such as "." or "a/b" stay
+// intact. Never use template.HTML or similar types for untrusted text.
 //
 // # Add a change
 //
-// A change is a command of package cli. Add an entry to the table in forms.go: its address, its fields, and how they become
-// flags and arguments. The page shows the form, then the command's plan, and runs the command when the plan is confirmed;
-// form.go does all of that. So the console says and refuses the same as the command line. A page links to a form as in
-// /topic/delete?topic={{.Name}}, which fills the field in.
+// A change is a kserver command, run through Config.Commands. Add an entry to the table in
+// forms.go, with the path, the fields, and their mapping to flags and arguments. form.go shows the
+// form, then the command's plan, and runs the command once the plan is confirmed. The console thus
+// has the same checks and messages as the command line. A link such as
+// /topic/delete?topic={{.Name}} fills in a field.
 //
-// What is no such command, as sending a message, is a func (v *visit) error in the table of changes in pages.go; it is served
-// for POST. The frame has refused requests from other sites by then, bounded the form's size and parsed it: use v.form. End with
-// v.done(address, sentence): the browser goes to that page, which shows the sentence once. A returned error is shown as a page,
-// like that of a view.
+// A change without a plan, such as sending a message, is a func(v *visit) error in the changes table
+// in pages.go, and is served for POST. By then cross-site requests have been rejected, and the form
+// has been limited in size and parsed into v.form. Finish with v.done(path, notice), which redirects
+// to a page that shows the notice once. A returned error is shown as an error page.
 //
 // # Tests
 //
-// Tests in Go read pages by open and get (console_test.go), with a real broker. Those in browser/ look at them in Chromium: give each part
-// of the console a file NAME.test.js there, and run it by browser/run.sh NAME.test.js.
+// The Go tests fetch pages from a real broker with open and get (console_test.go). The tests in
+// browser/ use Chromium: add a file NAME.test.js there, and run it with browser/run.sh NAME.test.js.
 //
 // # Files
 //
-//	server.go   listeners, limits, start and stop
-//	guard.go    which requests are refused, headers of all answers
-//	pages.go    all addresses; layout and rendering
-//	login.go    users and their sessions, for listeners with SASL
-//	cluster.go  connections to the cluster, shared by those who log in alike
-//	gathered.go answers about the whole cluster, kept for all pages
-//	metadata.go brokers, topics and partitions
-//	messages.go the search for messages; message.go shows one, send.go sends one. Packages records and payload do the work
-//	form.go     forms that run commands; forms.go has them all
-//	access.go   lists of users, rules, quotas, transactions, controllers and features, with links to forms
-//	list.go     lists that the server searches, sorts and cuts into pages
-//	problem.go  errors as sentences
+//	server.go      start and stop
+//	pages.go       routes, layout and rendering
+//	login.go       login and logout, for listeners with SASL
+//	connection.go  one user's Kafka clients and caches
+//	messages.go    message search; message.go shows a message, send.go sends a message
+//	form.go        forms that run commands; forms.go defines them
+//	access.go      lists of users, ACLs, quotas, transactions, controllers and features
+//	list.go        server-side search, sorting and pagination
+//	history.go     the last hour of this broker's metrics; plot.go draws them
+//	issues.go      the health checks of the overview
+//	problem.go     error messages for pages
 package console

@@ -312,13 +312,13 @@ func (f *form) commandLine(in input) command.Line {
 
 // pasted is a command line that reaches this cluster from a shell on this machine.
 func (v *visit) pasted(line command.Line) string {
-	to := v.handler.clients.to
+	to := v.handler.cluster
 	var where []string
 	if seeds := strings.Join(to.Seeds, ","); seeds != client.DefaultBootstrap {
 		where = append(where, "--bootstrap-server="+seeds)
 	}
-	if to.Login != "" {
-		where = append(where, "--sasl="+strings.ToLower(to.Login))
+	if to.Mechanism != "" {
+		where = append(where, "--sasl="+strings.ToLower(to.Mechanism))
 	}
 	line.Flags = append(where, line.Flags...)
 	return line.String()

@@ -9,6 +9,7 @@ import (
 
 	"kserver/client/command"
 	"kserver/internal/lag"
+	"kserver/web"
 )
 
 // lagAge is how old the lag of all groups may be.
@@ -72,7 +73,7 @@ func showGroups(v *visit) (any, error) {
 
 // groupLines lists the groups as they were at most age ago.
 func (c *connection) groupLines(ctx context.Context, commands command.Runner, age time.Duration) ([]groupLine, error) {
-	return c.groups.get(ctx, age, gatherTimeout, func(ctx context.Context) ([]groupLine, error) {
+	return c.groups.Get(ctx, age, web.LoadTimeout, func(ctx context.Context) ([]groupLine, error) {
 		return askCluster[groupLine](ctx, commands, c, "group list")
 	})
 }
@@ -84,7 +85,7 @@ func (v *visit) groups() (rows []groupRow, known bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	report, noLag := cluster.lags.get(v.ctx, cluster.scaled(lagAge), gatherPatience, func(ctx context.Context) (lag.Report, error) {
+	report, noLag := cluster.lags.Get(v.ctx, cluster.scaled(lagAge), optionalWait, func(ctx context.Context) (lag.Report, error) {
 		all := make([]lag.Group, len(lines))
 		for i, g := range lines {
 			all[i] = lag.Group{Name: g.Name, Share: g.Type == "share"}

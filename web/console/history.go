@@ -9,6 +9,7 @@ import (
 
 	"kserver/internal/histogram"
 	"kserver/internal/lag"
+	"kserver/web"
 )
 
 // Node tells what only the process of a broker knows. Its methods may be called from any goroutine.
@@ -138,7 +139,7 @@ func within(times *histogram.Snapshot, share float64) float64 {
 
 // lookAtGroups remembers how far each group is behind.
 func (h *history) lookAtGroups(ctx context.Context, now time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
+	ctx, cancel := context.WithTimeout(ctx, web.LoadTimeout)
 	defer cancel()
 	report, err := h.node.GroupLag(ctx)
 	if err != nil {

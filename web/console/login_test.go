@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"kserver/web"
 )
 
 // TestLogin: people log in with a password that the cluster knows, and have the rights of that user.
@@ -25,8 +27,8 @@ func TestLogin(t *testing.T) {
 		return b.post(status, "/login", url.Values{"user": {user}, "password": {password}, "next": {next}})
 	}
 	shows(t, b.get(http.StatusOK, "/topics?q=a"), "<h1>Log in</h1>", `value="/topics?q=a"`)
-	shows(t, login(http.StatusForbidden, "ann", "wrong", ""), "does not know this user with this password")
-	shows(t, login(http.StatusForbidden, "", "", ""), "Give the name")
+	shows(t, login(http.StatusForbidden, "ann", "wrong", ""), "Wrong user name or password")
+	shows(t, login(http.StatusForbidden, "", "", ""), "Enter a user name")
 
 	shows(t, login(http.StatusOK, "ann", "b", "/topics"), "<h1>Topics</h1>", "<span>ann</span>")
 	shows(t, b.get(http.StatusForbidden, "/users"), "You may not")
@@ -62,52 +64,11 @@ func TestRemovedUserIsLoggedOut(t *testing.T) {
 	shows(t, b.get(http.StatusOK, "/topics"), "<h1>Topics</h1>")
 
 	alter([]kadm.DeleteSCRAM{{User: "ann", Mechanism: kadm.ScramSha256}}, nil)
-	shows(t, b.post(http.StatusForbidden, "/login", ann), "does not know this user")
-	for end := time.Now().Add(20 * loginAge); !strings.Contains(b.get(http.StatusOK, "/topics"), "<h1>Log in</h1>"); {
+	shows(t, b.post(http.StatusForbidden, "/login", ann), "Wrong user name or password")
+	for end := time.Now().Add(20 * web.ReauthenticateInterval); !strings.Contains(b.get(http.StatusOK, "/topics"), "<h1>Log in</h1>"); {
 		if time.Now().After(end) {
 			t.Fatal("the session of the removed user goes on")
 		}
-		time.Sleep(loginAge / 10)
-	}
-}
-
-// After a login the browser goes only to pages of the console. Browsers drop tabs and line breaks
-// from an address, and read a backslash as a slash.
-func TestLoginRedirectsToOwnPages(t *testing.T) {
-	t.Parallel()
-	for next, want := range map[string]string{
-		"/topics?q=a%5Cb": "/topics?q=a%5Cb", "/topic?name=a&x=//b": "/topic?name=a&x=//b",
-		"": "/", "topics": "/", "//host/": "/", "///host/": "/", "https://host/": "/", "https:/host": "/", "javascript:alert(1)": "/",
-		"/\t/host/": "/", "/\n/host/": "/", "/\r/host/": "/", " //host/": "/", "/\\host/": "/%5Chost/", "/./\\host": "/./%5Chost",
-		"/%2Fhost/\\": "/", "/%2fhost/a b": "/",
-	} {
-		if got := ownPage(next); got != want {
-			t.Errorf("next=%q leads to %q, want %q", next, got, want)
-		}
-	}
-}
-
-// TestSessionsEnd: a session that nobody uses ends, and so does the oldest when there are too many.
-func TestSessionsEnd(t *testing.T) {
-	t.Parallel()
-	var s sessions
-	first := s.begin(login{"ann", "b"})
-	if l, ok := s.find(first, true); !ok || l.user != "ann" {
-		t.Fatalf("the session of ann is of %+v, %t", l, ok)
-	}
-	s.open[first].used = s.open[first].used.Add(-sessionIdle - 1)
-	if _, ok := s.find(first, true); ok {
-		t.Error("an idle session does not end")
-	}
-	first = s.begin(login{"ann", "b"})
-	s.open[first].used = s.open[first].used.Add(-1)
-	for range maxSessions {
-		s.begin(login{"bob", "c"})
-	}
-	if _, ok := s.find(first, true); ok || len(s.open) != maxSessions {
-		t.Errorf("%d sessions, the oldest among them: %t", len(s.open), ok)
-	}
-	if strings.Contains(first, "ann") {
-		t.Error("the key of a session tells whose it is")
+		time.Sleep(web.ReauthenticateInterval / 10)
 	}
 }

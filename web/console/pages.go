@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kserver/client/command"
+	"kserver/web"
 )
 
 // view makes what the template of a page shows.
@@ -83,9 +84,10 @@ var files embed.FS
 // handler answers the requests of browsers.
 type handler struct {
 	http.Handler
-	clients   clients
+	cluster   web.Cluster
+	clients   *web.Clients[*connection]
+	sessions  *web.Sessions
 	commands  command.Runner
-	sessions  sessions
 	notices   notices
 	history   *history // nil without a node
 	templates map[string]*template.Template
@@ -93,8 +95,10 @@ type handler struct {
 }
 
 func newHandler(cfg Config) *handler {
-	h := &handler{clients: clients{to: cfg.Cluster, byUser: make(map[login]*connection)}, templates: parseTemplates(), history: newHistory(cfg.Node, cfg.Logger), logger: cfg.Logger}
-	h.commands = cfg.Commands
+	h := &handler{
+		cluster: cfg.Cluster, clients: web.NewClients(cfg.Cluster, clientID, newConnection), sessions: web.NewSessions(cookieName),
+		commands: cfg.Commands, templates: parseTemplates(), history: newHistory(cfg.Node, cfg.Logger), logger: cfg.Logger,
+	}
 	mux := http.NewServeMux()
 	static, err := fs.Sub(files, "static")
 	if err != nil {
@@ -111,19 +115,19 @@ func newHandler(cfg Config) *handler {
 	for path, change := range changes {
 		mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, "", change) })
 	}
-	mux.HandleFunc("GET "+loginPath, h.askLogin)
+	mux.HandleFunc("GET "+loginPath, h.showLogin)
 	mux.HandleFunc("POST "+loginPath, h.login)
 	mux.HandleFunc("POST /logout", h.logout)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		h.fail(&visit{Request: r, w: w, handler: h}, problem(http.StatusNotFound, "There is no such page."))
 	})
-	h.Handler = guard(cfg.Hosts, mux)
+	h.Handler = mux
 	return h
 }
 
 func (h *handler) close() {
 	h.history.close()
-	h.clients.close()
+	h.clients.Close()
 }
 
 // cached lets browsers keep the files of this program for a while.
@@ -155,31 +159,28 @@ type visit struct {
 
 // serve calls do with a visit of somebody who has logged in, where that is asked for.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, section string, do func(v *visit) error) {
-	who, known := h.who(r)
-	if !known {
-		h.sendToLogin(w, r)
+	user, ok := h.credentials(r)
+	if !ok {
+		h.redirectToLogin(w, r)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
 	defer cancel()
-	v := &visit{Request: r, w: w, handler: h, ctx: ctx, user: who.user, section: section}
+	v := &visit{Request: r, w: w, handler: h, ctx: ctx, user: user.User, section: section}
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	if err := r.ParseForm(); err != nil {
 		h.fail(v, problem(http.StatusBadRequest, "The form could not be read: %w.", err))
 		return
 	}
 	v.form = r.Form
-	cluster, release, err := h.clients.acquire(who)
+	cluster, release, err := h.clients.Acquire(ctx, user)
 	if err != nil {
 		h.fail(v, err)
 		return
 	}
 	defer release()
 	v.cluster = cluster
-	if err = h.checkLogin(ctx, who, cluster); err == nil {
-		err = do(v)
-	}
-	if err != nil {
+	if err := do(v); err != nil {
 		h.fail(v, err)
 	}
 }
@@ -197,7 +198,7 @@ func (h *handler) shows(p page) func(v *visit) error {
 
 // fail shows an error.
 func (h *handler) fail(v *visit, err error) {
-	if h.endSession(v, err) {
+	if h.logoutIfRejected(v, err) {
 		return
 	}
 	f := explain(err)
@@ -244,7 +245,7 @@ func (v *visit) done(path, sentence string) error {
 	if err != nil {
 		return err
 	}
-	v.cluster.forget()
+	v.cluster.invalidate()
 	query := at.Query()
 	query.Set("notice", v.handler.notices.put(sentence))
 	at.RawQuery = query.Encode()

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
+	"kserver/web"
 )
 
 // failure is an error in words for the page.
@@ -55,6 +56,9 @@ func explain(err error) *failure {
 			return say(http.StatusNotFound, "There is nothing of this name in the cluster; it may have been deleted meanwhile.")
 		}
 		return say(http.StatusBadGateway, "The cluster answered %s: %s.", e.Message, strings.TrimSuffix(e.Description, "."))
+	}
+	if errors.Is(err, web.ErrPending) {
+		return say(http.StatusServiceUnavailable, "The cluster has not responded yet. Reload the page in a moment.")
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return say(http.StatusGatewayTimeout, "The cluster did not answer in time. Try again; if it goes on, look at the log of the broker.")

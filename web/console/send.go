@@ -13,6 +13,7 @@ import (
 	"kserver/client"
 	"kserver/client/command"
 	"kserver/client/records"
+	"kserver/web"
 )
 
 // draft is a message to send, as it is written in the form.
@@ -106,7 +107,7 @@ func sendMessage(v *visit) error {
 	line, input, err := d.line()
 	if err == nil {
 		var said string
-		target := command.Target{Client: v.cluster.Client, Timeout: clusterTimeout}
+		target := command.Target{Client: v.cluster.Client, Timeout: web.RequestTimeout}
 		if said, err = v.handler.commands.Run(v.ctx, target, line, input); err == nil {
 			return d.sent(v, said)
 		}

@@ -1,4 +1,4 @@
-package console
+package web
 
 import (
 	"net/http"
@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// TestGuard: pages of other sites neither read the console nor change anything by it.
+// Pages of other sites can neither read from the server nor change anything through it.
 func TestGuard(t *testing.T) {
 	t.Parallel()
-	h := guard([]string{"kafka.example.org"}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	h := guard(Config{Hosts: []string{"kafka.example.org"}}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	for _, c := range []struct {
 		method, host, site, origin string
 		want                       int
@@ -34,6 +34,22 @@ func TestGuard(t *testing.T) {
 		w := httptest.NewRecorder()
 		if h.ServeHTTP(w, r); w.Code != c.want {
 			t.Errorf("%+v: status %d", c, w.Code)
+		}
+	}
+}
+
+// A redirect leads only to pages of this server. Browsers drop tabs and line breaks
+// from an address, and read a backslash as a slash.
+func TestLocalPath(t *testing.T) {
+	t.Parallel()
+	for next, want := range map[string]string{
+		"/topics?q=a%5Cb": "/topics?q=a%5Cb", "/topic?name=a&x=//b": "/topic?name=a&x=//b",
+		"": "/", "topics": "/", "//host/": "/", "///host/": "/", "https://host/": "/", "https:/host": "/", "javascript:alert(1)": "/",
+		"/\t/host/": "/", "/\n/host/": "/", "/\r/host/": "/", " //host/": "/", "/\\host/": "/%5Chost/", "/./\\host": "/./%5Chost",
+		"/%2Fhost/\\": "/", "/%2fhost/a b": "/",
+	} {
+		if got := LocalPath(next); got != want {
+			t.Errorf("next=%q leads to %q, want %q", next, got, want)
 		}
 	}
 }

@@ -1,0 +1,84 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+const (
+	// LoadTimeout limits one load of a Cache. As the maxWait of Get, it means waiting for the result.
+	LoadTimeout = 30 * time.Second
+	// maxStaleAge is the age up to which Get returns a stale value while a load is in progress.
+	maxStaleAge = 2 * time.Minute
+)
+
+// ErrPending means that a load is still in progress and there is no earlier value to return.
+var ErrPending = errors.New("the cluster has not responded yet")
+
+// Cache holds the result of an expensive request. Concurrent callers share one load. The zero value
+// is empty and ready to use.
+type Cache[T any] struct {
+	mu       sync.Mutex
+	value    T
+	loadedAt time.Time // zero if there is no value
+	running  *call[T]  // nil if no load is in progress
+}
+
+// call is one load. value and err are set before done is closed.
+type call[T any] struct {
+	done  chan struct{}
+	value T
+	err   error
+}
+
+// Get returns the cached value if it is younger than maxAge. Otherwise it starts load in the
+// background and waits for it. After maxWait it returns the stale value, or ErrPending if there is
+// none. Errors are not cached.
+func (c *Cache[T]) Get(ctx context.Context, maxAge, maxWait time.Duration, load func(context.Context) (T, error)) (zero T, _ error) {
+	c.mu.Lock()
+	last, age := c.value, time.Since(c.loadedAt)
+	if age >= maxAge && c.running == nil {
+		c.running = &call[T]{done: make(chan struct{})}
+		go c.run(c.running, load)
+	}
+	running := c.running
+	c.mu.Unlock()
+	if age < maxAge {
+		return last, nil
+	}
+	select {
+	case <-running.done:
+		return running.value, running.err
+	case <-ctx.Done():
+		return zero, ctx.Err()
+	case <-time.After(maxWait):
+	}
+	if age > maxStaleAge {
+		return zero, ErrPending
+	}
+	return last, nil
+}
+
+func (c *Cache[T]) run(r *call[T], load func(context.Context) (T, error)) {
+	defer close(r.done)
+	ctx, cancel := context.WithTimeout(context.Background(), LoadTimeout)
+	defer cancel()
+	r.value, r.err = load(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.running != r {
+		return // invalidated during the load
+	}
+	if c.running = nil; r.err == nil {
+		c.value, c.loadedAt = r.value, time.Now()
+	}
+}
+
+// Invalidate discards the cached value. The result of a load in progress will not be cached.
+func (c *Cache[T]) Invalidate() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.loadedAt, c.running = time.Time{}, nil
+}

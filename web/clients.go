@@ -1,0 +1,163 @@
+package web
+
+import (
+	"context"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+)
+
+// Cluster describes how to connect to the cluster.
+type Cluster struct {
+	// Seeds are the bootstrap brokers, as host:port.
+	Seeds []string
+	// Dial connects to a broker. If it is nil, plain TCP is used.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Mechanism is the SASL mechanism with which users log in, one of Mechanisms. If it is "", there
+	// is no login, and every request has the permissions of the listener's anonymous user.
+	Mechanism string
+}
+
+// Mechanisms lists the SASL mechanisms that take a user name and password, in order of preference.
+var Mechanisms = []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"}
+
+// Credentials are a user's name and password. The zero value is the anonymous user.
+type Credentials struct{ User, Password string }
+
+const (
+	// RequestTimeout limits one request to the cluster.
+	RequestTimeout = 10 * time.Second
+	// ReauthenticateInterval is how long Acquire relies on a successful password check.
+	ReauthenticateInterval = 2 * time.Second
+	// clientIdleTimeout is how long an unused client stays open.
+	clientIdleTimeout = time.Minute
+)
+
+// Client is a service's state for one user: a *kgo.Client, or a type that wraps Kafka clients.
+type Client interface{ Close() }
+
+// Clients keeps one client per user, shared by all requests with the same credentials.
+type Clients[C Client] struct {
+	cluster  Cluster
+	clientID string
+	open     func(...kgo.Opt) (C, error)
+
+	mu     sync.Mutex
+	byUser map[Credentials]*pooled[C]
+}
+
+// pooled is an entry of Clients.
+type pooled[C Client] struct {
+	client        C
+	authenticated Cache[struct{}] // the last successful password check
+	refs          int             // requests that use the client; guarded by Clients.mu
+	idle          *time.Timer     // closes the client if refs is 0
+}
+
+// NewClients returns an empty pool. open creates a user's client from options that hold the
+// connection settings and the credentials; it runs under the pool's lock and must not block.
+func NewClients[C Client](cluster Cluster, clientID string, open func(...kgo.Opt) (C, error)) *Clients[C] {
+	return &Clients[C]{cluster: cluster, clientID: clientID, open: open, byUser: make(map[Credentials]*pooled[C])}
+}
+
+// Authenticate verifies credentials by logging in on a new connection. The error matches
+// kerr.SaslAuthenticationFailed if the cluster rejects them.
+func (c *Clients[C]) Authenticate(ctx context.Context, user Credentials) error {
+	client, err := kgo.NewClient(c.options(user)...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return client.Ping(ctx)
+}
+
+// Acquire returns the user's client. Unless it fails, the caller must call release once.
+//
+// It fails like Authenticate if the cluster no longer accepts the password. This needs a separate
+// check, because a broker keeps serving connections that have already authenticated.
+func (c *Clients[C]) Acquire(ctx context.Context, user Credentials) (client C, release func(), err error) {
+	p, err := c.acquire(user)
+	if err != nil {
+		return client, nil, err
+	}
+	if c.cluster.Mechanism != "" {
+		_, err = p.authenticated.Get(ctx, ReauthenticateInterval, LoadTimeout, func(ctx context.Context) (struct{}, error) {
+			return struct{}{}, c.Authenticate(ctx, user)
+		})
+		if err != nil {
+			c.release(p)
+			return client, nil, err
+		}
+	}
+	return p.client, func() { c.release(p) }, nil
+}
+
+func (c *Clients[C]) acquire(user Credentials) (*pooled[C], error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.byUser[user]
+	if p == nil {
+		client, err := c.open(c.options(user)...)
+		if err != nil {
+			return nil, err
+		}
+		p = &pooled[C]{client: client}
+		p.idle = time.AfterFunc(clientIdleTimeout, func() { c.closeIfUnused(user, p) })
+		c.byUser[user] = p
+	}
+	p.refs++
+	return p, nil
+}
+
+func (c *Clients[C]) release(p *pooled[C]) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p.refs--; p.refs == 0 {
+		p.idle.Reset(clientIdleTimeout)
+	}
+}
+
+func (c *Clients[C]) closeIfUnused(user Credentials, p *pooled[C]) {
+	c.mu.Lock()
+	if p.refs > 0 || c.byUser[user] != p {
+		c.mu.Unlock()
+		return
+	}
+	delete(c.byUser, user)
+	c.mu.Unlock()
+	p.client.Close()
+}
+
+// Close closes all clients.
+func (c *Clients[C]) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for user, p := range c.byUser {
+		p.idle.Stop()
+		p.client.Close()
+		delete(c.byUser, user)
+	}
+}
+
+func (c *Clients[C]) options(user Credentials) []kgo.Opt {
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(c.cluster.Seeds...), kgo.ClientID(c.clientID), kgo.DisableClientMetrics(),
+		kgo.RetryTimeout(RequestTimeout), kgo.RequestTimeoutOverhead(RequestTimeout), kgo.MetadataMinAge(250 * time.Millisecond),
+	}
+	if c.cluster.Dial != nil {
+		opts = append(opts, kgo.Dialer(c.cluster.Dial))
+	}
+	switch c.cluster.Mechanism {
+	case "PLAIN":
+		opts = append(opts, kgo.SASL(plain.Auth{User: user.User, Pass: user.Password}.AsMechanism()))
+	case "SCRAM-SHA-256":
+		opts = append(opts, kgo.SASL(scram.Auth{User: user.User, Pass: user.Password}.AsSha256Mechanism()))
+	case "SCRAM-SHA-512":
+		opts = append(opts, kgo.SASL(scram.Auth{User: user.User, Pass: user.Password}.AsSha512Mechanism()))
+	}
+	return opts
+}

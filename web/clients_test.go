@@ -1,0 +1,50 @@
+package web
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+type fakeClient struct{ closed atomic.Int32 }
+
+func (c *fakeClient) Close() { c.closed.Add(1) }
+
+// A client is shared by requests with the same credentials, and closed once after they have released it.
+func TestClientsArePooledPerUser(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		clients := NewClients(Cluster{}, "test", func(...kgo.Opt) (*fakeClient, error) { return &fakeClient{}, nil })
+		acquire := func(user, password string) (*fakeClient, func()) {
+			client, release, err := clients.Acquire(t.Context(), Credentials{user, password})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return client, release
+		}
+		first, releaseFirst := acquire("ann", "a")
+		second, releaseSecond := acquire("ann", "a")
+		other, _ := acquire("ann", "b")
+		if first != second || first == other {
+			t.Fatal("clients must be shared exactly if the credentials are equal")
+		}
+
+		releaseFirst()
+		time.Sleep(2 * clientIdleTimeout)
+		if first.closed.Load() != 0 {
+			t.Error("a client was closed while in use")
+		}
+		releaseSecond()
+		time.Sleep(2 * clientIdleTimeout)
+		if first.closed.Load() != 1 {
+			t.Error("an idle client was not closed")
+		}
+		clients.Close()
+		if a, b := first.closed.Load(), other.closed.Load(); a != 1 || b != 1 {
+			t.Errorf("the clients were closed %d and %d times, want once each", a, b)
+		}
+	})
+}

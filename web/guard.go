@@ -1,0 +1,61 @@
+package web
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// contentPolicy allows a page to load resources only from this server, and forbids framing it.
+const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+// guard rejects requests that another site sends through a user's browser (CSRF and DNS rebinding),
+// and sets the security headers of every response.
+func guard(cfg Config, next http.Handler) http.Handler {
+	sameOrigin := http.NewCrossOriginProtection()
+	next = sameOrigin.Handler(next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", contentPolicy)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "same-origin")
+		h.Set("Cross-Origin-Opener-Policy", "same-origin")
+		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("Cache-Control", "no-store")
+		if !knownHost(r.Host, cfg.Hosts) {
+			message := "The host name " + r.Host + " is not allowed. Use the IP address, or add the name to " + cfg.HostsKey + "."
+			http.Error(w, message, http.StatusMisdirectedRequest)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// knownHost reports whether a Host header names this server. Another site can make its own name
+// resolve to this server (DNS rebinding), and its pages would then count as same-origin. That is not
+// possible with an IP address or localhost.
+func knownHost(host string, known []string) bool {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	host = strings.ToLower(strings.TrimSuffix(host, "."))
+	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+		return true
+	}
+	return host == "localhost" || strings.HasSuffix(host, ".localhost") ||
+		slices.ContainsFunc(known, func(name string) bool { return strings.EqualFold(name, host) })
+}
+
+// LocalPath returns target if it is a path on this server, and "/" otherwise, so that the result is
+// safe to redirect to. The path is re-encoded, so that a browser cannot interpret it as a host name.
+func LocalPath(target string) string {
+	u, err := url.Parse(target)
+	if err != nil || !strings.HasPrefix(target, "/") || strings.HasPrefix(target, "//") || strings.HasPrefix(u.Path, "//") {
+		return "/"
+	}
+	return u.RequestURI()
+}
