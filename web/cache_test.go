@@ -12,24 +12,24 @@ import (
 func TestCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g Cache[int32]
-		var asked atomic.Int32
-		expect := func(what string, patience time.Duration, want int32, wantErr error) {
+		var loads atomic.Int32
+		expect := func(what string, maxWait time.Duration, want int32, wantErr error) {
 			t.Helper()
-			got, err := g.Get(t.Context(), time.Minute, patience, func(context.Context) (int32, error) {
+			got, err := g.Get(t.Context(), time.Minute, maxWait, func(context.Context) (int32, error) {
 				defer time.Sleep(time.Second)
-				return asked.Add(1), nil
+				return loads.Add(1), nil
 			})
 			if got != want || !errors.Is(err, wantErr) {
-				t.Errorf("%s: answer %d, %v", what, got, err)
+				t.Errorf("%s: got %d, %v", what, got, err)
 			}
 		}
-		expect("before the first answer", time.Millisecond, 0, ErrPending)
-		expect("the question under way is shared", LoadTimeout, 1, nil)
-		expect("a young answer is kept", LoadTimeout, 1, nil)
+		expect("before the first result", time.Millisecond, 0, ErrPending)
+		expect("a load in progress is shared", LoadTimeout, 1, nil)
+		expect("a fresh value is cached", LoadTimeout, 1, nil)
 		time.Sleep(time.Minute)
-		expect("an old answer stands in", time.Millisecond, 1, nil)
+		expect("a stale value is returned during a load", time.Millisecond, 1, nil)
 		g.Invalidate()
 		time.Sleep(2 * time.Second)
-		expect("a question from before a change does not count", LoadTimeout, 3, nil)
+		expect("a load that started before Invalidate is not cached", LoadTimeout, 3, nil)
 	})
 }

@@ -110,10 +110,10 @@ func ownNames(b *configs.Broker) []string {
 // thisNode tells the console what only this process knows. It implements console.Node.
 type thisNode struct{ *cluster.Broker }
 
-// Figures implements console.Node.
-func (w thisNode) Figures() console.Figures {
+// Stats implements console.Node.
+func (w thisNode) Stats() console.Stats {
 	f := w.Broker.Figures()
-	return console.Figures{
+	return console.Stats{
 		ID: f.ID, BytesIn: f.BytesIn, BytesOut: f.BytesOut, Records: f.Records, Requests: f.Requests, Processor: processorTime(), Produce: f.Produce, Commits: f.Commits,
 		Connections: f.Connections, Memory: residentMemory(), Saturated: f.Saturated, UnderMinISR: f.UnderMinISR, CertificatesExpire: f.CertificatesExpire,
 	}

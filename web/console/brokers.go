@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// brokersPage is what the page of brokers and disks shows.
+// brokersPage is the data of brokers.html.
 type brokersPage struct {
 	Brokers []brokerRow
-	Storage *storage // nil if it may not be seen
-	NoDisks string   // why
+	Storage *storage // nil if it could not be read
+	NoDisks string   // the reason, if Storage is nil
 }
 
 // brokerRow is a broker of the cluster.
@@ -24,7 +24,7 @@ type brokerRow struct {
 	Rack       string
 	Controller bool
 	Fenced     bool
-	Leads      int // partitions
+	Leads      int // partitions that it leads
 	Replicas   int
 }
 
@@ -44,7 +44,7 @@ func showBrokers(v *visit) (any, error) {
 	return page, nil
 }
 
-// brokers lists all that are registered, fenced ones too, where the cluster tells of them.
+// brokers lists the registered brokers, including fenced brokers if the cluster reports them.
 func (c *connection) brokers(ctx context.Context, m *metadata) ([]brokerRow, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType, req.IncludeFencedBrokers = 1, true

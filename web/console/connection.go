@@ -79,7 +79,7 @@ func (c *connection) scaled(age time.Duration) time.Duration {
 // Metadata returns brokers, topics and partitions. The result is shared and must not be modified.
 func (c *connection) Metadata(ctx context.Context) (*metadata, error) {
 	return c.metadata.Get(ctx, c.scaled(metadataAge), web.LoadTimeout, func(ctx context.Context) (*metadata, error) {
-		m, err := askMetadata(ctx, c.Client)
+		m, err := fetchMetadata(ctx, c.Client)
 		if err == nil {
 			c.partitions.Store(int64(m.Partitions))
 		}
@@ -95,7 +95,7 @@ func (c *connection) Storage(ctx context.Context) (*storage, error) {
 		maxWait = optionalWait
 	}
 	return c.storage.Get(ctx, c.scaled(storageAge), maxWait, func(ctx context.Context) (*storage, error) {
-		return askStorage(ctx, kadm.NewClient(c.bulk))
+		return fetchStorage(ctx, kadm.NewClient(c.bulk))
 	})
 }
 

@@ -21,7 +21,7 @@ import (
 	"kserver/web"
 )
 
-// browser reads the pages of a console that runs in this process, together with its broker.
+// browser fetches pages from an in-process console and broker.
 type browser struct {
 	t       *testing.T
 	console *Console
@@ -29,7 +29,7 @@ type browser struct {
 	address string // of the broker
 }
 
-// open starts a broker with these settings, key after value, and a console for it.
+// open starts a broker with these settings (alternating keys and values), and its console.
 func open(t *testing.T, settings ...string) *browser {
 	t.Helper()
 	slowtest.SkipIfShort(t)
@@ -89,7 +89,7 @@ func browse(t *testing.T, address string, cfg Config) *browser {
 	return &browser{t: t, console: c, client: &http.Client{Jar: jar}, address: address}
 }
 
-// admin is a client of the broker, beside the console's.
+// admin returns a separate admin client for the broker.
 func (b *browser) admin() *kadm.Client {
 	b.t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.address))

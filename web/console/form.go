@@ -15,65 +15,67 @@ import (
 	"kserver/client/command"
 )
 
-// form is a command of the command line as a page. Its fields are filled in first. Then the page shows what the command's
-// --dry-run says, and a second click runs the command. So everything is checked, refused and worded in one place, package cli.
+// form presents a kserver command as a page. The user fills in the fields, sees the plan that
+// --dry-run would print, and confirms it to run the command. All validation and all messages thus come
+// from the command.
 type form struct {
-	path    string // of the page; the form is sent there, too
+	path    string // path of the page, for GET and POST
 	section string
 	command string // such as "topic alter"
-	title   string // what it does
-	named   string // the same with the values of fields, as {field}, once they are known
-	subject string // the field that names what it is about, if the page before gives it
-	about   string // what one should know before, in a few sentences
+	title   string // title while the field values are unknown
+	named   string // title with {field} placeholders, used once the values are known
+	subject string // field that names the resource; read-only if the URL sets it
+	about   string // introduction above the fields
 	fields  []field
-	// line makes flags and arguments out of what was filled in.
+	// line converts the input to flags and arguments.
 	line func(in input) (flags, args []string)
-	// check finds what is missing in fields that depend on each other: the field and a sentence, or "".
+	// check validates fields that depend on each other. It returns the invalid field and a message, or
+	// "".
 	check func(in input) (field, problem string)
-	// direct is for forms that the page before can fill in: it leads to the plan at once.
+	// direct skips to the plan if the URL already supplies all required fields.
 	direct bool
-	// final is for what cannot be undone: the value of the subject has to be typed again.
+	// final marks a change that cannot be undone: the user must retype the subject to confirm it.
 	final bool
-	// secret is the label of a text that the command reads, such as a password. It is asked for beside the plan, so that no
-	// page has it.
+	// secret is the label of a value that the command reads from its input, such as a password. It is
+	// entered on the plan page, so that no response ever contains it.
 	secret string
-	// next is the page that follows.
+	// next returns the page to show after the change.
 	next func(in input) string
 }
 
-// fieldKind is how a field looks.
+// fieldKind is the type of a field's input element.
 type fieldKind string
 
 const (
 	textField   fieldKind = "text"
 	numberField fieldKind = "number"
-	linesField  fieldKind = "lines"  // several values, each in a line
+	linesField  fieldKind = "lines"  // several values, one per line
 	choiceField fieldKind = "choice" // one of the options
 	checksField fieldKind = "checks" // several of the options
 	checkField  fieldKind = "check"  // yes or no
 )
 
-// field is a value to fill in.
+// field is an input field of a form.
 type field struct {
-	name     string // in the form and in its address; the same as the flag's, if there is one
+	name     string // name in the form and in the URL; equal to the flag's name, if there is a flag
 	label    string
 	help     string
 	kind     fieldKind // text if empty
 	required bool
 	options  []option
-	// suggest proposes values.
+	// suggest returns values for autocompletion.
 	suggest func(v *visit, in input) []string
 }
 
-// option is a value with its name for people.
+// option is a value with its label.
 type option struct{ Value, Name string }
 
-// input is what was filled in, by the names of the fields.
+// input holds the submitted values by field name.
 type input url.Values
 
 func (in input) get(name string) string { return strings.TrimSpace(url.Values(in).Get(name)) }
 
-// flags are those of the command that are named like fields. A field without a value is left out.
+// flags returns --name=value for each named field that is not empty.
 func (in input) flags(names ...string) (flags []string) {
 	for _, name := range names {
 		if value := in.get(name); value != "" {
@@ -83,7 +85,7 @@ func (in input) flags(names ...string) (flags []string) {
 	return flags
 }
 
-// switches are flags without a value, for the boxes that are ticked.
+// switches returns --name for each named checkbox that is checked.
 func (in input) switches(names ...string) (flags []string) {
 	for _, name := range names {
 		if in.get(name) != "" {
@@ -93,7 +95,7 @@ func (in input) switches(names ...string) (flags []string) {
 	return flags
 }
 
-// lines are the values of a field that has one in each line.
+// lines returns the non-empty lines of a field.
 func (in input) lines(name string) (values []string) {
 	for line := range strings.Lines(url.Values(in).Get(name)) {
 		if line = strings.TrimSpace(line); line != "" {
@@ -103,14 +105,14 @@ func (in input) lines(name string) (values []string) {
 	return values
 }
 
-// formPage is a form as form.html shows it.
+// formPage is the data of form.html.
 type formPage struct {
 	Title, About, Path string
 	Fields             []formField
-	Problem            string // that no field is to blame for
+	Problem            string // an error that belongs to no field
 }
 
-// formField is a field with what was filled in.
+// formField is a field with its current value.
 type formField struct {
 	Name, Label, Help string
 	Kind              fieldKind
@@ -118,7 +120,7 @@ type formField struct {
 	Options           []formOption
 	Suggestions       []string
 	Required          bool
-	Fixed             bool // given by the page before
+	Fixed             bool // set by the URL, and read-only
 	Problem           string
 	Focus             bool
 }
@@ -128,17 +130,17 @@ type formOption struct {
 	Chosen bool
 }
 
-// planPage is a plan as plan.html shows it.
+// planPage is the data of plan.html.
 type planPage struct {
 	Title, Path string
 	Parts       []planPart
 	Digest      string // of the plan
-	Outdated    bool   // it replaces one that was confirmed
+	Outdated    bool   // the plan has changed since the user confirmed it
 	Command     string
-	Login       string // the user whom the command has to log in as
-	Values      []link // what was filled in, to be sent again
-	Problem     string // why it cannot be done now
-	Type        string // what has to be typed
+	Login       string // user name that the command needs
+	Values      []link // the input, resubmitted as hidden fields
+	Problem     string // why the plan cannot be executed now
+	Type        string // text that the user must type to confirm
 	Mistyped    bool
 	Secret      string // the label of a secret to ask for
 	NoSecret    bool
@@ -148,18 +150,18 @@ type planPage struct {
 type planPart struct {
 	Title string
 	Rows  []planRow
-	More  int // rows that are left out
+	More  int // number of omitted rows
 	Notes []string
 }
 
 type planRow struct{ What, Note, Before, After string }
 
-// maxPlanRows bounds the rows of each part of a plan. The move of a thousand partitions says no more than that of a hundred.
+// maxPlanRows limits the rows shown for each part of a plan.
 const maxPlanRows = 100
 
 func planParts(plan command.Plan) (parts []planPart) {
 	for _, p := range plan {
-		title := strings.ToUpper(p.Title[:1]) + p.Title[1:] // it begins with a word of ours
+		title := strings.ToUpper(p.Title[:1]) + p.Title[1:] // the first word is ours, so it is ASCII
 		part := planPart{Title: title, Notes: p.Notes, More: max(0, len(p.Changes)-maxPlanRows)}
 		for _, c := range p.Changes[:min(len(p.Changes), maxPlanRows)] {
 			row := planRow{What: c.What, Note: c.Note}
@@ -173,7 +175,7 @@ func planParts(plan command.Plan) (parts []planPart) {
 
 var placeholder = regexp.MustCompile(`\{[a-z-]+\}`)
 
-// titleFor is the title with the names of what the form is about, if they are known.
+// titleFor returns the title with the field values filled in, if all of them are known.
 func (f *form) titleFor(in input) string {
 	known := f.named != ""
 	title := placeholder.ReplaceAllStringFunc(f.named, func(field string) string {
@@ -187,30 +189,32 @@ func (f *form) titleFor(in input) string {
 	return title
 }
 
-// show answers with the form. What its address says is filled in.
+// show serves the form, filled in from the URL's query.
 func (f *form) show(v *visit) error {
 	in := input(v.form)
 	if f.direct && f.incomplete(in) == nil {
 		return f.propose(v, in)
 	}
-	return f.ask(v, in, nil)
+	return f.renderForm(v, in, nil)
 }
 
-// ask answers with the form, and with what is wrong.
-func (f *form) ask(v *visit, in input, wrong error) error {
+// renderForm renders the form, with an error if inputErr is not nil.
+func (f *form) renderForm(v *visit, in input, inputErr error) error {
 	v.Title, v.section = f.titleFor(in), f.section
 	page := formPage{Title: v.Title, About: f.about, Path: f.path}
 	blamed, message := "", ""
 	status := http.StatusOK
-	if wrong != nil {
-		blamed, message = f.blame(wrong)
+	if inputErr != nil {
+		blamed, message = f.blame(inputErr)
 		status = http.StatusUnprocessableEntity
 	}
 	if blamed == "" {
 		page.Problem = message
 	}
 	for _, d := range f.fields {
-		shown := formField{Name: d.name, Label: d.label, Help: d.help, Kind: d.kind, Value: url.Values(in).Get(d.name), Required: d.required}
+		shown := formField{
+			Name: d.name, Label: d.label, Help: d.help, Kind: d.kind, Value: url.Values(in).Get(d.name), Required: d.required,
+		}
 		if shown.Kind == "" {
 			shown.Kind = textField
 		}
@@ -226,7 +230,7 @@ func (f *form) ask(v *visit, in input, wrong error) error {
 		}
 		page.Fields = append(page.Fields, shown)
 	}
-	if blamed == "" { // begin where something is to be filled in
+	if blamed == "" { // focus the first editable field
 		if i := slices.IndexFunc(page.Fields, func(s formField) bool { return !s.Fixed }); i >= 0 && page.Problem == "" {
 			page.Fields[i].Focus = true
 		}
@@ -234,28 +238,29 @@ func (f *form) ask(v *visit, in input, wrong error) error {
 	return v.handler.render(v, status, "form", page)
 }
 
-// missing is the error for a field that has to be filled in.
-type missing struct{ field, problem string }
+// missingField is the error for a required field that is empty.
+type missingField struct{ field, problem string }
 
-func (m missing) Error() string { return m.problem }
+func (m missingField) Error() string { return m.problem }
 
-// incomplete returns the first thing that is missing, or nil.
+// incomplete returns an error for the first missing value, or nil.
 func (f *form) incomplete(in input) error {
 	for _, d := range f.fields {
 		if d.required && in.get(d.name) == "" {
-			return missing{d.name, "Please fill this in."}
+			return missingField{d.name, "This field is required."}
 		}
 	}
 	if f.check != nil {
 		if name, problem := f.check(in); name != "" {
-			return missing{name, problem}
+			return missingField{name, problem}
 		}
 	}
 	return nil
 }
 
-// causes are the fields to blame for errors of Kafka, the first one that a form has.
-var causes = map[error][]string{
+// errorFields maps Kafka errors to the fields that can cause them. The first field that a form has is
+// used.
+var errorFields = map[error][]string{
 	kerr.InvalidTopicException:    {"topic"},
 	kerr.TopicAlreadyExists:       {"topic"},
 	kerr.UnknownTopicOrPartition:  {"topic"},
@@ -266,18 +271,18 @@ var causes = map[error][]string{
 
 var flagInMessage = regexp.MustCompile(`--([a-z-]+)`)
 
-// blame finds the field that an error is about, "" for none, and words the error for it.
+// blame returns the field that an error belongs to, or "", and the message to show.
 func (f *form) blame(err error) (name, message string) {
 	has := func(name string) bool {
 		return slices.ContainsFunc(f.fields, func(d field) bool { return d.name == name })
 	}
-	if empty, ok := errors.AsType[missing](err); ok {
+	if empty, ok := errors.AsType[missingField](err); ok {
 		return empty.field, err.Error()
 	}
-	message = inWords(err)
+	message = errorMessage(err)
 	for _, match := range flagInMessage.FindAllStringSubmatch(message, -1) {
 		if has(match[1]) {
-			if rest, found := strings.CutPrefix(message, match[0]); found { // the field says it
+			if rest, found := strings.CutPrefix(message, match[0]); found { // the field's label replaces the flag name
 				if _, reason, cut := strings.Cut(rest, ": "); cut {
 					message = reason
 				}
@@ -285,33 +290,33 @@ func (f *form) blame(err error) (name, message string) {
 			return match[1], message
 		}
 	}
-	for cause, names := range causes {
+	for cause, names := range errorFields {
 		if i := slices.IndexFunc(names, has); errors.Is(err, cause) && i >= 0 {
 			return names[i], message
 		}
 	}
 	if failure, ok := errors.AsType[*client.Failure](err); ok && failure.Code == client.ExitUsage {
-		return f.fields[len(f.fields)-1].name, message // the value, after what it is for
+		return f.fields[len(f.fields)-1].name, message // the last field holds the value
 	}
 	return "", message
 }
 
-// inWords is what a command says about an error, which holds for the form as well.
-func inWords(err error) string {
+// errorMessage returns a command's own message for an error, or else the console's.
+func errorMessage(err error) string {
 	if failure, ok := errors.AsType[*client.Failure](err); ok {
 		return failure.Error()
 	}
 	return explain(err).message
 }
 
-// commandLine is the command that the form stands for, as it was filled in.
+// commandLine returns the command for the form's input.
 func (f *form) commandLine(in input) command.Line {
 	flags, args := f.line(in)
 	return command.Line{Command: strings.Fields(f.command), Flags: flags, Args: args}
 }
 
-// pasted is a command line that reaches this cluster from a shell on this machine.
-func (v *visit) pasted(line command.Line) string {
+// shellCommand formats a command line that reaches this cluster from a shell on this machine.
+func (v *visit) shellCommand(line command.Line) string {
 	to := v.handler.cluster
 	var where []string
 	if seeds := strings.Join(to.Seeds, ","); seeds != client.DefaultBootstrap {
@@ -324,28 +329,31 @@ func (v *visit) pasted(line command.Line) string {
 	return line.String()
 }
 
-// send takes the form: it shows the plan first, and runs the command when the plan is confirmed.
+// send handles a submitted form: it shows the plan, and runs the command once the plan is confirmed.
 func (f *form) send(v *visit) error {
 	in := input(v.PostForm)
 	if in.get("step") == "edit" {
-		return f.ask(v, in, nil)
+		return f.renderForm(v, in, nil)
 	}
 	if err := f.incomplete(in); err != nil {
-		return f.ask(v, in, err)
+		return f.renderForm(v, in, err)
 	}
 	return f.propose(v, in)
 }
 
-// propose shows the plan, and runs the command if just this plan is confirmed.
+// propose shows the plan, and runs the command if the user has confirmed exactly this plan.
 func (f *form) propose(v *visit, in input) error {
 	v.Title, v.section = f.titleFor(in), f.section
 	commands, target := v.handler.commands, command.Target{Client: v.cluster.Client, Timeout: viewTimeout}
 	line := f.commandLine(in)
 	plan, err := commands.Plan(v.ctx, target, line)
 	if len(plan) == 0 && err != nil {
-		return f.ask(v, in, err)
+		return f.renderForm(v, in, err)
 	}
-	page := planPage{Title: v.Title, Path: f.path, Parts: planParts(plan), Digest: plan.Digest(), Command: v.pasted(line), Login: v.user, Secret: f.secret, Danger: f.final}
+	page := planPage{
+		Title: v.Title, Path: f.path, Parts: planParts(plan), Digest: plan.Digest(), Command: v.shellCommand(line), Login: v.user,
+		Secret: f.secret, Danger: f.final,
+	}
 	for _, d := range f.fields {
 		for _, value := range in[d.name] {
 			page.Values = append(page.Values, link{d.name, value})
@@ -355,7 +363,7 @@ func (f *form) propose(v *visit, in input) error {
 		page.Type = in.get(f.subject)
 	}
 	if err != nil {
-		page.Problem = inWords(err)
+		page.Problem = errorMessage(err)
 		return v.handler.render(v, http.StatusConflict, "plan", page)
 	}
 	if v.Method != http.MethodPost || in.get("step") != "do" {
@@ -369,7 +377,7 @@ func (f *form) propose(v *visit, in input) error {
 		return v.handler.render(v, http.StatusUnprocessableEntity, "plan", page)
 	}
 	if _, err := commands.Run(v.ctx, target, line, secret+"\n"); err != nil {
-		return f.ask(v, in, err)
+		return f.renderForm(v, in, err)
 	}
 	return v.done(f.next(in), fmt.Sprintf("Done: %s.", v.Title))
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
-// unknown is how pages show what nobody knows.
+// unknown is shown in place of an unknown value.
 const unknown = "–"
 
-// functions are what templates may call.
+// functions are the functions available in templates.
 var functions = template.FuncMap{
 	"age":      age,
 	"bytes":    byteSize,
@@ -30,7 +30,7 @@ var functions = template.FuncMap{
 	"time": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
 }
 
-// byteSize prints bytes for people; a negative number is unknown.
+// byteSize formats a size in bytes; a negative size is unknown.
 func byteSize(n int64) string {
 	if n < 0 {
 		return unknown
@@ -38,7 +38,7 @@ func byteSize(n int64) string {
 	return humanize.IBytes(uint64(n))
 }
 
-// count prints a whole number for people; a negative one is unknown.
+// count formats an integer with thousands separators; a negative number is unknown.
 func count(number any) string {
 	var n int64
 	switch number := number.(type) {
@@ -57,10 +57,10 @@ func count(number any) string {
 	return humanize.Comma(n)
 }
 
-// longest is the longest time that is told as one.
-const longest = 100 * 365 * 24 * time.Hour
+// maxSpan is the longest duration that is formatted; longer values are capped.
+const maxSpan = 100 * 365 * 24 * time.Hour
 
-// age prints how long ago something was; a negative time is unknown.
+// age formats an age; a negative age is unknown.
 func age(d time.Duration) string {
 	switch {
 	case d < 0:
@@ -73,7 +73,7 @@ func age(d time.Duration) string {
 	return span(d.Truncate(time.Second))
 }
 
-// span prints a time with two units at most, such as 1 d 2 h.
+// span formats a duration with at most two units, such as 1 d 2 h.
 func span(d time.Duration) string {
 	units := []struct {
 		name string
@@ -94,7 +94,7 @@ func span(d time.Duration) string {
 	return ""
 }
 
-// ids prints the numbers of brokers.
+// ids formats a list of broker ids.
 func ids(list []int32) string {
 	if len(list) == 0 {
 		return "none"
@@ -102,7 +102,7 @@ func ids(list []int32) string {
 	return strings.Trim(strings.ReplaceAll(fmt.Sprint(list), " ", ", "), "[]")
 }
 
-// sentence makes one out of a clause.
+// sentence capitalizes a clause and adds a period.
 func sentence(text string) string {
 	first, size := utf8.DecodeRuneInString(text)
 	return string(unicode.ToUpper(first)) + text[size:] + "."

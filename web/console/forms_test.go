@@ -25,7 +25,7 @@ var noForm = map[string]string{
 var reading = strings.Fields(`topic-list topic-describe group-list group-describe transaction-list transaction-describe config-get quota-list
 	user-list acl-list cluster cluster-apis cluster-log-dirs cluster-controllers`)
 
-// TestEveryChangeHasAForm: what the command line changes can be changed in the console.
+// Every command that changes the cluster has a form in the console.
 func TestEveryChangeHasAForm(t *testing.T) {
 	t.Parallel()
 	var walk func(cmd *cobra.Command, name string)
@@ -34,7 +34,7 @@ func TestEveryChangeHasAForm(t *testing.T) {
 			walk(below, name+"-"+below.Name())
 		}
 		if cmd.HasSubCommands() && !slices.Contains(reading, name) || noForm[name] != "" {
-			return // a command that only has others below it
+			return // a command that only groups subcommands
 		}
 		command := strings.Replace(name, "-", " ", 1)
 		has := slices.ContainsFunc(forms, func(f *form) bool { return f.command == command })
@@ -65,7 +65,7 @@ func (b *browser) confirm(status int, path, plan string, more url.Values) string
 	return b.post(status, path, in)
 }
 
-// change fills a form in, and confirms its plan, which has to say want.
+// change submits a form, checks that its plan contains want, and confirms the plan.
 func (b *browser) change(path string, in, more url.Values, want ...string) {
 	b.t.Helper()
 	b.get(http.StatusOK, path)
@@ -127,7 +127,7 @@ func TestFormsForGroupsAndRights(t *testing.T) {
 	shows(t, b.get(http.StatusOK, html.UnescapeString(remove[1])), "1 rule could be removed", "--user=ann --topic=t read")
 }
 
-// TestFormsRefuse: errors stand beside the field that they are about, and nothing is done without a valid confirmation.
+// Errors appear next to their field, and nothing changes without a valid confirmation.
 func TestFormsRefuse(t *testing.T) {
 	t.Parallel()
 	b := open(t)
@@ -136,14 +136,14 @@ func TestFormsRefuse(t *testing.T) {
 		in   url.Values
 		want string
 	}{
-		{"/topic/create", url.Values{"partitions": {"2"}}, `id="topic-problem">Please fill this in.`},
+		{"/topic/create", url.Values{"partitions": {"2"}}, `id="topic-problem">This field is required.`},
 		{"/topic/create", url.Values{"topic": {"a b"}}, `id="topic-problem">`},
 		{"/topic/create", url.Values{"topic": {"t"}, "partitions": {"x"}}, `id="partitions-problem">`},
 		{"/topic/create", url.Values{"topic": {"t"}, "config": {"x=1"}}, `id="config-problem">`},
 		{"/topic/delete", url.Values{"topic": {"nope"}}, "there is no topic nope"},
 		{"/quota/set", url.Values{"user": {"u"}, "quota": {"producer_byte_rate"}, "value": {"x"}}, `id="value-problem">`},
-		{"/quota/set", url.Values{"quota": {"producer_byte_rate"}, "value": {"1"}}, `id="user-problem">Say whose`},
-		{"/rule/add", url.Values{"user": {"u"}, "kind": {"topic"}, "operation": {"read"}}, `id="resource-problem">Give a name`},
+		{"/quota/set", url.Values{"quota": {"producer_byte_rate"}, "value": {"1"}}, `id="user-problem">Enter a user`},
+		{"/rule/add", url.Values{"user": {"u"}, "kind": {"topic"}, "operation": {"read"}}, `id="resource-problem">Enter a name`},
 		{"/group/reset-offsets", url.Values{"group": {"g"}, "to": {"offset"}, "value": {"-1"}}, `id="value-problem">`},
 	} {
 		page := b.post(http.StatusUnprocessableEntity, c.path, c.in)
@@ -157,11 +157,11 @@ func TestFormsRefuse(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan := b.post(http.StatusOK, "/topic/delete", url.Values{"topic": {"t"}})
-	shows(t, b.confirm(http.StatusUnprocessableEntity, "/topic/delete", plan, url.Values{"typed": {"x"}}), "not the name that stands above")
+	shows(t, b.confirm(http.StatusUnprocessableEntity, "/topic/delete", plan, url.Values{"typed": {"x"}}), "does not match the name above")
 	if _, err := admin.CreatePartitions(t.Context(), 1, "t"); err != nil {
 		t.Fatal(err)
 	}
-	shows(t, b.confirm(http.StatusUnprocessableEntity, "/topic/delete", plan, url.Values{"typed": {"t"}}), "The cluster has changed since you saw the plan", "<td>2</td><td>none</td>")
+	shows(t, b.confirm(http.StatusUnprocessableEntity, "/topic/delete", plan, url.Values{"typed": {"t"}}), "The cluster has changed since the preview", "<td>2</td><td>none</td>")
 	if topics, err := admin.ListTopics(t.Context(), "t"); err != nil || topics["t"].Err != nil {
 		t.Error("the topic is gone", err, topics["t"].Err)
 	}

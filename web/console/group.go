@@ -9,7 +9,7 @@ import (
 	"kserver/internal/lag"
 )
 
-// groupDescription is what the command group describe tells.
+// groupDescription is the JSON output of kserver group describe.
 type groupDescription struct {
 	Name, Type, State, Assignor string
 	Coordinator                 int32
@@ -23,32 +23,32 @@ type groupMember struct {
 		Topic     string
 		Partition int32
 	}
-	Topics []string // it subscribes to
+	Topics []string // subscribed topics
 }
 
-// groupPage is what the page of a group shows.
+// groupPage is the data of group.html.
 type groupPage struct {
 	groupDescription
 	Lag     groupLag
 	Offsets list[offsetRow]
-	History *plot // nil where it is not known
+	History *plot // nil if this broker has no history of the group
 }
 
-// offsetRow is how far a group has come in a partition.
+// offsetRow is a group's position in one partition.
 type offsetRow struct {
 	lag.Lag
-	Client string // who reads it, "" if nobody does
+	Client string // the assigned consumer, or ""
 }
 
 var offsetColumns = []sorting[offsetRow]{
 	{"partition", column{Name: "Partition"}, func(a, b offsetRow) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	}},
-	{"behind", column{Name: "Behind", Number: true}, func(a, b offsetRow) int { return cmp.Compare(a.Behind, b.Behind) }},
-	{"lag", column{Name: "Records to read", Number: true}, func(a, b offsetRow) int { return cmp.Compare(a.Records, b.Records) }},
-	{"", column{Name: "Read up to", Number: true}, nil},
-	{"", column{Name: "End", Number: true}, nil},
-	{"client", column{Name: "Read by"}, func(a, b offsetRow) int { return strings.Compare(a.Client, b.Client) }},
+	{"behind", column{Name: "Lag (time)", Number: true}, func(a, b offsetRow) int { return cmp.Compare(a.Behind, b.Behind) }},
+	{"lag", column{Name: "Lag (records)", Number: true}, func(a, b offsetRow) int { return cmp.Compare(a.Records, b.Records) }},
+	{"", column{Name: "Committed offset", Number: true}, nil},
+	{"", column{Name: "End offset", Number: true}, nil},
+	{"client", column{Name: "Consumer"}, func(a, b offsetRow) int { return strings.Compare(a.Client, b.Client) }},
 }
 
 func showGroup(v *visit) (any, error) {
@@ -76,7 +76,8 @@ func showGroup(v *visit) (any, error) {
 		delete(readers, l.TopicPartition)
 	}
 	for p, reader := range readers { // without a committed offset
-		rows = append(rows, offsetRow{lag.Lag{TopicPartition: p, Committed: lag.Unknown, End: lag.Unknown, Records: lag.Unknown, Behind: lag.Unknown}, reader})
+		rows = append(rows, offsetRow{lag.Lag{TopicPartition: p, Committed: lag.Unknown, End: lag.Unknown, Records: lag.Unknown,
+			Behind: lag.Unknown}, reader})
 	}
 	slices.SortFunc(rows, offsetColumns[0].less)
 	page.Offsets = newList(v.URL, rows, func(o offsetRow) string { return o.Topic }, offsetColumns)
@@ -84,7 +85,7 @@ func showGroup(v *visit) (any, error) {
 	return page, nil
 }
 
-// describeGroup looks a group up, with its members.
+// describeGroup returns a group with its members.
 func (v *visit) describeGroup(name string) (page groupPage, err error) {
 	lines, err := v.cluster.groupLines(v.ctx, v.handler.commands, metadataAge)
 	if err != nil {
@@ -94,7 +95,7 @@ func (v *visit) describeGroup(name string) (page groupPage, err error) {
 	if i >= 0 && lines[i].Type == "share" {
 		return v.describeShareGroup(name)
 	}
-	described, err := ask[groupDescription](v, "group describe", name)
+	described, err := query[groupDescription](v, "group describe", name)
 	if err != nil {
 		return page, err
 	}
@@ -109,14 +110,17 @@ func (v *visit) describeShareGroup(name string) (page groupPage, err error) {
 	}
 	g, ok := described[name]
 	if !ok {
-		return page, problem(http.StatusNotFound, "There is no group of this name.")
+		return page, problem(http.StatusNotFound, "There is no group with this name.")
 	}
 	if g.Err != nil {
 		return page, g.Err
 	}
-	page.groupDescription = groupDescription{Name: name, Type: "share", State: g.GroupState, Assignor: g.Assignor, Coordinator: g.Coordinator.NodeID}
+	page.groupDescription = groupDescription{
+		Name: name, Type: "share", State: g.GroupState, Assignor: g.Assignor, Coordinator: g.Coordinator.NodeID,
+	}
 	for _, m := range g.Members {
-		page.Members = append(page.Members, groupMember{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Topics: m.SubscribedTopicNames})
+		page.Members = append(page.Members,
+			groupMember{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Topics: m.SubscribedTopicNames})
 	}
 	return page, nil
 }

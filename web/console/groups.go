@@ -12,10 +12,10 @@ import (
 	"kserver/web"
 )
 
-// lagAge is how old the lag of all groups may be.
+// lagAge is how long the lag of all groups is cached.
 const lagAge = 5 * time.Second
 
-// groupLine is what the command group list tells of a group.
+// groupLine is one entry in the JSON output of kserver group list.
 type groupLine struct{ Name, Type, State string }
 
 // groupRow is a group in the list.
@@ -24,7 +24,7 @@ type groupRow struct {
 	Lag groupLag
 }
 
-// groupLag is how far a group is behind. It is unknown until it was computed.
+// groupLag is the total lag of a group. It is unknown until it has been computed.
 type groupLag struct {
 	Known   bool
 	Records int64
@@ -32,11 +32,11 @@ type groupLag struct {
 	Parts   int           // partitions with offsets
 }
 
-// farBehind is when a group is worth a look.
-const farBehind = 5 * time.Minute
+// highLag is the lag from which the console warns about a group.
+const highLag = 5 * time.Minute
 
-// Far reports whether a person should look at the group.
-func (l groupLag) Far() bool { return l.Behind >= farBehind }
+// High reports whether the lag deserves a warning.
+func (l groupLag) High() bool { return l.Behind >= highLag }
 
 func sumLag(lags []lag.Lag) groupLag {
 	sum := lag.Sum(lags)
@@ -46,8 +46,8 @@ func sumLag(lags []lag.Lag) groupLag {
 var groupColumns = []sorting[groupRow]{
 	{"name", column{Name: "Group"}, func(a, b groupRow) int { return strings.Compare(a.Name, b.Name) }},
 	{"state", column{Name: "State"}, func(a, b groupRow) int { return strings.Compare(a.State, b.State) }},
-	{"behind", column{Name: "Behind", Number: true}, func(a, b groupRow) int { return cmp.Compare(a.Lag.Behind, b.Lag.Behind) }},
-	{"lag", column{Name: "Records to read", Number: true}, func(a, b groupRow) int { return cmp.Compare(a.Lag.Records, b.Lag.Records) }},
+	{"behind", column{Name: "Lag (time)", Number: true}, func(a, b groupRow) int { return cmp.Compare(a.Lag.Behind, b.Lag.Behind) }},
+	{"lag", column{Name: "Lag (records)", Number: true}, func(a, b groupRow) int { return cmp.Compare(a.Lag.Records, b.Lag.Records) }},
 	{"partitions", column{Name: "Partitions", Number: true}, func(a, b groupRow) int { return cmp.Compare(a.Lag.Parts, b.Lag.Parts) }},
 	{"type", column{Name: "Type"}, func(a, b groupRow) int { return strings.Compare(a.Type, b.Type) }},
 }
@@ -55,13 +55,13 @@ var groupColumns = []sorting[groupRow]{
 // groupsPage is the list of groups.
 type groupsPage struct {
 	List list[groupRow]
-	// Computing tells that the lag is not known yet.
+	// Computing is true while the lag is not known yet.
 	Computing bool
 }
 
 func showGroups(v *visit) (any, error) {
 	v.Title = "Groups"
-	if _, err := v.cluster.Metadata(v.ctx); err != nil { // it decides how long the lag is kept
+	if _, err := v.cluster.Metadata(v.ctx); err != nil { // the partition count decides how long the lag is cached
 		return nil, err
 	}
 	rows, known, err := v.groups()
@@ -71,14 +71,14 @@ func showGroups(v *visit) (any, error) {
 	return groupsPage{newList(v.URL, rows, func(g groupRow) string { return g.Name }, groupColumns), !known}, nil
 }
 
-// groupLines lists the groups as they were at most age ago.
+// groupLines lists the groups, from a cache that is at most age old.
 func (c *connection) groupLines(ctx context.Context, commands command.Runner, age time.Duration) ([]groupLine, error) {
 	return c.groups.Get(ctx, age, web.LoadTimeout, func(ctx context.Context) ([]groupLine, error) {
-		return askCluster[groupLine](ctx, commands, c, "group list")
+		return queryCluster[groupLine](ctx, commands, c, "group list")
 	})
 }
 
-// groups lists all groups with their lag, as far as it is known, sorted by name.
+// groups lists all groups, sorted by name, with their lag where it is known.
 func (v *visit) groups() (rows []groupRow, known bool, err error) {
 	cluster := v.cluster
 	lines, err := cluster.groupLines(v.ctx, v.handler.commands, cluster.scaled(metadataAge))
@@ -92,7 +92,7 @@ func (v *visit) groups() (rows []groupRow, known bool, err error) {
 		}
 		report, err := cluster.bulkLag.Read(ctx, all)
 		if len(report.Groups) > 0 {
-			err = nil // some brokers or groups did not answer: the rest is worth showing
+			err = nil // some brokers or groups did not respond: show the others
 		}
 		return report, err
 	})

@@ -46,9 +46,9 @@ func TestGroups(t *testing.T) {
 	if strings.Contains(page, "<script>alert") {
 		t.Error("the name of a group is part of the page's code")
 	}
-	shows(t, b.get(http.StatusOK, "/group?name="+url.QueryEscape(hostile)), "<dt>Records to read</dt><dd>2</dd>", "2 h 1 min", `"/topic?name=orders"`)
-	shows(t, b.get(http.StatusOK, "/group?name=done"), "<dt>Records to read</dt><dd>0</dd>", "<dt>Behind</dt><dd>0 s</dd>")
-	shows(t, b.get(http.StatusOK, "/group?name=.."), "<dt>Records to read</dt><dd>3</dd>")
+	shows(t, b.get(http.StatusOK, "/group?name="+url.QueryEscape(hostile)), "<dt>Lag (records)</dt><dd>2</dd>", "2 h 1 min", `"/topic?name=orders"`)
+	shows(t, b.get(http.StatusOK, "/group?name=done"), "<dt>Lag (records)</dt><dd>0</dd>", "<dt>Lag (time)</dt><dd>0 s</dd>")
+	shows(t, b.get(http.StatusOK, "/group?name=.."), "<dt>Lag (records)</dt><dd>3</dd>")
 	b.get(http.StatusNotFound, "/group?name=nobody")
-	shows(t, b.get(http.StatusOK, "/"), "2 groups are more than 5 min behind.")
+	shows(t, b.get(http.StatusOK, "/"), "2 groups have a lag of more than 5 min.")
 }

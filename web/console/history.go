@@ -12,50 +12,50 @@ import (
 	"kserver/web"
 )
 
-// Node tells what only the process of a broker knows. Its methods may be called from any goroutine.
+// Node provides data that only the broker's process has. Its methods must be safe for concurrent use.
 type Node interface {
-	Figures() Figures
+	Stats() Stats
 	// GroupLag computes the lag of the groups that this broker coordinates.
 	GroupLag(ctx context.Context) (lag.Report, error)
 }
 
-// Figures are counters of a broker. The first ones only grow.
-type Figures struct {
+// Stats is a snapshot of a broker's metrics. The fields from BytesIn to Commits are cumulative.
+type Stats struct {
 	ID                 int32 // of the broker
 	BytesIn, BytesOut  int64 // of record batches
-	Records            int64 // written
+	Records            int64 // records produced
 	Requests           int64
-	Processor          time.Duration      // used by the process
-	Produce            histogram.Snapshot // from the arrival of a request to its answer
-	Commits            histogram.Snapshot // how long it took to put what was written on stable storage
+	Processor          time.Duration      // CPU time of the process
+	Produce            histogram.Snapshot // latency of produce requests
+	Commits            histogram.Snapshot // latency of group commits (write and sync)
 	Connections        int64
 	Memory             int64     // of the process, in bytes
 	Saturated          []string  // resources that clients wait for
-	UnderMinISR        int       // partitions led here that take no records with acks=all
-	CertificatesExpire time.Time // the first one of this node; zero without any
+	UnderMinISR        int       // partitions led by this broker that reject acks=all
+	CertificatesExpire time.Time // earliest expiry of this node's certificates; zero if it has none
 }
 
 const (
-	// sampleEvery is the time between two samples, historyLength how far they reach back.
+	// sampleEvery is the sampling interval, and historyLength is how long samples are kept.
 	sampleEvery   = 5 * time.Second
 	historyLength = time.Hour
 	samples       = int(historyLength / sampleEvery)
-	// lagEvery is the time between two looks at the lag of groups.
+	// lagEvery is the sampling interval of consumer lag.
 	lagEvery   = 30 * time.Second
 	lagSamples = int(historyLength / lagEvery)
-	// maxLagHistories bounds the groups whose lag is remembered.
+	// maxLagHistories limits the number of groups whose lag is recorded.
 	maxLagHistories = 2000
 )
 
-// sample is what happened between two looks at the node. Rates are per second.
+// sample holds the metrics of one sampling interval. Rates are per second.
 type sample struct {
 	bytesIn, bytesOut, records, requests float64
-	processor                            float64 // processors in use
-	produce50, produce99, commit99       float64 // seconds; NaN without any
+	processor                            float64 // CPU cores in use
+	produce50, produce99, commit99       float64 // seconds; NaN if nothing was measured
 	connections, memory                  float64
 }
 
-// history remembers the last hour of this node. A nil history knows nothing.
+// history records the last hour of this node's metrics. A nil history is empty.
 type history struct {
 	node   Node
 	logger *slog.Logger
@@ -63,26 +63,26 @@ type history struct {
 	done   sync.WaitGroup
 
 	mu      sync.Mutex
-	last    Figures
+	last    Stats
 	at      time.Time
 	samples ring[sample]
 	lags    map[string]*ring[lagSample]
 	lagAt   time.Time // of the newest lagSample
 }
 
-// lagSample is how far a group was behind.
+// lagSample is a group's lag at one time.
 type lagSample struct{ records, seconds float32 }
 
-// newHistory begins to look at a node; nil is none.
+// newHistory starts sampling a node. It returns nil if node is nil.
 func newHistory(node Node, logger *slog.Logger) *history {
 	if node == nil {
 		return nil
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	h := &history{node: node, logger: logger, stop: stop, samples: newRing[sample](samples), lags: make(map[string]*ring[lagSample])}
-	h.look(time.Now())
-	h.done.Go(func() { repeat(ctx, sampleEvery, h.look) })
-	h.done.Go(func() { repeat(ctx, lagEvery, func(now time.Time) { h.lookAtGroups(ctx, now) }) })
+	h.sampleStats(time.Now())
+	h.done.Go(func() { repeat(ctx, sampleEvery, h.sampleStats) })
+	h.done.Go(func() { repeat(ctx, lagEvery, func(now time.Time) { h.sampleLag(ctx, now) }) })
 	return h
 }
 
@@ -106,9 +106,9 @@ func (h *history) close() {
 	}
 }
 
-// look takes a sample.
-func (h *history) look(now time.Time) {
-	next := h.node.Figures()
+// sampleStats takes a sample of the node's metrics.
+func (h *history) sampleStats(now time.Time) {
+	next := h.node.Stats()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.at.IsZero() {
@@ -117,19 +117,19 @@ func (h *history) look(now time.Time) {
 	h.last, h.at = next, now
 }
 
-func newSample(last, next *Figures, took time.Duration) sample {
+func newSample(last, next *Stats, took time.Duration) sample {
 	rate := func(before, after int64) float64 { return float64(after-before) / took.Seconds() }
 	produce, commits := next.Produce.Since(&last.Produce), next.Commits.Since(&last.Commits)
 	return sample{
 		bytesIn: rate(last.BytesIn, next.BytesIn), bytesOut: rate(last.BytesOut, next.BytesOut), records: rate(last.Records, next.Records),
 		requests: rate(last.Requests, next.Requests), processor: rate(int64(last.Processor), int64(next.Processor)) / float64(time.Second),
-		produce50: within(&produce, 0.5), produce99: within(&produce, 0.99), commit99: within(&commits, 0.99),
+		produce50: quantile(&produce, 0.5), produce99: quantile(&produce, 0.99), commit99: quantile(&commits, 0.99),
 		connections: float64(next.Connections), memory: float64(next.Memory),
 	}
 }
 
-// within is the time in seconds that a share of durations took at most, NaN without any.
-func within(times *histogram.Snapshot, share float64) float64 {
+// quantile returns a quantile of a histogram in seconds, or NaN if the histogram is empty.
+func quantile(times *histogram.Snapshot, share float64) float64 {
 	d, ok := times.Quantile(share)
 	if !ok {
 		return math.NaN()
@@ -137,13 +137,13 @@ func within(times *histogram.Snapshot, share float64) float64 {
 	return d.Seconds()
 }
 
-// lookAtGroups remembers how far each group is behind.
-func (h *history) lookAtGroups(ctx context.Context, now time.Time) {
+// sampleLag records the lag of each group.
+func (h *history) sampleLag(ctx context.Context, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, web.LoadTimeout)
 	defer cancel()
 	report, err := h.node.GroupLag(ctx)
 	if err != nil {
-		h.logger.Debug("the console does not know how far all groups are behind", "err", err)
+		h.logger.Debug("console cannot compute the lag of all groups", "err", err)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -170,7 +170,7 @@ func (h *history) lookAtGroups(ctx context.Context, now time.Time) {
 // ring keeps the newest values.
 type ring[T any] struct {
 	values []T
-	next   int // where the next value goes, once all places are taken
+	next   int // index of the next value to overwrite, once the ring is full
 	size   int
 }
 

@@ -18,13 +18,13 @@ type steadyNode struct {
 	looks atomic.Int64
 }
 
-func (n *steadyNode) Figures() Figures {
+func (n *steadyNode) Stats() Stats {
 	seconds := int64(time.Since(n.began).Seconds())
 	var writes histogram.Histogram
 	for range seconds {
 		writes.Observe(10 * time.Microsecond)
 	}
-	f := Figures{ID: 7, BytesIn: 1000 * seconds, Connections: 3}
+	f := Stats{ID: 7, BytesIn: 1000 * seconds, Connections: 3}
 	f.Produce.Add(&writes)
 	return f
 }

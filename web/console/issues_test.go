@@ -7,16 +7,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestSingleReplicasAreTroubleInACluster(t *testing.T) {
+func TestSingleReplicasAreReportedInACluster(t *testing.T) {
 	t.Parallel()
 	m := &metadata{Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{
 		{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}, {Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}},
 	}}}}
 	v := &visit{handler: new(handler)}
-	if list := v.troubles(m, []brokerRow{{ID: 1}}, nil, nil); len(list) > 0 {
+	if list := v.issues(m, []brokerRow{{ID: 1}}, nil, nil); len(list) > 0 {
 		t.Errorf("one broker: %v", list)
 	}
-	if list := v.troubles(m, []brokerRow{{ID: 1}, {ID: 2}}, nil, nil); len(list) != 1 || !strings.Contains(list[0].Text, "single replica") {
+	if list := v.issues(m, []brokerRow{{ID: 1}, {ID: 2}}, nil, nil); len(list) != 1 || !strings.Contains(list[0].Text, "not replicated") {
 		t.Errorf("two brokers: %v", list)
 	}
 }

@@ -7,41 +7,42 @@ import (
 	"strings"
 )
 
-// pageSize is how many rows a page of a list has.
+// pageSize is the number of rows per page.
 const pageSize = 50
 
-// list is one page of rows, as table.html shows it. The query of the address says which: q searches, sort names a column ("-" before it
-// turns the order), page counts from 1.
+// list is one page of rows, as table.html shows it. The URL's query selects the rows: q searches, sort
+// names a column (descending with a leading "-"), and page counts from 1.
 type list[T any] struct {
 	Rows    []T
 	Columns []column
-	Query   string // what was searched for
-	Found   int    // rows on all pages
-	Total   int    // rows without a search
+	Query   string // search text
+	Found   int    // matching rows on all pages
+	Total   int    // rows before the search
 	Page    int
 	Pages   int
 	at      *url.URL
 	sort    string
 }
 
-// column is the head of a column.
+// column is a column header.
 type column struct {
 	Name   string
 	Number bool // aligned to the right
-	// Sort is the address that sorts by this column, "" if it cannot.
+	// Sort is the URL that sorts by this column, or "" if it is not sortable.
 	Sort string
 	// Order is ascending, descending or "", for screen readers.
 	Order string
 }
 
-// sorting says how rows are sorted by a column. key stands in the address.
+// sorting defines a column and its sort order. key is its value of the sort parameter.
 type sorting[T any] struct {
 	key    string
 	column column
-	less   func(a, b T) int // nil if one cannot sort by it
+	less   func(a, b T) int // nil if the column is not sortable
 }
 
-// newList picks the rows to show. name returns what a search looks at. The rows must be sorted by name; they are not changed.
+// newList selects the rows to show. name returns the text that a search matches. The rows must be
+// sorted by name, and are not modified.
 func newList[T any](at *url.URL, rows []T, name func(T) string, columns []sorting[T]) list[T] {
 	query := at.Query()
 	l := list[T]{Query: strings.TrimSpace(query.Get("q")), Total: len(rows), at: at, sort: query.Get("sort")}
@@ -91,7 +92,7 @@ func newList[T any](at *url.URL, rows []T, name func(T) string, columns []sortin
 	return l
 }
 
-// with is the address of this list with other values in its query; "" removes one.
+// with returns the URL of this list with the given query parameters replaced; "" removes a parameter.
 func (l list[T]) with(pairs ...string) string {
 	query := l.at.Query()
 	query.Del("notice")
@@ -108,7 +109,7 @@ func (l list[T]) with(pairs ...string) string {
 	return l.at.Path + "?" + query.Encode()
 }
 
-// Previous and Next are the addresses of the neighbouring pages, "" at the ends.
+// Previous and Next return the URLs of the adjacent pages, or "" if there is none.
 func (l list[T]) Previous() string {
 	if l.Page == 1 {
 		return ""
@@ -123,7 +124,7 @@ func (l list[T]) Next() string {
 	return l.with("page", strconv.Itoa(l.Page+1))
 }
 
-// Hidden are the parts of the address that a new search keeps.
+// Hidden returns the query parameters that a new search keeps.
 func (l list[T]) Hidden() []link {
 	var out []link
 	for key, values := range l.at.Query() {

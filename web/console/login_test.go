@@ -14,7 +14,7 @@ import (
 	"kserver/web"
 )
 
-// TestLogin: people log in with a password that the cluster knows, and have the rights of that user.
+// Users log in with their Kafka password and get their own permissions.
 func TestLogin(t *testing.T) {
 	t.Parallel()
 	b := open(t, "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
@@ -31,7 +31,7 @@ func TestLogin(t *testing.T) {
 	shows(t, login(http.StatusForbidden, "", "", ""), "Enter a user name")
 
 	shows(t, login(http.StatusOK, "ann", "b", "/topics"), "<h1>Topics</h1>", "<span>ann</span>")
-	shows(t, b.get(http.StatusForbidden, "/users"), "You may not")
+	shows(t, b.get(http.StatusForbidden, "/users"), "You are not authorized")
 	shows(t, b.post(http.StatusOK, "/logout", nil), "<h1>Log in</h1>")
 	shows(t, b.get(http.StatusOK, "/topics"), "<h1>Log in</h1>")
 

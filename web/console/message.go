@@ -13,16 +13,17 @@ import (
 	"kserver/client/recordtext"
 )
 
-// wholeText bounds the text of a value on the page of its message. The rest can be downloaded.
-const wholeText = 1 << 20
+// maxPageText limits the bytes of a value shown on a message's page. The full value can be downloaded.
+const maxPageText = 1 << 20
 
-// wholeMessage is a message with all that there is to know of it.
-type wholeMessage struct {
+// messagePage is the data of message.html.
+type messagePage struct {
 	*records.Record
 	Topic      string
 	Key, Value payload.Shown
 	Headers    []messageHeader
-	// JSON is the message as kserver produce --input json takes it, "" if that is too long for a page.
+	// JSON is the message in the format of kserver produce --input json, or "" if it is too long to
+	// show.
 	JSON string
 }
 
@@ -31,42 +32,46 @@ type messageHeader struct {
 	Value payload.Shown
 }
 
-func (m wholeMessage) Moment() string { return moment(m.Time) }
+func (m messagePage) Moment() string { return moment(m.Time) }
 
-// Around shows the messages of the partition from this one on.
-func (m wholeMessage) Around() string {
-	return messageSearch{Topic: m.Topic, Partition: strconv.Itoa(int(m.Partition)), Order: "old", From: strconv.FormatInt(m.Offset, 10)}.with()
+// Around returns the URL that lists the partition's messages, starting with this message.
+func (m messagePage) Around() string {
+	return messageSearch{
+		Topic: m.Topic, Partition: strconv.Itoa(int(m.Partition)), Order: "old", From: strconv.FormatInt(m.Offset, 10),
+	}.with()
 }
 
-// Edit is where the message can be changed and sent, "" if a form cannot hold it.
-func (m wholeMessage) Edit() string {
+// Edit returns the URL of the form to edit and resend the message, or "" if it is not editable.
+func (m messagePage) Edit() string {
 	if !editable(m.Record) {
 		return ""
 	}
 	return messageAddress("/messages/send", m.Topic, m.Partition, m.Offset)
 }
 
-// Download is where the bytes of a part are.
-func (m wholeMessage) Download(part string) string {
+// Download returns the URL that downloads a part of the message.
+func (m messagePage) Download(part string) string {
 	return messageAddress("/message/"+part, m.Topic, m.Partition, m.Offset)
 }
 
-// Command sends the message again.
-func (m wholeMessage) Command() string {
+// Command returns the command line that resends the downloaded message.
+func (m messagePage) Command() string {
 	return "kserver produce " + m.Topic + " --input json --file " + fileName(m.Topic, m.Partition, m.Offset, ".json")
 }
 
-// findMessage reads the message that the address names.
+// findMessage fetches the message that the URL identifies.
 func findMessage(v *visit) (topic string, r *records.Record, err error) {
 	topic = v.form.Get("topic")
 	partition, err1 := strconv.ParseInt(v.form.Get("partition"), 10, 32)
 	offset, err2 := strconv.ParseInt(v.form.Get("offset"), 10, 64)
 	if topic == "" || err1 != nil || err2 != nil {
-		return topic, nil, problem(http.StatusBadRequest, "The address has to name a message by topic, partition and offset.")
+		return topic, nil, problem(http.StatusBadRequest, "The URL must identify a message by topic, partition and offset.")
 	}
 	r, err = records.One(v.ctx, v.cluster.Client, topic, int32(partition), offset)
 	if errors.Is(err, records.ErrNoRecord) {
-		err = problem(http.StatusNotFound, "Partition %d of %s has no message with the offset %d. It may have been deleted by retention or compaction, or the offset belongs to the marker of a transaction.", partition, topic, offset)
+		err = problem(http.StatusNotFound,
+			"Partition %d of %s has no message at offset %d. It may have been deleted by retention or compaction, "+
+				"or the offset may belong to a transaction marker.", partition, topic, offset)
 	}
 	return topic, r, err
 }
@@ -78,29 +83,30 @@ func showMessage(v *visit) (any, error) {
 	}
 	v.Title = fmt.Sprintf("Message %d of %s/%d", r.Offset, topic, r.Partition)
 	v.Tabs = topicTabs(topic)
-	m := wholeMessage{Record: r, Topic: topic}
-	m.Key, m.Value = payload.Record(topic, payload.Input{Bytes: r.Key}, payload.Input{Bytes: r.Value}, v.cluster.schemas.For(v.ctx, v.cluster.Client))
-	cut(&m.Key)
-	cut(&m.Value)
+	m := messagePage{Record: r, Topic: topic}
+	m.Key, m.Value = payload.Record(topic, payload.Input{Bytes: r.Key}, payload.Input{Bytes: r.Value},
+		v.cluster.schemas.For(v.ctx, v.cluster.Client))
+	truncate(&m.Key)
+	truncate(&m.Value)
 	for _, h := range r.Headers {
 		shown := payload.Show(payload.Input{Bytes: h.Value, Key: true}, nil)
-		cut(&shown)
+		truncate(&shown)
 		m.Headers = append(m.Headers, messageHeader{h.Name, shown})
 	}
 	text, err := recordtext.AppendJSON(nil, r.Kafka(topic))
 	if err != nil {
 		return nil, err
 	}
-	if len(text) <= wholeText {
+	if len(text) <= maxPageText {
 		m.JSON = string(text)
 	}
 	return m, nil
 }
 
-// cut bounds a text.
-func cut(s *payload.Shown) {
-	if len(s.Text) > wholeText {
-		s.Text, s.Cut = strings.ToValidUTF8(s.Text[:wholeText], ""), true
+// truncate limits a text to maxPageText.
+func truncate(s *payload.Shown) {
+	if len(s.Text) > maxPageText {
+		s.Text, s.Cut = strings.ToValidUTF8(s.Text[:maxPageText], ""), true
 	}
 }
 
@@ -123,18 +129,19 @@ func downloadMessage(part, ending string) view {
 			}
 		}
 		h := v.w.Header()
-		h.Set("Content-Type", "application/octet-stream") // never a page, whatever the bytes are
-		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": fileName(topic, r.Partition, r.Offset, ending)}))
+		h.Set("Content-Type", "application/octet-stream") // never rendered as a page, whatever the content
+		h.Set("Content-Disposition",
+			mime.FormatMediaType("attachment", map[string]string{"filename": fileName(topic, r.Partition, r.Offset, ending)}))
 		h.Set("Content-Length", strconv.Itoa(len(content)))
 		if _, err := v.w.Write(content); err != nil {
-			v.handler.logger.Debug("a browser left before its file was sent", "err", err)
+			v.handler.logger.Debug("console cannot send a download", "err", err)
 		}
 		return nil, nil
 	}
 }
 
-// fileName names a part of a message. A topic's name has only letters, digits, dots, underscores and hyphens; a dot at the
-// beginning would hide the file.
+// fileName returns the file name for a download. It keeps only the characters allowed in topic names,
+// and drops leading dots, which would hide the file.
 func fileName(topic string, partition int32, offset int64, ending string) string {
 	safe := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("._-", r) {

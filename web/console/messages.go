@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// listedLine and listedText bound what a list shows of a value, in bytes: the line, and the text that unfolds.
+	// listedLine and listedText limit the bytes of a value in a list, collapsed and expanded.
 	listedLine = 300
 	listedText = 8 << 10
 )
 
-// messageLimits are how many messages a list may have. The first is the usual one.
+// messageLimits are the choices for the number of messages in a list. The first is the default.
 var messageLimits = []string{"50", "200", "1000"}
 
-// messageSearch is the form of a search and what it has found.
+// messageSearch holds the search form and its results.
 type messageSearch struct {
 	Topic string
 	// The fields of the form as they were sent.
@@ -37,18 +37,19 @@ type messageSearch struct {
 	Rows []messageRow
 	// Problem says what is wrong with the form.
 	Problem string
-	// More goes on with the search, "" if there is nothing left. Other turns around at the place where it began. Live has what
-	// comes after the newest message there is, "" if the list does not reach there.
+	// More is the URL that continues the search, or "" if nothing is left. Other searches from the
+	// same starting point in the opposite direction. Live fetches the messages after the newest
+	// message, and is "" if the list does not include the newest message.
 	More, Other, Live string
 }
 
-// Limits are the choices of the form.
+// Limits returns the choices for the limit field.
 func (s messageSearch) Limits() []string { return messageLimits }
 
-// Summary says what was found and how far the search has come.
+// Summary describes what the search found and how far it got.
 func (s messageSearch) Summary() string {
 	if s.Searched == 0 {
-		return "There is no message here."
+		return "No messages found."
 	}
 	end := map[bool]string{true: "there are no newer ones yet", false: "there are no older ones"}[s.OldestFirst()]
 	if s.Key == "" && s.Text == "" {
@@ -68,32 +69,34 @@ func counted(n int64, word string) string {
 	return humanize.Comma(n) + " " + english.PluralWord(int(n), word, "")
 }
 
-// Trouble says what could not be searched, "" if nothing.
-func (s messageSearch) Trouble() string {
+// Warning describes what could not be searched, or returns "".
+func (s messageSearch) Warning() string {
 	var out []string
 	if n := len(s.Leaderless); n > 0 {
-		out = append(out, fmt.Sprintf("%s without a leader cannot be read now, the first is %d.", english.Plural(n, "partition", ""), s.Leaderless[0]))
+		out = append(out, fmt.Sprintf("%s without a leader cannot be read now; the first is partition %d.",
+			english.Plural(n, "partition", ""), s.Leaderless[0]))
 	}
 	if s.Skipped > 0 {
-		out = append(out, fmt.Sprintf("%s left out: damaged, or too large once decompressed.", english.Plural(s.Skipped, "batch", "batches")))
+		out = append(out, fmt.Sprintf("%s skipped: corrupt, or too large once decompressed.",
+			english.Plural(s.Skipped, "batch", "batches")))
 	}
 	return strings.Join(out, " ")
 }
 
-// MoreName is the name of the link that goes on.
+// MoreName returns the label of the link to More.
 func (s messageSearch) MoreName() string {
 	switch {
 	case s.Whole:
 		return "Look for newer messages"
 	case s.Key != "" || s.Text != "":
-		return "Go on searching"
+		return "Continue searching"
 	case s.OldestFirst():
 		return "Next messages"
 	}
 	return "Older messages"
 }
 
-// OldestFirst says how the list is sorted.
+// OldestFirst reports whether the list is in ascending order.
 func (s messageSearch) OldestFirst() bool { return s.Order == "old" }
 
 // messageRow is a message in a list.
@@ -103,7 +106,7 @@ type messageRow struct {
 	Key, Value shownText
 }
 
-// Address is where the whole message is shown.
+// Address returns the URL of the message's page.
 func (r messageRow) Address() string {
 	return messageAddress("/message", r.Topic, r.Partition, r.Offset)
 }
@@ -113,15 +116,15 @@ func messageAddress(path, topic string, partition int32, offset int64) string {
 	return path + "?" + query.Encode()
 }
 
-// shownText is a key or value for a page.
+// shownText is a key or value in a list.
 type shownText struct {
 	payload.Shown
-	// Line is the beginning in one line. Folds says that Text has more.
+	// Line is a one-line preview. Folds is true if Text has more.
 	Line  string
 	Folds bool
 }
 
-// newShownText cuts a text for a list.
+// newShownText truncates a text for a list.
 func newShownText(s payload.Shown) shownText {
 	out := shownText{Shown: s}
 	out.Line, out.Folds = oneLine(s.Text)
@@ -132,7 +135,7 @@ func newShownText(s payload.Shown) shownText {
 	return out
 }
 
-// oneLine puts the beginning of a text into one line. more says that the line does not have all of it.
+// oneLine returns a one-line preview of text. more is true if the preview is incomplete.
 func oneLine(text string) (line string, more bool) {
 	var out strings.Builder
 	indented := false
@@ -154,8 +157,9 @@ func oneLine(text string) (line string, more bool) {
 
 func showMessages(v *visit) (any, error) {
 	s := messageSearch{
-		Topic: v.form.Get("topic"), Order: v.form.Get("order"), From: v.form.Get("from"), Partition: strings.TrimSpace(v.form.Get("partition")),
-		Key: v.form.Get("key"), Text: v.form.Get("text"), Limit: v.form.Get("limit"), Committed: v.form.Get("committed") != "",
+		Topic: v.form.Get("topic"), Order: v.form.Get("order"), From: v.form.Get("from"),
+		Partition: strings.TrimSpace(v.form.Get("partition")),
+		Key:       v.form.Get("key"), Text: v.form.Get("text"), Limit: v.form.Get("limit"), Committed: v.form.Get("committed") != "",
 	}
 	if !slices.Contains(messageLimits, s.Limit) {
 		s.Limit = messageLimits[0]
@@ -167,14 +171,15 @@ func showMessages(v *visit) (any, error) {
 	}
 	if err != nil {
 		if wrong, ok := errors.AsType[*records.QueryError](err); ok {
-			s.Problem = wrong.Error() // the form is still there, to be put right
+			s.Problem = wrong.Error() // show the form again, so that the user can correct it
 			return s, nil
 		}
 		return nil, err
 	}
 	schemas := v.cluster.schemas.For(v.ctx, v.cluster.Client)
 	for _, r := range s.Records {
-		key, value := payload.Record(s.Topic, payload.Input{Bytes: r.Key, Size: r.KeySize}, payload.Input{Bytes: r.Value, Size: r.ValueSize}, schemas)
+		key, value := payload.Record(s.Topic, payload.Input{Bytes: r.Key, Size: r.KeySize},
+			payload.Input{Bytes: r.Value, Size: r.ValueSize}, schemas)
 		s.Rows = append(s.Rows, messageRow{Record: r, Topic: s.Topic, Key: newShownText(key), Value: newShownText(value)})
 	}
 	other := "old"
@@ -193,10 +198,12 @@ func showMessages(v *visit) (any, error) {
 	return s, nil
 }
 
-// query says what the form asks for. at is a place from an earlier page.
+// query converts the form to a search query. at is the position at which an earlier page ended.
 func (s messageSearch) query(at string) (records.Query, error) {
 	limit, err := strconv.Atoi(s.Limit)
-	q := records.Query{Topic: s.Topic, From: s.From, At: at, Back: !s.OldestFirst(), Key: s.Key, Text: s.Text, Committed: s.Committed, Limit: limit}
+	q := records.Query{
+		Topic: s.Topic, From: s.From, At: at, Back: !s.OldestFirst(), Key: s.Key, Text: s.Text, Committed: s.Committed, Limit: limit,
+	}
 	if err != nil {
 		return q, err
 	}
@@ -206,21 +213,24 @@ func (s messageSearch) query(at string) (records.Query, error) {
 	for number := range strings.FieldsFuncSeq(s.Partition, func(r rune) bool { return r == ',' || r == ' ' }) {
 		n, err := strconv.ParseInt(number, 10, 32)
 		if err != nil || n < 0 {
-			return q, &records.QueryError{Reason: fmt.Sprintf("%q is no partition; give its number, or several such as 0,3, or nothing for all", number)}
+			return q, &records.QueryError{Reason: fmt.Sprintf("%q is not a partition number; enter one, several such as 0,3, "+
+				"or nothing for all", number)}
 		}
 		q.Partitions = append(q.Partitions, int32(n))
 	}
 	return q, nil
 }
 
-// with is the address of this search with other values in its query; "" removes one.
+// with returns the URL of this search with the given query parameters replaced; "" removes a
+// parameter.
 func (s messageSearch) with(pairs ...string) string {
 	query := url.Values{}
 	committed := ""
 	if s.Committed {
 		committed = "1"
 	}
-	fields := []string{"topic", s.Topic, "order", s.Order, "from", s.From, "partition", s.Partition, "key", s.Key, "text", s.Text, "limit", s.Limit, "committed", committed}
+	fields := []string{"topic", s.Topic, "order", s.Order, "from", s.From, "partition", s.Partition, "key", s.Key, "text", s.Text, "limit",
+		s.Limit, "committed", committed}
 	for fields = append(fields, pairs...); len(fields) > 0; fields = fields[2:] {
 		query.Set(fields[0], fields[1])
 		if fields[1] == "" {
@@ -230,7 +240,7 @@ func (s messageSearch) with(pairs ...string) string {
 	return "/messages?" + query.Encode()
 }
 
-// Moment is a time with its milliseconds.
+// Moment returns the message's timestamp, with milliseconds.
 func (r messageRow) Moment() string { return moment(r.Time) }
 
 func moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") }

@@ -25,7 +25,7 @@ func (b *browser) produce(list ...*kgo.Record) {
 	}
 }
 
-// follow is the address of a link by its name.
+// follow returns the URL of the link with this label.
 func follow(t *testing.T, page, name string) string {
 	t.Helper()
 	found := regexp.MustCompile(`<a href="([^"]*)"[^>]*>` + regexp.QuoteMeta(name) + `</a>`).FindStringSubmatch(page)
@@ -69,7 +69,7 @@ func TestMessages(t *testing.T) {
 	if got := b.get(http.StatusOK, follow(t, one, "Download the value")); got != `{"id":12345678901234567890,"a":{"b":1}}` {
 		t.Errorf("%q", got)
 	}
-	shows(t, b.get(http.StatusOK, follow(t, one, "Download it")), `"key":"<b>k</b>"`, `"headers":[{"key":"h<i>"`)
+	shows(t, b.get(http.StatusOK, follow(t, one, "Download the JSON")), `"key":"<b>k</b>"`, `"headers":[{"key":"h<i>"`)
 	b.get(http.StatusNotFound, "/message?topic=orders&partition=0&offset=99")
 	b.get(http.StatusBadRequest, "/message?topic=orders&partition=x&offset=99")
 }
@@ -93,7 +93,7 @@ func TestSendMessage(t *testing.T) {
 	if got := b.get(http.StatusOK, follow(t, sent, "Download the value")); got != "a\n<b>\n" {
 		t.Errorf("%q", got)
 	}
-	shows(t, b.get(http.StatusOK, follow(t, sent, "Change it and send it again")), "a\n&lt;b&gt;\n</textarea>", "source=shop\nempty=\n</textarea>", `value="2"`)
+	shows(t, b.get(http.StatusOK, follow(t, sent, "Edit and resend")), "a\n&lt;b&gt;\n</textarea>", "source=shop\nempty=\n</textarea>", `value="2"`)
 
 	form.Set("tombstone", "1")
 	shows(t, b.post(http.StatusOK, "/messages/send", form), "Its offset is 1.", "<p>null</p>")

@@ -9,23 +9,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// metadata are the brokers, topics and partitions of the cluster.
+// metadata holds the brokers, topics and partitions of the cluster.
 type metadata struct {
 	Cluster    string
 	Controller int32
 	Brokers    []kmsg.MetadataResponseBroker
-	Topics     []kmsg.MetadataResponseTopic // sorted by name; each has one
+	Topics     []kmsg.MetadataResponseTopic // sorted by name, which is never nil
 	Partitions int
 }
 
-// askMetadata asks the console's own broker. That goes past the cache of the client library, which
-// makes maps for each topic: work for the broker's garbage collector that its producers feel.
-func askMetadata(ctx context.Context, client *kgo.Client) (*metadata, error) {
-	answer, err := client.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+// fetchMetadata requests metadata from the console's own broker. It bypasses the client library's
+// cache, which allocates maps for every topic: the garbage would add latency for the broker's
+// producers.
+func fetchMetadata(ctx context.Context, client *kgo.Client) (*metadata, error) {
+	response, err := client.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.MetadataResponse)
+	resp := response.(*kmsg.MetadataResponse)
 	m := &metadata{Controller: resp.ControllerID, Brokers: resp.Brokers}
 	if resp.ClusterID != nil {
 		m.Cluster = *resp.ClusterID

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// nodePage is what the page of this broker shows.
+// nodePage is the data of node.html.
 type nodePage struct {
-	Figures
+	Stats
 	Plots []*plot
 }
 
-// Certificates is when the first certificate ends, "" without any.
+// Certificates returns the earliest expiry date of the node's certificates, or "" if it has none.
 func (p nodePage) Certificates() string {
 	if p.CertificatesExpire.IsZero() {
 		return ""
@@ -19,7 +19,7 @@ func (p nodePage) Certificates() string {
 	return p.CertificatesExpire.UTC().Format(time.DateOnly)
 }
 
-// Limits are the resources that clients wait for, in words.
+// Limits describes the saturated resources.
 func (p nodePage) Limits() (words []string) {
 	for _, resource := range p.Saturated {
 		words = append(words, saturated(resource))
@@ -31,7 +31,7 @@ func showNode(v *visit) (any, error) {
 	v.Title, v.Tabs = "This broker", nodeTabs()
 	f, _, ok := v.handler.history.current()
 	if !ok {
-		return nil, problem(http.StatusNotFound, "This console runs beside the cluster, not within a broker.")
+		return nil, problem(http.StatusNotFound, "This console does not run inside a broker, so it has no broker metrics.")
 	}
 	return nodePage{f, v.handler.history.nodePlots()}, nil
 }

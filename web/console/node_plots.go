@@ -14,7 +14,7 @@ func valuesOf[T any](all []T, value func(T) float64) []float64 {
 	return values
 }
 
-// nodePlots are the figures of this node over the last hour. The first ones stand on the overview.
+// nodePlots returns the charts of this node's last hour. The overview shows the first two.
 func (h *history) nodePlots() []*plot {
 	if h == nil {
 		return nil
@@ -27,20 +27,22 @@ func (h *history) nodePlots() []*plot {
 		return newPlot(id, title, unit, end, sampleEvery, lines...)
 	}
 	return []*plot{
-		draw("traffic", "Records in bytes", bytesPerSecond,
-			line("written", of(func(s sample) float64 { return s.bytesIn })), line("read", of(func(s sample) float64 { return s.bytesOut }))),
-		draw("latency", "Time until a write is acknowledged", seconds,
-			line("half of them within", of(func(s sample) float64 { return s.produce50 })), line("99 % within", of(func(s sample) float64 { return s.produce99 }))),
+		draw("traffic", "Throughput", bytesPerSecond,
+			line("produced", of(func(s sample) float64 { return s.bytesIn })),
+			line("consumed", of(func(s sample) float64 { return s.bytesOut }))),
+		draw("latency", "Produce latency", seconds,
+			line("p50", of(func(s sample) float64 { return s.produce50 })), line("p99", of(func(s sample) float64 { return s.produce99 }))),
 		draw("rates", "Records and requests", perSecond,
-			line("records written", of(func(s sample) float64 { return s.records })), line("requests", of(func(s sample) float64 { return s.requests }))),
-		draw("commits", "Time to put records on stable storage", seconds, line("99 % within", of(func(s sample) float64 { return s.commit99 }))),
-		draw("processor", "Processors in use", amount, line("in use", of(func(s sample) float64 { return s.processor }))),
-		draw("memory", "Memory of the process", bytesInAll, line("in use", of(func(s sample) float64 { return s.memory }))),
+			line("records produced", of(func(s sample) float64 { return s.records })),
+			line("requests", of(func(s sample) float64 { return s.requests }))),
+		draw("commits", "Disk sync latency", seconds, line("p99", of(func(s sample) float64 { return s.commit99 }))),
+		draw("processor", "CPU cores", amount, line("in use", of(func(s sample) float64 { return s.processor }))),
+		draw("memory", "Process memory", totalBytes, line("in use", of(func(s sample) float64 { return s.memory }))),
 		draw("connections", "Open connections", amount, line("open", of(func(s sample) float64 { return s.connections }))),
 	}
 }
 
-// lagPlot is how far a group was behind, nil if this node does not know.
+// lagPlot returns the chart of a group's lag, or nil if this node has no history of the group.
 func (h *history) lagPlot(group string) *plot {
 	if h == nil {
 		return nil
@@ -53,7 +55,7 @@ func (h *history) lagPlot(group string) *plot {
 	}
 	all, end := r.all(), h.lagAt
 	h.mu.Unlock()
-	return newPlot("lag", "Behind, in time", seconds, end, lagEvery, line("behind", valuesOf(all, func(s lagSample) float64 {
+	return newPlot("lag", "Lag (time)", seconds, end, lagEvery, line("lag", valuesOf(all, func(s lagSample) float64 {
 		if s.seconds < 0 {
 			return math.NaN()
 		}
@@ -61,8 +63,8 @@ func (h *history) lagPlot(group string) *plot {
 	})))
 }
 
-// current returns the newest figures of this node, false if there are none.
-func (h *history) current() (f Figures, at time.Time, ok bool) {
+// current returns the latest stats of this node, or false if there are none.
+func (h *history) current() (f Stats, at time.Time, ok bool) {
 	if h == nil {
 		return f, at, false
 	}

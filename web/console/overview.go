@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// overview is what the first page shows.
+// overview is the data of overview.html.
 type overview struct {
 	Cluster    string
 	Brokers    []brokerRow
@@ -14,16 +14,16 @@ type overview struct {
 	Partitions int
 	Size       int64 // of all replicas, -1 if unknown
 	Groups     int   // -1 if unknown
-	Problems   []trouble
-	// Behind are the groups that are furthest behind.
-	Behind []groupRow
+	Problems   []issue
+	// Lagging lists the groups with the highest lag.
+	Lagging []groupRow
 
-	Node  int32 // whose figures Plots are
+	Node  int32 // the broker that Plots describe
 	Plots []*plot
 }
 
-// mostBehind is how many groups the overview names.
-const mostBehind = 5
+// maxLagging is the number of groups that the overview lists.
+const maxLagging = 5
 
 func showOverview(v *visit) (any, error) {
 	v.Title = "Overview"
@@ -34,12 +34,12 @@ func showOverview(v *visit) (any, error) {
 	var (
 		disks             *storage
 		groups            []groupRow
-		noDisks, noGroups error // who may not see them sees the rest
-		answers           sync.WaitGroup
+		noDisks, noGroups error // a user without access to these still sees the rest
+		requests          sync.WaitGroup
 	)
-	answers.Go(func() { disks, noDisks = v.cluster.Storage(v.ctx) })
-	answers.Go(func() { groups, _, noGroups = v.groups() })
-	answers.Wait()
+	requests.Go(func() { disks, noDisks = v.cluster.Storage(v.ctx) })
+	requests.Go(func() { groups, _, noGroups = v.groups() })
+	requests.Wait()
 	o := overview{Cluster: m.Cluster, Topics: len(m.Topics), Partitions: m.Partitions, Size: -1, Groups: -1}
 	if o.Brokers, err = v.cluster.brokers(v.ctx, m); err != nil {
 		return nil, err
@@ -55,13 +55,13 @@ func showOverview(v *visit) (any, error) {
 		slices.SortFunc(groups, func(a, b groupRow) int {
 			return cmp.Or(cmp.Compare(b.Lag.Behind, a.Lag.Behind), cmp.Compare(b.Lag.Records, a.Lag.Records))
 		})
-		for _, g := range groups[:min(len(groups), mostBehind)] {
+		for _, g := range groups[:min(len(groups), maxLagging)] {
 			if g.Lag.Records > 0 {
-				o.Behind = append(o.Behind, g)
+				o.Lagging = append(o.Lagging, g)
 			}
 		}
 	}
-	o.Problems = v.troubles(m, o.Brokers, disks, groups)
+	o.Problems = v.issues(m, o.Brokers, disks, groups)
 	if f, _, ok := v.handler.history.current(); ok {
 		o.Node = f.ID
 		o.Plots = v.handler.history.nodePlots()

@@ -17,18 +17,18 @@ import (
 	"kserver/web"
 )
 
-// view makes what the template of a page shows.
+// view returns the data for a page's template.
 type view func(v *visit) (any, error)
 
-// page is an address that shows something.
+// page is a route for GET requests.
 type page struct {
-	path     string // for GET, in the form of http.ServeMux
-	template string // templates/NAME.html, "" if the view answers by itself
-	section  string // path of the entry of the navigation that it belongs to
+	path     string // pattern for http.ServeMux
+	template string // templates/NAME.html, or "" if the view writes the response itself
+	section  string // path of the navigation entry that the page belongs to
 	show     view
 }
 
-// pages are all that can be looked at.
+// pages lists all read-only pages.
 var pages = []page{
 	{"/{$}", "overview", "/", showOverview},
 	{"/topics", "topics", "/topics", showTopics},
@@ -47,13 +47,13 @@ var pages = []page{
 	{"/message/json", "", "/topics", downloadMessage("json", ".json")},
 	{"/transactions", "transactions", "/transactions", showTransactions},
 	{"/users", "users", "/users", showUsers},
-	{"/rules", "rules", "/users", showRules},
+	{"/rules", "rules", "/users", showACLs},
 	{"/quotas", "quotas", "/users", showQuotas},
 	{"/controllers", "controllers", "/brokers", showControllers},
 	{"/features", "features", "/brokers", showFeatures},
 }
 
-// changes are the forms that change something, by the address that they are sent to.
+// changes holds the POST handlers that are not in forms, by path.
 var changes = map[string]func(v *visit) error{
 	"/messages/send": sendMessage,
 }
@@ -68,20 +68,20 @@ var sections = []link{
 	{"/users", "Access"},
 }
 
-// link is an address with its name.
+// link is a URL with its label.
 type link struct{ Path, Name string }
 
 const (
-	// viewTimeout bounds what a page asks the cluster for.
+	// viewTimeout limits the time that a page spends on requests to the cluster.
 	viewTimeout = 15 * time.Second
-	// maxFormBytes bounds a form.
+	// maxFormBytes limits the size of a submitted form.
 	maxFormBytes = 2 << 20
 )
 
 //go:embed templates static
 var files embed.FS
 
-// handler answers the requests of browsers.
+// handler routes and serves the console's requests.
 type handler struct {
 	http.Handler
 	cluster   web.Cluster
@@ -106,7 +106,7 @@ func newHandler(cfg Config) *handler {
 	}
 	mux.Handle("GET /static/", http.StripPrefix("/static/", cached(http.FileServerFS(static))))
 	for _, p := range pages {
-		mux.HandleFunc("GET "+p.path, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, p.section, h.shows(p)) })
+		mux.HandleFunc("GET "+p.path, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, p.section, h.pageHandler(p)) })
 	}
 	for _, f := range forms {
 		mux.HandleFunc("GET "+f.path, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, f.section, f.show) })
@@ -130,7 +130,7 @@ func (h *handler) close() {
 	h.clients.Close()
 }
 
-// cached lets browsers keep the files of this program for a while.
+// cached lets browsers cache static files for five minutes.
 func cached(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "private, max-age=300")
@@ -138,26 +138,26 @@ func cached(next http.Handler) http.Handler {
 	})
 }
 
-// visit is one request of a person.
+// visit is one HTTP request, with its user's connection to the cluster.
 type visit struct {
 	*http.Request
 	w       http.ResponseWriter
 	handler *handler
 
 	ctx     context.Context // ends after viewTimeout
-	cluster *connection     // with the rights of who looks
-	form    url.Values      // of the address or, in a change, of the form
-	user    string          // "" where nobody logs in
+	cluster *connection     // has the user's permissions
+	form    url.Values      // the URL's query and, for POST, the submitted form
+	user    string          // "" if there is no login
 
-	// Title is the page's name in the browser. The view sets it.
+	// Title is the page title. The view sets it.
 	Title string
-	// Tabs are pages about the same thing. The view may set them.
+	// Tabs links to related pages. The view may set it.
 	Tabs []link
 
 	section string
 }
 
-// serve calls do with a visit of somebody who has logged in, where that is asked for.
+// serve authenticates a request, parses its form, and calls do with the visit.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, section string, do func(v *visit) error) {
 	user, ok := h.credentials(r)
 	if !ok {
@@ -185,8 +185,8 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, section string, 
 	}
 }
 
-// shows makes a page out of its view and template.
-func (h *handler) shows(p page) func(v *visit) error {
+// pageHandler returns a function that runs a page's view and renders its template.
+func (h *handler) pageHandler(p page) func(v *visit) error {
 	return func(v *visit) error {
 		data, err := p.show(v)
 		if err != nil || p.template == "" {
@@ -196,23 +196,23 @@ func (h *handler) shows(p page) func(v *visit) error {
 	}
 }
 
-// fail shows an error.
+// fail renders an error page.
 func (h *handler) fail(v *visit, err error) {
 	if h.logoutIfRejected(v, err) {
 		return
 	}
 	f := explain(err)
 	if f.status >= http.StatusInternalServerError {
-		h.logger.Debug("a page of the console failed", "path", v.URL.Path, "err", err)
+		h.logger.Debug("console request failed", "path", v.URL.Path, "err", err)
 	}
-	v.Title, v.Tabs = "Sorry", nil
+	v.Title, v.Tabs = "Error", nil
 	if err := h.render(v, f.status, "problem", f.message); err != nil {
-		h.logger.Error("a page of the console cannot be made", "path", v.URL.Path, "err", err)
+		h.logger.Error("cannot render a console page", "path", v.URL.Path, "err", err)
 		http.Error(v.w, f.message, f.status)
 	}
 }
 
-// layout is what layout.html shows around each page.
+// layout is the data of layout.html, which wraps every page.
 type layout struct {
 	Title    string
 	Sections []link
@@ -224,36 +224,39 @@ type layout struct {
 	Data     any
 }
 
-// render answers with a page. It sends nothing if the template fails.
+// render responds with a page. It sends nothing if the template fails.
 func (h *handler) render(v *visit, status int, name string, data any) error {
 	var out bytes.Buffer
-	l := layout{Title: v.Title, Sections: sections, Section: v.section, Tabs: v.Tabs, Here: v.URL.RequestURI(), User: v.user, Notice: h.notices.take(v.URL.Query().Get("notice")), Data: data}
+	l := layout{
+		Title: v.Title, Sections: sections, Section: v.section, Tabs: v.Tabs, Here: v.URL.RequestURI(), User: v.user,
+		Notice: h.notices.take(v.URL.Query().Get("notice")), Data: data,
+	}
 	if err := h.templates[name].ExecuteTemplate(&out, "layout", l); err != nil {
 		return err
 	}
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	v.w.WriteHeader(status)
 	if _, err := out.WriteTo(v.w); err != nil {
-		h.logger.Debug("a browser left before its page was sent", "err", err)
+		h.logger.Debug("console cannot send a page", "err", err)
 	}
 	return nil
 }
 
-// done ends a change: the browser goes to a page, which shows the sentence once.
-func (v *visit) done(path, sentence string) error {
+// done completes a change: it redirects to path, where the notice is shown once.
+func (v *visit) done(path, notice string) error {
 	at, err := url.Parse(path)
 	if err != nil {
 		return err
 	}
 	v.cluster.invalidate()
 	query := at.Query()
-	query.Set("notice", v.handler.notices.put(sentence))
+	query.Set("notice", v.handler.notices.put(notice))
 	at.RawQuery = query.Encode()
 	http.Redirect(v.w, v.Request, at.String(), http.StatusSeeOther)
 	return nil
 }
 
-// parseTemplates reads each page together with the parts that all share.
+// parseTemplates parses each page's template together with the shared templates.
 func parseTemplates() map[string]*template.Template {
 	parts := []string{"templates/layout.html", "templates/table.html", "templates/plot.html", "templates/payload.html"}
 	shared := template.Must(template.New("").Funcs(functions).ParseFS(files, parts...))

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// plot is a figure of lines over the last hour, made here as SVG. Its newest values and its highest ones are text as well, and all of it
-// is a table for those who do not see the lines.
+// plot is a line chart of up to one hour, rendered as SVG. For screen readers, the latest and highest
+// values are also shown as text, and the data as a table.
 type plot struct {
 	ID, Title string
-	Begin     string // what the left end stands for
+	Begin     string // label of the left end of the time axis
 	Lines     []plotLine
-	// Ticks are the labels of the upright axis: top, middle and bottom.
+	// Ticks are the labels of the vertical axis: top, middle and bottom.
 	Ticks [3]string
-	// Times and Table are the values at some times, the newest first.
+	// Table holds the values at selected times, newest first.
 	Table []plotRow
 }
 
@@ -40,13 +40,13 @@ const (
 	plotRows = 12
 )
 
-// windows are the times that a plot can show: the shortest one that has all values.
+// windows are the time ranges of a plot. It uses the shortest range that holds all values.
 var windows = []time.Duration{5 * time.Minute, 15 * time.Minute, historyLength}
 
-// line is a name with its values, the newest last; NaN is unknown.
+// line returns a named series, with the newest value last. NaN means unknown.
 func line(name string, values []float64) plotLine { return plotLine{Name: name, values: values} }
 
-// newPlot draws lines whose values lie every apart and reach up to the time end.
+// newPlot draws lines whose values were sampled at the interval every, the last one at end.
 func newPlot(id, title string, unit unit, end time.Time, every time.Duration, lines ...plotLine) *plot {
 	top, count := 0.0, 0
 	for _, l := range lines {
@@ -65,7 +65,9 @@ func newPlot(id, title string, unit unit, end time.Time, every time.Duration, li
 		}
 	}
 	top = unit.ceiling(top)
-	p := &plot{ID: id, Title: title, Begin: span(shown) + " ago", Lines: lines, Ticks: [3]string{unit.text(top), unit.text(top / 2), unit.text(0)}}
+	p := &plot{
+		ID: id, Title: title, Begin: span(shown) + " ago", Lines: lines, Ticks: [3]string{unit.text(top), unit.text(top / 2), unit.text(0)},
+	}
 	for i := range p.Lines {
 		l := &p.Lines[i]
 		l.Path = l.path(top, plotWidth*float64(every)/float64(shown))
@@ -106,13 +108,13 @@ func (l *plotLine) path(top, step float64) string {
 	return d.String()
 }
 
-// unit says how values are written and where an axis ends.
+// unit defines how values are formatted and how the axis is scaled.
 type unit struct {
-	base float64 // of the steps between units
+	base float64 // ratio between successive units
 	text func(v float64) string
 }
 
-// ceiling is a round number that is not below v.
+// ceiling rounds v up to a round number.
 func (u unit) ceiling(v float64) float64 {
 	if v <= 0 {
 		return 2 // so that the middle is a whole number
@@ -138,13 +140,13 @@ func orUnknown(text func(v float64) string) func(v float64) string {
 // The units of plots.
 var (
 	bytesPerSecond = unit{1024, orUnknown(func(v float64) string { return byteSize(int64(v)) + "/s" })}
-	bytesInAll     = unit{1024, orUnknown(func(v float64) string { return byteSize(int64(v)) })}
+	totalBytes     = unit{1024, orUnknown(func(v float64) string { return byteSize(int64(v)) })}
 	perSecond      = unit{10, orUnknown(func(v float64) string { return decimal(v) + "/s" })}
 	amount         = unit{10, orUnknown(decimal)}
 	seconds        = unit{10, orUnknown(duration)}
 )
 
-// decimal writes small numbers with digits after the point.
+// decimal formats a number, with decimal places if it is small.
 func decimal(v float64) string {
 	switch {
 	case v >= 10 || v == math.Trunc(v):
@@ -155,7 +157,7 @@ func decimal(v float64) string {
 	return fmt.Sprintf("%.2f", v)
 }
 
-// duration writes seconds with a fitting unit.
+// duration formats seconds with a suitable unit.
 func duration(v float64) string {
 	switch {
 	case v == 0:

@@ -15,7 +15,7 @@ import (
 	"kserver/web"
 )
 
-// failure is an error in words for the page.
+// failure is an error with an HTTP status and a message for the user.
 type failure struct {
 	status  int
 	message string
@@ -25,13 +25,14 @@ type failure struct {
 func (f *failure) Error() string { return f.message }
 func (f *failure) Unwrap() error { return f.cause }
 
-// problem makes an error that is shown as it stands: one sentence that says what is wrong and what to do.
+// problem returns an error whose message is shown unchanged. It should say what is wrong and what to
+// do.
 func problem(status int, format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	return &failure{status: status, message: err.Error(), cause: errors.Unwrap(err)}
 }
 
-// explain puts any error of the cluster into a sentence.
+// explain converts any error to an HTTP status and a message for the user.
 func explain(err error) *failure {
 	if f, ok := errors.AsType[*failure](err); ok {
 		return f
@@ -50,18 +51,20 @@ func explain(err error) *failure {
 	}
 	if e, ok := errors.AsType[*kerr.Error](err); ok {
 		switch e {
-		case kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed:
-			return say(http.StatusForbidden, "You may not see or do this: the cluster answered %s. An administrator can grant it with kserver acl.", e.Message)
+		case kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+			kerr.TransactionalIDAuthorizationFailed:
+			return say(http.StatusForbidden,
+				"You are not authorized: the cluster returned %s. An administrator can grant access with kserver acl.", e.Message)
 		case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound, kerr.ResourceNotFound:
-			return say(http.StatusNotFound, "There is nothing of this name in the cluster; it may have been deleted meanwhile.")
+			return say(http.StatusNotFound, "The cluster has no resource with this name. It may have been deleted.")
 		}
-		return say(http.StatusBadGateway, "The cluster answered %s: %s.", e.Message, strings.TrimSuffix(e.Description, "."))
+		return say(http.StatusBadGateway, "The cluster returned %s: %s.", e.Message, strings.TrimSuffix(e.Description, "."))
 	}
 	if errors.Is(err, web.ErrPending) {
 		return say(http.StatusServiceUnavailable, "The cluster has not responded yet. Reload the page in a moment.")
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return say(http.StatusGatewayTimeout, "The cluster did not answer in time. Try again; if it goes on, look at the log of the broker.")
+		return say(http.StatusGatewayTimeout, "The cluster did not respond in time. Try again; if this persists, check the broker log.")
 	}
 	if _, ok := errors.AsType[*net.OpError](err); ok || errors.Is(err, io.EOF) {
 		return say(http.StatusBadGateway, "The connection to the cluster failed: %s.", err)

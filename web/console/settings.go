@@ -12,9 +12,9 @@ import (
 // settingRow is a setting with its value and meaning.
 type settingRow struct {
 	Name, Value string
-	Shown       string // the value as people say it, "" if that adds nothing
+	Shown       string // the value in a readable unit, or "" if that adds nothing
 	Source      string
-	Own         bool // somebody has set it
+	Own         bool // set explicitly, not a default
 	Fixed       bool // it cannot change while the broker runs
 	Doc         string
 }
@@ -22,29 +22,29 @@ type settingRow struct {
 var settingColumns = []sorting[settingRow]{
 	{"name", column{Name: "Setting"}, func(a, b settingRow) int { return strings.Compare(a.Name, b.Name) }},
 	{"", column{Name: "Value"}, nil},
-	{"source", column{Name: "Comes from"}, func(a, b settingRow) int {
-		return cmp.Or(cmp.Compare(b.ownness(), a.ownness()), strings.Compare(a.Source, b.Source))
+	{"source", column{Name: "Source"}, func(a, b settingRow) int {
+		return cmp.Or(cmp.Compare(b.overrideRank(), a.overrideRank()), strings.Compare(a.Source, b.Source))
 	}},
 	{"", column{Name: "Change"}, nil},
 }
 
-func (s settingRow) ownness() int {
+func (s settingRow) overrideRank() int {
 	if s.Own {
 		return 1
 	}
 	return 0
 }
 
-// settingsPage is what a page with settings shows.
+// settingsPage is the data of settings.html.
 type settingsPage struct {
 	Of         string
 	Kind, Name string // for the forms that change them
 	List       list[settingRow]
 }
 
-// askSettings lists the settings of a resource, as the command config get does.
-func askSettings(v *visit, kind, name string) (any, error) {
-	settings, err := ask[struct {
+// listSettings lists the settings of a resource, like kserver config get.
+func listSettings(v *visit, kind, name string) (any, error) {
+	settings, err := query[struct {
 		Name, Source, Doc string
 		Value             *string
 		ReadOnly          bool `json:"read_only"`
@@ -60,10 +60,13 @@ func askSettings(v *visit, kind, name string) (any, error) {
 		}
 		rows = append(rows, row)
 	}
-	return settingsPage{v.Title, kind, name, newList(v.URL, rows, func(s settingRow) string { return s.Name + "\n" + s.Value + "\n" + s.Doc }, settingColumns)}, nil
+	return settingsPage{
+		v.Title, kind, name, newList(v.URL, rows, func(s settingRow) string { return s.Name + "\n" + s.Value + "\n" + s.Doc },
+			settingColumns),
+	}, nil
 }
 
-// humanValue says a time or a size with a larger unit, "" for everything else.
+// humanValue formats a duration or size with a larger unit. It returns "" for other values.
 func humanValue(name, value string) string {
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil || n < 1000 || n == 1<<63-1 {
@@ -71,7 +74,7 @@ func humanValue(name, value string) string {
 	}
 	switch {
 	case strings.HasSuffix(name, ".ms"):
-		return span(time.Duration(min(n, int64(longest/time.Millisecond))) * time.Millisecond)
+		return span(time.Duration(min(n, int64(maxSpan/time.Millisecond))) * time.Millisecond)
 	case strings.HasSuffix(name, ".bytes"):
 		return humanize.IBytes(uint64(n))
 	}
@@ -81,11 +84,11 @@ func humanValue(name, value string) string {
 func showTopicSettings(v *visit) (any, error) {
 	v.Title = v.form.Get("name")
 	v.Tabs = topicTabs(v.Title)
-	return askSettings(v, "topic", v.Title)
+	return listSettings(v, "topic", v.Title)
 }
 
 func showBrokerSettings(v *visit) (any, error) {
 	id := v.form.Get("id")
 	v.Title, v.Tabs = "Broker "+id, nodeTabs()
-	return askSettings(v, "broker", id)
+	return listSettings(v, "broker", id)
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// storage is what the disks of the cluster hold.
+// storage describes the disk usage of the cluster.
 type storage struct {
 	Dirs []logDir
-	// Topics has the bytes of each topic, of all replicas together.
+	// Topics holds the size of each topic in bytes, summed over all replicas.
 	Topics map[string]int64
-	// Silent is why some brokers did not answer, nil if all did.
-	Silent error
+	// Err explains why some brokers did not respond; it is nil if all did.
+	Err error
 }
 
 // logDir is a log directory of a broker. Sizes are in bytes, -1 if unknown.
@@ -27,22 +27,22 @@ type logDir struct {
 	Size       int64
 	VolumeSize int64
 	VolumeFree int64
-	// Failure is why it is not used, nil if it is.
+	// Failure is the error of an offline directory, or nil.
 	Failure error
 }
 
-// nearlyFull is the share of a volume that is left when a person should look at it.
+// nearlyFull is the fraction of free space below which the console warns.
 const nearlyFull = 0.1
 
-// Full reports whether it takes no records for want of room.
+// Full reports whether the directory has no space for records.
 func (d logDir) Full() bool { return d.Failure == nil && d.VolumeFree == 0 && d.VolumeSize > 0 }
 
-// Scarce reports whether there will soon be no room.
-func (d logDir) Scarce() bool {
+// NearlyFull reports whether the directory will soon run out of space.
+func (d logDir) NearlyFull() bool {
 	return d.Failure == nil && !d.Full() && d.VolumeSize > 0 && float64(d.VolumeFree) < nearlyFull*float64(d.VolumeSize)
 }
 
-// Used is the used share of the volume in per cent, -1 if unknown.
+// Used returns the used space of the volume in percent, or -1 if it is unknown.
 func (d logDir) Used() int64 {
 	if d.VolumeSize <= 0 || d.VolumeFree < 0 {
 		return -1
@@ -50,14 +50,14 @@ func (d logDir) Used() int64 {
 	return 100 - 100*d.VolumeFree/d.VolumeSize
 }
 
-// askStorage asks all brokers what they hold.
-func askStorage(ctx context.Context, admin *kadm.Client) (*storage, error) {
-	answers, err := admin.DescribeAllLogDirs(ctx, nil)
-	if _, some := errors.AsType[*kadm.ShardErrors](err); err != nil && (!some || len(answers) == 0) {
+// fetchStorage describes the log directories of all brokers.
+func fetchStorage(ctx context.Context, admin *kadm.Client) (*storage, error) {
+	dirs, err := admin.DescribeAllLogDirs(ctx, nil)
+	if _, some := errors.AsType[*kadm.ShardErrors](err); err != nil && (!some || len(dirs) == 0) {
 		return nil, err
 	}
-	s := &storage{Topics: make(map[string]int64), Silent: err}
-	answers.Each(func(d kadm.DescribedLogDir) {
+	s := &storage{Topics: make(map[string]int64), Err: err}
+	dirs.Each(func(d kadm.DescribedLogDir) {
 		dir := logDir{Broker: d.Broker, Path: d.Dir, VolumeSize: d.TotalBytes, VolumeFree: d.UsableBytes, Failure: d.Err}
 		for topic, partitions := range d.Topics {
 			dir.Partitions += len(partitions)

@@ -7,17 +7,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// topicTabs are the pages about a topic.
+// topicTabs returns the tabs of a topic's pages.
 func topicTabs(name string) []link {
-	query := "?name=" + url.QueryEscape(name)
+	params := "?name=" + url.QueryEscape(name)
 	return []link{
-		{"/topic" + query, "Partitions"},
+		{"/topic" + params, "Partitions"},
 		{"/messages?topic=" + url.QueryEscape(name), "Messages"},
-		{"/topic/settings" + query, "Settings"},
+		{"/topic/settings" + params, "Settings"},
 	}
 }
 
-// topicDescription is what the command topic describe tells.
+// topicDescription is the JSON output of kserver topic describe.
 type topicDescription struct {
 	Name             string
 	Partitions       int
@@ -25,7 +25,7 @@ type topicDescription struct {
 	UnderReplicated  int `json:"under_replicated"`
 	Leaderless       int
 	Durability       string
-	Configs          map[string]*string // made for this topic
+	Configs          map[string]*string // topic-level overrides
 	PartitionDetails []struct {
 		Partition     int32
 		Leader        int32
@@ -35,16 +35,16 @@ type topicDescription struct {
 	} `json:"partition_details"`
 }
 
-// topicPage is what the page of a topic shows.
+// topicPage is the data of topic.html.
 type topicPage struct {
 	topicDescription
 	Records int64 // offsets between start and end of all partitions
 	Size    int64 // of all replicas
-	Own     int   // settings made for this topic
+	Own     int   // number of topic-level overrides
 	Parts   list[partitionRow]
 }
 
-// partitionRow is a partition. What is not known is -1.
+// partitionRow is a partition. Unknown numbers are -1.
 type partitionRow struct {
 	Number               int32
 	Leader               int32
@@ -56,17 +56,17 @@ type partitionRow struct {
 
 var partitionColumns = []sorting[partitionRow]{
 	{"number", column{Name: "Partition"}, func(a, b partitionRow) int { return cmp.Compare(a.Number, b.Number) }},
-	{"state", column{Name: "State"}, func(a, b partitionRow) int { return cmp.Compare(b.trouble(), a.trouble()) }},
+	{"state", column{Name: "State"}, func(a, b partitionRow) int { return cmp.Compare(b.severity(), a.severity()) }},
 	{"leader", column{Name: "Leader"}, func(a, b partitionRow) int { return cmp.Compare(a.Leader, b.Leader) }},
 	{"", column{Name: "Replicas"}, nil},
-	{"", column{Name: "In sync"}, nil},
-	{"", column{Name: "First offset", Number: true}, nil},
-	{"", column{Name: "Next offset", Number: true}, nil},
+	{"", column{Name: "ISR"}, nil},
+	{"", column{Name: "Start offset", Number: true}, nil},
+	{"", column{Name: "End offset", Number: true}, nil},
 	{"records", column{Name: "Records", Number: true}, func(a, b partitionRow) int { return cmp.Compare(a.Records, b.Records) }},
 	{"size", column{Name: "Size", Number: true}, func(a, b partitionRow) int { return cmp.Compare(a.Size, b.Size) }},
 }
 
-func (p partitionRow) trouble() int {
+func (p partitionRow) severity() int {
 	switch {
 	case p.Bad:
 		return 2
@@ -79,23 +79,24 @@ func (p partitionRow) trouble() int {
 func showTopic(v *visit) (any, error) {
 	name := v.form.Get("name")
 	v.Title, v.Tabs = name, topicTabs(name)
-	answer, err := ask[topicDescription](v, "topic describe", name)
+	response, err := query[topicDescription](v, "topic describe", name)
 	if err != nil {
 		return nil, err
 	}
-	described := answer[0]
+	described := response[0]
 	all := make(kadm.TopicsSet)
 	all.Add(name, partitionNumbers(described)...)
-	dirs, err := v.cluster.Admin.DescribeAllLogDirs(v.ctx, all) // some brokers may be silent
+	dirs, err := v.cluster.Admin.DescribeAllLogDirs(v.ctx, all) // some brokers may not respond
 	if err != nil && len(dirs) == 0 {
-		v.handler.logger.Debug("sizes of a topic are not known", "topic", name, "err", err)
+		v.handler.logger.Debug("console cannot get the size of a topic", "topic", name, "err", err)
 	}
 	page := topicPage{topicDescription: described, Own: len(described.Configs), Size: -1}
 	dirs.Each(func(d kadm.DescribedLogDir) { page.Size = max(page.Size, 0) + d.Size() })
 	rows := make([]partitionRow, 0, len(described.PartitionDetails))
 	for _, p := range described.PartitionDetails {
 		row := partitionRow{
-			Number: p.Partition, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, Start: known(p.StartOffset), End: known(p.EndOffset), Records: -1, Size: -1,
+			Number: p.Partition, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, Start: valueOrUnknown(p.StartOffset),
+			End: valueOrUnknown(p.EndOffset), Records: -1, Size: -1,
 			UnderReplicated: len(p.ISR) < len(p.Replicas), Bad: p.Leader < 0,
 		}
 		if row.Start >= 0 && row.End >= 0 {
@@ -118,8 +119,8 @@ func partitionNumbers(t topicDescription) (numbers []int32) {
 	return numbers
 }
 
-// known is -1 for a number that nobody knows.
-func known(n *int64) int64 {
+// valueOrUnknown returns *n, or -1 if n is nil.
+func valueOrUnknown(n *int64) int64 {
 	if n == nil {
 		return -1
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// topicRow is what the list tells of a topic.
+// topicRow is a topic in the list.
 type topicRow struct {
 	Name            string
 	Internal        bool
@@ -32,14 +32,14 @@ func newTopicRow(t kmsg.MetadataResponseTopic) topicRow {
 	return row
 }
 
-func (t topicRow) trouble() int { return t.Leaderless*1000 + t.UnderReplicated }
+func (t topicRow) severity() int { return t.Leaderless*1000 + t.UnderReplicated }
 
 var topicColumns = []sorting[topicRow]{
 	{"name", column{Name: "Topic"}, func(a, b topicRow) int { return strings.Compare(a.Name, b.Name) }},
 	{"partitions", column{Name: "Partitions", Number: true}, func(a, b topicRow) int { return cmp.Compare(a.Partitions, b.Partitions) }},
 	{"replicas", column{Name: "Replicas", Number: true}, func(a, b topicRow) int { return cmp.Compare(a.Replicas, b.Replicas) }},
 	{"size", column{Name: "Size on disk", Number: true}, func(a, b topicRow) int { return cmp.Compare(a.Size, b.Size) }},
-	{"state", column{Name: "State"}, func(a, b topicRow) int { return cmp.Compare(b.trouble(), a.trouble()) }},
+	{"state", column{Name: "State"}, func(a, b topicRow) int { return cmp.Compare(b.severity(), a.severity()) }},
 }
 
 func showTopics(v *visit) (any, error) {
@@ -48,7 +48,7 @@ func showTopics(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var sizes map[string]int64 // none for people who may not see disks
+	var sizes map[string]int64 // nil if the user may not describe log directories
 	if s, err := v.cluster.Storage(v.ctx); err == nil {
 		sizes = s.Topics
 	}

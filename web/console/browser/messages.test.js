@@ -42,7 +42,7 @@ test("a search finds a key and opens its message", async () => {
 test("a mistake in the form is told there", async () => {
 	const page = await site.visit("/messages?topic=orders&from=yesterday");
 	await page.getByRole("alert").waitFor();
-	assert.equal(await page.getByLabel("Begin at").inputValue(), "yesterday");
+	assert.equal(await page.getByLabel("Start at").inputValue(), "yesterday");
 	await site.inspect(page, "messages-mistake");
 });
 

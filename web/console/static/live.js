@@ -1,8 +1,8 @@
 // @ts-check
-// Keeps those parts of a page up to date that have the attribute data-fresh: it asks for the same page again and takes them from there.
-// Nothing changes under the keyboard, in a part that is open, or while the page is not seen.
+// Refreshes the elements that have the attribute data-fresh, by fetching the page again and replacing them.
+// It skips elements that have the focus or are expanded, and does nothing while the page is hidden.
 const parts = document.querySelectorAll("[data-fresh]");
-const pause = 5000; // ms
+const interval = 5000; // ms
 
 if (parts.length > 0) {
 	const button = document.createElement("button");
@@ -11,20 +11,20 @@ if (parts.length > 0) {
 	document.querySelector("main").append(button);
 
 	let timer = 0;
-	const look = async () => {
+	const poll = async () => {
 		try {
 			if (!document.hidden) {
-				const answer = await fetch(location.href, { headers: { "Kserver-Live": "yes" } });
-				if (!answer.ok) throw new Error(answer.statusText);
-				const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+				const response = await fetch(location.href, { headers: { "Kserver-Live": "yes" } });
+				if (!response.ok) throw new Error(response.statusText);
+				const page = new DOMParser().parseFromString(await response.text(), "text/html");
 				for (const part of document.querySelectorAll("[data-fresh]")) {
 					const next = page.getElementById(part.id);
 					if (next && !part.contains(document.activeElement) && !part.querySelector("details[open]")) part.replaceWith(next);
 				}
 			}
-			if (timer) timer = setTimeout(look, pause);
+			if (timer) timer = setTimeout(poll, interval);
 		} catch {
-			stop("The console did not answer. Update this page");
+			stop("The console did not respond. Start auto-refresh");
 		}
 	};
 	const stop = (/** @type {string} */ text) => {
@@ -33,9 +33,9 @@ if (parts.length > 0) {
 		button.textContent = text;
 	};
 	const start = () => {
-		timer = setTimeout(look, pause);
-		button.textContent = "Stop updating this page";
+		timer = setTimeout(poll, interval);
+		button.textContent = "Stop auto-refresh";
 	};
-	button.addEventListener("click", () => timer ? stop("Update this page") : start());
+	button.addEventListener("click", () => timer ? stop("Start auto-refresh") : start());
 	start();
 }

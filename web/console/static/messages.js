@@ -1,8 +1,8 @@
-// Adds a button to a list of messages that shows new ones as they come. It asks for the same pages as the link to newer messages.
+// Adds a button that appends new messages to the list as they arrive, by polling the link to newer messages.
 const list = document.getElementById("messages");
 const first = list.dataset.live;
-const pause = 2000; // ms
-const most = 1000; // messages in the list
+const interval = 2000; // ms
+const maxMessages = 1000;
 
 if (first) {
 	const button = document.createElement("button");
@@ -16,13 +16,13 @@ if (first) {
 	const stop = (/** @type {string} */ why) => {
 		clearTimeout(timer);
 		timer = 0;
-		button.textContent = "Show new messages as they come";
+		button.textContent = "Show new messages as they arrive";
 		state.textContent = why;
 	};
-	const look = async () => {
+	const poll = async () => {
 		try {
-			const answer = await fetch(next, { headers: { "Kserver-Live": "yes" } });
-			const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+			const response = await fetch(next, { headers: { "Kserver-Live": "yes" } });
+			const page = new DOMParser().parseFromString(await response.text(), "text/html");
 			const more = page.getElementById("more");
 			if (!more) throw new Error("no list");
 			if (!timer) return; // stopped meanwhile
@@ -31,19 +31,19 @@ if (first) {
 				if (list.dataset.order === "old") list.append(message);
 				else list.prepend(message);
 			}
-			while (list.children.length > most) {
+			while (list.children.length > maxMessages) {
 				(list.dataset.order === "old" ? list.firstElementChild : list.lastElementChild).remove();
 			}
-			timer = setTimeout(look, pause);
+			timer = setTimeout(poll, interval);
 		} catch {
-			stop("The console did not answer.");
+			stop("The console did not respond.");
 		}
 	};
 	button.addEventListener("click", () => {
 		if (timer) return stop("");
 		button.textContent = "Stop";
 		state.textContent = "New messages appear in the list.";
-		timer = setTimeout(look, 0);
+		timer = setTimeout(poll, 0);
 	});
 	stop("");
 }
