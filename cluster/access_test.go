@@ -249,7 +249,7 @@ func (j *judge) allow(rights ...string) {
 	j.t.Helper()
 	all := acl.Filter{Resource: acl.AnyResource, Pattern: acl.AnyPattern, Operation: acl.AnyOperation, Permission: acl.AnyPermission}
 	done := make(chan struct{})
-	j.Node.control.controller.DeleteACLs(time.Minute, []acl.Filter{all}, func([]controller.DeletedACLs) { done <- struct{}{} })
+	j.Node.control.Controller().DeleteACLs(time.Minute, []acl.Filter{all}, func([]controller.DeletedACLs) { done <- struct{}{} })
 	<-done
 	var rules []acl.Rule
 	for _, right := range rights {
@@ -263,7 +263,7 @@ func (j *judge) allow(rights ...string) {
 		}
 		rules = append(rules, r)
 	}
-	j.Node.control.controller.CreateACLs(time.Minute, rules, func(errs []*protocol.Error) {
+	j.Node.control.Controller().CreateACLs(time.Minute, rules, func(errs []*protocol.Error) {
 		for i, err := range errs {
 			if err != nil {
 				j.t.Errorf("%v: %v", rules[i], err)

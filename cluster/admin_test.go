@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol"
 )
 
 func str(s string) *string { return &s }
@@ -213,7 +215,7 @@ func TestDeleteRecords(t *testing.T) {
 			t.Errorf("%s: %+v", d.Dir, p)
 		}
 		for topic := range d.Topics {
-			if topic == metadataTopic {
+			if topic == protocol.ClusterMetadataTopic {
 				t.Error("the metadata log is listed")
 			}
 		}

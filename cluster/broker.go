@@ -28,7 +28,8 @@ type Broker struct {
 	security  *transport.Security
 	front     *front.Front
 	endpoint  *metrics.Endpoint // nil without metrics.listeners
-	lag       *groupLag         // nil before Start
+	lag       *metrics.GroupLag // nil until the node has joined
+	sources   *metrics.Sources  // nil until the node has joined
 	readiness readiness
 }
 
@@ -51,7 +52,10 @@ func New(cfg Config) (_ *Broker, err error) {
 	if b.security, err = transport.OpenSecurity(cfg.Broker, cfg.Logger); err != nil {
 		return nil, err
 	}
-	if b.front, err = front.New(front.Config{Network: n, TLS: b.security.Server, MaxOpenFiles: cfg.Broker.Storage.MaxOpenFiles, Disks: b.diskLoad, Logger: cfg.Logger}); err != nil {
+	b.front, err = front.New(front.Config{
+		Network: n, TLS: b.security.Server, MaxOpenFiles: cfg.Broker.Storage.MaxOpenFiles, Disks: b.diskLoad, Logger: cfg.Logger,
+	})
+	if err != nil {
 		return nil, err
 	}
 	endpoints, controller, err := listen(b.front, n)
@@ -62,7 +66,8 @@ func New(cfg Config) (_ *Broker, err error) {
 		return nil, err
 	}
 	b.Node, err = NewNode(cfg, Environment{
-		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Connections: b.front.ClientConnections(), Configure: b.configureNetwork, CheckSecurity: b.security.Check, Warm: b.warm,
+		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Connections: b.front.ClientConnections(),
+		Configure: b.configureNetwork, CheckSecurity: b.security.Check, Warm: b.warm,
 		Peers: func(hooks transport.Hooks) peer.Client { return transport.NewPeers(cfg.Broker, b.security, hooks) },
 		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
 	})
@@ -80,6 +85,7 @@ func New(cfg Config) (_ *Broker, err error) {
 	if err := b.Join(until); err != nil {
 		return nil, err
 	}
+	b.composeMetrics()
 	return b, nil
 }
 
@@ -105,12 +111,12 @@ func listen(f *front.Front, n *configs.Network) (clients map[string]handlers.End
 
 // Start begins to accept connections.
 func (b *Broker) Start() error {
-	b.serveMetrics()
+	b.endpoint.Serve(b.sources)
 	if err := b.front.Start(); err != nil {
 		return err
 	}
 	b.readiness.phase.Store(accepting)
-	b.checkAddresses()
+	b.control.CheckAddresses()
 	return nil
 }
 
@@ -132,8 +138,8 @@ func (b *Broker) Backend() (name, reason string) {
 	return b.front.Backend()
 }
 
-// Stats returns the counters of the event loops.
-func (b *Broker) Stats() netio.Stats { return b.front.Stats() }
+// NetworkStats returns the counters of the event loops.
+func (b *Broker) NetworkStats() netio.Stats { return b.front.Stats() }
 
 // Stop shuts down gracefully. It hands leadership over to other nodes, stops accepting connections,
 // completes requests in flight until ctx ends, and closes the logs cleanly.
@@ -146,13 +152,26 @@ func (b *Broker) Stop(ctx context.Context) error {
 	return errors.Join(append(errs, b.Close())...)
 }
 
+// leave calls Leave and waits until it completes or ctx ends.
+func (b *Broker) leave(ctx context.Context) {
+	if ctx.Err() != nil {
+		return
+	}
+	left := make(chan struct{})
+	b.Leave(func() { close(left) })
+	select {
+	case <-left:
+	case <-ctx.Done():
+	}
+}
+
 // Close stops everything at once, from the listeners down to the logs, which
 // are closed cleanly.
 func (b *Broker) Close() error {
 	var errs []error
 	errs = append(errs, b.endpoint.Close())
 	if b.lag != nil {
-		b.lag.close()
+		b.lag.Close()
 	}
 	if b.front != nil {
 		errs = append(errs, b.front.Close())

@@ -23,7 +23,7 @@ func TestBrokerWithClusterActionCreatesTopics(t *testing.T) {
 	allowOnCluster(t, admin, []kadm.ACLOperation{kadm.OpClusterAction}, "User:ANONYMOUS")
 	awaitMetadata(t, c.nodes)
 	created := make(chan error, 1)
-	c.nodes[1].ensureTopic("__consumer_offsets", func(err error) { created <- err })
+	c.nodes[1].control.EnsureTopic("__consumer_offsets", func(err error) { created <- err })
 	if err := <-created; err != nil {
 		t.Errorf("the broker: %v", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 
 	"kserver/cluster/configs"
-	"kserver/cluster/control/controller"
 	"kserver/cluster/coordinator"
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/disks"
@@ -76,18 +75,4 @@ func (c *Config) groupConfig(storage coordinator.Storage, topics group.Topics, t
 		Streams: group.StreamsConfig{MaxSize: g.StreamsMaxSize},
 		Storage: storage, Topics: topics, Timer: timer, Logger: c.Logger,
 	}
-}
-
-// controllerConfig returns the configuration of the controller.
-func (c *Config) controllerConfig() controller.Config {
-	b := c.Broker
-	cfg := controller.Config{
-		NodeID: b.NodeID, NumPartitions: b.Topics.NumPartitions, ReplicationFactor: b.Topics.ReplicationFactor,
-		DisableDelete: !b.Topics.Delete, ValidateTopic: configs.ValidateTopic, SessionTimeout: b.Session.Timeout, Logger: c.Logger,
-		Tokens: controller.TokenConfig(b.Tokens), Dedicated: !b.Roles.Broker, ExtendSessions: !b.Session.TimeoutSet,
-	}
-	if b.Replication.RebalanceLeaders {
-		cfg.RebalanceInterval = b.Replication.RebalanceCheckInterval
-	}
-	return cfg
 }

@@ -6,13 +6,13 @@ import (
 )
 
 // configure applies the dynamic broker settings, except those of topics and groups.
-func (b *Node) configure(now *configs.Broker) {
-	if err := b.logs.SetCleanerConfig(now.Storage.Cleaner); err != nil {
-		b.logger.Warn("cleaner settings have no effect", "err", err) // unexpected: they were validated
+func (n *Node) configure(now *configs.Broker) {
+	if err := n.logs.SetCleanerConfig(now.Storage.Cleaner); err != nil {
+		n.logger.Warn("cleaner settings have no effect", "err", err) // unexpected: they were validated
 	}
-	b.logs.SetProducerIDExpiration(now.Storage.ProducerIDExpiration)
-	b.replicas.Configure(&now.Replication)
-	b.env.Configure(&now.Network)
+	n.logs.SetProducerIDExpiration(now.Storage.ProducerIDExpiration)
+	n.replicas.Configure(&now.Replication)
+	n.env.Configure(&now.Network)
 }
 
 // configureNetwork applies the dynamic settings of listeners and connections.

@@ -141,7 +141,7 @@ func TestDedicatedControllerJoins(t *testing.T) {
 	first, _ := startNode(t, 1, dedicated...)
 	second, _ := startNode(t, 2, append(dedicated,
 		"controller.quorum.bootstrap.servers", first.controllerAddress(), "controller.quorum.auto.join.enable", "true")...)
-	waitFor(t, "a second voter", func() bool { return len(second.controllers()) == 2 })
+	waitFor(t, "a second voter", func() bool { return len(second.control.Controllers()) == 2 })
 	if brokers := second.image().Brokers(); len(brokers) > 0 {
 		t.Errorf("%d brokers are registered", len(brokers))
 	}

@@ -1,6 +1,7 @@
 // Package cluster assembles a node from the other packages: the log manager, the replica manager,
-// the group, transaction and share coordinators, the metadata quorum and the controller. A node is
-// a broker, a controller or both (process.roles).
+// the group, transaction and share coordinators, the control plane and the metadata publisher. It
+// translates the configuration for each of them, connects them, and starts and stops them. Their
+// logic is in their own packages. A node is a broker, a controller or both (process.roles).
 //
 // Node holds everything except sockets, so that a simulation can run it with its own Environment.
 // Broker adds the listeners, TLS and the metrics endpoint.

@@ -50,7 +50,7 @@ func TestFormWithInitialSettings(t *testing.T) {
 			}
 			c.start(1, 2, 3)
 			for i, b := range c.nodes {
-				if got, users := len(b.control.quorum.Status().Voters), len(b.image().ScramCredentials()); got != voters || users != 3 {
+				if got, users := len(b.control.Quorum.Status().Voters), len(b.image().ScramCredentials()); got != voters || users != 3 {
 					t.Errorf("node %d has %d voters and %d users", i+1, got, users)
 				}
 			}
@@ -90,7 +90,7 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 				addVoter(t, c.nodes[0], c.nodes[id-1])
 			}
 			createOnNodes(t, c.nodes, client(t, c.nodes[1]), "t", 1, 2, nil)
-			lost := c.nodes[0].control.forming.self.Directory.String()
+			lost := c.nodes[0].control.Formation.Self().Directory.String()
 			c.stop(1)
 			c.set(1, "log.dirs", t.TempDir())
 
@@ -122,11 +122,11 @@ func TestOnlyProofStopsASingleNode(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "auto", t.TempDir(), growable...)
 	defer stopBroker(t, b)
-	self := b.control.forming.self
+	self, now := b.control.Formation.Self(), time.Now()
 	stops := func(edit func(*protocol.RaftMember)) bool {
 		listed := protocol.RaftMember{ID: self.ID, Directory: [16]byte{1}, Host: self.Host, Port: self.Port, Votes: true}
 		edit(&listed)
-		return b.isSecondCluster(&protocol.RaftMessagesRequest{From: 9, Members: []protocol.RaftMember{listed, {ID: 9}}})
+		return b.control.Formation.IsSecondCluster(&protocol.RaftMessagesRequest{From: 9, Members: []protocol.RaftMember{listed, {ID: 9}}}, now)
 	}
 	check := func(what string, want bool, edit func(*protocol.RaftMember)) {
 		if got := stops(edit); got != want {
@@ -137,7 +137,7 @@ func TestOnlyProofStopsASingleNode(t *testing.T) {
 	check("another id", false, func(m *protocol.RaftMember) { m.ID++ })
 	check("another address", false, func(m *protocol.RaftMember) { m.Host = "other" })
 	check("a list from settings", false, func(m *protocol.RaftMember) { m.Directory = [16]byte{} })
-	b.control.forming.founded.Store(time.Now().Add(-newClusterAge).UnixMilli())
+	now = now.Add(time.Hour)
 	check("an established node", false, func(*protocol.RaftMember) {})
 	check("a restored disk", true, func(m *protocol.RaftMember) { m.Directory = self.Directory })
 }
@@ -151,10 +151,10 @@ func TestSecondClusterOfSeveralStops(t *testing.T) {
 			c.setAll("controller.quorum.bootstrap.servers", strings.Join(servers[:listed], ","), "controller.quorum.election.timeout.ms", "300")
 			c.start(1, 2)
 			b := c.nodes[0]
-			self := b.control.forming.self
+			self, now := b.control.Formation.Self(), time.Now()
 			stops := func(directory [16]byte) bool {
 				member := protocol.RaftMember{ID: self.ID, Directory: directory, Host: self.Host, Port: self.Port, Votes: true}
-				return b.isSecondCluster(&protocol.RaftMessagesRequest{From: 9, Members: []protocol.RaftMember{member, {ID: 9}}})
+				return b.control.Formation.IsSecondCluster(&protocol.RaftMessagesRequest{From: 9, Members: []protocol.RaftMember{member, {ID: 9}}}, now)
 			}
 			if own, other := stops(self.Directory), stops([16]byte{1}); own || !other {
 				t.Errorf("a list of its own cluster stops the node: %t; one with its lost directory: %t", own, other)

@@ -37,7 +37,7 @@ func joinNodes(t *testing.T, first *Broker, n int, settings ...string) []*Broker
 // addVoter has a client give a controller a vote.
 func addVoter(t *testing.T, on, b *Broker) {
 	t.Helper()
-	self := b.control.quorum.Status()
+	self := b.control.Quorum.Status()
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	at := self.Followers[0]
 	for _, f := range self.Followers {
@@ -113,7 +113,7 @@ func TestGrow(t *testing.T) {
 	createTopic(t, client(t, first), "t", 3, nil)
 	nodes := joinNodes(t, first, 3)
 	for _, b := range nodes {
-		waitFor(t, "three voters", func() bool { return len(b.control.quorum.Status().Voters) == 3 })
+		waitFor(t, "three voters", func() bool { return len(b.control.Quorum.Status().Voters) == 3 })
 	}
 	replicateAll(t, nodes, 1)
 	stopBroker(t, first)

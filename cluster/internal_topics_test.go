@@ -21,7 +21,7 @@ func TestInternalTopicsReachTheirFactor(t *testing.T) {
 	first, _ := startNode(t, 1, append(common, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller)...)
 	ensure := func(name string) error {
 		done := make(chan error, 1)
-		first.ensureTopic(name, func(err error) { done <- err })
+		first.control.EnsureTopic(name, func(err error) { done <- err })
 		return <-done
 	}
 	for _, topic := range configs.InternalTopics {
@@ -40,7 +40,7 @@ func TestInternalTopicsReachTheirFactor(t *testing.T) {
 			image := first.image()
 			created, _ := image.Topic(topic.Name)
 			whole := func(p *metadata.Partition) bool { return len(p.ISR) == 3 && !p.Reassigning() }
-			return whole(created.Partitions[0]) && whole(created.Partitions[1]) && first.minISR(image, created) == 2
+			return whole(created.Partitions[0]) && whole(created.Partitions[1]) && first.control.MinISR(created) == 2
 		})
 	}
 }

@@ -26,7 +26,7 @@ func TestSeparateMetadataDir(t *testing.T) {
 
 	b = serveOn(t, fault, "/data", "metadata.log.dir", "/meta")
 	for _, l := range b.logs.Logs() {
-		if tp := l.TopicPartition(); (tp.Topic == metadataTopic) != (l.Dir() == "/meta") {
+		if tp := l.TopicPartition(); (tp.Topic == protocol.ClusterMetadataTopic) != (l.Dir() == "/meta") {
 			t.Errorf("%s is in %s", tp, l.Dir())
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"kserver/engine"
+	"kserver/protocol"
 )
 
 // frequentSnapshots has a node cut its metadata log behind every few topics.
@@ -14,7 +15,7 @@ var frequentSnapshots = append([]string{
 
 // metadataStart is the first offset of a node's metadata log.
 func (b *Broker) metadataStart() int64 {
-	log, ok := b.logs.Log(engine.TopicPartition{Topic: metadataTopic})
+	log, ok := b.logs.Log(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic})
 	if !ok {
 		return -1
 	}

@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
 	"kserver/cluster/transport"
@@ -22,6 +23,9 @@ import (
 	"kserver/internal/slowtest"
 	"kserver/protocol"
 )
+
+// image returns the published metadata.
+func (n *Node) image() *metadata.MetadataImage { return n.control.Image() }
 
 // TestNodesWithoutSockets: nodes of one process form a cluster over a network in memory.
 func TestNodesWithoutSockets(t *testing.T) {

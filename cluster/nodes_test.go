@@ -159,7 +159,7 @@ func TestThreeNodes(t *testing.T) {
 func TestBrokerGone(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, "broker.session.timeout.ms", "3600000", "broker.heartbeat.interval.ms", "200")
-	controller := slices.IndexFunc(nodes, func(b *Broker) bool { return controlPlane{b.Node}.Leads() })
+	controller := slices.IndexFunc(nodes, func(b *Broker) bool { return b.control.Leads() })
 	if err := nodes[controller].Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -370,7 +370,7 @@ func (b *Broker) topic(t *testing.T, name string) *metadata.Topic {
 // metadataDir is the log directory of the metadata.
 func metadataDir(t *testing.T, b *Broker) string {
 	t.Helper()
-	log, ok := b.logs.Log(engine.TopicPartition{Topic: metadataTopic})
+	log, ok := b.logs.Log(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic})
 	if !ok {
 		t.Fatal("there is no metadata log")
 	}
@@ -530,28 +530,5 @@ func TestIdleConnectionsStartNoElection(t *testing.T) {
 	}
 	if after := epochOf(nodes[0]); after != before {
 		t.Errorf("the controllers went from epoch %d to %d", before, after)
-	}
-}
-
-// TestControllerReadsSettingsFromItsImage: a default counts from its record on, before this node has applied it.
-func TestControllerReadsSettingsFromItsImage(t *testing.T) {
-	t.Parallel()
-	cfg, err := configs.ParseBroker()
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := metadata.NewDelta(metadata.NewImage(""))
-	if err := d.ApplyAll([]metadata.Record{
-		&metadata.ConfigRecord{Resource: brokerResource(""), Name: "unclean.leader.election.enable", Value: new("true")},
-		&metadata.ConfigRecord{Resource: brokerResource(""), Name: "min.insync.replicas", Value: new("2")},
-	}); err != nil {
-		t.Fatal(err)
-	}
-	b, image := &Node{cfg: Config{Broker: cfg}, live: configs.NewLive(cfg)}, d.Image()
-	if topic := (&metadata.Topic{}); !b.uncleanElection(image, topic) || b.minISR(image, topic) != 2 {
-		t.Error("the defaults of the cluster are ignored")
-	}
-	if b.uncleanElection(image, &metadata.Topic{Configs: map[string]string{"unclean.leader.election.enable": "false"}}) {
-		t.Error("the topic's own setting is ignored")
 	}
 }

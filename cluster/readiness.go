@@ -23,13 +23,8 @@ type readiness struct {
 // conditions returns the readiness conditions. Any goroutine may call it at any time.
 func (r *readiness) conditions() []metrics.Condition {
 	dirs, membership := "the log directories are being opened", "the log directories come first"
-	if b := r.node.Load(); b != nil {
-		dirs, membership = disks.Unready(b.logs), "no controller was found yet"
-		if m := b.control.member.Load(); m != nil {
-			membership = m.Unready(b.cfg.Broker.Session.Timeout)
-		} else if !b.cfg.Broker.Roles.Broker {
-			membership = b.unreadyController()
-		}
+	if n := r.node.Load(); n != nil {
+		dirs, membership = disks.Unready(n.logs), n.control.Unready()
 	}
 	listeners := ""
 	switch r.phase.Load() {
@@ -38,5 +33,7 @@ func (r *readiness) conditions() []metrics.Condition {
 	case stopping:
 		listeners = "this broker stops"
 	}
-	return []metrics.Condition{{Name: "log-dirs", Problem: dirs}, {Name: "cluster", Problem: membership}, {Name: "listeners", Problem: listeners}}
+	return []metrics.Condition{
+		{Name: "log-dirs", Problem: dirs}, {Name: "cluster", Problem: membership}, {Name: "listeners", Problem: listeners},
+	}
 }

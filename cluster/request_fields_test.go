@@ -79,7 +79,7 @@ func TestRequestFieldsChangeAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
-	controller, cluster, epoch := &rawConn{socket, t}, s.logs.ClusterID(), s.quorumStatus().Epoch
+	controller, cluster, epoch := &rawConn{socket, t}, s.logs.ClusterID(), s.control.Quorum.Status().Epoch
 	expect := func(what string, got, want any) {
 		t.Helper()
 		if code, ok := got.(int16); ok {
@@ -140,7 +140,7 @@ func TestRequestFieldsChangeAnswers(t *testing.T) {
 		exchange[*kmsg.FetchSnapshotResponse](controller, 0, &kmsg.FetchSnapshotRequest{ClusterID: new("other")}).ErrorCode, protocol.InconsistentClusterID)
 	type piece = kmsg.FetchSnapshotRequestTopicPartition
 	snapshot := func(p piece) int16 {
-		req := &kmsg.FetchSnapshotRequest{Topics: []kmsg.FetchSnapshotRequestTopic{{Topic: metadataTopic, Partitions: []piece{p}}}}
+		req := &kmsg.FetchSnapshotRequest{Topics: []kmsg.FetchSnapshotRequestTopic{{Topic: protocol.ClusterMetadataTopic, Partitions: []piece{p}}}}
 		return exchange[*kmsg.FetchSnapshotResponse](controller, 0, req).Topics[0].Partitions[0].ErrorCode
 	}
 	expect("a snapshot of another partition", snapshot(piece{Partition: 1}), protocol.UnknownTopicOrPartition)

@@ -13,6 +13,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
+	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
 
@@ -34,7 +35,7 @@ func restartNode(t *testing.T, b *Broker) *Broker {
 // serves, and a broker that is fenced must have given away before what it led.
 func checkLeaders(t *testing.T, b *Broker) (fences int) {
 	t.Helper()
-	log, _ := b.logs.Log(engine.TopicPartition{Topic: metadataTopic})
+	log, _ := b.logs.Log(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic})
 	image := metadata.NewImage("")
 	err := log.Replay(log.LogEndOffset(), func(batch recordbatch.Batch) error {
 		c, err := metadata.DecodeBatch(batch)
@@ -99,7 +100,7 @@ func TestRollingRestart(t *testing.T) {
 		written <- n
 	}()
 	for i := range nodes {
-		led := slices.IndexFunc(nodes, func(b *Broker) bool { return controlPlane{b.Node}.Leads() }) == i
+		led := slices.IndexFunc(nodes, func(b *Broker) bool { return b.control.Leads() }) == i
 		longest.Store(0)
 		nodes[i] = restartNode(t, nodes[i])
 		waitFor(t, "all replicas in sync", func() bool {

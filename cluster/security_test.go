@@ -152,7 +152,7 @@ func TestAlterCertificate(t *testing.T) {
 	nodes := startNodes(t, 2, "listeners", "SSL://127.0.0.1:0", "listener.security.protocol.map", "SSL:SSL,CONTROLLER:PLAINTEXT",
 		"ssl.keystore.type", "PEM", "ssl.keystore.location", file("1.pem", "broker"),
 		"ssl.truststore.type", "PEM", "ssl.truststore.location", certificatestest.File(t, dir, "ca.pem", authority.Certificate))
-	b := nodes[slices.IndexFunc(nodes, func(b *Broker) bool { return !controlPlane{b.Node}.Leads() })] // it passes the request on
+	b := nodes[slices.IndexFunc(nodes, func(b *Broker) bool { return !b.control.Leads() })] // it passes the request on
 	admin := kadm.NewClient(client(t, b, certified(t, authority, authority.Issue(t, "client", nil))))
 	renewed := file("2.pem", "broker")
 	clientOnly := authority.Issue(t, "broker", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} }, "127.0.0.1")

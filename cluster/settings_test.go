@@ -55,7 +55,7 @@ func subjectWith(t *testing.T, settings string) *subject {
 
 func (s *subject) ensure(topic string) {
 	done := make(chan error, 1)
-	s.ensureTopic(topic, func(err error) { done <- err })
+	s.control.EnsureTopic(topic, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		s.t.Fatal(err)
 	}

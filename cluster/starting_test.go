@@ -368,7 +368,7 @@ func TestTopicRecreatedWhileNodeIsDown(t *testing.T) {
 	c.start(1, 2, 3)
 	// A follower stops: the leader goes on to send it heartbeats with the commit index that it had.
 	leader := 0
-	waitFor(t, "a leader", func() bool { leader = int(c.nodes[0].quorumStatus().Leader); return leader > 0 })
+	waitFor(t, "a leader", func() bool { leader = int(c.nodes[0].control.Quorum.Status().Leader); return leader > 0 })
 	follower, up := leader%3+1, c.nodes[leader-1]
 	cl := client(t, up)
 	createOnNodes(t, c.nodes, cl, "t", 1, 3, nil)

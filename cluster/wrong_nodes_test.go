@@ -71,7 +71,7 @@ func startWrong(t *testing.T, settings ...string) *logText {
 }
 
 // epochOf is that of the controllers' leader.
-func epochOf(b *Broker) int32 { return b.control.quorum.Status().Epoch }
+func epochOf(b *Broker) int32 { return b.control.Quorum.Status().Epoch }
 
 // TestDuplicateNodeID: a node that has the id of another one is told so, and the others go on with the same leader.
 func TestDuplicateNodeID(t *testing.T) {
@@ -172,7 +172,7 @@ func TestOtherVoters(t *testing.T) {
 		if !log.has("controller.quorum.voters names other controllers than the cluster has") {
 			t.Error("the log does not say that the lists differ")
 		}
-		if s := b.control.quorum.Status(); len(s.Voters) != 3 || s.Voting {
+		if s := b.control.Quorum.Status(); len(s.Voters) != 3 || s.Voting {
 			t.Errorf("the new node knows the voters %v, and votes: %t", s.Voters, s.Voting)
 		}
 		stopBroker(t, b)
@@ -205,7 +205,12 @@ func TestControllerWithDiskOfAnotherCluster(t *testing.T) {
 		}
 	}()
 	waitFor(t, "the reason in the log", func() bool {
-		return closed(ended) || log.has("another controller is of another cluster") && log.has("nodes of another cluster take this one for theirs")
+		select {
+		case <-ended:
+			return true
+		default:
+		}
+		return log.has("another controller is of another cluster") && log.has("nodes of another cluster take this one for theirs")
 	})
 	giveUp()
 	<-ended

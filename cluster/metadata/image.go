@@ -165,6 +165,10 @@ type ConfigResource struct {
 	Name string
 }
 
+// BrokerResource returns the resource for the settings of the broker with the given id, or for the
+// defaults of all brokers if id is "".
+func BrokerResource(id string) ConfigResource { return ConfigResource{Type: ResourceBroker, Name: id} }
+
 // ResourceType is the type of a ConfigResource. The values are Kafka's.
 type ResourceType int8
 

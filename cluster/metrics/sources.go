@@ -39,6 +39,8 @@ type Sources struct {
 	MinISR func(*metadata.Topic) int
 	// ActiveController reports whether this node is the active controller.
 	ActiveController func() bool
+	// CertificatesExpire returns the earliest expiry of a listener certificate, or the zero time.
+	CertificatesExpire func() time.Time
 	// Space returns the free and total bytes of a log directory's file system.
 	Space func(dir string) (free, total int64, err error)
 

@@ -112,7 +112,7 @@ type thisNode struct{ *cluster.Broker }
 
 // Stats implements console.Node.
 func (w thisNode) Stats() console.Stats {
-	f := w.Broker.Figures()
+	f := w.Broker.Stats()
 	return console.Stats{
 		ID: f.ID, BytesIn: f.BytesIn, BytesOut: f.BytesOut, Records: f.Records, Requests: f.Requests, Processor: processorTime(), Produce: f.Produce, Commits: f.Commits,
 		Connections: f.Connections, Memory: residentMemory(), Saturated: f.Saturated, UnderMinISR: f.UnderMinISR, CertificatesExpire: f.CertificatesExpire,

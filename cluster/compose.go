@@ -1,0 +1,100 @@
+package cluster
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/api/handlers"
+	"kserver/cluster/control"
+	"kserver/cluster/control/membership"
+	"kserver/cluster/metadata"
+	"kserver/cluster/peer"
+	"kserver/cluster/publish"
+	"kserver/cluster/replica"
+	"kserver/cluster/transport"
+	"kserver/protocol"
+)
+
+// compose creates the control plane, the replica manager and the coordinators, and connects them.
+func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
+	n.peers = n.env.Peers(transport.Hooks{
+		ClusterID: n.logs.ClusterID, CarriesClusterID: control.CarriesClusterID,
+		Disconnected: func(to peer.Node, class string) { n.control.PeerDisconnected(to, class) },
+		OtherCluster: func(to peer.Node, clusterID string) { n.control.ReachedOtherCluster(to, clusterID) },
+	})
+	n.control = control.New(control.Config{
+		Broker: n.cfg.Broker, Live: n.live, InitialUsers: initialUsers,
+		Endpoints: n.advertised(), ControllerHost: n.env.Controller.Host, ControllerPort: n.env.Controller.Port,
+		Logs: n.logs, FS: n.cfg.fs(), Peers: n.peers, ServeEnvelope: n.serveEnvelope, Fail: n.fail,
+		MaxPending: n.env.Limits.ControllerQueue, FirstLeaderEpoch: n.env.Limits.FirstLeaderEpoch,
+		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
+	})
+	n.replicas = replica.NewManager(replica.Config{
+		NodeID: n.cfg.Broker.NodeID, Logs: n.logs, Logger: n.logger, Clock: n.env.Clock, Executor: n.env.Executor, Space: n.cfg.space,
+		Image: n.control.Image, Replication: n.cfg.Broker.Replication,
+		Peers: n.peers, Nodes: n.control.BrokerNode, BrokerEpoch: n.control.BrokerEpoch,
+		Alter: &membership.ISRs{Controller: n.control.ToController(), NodeID: n.cfg.Broker.NodeID, BrokerEpoch: n.control.BrokerEpoch},
+	})
+	if err := n.composeCoordinators(); err != nil {
+		return err
+	}
+	missingLog := n.cfg.metadataDir().Missing(n.logs)
+	if missingLog != nil && !n.cfg.Broker.JoinsCluster() {
+		return missingLog
+	}
+	if missingLog != nil {
+		n.logger.Warn("this node has partitions and no metadata log: it waits for a controller that has one; is a disk not mounted?",
+			"dir", n.cfg.Broker.Storage.AllDirs()[0])
+	}
+	n.cfg.metadataDir().UpdatePointers(n.logs, n.logger)
+	return n.control.Open(n.newPublisher(), missingLog)
+}
+
+// serveEnvelope handles a client request that this node forwarded before it became the active controller.
+func (n *Node) serveEnvelope(req *kmsg.EnvelopeRequest, done func(kmsg.Response)) {
+	n.requests.Serve(req, &handlers.Client{From: handlers.Controllers, Principal: protocol.Anonymous, Own: true}, done)
+}
+
+// advertised returns the endpoints that the broker registers with the controller.
+func (n *Node) advertised() (out []metadata.Endpoint) {
+	network := &n.cfg.Broker.Network
+	for _, a := range network.Advertised {
+		e := n.env.Endpoints[a.Name]
+		out = append(out, metadata.Endpoint{
+			Name: a.Name, Host: e.Host, Port: uint16(e.Port), SecurityProtocol: int16(network.Security[a.Name].Protocol),
+		})
+	}
+	return out
+}
+
+// newPublisher creates the publisher that applies metadata changes to the components of this node.
+func (n *Node) newPublisher() *publish.Publisher {
+	dirs := &membership.LogDirs{
+		Controller: n.control.ToController(), NodeID: n.cfg.Broker.NodeID, BrokerEpoch: n.control.BrokerEpoch, Clock: n.env.Clock,
+	}
+	return publish.New(publish.Config{
+		NodeID: n.cfg.Broker.NodeID, Broker: n.cfg.Broker.Roles.Broker, Live: n.live, Configure: n.configure,
+		Logs: n.logs, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates,
+		Quotas: n.quotas, Connections: n.env.Connections, Telemetry: n.telemetry,
+		BrokersChanged: n.control.BrokersChanged, AssignDir: dirs.Assign, Stored: n.control.StoredImage, Logger: n.logger,
+	})
+}
+
+// handlers is the handlers' view of the broker.
+func (n *Node) handlers() *handlers.Broker {
+	return &handlers.Broker{
+		Identity: handlers.Identity{Configs: n.cfg.Broker, Live: n.live, ClusterID: n.logs.ClusterID, Endpoints: n.env.Endpoints},
+		DataPlane: handlers.DataPlane{
+			Replicas: n.replicas, Sessions: n.replicas.NewSessionCache(n.cfg.Broker.Network.FetchSessions),
+			Shares: n.shares, TxnLink: n.txnLink,
+		},
+		Coordinators: handlers.Coordinators{Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates},
+		Metadata: handlers.Metadata{
+			Image: n.control.Image, Quorum: n.control.Quorum.Status, Control: n.control, Controller: n.control.Controller(),
+			EnsureTopic: n.control.EnsureTopic, NewProducerID: n.control.NewProducerID,
+		},
+		Security: handlers.Security{
+			Logins: n.logins, ACLs: n.control.Access.ACLs, Quotas: n.quotas, Audit: n.audit, CheckSecurity: n.env.CheckSecurity,
+		},
+		Workers: n.env.Do, Telemetry: n.telemetry, Logger: n.logger,
+	}
+}

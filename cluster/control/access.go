@@ -1,0 +1,182 @@
+package control
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/control/loader"
+	"kserver/cluster/control/quorum"
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+	"kserver/security/acl"
+)
+
+// Access selects the ACLs and SCRAM credentials that apply to a request.
+//
+// A controller accepts connections before it has the cluster metadata, because the metadata arrives
+// over them. Logins and ACLs therefore depend on the startup phase:
+//
+//	               SCRAM credentials     ACLs
+//	not current    the node's own log    none: only super users, as in Kafka
+//	current        committed metadata    committed metadata
+//	published      the published image   the published image
+//
+// RaftMessages is an exception. Kafka's followers pull the metadata log, while our leader pushes it
+// with this request. A node that is not current must authorize it by ACLs, or controllers that are
+// not super users could never form a quorum. The node uses the newest ACLs from its own log or from
+// the responses of other controllers, once the responses prove that it has missed none.
+type Access struct {
+	cfg    *Config
+	quorum *QuorumView
+	loader *loader.MetadataLoader
+	// stored has the ACLs and credentials of this node's own log. It is nil once the node is current.
+	stored atomic.Pointer[metadata.MetadataImage]
+	// learned holds the ACLs that other controllers sent while this node was not current.
+	learned learnedACLs
+	// loggedIn is set once another controller has responded, which proves that it accepts this
+	// node's credentials.
+	loggedIn atomic.Bool
+}
+
+func newAccess(cfg *Config, view *QuorumView, l *loader.MetadataLoader) *Access {
+	a := &Access{cfg: cfg, quorum: view, loader: l}
+	a.stored.Store(metadata.NewImage(""))
+	return a
+}
+
+// ACLs returns the ACLs for requests with an API key, nil while only super users may send them.
+func (a *Access) ACLs(key int16) *acl.Set {
+	image, current := a.image()
+	if current {
+		return image.ACLs()
+	}
+	if key != protocol.KeyRaftMessages {
+		return nil
+	}
+	return a.learned.newest(image, a.cfg.Broker.NodeID, a.quorum.expectedVoters())
+}
+
+// Credentials returns the image that has the SCRAM credentials.
+func (a *Access) Credentials() *metadata.MetadataImage {
+	image, _ := a.image()
+	return image
+}
+
+// OwnPasswordIsNewer reports whether the configured password of this node overrides the one in its
+// own log, which may have changed while the node was down. Another controller must have accepted it.
+func (a *Access) OwnPasswordIsNewer() bool {
+	return a.loggedIn.Load() && a.stored.Load() != nil
+}
+
+// image returns the image that logins and ACLs are taken from, and whether it is current.
+func (a *Access) image() (image *metadata.MetadataImage, current bool) {
+	if image = a.loader.Image(); image.Version >= 0 {
+		return image, true
+	}
+	if stored := a.stored.Load(); stored != nil {
+		return stored, false
+	}
+	return a.loader.Latest(), true
+}
+
+// metadataState returns how far this controller's metadata has come, for a node of the given
+// cluster. It returns nil if there is nothing to report.
+func (a *Access) metadataState(clusterID string) *protocol.MetadataState {
+	if known := a.cfg.Logs.ClusterID(); a.quorum.raft == nil || known != "" && clusterID != "" && clusterID != known {
+		return nil
+	}
+	image, current := a.image()
+	if !current && !guardsControllerListeners(a.cfg.Broker) { // the log has not been read
+		return nil
+	}
+	return &protocol.MetadataState{Offset: image.Version, Current: current}
+}
+
+// clusterACLs encodes this node's ACLs for the cluster resource for another controller. It returns nil if
+// the node has no metadata, or if they do not fit into one batch.
+func (a *Access) clusterACLs() []byte {
+	image, _ := a.image()
+	if image.Version < 0 {
+		return nil
+	}
+	records := []metadata.Record{metadata.NoOpRecord{}} // a batch cannot be empty
+	for id, rule := range image.ACLs().All() {
+		if rule.Resource == acl.Cluster {
+			records = append(records, &metadata.AccessControlEntryRecord{ID: id, Rule: *rule})
+		}
+	}
+	if len(records) > metadata.MaxRecordsPerBatch {
+		return nil
+	}
+	batch, err := metadata.EncodeBatch(records, 0)
+	if err != nil {
+		return nil
+	}
+	return batch
+}
+
+// learnACLs records the ACLs in another controller's response to a request with Ask set.
+func (a *Access) learnACLs(from quorum.Member, resp *protocol.RaftMessagesResponse) {
+	if a.stored.Load() == nil {
+		return
+	}
+	state := resp.Metadata
+	if state == nil {
+		if resp.ErrorCode != 0 {
+			return
+		}
+		// An earlier release reports only whether it has metadata, which means at least the first record.
+		if state = (&protocol.MetadataState{Offset: -1}); resp.Holds {
+			state.Offset = 0
+		}
+	}
+	acls, err := decodeClusterACLs(resp.ClusterACLs)
+	if err != nil {
+		a.cfg.Logger.Warn("the ACLs of another controller cannot be read", "node", from.ID, "err", err)
+	}
+	a.learned.add(from.ID, *state, acls)
+}
+
+// decodeClusterACLs reads the result of clusterACLs. It returns nil for nil.
+func decodeClusterACLs(encoded []byte) (*acl.Set, error) {
+	if encoded == nil {
+		return nil, nil
+	}
+	batch, _, err := recordbatch.Next(encoded)
+	if err != nil {
+		return nil, err
+	}
+	decoded, err := metadata.DecodeBatch(batch)
+	if err != nil {
+		return nil, err
+	}
+	var acls acl.Set
+	for _, r := range decoded.Records {
+		if entry, ok := r.(*metadata.AccessControlEntryRecord); ok {
+			acls = acls.With(entry.ID, entry.Rule)
+		}
+	}
+	return &acls, nil
+}
+
+// storedImage returns the image built from a controller's own log, including uncommitted records.
+func storedImage(q *quorum.Quorum) (*metadata.MetadataImage, error) {
+	d := metadata.NewDelta(metadata.NewImage(""))
+	var failed error
+	err := q.Stored(func(snapshot *metadata.MetadataImage) { d = metadata.NewDelta(snapshot) }, func(batch metadata.Committed) {
+		if failed == nil {
+			_, failed = d.Replay(batch) // the loader reports the records that are skipped
+		}
+	})
+	return d.Image(), cmp.Or(err, failed)
+}
+
+// guardsControllerListeners reports whether a controller listener needs ACLs or credentials. If
+// none does, startup need not read them from the metadata log.
+func guardsControllerListeners(b *configs.Broker) bool {
+	return b.Authorizer != nil ||
+		slices.ContainsFunc(b.Network.Controller, func(l configs.Listener) bool { return b.Network.Security[l.Name].SASL != nil })
+}

@@ -1,0 +1,56 @@
+package control
+
+import (
+	"kserver/cluster/control/loader"
+	"kserver/cluster/peer"
+)
+
+// failureDetector probes a broker as soon as there is a sign that it may be down.
+type failureDetector struct {
+	cfg     *Config
+	loader  *loader.MetadataLoader
+	address func(broker int32) (peer.Node, bool)
+	// unreachable tells this node's controller that a broker refuses connections.
+	unreachable func(broker int32, epoch int64)
+	suspects    suspects
+}
+
+// PeerDisconnected is called when another node closes a connection from this node. It checks at
+// once whether that node is down.
+//
+// A closed connection says nothing about the quorum leader. Voters respond on the leader's
+// connections, so their own connections to it are idle, and it closes them after
+// connections.max.idle.ms.
+func (p *Plane) PeerDisconnected(to peer.Node, class string) {
+	if class == probeClass {
+		return // probe handles its own failures
+	}
+	if p.cfg.Broker.Roles.Broker && p.detector.suspects.add(to.ID) {
+		p.detector.probe(to.ID)
+	}
+	if q := p.Quorum.raft; q != nil && class == raftClass && to.ID != q.Status().Leader {
+		q.Disconnected(to.ID)
+	}
+}
+
+// probeAll probes every unfenced broker.
+func (d *failureDetector) probeAll() {
+	for _, other := range d.loader.Image().Brokers() {
+		if !other.Fenced {
+			d.probe(other.ID)
+		}
+	}
+}
+
+// probe checks whether a broker is alive. If it is down, the controller need not wait for its
+// session to expire. A dedicated controller does wait: as in Kafka, it has no inter-broker listener
+// and never connects to brokers.
+func (d *failureDetector) probe(id int32) {
+	if !d.cfg.Broker.Roles.Broker {
+		return
+	}
+	broker, registered := d.loader.Image().Broker(id) // first, so that the address is not older than the epoch
+	if node, ok := d.address(id); ok && registered && id != d.cfg.Broker.NodeID {
+		probe(d.cfg.Peers, d.cfg.Clock, node, func() { d.suspects.remove(id) }, func() { d.unreachable(id, broker.Epoch) })
+	}
+}

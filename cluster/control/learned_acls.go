@@ -1,0 +1,81 @@
+package control
+
+import (
+	"sync"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/peer"
+	"kserver/protocol"
+	"kserver/security/acl"
+)
+
+// learnedACLs is what a starting controller knows about the ACLs of the other controllers.
+type learnedACLs struct {
+	mu sync.Mutex
+	// acls are the newest ACLs for the cluster resource received from another controller, or nil.
+	// offset is the metadata offset that they reflect.
+	acls   *acl.Set
+	offset int64
+	// states holds the last response of each controller, by node id.
+	states map[int32]protocol.MetadataState
+	// complete is set when no ACL can have been missed. It stays set while the other controllers'
+	// logs grow.
+	complete bool
+}
+
+// newest returns the newer of the learned ACLs and those in own, the image of this node's log. It
+// returns nil while the cluster may have committed later ones.
+func (l *learnedACLs) newest(own *metadata.MetadataImage, self int32, voters []peer.Node) *acl.Set {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	acls, offset := own.ACLs(), own.Version
+	if l.acls != nil && l.offset > offset {
+		acls, offset = l.acls, l.offset
+	}
+	l.setState(self, protocol.MetadataState{Offset: own.Version})
+	if l.complete = l.complete || l.coveredBy(offset, voters); !l.complete {
+		return nil
+	}
+	return acls
+}
+
+// coveredBy reports whether the metadata up to offset contains everything committed before this
+// start. That is so if it is as new as the metadata of a current controller, of all voters, or of
+// half of the voters, since a half overlaps every majority. A voter with an empty log does not
+// count towards the half: it may have lost its disk.
+func (l *learnedACLs) coveredBy(offset int64, voters []peer.Node) bool {
+	for _, s := range l.states {
+		if s.Current && s.Offset <= offset {
+			return true
+		}
+	}
+	covered, empty := 0, 0
+	for _, v := range voters {
+		switch s, responded := l.states[v.ID]; {
+		case !responded || s.Offset > offset:
+		case s.Offset < 0:
+			empty++
+		default:
+			covered++
+		}
+	}
+	return len(voters) > 0 && (2*covered >= len(voters) || covered+empty == len(voters))
+}
+
+// setState is called with mu held.
+func (l *learnedACLs) setState(node int32, s protocol.MetadataState) {
+	if l.states == nil {
+		l.states = map[int32]protocol.MetadataState{}
+	}
+	l.states[node] = s
+}
+
+// add records the response of a controller. acls is nil if the response has none.
+func (l *learnedACLs) add(node int32, s protocol.MetadataState, acls *acl.Set) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.setState(node, s)
+	if acls != nil && (l.acls == nil || s.Offset > l.offset) {
+		l.acls, l.offset = acls, s.Offset
+	}
+}

@@ -1,0 +1,118 @@
+package control
+
+import (
+	"errors"
+	"slices"
+
+	"kserver/cluster/control/membership"
+	"kserver/cluster/metadata"
+)
+
+// newMember checks the log directories against the metadata and creates the Member that registers
+// this broker and its directories.
+func (p *Plane) newMember() (*membership.Member, error) {
+	image := p.loader.Latest()
+	if err := errors.Join(p.cfg.checkClusterID(image.ClusterID), p.checkFeatures(image)); err != nil {
+		return nil, err
+	}
+	plan, err := p.publisher.CheckLogDirs(image)
+	if err != nil {
+		return nil, err
+	}
+	incarnation, err := metadata.NewUUID(p.cfg.Random)
+	if err != nil {
+		return nil, err
+	}
+	p.skew.incarnation = incarnation
+	toController := *p.toController
+	toController.Active = p.Stalls.heartbeatController
+	cfg := membership.Config{
+		NodeID: p.cfg.Broker.NodeID, Incarnation: incarnation, Endpoints: p.cfg.Endpoints, ClusterID: p.cfg.Logs.ClusterID,
+		Losses: p.publisher.Losses, TrackedEpoch: p.cfg.Logs.TrackedBrokerEpoch(), LossesReported: p.cfg.Logs.SetBrokerEpoch,
+		OfflineDirs: p.offlineDirs, WantFence: p.disksFull, Stalled: p.Stalls.shouldYieldLeadership,
+		Declared:   declaredReplication(p.cfg.Broker),
+		Controller: &toController,
+		Published:  func() int64 { return p.Image().Version },
+		AwaitTopic: p.loader.AwaitTopic,
+		// An image that contains this registration has everything committed before this start.
+		Registered: func(epoch int64) {
+			p.loader.OpenAt(epoch)
+			p.loader.Await(epoch, func(error) { p.member.Load().Beat() })
+		},
+		Serving:           func() { close(p.serving) },
+		Alone:             p.onlyNode,
+		HeartbeatInterval: p.cfg.Broker.Session.HeartbeatInterval,
+		Clock:             p.cfg.Clock, Logger: p.cfg.Logger,
+	}
+	if p.cfg.Broker.Rack != "" {
+		cfg.Rack = &p.cfg.Broker.Rack
+	}
+	cfg.LogDirs, cfg.MissingDirs, cfg.BeginAnew = plan.Register, plan.MissingDirs, len(plan.Recreate) > 0
+	if _, known := image.Broker(cfg.NodeID); known && len(image.Brokers()) == 1 && p.cfg.Logs.CrashedUnsynced() {
+		cfg.BeginAnew = true // a sole broker is not fenced when it registers, and would lead in its old epochs
+	}
+	if cfg.PreviousEpoch = -1; len(plan.MissingDirs)+len(plan.Recreate) == 0 {
+		cfg.PreviousEpoch = p.cfg.Logs.PreviousBrokerEpoch()
+	}
+	return membership.New(cfg), nil
+}
+
+// onlyNode reports whether the cluster has no other controller and no other broker.
+func (p *Plane) onlyNode() bool {
+	other := func(o *metadata.Broker) bool { return o.ID != p.cfg.Broker.NodeID }
+	return p.Quorum.soleVoter() && !slices.ContainsFunc(p.Image().Brokers(), other)
+}
+
+// offlineDirs returns the ids of the log directories that are offline.
+func (p *Plane) offlineDirs() (out []metadata.UUID) {
+	for _, d := range p.cfg.Logs.PartitionDirs() {
+		if d.Err != nil {
+			out = append(out, metadata.UUID(d.ID))
+		}
+	}
+	return out
+}
+
+// disksFull reports whether every log directory is full or offline while another broker is
+// unfenced. Other brokers should then lead until space is free again.
+func (p *Plane) disksFull() bool {
+	for _, d := range p.cfg.Logs.PartitionDirs() {
+		if d.Err == nil && !d.Full {
+			return false
+		}
+	}
+	return replaceable(p.Image(), p.cfg.Broker.NodeID)
+}
+
+// BrokerEpoch returns the epoch of this broker's registration, or -1 before the first.
+func (p *Plane) BrokerEpoch() int64 {
+	if m := p.member.Load(); m != nil {
+		return m.Epoch()
+	}
+	if own, ok := p.Image().Broker(p.cfg.Broker.NodeID); ok && !p.cfg.Broker.Roles.Broker { // see publish.Publisher.releaseReplicas
+		return own.Epoch
+	}
+	return -1
+}
+
+// NewProducerID allocates an unused producer id. It may be called once the broker is serving.
+func (p *Plane) NewProducerID(done func(int64, error)) { p.member.Load().NewProducerID(done) }
+
+// Heartbeat sends a heartbeat now, if this node has joined its cluster as a broker.
+func (p *Plane) Heartbeat() {
+	if m := p.member.Load(); m != nil {
+		m.Beat()
+	}
+}
+
+// BrokersChanged is called while an image with changed broker registrations is published. It sends
+// a heartbeat afterwards in two cases: the controller waits until all brokers have seen a controlled
+// shutdown, and a sole voter must resume its heartbeats when another broker joins.
+func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
+	shuttingDown := func(b *metadata.Broker) bool {
+		return b.InControlledShutdown && !b.Fenced && b.ID != p.cfg.Broker.NodeID
+	}
+	if slices.ContainsFunc(image.Brokers(), shuttingDown) || p.Quorum.soleVoter() {
+		p.loader.Await(image.Version, func(error) { p.Heartbeat() })
+	}
+}

@@ -1,0 +1,82 @@
+package control
+
+import (
+	"context"
+	"math"
+	"path/filepath"
+
+	"kserver/cluster/control/quorum"
+	"kserver/engine"
+)
+
+// metadataLog adapts the engine log of __cluster_metadata-0 to quorum.Log.
+type metadataLog struct{ log *engine.Log }
+
+// Start implements quorum.Log.
+func (m metadataLog) Start() int64 { return m.log.LogStartOffset() }
+
+// Size implements quorum.Log.
+func (m metadataLog) Size() int64 { return m.log.Size() }
+
+// DropBefore implements quorum.Log.
+func (m metadataLog) DropBefore(offset int64) error {
+	m.log.UpdateHighWatermark(offset)
+	return m.log.SetLogStartOffset(offset)
+}
+
+// BeginAnew implements quorum.Log.
+func (m metadataLog) BeginAnew(offset int64) error { return m.log.BeginAnew(offset) }
+
+// End implements quorum.Log.
+func (m metadataLog) End() int64 { return m.log.LogEndOffset() }
+
+// Append implements quorum.Log.
+func (m metadataLog) Append(batches []byte) error {
+	info, err := m.log.AppendAsFollower(batches, math.MaxInt32)
+	if err != nil {
+		return err
+	}
+	return m.log.WaitDurable(context.Background(), info.LastOffset+1)
+}
+
+// Truncate implements quorum.Log.
+func (m metadataLog) Truncate(offset int64) error { return m.log.TruncateTo(offset) }
+
+// Read implements quorum.Log.
+func (m metadataLog) Read(offset int64, maxBytes int) ([]byte, error) {
+	return m.log.ReadBatches(offset, maxBytes)
+}
+
+// observedLog adapts the engine log of __cluster_metadata-0 to observer.Log.
+type observedLog struct{ metadataLog }
+
+// Append implements observer.Log. It does not wait for a flush, because the controllers have the records.
+func (m observedLog) Append(batches []byte, epoch int32) error {
+	_, err := m.log.AppendAsFollower(batches, epoch)
+	return err
+}
+
+// DropBefore implements observer.Log. The start of the log must not pass its durable end.
+func (m observedLog) DropBefore(offset int64) error {
+	if err := m.log.WaitDurable(context.Background(), offset); err != nil {
+		return err
+	}
+	return m.metadataLog.DropBefore(offset)
+}
+
+// LatestEpoch implements observer.Log.
+func (m observedLog) LatestEpoch() int32 { return m.log.LatestEpoch() }
+
+// EndOffsetForEpoch implements observer.Log.
+func (m observedLog) EndOffsetForEpoch(epoch int32) (found int32, end int64) {
+	return m.log.EndOffsetForEpoch(epoch, -1)
+}
+
+// metadataLogDir returns the directory that holds the metadata log and its snapshots.
+func metadataLogDir(log *engine.Log) string {
+	return filepath.Join(log.Dir(), log.TopicPartition().String())
+}
+
+// quorumPath returns the path of the quorum state file, which stores this node's vote beside the
+// metadata log.
+func quorumPath(log *engine.Log) string { return filepath.Join(log.Dir(), quorum.StateFile) }

@@ -1,0 +1,129 @@
+package control
+
+import (
+	"slices"
+
+	"kserver/cluster/control/observer"
+	"kserver/cluster/control/quorum"
+	"kserver/cluster/peer"
+)
+
+// QuorumView is what this node knows about the metadata quorum, as a member or as an observer.
+type QuorumView struct {
+	cfg      *Config
+	raft     *quorum.Quorum     // nil on a broker-only node
+	source   *observer.Source   // serves the metadata log to observers; nil on a broker-only node
+	observer *observer.Observer // nil on a controller
+}
+
+// Status returns this node's view of the quorum.
+func (q *QuorumView) Status() quorum.Status {
+	if q.raft != nil {
+		s := q.raft.Status()
+		for _, f := range q.source.Followers() {
+			s.Followers = append(s.Followers, quorum.MemberStatus{
+				Member: quorum.Member{ID: f.ID, Directory: f.Directory}, LogEnd: f.End, Heard: f.Fetched, CaughtUp: f.CaughtUp,
+			})
+		}
+		return s
+	}
+	s := q.observer.Status()
+	out := quorum.Status{Leader: quorum.NoLeader, Epoch: s.Epoch, Committed: s.Committed, LogEnd: s.Committed}
+	if s.Known {
+		out.Leader = s.Leader.ID
+	}
+	return out
+}
+
+// activeController finds the controller that leads the quorum.
+func (q *QuorumView) activeController() (node peer.Node, here, ok bool) {
+	if o := q.observer; o != nil {
+		s := o.Status()
+		return s.Leader, false, s.Known
+	}
+	leader := q.raft.Status().Leader
+	if leader == q.cfg.Broker.NodeID {
+		return node, true, true
+	}
+	node, ok = q.voter(leader)
+	return node, false, ok
+}
+
+// voters returns the voters that this node knows.
+func (q *QuorumView) voters() (out []peer.Node) {
+	if q.raft != nil {
+		for _, v := range q.raft.Status().Voters {
+			out = append(out, q.cfg.controllerNode(v.ID, v.Host, v.Port))
+		}
+		return out
+	}
+	for _, v := range q.cfg.Broker.Quorum.Voters {
+		out = append(out, q.cfg.controllerNode(v.ID, v.Host, v.Port))
+	}
+	return out
+}
+
+// expectedVoters returns the voters or, while none are known, the nodes with which this node would
+// form a cluster.
+func (q *QuorumView) expectedVoters() []peer.Node {
+	voters, settings := q.voters(), &q.cfg.Broker.Quorum
+	if len(voters) > 0 || settings.Own.Host == "" {
+		return voters
+	}
+	for i := range settings.Others {
+		voters = append(voters, peer.Node{ID: int32(-1 - i)})
+	}
+	return append(voters, peer.Node{ID: q.cfg.Broker.NodeID})
+}
+
+// voter returns the address of the voter with the given id.
+func (q *QuorumView) voter(id int32) (peer.Node, bool) {
+	all := q.voters()
+	if i := slices.IndexFunc(all, func(n peer.Node) bool { return n.ID == id }); i >= 0 {
+		return all[i], true
+	}
+	return peer.Node{}, false
+}
+
+// soleVoter reports whether this node is the only voter.
+func (q *QuorumView) soleVoter() bool {
+	if q.raft == nil {
+		return false
+	}
+	s := q.raft.Status()
+	return s.Voting && len(s.Voters) == 1
+}
+
+// isMember reports whether a node is a quorum member, voting or not.
+func (q *QuorumView) isMember(id int32) bool {
+	s := q.raft.Status()
+	return slices.ContainsFunc(slices.Concat(s.Voters, s.Followers), func(m quorum.MemberStatus) bool { return m.ID == id })
+}
+
+// leadership returns the quorum leader and epoch that this controller reports to observers.
+func (q *QuorumView) leadership() observer.Leadership {
+	s := q.raft.Status()
+	return observer.Leadership{Leader: s.Leader, Here: s.Active, Epoch: s.Epoch}
+}
+
+// handOver transfers the quorum leadership to another voter, if this node has it, and then calls done.
+func (q *QuorumView) handOver(done func()) {
+	if q.raft == nil {
+		done()
+		return
+	}
+	q.raft.HandOver(done)
+}
+
+// metadataSource is where committed metadata comes from: the quorum, or an observer of it.
+type metadataSource interface {
+	Start()
+	Close(done func())
+}
+
+func (q *QuorumView) metadata() metadataSource {
+	if q.observer != nil {
+		return q.observer
+	}
+	return q.raft
+}

@@ -1,0 +1,49 @@
+package control
+
+import (
+	"testing"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+)
+
+// TestControllerReadsTopicsAsBrokersDo: a topic's settings decide elections by the value that its brokers take them for.
+func TestControllerReadsTopicsAsBrokersDo(t *testing.T) {
+	cfg, err := configs.ParseBroker()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, image := topicSettings{cfg}, metadata.NewImage("")
+	topic := &metadata.Topic{Configs: map[string]string{"min.insync.replicas": " 2 ", "unclean.leader.election.enable": "TRUE"}}
+	if resolved, ignored := configs.ResolveStored(cfg, topic.Configs); len(ignored) > 0 || s.minISR(image, topic) != resolved.MinInsyncReplicas {
+		t.Errorf("min.insync.replicas is %d, for brokers %d, %v", s.minISR(image, topic), resolved.MinInsyncReplicas, ignored)
+	}
+	if !s.uncleanElection(image, topic) {
+		t.Error("unclean.leader.election.enable is off")
+	}
+	if topic.Configs = nil; s.minISR(image, topic) != 1 || s.uncleanElection(image, topic) {
+		t.Error("not the defaults of the cluster")
+	}
+}
+
+// TestControllerReadsSettingsFromItsImage: a default counts from its record on, before this node has applied it.
+func TestControllerReadsSettingsFromItsImage(t *testing.T) {
+	cfg, err := configs.ParseBroker()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := metadata.NewDelta(metadata.NewImage(""))
+	if err := d.ApplyAll([]metadata.Record{
+		&metadata.ConfigRecord{Resource: metadata.BrokerResource(""), Name: "unclean.leader.election.enable", Value: new("true")},
+		&metadata.ConfigRecord{Resource: metadata.BrokerResource(""), Name: "min.insync.replicas", Value: new("2")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	s, image := topicSettings{cfg}, d.Image()
+	if topic := (&metadata.Topic{}); !s.uncleanElection(image, topic) || s.minISR(image, topic) != 2 {
+		t.Error("the defaults of the cluster are ignored")
+	}
+	if s.uncleanElection(image, &metadata.Topic{Configs: map[string]string{"unclean.leader.election.enable": "false"}}) {
+		t.Error("the topic's own setting is ignored")
+	}
+}

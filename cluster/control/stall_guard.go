@@ -1,0 +1,86 @@
+package control
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"kserver/cluster/control/loader"
+	"kserver/cluster/metadata"
+	"kserver/cluster/peer"
+)
+
+// StallGuard gives up this node's leadership of partitions and of the quorum while a disk hangs
+// (engine.LogManager.Stalled). The event loops, the quorum and the metadata may all be blocked
+// then, so nothing here waits for them. The heartbeat reports the stall, using its own timers and
+// connections.
+type StallGuard struct {
+	cfg    *Config
+	quorum *QuorumView
+	loader *loader.MetadataLoader
+
+	handingOver atomic.Bool   // a handover of the quorum leadership is pending
+	attempts    atomic.Uint32 // counts heartbeat attempts, to rotate through the voters
+}
+
+// ResignController asks another voter to take over, if this node is the active controller. If
+// the quorum is blocked on the disk, the other voters elect a leader without being asked.
+func (g *StallGuard) ResignController() {
+	if _, here, _ := g.quorum.activeController(); here && g.handingOver.CompareAndSwap(false, true) {
+		g.quorum.handOver(func() { g.handingOver.Store(false) })
+	}
+}
+
+// longDiskWait returns the disk latency at which sessions are at risk: heartbeats may be half a
+// session apart.
+func (g *StallGuard) longDiskWait() time.Duration { return g.cfg.Broker.Session.Timeout / 3 }
+
+// appendsBlocked reports whether event loops may be blocked on a disk, and so read no heartbeats.
+func (g *StallGuard) appendsBlocked() bool {
+	appends, _ := g.cfg.Logs.DiskWait()
+	return appends >= g.longDiskWait()
+}
+
+// heartbeatController picks the controller for this broker's membership requests. A node that
+// cannot write does not learn of an election, so it tries the other voters in turn. It could be
+// fenced for missed heartbeats before the stall is confirmed. It therefore starts early if it
+// believes that it is the active controller, or if it knows of none because its blocked event loops
+// read no quorum messages.
+func (g *StallGuard) heartbeatController() (node peer.Node, here, ok bool) {
+	node, here, ok = g.quorum.activeController()
+	appends, commits := g.cfg.Logs.DiskWait()
+	doubtful := (here || !ok) && max(appends, commits) >= g.longDiskWait()
+	if !doubtful && !g.cfg.Logs.Stalled() {
+		return node, here, ok
+	}
+	others := slices.DeleteFunc(g.quorum.voters(), func(n peer.Node) bool { return n.ID == g.cfg.Broker.NodeID })
+	if len(others) == 0 {
+		return node, here, ok
+	}
+	return others[g.attempts.Add(1)%uint32(len(others))], false, true
+}
+
+// shouldYieldLeadership reports whether a disk hangs while another broker can take over.
+func (g *StallGuard) shouldYieldLeadership() bool {
+	return g.cfg.Logs.Stalled() && replaceable(g.loader.Image(), g.cfg.Broker.NodeID)
+}
+
+// Needed reports whether other nodes have failed to replace this node, as when their disks have
+// stalled too: this node is still the active controller, or a partition with a replica here rejects
+// writes with acks=all. Keeping a recovered disk out of service would then prolong the outage.
+func (g *StallGuard) Needed() bool {
+	if _, here, _ := g.quorum.activeController(); here {
+		return true
+	}
+	image := g.loader.Image()
+	for t := range image.Topics() {
+		minISR := topicSettings{g.cfg.Broker}.minISR(image, t)
+		for _, p := range t.Partitions {
+			unwritable := p.Leader == metadata.NoLeader || len(p.ISR) < min(minISR, len(p.Replicas))
+			if unwritable && slices.Contains(p.Replicas, g.cfg.Broker.NodeID) {
+				return true
+			}
+		}
+	}
+	return false
+}

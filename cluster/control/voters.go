@@ -1,0 +1,34 @@
+package control
+
+import "kserver/cluster/control/quorum"
+
+// ChangeControllers adds, removes or updates a quorum member through the active controller. done
+// receives the reason for a refusal, or err as in quorum.Quorum.Propose. It must not block.
+func (p *Plane) ChangeControllers(c quorum.Change, done func(refused, err error)) {
+	var refused error
+	p.controller.ChangeQuorum(func(epoch int32, offset int64, committed func(error)) {
+		p.Quorum.raft.Change(c, epoch, offset, func(why, err error) {
+			refused = why
+			committed(err)
+		})
+	}, func(err error) { done(refused, err) })
+}
+
+// suggestChange makes a membership change that the quorum itself proposes. If the change is
+// refused, the quorum proposes it again.
+func (p *Plane) suggestChange(c quorum.Change) {
+	p.ChangeControllers(c, func(refused, err error) {
+		if refused != nil || err != nil {
+			p.cfg.Logger.Debug("change of the controllers not made", "node", c.Member.ID, "refused", refused, "err", err)
+		}
+	})
+}
+
+// membersChanged handles a change of the quorum members. It resumes heartbeats, which a single node
+// does not send.
+func (p *Plane) membersChanged() {
+	if closed(p.current) { // skip the changes replayed at startup
+		p.checks.warnIfNoOtherController()
+	}
+	p.Heartbeat()
+}

@@ -1,0 +1,75 @@
+package backend
+
+import (
+	"kserver/cluster/replica"
+	"kserver/engine"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+)
+
+// Storage stores a coordinator's records in an internal topic, through the replica manager. It
+// implements coordinator.Storage.
+type Storage struct {
+	Replicas *replica.Manager
+	Topic    string
+}
+
+// waitDone calls a coordinator back when its batch is durable.
+type waitDone func(error)
+
+func (f waitDone) Reached(_ int32, err error) { f(err) }
+
+// Append implements coordinator.Storage.
+func (s *Storage) Append(partition, leaderEpoch int32, batch recordbatch.Batch, done func(error)) (int64, error) {
+	p, perr := s.Replicas.Partition(s.Topic, partition)
+	if perr != nil {
+		return 0, protocol.Errorf(protocol.NotLeaderOrFollower, "%s", perr.Text())
+	}
+	info, err := p.Append(batch, leaderEpoch, true, engine.AppendOptions{Origin: engine.OriginCoordinator})
+	if err != nil {
+		return 0, coordinatorError(err)
+	}
+	if already, err := p.WaitAppended(info, true, waitDone(done), 0); already || err != nil {
+		done(err)
+	}
+	return info.FirstOffset, nil
+}
+
+// coordinatorError maps an append error to the code that coordinators expect: a leader epoch
+// mismatch becomes NOT_LEADER_OR_FOLLOWER.
+func coordinatorError(err error) *protocol.Error {
+	e := replica.KafkaError(err)
+	if e.Code == protocol.FencedLeaderEpoch || e.Code == protocol.UnknownLeaderEpoch {
+		return protocol.Errorf(protocol.NotLeaderOrFollower, "%s", e.Text())
+	}
+	return e
+}
+
+// Replay implements coordinator.Storage.
+func (s *Storage) Replay(partition int32, fn func(recordbatch.Batch) error, committed func(error)) error {
+	p, perr := s.Replicas.Partition(s.Topic, partition)
+	if perr != nil {
+		return perr
+	}
+	if err := p.Activate(); err != nil {
+		return err
+	}
+	end := p.Log().LogEndOffset()
+	if err := p.Log().Replay(end, fn); err != nil {
+		return err
+	}
+	already, err := p.WaitCommitted(end, waitDone(committed), 0)
+	if already {
+		committed(nil)
+	}
+	return err
+}
+
+// MaxBatchBytes implements coordinator.Storage.
+func (s *Storage) MaxBatchBytes(partition int32) int {
+	p, err := s.Replicas.Partition(s.Topic, partition)
+	if err != nil {
+		return engine.DefaultLogConfig().MaxMessageBytes
+	}
+	return p.Log().Config().MaxMessageBytes
+}

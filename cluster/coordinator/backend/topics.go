@@ -1,0 +1,50 @@
+package backend
+
+import (
+	"iter"
+
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/metadata"
+)
+
+// TopicInfo describes a topic to the group coordinator.
+func TopicInfo(t *metadata.Topic) group.TopicInfo {
+	return group.TopicInfo{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions))}
+}
+
+// Topics lets the group coordinator resolve topics. It implements group.Topics.
+type Topics struct {
+	Image func() *metadata.MetadataImage
+}
+
+// TopicByName implements group.Topics.
+func (m Topics) TopicByName(name string) (group.TopicInfo, bool) {
+	t, ok := m.Image().Topic(name)
+	if !ok {
+		return group.TopicInfo{}, false
+	}
+	return TopicInfo(t), true
+}
+
+// TopicByID implements group.Topics.
+func (m Topics) TopicByID(id [16]byte) (group.TopicInfo, bool) {
+	t, ok := m.Image().TopicByID(id)
+	if !ok {
+		return group.TopicInfo{}, false
+	}
+	return TopicInfo(t), true
+}
+
+// TopicsFrom implements group.Topics.
+func (m Topics) TopicsFrom(name string) iter.Seq[group.TopicInfo] {
+	return func(yield func(group.TopicInfo) bool) {
+		for t := range m.Image().TopicsFrom(name) {
+			if !yield(TopicInfo(t)) {
+				return
+			}
+		}
+	}
+}
+
+// Version implements group.Topics.
+func (m Topics) Version() int64 { return m.Image().Version }

@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"io"
+
+	"kserver/cluster/api/handlers"
+	"kserver/cluster/api/quota"
+	"kserver/cluster/configs"
+	"kserver/cluster/peer"
+	"kserver/cluster/transport"
+	"kserver/internal/clock"
+	"kserver/internal/serial"
+	"kserver/pagecache"
+)
+
+// Environment holds the dependencies that a node gets from its process. A simulation passes its own.
+type Environment struct {
+	// Endpoints are the advertised addresses of the node, by listener name.
+	Endpoints map[string]handlers.Endpoint
+	// Controller is the address at which other controllers reach the node. A node listed in
+	// controller.quorum.voters does not need it.
+	Controller handlers.Endpoint
+	// Do schedules a function that may block. bytes is the memory that it is expected to use.
+	Do func(bytes int64, run func())
+	// Peers creates the client for requests to other nodes.
+	Peers func(transport.Hooks) peer.Client
+	// Connections receives the connection quotas for IP addresses. Configure applies all other
+	// dynamic network settings.
+	Connections *quota.Connections
+	Configure   func(*configs.Network)
+	// CheckSecurity validates new security settings of the listeners. Nil allows every change.
+	CheckSecurity func(map[string]configs.Security) error
+	// Warm loads records into the page cache ahead of consumers. Nil disables that.
+	Warm *pagecache.Warmer
+
+	Clock    clock.Clock
+	Executor func() serial.Executor
+	Random   io.Reader
+	// Disks runs the background work of the log directories and the coordinators. If it is nil,
+	// they use their own goroutines.
+	Disks serial.Executor
+	// Limits is zero outside of simulations.
+	Limits Limits
+}
+
+// Limits lets a simulation reach limits that are not configurable. A zero field keeps the default.
+type Limits struct {
+	// CoordinatorQueue is coordinator.Config.MaxWaiting of all coordinators.
+	CoordinatorQueue int
+	// ControllerQueue is controller.Config.MaxPending.
+	ControllerQueue int
+	// FirstLeaderEpoch is controller.Config.FirstLeaderEpoch.
+	FirstLeaderEpoch int32
+}

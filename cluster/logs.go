@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"fmt"
+
+	"kserver/cluster/adopt"
+	"kserver/engine"
+	"kserver/protocol"
+)
+
+// openLogs opens the log directories.
+func (n *Node) openLogs() (err error) {
+	cfg := n.cfg.engineConfig(n.env.Warm)
+	if n.cfg.Broker.Roles.Controller { // a broker-only node keeps a copy of the controllers' log, as in Kafka
+		if err := adopt.CheckStart(n.cfg.fs(), n.cfg.Broker.Storage.AllDirs()); err != nil {
+			return err
+		}
+	}
+	if err := n.cfg.metadataDir().Check(); err != nil {
+		return err
+	}
+	// An interval of 0 means continuous scrubbing here, but selects the default in the engine.
+	cfg.ScrubInterval = n.cfg.Broker.Scrub.Interval
+	if cfg.ScrubInterval == 0 {
+		cfg.ScrubInterval = 1
+	}
+	cfg.ScrubBytesPerSecond = float64(n.cfg.Broker.Scrub.BytesPerSecond)
+	cfg.Clock, cfg.Random, cfg.Background = n.env.Clock, n.env.Random, n.env.Disks
+	opened := make(chan struct{})
+	defer close(opened)
+	cfg.OnOffline = func(dir string, err error) {
+		<-opened
+		n.dirFailed(dir, err)
+	}
+	cfg.StallTimeout = n.cfg.Broker.Storage.StallTimeout
+	cfg.OnStalled = func() {
+		if n.composed.Load() {
+			n.control.Stalls.ResignController()
+		}
+	}
+	cfg.Needed = func() bool { return n.composed.Load() && n.control.Stalls.Needed() }
+	cfg.JoinsCluster = n.cfg.Broker.JoinsCluster()
+	n.failed = make(chan error, 1)
+	n.logs, err = engine.OpenLogManager(cfg)
+	return err
+}
+
+// dirFailed handles the failure of a log directory. As in Kafka, the broker stops if the directory
+// holds the metadata log or was the last one online. Otherwise only its partitions go offline.
+func (n *Node) dirFailed(dir string, err error) {
+	log, ok := n.logs.Log(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic})
+	fatal := ok && log.Dir() == dir
+	online := 0
+	for _, d := range n.logs.PartitionDirs() {
+		if d.Err == nil {
+			online++
+		}
+	}
+	if !fatal && online > 0 {
+		n.logger.Error("the partitions of a log directory are offline until the next start", "dir", dir, "online", online)
+		n.control.Heartbeat() // report the failure now, so that other brokers take over
+		return
+	}
+	n.fail(fmt.Errorf("the broker cannot go on without its log directory: %w", err))
+}

@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"context"
+	"runtime/debug"
+
+	"kserver/cluster/metrics"
+	"kserver/internal/lag"
+)
+
+// ErrMetricsListener is returned by New when an address in metrics.listeners cannot be bound.
+var ErrMetricsListener = metrics.ErrListener
+
+// openMetrics binds the addresses in metrics.listeners.
+func (b *Broker) openMetrics(cfg *Config) (err error) {
+	var addresses []string
+	for _, l := range cfg.Broker.Metrics.Listeners {
+		addresses = append(addresses, l.Addr())
+	}
+	b.endpoint, err = metrics.Open(addresses, b.readiness.conditions, cfg.Logger)
+	return err
+}
+
+// composeMetrics lists the components that the metrics endpoint and Stats read.
+func (b *Broker) composeMetrics() {
+	version := ""
+	if info, ok := debug.ReadBuildInfo(); ok {
+		version = info.Main.Version
+	}
+	b.lag = metrics.NewGroupLag(metrics.GroupLagConfig{
+		NodeID: b.cfg.Broker.NodeID, Groups: b.groups, Replicas: b.replicas, Image: b.control.Image,
+		Peers: b.peers, Nodes: b.control.BrokerNode, Now: b.env.Clock.Now,
+	})
+	h := b.requests
+	b.sources = &metrics.Sources{
+		NodeID: h.Configs.NodeID, ClusterID: h.ClusterID(), Version: version, Backend: b.Backend,
+		InputBudget: b.cfg.Broker.Network.RequestMemoryBytes,
+		Saturated:   b.front.Saturated,
+		Partitions:  b.cfg.Broker.Metrics.Partitions, GroupLag: b.GroupLag, Space: b.cfg.space,
+		MinISR: b.control.MinISR, ActiveController: b.control.Leads, CertificatesExpire: b.security.Expiry,
+		Network: b.front.Stats, Busy: b.front.Busy, LongestTurns: b.front.LongestTurns,
+		HandshakeFailures: b.front.HandshakeFailures, Closed: b.front.Closed, Logins: b.logins.Counts,
+		Requests: &h.Metrics, Replicas: b.replicas, Sessions: h.Sessions, Logs: b.logs, Warmer: b.warm,
+		Groups: b.groups, Transactions: b.txns, Shares: b.shares,
+		Controller: b.control.Controller(), Metadata: b.control.Loader(), Quotas: b.quotas, Telemetry: b.telemetry,
+	}
+}
+
+// Metrics returns the URLs of the metrics endpoint.
+func (b *Broker) Metrics() []string { return b.endpoint.URLs() }
+
+// Stats returns the current statistics. Any goroutine may call it.
+func (b *Broker) Stats() metrics.Stats { return b.sources.Stats() }
+
+// GroupLag computes the lag of the groups that this broker coordinates. It may be called between
+// Start and Stop.
+func (b *Broker) GroupLag(ctx context.Context) (lag.Report, error) { return b.lag.Read(ctx) }

@@ -1,0 +1,90 @@
+package publish
+
+import (
+	"slices"
+
+	"kserver/cluster/disks"
+	"kserver/cluster/metadata"
+	"kserver/engine"
+)
+
+// CheckLogDirs compares the metadata with the log directories, before this start changes either, and
+// returns the plan for the differences.
+func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, error) {
+	plan, err := disks.Compare(image, p.cfg.NodeID, disks.TakeInventory(p.cfg.Logs), p.cfg.Live.Current().Storage.LostDirs)
+	if err != nil {
+		return plan, err
+	}
+	if image.Version < 0 {
+		p.cfg.Logger.Info("a new cluster begins: the log directories are empty", "dirs", p.cfg.Live.Current().Storage.Dirs)
+	}
+	if len(plan.Offline) > 0 {
+		p.cfg.Logger.Error("partitions are offline: their log directory is not there or cannot be used. If it is gone for good, start with its id in lost.log.dirs",
+			"partitions", disks.Names(plan.Offline), "directory.id", plan.MissingDirs)
+		p.cfg.Logs.AssumeAway()
+	}
+	p.onLostDisk = make(map[engine.TopicPartition]bool)
+	for _, tp := range plan.Recreate {
+		p.onLostDisk[tp] = true
+		p.cfg.Logger.Warn("a partition begins anew: the log directory it was in is given up", "topic", tp.Topic, "partition", tp.Partition)
+	}
+	return plan, nil
+}
+
+// setStraysAside moves away the logs that are not replicas of this broker. The image must have the
+// registration of this start: an older one may lack a topic, or have one that was deleted and
+// created again under the same name.
+func (p *Publisher) setStraysAside(image *metadata.MetadataImage) error {
+	plan, err := disks.Compare(image, p.cfg.NodeID, disks.TakeInventory(p.cfg.Logs), p.cfg.Live.Current().Storage.LostDirs)
+	if err != nil {
+		return err
+	}
+	return p.cfg.Replicas.SetAside(append(plan.Strays, p.unidentified(image, plan.Strays)...))
+}
+
+// unidentified lists the logs, other than strays, that have records but no topic id and must not be
+// used. A power loss can leave a new log in that state, and its records may belong to a deleted
+// topic with the same name. They do if the topic is newer than the metadata that this node had on
+// disk. Otherwise the log is kept only if there is no leader to copy it from.
+func (p *Publisher) unidentified(image *metadata.MetadataImage, strays []engine.TopicPartition) (out []engine.TopicPartition) {
+	stored := p.cfg.Stored()
+	for _, l := range p.cfg.Logs.Logs() {
+		tp := l.TopicPartition()
+		t, ok := image.Topic(tp.Topic)
+		if _, identified := l.TopicID(); identified || !ok || int(tp.Partition) >= len(t.Partitions) || slices.Contains(strays, tp) {
+			continue
+		}
+		leader := t.Partitions[tp.Partition].Leader
+		_, known := stored.TopicByID(t.ID)
+		recreated := !known && stored.Version >= 0
+		if (recreated || leader != metadata.NoLeader && leader != p.cfg.NodeID) && l.Load() == nil && l.Err() == nil && l.Size() > 0 {
+			out = append(out, tp)
+		}
+	}
+	return out
+}
+
+// assignDirs reports the log directories of this broker's replicas to the controller, where the
+// metadata has a different directory or none. A broker with one log directory only corrects wrong
+// entries, so that the controller does not expect replicas on a disk that was replaced.
+func (p *Publisher) assignDirs(t *metadata.Topic) {
+	dirs := p.cfg.Logs.PartitionDirs()
+	ids := make(map[string]metadata.UUID, len(dirs))
+	for _, d := range dirs {
+		if d.Err == nil {
+			ids[d.Path] = metadata.UUID(d.ID)
+		}
+	}
+	for i, state := range t.Partitions {
+		at := slices.Index(state.Replicas, p.cfg.NodeID)
+		if at < 0 ||
+			len(dirs) == 1 && (state.Directories == nil || state.Directories[at].Reserved() && state.Directories[at] != metadata.DirectoryLost) {
+			continue
+		}
+		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil {
+			if id, online := ids[on.Log().Dir()]; online && (state.Directories == nil || state.Directories[at] != id) {
+				p.cfg.AssignDir(t.ID, int32(i), id)
+			}
+		}
+	}
+}

@@ -1,0 +1,163 @@
+package publish
+
+import (
+	"log/slog"
+	"slices"
+	"sync/atomic"
+
+	"kserver/cluster/api/quota"
+	"kserver/cluster/api/telemetry"
+	"kserver/cluster/configs"
+	"kserver/cluster/coordinator/backend"
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/coordinator/share/state"
+	"kserver/cluster/coordinator/txn"
+	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
+	"kserver/engine"
+)
+
+// Config holds the components that a Publisher updates. All fields are required.
+type Config struct {
+	NodeID int32
+	// Broker is false on a dedicated controller, which hosts no replicas and ignores those on its disks.
+	Broker bool
+	Live   *configs.Live
+	// Configure applies the dynamic broker settings, except those of topics and groups.
+	Configure func(*configs.Broker)
+
+	Logs         *engine.LogManager
+	Replicas     *replica.Manager
+	Groups       *group.Coordinator
+	Transactions *txn.Coordinator
+	ShareStates  *state.Coordinator
+	Quotas       *quota.Manager
+	Connections  *quota.Connections
+	Telemetry    *telemetry.Manager
+
+	// BrokersChanged is called when a broker registration changes, which may require a heartbeat.
+	BrokersChanged func(*metadata.MetadataImage)
+	// AssignDir tells the controller in which log directory this broker keeps a replica.
+	AssignDir func(topic [16]byte, partition int32, dir [16]byte)
+	// Stored returns the metadata that this node had on disk at startup.
+	Stored func() *metadata.MetadataImage
+	Logger *slog.Logger
+}
+
+// Publisher applies metadata changes to a node. It implements control.Publisher.
+type Publisher struct {
+	cfg Config
+	// coordinators are the state machines on internal topics, by topic.
+	coordinators map[string]shards
+	warnOfACLs   bool // there is no authorizer, and the warning about unenforced ACLs was not logged yet
+	started      bool // the first Publish, which carries the full image, has begun
+	// onLostDisk are the replicas that were in a log directory of lost.log.dirs.
+	onLostDisk map[engine.TopicPartition]bool
+	losses     atomic.Pointer[[]metadata.Loss] // see findLosses
+}
+
+// New returns a Publisher that has published nothing yet.
+func New(cfg Config) *Publisher {
+	return &Publisher{
+		cfg: cfg, warnOfACLs: cfg.Live.Current().Authorizer == nil,
+		coordinators: map[string]shards{group.TopicName: cfg.Groups, txn.TopicName: cfg.Transactions, state.TopicName: cfg.ShareStates},
+	}
+}
+
+// Publish applies a metadata change to this node.
+func (p *Publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) error {
+	if image.ClusterID != "" {
+		if err := p.cfg.Logs.SetClusterID(image.ClusterID); err != nil {
+			return err
+		}
+	}
+	reconfigured := p.applySettings(d, image)
+	if d.QuotasChanged() {
+		clients, addresses := p.enforcedQuotas(image)
+		p.cfg.Quotas.Update(clients)
+		p.cfg.Connections.SetAddressRates(addresses)
+	}
+	if n := image.ACLs().Len(); n > 0 && p.warnOfACLs {
+		p.warnOfACLs = false
+		p.cfg.Logger.Warn("the cluster has ACLs, and this broker does not enforce them: set authorizer.class.name", "acls", n)
+	}
+	if p.cfg.Broker {
+		return p.publishToBroker(d, image, reconfigured)
+	}
+	if !p.started {
+		p.started = true
+		p.releaseReplicas(image)
+	}
+	return nil
+}
+
+// publishToBroker applies the changes that concern only a broker. reconfigured is true if the
+// dynamic broker settings have changed.
+func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataImage, reconfigured bool) error {
+	first := !p.started
+	if first {
+		p.started = true
+		p.losses.Store(new(p.findLosses(image)))
+		if err := p.setStraysAside(image); err != nil {
+			return err
+		}
+	}
+	if reconfigured {
+		if err := p.reconfigureTopics(d, image); err != nil {
+			return err
+		}
+	}
+	if d.BrokersChanged() {
+		p.cfg.BrokersChanged(image)
+	}
+	if clientMetricsChanged(d) {
+		p.cfg.Telemetry.Update(p.subscriptions(image))
+	}
+	if d.BrokersChanged() {
+		p.cfg.Replicas.BrokersChanged(image)
+	}
+	var deleted []group.TopicInfo
+	for _, c := range d.Topics() {
+		if c.After != nil {
+			known := first || c.Before != nil && len(c.Before.Partitions) == len(c.After.Partitions)
+			if err := p.applyTopic(c.Before, c.After, known); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := p.cfg.Replicas.Remove(c.Before.ID); err != nil {
+			return err
+		}
+		p.unload(c.Before)
+		deleted = append(deleted, backend.TopicInfo(c.Before))
+	}
+	if first {
+		p.cfg.Logs.AllFound()
+	}
+	if len(deleted) > 0 {
+		p.cfg.Groups.TopicsDeleted(deleted)
+		p.cfg.ShareStates.TopicsDeleted(func(id [16]byte) bool {
+			return slices.ContainsFunc(deleted, func(t group.TopicInfo) bool { return t.ID == id })
+		})
+	}
+	return nil
+}
+
+// applyTopic creates or updates the replicas of a topic. known is true if the partitions are not new in
+// this change.
+func (p *Publisher) applyTopic(before, t *metadata.Topic, known bool) error {
+	cfg, ignored := configs.ResolveStored(p.cfg.Live.Current(), t.Configs)
+	for _, err := range ignored {
+		p.cfg.Logger.Warn("topic setting has no effect", "topic", t.Name, "err", err)
+	}
+	if err := p.cfg.Replicas.Apply(t, replica.Settings{
+		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,
+	}, known); err != nil {
+		return err
+	}
+	p.assignDirs(t)
+	if c := p.coordinators[t.Name]; c != nil {
+		p.load(c, before, t)
+	}
+	return nil
+}

@@ -1,0 +1,40 @@
+package publish
+
+import (
+	"slices"
+	"strconv"
+
+	"kserver/cluster/metadata"
+)
+
+// applySettings applies the dynamic settings of this node and the cluster's defaults, and reports whether they have changed.
+func (p *Publisher) applySettings(d *metadata.Delta, image *metadata.MetadataImage) bool {
+	shared, own := metadata.BrokerResource(""), metadata.BrokerResource(strconv.Itoa(int(p.cfg.NodeID)))
+	if changed := d.Configs(); !slices.Contains(changed, shared) && !slices.Contains(changed, own) {
+		return false
+	}
+	for _, err := range p.cfg.Live.Update(image.Configs(shared), image.Configs(own)) {
+		p.cfg.Logger.Warn("broker setting has no effect", "err", err)
+	}
+	p.cfg.Configure(p.cfg.Live.Current())
+	return true
+}
+
+// reconfigureTopics applies changed broker settings to the topics that the delta does not name.
+func (p *Publisher) reconfigureTopics(d *metadata.Delta, image *metadata.MetadataImage) error {
+	touched := make(map[metadata.UUID]bool)
+	for _, c := range d.Topics() { // publishToBroker applies these afterwards
+		if c.After != nil {
+			touched[c.After.ID] = true
+		}
+	}
+	for t := range image.Topics() {
+		if touched[t.ID] {
+			continue
+		}
+		if err := p.applyTopic(t, t, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
