@@ -42,7 +42,8 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		return missingLog
 	}
 	if missingLog != nil {
-		n.logger.Warn("this node has partitions and no metadata log: it waits for a controller that has one; is a disk not mounted?",
+		n.logger.Warn("this node has partitions but no metadata log: waiting for a controller that has the log; "+
+			"check that all disks are mounted",
 			"dir", n.cfg.Broker.Storage.AllDirs()[0])
 	}
 	n.cfg.metadataDir().UpdatePointers(n.logs, n.logger)

@@ -8,7 +8,7 @@ import (
 // configure applies the dynamic broker settings, except those of topics and groups.
 func (n *Node) configure(now *configs.Broker) {
 	if err := n.logs.SetCleanerConfig(now.Storage.Cleaner); err != nil {
-		n.logger.Warn("cleaner settings have no effect", "err", err) // unexpected: they were validated
+		n.logger.Warn("ignoring invalid log cleaner settings", "err", err) // unexpected: they were validated
 	}
 	n.logs.SetProducerIDExpiration(now.Storage.ProducerIDExpiration)
 	n.replicas.Configure(&now.Replication)
@@ -24,7 +24,9 @@ func (b *Broker) configureNetwork(n *configs.Network) {
 // diskLoad samples how busy the log directories are.
 func (b *Broker) diskLoad() (out []front.DiskLoad) {
 	for _, d := range b.logs.Dirs() {
-		out = append(out, front.DiskLoad{Path: d.Path, Rounds: d.Commits.Took.Count(), Took: d.Commits.Took.Sum(), Running: d.Commits.Running})
+		out = append(out, front.DiskLoad{
+			Path: d.Path, Rounds: d.Commits.Took.Count(), Took: d.Commits.Took.Sum(), Running: d.Commits.Running,
+		})
 	}
 	return out
 }

@@ -71,9 +71,9 @@ func TestBootstrapServerThatLeadsBack(t *testing.T) {
 		_, err := New(cfg)
 		ended <- err
 	}()
-	waitFor(t, "the advice", func() bool { return log.has("leads to this node") })
+	waitFor(t, "the advice", func() bool { return log.has("reaches this node") })
 	giveUp()
-	if err := <-ended; err == nil || log.has("has the node.id of this one") {
+	if err := <-ended; err == nil || log.has("has the same node.id") {
 		t.Errorf("the start ended with %v, or the log blames the node id", err)
 	}
 }

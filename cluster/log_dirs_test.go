@@ -162,7 +162,7 @@ func TestStartWithoutTheMetadataLog(t *testing.T) {
 	if err := mem.Rename("/one/__cluster_metadata-0", "/saved"); err != nil {
 		t.Fatal(err)
 	}
-	if said := refuseStart(t, mem, "/one,/two"); !strings.Contains(said, "4 partitions are there") {
+	if said := refuseStart(t, mem, "/one,/two"); !strings.Contains(said, "this node has 4 partitions") {
 		t.Error(said)
 	}
 	if err := mem.Rename("/saved", "/one/__cluster_metadata-0"); err != nil {

@@ -57,9 +57,9 @@ func (n *Node) dirFailed(dir string, err error) {
 		}
 	}
 	if !fatal && online > 0 {
-		n.logger.Error("the partitions of a log directory are offline until the next start", "dir", dir, "online", online)
+		n.logger.Error("log directory failed: its partitions are offline until the broker restarts", "dir", dir, "online", online)
 		n.control.Heartbeat() // report the failure now, so that other brokers take over
 		return
 	}
-	n.fail(fmt.Errorf("the broker cannot go on without its log directory: %w", err))
+	n.fail(fmt.Errorf("the broker cannot continue without its log directory: %w", err))
 }

@@ -134,7 +134,7 @@ func TestMetadataLogStaysMissingAfterRestart(t *testing.T) {
 	stopBroker(t, b)
 	for start := range 2 {
 		_, err := newOn(t, mem, "/data", amongSilentVoters(t, "metadata.log.dir", "/unmounted")...)
-		if err == nil || !strings.Contains(err.Error(), "is missing in /data") {
+		if err == nil || !strings.Contains(err.Error(), "is missing from /data") {
 			t.Errorf("start %d: %v", start, err)
 		}
 	}

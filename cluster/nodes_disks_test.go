@@ -70,7 +70,7 @@ func TestNodeOfAnotherCluster(t *testing.T) {
 	if err == nil {
 		stopBroker(t, b)
 	}
-	if err == nil || !strings.Contains(err.Error(), "are of cluster cV5ftsbGSEyJ7F5UgT3XRQ") {
+	if err == nil || !strings.Contains(err.Error(), "belong to cluster cV5ftsbGSEyJ7F5UgT3XRQ") {
 		t.Errorf("a node of another cluster starts: %v", err)
 	}
 }

@@ -70,7 +70,7 @@ func TestMistakesBetweenNodes(t *testing.T) {
 		"no ClusterAction": {authorized, authorized,
 			[]string{"does not authorize", "node=2", "User:node", "super.users"}, []string{"is not authorized", "node=1", "User:node", "super.users"}},
 		"password": {plain("a"), plain("b"),
-			[]string{"refuses the login", "node=2", "User:node", jaas}, []string{"another node failed to authenticate", "node=1", jaas}},
+			[]string{"rejects this node's credentials", "node=2", "User:node", jaas}, []string{"another node failed to authenticate", "node=1", jaas}},
 		"mechanism": {login("SCRAM-SHA-256", `scram.ScramLoginModule required username="node" password="a"`), plain("a"),
 			[]string{"node=2", "sasl.mechanism.controller.protocol"}, []string{"another node failed to authenticate", "node=1", "sasl.enabled.mechanisms"}},
 		"SASL to plaintext": {plain("a"), nil, []string{"node=2", "User:node", protocols}, []string{"node=1", "sasl_here=false", protocols}},
@@ -78,7 +78,7 @@ func TestMistakesBetweenNodes(t *testing.T) {
 		"TLS to plaintext":  {tls(ours, "127.0.0.1"), nil, []string{"node=2", "principal=", protocols}, []string{"uses TLS", protocols}},
 		"plaintext to TLS":  {nil, tls(ours, "127.0.0.1"), []string{"node=2", "principal=", protocols}, []string{"without TLS", protocols}},
 		"host": {tls(ours, "127.0.0.1"), tls(ours, "elsewhere"),
-			[]string{"for another host", "node=2", "User:CN=node", "ssl.keystore.location"}, []string{"refused the TLS", "ssl.keystore.location"}},
+			[]string{"does not match its host name", "node=2", "User:CN=node", "ssl.keystore.location"}, []string{"refused the TLS", "ssl.keystore.location"}},
 		"CA": {tls(ours, "127.0.0.1"), tls(other, "127.0.0.1"),
 			[]string{"not trusted", "node=2", "ssl.truststore.location"}, []string{"refused the TLS", "ssl.truststore.location"}},
 	} {
@@ -106,7 +106,7 @@ func TestSwappedControllers(t *testing.T) {
 	c.set(1, "controller.quorum.voters", strings.Join(voters, ","))
 	log := c.startLogged(1)
 	c.startLogged(2)
-	waitFor(t, "the wrong node in the log", func() bool { return log.hasLine("the wrong node answers", "node=3", "node 2 answers") })
+	waitFor(t, "the wrong node in the log", func() bool { return log.hasLine("the wrong node responds", "node=3", "node 2 answers") })
 }
 
 // TestBrokerOfAnotherCluster: a broker that finds only another cluster does not wait for the end of its registration timeout.
@@ -118,7 +118,7 @@ func TestBrokerOfAnotherCluster(t *testing.T) {
 	if err == nil {
 		stopBroker(t, b)
 	}
-	if err == nil || !strings.Contains(err.Error(), "are of cluster cV5ftsbGSEyJ7F5UgT3XRQ") {
+	if err == nil || !strings.Contains(err.Error(), "belong to cluster cV5ftsbGSEyJ7F5UgT3XRQ") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -22,16 +22,16 @@ type readiness struct {
 
 // conditions returns the readiness conditions. Any goroutine may call it at any time.
 func (r *readiness) conditions() []metrics.Condition {
-	dirs, membership := "the log directories are being opened", "the log directories come first"
+	dirs, membership := "the log directories are being opened", "waiting for the log directories to open"
 	if n := r.node.Load(); n != nil {
 		dirs, membership = disks.Unready(n.logs), n.control.Unready()
 	}
 	listeners := ""
 	switch r.phase.Load() {
 	case starting:
-		listeners = "they open when this broker has joined the cluster"
+		listeners = "waiting for this broker to join the cluster"
 	case stopping:
-		listeners = "this broker stops"
+		listeners = "this broker is shutting down"
 	}
 	return []metrics.Condition{
 		{Name: "log-dirs", Problem: dirs}, {Name: "cluster", Problem: membership}, {Name: "listeners", Problem: listeners},

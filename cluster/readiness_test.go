@@ -67,7 +67,7 @@ func TestLiveBeforeReady(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		text, _ := io.ReadAll(resp.Body)
-		return strings.Contains(string(text), "[+]log-dirs ok\n[-]cluster failed: no controller was found yet\n[-]listeners failed: ")
+		return strings.Contains(string(text), "[+]log-dirs ok\n[-]cluster failed: no controller has been found yet\n[-]listeners failed: ")
 	})
 	if code, text := get(t, free[3], metrics.LivePath); code != http.StatusOK || text != "ok\n" {
 		t.Errorf("live: %d, %q", code, text)
@@ -102,7 +102,7 @@ func TestReadyWhileServing(t *testing.T) {
 		return code == http.StatusServiceUnavailable && strings.Contains(text, "[-]cluster failed: no controller has answered for ")
 	})
 	nodes[0].readiness.phase.Store(stopping)
-	if code, text := get(t, address, metrics.ReadyPath); code != http.StatusServiceUnavailable || !strings.Contains(text, "[-]listeners failed: this broker stops\n") {
+	if code, text := get(t, address, metrics.ReadyPath); code != http.StatusServiceUnavailable || !strings.Contains(text, "[-]listeners failed: this broker is shutting down\n") {
 		t.Errorf("stopping: %d, %q", code, text)
 	}
 	if code, _ := get(t, address, metrics.LivePath); code != http.StatusOK {

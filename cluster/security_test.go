@@ -270,7 +270,7 @@ func TestWrongProtocol(t *testing.T) {
 		{"SSL", "SSL", ""}, {"PLAINTEXT", "PLAINTEXT", ""},
 		{"PLAINTEXT", "SSL", "may have another protocol"},
 		{"SSL", "PLAINTEXT", "may have another protocol"},
-		{"SSL", "OTHER", "nothing says how listener"},
+		{"SSL", "OTHER", "no security protocol is configured for listener"},
 	} {
 		err := ask(peer.Config{ClientID: "test", Protect: b.security.Handshake}, c.at, c.as)
 		if (err != nil) != (c.want != "") || !strings.Contains(fmt.Sprint(err), c.want) {

@@ -80,7 +80,7 @@ func TestDuplicateNodeID(t *testing.T) {
 	for id := range 3 {
 		log := startWrong(t, "node.id", fmt.Sprint(id+1), "controller.quorum.voters", votersOf(nodes),
 			"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+freeAddresses(t, 1)[0], "log.dirs", t.TempDir())
-		waitFor(t, "the reason in the log of the node that is wrong", func() bool { return log.has("another node that runs has the node.id of this one") })
+		waitFor(t, "the reason in the log of the node that is wrong", func() bool { return log.has("another running node has the same node.id") })
 	}
 	createTopic(t, client(t, nodes[0]), "t", 1, nil)
 	if after := epochOf(nodes[0]); after != before {
@@ -117,9 +117,9 @@ func TestWrongAddresses(t *testing.T) {
 	nodes := startNodes(t, 3)
 	nobody := freeAddresses(t, 1)[0]
 	for name, test := range map[string]struct{ settings, want string }{
-		"nobody's":         {"advertised.listeners=PLAINTEXT://" + nobody, "this broker does not reach itself at its advertised address"},
-		"another broker's": {"advertised.listeners=PLAINTEXT://" + nodes[0].address(), "another broker answers at the advertised address"},
-		"another listener": {"inter.broker.listener.name=INSIDE", "another broker has no listener with the name of inter.broker.listener.name here"},
+		"nobody's":         {"advertised.listeners=PLAINTEXT://" + nobody, "this broker cannot connect to its own advertised address"},
+		"another broker's": {"advertised.listeners=PLAINTEXT://" + nodes[0].address(), "another broker responds at this broker's advertised address"},
+		"another listener": {"inter.broker.listener.name=INSIDE", "another broker lacks this broker's inter-broker listener"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			key, value, _ := strings.Cut(test.settings, "=")
@@ -169,7 +169,7 @@ func TestOtherVoters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !log.has("controller.quorum.voters names other controllers than the cluster has") {
+		if !log.has("controller.quorum.voters differs from the cluster's voters") {
 			t.Error("the log does not say that the lists differ")
 		}
 		if s := b.control.Quorum.Status(); len(s.Voters) != 3 || s.Voting {
@@ -210,7 +210,7 @@ func TestControllerWithDiskOfAnotherCluster(t *testing.T) {
 			return true
 		default:
 		}
-		return log.has("another controller is of another cluster") && log.has("nodes of another cluster take this one for theirs")
+		return log.has("a controller belongs to a different cluster") && log.has("a different cluster treats this node as its member")
 	})
 	giveUp()
 	<-ended

@@ -135,7 +135,7 @@ func (a *Access) learnACLs(from quorum.Member, resp *protocol.RaftMessagesRespon
 	}
 	acls, err := decodeClusterACLs(resp.ClusterACLs)
 	if err != nil {
-		a.cfg.Logger.Warn("the ACLs of another controller cannot be read", "node", from.ID, "err", err)
+		a.cfg.Logger.Warn("cannot decode the ACLs sent by another controller", "node", from.ID, "err", err)
 	}
 	a.learned.add(from.ID, *state, acls)
 }

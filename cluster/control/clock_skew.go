@@ -42,7 +42,8 @@ func (c *clockSkew) check(batch metadata.Committed) {
 		return
 	}
 	if controller := c.quorum.Status().Leader; controller != c.cfg.Broker.NodeID {
-		c.cfg.Logger.Warn("the clocks of this node and of the active controller are far apart: set the one that is wrong; records expire and are found by time",
+		c.cfg.Logger.Warn("large clock skew between this node and the active controller: correct the wrong clock, "+
+			"because retention and timestamp lookups depend on it",
 			"node", c.cfg.Broker.NodeID, "controller", controller, "ahead_here", ahead.Round(time.Second))
 	}
 }

@@ -139,7 +139,7 @@ func (c *Config) newClusterID() string {
 // directories or the configuration.
 func (c *Config) checkClusterID(id string) error {
 	if own := c.Logs.ClusterID(); own != "" && id != "" && own != id {
-		return fmt.Errorf("the controllers are of cluster %s, and the log directories of this node are of cluster %s: correct "+
+		return fmt.Errorf("the controllers belong to cluster %s, but the log directories of this node belong to cluster %s: correct "+
 			"controller.quorum.voters or cluster.id, or give this node empty directories in log.dirs", id, own)
 	}
 	return nil

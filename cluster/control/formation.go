@@ -70,10 +70,10 @@ func openFormation(cfg *Config, view *QuorumView, log *engine.Log) (*Formation, 
 	case len(q.Others) == 0 || len(q.Voters) > 0 || q.Standalone:
 	case q.Own.Host != "":
 		cfg.Logger.Info("this controller has no metadata: it joins the cluster at controller.quorum.bootstrap.servers, "+
-			"or forms a new one when all of them have started empty with the same list", "others", q.Others)
+			"or forms a new cluster when all listed controllers have started empty with the same list", "others", q.Others)
 	default:
-		cfg.Logger.Info("this controller has no metadata and waits for a cluster at controller.quorum.bootstrap.servers; "+quorum.FormingAdvice,
-			"others", q.Others)
+		cfg.Logger.Info("this controller has no metadata and waits for a cluster at controller.quorum.bootstrap.servers; "+
+			quorum.FormingAdvice, "others", q.Others)
 	}
 	return f, nil
 }
@@ -124,15 +124,15 @@ func (f *Formation) stopSecondCluster(m *protocol.RaftMessagesRequest) {
 		}
 		slices.Sort(servers)
 		path := filepath.Join(f.dir, secondClusterFile)
-		reason := fmt.Errorf("node %d is a controller of cluster %s, but has started a second cluster on a new or older disk, and must not "+
-			"serve it. If its disk is only not mounted, mount it. Otherwise rejoin with empty log.dirs, "+
+		reason := fmt.Errorf("node %d is a controller of cluster %s, but has formed a second cluster on a new or outdated disk, "+
+			"and must not serve it. If its disk is just not mounted, mount it. Otherwise rejoin with empty log.dirs, "+
 			"controller.quorum.bootstrap.servers=%s and lost.log.dirs=%s (keep the present directories if you need the records "+
 			"written since). If that cluster is obsolete, stop its nodes and delete %s",
 			f.self.ID, m.ClusterID, strings.Join(servers, ","), lost, path)
 		f.cfg.Executor().Post(func() { // not on the thread that read the request
 			defer f.cfg.Fail(reason)
 			if err := vfs.ReplaceFileDurably(f.cfg.FS, f.dir, path, []byte(reason.Error()+"\n")); err != nil {
-				f.cfg.Logger.Error("cannot mark the log directory as that of a second cluster", "err", err)
+				f.cfg.Logger.Error("cannot mark the log directory as belonging to a second cluster", "err", err)
 			}
 		})
 	})
@@ -146,8 +146,9 @@ func (f *Formation) isOwnRequest(sender quorum.Member) bool {
 	}
 	if q := &f.cfg.Broker.Quorum; len(q.Voters) == 0 && !q.Standalone && !q.JoinOnly {
 		f.selfOnce.Do(func() {
-			f.cfg.Logger.Warn("an address in controller.quorum.bootstrap.servers leads to this node, but is not its advertised address and may "+
-				"lead to others too: the node waits for an existing cluster there; "+quorum.FormingAdvice, "addresses", q.Others)
+			f.cfg.Logger.Warn("an address in controller.quorum.bootstrap.servers reaches this node but is not its advertised address, "+
+				"and may reach other nodes too: waiting for an existing cluster at that address; "+quorum.FormingAdvice,
+				"addresses", q.Others)
 		})
 	}
 	return true

@@ -11,9 +11,9 @@ import (
 )
 
 // errNoQuorum is the error of a start that finds no quorum in time.
-var errNoQuorum = errors.New("less than half of the cluster's controllers were found within " +
-	"initial.broker.registration.timeout.ms: start them, or correct their addresses in controller.quorum.voters or controller.quorum.bootstrap.servers; " +
-	"a new cluster needs all of its controllers, named in one of these keys or in cluster.initial.controllers")
+var errNoQuorum = errors.New("could not reach a majority of the controllers within initial.broker.registration.timeout.ms: " +
+	"start them, or correct their addresses in controller.quorum.voters or controller.quorum.bootstrap.servers; " +
+	"a new cluster needs all of its controllers, listed in one of these settings or in cluster.initial.controllers")
 
 // Start begins to follow the metadata log and to join the cluster. It does not block.
 func (p *Plane) Start() { p.Quorum.metadata().Start() }
@@ -48,7 +48,7 @@ func awaitStep(ctx context.Context, step <-chan struct{}, failed <-chan error) e
 	case err := <-failed:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("this broker does not serve yet: %w", context.Cause(ctx))
+		return fmt.Errorf("this broker has not finished starting: %w", context.Cause(ctx))
 	}
 }
 
@@ -77,7 +77,8 @@ func (p *Plane) checkFeatures(image *metadata.MetadataImage) error {
 		return nil
 	}
 	if level := image.Features()[metadata.MetadataVersionFeature]; level != metadata.MetadataVersion {
-		return fmt.Errorf("the cluster has metadata.version %d, and this release needs %d: kafka-features.sh upgrade --feature metadata.version=%[2]d raises it",
+		return fmt.Errorf("the cluster has metadata.version %d, but this release needs %d: "+
+			"run kafka-features.sh upgrade --feature metadata.version=%[2]d",
 			level, metadata.MetadataVersion)
 	}
 	finalized, lower := image.Beyond(), ""
@@ -88,7 +89,8 @@ func (p *Plane) checkFeatures(image *metadata.MetadataImage) error {
 		name, _, _ := strings.Cut(f, "=")
 		lower += " --feature " + name + "=0"
 	}
-	return fmt.Errorf("the cluster has finalized features that this release does not support (%s): kafka-features.sh downgrade%s takes them back",
+	return fmt.Errorf("the cluster has finalized features that this release does not support (%s): "+
+		"disable them with kafka-features.sh downgrade%s",
 		strings.Join(finalized, ", "), lower)
 }
 
@@ -128,11 +130,11 @@ func (p *Plane) Unready() string {
 	case m != nil:
 		return m.Unready(p.cfg.Broker.Session.Timeout)
 	case p.cfg.Broker.Roles.Broker:
-		return "no controller was found yet"
+		return "no controller has been found yet"
 	case p.Quorum.raft.Status().Leader == quorum.NoLeader:
 		return "the quorum has no leader"
 	case !closed(p.serving):
-		return "this controller catches up with the cluster's metadata"
+		return "this controller is catching up with the cluster metadata"
 	}
 	return ""
 }

@@ -66,7 +66,9 @@ func (p *Plane) Receive(m *protocol.RaftMessagesRequest, done func(*protocol.Raf
 		Claim: quorum.Claim{Servers: m.ClaimedServers, Address: m.ClaimedAddress},
 	}
 	for _, v := range m.Members {
-		message.Members = append(message.Members, quorum.Member{ID: v.ID, Directory: v.Directory, Host: v.Host, Port: v.Port, Votes: v.Votes})
+		message.Members = append(message.Members, quorum.Member{
+			ID: v.ID, Directory: v.Directory, Host: v.Host, Port: v.Port, Votes: v.Votes,
+		})
 	}
 	if m.Ask {
 		if len(m.Members) != 1 || m.Members[0].ID != m.From {

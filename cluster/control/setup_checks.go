@@ -50,14 +50,15 @@ func (c *setupChecks) noteResponse(to quorum.Member, code protocol.ErrorCode) {
 	switch {
 	case code == protocol.None || code == before:
 	case code == protocol.DuplicateBrokerRegistration:
-		c.cfg.Logger.Error("another node that runs has the node.id of this one: stop this node, and give it a node.id of its own",
+		c.cfg.Logger.Error("another running node has the same node.id: stop this node and give it a unique node.id",
 			"node.id", c.cfg.Broker.NodeID, "told_by", to.ID)
 	case code == protocol.InconsistentClusterID:
-		c.cfg.Logger.Error("another controller is of another cluster: its log.dirs have the data of one, or this node names the wrong address",
+		c.cfg.Logger.Error("a controller belongs to a different cluster: its log.dirs hold the data of that cluster, "+
+			"or this node has the wrong address for it",
 			"node", to.ID, "host", to.Host, "port", to.Port, "cluster", c.cfg.Logs.ClusterID())
 	case code == protocol.ClusterAuthorizationFailed: // package transport logs the principal
 	default:
-		c.cfg.Logger.Warn("another controller does not take messages of this one", "node", to.ID, "err", code)
+		c.cfg.Logger.Warn("a controller rejects this node's Raft messages", "node", to.ID, "err", code)
 	}
 }
 
@@ -67,8 +68,9 @@ func (c *setupChecks) clusterRejection() error {
 	defer c.mu.Unlock()
 	for _, code := range c.refused {
 		if code == protocol.InconsistentClusterID {
-			return fmt.Errorf("the log directories of this node are of cluster %s, and another controller is not: correct "+
-				"controller.quorum.voters or cluster.id, or give the node that is wrong empty directories in log.dirs", c.cfg.Logs.ClusterID())
+			return fmt.Errorf("the log directories of this node belong to cluster %s, but another controller does not: correct "+
+				"controller.quorum.voters or cluster.id, or start the wrong node with empty directories in log.dirs",
+				c.cfg.Logs.ClusterID())
 		}
 	}
 	return nil
@@ -77,8 +79,8 @@ func (c *setupChecks) clusterRejection() error {
 // logForeignCluster logs that a controller of another cluster treats this node as a member.
 func (c *setupChecks) logForeignCluster(m *protocol.RaftMessagesRequest) {
 	if c.foreignCluster.Allow(struct{}{}, c.cfg.Clock.Now()) {
-		c.cfg.Logger.Error("nodes of another cluster take this one for theirs: if it is, stop it, list their controllers in "+
-			"controller.quorum.bootstrap.servers, and start it with empty log.dirs",
+		c.cfg.Logger.Error("a different cluster treats this node as its member: if that is correct, stop this node, "+
+			"list that cluster's controllers in controller.quorum.bootstrap.servers, and start this node with empty log.dirs",
 			"node", m.From, "their_cluster", m.ClusterID, "this_cluster", c.cfg.Logs.ClusterID())
 	}
 }
@@ -117,8 +119,9 @@ func (c *setupChecks) checkVoters() {
 	slices.Sort(configured)
 	slices.Sort(voters)
 	if !slices.Equal(configured, voters) {
-		c.cfg.Logger.Error("controller.quorum.voters names other controllers than the cluster has: the cluster's count; correct the setting here, "+
-			"or change the controllers with kserver cluster add and remove", "node", c.cfg.Broker.NodeID, "configured", configured, "cluster", voters)
+		c.cfg.Logger.Error("controller.quorum.voters differs from the cluster's voters and is ignored: correct the setting on this node, "+
+			"or change the voters with kserver cluster add and remove",
+			"node", c.cfg.Broker.NodeID, "configured", configured, "cluster", voters)
 	}
 }
 
@@ -132,7 +135,8 @@ func (c *setupChecks) logMissingListener(id int32) {
 	c.listenerless[id] = true
 	c.mu.Unlock()
 	if !logged {
-		c.cfg.Logger.Error("another broker has no listener with the name of inter.broker.listener.name here: give all brokers the same, or nothing is copied between them",
+		c.cfg.Logger.Error("another broker lacks this broker's inter-broker listener, so they cannot replicate: "+
+			"set the same inter.broker.listener.name on all brokers",
 			"broker", id, "inter.broker.listener.name", c.cfg.Broker.Network.InterBroker)
 	}
 }
@@ -143,8 +147,8 @@ func (c *setupChecks) checkListenersOf(other *metadata.Broker) {
 	for _, e := range other.Endpoints {
 		sameName := func(own metadata.Endpoint) bool { return own.Name == e.Name }
 		if !slices.ContainsFunc(c.cfg.Endpoints, sameName) && other.ID != c.cfg.Broker.NodeID {
-			c.cfg.Logger.Warn("another broker has a listener that this one lacks", "broker", other.ID, "listener", e.Name,
-				"fix", "if it is inter.broker.listener.name there, add it to listeners and advertised.listeners here")
+			c.cfg.Logger.Warn("another broker has a listener that this broker lacks", "broker", other.ID, "listener", e.Name,
+				"fix", "if it is that broker's inter.broker.listener.name, add it to this broker's listeners and advertised.listeners")
 		}
 	}
 }
@@ -162,7 +166,7 @@ func (c *setupChecks) warnIfNoOtherController() {
 	}
 	if len(servers) > 1 {
 		c.noOtherController.Do(func() {
-			c.cfg.Logger.Warn("this node's settings name no other controller, so it would start a second cluster if it lost its disk: "+
+			c.cfg.Logger.Warn("this node's settings list no other controller, so it would form a second cluster if it lost its disk: "+
 				"list all controllers in controller.quorum.bootstrap.servers", "controllers", strings.Join(servers, ","))
 		})
 	}
@@ -199,10 +203,11 @@ func (p *Plane) CheckAddresses() {
 	p.cfg.Peers.Send(self, probeClass, req, ownAddressTimeout, func(_ kmsg.Response, err error) {
 		switch _, wrongNode := errors.AsType[*peer.WrongNodeError](err); {
 		case wrongNode:
-			p.cfg.Logger.Error("another broker answers at the advertised address of this one: correct advertised.listeners", "address", self.Addr())
+			p.cfg.Logger.Error("another broker responds at this broker's advertised address: correct advertised.listeners",
+				"address", self.Addr())
 		case err != nil:
-			p.cfg.Logger.Error("this broker does not reach itself at its advertised address, and others may not either: correct advertised.listeners",
-				"address", self.Addr(), "err", err)
+			p.cfg.Logger.Error("this broker cannot connect to its own advertised address, so others may fail too: "+
+				"correct advertised.listeners", "address", self.Addr(), "err", err)
 		}
 	})
 }

@@ -52,10 +52,11 @@ func (p *Plane) internalTopic(name string) (membership.Topic, error) {
 	t := membership.Topic{Name: name, ReplicationFactor: r.InitialFactor(brokers)}
 	if r.FactorSet && int(r.Factor) > brokers {
 		if p.tooFewBrokers.Allow(name, p.cfg.Clock.Now()) {
-			p.cfg.Logger.Warn("too few brokers for an internal topic: its coordinator is not available until more join or "+r.FactorKey+" is lowered",
-				"topic", name, r.FactorKey, r.Factor, "brokers", brokers)
+			p.cfg.Logger.Warn("too few brokers for an internal topic: its coordinator is not available until more brokers join or "+
+				r.FactorKey+" is lowered", "topic", name, r.FactorKey, r.Factor, "brokers", brokers)
 		}
-		return t, protocol.Errorf(protocol.InvalidReplicationFactor, "%s is %d, but only %d broker(s) are registered.", r.FactorKey, r.Factor, brokers)
+		return t, protocol.Errorf(protocol.InvalidReplicationFactor, "%s is %d, but only %d broker(s) are registered.",
+			r.FactorKey, r.Factor, brokers)
 	}
 	switch name {
 	case protocol.ConsumerOffsetsTopic:

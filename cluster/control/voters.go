@@ -19,7 +19,7 @@ func (p *Plane) ChangeControllers(c quorum.Change, done func(refused, err error)
 func (p *Plane) suggestChange(c quorum.Change) {
 	p.ChangeControllers(c, func(refused, err error) {
 		if refused != nil || err != nil {
-			p.cfg.Logger.Debug("change of the controllers not made", "node", c.Member.ID, "refused", refused, "err", err)
+			p.cfg.Logger.Debug("quorum membership change failed", "node", c.Member.ID, "refused", refused, "err", err)
 		}
 	})
 }

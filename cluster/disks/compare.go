@@ -109,7 +109,9 @@ func Compare(image *metadata.MetadataImage, broker int32, have Inventory, lostDi
 
 // match compares the partitions that the image assigns to the broker with the logs found. It
 // returns the missing partitions and the strays, both sorted.
-func match(image *metadata.MetadataImage, broker int32, logs map[engine.TopicPartition]metadata.UUID) (missing, strays []engine.TopicPartition) {
+func match(
+	image *metadata.MetadataImage, broker int32, logs map[engine.TopicPartition]metadata.UUID,
+) (missing, strays []engine.TopicPartition) {
 	owned := make(map[engine.TopicPartition]bool, len(logs))
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {

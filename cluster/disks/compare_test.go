@@ -88,7 +88,7 @@ func TestCompare(t *testing.T) {
 			want: Plan{Recreate: partitions(1, 2), Register: ids('a')}},
 		{name: "a disk that was dead at the last start of an older release is not mounted", registered: ids('a', 0), dirs: "ac", logs: onlyA, refused: "is empty"},
 		{name: "a disk is not mounted, and older partitions lie under it", registered: ids('a', 'b'), dirs: "ac", used: "c", logs: map[int32]byte{0: 'a', 1: 'c', 2: 'c'},
-			refused: "/c has older partitions"},
+			refused: "/c has outdated partitions"},
 		{name: "the same, and the disk is given up", registered: ids('a', 'b'), dirs: "ac", used: "c", logs: map[int32]byte{0: 'a', 1: 'c', 2: 'c'}, lostDirs: []string{id('b').String()},
 			want: Plan{Register: ids('a', 'c')}},
 		{name: "a disk that was dead at the last start of an older release is back", registered: ids('a', 0), dirs: "ab", used: "b", logs: all, want: Plan{Register: ids('a', 'b')}},
@@ -149,7 +149,7 @@ func TestCompareWithoutMetadata(t *testing.T) {
 	if err == nil {
 		t.Fatal("a new cluster began beside partitions")
 	}
-	for _, want := range []string{"missing in /a, /b", "7 partitions", "t-0, t-1, t-2, t-3, t-4 and 2 more", "/a is empty"} {
+	for _, want := range []string{"missing from /a, /b", "7 partitions", "t-0, t-1, t-2, t-3, t-4 and 2 more", "/a is empty"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("the error does not say %q: %v", want, err)
 		}

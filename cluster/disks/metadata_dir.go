@@ -40,8 +40,8 @@ func (m MetadataDir) Check() error {
 	if m.separate() == "" && !slices.ContainsFunc(s.Dirs, func(dir string) bool { return stat(dir, log) == nil }) {
 		for _, dir := range s.Dirs {
 			if last := m.readPointer(dir); last != "" {
-				return fmt.Errorf("the metadata log is not in log.dirs, and was in %s at the last start: set metadata.log.dir=%[1]s. "+
-					"If it is gone for good, delete the file %s in each of log.dirs", last, metadataPointer)
+				return fmt.Errorf("the metadata log is not in log.dirs, but was in %s at the last start: set metadata.log.dir=%[1]s. "+
+					"If it is permanently lost, delete the file %s in each of log.dirs", last, metadataPointer)
 			}
 		}
 	}
@@ -51,8 +51,8 @@ func (m MetadataDir) Check() error {
 	others := s.AllDirs()[1:]
 	for _, dir := range others {
 		if stat(dir, log) == nil {
-			return fmt.Errorf("metadata.log.dir is %s, but the metadata log is in %s: set metadata.log.dir=%[2]s, or move %s there after a clean stop",
-				s.MetadataDir, dir, filepath.Join(dir, log))
+			return fmt.Errorf("metadata.log.dir is %s, but the metadata log is in %s: set metadata.log.dir=%[2]s, "+
+				"or move %s there after a clean stop", s.MetadataDir, dir, filepath.Join(dir, log))
 		}
 	}
 	// A separate directory gets its meta.properties first, so an interrupted first start does not look like this.
@@ -64,7 +64,7 @@ func (m MetadataDir) Check() error {
 		var ifGone string
 		switch {
 		case !m.Broker.JoinsCluster() && stat(dir, identity) == nil:
-			ifGone = "a new cluster can begin in empty directories"
+			ifGone = "you can form a new cluster in empty directories"
 		case !m.Broker.Roles.Broker && m.readPointer(dir) != "":
 			// A dedicated controller has no partitions to stop it from forming an empty cluster
 			// with the old id.
@@ -73,7 +73,7 @@ func (m MetadataDir) Check() error {
 			continue
 		}
 		return fmt.Errorf("metadata.log.dir %s is empty, but this node has used %s before: is its disk mounted? "+
-			"If the metadata is gone for good, %s", s.MetadataDir, dir, ifGone)
+			"If the metadata is permanently lost, %s", s.MetadataDir, dir, ifGone)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (m MetadataDir) UpdatePointers(logs *engine.LogManager, logger *slog.Logger
 			err = vfs.ReplaceFileDurably(m.FS, d.Path, path, []byte(want))
 		}
 		if err != nil {
-			logger.Warn("cannot record the place of the metadata log", "dir", d.Path, "err", err)
+			logger.Warn("cannot record the location of the metadata log", "dir", d.Path, "err", err)
 		}
 	}
 }

@@ -17,42 +17,42 @@ func noMetadata(dirs []Dir, partitions []engine.TopicPartition) error {
 			empty = append(empty, d.Path)
 		}
 	}
-	hint := "Do log.dirs and metadata.log.dir name all directories?"
+	hint := "Do log.dirs and metadata.log.dir list all directories?"
 	if len(empty) > 0 {
 		hint = fmt.Sprintf("%s is empty: is its disk mounted? %s", strings.Join(empty, ", "), hint)
 	}
-	return fmt.Errorf(`the metadata of the cluster (__cluster_metadata-0) is missing in %s, and %s are there: %s
+	return fmt.Errorf(`the cluster metadata log (__cluster_metadata-0) is missing from %s, but this node has %s: %s
   %s
-  If the metadata is gone for good, a new cluster can begin in empty directories; kserver inspect shows what the old ones hold`,
+  If the metadata is permanently lost, you can form a new cluster in empty directories; kserver inspect shows what the old ones contain`,
 		strings.Join(paths, ", "), count(len(partitions)), Names(partitions), hint)
 }
 
 // notMounted returns the error for a start that finds an empty directory in place of one with partitions.
 func notMounted(empty []string, all bool, gone []metadata.UUID, partitions []engine.TopicPartition, copied int) error {
 	dirs, id := strings.Join(empty, ","), list(gone)
-	without := fmt.Sprintf("\n  To start without these partitions until the disk is back, leave %s out of log.dirs.", dirs)
+	without := fmt.Sprintf("\n  To start without these partitions until the disk is back, remove %s from log.dirs.", dirs)
 	if all {
 		without = ""
 	}
-	left := "begin anew, without their records"
+	left := "are recreated empty"
 	switch copied {
 	case 0:
 	case len(partitions):
 		left = "are copied from other brokers"
 	default:
-		left = fmt.Sprintf("%s, but for %d that other brokers have, too", left, copied)
+		left = fmt.Sprintf("%s, except for %d that are copied from other brokers", left, copied)
 	}
-	return fmt.Errorf(`%s is empty, and %s of this broker are in none of its log directories: %s
-  They were in the directory with the id %s. Is its disk mounted? Then start again.%s
-  If the disk is gone for good, start with --lost.log.dirs=%s: these partitions %s`,
+	return fmt.Errorf(`%s is empty, and %s of this broker are missing from its log directories: %s
+  They were in the directory with id %s. Mount its disk and start again.%s
+  If the disk is permanently lost, start with --lost.log.dirs=%s: these partitions %s`,
 		dirs, count(len(partitions)), Names(partitions), id, without, id, left)
 }
 
 // staleDir returns the error for a start that finds, in place of a directory, an older one of this
 // broker. An earlier start without the disk left the older directory under the mount point.
 func staleDir(dirs []string, gone []metadata.UUID) error {
-	return fmt.Errorf(`%s has older partitions of this broker, and the log directory with the id %s, which the last start used, is not there
-  Is its disk mounted? Then start again. If it is gone for good, start with --lost.log.dirs=%[2]s`, strings.Join(dirs, ","), list(gone))
+	return fmt.Errorf(`%s has outdated partitions of this broker, and the log directory with id %s, used at the last start, is missing
+  Mount its disk and start again. If the disk is permanently lost, start with --lost.log.dirs=%[2]s`, strings.Join(dirs, ","), list(gone))
 }
 
 func list(ids []metadata.UUID) string {

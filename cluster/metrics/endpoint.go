@@ -70,7 +70,7 @@ func Open(addresses []string, conditions func() []Condition, logger *slog.Logger
 	for _, l := range e.listeners {
 		e.serving.Go(func() {
 			if err := e.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-				e.logger.Error("metrics are no longer served at this address, until the broker starts again", "listener", l.Addr().String(), "err", err)
+				e.logger.Error("the metrics endpoint failed: no metrics at this address until the broker restarts", "listener", l.Addr().String(), "err", err)
 			}
 		})
 	}
@@ -85,7 +85,7 @@ func (e *Endpoint) handler(conditions func() []Condition) http.Handler {
 			(*metrics).ServeHTTP(w, r)
 			return
 		}
-		http.Error(w, "the broker starts; "+ReadyPath+" says what it waits for", http.StatusServiceUnavailable)
+		http.Error(w, "the broker is starting; "+ReadyPath+" shows what it is waiting for", http.StatusServiceUnavailable)
 	})
 	mux.HandleFunc("GET "+LivePath, live)
 	mux.HandleFunc("GET "+ReadyPath, ready(conditions))
@@ -113,7 +113,7 @@ type scrapeErrors struct{ logger *slog.Logger }
 
 // Println implements promhttp.Logger.
 func (l scrapeErrors) Println(v ...any) {
-	l.logger.Warn("some metrics could not be shown", "err", strings.TrimSpace(fmt.Sprintln(v...)))
+	l.logger.Warn("failed to collect some metrics", "err", strings.TrimSpace(fmt.Sprintln(v...)))
 }
 
 // URLs returns the metrics URL of each listener.

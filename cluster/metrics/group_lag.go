@@ -84,7 +84,7 @@ func (s *GroupLag) Read(ctx context.Context) (lag.Report, error) {
 		err = kerr.ErrorForCode(listed.ErrorCode)
 	}
 	if err != nil {
-		return lag.Report{}, fmt.Errorf("list of groups: %w", err)
+		return lag.Report{}, fmt.Errorf("list groups: %w", err)
 	}
 	groups := make([]lag.Group, len(listed.Groups))
 	for i := range listed.Groups {
@@ -220,7 +220,7 @@ func (s *GroupLag) Times(ctx context.Context, positions []lag.Position) (map[lag
 		}
 		t, known, err := recordTime(p, at.Offset, &buffer)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("time of record %d in partition %s: %w", at.Offset, p.TopicPartition(), err))
+			errs = append(errs, fmt.Errorf("read the timestamp at offset %d of partition %s: %w", at.Offset, p.TopicPartition(), err))
 		} else if known {
 			times[at] = t
 		}

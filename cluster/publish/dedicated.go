@@ -35,10 +35,12 @@ func (p *Publisher) releaseReplicas(image *metadata.MetadataImage) {
 	}
 	switch {
 	case len(kept) > 0:
-		p.cfg.Logger.Warn("this dedicated controller has replicas from its time as a broker, and does not serve them: if a partition has no "+
-			"leader, start this node with process.roles=broker,controller and run kserver cluster drain", "partitions", disks.Names(kept))
+		p.cfg.Logger.Warn("this dedicated controller still has replicas from when it was a broker, and does not serve them: "+
+			"if a partition has no leader, start this node with process.roles=broker,controller and run kserver cluster drain",
+			"partitions", disks.Names(kept))
 	case !mistaken:
-		p.cfg.Logger.Warn("this dedicated controller is still registered as a broker: run kserver cluster remove --keep-voter", "node", p.cfg.NodeID)
+		p.cfg.Logger.Warn("this dedicated controller is still registered as a broker: run kserver cluster remove --keep-voter",
+			"node", p.cfg.NodeID)
 	}
 }
 

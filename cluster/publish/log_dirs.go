@@ -16,17 +16,19 @@ func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, err
 		return plan, err
 	}
 	if image.Version < 0 {
-		p.cfg.Logger.Info("a new cluster begins: the log directories are empty", "dirs", p.cfg.Live.Current().Storage.Dirs)
+		p.cfg.Logger.Info("forming a new cluster: the log directories are empty", "dirs", p.cfg.Live.Current().Storage.Dirs)
 	}
 	if len(plan.Offline) > 0 {
-		p.cfg.Logger.Error("partitions are offline: their log directory is not there or cannot be used. If it is gone for good, start with its id in lost.log.dirs",
+		p.cfg.Logger.Error("partitions are offline: their log directory is missing or unusable. "+
+			"If it is permanently lost, start with its id in lost.log.dirs",
 			"partitions", disks.Names(plan.Offline), "directory.id", plan.MissingDirs)
 		p.cfg.Logs.AssumeAway()
 	}
 	p.onLostDisk = make(map[engine.TopicPartition]bool)
 	for _, tp := range plan.Recreate {
 		p.onLostDisk[tp] = true
-		p.cfg.Logger.Warn("a partition begins anew: the log directory it was in is given up", "topic", tp.Topic, "partition", tp.Partition)
+		p.cfg.Logger.Warn("recreating a replica empty: its log directory is listed in lost.log.dirs",
+			"topic", tp.Topic, "partition", tp.Partition)
 	}
 	return plan, nil
 }
@@ -77,8 +79,11 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 	}
 	for i, state := range t.Partitions {
 		at := slices.Index(state.Replicas, p.cfg.NodeID)
-		if at < 0 ||
-			len(dirs) == 1 && (state.Directories == nil || state.Directories[at].Reserved() && state.Directories[at] != metadata.DirectoryLost) {
+		if at < 0 {
+			continue
+		}
+		unassigned := state.Directories == nil || state.Directories[at].Reserved() && state.Directories[at] != metadata.DirectoryLost
+		if unassigned && len(dirs) == 1 {
 			continue
 		}
 		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil {

@@ -79,7 +79,7 @@ func (p *Publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) er
 	}
 	if n := image.ACLs().Len(); n > 0 && p.warnOfACLs {
 		p.warnOfACLs = false
-		p.cfg.Logger.Warn("the cluster has ACLs, and this broker does not enforce them: set authorizer.class.name", "acls", n)
+		p.cfg.Logger.Warn("the cluster has ACLs, but this broker does not enforce them: set authorizer.class.name", "acls", n)
 	}
 	if p.cfg.Broker {
 		return p.publishToBroker(d, image, reconfigured)
@@ -148,7 +148,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 func (p *Publisher) applyTopic(before, t *metadata.Topic, known bool) error {
 	cfg, ignored := configs.ResolveStored(p.cfg.Live.Current(), t.Configs)
 	for _, err := range ignored {
-		p.cfg.Logger.Warn("topic setting has no effect", "topic", t.Name, "err", err)
+		p.cfg.Logger.Warn("ignoring a topic setting", "topic", t.Name, "err", err)
 	}
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,

@@ -33,7 +33,7 @@ func (p *Publisher) enforcedQuotas(image *metadata.MetadataImage) (clients []quo
 				}
 				continue
 			}
-			p.cfg.Logger.Warn("quota has no effect here", "entity", e, "quota", key, "value", bound)
+			p.cfg.Logger.Warn("ignoring an invalid or unsupported quota", "entity", e, "quota", key, "value", bound)
 		}
 	}
 	return clients, addresses

@@ -14,7 +14,7 @@ func (p *Publisher) applySettings(d *metadata.Delta, image *metadata.MetadataIma
 		return false
 	}
 	for _, err := range p.cfg.Live.Update(image.Configs(shared), image.Configs(own)) {
-		p.cfg.Logger.Warn("broker setting has no effect", "err", err)
+		p.cfg.Logger.Warn("ignoring a dynamic broker setting", "err", err)
 	}
 	p.cfg.Configure(p.cfg.Live.Current())
 	return true

@@ -22,7 +22,7 @@ func (p *Publisher) subscriptions(image *metadata.MetadataImage) (out []telemetr
 		}
 		m, err := configs.ParseClientMetrics(name, settings)
 		if err != nil { // stored by a broker with a different regular expression syntax
-			p.cfg.Logger.Warn("client metrics subscription has no effect", "subscription", name, "err", err)
+			p.cfg.Logger.Warn("ignoring an invalid client metrics subscription", "subscription", name, "err", err)
 			continue
 		}
 		out = append(out, telemetry.Subscription{Metrics: m.Metrics, Interval: m.Interval, Match: m.Match})

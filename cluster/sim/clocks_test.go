@@ -14,7 +14,7 @@ func TestClocksApart(t *testing.T) {
 	s := plainShape(3)
 	s.Skews = []time.Duration{30 * time.Minute, -30 * time.Minute}
 	w.begin(s)
-	if !strings.Contains(log.String(), "the clocks of this node and of the active controller are far apart") {
+	if !strings.Contains(log.String(), "large clock skew between this node and the active controller") {
 		t.Error("no node says that its clock is wrong")
 	}
 	w.produce(partition{topicName, 0}, true)

@@ -30,35 +30,42 @@ func (s *Security) explain(n *configs.Network, to peer.Node, err error) (Misconf
 		addresses = "controller.quorum.voters or controller.quorum.bootstrap.servers"
 		mechanism = "sasl.mechanism.controller.protocol"
 	}
-	remote, _ := errors.AsType[*net.OpError](err)
-	switch {
+	var m Misconfiguration
+	switch remote, _ := errors.AsType[*net.OpError](err); {
 	case isError[*peer.WrongNodeError](err):
-		return Misconfiguration{"the wrong node answers at the address of a node", "if this lasts, correct DNS, " + addresses + ", or log.dirs"}, true
+		m.What = "the wrong node responds at the address of another node"
+		m.Fix = "if this persists, correct DNS, " + addresses + ", or log.dirs"
 	case errors.Is(err, peer.ErrNotAuthorized):
-		return Misconfiguration{"another node does not authorize this one", "add " + s.principal(to.Listener) +
-			" to super.users on all nodes, or allow it ClusterAction on the cluster; a controller that is starting serves only super users"}, true
+		m.What = "another node does not authorize this node"
+		m.Fix = "add " + s.principal(to.Listener) + " to super.users on all nodes, or allow it ClusterAction on the cluster; " +
+			"a controller that is starting serves only super users"
 	case errors.Is(err, peer.ErrSecurityProtocol):
-		return Misconfiguration{"another node may use another security protocol", "unless that node is restarting, give listener " + to.Listener +
-			" the same protocol in listener.security.protocol.map of all nodes; here it is " + s.listeners[to.Listener].Protocol.String()}, true
+		m.What = "another node may be using a different security protocol"
+		m.Fix = "unless that node is restarting, give listener " + to.Listener + " the same protocol in " +
+			"listener.security.protocol.map of all nodes; this node uses " + s.listeners[to.Listener].Protocol.String()
 	case errors.Is(err, peer.ErrMechanism):
-		return Misconfiguration{"another node does not accept the SASL mechanism of this one",
-			"change " + mechanism + " here, or sasl.enabled.mechanisms there"}, true
+		m.What = "another node does not accept this node's SASL mechanism"
+		m.Fix = "change " + mechanism + " on this node, or sasl.enabled.mechanisms on the other node"
 	case errors.Is(err, peer.ErrLogin):
 		key := "listener.name." + strings.ToLower(to.Listener+"."+s.listeners[to.Listener].Login.Name()) + ".sasl.jaas.config"
-		return Misconfiguration{"another node refuses the login of this one", "correct the credentials in " + key + " here, or the user there"}, true
+		m.What = "another node rejects this node's credentials"
+		m.Fix = "correct the credentials in " + key + " on this node, or the user on the other node"
 	case isError[x509.HostnameError](err):
-		return Misconfiguration{"the certificate of another node is for another host", "put a certificate for " + to.Host +
-			" into ssl.keystore.location there, or correct " + addresses + "; ssl.endpoint.identification.algorithm controls this check"}, true
+		m.What = "the certificate of another node does not match its host name"
+		m.Fix = "put a certificate for " + to.Host + " into ssl.keystore.location on the other node, or correct " + addresses +
+			"; ssl.endpoint.identification.algorithm controls this check"
 	case isError[x509.UnknownAuthorityError](err):
-		return Misconfiguration{"the certificate of another node is not trusted",
-			"add its CA to ssl.truststore.location here, or change ssl.keystore.location there"}, true
+		m.What = "the certificate of another node is not trusted"
+		m.Fix = "add its CA to ssl.truststore.location on this node, or change ssl.keystore.location on the other node"
 	case isError[x509.CertificateInvalidError](err):
-		return Misconfiguration{"the certificate of another node is not valid", "replace the certificate in ssl.keystore.location there"}, true
+		m.What = "the certificate of another node is not valid"
+		m.Fix = "replace the certificate in ssl.keystore.location on the other node"
 	case remote != nil && remote.Op == "remote error": // a TLS alert
-		return Misconfiguration{"another node refuses the TLS handshake of this one", "its log has the reason: ssl.truststore.location there must " +
-			"trust ssl.keystore.location here, and ssl.enabled.protocols and ssl.cipher.suites must overlap"}, true
+		m.What = "another node rejects this node's TLS handshake"
+		m.Fix = "see the other node's log: its ssl.truststore.location must trust this node's ssl.keystore.location, " +
+			"and ssl.enabled.protocols and ssl.cipher.suites must overlap"
 	}
-	return Misconfiguration{}, false
+	return m, m.What != ""
 }
 
 func isError[E error](err error) bool {

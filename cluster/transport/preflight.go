@@ -62,7 +62,7 @@ func (p *Preflight) CallController(id int32, host string, port int32, timeout ti
 			case protocol.ClusterAuthorizationFailed:
 				err = peer.ErrNotAuthorized
 			case protocol.MismatchedEndpointType:
-				err = fmt.Errorf("%w: it is a listener for clients", &peer.WrongNodeError{NodeID: id})
+				err = fmt.Errorf("%w: the address is a client listener", &peer.WrongNodeError{NodeID: id})
 			}
 		}
 		done <- err

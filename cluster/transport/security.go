@@ -64,7 +64,7 @@ func certificateUses(b *configs.Broker, listener string) certificates.Uses {
 func (s *Security) Configure(n *configs.Network) {
 	for name, store := range s.stores {
 		if err := store.Configure(n.Security[name].TLS.Certificates); err != nil {
-			s.logger.Warn("changed certificates are not used, and those from before stay", "for", "listener "+name, "err", err)
+			s.logger.Warn("cannot use the changed certificates: keeping the previous ones", "for", "listener "+name, "err", err)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (s *Security) Server(listener string) *tls.Config {
 func (s *Security) Handshake(ctx context.Context, conn net.Conn, to peer.Node) (net.Conn, error) {
 	l, ok := s.listeners[to.Listener]
 	if !ok {
-		return nil, fmt.Errorf("nothing says how listener %q of node %d is protected", to.Listener, to.ID)
+		return nil, fmt.Errorf("no security protocol is configured for listener %q of node %d", to.Listener, to.ID)
 	}
 	if l.TLS == nil {
 		return conn, nil

@@ -26,7 +26,7 @@ func TestHealth(t *testing.T) {
 	}
 	unready := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/readyz" {
-			http.Error(w, "[-]cluster failed: no controller was found yet", http.StatusServiceUnavailable)
+			http.Error(w, "[-]cluster failed: no controller has been found yet", http.StatusServiceUnavailable)
 		}
 	}))
 	defer unready.Close()
@@ -40,7 +40,7 @@ func TestHealth(t *testing.T) {
 		{"--process.roles controller --listeners CONTROLLER://" + broker, exitOK, "ready\n"},
 		{"--metrics.listeners http://" + free, exitOK, "ready\n"},
 		{"--listeners SSL://" + tlsAddress.Host + " --ssl.keystore.type PEM --ssl.keystore.location x", exitOK, "ready\n"},
-		{"--metrics.listeners " + unready.URL, exitFailed, "not ready: " + unready.URL + "/readyz: 503 Service Unavailable\n[-]cluster failed: no controller was found yet\n"},
+		{"--metrics.listeners " + unready.URL, exitFailed, "not ready: " + unready.URL + "/readyz: 503 Service Unavailable\n[-]cluster failed: no controller has been found yet\n"},
 		{"--live --metrics.listeners " + unready.URL, exitOK, "live\n"},
 		{"--listeners PLAINTEXT://" + unusedAddress(t), exitFailed, "connection refused"},
 		{"--live --listeners PLAINTEXT://" + unusedAddress(t), exitFailed, "not live: "},

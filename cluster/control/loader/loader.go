@@ -128,8 +128,9 @@ func (l *MetadataLoader) Committed(c metadata.Committed) {
 		return
 	}
 	if len(skipped) > 0 {
-		l.cfg.Logger.Warn("skipping metadata records that contradict the log before them, as every node does: "+
-			"an earlier version wrote them after a change that it dropped", "offset", c.BaseOffset, "records", len(skipped), "first", skipped[0])
+		l.cfg.Logger.Warn("skipping metadata records that conflict with earlier records (all nodes skip them): "+
+			"an earlier release wrote them after a change that it had discarded",
+			"offset", c.BaseOffset, "records", len(skipped), "first", skipped[0])
 	}
 	l.latest = d.Next
 	l.metrics.Records.Add(int64(len(c.Records)))
@@ -164,7 +165,7 @@ func (l *MetadataLoader) publish() {
 		err := l.cfg.Publish(d, image)
 		if err != nil {
 			l.metrics.Failures.Add(1)
-			l.cfg.Logger.Error("this broker could not carry out a change of the cluster's metadata", "offset", image.Version, "err", err)
+			l.cfg.Logger.Error("failed to apply a metadata change", "offset", image.Version, "err", err)
 		}
 		l.published.Store(image)
 		l.mu.Lock()
@@ -253,4 +254,4 @@ func (l *MetadataLoader) Close(done func()) {
 	l.cfg.Executor.Post(done)
 }
 
-var errClosed = errors.New("publish: the broker stops")
+var errClosed = errors.New("the broker is shutting down")

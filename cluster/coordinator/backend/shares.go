@@ -109,7 +109,7 @@ func (s *Shares) Prune(partition int32, before int64) {
 			return // this broker is no longer the leader
 		}
 		if err := p.Prune(before); err != nil {
-			s.Logger.Warn("old state of share groups not deleted", "partition", partition, "before", before, "err", err)
+			s.Logger.Warn("cannot delete old share group state", "partition", partition, "before", before, "err", err)
 		}
 	})
 }
