@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -169,7 +170,7 @@ func TestClientSettingBounds(t *testing.T) {
 		t.Run(bound.name, func(t *testing.T) {
 			dir := t.TempDir()
 			b := startBroker(t, "epoll", dir)
-			cl := client(t, b)
+			cl := client(t, b, kgo.MetadataMinAge(10*time.Millisecond)) // it must find each new topic
 			ofBroker := bound.serving(bound.settings(slices.Concat(configs.BrokerDefs(), configs.DynamicDefs()), func(key, value string) bool {
 				return b.live.CheckDynamic(false, nil, map[string]string{key: value}, nil) == nil
 			}))
