@@ -15,7 +15,6 @@ func (c *fakeClient) Close() { c.closed.Add(1) }
 
 // A client is shared by requests with the same credentials, and closed once after they have released it.
 func TestClientsArePooledPerUser(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		clients := NewClients(Cluster{}, "test", func(...kgo.Opt) (*fakeClient, error) { return &fakeClient{}, nil })
 		acquire := func(user, password string) (*fakeClient, func()) {

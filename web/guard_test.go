@@ -8,7 +8,6 @@ import (
 
 // Pages of other sites can neither read from the server nor change anything through it.
 func TestGuard(t *testing.T) {
-	t.Parallel()
 	h := guard(Config{Hosts: []string{"kafka.example.org"}}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	for _, c := range []struct {
 		method, host, site, origin string
@@ -41,7 +40,6 @@ func TestGuard(t *testing.T) {
 // A redirect leads only to pages of this server. Browsers drop tabs and line breaks
 // from an address, and read a backslash as a slash.
 func TestLocalPath(t *testing.T) {
-	t.Parallel()
 	for next, want := range map[string]string{
 		"/topics?q=a%5Cb": "/topics?q=a%5Cb", "/topic?name=a&x=//b": "/topic?name=a&x=//b",
 		"": "/", "topics": "/", "//host/": "/", "///host/": "/", "https://host/": "/", "https:/host": "/", "javascript:alert(1)": "/",

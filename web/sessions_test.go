@@ -7,7 +7,6 @@ import (
 
 // An idle session expires, and the least recently used session is evicted when there are too many.
 func TestSessionsEnd(t *testing.T) {
-	t.Parallel()
 	s := NewSessions("test")
 	first := s.add(Credentials{"ann", "b"})
 	if l, ok := s.find(first, true); !ok || l.User != "ann" {

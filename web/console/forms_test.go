@@ -27,7 +27,6 @@ var reading = strings.Fields(`topic-list topic-describe group-list group-describ
 
 // Every command that changes the cluster has a form in the console.
 func TestEveryChangeHasAForm(t *testing.T) {
-	t.Parallel()
 	var walk func(cmd *cobra.Command, name string)
 	walk = func(cmd *cobra.Command, name string) {
 		for _, below := range cmd.Commands() {
@@ -78,7 +77,6 @@ func (b *browser) change(path string, in, more url.Values, want ...string) {
 }
 
 func TestForms(t *testing.T) {
-	t.Parallel()
 	b := open(t)
 	b.change("/topic/create", url.Values{"topic": {"t"}, "partitions": {"2"}, "config": {"retention.ms=1000\r\n"}}, nil,
 		"<h1>Create topic t?</h1>", "<td>604800000</td><td>1000</td>", "kserver topic create --bootstrap-server="+b.address+" --partitions=2 --config=retention.ms=1000 t")
@@ -103,7 +101,6 @@ func TestForms(t *testing.T) {
 }
 
 func TestFormsForGroupsAndRights(t *testing.T) {
-	t.Parallel()
 	b := open(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users", "User:ANONYMOUS")
 	admin := b.admin()
 	if _, err := admin.CreateTopics(t.Context(), 1, 1, nil, "t"); err != nil {
@@ -129,7 +126,6 @@ func TestFormsForGroupsAndRights(t *testing.T) {
 
 // Errors appear next to their field, and nothing changes without a valid confirmation.
 func TestFormsRefuse(t *testing.T) {
-	t.Parallel()
 	b := open(t)
 	for _, c := range []struct {
 		path string

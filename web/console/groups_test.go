@@ -13,7 +13,6 @@ import (
 
 // TestGroups: the lag of a group in records and in time, whatever its name is.
 func TestGroups(t *testing.T) {
-	t.Parallel()
 	b := open(t)
 	admin := b.admin()
 	if _, err := admin.CreateTopics(t.Context(), 1, 1, nil, "orders"); err != nil {

@@ -69,7 +69,6 @@ func TestHistory(t *testing.T) {
 
 // TestRing: the newest values stay, in their order.
 func TestRing(t *testing.T) {
-	t.Parallel()
 	r := newRing[int](3)
 	for i := range 5 {
 		r.add(i)

@@ -8,7 +8,6 @@ import (
 )
 
 func TestSingleReplicasAreReportedInACluster(t *testing.T) {
-	t.Parallel()
 	m := &metadata{Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{
 		{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}, {Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}},
 	}}}}

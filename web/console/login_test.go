@@ -16,7 +16,6 @@ import (
 
 // Users log in with their Kafka password and get their own permissions.
 func TestLogin(t *testing.T) {
-	t.Parallel()
 	b := open(t, "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"security.inter.broker.protocol", "SASL_PLAINTEXT", "sasl.mechanism.inter.broker.protocol", "PLAIN", "sasl.enabled.mechanisms", "PLAIN",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config",
@@ -43,7 +42,6 @@ func TestLogin(t *testing.T) {
 // A user who was removed cannot log in, and open sessions end, although the console still has an
 // authenticated connection of that user.
 func TestRemovedUserIsLoggedOut(t *testing.T) {
-	t.Parallel()
 	b := open(t, "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "SCRAM-SHA-256,PLAIN",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config",
 		`org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="a";`)

@@ -36,7 +36,6 @@ func follow(t *testing.T, page, name string) string {
 }
 
 func TestMessages(t *testing.T) {
-	t.Parallel()
 	b := open(t, "num.partitions", "1")
 	at := time.UnixMilli(1700000000123)
 	b.produce(
@@ -75,7 +74,6 @@ func TestMessages(t *testing.T) {
 }
 
 func TestFileName(t *testing.T) {
-	t.Parallel()
 	for topic, want := range map[string]string{"orders": "orders-1-2.key", "..": "-1-2.key", ".hidden/../x\n": "hidden_.._x_-1-2.key"} {
 		if got := fileName(topic, 1, 2, ".key"); got != want {
 			t.Errorf("%q: %q, want %q", topic, got, want)
@@ -84,7 +82,6 @@ func TestFileName(t *testing.T) {
 }
 
 func TestSendMessage(t *testing.T) {
-	t.Parallel()
 	b := open(t, "num.partitions", "3")
 	b.produce(&kgo.Record{Topic: "orders", Key: []byte("first")})
 	form := url.Values{"topic": {"orders"}, "partition": {"2"}, "key": {"k"}, "value": {"a\r\n<b>\r\n"}, "headers": {"source=shop\r\nempty=\r\n"}}

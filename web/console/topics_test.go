@@ -7,7 +7,6 @@ import (
 )
 
 func TestTopics(t *testing.T) {
-	t.Parallel()
 	b := open(t)
 	if _, err := b.admin().CreateTopics(t.Context(), 3, 1, nil, "orders", "payments"); err != nil {
 		t.Fatal(err)
