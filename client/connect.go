@@ -84,16 +84,16 @@ func ParseAddress(address string) (string, error) {
 // Ping waits until a broker responds or ctx is done. Unlike kgo.Client.Ping, it also observes ctx while
 // it connects.
 func Ping(ctx context.Context, cl *kgo.Client) error {
-	answered := make(chan error, 1)
-	ping := func() { answered <- cl.Ping(ctx) }
+	result := make(chan error, 1)
+	ping := func() { result <- cl.Ping(ctx) }
 	go ping()
 	for {
 		select {
-		case err := <-answered:
+		case err := <-result:
 			if !errors.Is(err, errSilent) {
 				return err
 			}
-			time.AfterFunc(MinTimeout, ping) // brokers that are starting accept connections and answer later
+			time.AfterFunc(MinTimeout, ping) // a starting broker accepts connections before it responds
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -8,18 +8,19 @@ import (
 	"time"
 )
 
-// MinSilence is the least time that a broker gets to accept a connection and begin its first response.
+// MinSilence is the minimum time that a broker gets to accept a connection and begin its first
+// response.
 const MinSilence = 2 * time.Second
 
 // errSilent is the error of a connection to a broker that did not respond in time.
-var errSilent = errors.New("no answer")
+var errSilent = errors.New("no response")
 
 // DialFunc opens a connection, like net.Dialer.DialContext.
 type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// failFastDialer keeps one silent broker from using up the timeout of a command. A broker whose
-// process hangs or whose machine is gone refuses nothing, and stays in the metadata until a controller
-// fences it. The client tries another broker only after a connection has failed.
+// failFastDialer keeps one unresponsive broker from using up the timeout of a command. If a broker
+// hangs or its machine is gone, connections to it do not fail, and it stays in the metadata until the
+// controller fences it. But the client tries another broker only after a connection has failed.
 type failFastDialer struct {
 	dial DialFunc
 	// silence is how long a new connection may stay silent, and how long its address is avoided then.
@@ -84,7 +85,7 @@ type hostPort string
 func (hostPort) Network() string  { return "tcp" }
 func (a hostPort) String() string { return string(a) }
 
-// watchedConn is closed by its alarm unless the first read returns before.
+// watchedConn is closed by its timer unless the first read returns in time.
 type watchedConn struct {
 	net.Conn
 	alarm  *time.Timer

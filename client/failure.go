@@ -56,7 +56,7 @@ func ResponseError(subject string, err error, message string) error {
 	return &Failure{Code: exitCode(e), Cause: e, Message: fmt.Sprintf("%s: %s (%s)", subject, strings.TrimSuffix(message, "."), e.Message)}
 }
 
-// exitCode is the exit code for an error code of Kafka.
+// exitCode returns the exit code for a Kafka error.
 func exitCode(e *kerr.Error) int {
 	switch e {
 	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound, kerr.ResourceNotFound:
@@ -77,8 +77,8 @@ func TopicError(name string, err error, message string) error {
 	return ResponseError("topic "+name, err, message)
 }
 
-// Cause unwraps the errors of package kadm. Of a request that was split among brokers, it returns
-// the error of the first part that failed.
+// Cause unwraps the errors of package kadm. For a request that was split among brokers, it returns the
+// error of the first part that failed.
 func Cause(err error) error {
 	if auth, ok := errors.AsType[*kadm.AuthError](err); ok {
 		err = auth.Err
@@ -93,7 +93,7 @@ func Cause(err error) error {
 // errors unchanged.
 func Explain(err error) error {
 	if e, ok := errors.AsType[*kerr.Error](err); ok {
-		message := fmt.Sprintf("the broker answered %s: %s", e.Message, strings.TrimSuffix(e.Description, "."))
+		message := fmt.Sprintf("the broker returned %s: %s", e.Message, strings.TrimSuffix(e.Description, "."))
 		return &Failure{Code: exitCode(e), Message: message, Cause: err}
 	}
 	if isNetworkError(err) {
@@ -126,13 +126,13 @@ func networkReason(err error) string {
 	op, ok := errors.AsType[*net.OpError](err)
 	switch {
 	case !ok && errors.Is(err, io.EOF):
-		return "the broker closed it"
+		return "closed by the broker"
 	case !ok:
 		return err.Error()
 	}
 	reason := op.Err.Error()
 	if op.Timeout() {
-		reason = "no answer"
+		reason = "no response"
 	}
 	if inner := errors.Unwrap(op.Err); inner != nil {
 		reason = inner.Error()

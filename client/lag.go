@@ -14,8 +14,8 @@ import (
 	"kserver/internal/lag"
 )
 
-// metadataAge is how old the client's knowledge of leaders may be. A leader that changed meanwhile is an error in one
-// round, and known in a later one.
+// metadataAge is the maximum age of cached metadata. After a leader change one round may fail; a later
+// round uses the new leader.
 const metadataAge = 5 * time.Second
 
 // lagSource implements lag.Source. Extents and Times are those of lag.Leaders.
@@ -41,13 +41,13 @@ func (s lagSource) Commits(ctx context.Context, groups []lag.Group) (map[string]
 		}
 	}
 	var errs []error
-	for name, answer := range s.admin.FetchManyOffsets(ctx, names...) {
-		if answer.Err != nil {
-			errs = append(errs, fmt.Errorf("offsets of group %s: %w", name, answer.Err))
+	for name, resp := range s.admin.FetchManyOffsets(ctx, names...) {
+		if resp.Err != nil {
+			errs = append(errs, fmt.Errorf("offsets of group %s: %w", name, resp.Err))
 			continue
 		}
 		partitions := make(map[lag.TopicPartition]lag.Commit)
-		answer.Fetched.Each(func(o kadm.OffsetResponse) {
+		resp.Fetched.Each(func(o kadm.OffsetResponse) {
 			if o.Err == nil && o.At >= 0 {
 				partitions[lag.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = lag.Commit{Offset: o.At, Records: lag.Unknown}
 			}
@@ -59,13 +59,13 @@ func (s lagSource) Commits(ctx context.Context, groups []lag.Group) (map[string]
 	}
 	described, err := s.admin.DescribeShareGroupOffsets(ctx, shares...)
 	errs = append(errs, err)
-	for name, answer := range described {
-		if answer.Err != nil {
-			errs = append(errs, fmt.Errorf("offsets of share group %s: %w", name, answer.Err))
+	for name, resp := range described {
+		if resp.Err != nil {
+			errs = append(errs, fmt.Errorf("offsets of share group %s: %w", name, resp.Err))
 			continue
 		}
 		partitions := make(map[lag.TopicPartition]lag.Commit)
-		for topic, offsets := range answer.Offsets {
+		for topic, offsets := range resp.Offsets {
 			for partition, o := range offsets {
 				if o.Err == nil && o.StartOffset >= 0 {
 					partitions[lag.TopicPartition{Topic: topic, Partition: partition}] = lag.Commit{Offset: o.StartOffset, Records: o.Lag}
@@ -97,7 +97,7 @@ func (c lagCluster) Topics(ctx context.Context, names []string) (map[string]lag.
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		if t.Topic == nil || kerr.ErrorForCode(t.ErrorCode) != nil {
-			continue // such as a deleted topic, whose offsets a group may still have
+			continue // for example a deleted topic, for which a group may still have offsets
 		}
 		leaders := make(map[int32]int32, len(t.Partitions))
 		for j := range t.Partitions {

@@ -8,15 +8,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// Place is where a position lies in a partition that holds the offsets from Start to before End.
+// Place is a resolved position: the offset At in a partition with the range Start (inclusive) to End
+// (exclusive).
 type Place struct {
 	Partition      int32
 	Start, End, At int64
 }
 
-// Locate finds a position in the partitions of a topic, all if none are given, for programs that are no command. text is written
-// as for kserver consume --from, but a time without a zone is UTC. With committed, partitions end before the first record of a transaction that is open. Partitions
-// without a leader are left out, unless they are asked for. The result is sorted by partition.
+// Locate parses a position and resolves it in the given partitions of a topic, or in all if none are
+// given. text has the syntax of PositionHelp, but a time without a zone is UTC. With committed,
+// partitions end at the last stable offset. A partition without a leader is an error if it was named,
+// and is otherwise omitted. The result is sorted by partition.
 func Locate(ctx context.Context, adm *kadm.Client, topic string, partitions []int32, text string, committed bool) ([]Place, error) {
 	p, err := ParsePosition(text, time.Now().UTC())
 	if err != nil {

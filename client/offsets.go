@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Offsets are places in partitions, by topic and partition.
+// Offsets holds offsets by topic and partition.
 type Offsets map[string]map[int32]int64
 
 // Set stores the offset of a partition.
@@ -28,8 +28,8 @@ func (o Offsets) Get(topic string, partition int32) (int64, bool) {
 	return offset, ok
 }
 
-// ListOffsets asks for an offset of each partition by one of the client's functions. A partition
-// whose leader is missing or unreachable has an error in the list; to the client it is one of the request.
+// ListOffsets calls list, one of kadm's List...Offsets methods. If a partition's leader is missing or
+// unreachable, kadm fails the whole call; ListOffsets instead sets the error of that partition.
 func ListOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := list(ctx, topics...)
 	shards, ok := errors.AsType[*kadm.ShardErrors](err)
@@ -53,8 +53,8 @@ func ListOffsets(ctx context.Context, list func(context.Context, ...string) (kad
 	return listed, nil
 }
 
-// KnownOffsets are the listed offsets without errors. The error of the first partition that has one is
-// returned too, if it is among those asked for, nil for all.
+// KnownOffsets returns the listed offsets that have no error. It also returns the error of the lowest
+// failed partition among partitions, or among all if partitions is empty.
 func KnownOffsets(listed kadm.ListedOffsets, partitions []int32) (Offsets, error) {
 	o := make(Offsets)
 	var failed *kadm.ListedOffset
@@ -71,19 +71,19 @@ func KnownOffsets(listed kadm.ListedOffsets, partitions []int32) (Offsets, error
 	case failed == nil:
 		return o, nil
 	case errors.Is(failed.Err, kerr.LeaderNotAvailable):
-		return o, Failf(ExitFailed, "%s/%d has no leader: its broker or its disk is down; --partition reads others", failed.Topic, failed.Partition)
+		return o, Failf(ExitFailed, "%s/%d has no leader: its broker or its disk is down; use --partition to read other partitions", failed.Topic, failed.Partition)
 	case isNetworkError(failed.Err):
-		return o, Failf(ExitUnreachable, "the leader of %s/%d cannot be reached: %s; --partition reads others",
+		return o, Failf(ExitUnreachable, "the leader of %s/%d cannot be reached: %s; use --partition to read other partitions",
 			failed.Topic, failed.Partition, networkReason(failed.Err))
 	}
 	return o, TopicError(failed.Topic, failed.Err, "")
 }
 
-// Extent is where partitions begin and end.
+// Extent holds the start offsets (inclusive) and end offsets (exclusive) of partitions.
 type Extent struct{ Start, End Offsets }
 
-// ListExtent asks for it, of the partitions with these numbers, nil for all. With committed, partitions
-// end before the first record of a transaction that is open.
+// ListExtent returns the start and end offsets of topics. It fails only for errors in the given
+// partitions, or in any if none are given. With committed, partitions end at the last stable offset.
 func ListExtent(ctx context.Context, adm *kadm.Client, committed bool, partitions []int32, topics ...string) (Extent, error) {
 	var e Extent
 	listed, err := ListOffsets(ctx, adm.ListStartOffsets, topics...)
@@ -104,7 +104,8 @@ func ListExtent(ctx context.Context, adm *kadm.Client, committed bool, partition
 	return e, err
 }
 
-// Resolve finds a position in every partition of an extent. outside has the partitions that do not reach to it.
+// Resolve returns the offset of a position in every partition of e. outside lists the partitions where
+// the position was out of range.
 func Resolve(ctx context.Context, adm *kadm.Client, p Position, e Extent) (found, outside Offsets, err error) {
 	timed := make(Offsets)
 	if p.Kind == AtTime {
@@ -133,7 +134,7 @@ func Resolve(ctx context.Context, adm *kadm.Client, p Position, e Extent) (found
 		for partition, start := range partitions {
 			end, ok := e.End.Get(topic, partition)
 			if !ok {
-				continue // made in this moment
+				continue // the partition was created between the two requests
 			}
 			first, ok := timed.Get(topic, partition)
 			if !ok {

@@ -34,11 +34,11 @@ const (
 // Position is a place in every partition of a topic.
 type Position struct {
 	Kind   PositionKind
-	Offset int64     // of atOffset; of beforeEnd how far before
-	Time   time.Time // of atTime
+	Offset int64     // the offset for AtOffset; the distance from the end for BeforeEnd
+	Time   time.Time // for AtTime
 }
 
-// ParsePosition reads a position; positionHelp says how it is written. now is what times ago count from.
+// ParsePosition parses a position, as described by PositionHelp. Durations count back from now.
 func ParsePosition(text string, now time.Time) (Position, error) {
 	switch text {
 	case "start", "beginning", "earliest":
@@ -78,12 +78,12 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
-	return time.Time{}, fmt.Errorf("%q is not a time; give a date such as 2024-05-31T12:00:00Z, milliseconds since 1970, or how long ago, such as 90m", text)
+	return time.Time{}, fmt.Errorf("%q is not a time; give a date such as 2024-05-31T12:00:00Z, milliseconds since 1970, or an age such as 90m", text)
 }
 
-// In is the offset of the position in a partition that begins at start and ends before end; timed is the offset of
-// the first record not older than the position's time. outside tells that the partition does not reach to the
-// position, so that its nearest end was taken.
+// In returns the position's offset in a partition with the range start (inclusive) to end (exclusive).
+// timed is the offset of the first record at or after the position's time. outside reports that an
+// explicit offset was out of range, and was replaced by start or end.
 func (p Position) In(start, end, timed int64) (offset int64, outside bool) {
 	switch p.Kind {
 	case AtEnd:
@@ -99,7 +99,7 @@ func (p Position) In(start, end, timed int64) (offset int64, outside bool) {
 	return start, false
 }
 
-// KgoOffset is the position for the client library, for partitions a group has no offset of.
+// KgoOffset converts the position for kgo, which uses it for partitions without a committed offset.
 func (p Position) KgoOffset() kgo.Offset {
 	o := kgo.NewOffset()
 	switch p.Kind {

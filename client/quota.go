@@ -1,6 +1,6 @@
 package client
 
-// Quotas are the quotas there are, with what each limits.
+// Quotas lists Kafka's client quotas and what each limits.
 var Quotas = []struct{ Key, Meaning string }{
 	{"producer_byte_rate", "bytes per second sent"},
 	{"consumer_byte_rate", "bytes per second received"},

@@ -13,14 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Watcher remembers trouble with connections, which the client otherwise retries in silence, and can tell of it.
-// It may be used by several goroutines at once.
+// Watcher records connection errors, which the client otherwise retries silently, and can report them.
+// It is safe for concurrent use.
 type Watcher struct {
 	errout io.Writer
 
-	mu   sync.Mutex
-	loud bool   // tell at once
-	last string // the trouble nothing has cured yet
+	mu     sync.Mutex
+	report bool   // print errors as they happen
+	last   string // the last error, until a connection succeeds
 	// downSeeds are the bootstrap servers whose last connection failed.
 	downSeeds map[string]bool
 }
@@ -39,21 +39,21 @@ func (w *Watcher) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ ne
 		w.downSeeds[address] = err != nil
 	}
 	if err == nil {
-		if w.loud && w.last != "" {
+		if w.report && w.last != "" {
 			fmt.Fprintf(w.errout, "kserver: connected again\n")
 		}
 		w.last = ""
 		return
 	}
 	if errors.Is(err, context.Canceled) {
-		return // we gave up ourselves
+		return // cancelled by this process
 	}
 	before := w.last
 	w.last = "cannot connect to " + address + ": " + strings.TrimPrefix(networkReason(err), address+": ")
 	if meta.NodeID >= 0 {
 		w.last += fmt.Sprintf(" (the address that broker %d advertises)", meta.NodeID)
 	}
-	if w.loud && before == "" {
+	if w.report && before == "" {
 		fmt.Fprintf(w.errout, "kserver: %s; trying again\n", w.last)
 	}
 }
@@ -65,14 +65,14 @@ func (w *Watcher) IsDown(seed string) bool {
 	return w.downSeeds[seed]
 }
 
-// Report makes the watcher tell of trouble and its end as they happen, from now on.
+// Report makes the watcher print connection errors and recoveries from now on.
 func (w *Watcher) Report() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.loud = true
+	w.report = true
 }
 
-// LastError is the last failure that no connection has followed, "" if there is none.
+// LastError returns the last connection error, or "" if a connection has succeeded since.
 func (w *Watcher) LastError() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -42,7 +42,7 @@ func newACLCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-// aclLine is a rule as the commands show it.
+// aclLine is an ACL as the commands show it.
 type aclLine struct {
 	Principal  string `json:"principal"`
 	Host       string `json:"host"`
@@ -74,7 +74,7 @@ func (s *session) showACLs(lines []aclLine) error {
 	})
 }
 
-// aclFlags say whom rules are for, and which resource.
+// aclFlags select the principal and the resource of ACLs.
 type aclFlags struct {
 	user, host, topic, group, transaction string
 	cluster, prefixed, deny               bool
@@ -92,7 +92,7 @@ func (a *aclFlags) add(cmd *cobra.Command) {
 	f.BoolVar(&a.prefixed, "prefixed", false, "prefixed ACLs: treat the resource name as a prefix")
 }
 
-// resource is what the flags name; kind is any when they name none.
+// resource returns the resource that the flags name. Without one, kind is ACLResourceTypeAny.
 func (a *aclFlags) resource() (kind kmsg.ACLResourceType, name *string, err error) {
 	kind = kmsg.ACLResourceTypeAny
 	for _, r := range []struct {
@@ -110,7 +110,7 @@ func (a *aclFlags) resource() (kind kmsg.ACLResourceType, name *string, err erro
 		}
 	}
 	if a.prefixed && (name == nil || a.cluster) {
-		return kind, name, client.Usagef("--prefixed goes with --topic, --group or --transactional-id")
+		return kind, name, client.Usagef("--prefixed requires --topic, --group or --transactional-id")
 	}
 	return kind, name, nil
 }
@@ -122,7 +122,7 @@ func (a *aclFlags) pattern() kmsg.ACLResourcePatternType {
 	return kmsg.ACLResourcePatternTypeLiteral
 }
 
-// filter selects the rules that the flags are about.
+// filter returns the ACL filter for the flags.
 func (a *aclFlags) filter() (kmsg.DeleteACLsRequestFilter, error) {
 	f := kmsg.NewDeleteACLsRequestFilter()
 	kind, name, err := a.resource()
@@ -145,7 +145,7 @@ func parseOperations(words []string) (ops []kmsg.ACLOperation, err error) {
 	for _, word := range words {
 		op, err := kmsg.ParseACLOperation(word)
 		if err != nil || op < kmsg.ACLOperationAll {
-			return nil, client.Usagef("there is no operation %s; kserver acl --help lists them", word)
+			return nil, client.Usagef("unknown operation %s; kserver acl --help lists the operations", word)
 		}
 		ops = append(ops, op)
 	}
@@ -178,7 +178,7 @@ func newACLListCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// describe asks for the rules that the flags are about.
+// describe returns the DescribeAcls request for the flags.
 func (a *aclFlags) describe() kmsg.DescribeACLsRequest {
 	f, _ := a.filter()
 	req := kmsg.NewDescribeACLsRequest()
@@ -187,7 +187,7 @@ func (a *aclFlags) describe() kmsg.DescribeACLsRequest {
 	return req
 }
 
-// describeACLs lists the rules that match.
+// describeACLs lists the ACLs that match req.
 func (s *session) describeACLs(ctx context.Context, req kmsg.DescribeACLsRequest) ([]aclLine, error) {
 	if err := s.need(ctx, "listing ACLs", kmsg.DescribeACLs); err != nil {
 		return nil, err
@@ -227,11 +227,11 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		case err != nil:
 			return err
 		case a.user == "":
-			return client.Usagef("say for whom the rule is, with --user")
+			return client.Usagef("give the user of the ACL with --user")
 		case name == nil:
-			return client.Usagef("say what the rule is about, with --topic, --group, --transactional-id or --cluster")
+			return client.Usagef("give the resource of the ACL with --topic, --group, --transactional-id or --cluster")
 		case len(args) == 0:
-			return client.Usagef("say which operations, such as read or write")
+			return client.Usagef("give the operations, such as read or write")
 		}
 		ops, err := parseOperations(args)
 		for _, op := range ops {
@@ -250,11 +250,11 @@ func newACLAddCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if *dryRun {
-			var rules []aclLine
+			var acls []aclLine
 			for _, r := range req.Creations {
-				rules = append(rules, newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType))
+				acls = append(acls, newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType))
 			}
-			return s.planACLs(ctx, rules, true)
+			return s.planACLs(ctx, acls, true)
 		}
 		resp, err := req.RequestWith(ctx, s.cl)
 		if err != nil {
@@ -293,7 +293,7 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if f.Principal == nil && f.ResourceName == nil {
-			return client.Usagef("say which rules to remove, with --user, --topic, --group, --transactional-id or --cluster")
+			return client.Usagef("select the ACLs to remove with --user, --topic, --group, --transactional-id or --cluster")
 		}
 		ops, err := parseOperations(args)
 		if len(args) == 0 {
@@ -310,7 +310,7 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if *dryRun {
-			rules := []aclLine{}
+			acls := []aclLine{}
 			for _, f := range req.Filters {
 				describe := a.describe()
 				describe.Operation = f.Operation
@@ -318,9 +318,9 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				rules = append(rules, found...)
+				acls = append(acls, found...)
 			}
-			return s.planACLs(ctx, rules, false)
+			return s.planACLs(ctx, acls, false)
 		}
 		resp, err := req.RequestWith(ctx, s.cl)
 		if err != nil {

@@ -14,9 +14,9 @@ import (
 	"kserver/security/acl"
 )
 
-// planACLs shows which rules would be added or removed, and which rights that wins and loses. Kafka has no dry run for
-// this.
-func (s *session) planACLs(ctx context.Context, rules []aclLine, add bool) error {
+// planACLs shows which ACLs would be added or removed, and how the effective permissions change. Kafka
+// has no dry run for this.
+func (s *session) planACLs(ctx context.Context, acls []aclLine, add bool) error {
 	if err := s.mayAlterCluster(ctx); err != nil {
 		return err
 	}
@@ -31,11 +31,11 @@ func (s *session) planACLs(ctx context.Context, rules []aclLine, add bool) error
 	part := command.NewPart("acl", "", done)
 	changed := 0
 	after := slices.Clone(all)
-	for _, r := range rules {
+	for _, r := range acls {
 		at := slices.Index(after, r)
 		switch {
 		case add && at >= 0:
-			part.Changes = append(part.Changes, command.Change{What: r.String(), Old: new("a rule"), New: new("a rule"), Note: "there already"})
+			part.Changes = append(part.Changes, command.Change{What: r.String(), Old: new("a rule"), New: new("a rule"), Note: "already exists"})
 			continue
 		case at < 0 && !add:
 			continue // named twice
@@ -48,18 +48,18 @@ func (s *session) planACLs(ctx context.Context, rules []aclLine, add bool) error
 		}
 		changed++
 	}
-	part.Title = fmt.Sprintf("%s %s", count(changed, "rule"), done)
-	rights := command.NewPart("rights", "", "would change")
-	rights.Title = "what the rules allow then"
-	rights.Changes = append(rights.Changes, compareRights(rules, all, after)...)
+	part.Title = fmt.Sprintf("%s %s", count(changed, "ACL"), done)
+	effective := command.NewPart("rights", "", "would change")
+	effective.Title = "effective permissions"
+	effective.Changes = append(effective.Changes, comparePermissions(acls, all, after)...)
 	plan := command.Plan{part}
-	if len(rights.Changes) > 0 {
-		plan = append(plan, rights)
+	if len(effective.Changes) > 0 {
+		plan = append(plan, effective)
 	}
 	return s.showPlan(plan, plan)
 }
 
-// String says a rule in words.
+// String describes the ACL in words.
 func (l aclLine) String() string {
 	text := l.Permission + " " + l.Principal
 	if l.Host != acl.Wildcard {
@@ -68,7 +68,7 @@ func (l aclLine) String() string {
 	return text + " " + l.Operation + " on " + l.on()
 }
 
-// on names the resource of a rule.
+// on names the resource of the ACL.
 func (l aclLine) on() string {
 	kind := strings.ReplaceAll(l.Resource, "_", " ")
 	switch {
@@ -82,14 +82,15 @@ func (l aclLine) on() string {
 	return kind + " " + l.Name
 }
 
-// compareRights says what all rules together allow those whom the changed ones are for, before and after. Super users and
-// allow.everyone.if.no.acl.found do not count: brokers do not tell of them.
-func compareRights(rules, before, after []aclLine) []command.Change {
+// comparePermissions returns the effective permissions before and after, for the principals and
+// resources of the changed ACLs. It ignores super users and allow.everyone.if.no.acl.found, which
+// brokers do not report.
+func comparePermissions(acls, before, after []aclLine) []command.Change {
 	var a acl.Authorizer
 	old, now := ruleSet(before), ruleSet(after)
 	var changes []command.Change
 	seen := make(map[string]bool)
-	for _, l := range rules {
+	for _, l := range acls {
 		what := l.Principal
 		if l.Host != acl.Wildcard {
 			what += " at " + l.Host
@@ -100,19 +101,19 @@ func compareRights(rules, before, after []aclLine) []command.Change {
 		seen[what] = true
 		r := l.rule()
 		kind, name, _ := strings.Cut(r.Principal, ":")
-		host, _ := netip.ParseAddr(l.Host) // of no host when the rule is for all
+		host, _ := netip.ParseAddr(l.Host) // the zero address if the ACL is for all hosts
 		who := acl.Asker{Type: kind, Name: name, Host: host}
-		c := command.Change{What: what, Old: rights(a.Permitted(&old, &who, r.Resource, r.Name), r.Resource), New: rights(a.Permitted(&now, &who, r.Resource, r.Name), r.Resource)}
+		c := command.Change{What: what, Old: permissions(a.Permitted(&old, &who, r.Resource, r.Name), r.Resource), New: permissions(a.Permitted(&now, &who, r.Resource, r.Name), r.Resource)}
 		if deref(c.Old) == deref(c.New) {
-			c.Note = "the same: other rules decide"
+			c.Note = "unchanged because of other ACLs"
 		}
 		changes = append(changes, c)
 	}
 	return changes
 }
 
-// rights names the operations that are allowed, nil when none is.
-func rights(allowed acl.Operations, kind acl.Resource) *string {
+// permissions lists the allowed operations. It returns nil if there are none.
+func permissions(allowed acl.Operations, kind acl.Resource) *string {
 	var names []string
 	all := true
 	for op := acl.Read; op <= acl.TwoPhaseCommit; op++ {
@@ -134,7 +135,7 @@ func rights(allowed acl.Operations, kind acl.Resource) *string {
 	return new(strings.Join(names, ", "))
 }
 
-// ruleSet makes rules ready for questions.
+// ruleSet converts ACLs for the authorizer.
 func ruleSet(lines []aclLine) (set acl.Set) {
 	for i, l := range lines {
 		var id acl.ID
@@ -144,7 +145,8 @@ func ruleSet(lines []aclLine) (set acl.Set) {
 	return set
 }
 
-// rule is the rule that a line shows. What kserver does not know is a rule that decides nothing.
+// rule converts the ACL for the authorizer. An ACL with values that kserver does not know has no
+// effect.
 func (l aclLine) rule() acl.Rule {
 	kind, _ := kmsg.ParseACLResourceType(l.Resource)
 	pattern, _ := kmsg.ParseACLResourcePatternType(l.Pattern)

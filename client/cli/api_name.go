@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// kafkaSpelling turns the schema library's spelling of a name into Kafka's,
-// which writes acronyms like words and has one other verb.
+// kafkaSpelling converts kmsg's API names to Kafka's. Kafka capitalizes acronyms like words, and names
+// one API differently.
 var kafkaSpelling = strings.NewReplacer(
 	"ACL", "Acl", "SASL", "Sasl", "SCRAM", "Scram", "ID", "Id",
 	"AlterPartitionAssignments", "AlterPartitionReassignments",

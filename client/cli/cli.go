@@ -16,8 +16,8 @@ func Group() *cobra.Group {
 	return &cobra.Group{ID: groupID, Title: "Commands for any Kafka cluster:"}
 }
 
-// Commands makes the commands. environ is as os.Environ returns it. Their input and output are those of cobra:
-// InOrStdin, OutOrStdout and ErrOrStderr. Their errors are Failures wherever it is clear what went wrong.
+// Commands returns the commands. environ is the result of os.Environ. The commands use cobra's
+// InOrStdin, OutOrStdout and ErrOrStderr. They return a client.Failure wherever the cause is known.
 func Commands(environ []string) []*cobra.Command {
 	commands := []*cobra.Command{
 		newTopicCommand(environ), newProduceCommand(environ), newConsumeCommand(environ),
@@ -30,7 +30,8 @@ func Commands(environ []string) []*cobra.Command {
 	return commands
 }
 
-// parent makes a command that only has commands below it do what a user expects of it.
+// parent sets up a command that only groups subcommands: it prints its help, and rejects unknown
+// names.
 func parent(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -42,7 +43,8 @@ func parent(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// UnknownCommand is the error for a name that no command below cmd has. It proposes those with a similar name.
+// UnknownCommand returns the error for an unknown subcommand of cmd, with suggestions of similar
+// names.
 func UnknownCommand(cmd *cobra.Command, name string) error {
 	message := `unknown command "` + cmd.CommandPath() + " " + name + `"`
 	cmd.SuggestionsMinimumDistance = 2
@@ -58,29 +60,29 @@ func (c *connection) outputFlag(cmd *cobra.Command) {
 	completeWith(cmd, "output", outputTable, outputJSON)
 }
 
-// short is how messages name a command, which begin with the program's name already.
+// short returns the command's path without the program name, which every message already begins with.
 func short(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 
-// names wants at least one argument and calls it what.
+// names requires at least one argument. what names the argument in the error.
 func names(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return client.Usagef("%s: give the %s; %s --help shows how", short(cmd), what, cmd.CommandPath())
+			return client.Usagef("%s: give the %s; see %s --help", short(cmd), what, cmd.CommandPath())
 		}
 		return nil
 	}
 }
 
-// exactly wants one argument for each of what.
+// exactly requires one argument for each name in what.
 func exactly(what ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < len(what):
-			return client.Usagef("%s: give the %s; %s --help shows how", short(cmd), what[len(args)], cmd.CommandPath())
+			return client.Usagef("%s: give the %s; see %s --help", short(cmd), what[len(args)], cmd.CommandPath())
 		case len(args) > len(what):
-			return client.Usagef("%s: unexpected argument %q; %s --help shows how", short(cmd), args[len(what)], cmd.CommandPath())
+			return client.Usagef("%s: unexpected argument %q; see %s --help", short(cmd), args[len(what)], cmd.CommandPath())
 		}
 		return nil
 	}

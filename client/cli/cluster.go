@@ -28,13 +28,13 @@ func newClusterCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-// clusterOverview is what cluster tells.
+// clusterOverview is the output of kserver cluster.
 type clusterOverview struct {
 	ID string `json:"id"`
-	// Controller is the number of the broker that takes requests for the controller, -1 if there is none.
+	// Controller is the ID of the broker that accepts requests for the controller, -1 if there is none.
 	Controller int32        `json:"controller"`
 	Brokers    []brokerLine `json:"brokers"`
-	Topics     int          `json:"topics"` // internal ones too
+	Topics     int          `json:"topics"` // including internal topics
 	Partitions int          `json:"partitions"`
 	// UnderReplicated, Leaderless and OnFullDisk count partitions.
 	UnderReplicated int `json:"under_replicated"`
@@ -84,7 +84,7 @@ func (s *session) overview(ctx context.Context) error {
 			ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack), Leads: leads[b.NodeID], Replicas: replicas[b.NodeID], Controller: b.NodeID == m.Controller,
 		})
 	}
-	brokers := len(m.Brokers) + len(without(slices.Collect(maps.Keys(replicas)), m.Brokers.NodeIDs())) // with those that are down
+	brokers := len(m.Brokers) + len(without(slices.Collect(maps.Keys(replicas)), m.Brokers.NodeIDs())) // including brokers that are down
 	if brokers < 2 {
 		o.SingleReplica = 0
 	}

@@ -18,7 +18,8 @@ import (
 	"kserver/client"
 )
 
-// controllerLine is one controller. Lag is in records; -1 when the leader does not know it.
+// controllerLine describes a member of the metadata quorum. Lag is in records, -1 if the leader does
+// not know it.
 type controllerLine struct {
 	ID        int32  `json:"id"`
 	Host      string `json:"host"`
@@ -36,13 +37,13 @@ const (
 	roleLeader   = "leader"
 	roleVoter    = "voter"
 	roleFollower = "follower"
-	roleBroker   = "broker" // follows, and is no controller
+	roleBroker   = "broker" // an observer without the controller role
 )
 
-// votes reports whether the controller has a say in what the metadata is.
-func (c controllerLine) votes() bool { return c.Role == roleLeader || c.Role == roleVoter }
+// isVoter reports whether the node is a voter of the metadata quorum.
+func (c controllerLine) isVoter() bool { return c.Role == roleLeader || c.Role == roleVoter }
 
-// controllers asks who keeps the cluster's metadata.
+// controllers returns the voters and observers of the metadata quorum.
 func (s *session) controllers(ctx context.Context) ([]controllerLine, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	t := kmsg.NewDescribeQuorumRequestTopic()
@@ -57,7 +58,7 @@ func (s *session) controllers(ctx context.Context) ([]controllerLine, error) {
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, client.Failf(client.ExitFailed, "the broker does not say who the controllers are")
+		return nil, client.Failf(client.ExitFailed, "the broker's response does not describe the metadata quorum")
 	}
 	p := &resp.Topics[0].Partitions[0]
 	if err := brokerError("the controllers", p.ErrorCode, p.ErrorMessage); err != nil {
@@ -129,12 +130,12 @@ func newAddCommand(c *connection) *cobra.Command {
 			"controller.quorum.bootstrap.servers lists the cluster's controllers. A quorum of three voters tolerates the loss of one\n" +
 			"voter, and a quorum of five the loss of two.",
 		Example: "  kserver cluster add 2 --dry-run\n  kserver cluster add 2",
-		Args:    exactly("number of a node"),
+		Args:    exactly("node ID"),
 	}
 	var id int32
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nodeArgument(&id), func(ctx context.Context, s *session, _ []string) error {
-		if err := s.need(ctx, "add a controller", kmsg.AddRaftVoter); err != nil {
+		if err := s.need(ctx, "adding a controller", kmsg.AddRaftVoter); err != nil {
 			return err
 		}
 		at, err := s.controller(ctx, id)
@@ -146,7 +147,7 @@ func newAddCommand(c *connection) *cobra.Command {
 			return s.planAdd(ctx, at)
 		}
 		if at.Role != roleFollower {
-			return s.showNode(id, "has a vote already")
+			return s.showNodeAs(id, "has a vote already", "is already a voter")
 		}
 		req := kmsg.NewPtrAddRaftVoterRequest()
 		req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = id, at.directory, 10000
@@ -161,7 +162,7 @@ func newAddCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return s.showNode(id, "has a vote")
+		return s.showNodeAs(id, "has a vote", "is now a voter")
 	})
 	return cmd
 }
@@ -173,7 +174,7 @@ func newRemoveCommand(c *connection) *cobra.Command {
 		Long: "Remove a node from the cluster permanently: remove it from the quorum's voters, and unregister it as a broker.\n" +
 			"First move its partitions to other brokers with kserver cluster drain, and stop the node.",
 		Example: "  kserver cluster drain 3\n  kserver cluster remove 3 --dry-run\n  kserver cluster remove 3",
-		Args:    exactly("number of a node"),
+		Args:    exactly("node ID"),
 	}
 	var id int32
 	keepVoter := cmd.Flags().Bool("keep-voter", false, "only unregister the broker and keep the voter, for a node that is now a dedicated controller")
@@ -184,10 +185,10 @@ func newRemoveCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if slices.ContainsFunc(m.Brokers, func(b kadm.BrokerDetail) bool { return b.NodeID == id }) {
-			return client.Failf(client.ExitFailed, "node %d still runs: stop it first", id)
+			return client.Failf(client.ExitFailed, "node %d is still running: stop it first", id)
 		}
 		if n := len(replicasOn(m.Topics, id)); n > 0 {
-			return client.Failf(client.ExitFailed, "node %d has replicas of %s: move them away with kserver cluster drain %d", id, count(n, "partition"), id)
+			return client.Failf(client.ExitFailed, "node %d has replicas of %s: reassign them with kserver cluster drain %d", id, count(n, "partition"), id)
 		}
 		if *dryRun {
 			return s.planRemove(ctx, id, *keepVoter)
@@ -212,7 +213,7 @@ func newRemoveCommand(c *connection) *cobra.Command {
 			if !removed {
 				return client.Failf(client.ExitNotFound, "the cluster has no node %d", id)
 			}
-			err = nil // a controller that was no broker
+			err = nil // a dedicated controller is not registered as a broker
 		}
 		if err != nil {
 			return err
@@ -222,17 +223,17 @@ func newRemoveCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// removeVoter takes the vote of a controller, if it has one.
+// removeVoter removes a node from the quorum's voters, if it is one.
 func (s *session) removeVoter(ctx context.Context, id int32) (removed bool, err error) {
 	list, err := s.controllers(ctx)
 	if err != nil {
 		return false, err
 	}
-	at := slices.IndexFunc(list, func(c controllerLine) bool { return c.ID == id && c.votes() })
+	at := slices.IndexFunc(list, func(c controllerLine) bool { return c.ID == id && c.isVoter() })
 	if at < 0 {
 		return false, nil
 	}
-	if err := s.need(ctx, "remove a controller", kmsg.RemoveRaftVoter); err != nil {
+	if err := s.need(ctx, "removing a controller", kmsg.RemoveRaftVoter); err != nil {
 		return false, err
 	}
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
@@ -246,7 +247,7 @@ func (s *session) removeVoter(ctx context.Context, id int32) (removed bool, err 
 	})
 }
 
-// controller finds a controller by its number.
+// controller finds a controller by its node ID.
 func (s *session) controller(ctx context.Context, id int32) (controllerLine, error) {
 	list, err := s.controllers(ctx)
 	if err != nil {
@@ -258,13 +259,14 @@ func (s *session) controller(ctx context.Context, id int32) (controllerLine, err
 		}
 	}
 	return controllerLine{}, client.Failf(client.ExitNotFound, "node %d is not a controller of this cluster: start it with controller in process.roles and "+
-		"controller.quorum.bootstrap.servers naming the controllers there are", id)
+		"controller.quorum.bootstrap.servers set to the cluster's controllers", id)
 }
 
-// retryPause is the time between two attempts of what a controller is not ready for yet.
+// retryPause is the backoff between two attempts of untilReady.
 const retryPause = 200 * time.Millisecond
 
-// untilReady repeats what the controller refuses for now: another change is under way, or a node catches up.
+// untilReady retries a request that the controller refuses temporarily, because another change is in
+// progress or a node is catching up.
 func untilReady(ctx context.Context, try func() error) error {
 	for attempt := 0; ; attempt++ {
 		err := try()
@@ -279,24 +281,27 @@ func untilReady(ctx context.Context, try func() error) error {
 	}
 }
 
-// showNode tells what became of a node.
-func (s *session) showNode(id int32, done string) error {
+// showNode prints the result of a command for a node.
+func (s *session) showNode(id int32, done string) error { return s.showNodeAs(id, done, done) }
+
+// showNodeAs is showNode with separate wording for the text output. Scripts may match done in the JSON.
+func (s *session) showNodeAs(id int32, done, text string) error {
 	result := struct {
 		ID   int32  `json:"id"`
 		Done string `json:"done"`
 	}{id, done}
 	return s.show(result, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "node %d %s\n", id, done)
+		_, err := fmt.Fprintf(w, "node %d %s\n", id, text)
 		return err
 	})
 }
 
-// nodeArgument reads the number of a node.
+// nodeArgument parses a node ID.
 func nodeArgument(id *int32) func([]string) error {
 	return func(args []string) error {
 		n, err := strconv.ParseInt(args[0], 10, 32)
 		if err != nil || n < 0 {
-			return client.Usagef("%q is not the number of a node: give its node.id", args[0])
+			return client.Usagef("%q is not a node ID: give the node's node.id", args[0])
 		}
 		*id = int32(n)
 		return nil

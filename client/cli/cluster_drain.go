@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -21,7 +20,7 @@ func newDrainCommand(c *connection) *cobra.Command {
 			"that have no replica of the partition yet. The broker may be down. A running broker can still be assigned new partitions,\n" +
 			"so stop it afterwards.",
 		Example: "  kserver cluster drain 3",
-		Args:    exactly("number of a node"),
+		Args:    exactly("node ID"),
 	}
 	cmd.Flags().BoolVar(&fewer, "fewer-replicas", false, "reduce the replication factor by one for partitions that no other broker can take")
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return as soon as the reassignment has started")
@@ -33,19 +32,19 @@ func newDrainCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if len(without(l.running(), []int32{id})) == 0 {
-			return client.Failf(client.ExitFailed, "no other broker is running that could take the partitions of node %d", id)
+			return client.Failf(client.ExitFailed, "no other running broker can take the partitions of node %d", id)
 		}
 		moves, stuck := l.place(l.topics.Names(), 0, id), 0
 		for _, m := range moves {
 			stuck += len(m.from) - len(m.to)
 		}
 		if stuck > 0 && !fewer {
-			return client.Failf(client.ExitFailed, "%s on node %d cannot move: every other broker has one already; add a broker, or give --fewer-replicas", count(stuck, "replica"), id)
+			return client.Failf(client.ExitFailed, "%s on node %d cannot move: every other broker already has a replica of the partition; add a broker, or give --fewer-replicas", count(stuck, "replica"), id)
 		}
 		if *dryRun {
 			return s.planDrain(ctx, moves, id)
 		}
-		partitions := len(replicasOn(l.topics, id)) // with those that an earlier run began to move
+		partitions := len(replicasOn(l.topics, id)) // including those that an earlier run began to move
 		if partitions == 0 {
 			return s.showNode(id, "has no partitions")
 		}
@@ -57,7 +56,8 @@ func newDrainCommand(c *connection) *cobra.Command {
 			return refused[slices.Min(slices.Collect(maps.Keys(refused)))]
 		}
 		if noWait {
-			return s.showNode(id, fmt.Sprintf("gives %s to others", count(partitions, "partition")))
+			moving := count(partitions, "partition")
+			return s.showNodeAs(id, "gives "+moving+" to others", "is moving "+moving+" to other brokers")
 		}
 		onNode := func(_ *layout, p kadm.PartitionDetail) bool { return slices.Contains(p.Replicas, id) }
 		if err := s.awaitMoves(onNode); err != nil {
@@ -68,7 +68,7 @@ func newDrainCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// replicasOn lists the partitions that have a replica on a broker, in the order of their names.
+// replicasOn lists the partitions that have a replica on a broker, sorted by name.
 func replicasOn(topics kadm.TopicDetails, id int32) (out []kadm.PartitionDetail) {
 	for _, t := range topics.Sorted() {
 		for _, p := range t.Partitions.Sorted() {

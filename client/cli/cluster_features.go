@@ -74,13 +74,14 @@ func newFeaturesCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// Kafka's numbers for which way the level of a feature may change.
+// The upgrade types of UpdateFeatures.
 const (
 	upgradeFeature       = 1
 	safeDowngradeFeature = 2
 )
 
-// finalize has the cluster use features at other levels, all of them or none; a dry run only lets it check them.
+// finalize changes the finalized levels of features, all or none. With dryRun the controller only
+// validates the change.
 func (s *session) finalize(ctx context.Context, levels map[string]int16, downgrade, dryRun bool) error {
 	if len(levels) == 0 {
 		return nil
@@ -99,13 +100,13 @@ func (s *session) finalize(ctx context.Context, levels map[string]int16, downgra
 	if err != nil {
 		return err
 	}
-	return brokerError("the levels of features", resp.ErrorCode, resp.ErrorMessage)
+	return brokerError("feature levels", resp.ErrorCode, resp.ErrorMessage)
 }
 
-// showFeatures prints the features once the broker that is asked knows the levels that were set.
+// showFeatures prints the features as soon as the broker reports the levels that were set.
 func (s *session) showFeatures(ctx context.Context, set map[string]int16) error {
 	resp, err := s.versions(ctx)
-	for err == nil && !knows(resp, set) {
+	for err == nil && !hasLevels(resp, set) {
 		select {
 		case <-time.After(retryPause):
 			resp, err = s.versions(ctx)
@@ -130,8 +131,8 @@ func (s *session) showFeatures(ctx context.Context, set map[string]int16) error 
 	})
 }
 
-// knows reports whether a broker shows the levels; it leaves out those that are 0.
-func knows(resp *kmsg.ApiVersionsResponse, levels map[string]int16) bool {
+// hasLevels reports whether a response has the given levels. Brokers omit features at level 0.
+func hasLevels(resp *kmsg.ApiVersionsResponse, levels map[string]int16) bool {
 	now := make(map[string]int16)
 	for _, f := range resp.FinalizedFeatures {
 		now[f.Name] = f.MaxVersionLevel

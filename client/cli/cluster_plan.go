@@ -19,14 +19,16 @@ func nodePart(id int32, done string) command.PlanPart {
 	return command.NewPart("node", fmt.Sprint(id), done)
 }
 
-// planAdd shows who has a vote then. Kafka has no dry run for this.
+// planAdd shows the voters after a controller is added. Kafka has no dry run for this.
 func (s *session) planAdd(ctx context.Context, added controllerLine) error {
 	if err := s.mayAlterCluster(ctx); err != nil {
 		return err
 	}
 	part := nodePart(added.ID, "could get a vote")
-	if added.votes() {
+	part.Title = fmt.Sprintf("node %d could become a voter", added.ID)
+	if added.isVoter() {
 		part = nodePart(added.ID, "has a vote already")
+		part.Title = fmt.Sprintf("node %d is already a voter", added.ID)
 		return s.showPlan(command.Plan{part}, command.Plan{part})
 	}
 	list, err := s.controllers(ctx)
@@ -41,10 +43,10 @@ func (s *session) planAdd(ctx context.Context, added controllerLine) error {
 	return s.showPlan(command.Plan{part}, command.Plan{part})
 }
 
-// voters are the controllers that have a vote, by number.
+// voters returns the node IDs of the voters.
 func voters(list []controllerLine) (out []int32) {
 	for _, c := range list {
-		if c.votes() {
+		if c.isVoter() {
 			out = append(out, c.ID)
 		}
 	}
@@ -52,18 +54,18 @@ func voters(list []controllerLine) (out []int32) {
 	return out
 }
 
-// noteQuorum says what another number of voters means.
+// noteQuorum adds a note on how many failures the quorum tolerates with the new number of voters.
 func noteQuorum(p *command.PlanPart, before, after int) {
 	lost := func(n int) int { return (n - 1) / 2 }
 	switch b, a := lost(before), lost(after); {
 	case a == 0:
-		p.Note("The cluster stands still whenever one of them is lost: have three or five.")
+		p.Note("The quorum is unavailable if any one voter fails. Use three or five voters.")
 	case a != b:
-		p.Note("The cluster goes on when %d of them are lost, until now %d.", a, b)
+		p.Note("The number of voters that may fail becomes %d (now %d).", a, b)
 	}
 }
 
-// planRemove shows what a node loses. Kafka has no dry run for this.
+// planRemove shows what removing a node would change. Kafka has no dry run for this.
 func (s *session) planRemove(ctx context.Context, id int32, keepVoter bool) error {
 	if err := s.mayAlterCluster(ctx); err != nil {
 		return err
@@ -91,14 +93,15 @@ func (s *session) planRemove(ctx context.Context, id int32, keepVoter bool) erro
 	return s.showPlan(command.Plan{part}, command.Plan{part})
 }
 
-// registered reports whether the cluster knows a broker, one that is down included. Clusters before Kafka 4.0 do not say
-// so of brokers that are down: those count as registered.
+// registered reports whether a broker is registered, even if it is down. Clusters before Kafka 4.0 do
+// not list brokers that are down, so these count as registered.
 func (s *session) registered(ctx context.Context, id int32) (bool, error) {
 	brokers, known, err := s.registeredBrokers(ctx)
 	return !known || slices.ContainsFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }), err
 }
 
-// registeredBrokers returns all brokers, including those that are down. Clusters before Kafka 4.0 cannot tell: known is false.
+// registeredBrokers returns all brokers, including those that are down. known is false for clusters
+// before Kafka 4.0, which cannot list them.
 func (s *session) registeredBrokers(ctx context.Context) (brokers []kmsg.DescribeClusterResponseBroker, known bool, err error) {
 	if err := s.need(ctx, "listing brokers"); err != nil || s.served[int16(kmsg.DescribeCluster)] < 2 {
 		return nil, false, err

@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// settingsTimeout bounds the look at the settings of one controller, which may be down.
+// settingsTimeout limits the request for the settings of one controller, which may be down.
 const settingsTimeout = 2 * time.Second
 
-// warnOfLoneControllers names the voters that would start a second cluster after the loss of their disk.
-// It is advice, so a failed request is no error.
+// warnOfLoneControllers warns about voters that would start a second cluster after losing their disk.
+// The warning is only advice, so failed requests are ignored.
 func (s *session) warnOfLoneControllers(ctx context.Context) {
 	list, err := s.controllers(ctx)
 	if err != nil {
@@ -27,7 +27,7 @@ func (s *session) warnOfLoneControllers(ctx context.Context) {
 		}
 	}
 	for _, c := range list {
-		if !c.votes() || len(servers) < 2 {
+		if !c.isVoter() || len(servers) < 2 {
 			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, settingsTimeout)
@@ -35,18 +35,18 @@ func (s *session) warnOfLoneControllers(ctx context.Context) {
 		cancel()
 		switch known := err == nil && len(described) == 1 && described[0].Err == nil; {
 		case known && !c.namesOthers(described[0].Configs):
-			s.note("warning: node %d names no other controller, and would start a second cluster if it lost its disk: "+
-				"set controller.quorum.bootstrap.servers=%s there", c.ID, strings.Join(servers, ","))
-		case !known && len(voters(list)) == 1: // a dedicated controller, say
-			s.note("warning: node %d starts a second cluster if it loses its disk, unless it names the other controllers: "+
-				"set controller.quorum.bootstrap.servers=%s there", c.ID, strings.Join(servers, ","))
+			s.note("warning: node %d lists no other controller, and would start a second cluster if it lost its disk: "+
+				"set controller.quorum.bootstrap.servers=%s on that node", c.ID, strings.Join(servers, ","))
+		case !known && len(voters(list)) == 1: // for example a dedicated controller
+			s.note("warning: node %d starts a second cluster if it loses its disk, unless it lists the other controllers: "+
+				"set controller.quorum.bootstrap.servers=%s on that node", c.ID, strings.Join(servers, ","))
 		}
 	}
 }
 
 func (c controllerLine) address() string { return net.JoinHostPort(c.Host, fmt.Sprint(c.Port)) }
 
-// namesOthers reports whether the settings of a controller have the address of another one.
+// namesOthers reports whether the controller's settings list the address of another controller.
 func (c controllerLine) namesOthers(settings []kadm.Config) bool {
 	for _, setting := range settings {
 		switch value := setting.MaybeValue(); setting.Key {

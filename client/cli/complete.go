@@ -11,13 +11,13 @@ import (
 	"kserver/client"
 )
 
-// completionTimeout bounds how long a press of the tab key may take.
+// completionTimeout limits the time for a shell completion.
 const completionTimeout = 1500 * time.Millisecond
 
-// completion is what cobra asks for when a shell completes a word.
+// completion is the function that cobra calls when a shell completes a word.
 type completion = func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective)
 
-// completeWith completes a flag's value by fixed words.
+// completeWith completes a flag's value from a fixed list.
 func completeWith(cmd *cobra.Command, flag string, words ...string) {
 	complete(cmd, flag, func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return words, cobra.ShellCompDirectiveNoFileComp
@@ -30,7 +30,7 @@ func complete(cmd *cobra.Command, flag string, with completion) {
 	}
 }
 
-// ask completes words by the answer of the cluster; without one there is nothing to propose.
+// ask completes arguments from a query to the cluster. If the query fails, it suggests nothing.
 func (c *connection) ask(most int, question func(ctx context.Context, s *session) ([]string, error)) completion {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if most > 0 && len(args) >= most {
@@ -53,7 +53,7 @@ func (c *connection) ask(most int, question func(ctx context.Context, s *session
 	}
 }
 
-// topicNames completes the first arguments by names of topics; 0 means all of them.
+// topicNames completes topic names for the first most arguments, or for all if most is 0.
 func (c *connection) topicNames(most int) completion {
 	return c.ask(most, func(ctx context.Context, s *session) ([]string, error) {
 		topics, err := s.adm.ListTopics(ctx)
@@ -61,7 +61,7 @@ func (c *connection) topicNames(most int) completion {
 	})
 }
 
-// groupNames completes the first arguments by names of groups; 0 means all of them.
+// groupNames completes group names for the first most arguments, or for all if most is 0.
 func (c *connection) groupNames(most int) completion {
 	return c.ask(most, func(ctx context.Context, s *session) ([]string, error) {
 		groups, err := s.adm.ListGroups(ctx)

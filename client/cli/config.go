@@ -50,14 +50,15 @@ func (c *connection) completeResource() completion {
 	}
 }
 
-// resourceAnd wants a resource and at least so many words after it; what they are called.
+// resourceAnd requires a resource, followed by a minimum number of arguments. what names them in the
+// error.
 func resourceAnd(most int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < 2 {
-			return client.Usagef("%s: give a kind (topic, broker, group or client-metrics) and a name; %s --help shows how", short(cmd), cmd.CommandPath())
+			return client.Usagef("%s: give a kind (topic, broker, group or client-metrics) and a name; see %s --help", short(cmd), cmd.CommandPath())
 		}
 		if len(args) < 2+most {
-			return client.Usagef("%s: give the %s; %s --help shows how", short(cmd), what, cmd.CommandPath())
+			return client.Usagef("%s: give the %s; see %s --help", short(cmd), what, cmd.CommandPath())
 		}
 		return nil
 	}
@@ -108,7 +109,8 @@ with a single key the output is the value alone, for use in scripts.`,
 	return cmd
 }
 
-// selectEntries picks the entries with the given keys, or all, or those made for the resource itself.
+// selectEntries returns the entries with the given keys. Without keys it returns those set on the
+// resource itself, or all.
 func selectEntries(r resource, entries []configEntry, keys []string, all bool) ([]configEntry, error) {
 	selected := []configEntry{}
 	if len(keys) == 0 {
@@ -159,8 +161,8 @@ func newConfigUnsetCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// changeConfig makes the RunE of a command that changes the settings of the resource its arguments begin with;
-// change reads the others.
+// changeConfig returns the RunE of a command that changes settings. The first arguments name the
+// resource; change parses the rest.
 func (c *connection) changeConfig(dryRun *bool, change func(args []string) (configChange, error)) func(*cobra.Command, []string) error {
 	var r resource
 	var wanted configChange

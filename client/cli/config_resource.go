@@ -16,7 +16,7 @@ import (
 	"kserver/client/command"
 )
 
-// resource is something that has settings.
+// resource is a config resource: a topic, broker, group or client metrics subscription.
 type resource struct {
 	kind kmsg.ConfigResourceType
 	// name is empty for the defaults of all brokers.
@@ -34,8 +34,8 @@ var resourceKinds = []struct {
 	{"client-metrics", kmsg.ConfigResourceTypeClientMetrics},
 }
 
-// parseResource makes a resource out of the words of the command line. The broker named "default" stands for the
-// defaults of all brokers.
+// parseResource parses a resource from the command line. The broker name "default" means the
+// cluster-wide defaults.
 func parseResource(kind, name string) (resource, error) {
 	for _, k := range resourceKinds {
 		if k.name != strings.TrimSuffix(kind, "s") && k.name != kind {
@@ -46,7 +46,7 @@ func parseResource(kind, name string) (resource, error) {
 				return resource{kind: k.kind}, nil
 			}
 			if _, err := strconv.ParseInt(name, 10, 32); err != nil {
-				return resource{}, client.Usagef("broker %s: give the number of a broker, or default for the defaults of all", name)
+				return resource{}, client.Usagef("broker %s: give a broker ID, or default for the cluster-wide defaults", name)
 			}
 		}
 		if name == "" {
@@ -54,7 +54,7 @@ func parseResource(kind, name string) (resource, error) {
 		}
 		return resource{k.kind, name}, nil
 	}
-	return resource{}, client.Usagef("nothing of the kind %s has settings; give topic, broker, group or client-metrics", kind)
+	return resource{}, client.Usagef("unknown resource kind %s; give topic, broker, group or client-metrics", kind)
 }
 
 func (r resource) String() string {
@@ -72,20 +72,20 @@ func (r resource) String() string {
 // configEntry is one setting as the broker describes it.
 type configEntry struct {
 	Name string `json:"name"`
-	// Value is null for one the broker does not show, such as a password.
+	// Value is null if the broker hides it, as for a password.
 	Value     *string `json:"value"`
 	Source    string  `json:"source"`
 	ReadOnly  bool    `json:"read_only"`
 	Sensitive bool    `json:"sensitive"`
-	// Doc says what the setting is for, "" if the broker does not.
+	// Doc is the setting's documentation, "" if the broker sends none.
 	Doc    string `json:"doc,omitempty"`
 	source kmsg.ConfigSource
-	// next is the value that counts when this one is unset, nil if there is none.
+	// next is the entry that takes effect if this one is unset, nil if there is none.
 	next *configEntry
 }
 
-// own reports whether a setting was made for the resource itself, instead of one above it or nowhere. A broker's
-// properties file counts.
+// own reports whether the setting is set on the resource itself, rather than inherited or a default.
+// For a broker, that includes its properties file.
 func (e configEntry) own(kind kmsg.ConfigResourceType) bool {
 	switch e.source {
 	case kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceGroupConfig, kmsg.ConfigSourceClientMetricsConfig:
@@ -96,7 +96,7 @@ func (e configEntry) own(kind kmsg.ConfigResourceType) bool {
 	return false
 }
 
-// sourceNames say where a value comes from.
+// sourceNames are the display names of config sources.
 var sourceNames = map[kmsg.ConfigSource]string{
 	kmsg.ConfigSourceDynamicTopicConfig:         "topic",
 	kmsg.ConfigSourceDynamicBrokerConfig:        "broker",
@@ -111,7 +111,7 @@ func sourceName(source kmsg.ConfigSource) string {
 	return cmp.Or(sourceNames[source], fmt.Sprintf("source %d", source))
 }
 
-// shownValue prints a value; what the broker hides is ***.
+// shownValue formats a value. A hidden value becomes ***.
 func shownValue(value *string) string {
 	if value == nil {
 		return "***"
@@ -119,7 +119,7 @@ func shownValue(value *string) string {
 	return *value
 }
 
-// checkBroker fails when r is a broker that the cluster does not have: the client would ask nobody.
+// checkBroker fails if r is an unknown broker, because the client could not route the request.
 func (s *session) checkBroker(ctx context.Context, r resource) error {
 	if r.kind != kmsg.ConfigResourceTypeBroker || r.name == "" {
 		return nil
@@ -191,14 +191,14 @@ func resourceError(r resource, code int16, message *string) error {
 	return brokerError(r.String(), code, message)
 }
 
-// configChange is what to do to the settings of a resource.
+// configChange lists the settings to set and to unset.
 type configChange struct {
 	set    []string
 	values map[string]string
 	unset  []string
 }
 
-// newConfigChange reads what a command line wants changed; from names where set stands on it.
+// newConfigChange parses a change from the command line. from names the source of set in errors.
 func newConfigChange(from string, set, unset []string) (configChange, error) {
 	keys, values, err := keyValues(from, set)
 	if err != nil {
@@ -206,7 +206,7 @@ func newConfigChange(from string, set, unset []string) (configChange, error) {
 	}
 	for i, key := range unset {
 		if _, both := values[key]; both || slices.Contains(unset[:i], key) {
-			return configChange{}, client.Usagef("%s is to be changed twice", key)
+			return configChange{}, client.Usagef("%s is changed twice", key)
 		}
 	}
 	return configChange{set: keys, values: values, unset: unset}, nil
@@ -214,7 +214,7 @@ func newConfigChange(from string, set, unset []string) (configChange, error) {
 
 func (c configChange) empty() bool { return len(c.set) == 0 && len(c.unset) == 0 }
 
-// planConfig says what a change does to the settings of a resource.
+// planConfig returns the old and new values for a change of settings.
 func (s *session) planConfig(ctx context.Context, r resource, change configChange) ([]command.Change, error) {
 	entries, err := s.describeConfig(ctx, r)
 	if err != nil {
@@ -256,8 +256,8 @@ func (s *session) planConfig(ctx context.Context, r resource, change configChang
 	return changes, nil
 }
 
-// topicDefaults are the settings that a topic without settings of its own has, as far as the broker tells. It tells them
-// of a topic that could be created.
+// topicDefaults returns the default topic settings, as far as the broker reveals them. It gets them by
+// validating the creation of a topic.
 func (s *session) topicDefaults(ctx context.Context) map[string]kadm.Config {
 	answers, err := s.adm.ValidateCreateTopics(ctx, 1, 1, nil, probeTopic)
 	if err != nil {
@@ -269,7 +269,7 @@ func (s *session) topicDefaults(ctx context.Context) map[string]kadm.Config {
 // probeTopic is the topic whose creation is validated, and never done, to learn the cluster's defaults.
 const probeTopic = "kserver-asks-for-the-defaults"
 
-// shown is the value that a plan shows for an entry, nil for one that is not there.
+// shown returns the entry's value for a plan, nil for a missing entry.
 func (e configEntry) shown() *string {
 	if e.Sensitive {
 		return new(shownValue(nil))
@@ -277,7 +277,8 @@ func (e configEntry) shown() *string {
 	return e.Value
 }
 
-// alterConfig changes the settings of a resource, all of them or none; a dry run only lets the broker check.
+// alterConfig changes the settings of a resource, all or none. With dryRun the broker only validates
+// the change.
 func (s *session) alterConfig(ctx context.Context, r resource, change configChange, dryRun bool) error {
 	if err := s.need(ctx, "changing settings", kmsg.IncrementalAlterConfigs); err != nil {
 		return err
@@ -306,7 +307,7 @@ func (s *session) alterConfig(ctx context.Context, r resource, change configChan
 		return err
 	}
 	if len(resp.Resources) != 1 {
-		return client.Failf(client.ExitFailed, "the broker answered for %d resources instead of %s", len(resp.Resources), r)
+		return client.Failf(client.ExitFailed, "the broker returned results for %d resources instead of %s", len(resp.Resources), r)
 	}
 	return resourceError(r, resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }

@@ -20,37 +20,37 @@ import (
 	"kserver/security/clientconfig"
 )
 
-// The environment variables of the commands. A broker must not take them for settings.
+// The environment variables of the commands. The broker must not read them as settings.
 const (
 	EnvBootstrap = "KSERVER_BOOTSTRAP"
 	EnvUser      = "KSERVER_USER"
 	EnvPassword  = "KSERVER_PASSWORD"
 )
 
-// IsVariable reports whether an environment variable is one of the commands'.
+// IsVariable reports whether the commands use the environment variable.
 func IsVariable(name string) bool {
 	return name == EnvBootstrap || name == EnvUser || name == EnvPassword
 }
 
 const defaultTimeout = 15 * time.Second
 
-// connection says which cluster to talk to and how; its fields are flags.
+// connection holds the flags that select a cluster and how to connect to it.
 type connection struct {
 	bootstrap []string
 	timeout   time.Duration
-	output    string // of --output, by commands that have it
+	output    string // --output, if the command has it
 
 	tls                     bool
 	tlsCA, tlsCert, tlsKey  string
 	tlsSkipVerify           bool
 	saslMechanism, saslUser string
-	envUser, password       string // of the environment
+	envUser, password       string // from the environment
 	file                    string // --command-config
 	environ                 []string
 	stderr                  func() io.Writer
 }
 
-// newConnection adds the flags of the connection to a command and all below it.
+// newConnection adds the connection flags to a command and its subcommands.
 func newConnection(cmd *cobra.Command, environ []string) *connection {
 	c := &connection{environ: environ, stderr: cmd.ErrOrStderr}
 	bootstrap := client.DefaultBootstrap
@@ -83,17 +83,17 @@ func newConnection(cmd *cobra.Command, environ []string) *connection {
 // where names the brokers in messages.
 func (c *connection) where() string { return strings.Join(c.bootstrap, ", ") }
 
-// closedHint guesses why a broker closes a fresh connection.
+// closedHint suggests why a broker closed a new connection.
 func (c *connection) closedHint() string {
 	switch {
 	case c.file != "":
-		return "does the listener have the security.protocol and the login of " + c.file + "?"
+		return "do security.protocol and the SASL settings of the listener match " + c.file + "?"
 	case c.usesTLS():
 		return "is it a TLS listener of a Kafka broker?"
 	case c.saslMechanism != "":
-		return "does it take " + c.saslMechanism + ", and is it a TLS listener (--tls)?"
+		return "does the listener accept " + c.saslMechanism + ", and does it require TLS (--tls)?"
 	}
-	return "does it want TLS (--tls) or a user (--sasl), or is it no Kafka broker?"
+	return "does the listener require TLS (--tls) or SASL (--sasl), or is it not a Kafka broker?"
 }
 
 func (c *connection) usesTLS() bool {
@@ -123,7 +123,7 @@ func (c *connection) config() (client.Config, error) {
 func (c *connection) security(dialer *net.Dialer) (client.DialFunc, sasl.Mechanism, error) {
 	if c.file != "" {
 		if c.usesTLS() || c.saslMechanism != "" || c.saslUser != "" {
-			return nil, nil, client.Usagef("--command-config says how to connect: give no other flag for TLS or SASL")
+			return nil, nil, client.Usagef("--command-config cannot be combined with other TLS or SASL flags")
 		}
 		file, err := clientconfig.Load(c.file, c.environ)
 		if err != nil {
@@ -156,7 +156,7 @@ func (c *connection) tlsConfig() (*tls.Config, error) {
 		}
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, client.Usagef("--tls-ca %s: no certificate in PEM form in it", c.tlsCA)
+			return nil, client.Usagef("--tls-ca %s: the file has no PEM certificate", c.tlsCA)
 		}
 	}
 	if c.tlsCert != "" || c.tlsKey != "" {
@@ -172,7 +172,7 @@ func (c *connection) tlsConfig() (*tls.Config, error) {
 func (c *connection) mechanism() (sasl.Mechanism, error) {
 	if c.saslMechanism == "" {
 		if c.saslUser != "" {
-			return nil, client.Usagef("a user needs --sasl, which says how to log in")
+			return nil, client.Usagef("a user name requires --sasl, which selects the SASL mechanism")
 		}
 		return nil, nil
 	}

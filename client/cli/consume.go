@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	// pollPause bounds a wait for records, so that the end of the work is noticed without any.
+	// pollPause limits one poll, so that the command notices its end even if no records arrive.
 	pollPause = time.Second
-	// quietLimit ends a wait for a last record that never comes because compaction has removed it.
+	// quietLimit limits the wait for the last record, which compaction may have removed.
 	quietLimit = 30 * time.Second
-	// pollRecords bounds the records taken from the client at once.
+	// pollRecords limits the records of one poll.
 	pollRecords = 10000
 )
 
@@ -95,23 +95,23 @@ func newConsumeCommand(environ []string) *cobra.Command {
 		slices.Sort(topics)
 		topics = slices.Compact(topics)
 		if f.Changed("columns") && o.format != "" {
-			return client.Usagef("--columns and --format contradict each other")
+			return client.Usagef("--columns cannot be combined with --format")
 		}
 		if s.conn.output == outputJSON && (f.Changed("columns") || f.Changed("format") || f.Changed("null")) {
-			return client.Usagef("--output json prints everything: no --columns, --format or --null goes with it")
+			return client.Usagef("--output json prints all fields and cannot be combined with --columns, --format or --null")
 		}
 		return s.consume(topics, o)
 	})
 	return cmd
 }
 
-// consumption is what to read, once the flags are understood.
+// consumption is what to consume, parsed from the flags.
 type consumption struct {
 	topics      []string
 	group       string
 	partitions  []int32 // empty: all
 	from, until client.Position
-	bounded     bool // until counts
+	bounded     bool // whether until applies
 	committed   bool
 }
 
@@ -123,7 +123,7 @@ func (o consumeOptions) consumption(topics []string, now time.Time) (consumption
 	}
 	switch {
 	case o.exitAtEnd && o.until != "":
-		return c, client.Usagef("--exit-at-end and --until contradict each other")
+		return c, client.Usagef("--exit-at-end cannot be combined with --until")
 	case o.exitAtEnd:
 		c.until, c.bounded = client.Position{Kind: client.AtEnd}, true
 	case o.until != "":
@@ -134,7 +134,7 @@ func (o consumeOptions) consumption(topics []string, now time.Time) (consumption
 	}
 	switch {
 	case o.group != "" && len(o.partitions) > 0:
-		return c, client.Usagef("--partition does not go with --group: a group gives out the partitions itself")
+		return c, client.Usagef("--partition cannot be combined with --group: the group assigns the partitions")
 	case o.count < 0:
 		return c, client.Usagef("--count %d: give a number above 0", o.count)
 	}
@@ -179,7 +179,7 @@ func (s *session) consume(topics []string, o consumeOptions) error {
 	return errors.Join(err, s.leave())
 }
 
-// assign begins to read partitions at the positions asked for.
+// assign starts to consume the partitions at the requested positions, without a group.
 func (s *session) assign(c consumption) (*progress, error) {
 	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
 	defer cancel()
@@ -231,8 +231,8 @@ func (s *session) assign(c consumption) (*progress, error) {
 	return p, s.open(ctx, append(c.options(), kgo.ConsumePartitions(begin))...)
 }
 
-// consumeAll prints what arrives until there is nothing left to print, nobody to read it, or a signal. It calls follow
-// each time around when there is an end to reach.
+// consumeAll prints records until the end is reached, the output is closed, or a signal arrives. If
+// there is an end, it calls follow in each iteration.
 func (s *session) consumeAll(c consumption, watched *progress, p *printer, follow func() error) error {
 	signal.Ignore(syscall.SIGPIPE) // a group member has to leave its group first
 	read, stop := whileRead(s.signals, s.cmd.OutOrStdout())
@@ -263,7 +263,7 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 			return err
 		}
 		if read.Err() != nil {
-			return nil // the end of whoever follows a topic
+			return nil // the normal way to end an unbounded consume
 		}
 		if c.bounded {
 			if err := follow(); err != nil {
@@ -271,14 +271,15 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 			}
 		}
 		if c.bounded && time.Since(quiet) > quietLimit && s.watch.LastError() == "" {
-			s.note("no record for %s; the end asked for has no record before it any more", quietLimit)
+			s.note("no record arrived for %s; the last records before the requested end no longer exist", quietLimit)
 			return nil
 		}
 	}
 	return nil
 }
 
-// printFetches prints what is wanted of some records, which a group may commit then.
+// printFetches prints the fetched records that are within the bounds, and marks them for a group's
+// next commit.
 func (s *session) printFetches(fetches kgo.Fetches, watched *progress, p *printer) error {
 	var err error
 	var printed []*kgo.Record // the last one of each partition
@@ -315,7 +316,7 @@ func isDataLoss(err error) bool {
 	return ok
 }
 
-// fetchError says why reading ended.
+// fetchError describes a fetch error that ends the command.
 func fetchError(topic string, err error) error {
 	if session, ok := errors.AsType[*kgo.ErrGroupSession](err); ok {
 		err = session.Err
@@ -329,7 +330,7 @@ func fetchError(topic string, err error) error {
 	return client.ResponseError("topic "+topic, err, "")
 }
 
-// printer prints records until it has printed enough.
+// printer prints records, up to a limit.
 type printer struct {
 	out     *bufio.Writer
 	format  *recordtext.Formatter // nil: JSON
@@ -374,7 +375,7 @@ func (p *printer) print(r *kgo.Record) (err error) {
 
 func (p *printer) flush() error { return p.out.Flush() }
 
-// full reports whether enough is printed.
+// full reports whether the limit is reached.
 func (p *printer) full() bool { return p.limit > 0 && p.printed >= p.limit }
 
 // left is how many records may still be printed.

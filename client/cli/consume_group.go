@@ -14,16 +14,18 @@ import (
 )
 
 const (
-	// commitInterval is how often what was printed is committed, besides when partitions are given up and at the end.
+	// commitInterval is how often the offsets of printed records are committed. They are also committed
+	// when partitions are revoked, and at the end.
 	commitInterval = time.Second
-	// leaveTimeout bounds the end of a group member, which a user may be waiting for after Ctrl-C.
+	// leaveTimeout limits the time to leave the group, which a user may be waiting for after Ctrl-C.
 	leaveTimeout = 5 * time.Second
 )
 
-// assignment is what a group has given to this member. The client changes it on goroutines of its own.
+// assignment holds the partitions assigned to this member. The client changes it from its own
+// goroutines.
 type assignment struct {
 	mu     sync.Mutex
-	joined bool // the group has given out its partitions at least once
+	joined bool // the member has received an assignment
 	mine   map[partitionID]bool
 }
 
@@ -68,7 +70,7 @@ func (s *session) join(c consumption) (*progress, *assignment, error) {
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, list map[string][]int32) { a.change(list, true) }),
 		kgo.OnPartitionsRevoked(func(ctx context.Context, cl *kgo.Client, list map[string][]int32) {
 			if err := cl.CommitMarkedOffsets(ctx); err != nil {
-				s.note("the last records printed are not committed: %v", err)
+				s.note("the offsets of the last printed records were not committed: %v", err)
 			}
 			a.change(list, false)
 		}),
@@ -77,7 +79,7 @@ func (s *session) join(c consumption) (*progress, *assignment, error) {
 	return newProgress(c.bounded), a, err
 }
 
-// follow brings the progress up to date with what the group has given to this member since.
+// follow updates the progress to the member's current assignment.
 func (s *session) follow(c consumption, a *assignment, watched *progress) error {
 	mine, joined := a.now()
 	if !joined {
@@ -122,17 +124,17 @@ func (s *session) follow(c consumption, a *assignment, watched *progress) error 
 	return nil
 }
 
-// leave commits what was printed and gives the partitions back to the group, as far as the brokers answer within
+// leave commits the offsets of the printed records and leaves the group. It gives up after
 // leaveTimeout.
 func (s *session) leave() error {
 	timeout := min(s.conn.timeout, leaveTimeout)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.signals), timeout)
 	defer cancel()
 	left := make(chan error, 1)
-	go func(cl *kgo.Client) { // the client may wait longer than ctx, for a commit that is under way
+	go func(cl *kgo.Client) { // a commit in progress can block the client beyond ctx
 		err := cl.CommitMarkedOffsets(ctx)
 		if err != nil {
-			err = client.Failf(client.ExitFailed, "what was printed last is not committed: %w", err)
+			err = client.Failf(client.ExitFailed, "the offsets of the last printed records were not committed: %w", err)
 		}
 		left <- errors.Join(err, cl.LeaveGroupContext(ctx))
 	}(s.cl)
@@ -143,5 +145,5 @@ func (s *session) leave() error {
 		}
 	case <-ctx.Done():
 	}
-	return client.Failf(client.ExitUnreachable, "%s did not answer within %s: what was printed last may not be committed", s.conn.where(), timeout)
+	return client.Failf(client.ExitUnreachable, "%s did not respond within %s: the offsets of the last printed records may not be committed", s.conn.where(), timeout)
 }

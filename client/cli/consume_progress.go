@@ -2,22 +2,22 @@ package cli
 
 import "kserver/client"
 
-// progress knows how far partitions have been read, and when that is far enough.
+// progress tracks the position in each partition, and detects when all have reached their end.
 type progress struct {
 	// bounded is false when partitions are followed without end.
 	bounded bool
-	// started is false until it is known which partitions there are.
+	// started is false until the set of partitions is known.
 	started bool
 	until   client.Offsets // exclusive; of each partition that was added
-	next    client.Offsets // the offset after the last one seen or, before that, the one to begin at
+	next    client.Offsets // the offset after the last record seen; initially the start offset
 }
 
 func newProgress(bounded bool) *progress {
 	return &progress{bounded: bounded, until: make(client.Offsets), next: make(client.Offsets)}
 }
 
-// add tells of a partition that is read from an offset on, and before which offset to stop. It reports whether
-// there is anything left to read.
+// add registers a partition to read from from (inclusive) to until (exclusive). It reports whether
+// there is anything to read.
 func (p *progress) add(topic string, partition int32, from, until int64) bool {
 	p.started = true
 	p.until.Set(topic, partition, until)
@@ -33,7 +33,7 @@ func (p *progress) has(topic string, partition int32) bool {
 	return ok
 }
 
-// retain forgets all other partitions. It also tells that it is known now which partitions there are.
+// retain drops the partitions that are not in mine, and marks the set of partitions as known.
 func (p *progress) retain(mine map[partitionID]bool) {
 	p.started = true
 	for topic, partitions := range p.until {
@@ -46,7 +46,8 @@ func (p *progress) retain(mine map[partitionID]bool) {
 	}
 }
 
-// saw tells of a record. wanted: it lies before the end. reached: none after it does.
+// saw registers a record. wanted reports that the record is before the end, and reached that no later
+// record is.
 func (p *progress) saw(topic string, partition int32, offset int64) (wanted, reached bool) {
 	p.next.Set(topic, partition, offset+1)
 	until, ok := p.until.Get(topic, partition)
@@ -56,7 +57,7 @@ func (p *progress) saw(topic string, partition int32, offset int64) (wanted, rea
 	return offset < until, offset+1 >= until
 }
 
-// done reports whether every partition has been read far enough.
+// done reports whether every partition has reached its end.
 func (p *progress) done() bool {
 	if !p.bounded || !p.started {
 		return false

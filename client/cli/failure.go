@@ -25,13 +25,13 @@ func (s *session) explain(err error) error {
 		return err
 	}
 	if _, eof := errors.AsType[*kgo.ErrFirstReadEOF](err); eof {
-		return client.Failf(client.ExitUnreachable, "%s closed the connection at once: %s", s.conn.where(), s.conn.closedHint())
+		return client.Failf(client.ExitUnreachable, "%s closed the connection immediately: %s", s.conn.where(), s.conn.closedHint())
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		if last := s.watch.LastError(); last != "" {
-			return client.Failf(client.ExitUnreachable, "no answer within %s; the last trouble was: %s", s.conn.timeout, last)
+			return client.Failf(client.ExitUnreachable, "no response within %s; last error: %s", s.conn.timeout, last)
 		}
-		return client.Failf(client.ExitUnreachable, "%s did not answer within %s (--timeout)", s.conn.where(), s.conn.timeout)
+		return client.Failf(client.ExitUnreachable, "%s did not respond within %s (--timeout)", s.conn.where(), s.conn.timeout)
 	}
 	return err
 }
@@ -51,7 +51,7 @@ func deref(text *string) string {
 // tally collects the failures of a command that does several things.
 type tally struct{ errs []error }
 
-// add keeps err, if there is one, and reports whether there was none.
+// add keeps err unless it is nil, and reports whether it is nil.
 func (t *tally) add(err error) bool {
 	if err != nil {
 		t.errs = append(t.errs, err)
@@ -59,7 +59,7 @@ func (t *tally) add(err error) bool {
 	return err == nil
 }
 
-// err has the exit code of the first failure and a line for each.
+// err returns an error with one line per failure, and the exit code of the first.
 func (t *tally) err() error {
 	if len(t.errs) < 2 {
 		return errors.Join(t.errs...)

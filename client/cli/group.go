@@ -33,7 +33,7 @@ func newGroupCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-// groupLine is what a list tells of a group. What the broker is too old to tell is "".
+// groupLine is a row of group list. Fields that an old broker does not report are "".
 type groupLine struct {
 	Name         string `json:"name"`
 	Type         string `json:"type"`
@@ -74,7 +74,7 @@ func (s *session) listGroups(ctx context.Context) ([]groupLine, error) {
 		}
 		resp, ok := shard.Resp.(*kmsg.ListGroupsResponse)
 		if !ok {
-			return nil, fmt.Errorf("unexpected answer %T to ListGroups", shard.Resp)
+			return nil, fmt.Errorf("unexpected response %T to ListGroups", shard.Resp)
 		}
 		if err := brokerError(fmt.Sprintf("groups of broker %d", shard.Meta.NodeID), resp.ErrorCode, nil); err != nil {
 			return nil, err
@@ -94,7 +94,7 @@ type groupMember struct {
 	Client     string               `json:"client"`
 	Host       string               `json:"host"`
 	Partitions []memberPartition    `json:"partitions"`
-	Topics     []string             `json:"topics"` // it subscribes to
+	Topics     []string             `json:"topics"` // the subscription
 	Tasks      *memberTasks         `json:"tasks,omitempty"`
 	assigned   map[partitionID]bool // the same as Partitions
 }
@@ -104,14 +104,14 @@ type memberPartition struct {
 	Partition int32  `json:"partition"`
 }
 
-// groupOffset is how far a group has come in a partition; what is not known is null.
+// groupOffset is a group's position in a partition. Unknown values are null.
 type groupOffset struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Committed *int64 `json:"committed"`
 	Start     *int64 `json:"start"`
 	End       *int64 `json:"end"`
-	// Lag is how many offsets lie between the committed one and the end.
+	// Lag is the end offset minus the committed offset.
 	Lag *int64 `json:"lag"`
 	// LagSeconds is the age of the first record that the group has not read, 0 if it has read all.
 	LagSeconds *float64 `json:"lag_seconds"`
@@ -121,7 +121,7 @@ type groupOffset struct {
 	host       string
 }
 
-// groupDescription is what describe tells of a group.
+// groupDescription is the output of group describe.
 type groupDescription struct {
 	Name        string        `json:"name"`
 	Type        string        `json:"type"`
@@ -132,7 +132,7 @@ type groupDescription struct {
 	Offsets     []groupOffset `json:"offsets"`
 	// Lag is the sum of the known lags.
 	Lag int64 `json:"lag"`
-	// LagSeconds is the greatest of the known ones, null if there is none.
+	// LagSeconds is the maximum over the partitions, null if none is known.
 	LagSeconds *float64 `json:"lag_seconds"`
 }
 
@@ -175,8 +175,8 @@ func newGroupDescribeCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// describeGroup looks a group up, without its offsets: by the newer protocols where the broker has them, then by the
-// classic one.
+// describeGroup describes a group without its offsets. It tries the newer group protocols first, if
+// the broker supports them, and then the classic one.
 func (s *session) describeGroup(ctx context.Context, name string) (groupDescription, error) {
 	g := groupDescription{Name: name, Members: []groupMember{}}
 	if err := s.need(ctx, "describing groups", kmsg.DescribeGroups); err != nil {
@@ -212,7 +212,7 @@ func (s *session) describeGroup(ctx context.Context, name string) (groupDescript
 	case errors.Is(d.Err, kerr.GroupIDNotFound) && (d.ErrMessage == "" || strings.Contains(d.ErrMessage, "not found")), d.Err == nil && d.State == "Dead":
 		return g, client.Failf(client.ExitNotFound, "there is no group %s; kserver group list lists all groups", name)
 	case errors.Is(d.Err, kerr.GroupIDNotFound):
-		return g, client.Failf(client.ExitFailed, "group %s is of a kind that cannot be described here, such as a share group; kserver group list shows it", name)
+		return g, client.Failf(client.ExitFailed, "group %s has a type that this command cannot describe, such as a share group; kserver group list shows its type", name)
 	case d.Err != nil:
 		return g, client.ResponseError("group "+name, d.Err, d.ErrMessage)
 	}
@@ -247,8 +247,8 @@ func (g *groupDescription) addMember(m groupMember, assigned kadm.TopicsSet) {
 // coordinatorLookups is how many brokers are asked for the coordinator of a group.
 const coordinatorLookups = 3
 
-// findCoordinator makes the client remember the coordinator of a group. By itself the client asks one
-// broker at random, and fails if that one is down. The request that follows reports any error.
+// findCoordinator caches the group's coordinator in the client. By itself the client asks one random
+// broker, and fails if that broker is down. The next request reports any error.
 func (s *session) findCoordinator(ctx context.Context, group string) {
 	for range coordinatorLookups {
 		_, err := s.adm.DescribeGroups(ctx, group)
@@ -258,7 +258,7 @@ func (s *session) findCoordinator(ctx context.Context, group string) {
 	}
 }
 
-// addOffsets fills in how far the group has come.
+// addOffsets fills in the group's committed offsets and lag.
 func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 	commits, err := s.adm.FetchOffsets(ctx, g.Name)
 	if err != nil {
@@ -279,7 +279,7 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 		for topic := range topics {
 			list = append(list, topic)
 		}
-		// A topic that is gone leaves its offsets behind; they are shown without an end.
+		// Offsets of a deleted topic may remain; they are shown without an end offset.
 		starts, err := client.ListOffsets(ctx, s.adm.ListStartOffsets, list...)
 		if err != nil {
 			return err
@@ -296,11 +296,11 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 	return nil
 }
 
-// ages are how far a group is behind in time, where that is known.
+// ages returns the group's lag in time, for the partitions where it is known.
 func (s *session) ages(ctx context.Context, group string) map[partitionID]time.Duration {
 	ctx, cancel := s.optional(ctx)
 	defer cancel()
-	report, _ := lag.NewTracker(client.NewLagSource(s.cl), lag.Config{}).Read(ctx, []lag.Group{{Name: group}}) // with an error, what is known
+	report, _ := lag.NewTracker(client.NewLagSource(s.cl), lag.Config{}).Read(ctx, []lag.Group{{Name: group}}) // a partial report is still useful
 	ages := make(map[partitionID]time.Duration)
 	for _, l := range report.Groups[group] {
 		if l.Behind >= 0 {
@@ -324,7 +324,7 @@ func (g *groupDescription) addAges(ages map[partitionID]time.Duration) {
 	}
 }
 
-// ago prints an age in seconds for people, as 90s, 12m or 3h5m; "" if it is unknown.
+// ago formats an age in seconds as 90s, 12m or 3h5m, or as "" if it is unknown.
 func ago(seconds *float64) string {
 	if seconds == nil {
 		return ""
@@ -341,7 +341,7 @@ func ago(seconds *float64) string {
 	return fmt.Sprintf("%dd%dh", age/(24*time.Hour), age%(24*time.Hour)/time.Hour)
 }
 
-// groupOffsets puts together what is committed, what is assigned and where partitions end.
+// groupOffsets combines the committed offsets, the assignments and the end offsets.
 func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e client.Extent) (list []groupOffset, total int64) {
 	list = []groupOffset{}
 	pointer := func(o client.Offsets, id partitionID) *int64 {

@@ -62,7 +62,7 @@ func newGroupDeleteCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// deleteGroupError is answerError for a group that was to be deleted.
+// deleteGroupError is client.ResponseError for the deletion of a group.
 func deleteGroupError(name string, err error, message string) error {
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup):
@@ -95,14 +95,14 @@ func (s *session) planGroupDelete(ctx context.Context, names []string) error {
 		}
 		part := command.NewPart("group", name, "could be deleted")
 		commits, err := s.adm.FetchOffsets(ctx, name)
-		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // as a share group, which has none
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // a share group has no committed offsets
 			return fmt.Errorf("offsets of group %s: %w", name, err)
 		}
 		for _, topic := range slices.Sorted(maps.Keys(commits)) {
 			part.Remove("offsets of "+topic, count(len(commits[topic]), "partition"))
 		}
 		if len(commits) > 0 {
-			part.Note("Consumers that join the group later begin where their auto.offset.reset says.")
+			part.Note("Consumers that join the group later start according to their auto.offset.reset.")
 		}
 		plan = append(plan, part)
 	}

@@ -32,11 +32,11 @@ const resetExample = `  kserver group reset-offsets billing --topic orders --to-
   kserver group reset-offsets billing --all-topics --to-datetime 2024-05-31T12:00:00Z
   kserver group reset-offsets billing --all-topics --shift-by -100`
 
-// resetTarget is where offsets are to move.
+// resetTarget is the position to reset offsets to.
 type resetTarget struct {
 	client.Position
-	shift   bool  // by how far instead of where to
-	shiftBy int64 // of shift
+	shift   bool  // shift by shiftBy instead of moving to Position
+	shiftBy int64 // in offsets
 }
 
 // resetRow is the plan for a partition.
@@ -46,11 +46,11 @@ type resetRow struct {
 	// Committed is the offset before, null if there is none.
 	Committed *int64 `json:"committed"`
 	New       int64  `json:"new"`
-	// Clipped tells that the partition does not reach to the offset asked for.
+	// Clipped reports that the requested offset is outside the partition's range.
 	Clipped bool `json:"clipped,omitempty"`
 }
 
-// resetScope is the partitions of a topic that are to move.
+// resetScope selects the partitions of a topic to reset.
 type resetScope struct {
 	topic      string
 	partitions []int32 // empty: all
@@ -69,14 +69,15 @@ func parseScope(text string) (resetScope, error) {
 	for word := range strings.SplitSeq(list, ",") {
 		n, err := strconv.ParseInt(strings.TrimSpace(word), 10, 32)
 		if err != nil || n < 0 {
-			return scope, client.Usagef("--topic %s: %q is not the number of a partition", text, word)
+			return scope, client.Usagef("--topic %s: %q is not a partition number", text, word)
 		}
 		scope.partitions = append(scope.partitions, int32(n))
 	}
 	return scope, nil
 }
 
-// planReset says where each partition of the scopes moves. timed are the offsets of the target's time.
+// planReset computes the new offset of each partition in scopes. timed holds the offsets for the
+// target's timestamp.
 func planReset(t resetTarget, scopes []resetScope, commits client.Offsets, e client.Extent, timed client.Offsets) ([]resetRow, error) {
 	rows := []resetRow{}
 	planned := make(map[partitionID]bool)
@@ -109,9 +110,9 @@ func planReset(t resetTarget, scopes []resetScope, commits client.Offsets, e cli
 			if t.shift {
 				if row.Committed == nil {
 					if len(scope.partitions) == 0 {
-						continue // of a whole topic, what was never committed stays so
+						continue // when a whole topic is shifted, partitions without a committed offset are skipped
 					}
-					return nil, client.Failf(client.ExitNotFound, "the group has no offset of %s/%d that could be shifted", scope.topic, partition)
+					return nil, client.Failf(client.ExitNotFound, "the group has no committed offset for %s/%d to shift", scope.topic, partition)
 				}
 				to = client.Position{Kind: client.AtOffset, Offset: *row.Committed + t.shiftBy}
 			}
@@ -146,7 +147,7 @@ func (f resetFlags) target(now time.Time) (resetTarget, error) {
 		}
 	}
 	if n != 1 {
-		return resetTarget{}, client.Usagef("say where to, with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by")
+		return resetTarget{}, client.Usagef("give the target with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by")
 	}
 	switch {
 	case f.earliest:
@@ -168,10 +169,10 @@ func (f resetFlags) target(now time.Time) (resetTarget, error) {
 	return resetTarget{Position: client.Position{Kind: client.AtTime, Time: t}}, nil
 }
 
-// scopes are the topics given, nil for all the group has offsets of.
+// scopes returns the selected topics. nil means all topics with committed offsets.
 func (f resetFlags) scopes() ([]resetScope, error) {
 	if f.allTopics == (len(f.topics) > 0) {
-		return nil, client.Usagef("say which topics, with --topic or --all-topics")
+		return nil, client.Usagef("select topics with --topic or --all-topics")
 	}
 	var scopes []resetScope
 	for _, text := range f.topics {
@@ -212,7 +213,7 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 	check := func([]string) (err error) {
 		f.hasOffset, f.hasDate, f.hasShift = flags.Changed("to-offset"), flags.Changed("to-datetime"), flags.Changed("shift-by")
 		if f.execute && *dryRun {
-			return client.Usagef("--execute and --dry-run contradict each other")
+			return client.Usagef("--execute cannot be combined with --dry-run")
 		}
 		if target, err = f.target(time.Now()); err != nil {
 			return err
@@ -226,7 +227,7 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if !f.execute {
-			return s.showResetPlan(args[0], target, rows, s.movable(ctx, args[0]))
+			return s.showResetPlan(args[0], target, rows, s.checkInactive(ctx, args[0]))
 		}
 		if err := s.commitReset(ctx, args[0], rows); err != nil {
 			return err
@@ -236,7 +237,8 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// planReset asks for what the plan needs. Without scopes it is about everything the group has offsets of.
+// planReset fetches the offsets and computes the plan. Without scopes it covers all partitions with
+// committed offsets.
 func (s *session) planReset(ctx context.Context, group string, t resetTarget, scopes []resetScope) ([]resetRow, error) {
 	s.findCoordinator(ctx, group)
 	fetched, err := s.adm.FetchOffsets(ctx, group)
@@ -292,14 +294,14 @@ func namedPartitions(scopes []resetScope) (partitions []int32) {
 	return partitions
 }
 
-// movable fails when a group has members.
-func (s *session) movable(ctx context.Context, group string) error {
-	if err := s.need(ctx, "moving a group", kmsg.OffsetCommit, kmsg.DescribeGroups); err != nil {
+// checkInactive fails if the group has members.
+func (s *session) checkInactive(ctx context.Context, group string) error {
+	if err := s.need(ctx, "resetting offsets", kmsg.OffsetCommit, kmsg.DescribeGroups); err != nil {
 		return err
 	}
 	g, err := s.describeGroup(ctx, group)
 	if failure, ok := errors.AsType[*client.Failure](err); err != nil && !(ok && failure.Code == client.ExitNotFound) {
-		return err // a group that does not exist is made by its first offset
+		return err // the first commit creates a missing group
 	}
 	if g.active() {
 		return client.Failf(client.ExitFailed, "group %s is %s with %s; stop them first, they would overwrite the offsets", group, g.State, count(len(g.Members), "member"))
@@ -309,7 +311,7 @@ func (s *session) movable(ctx context.Context, group string) error {
 
 // commitReset commits a plan, if the group has no members.
 func (s *session) commitReset(ctx context.Context, group string, rows []resetRow) error {
-	if err := s.movable(ctx, group); err != nil {
+	if err := s.checkInactive(ctx, group); err != nil {
 		return err
 	}
 	var commit kadm.Offsets
@@ -340,16 +342,16 @@ func (s *session) showReset(rows []resetRow) error {
 	})
 }
 
-// clippedNote stands beside an offset that a partition does not reach to.
-const clippedNote = "as near as the partition reaches"
+// clippedNote marks an offset that was outside the partition's range.
+const clippedNote = "limited to the partition's offset range"
 
-// showResetPlan shows where a group would move, and why it cannot now, if refusal is not nil.
+// showResetPlan shows the new offsets. A non-nil refusal is the reason why the reset would fail now.
 func (s *session) showResetPlan(group string, to resetTarget, rows []resetRow, refusal error) error {
 	if s.embedded != nil {
 		part := command.NewPart("group", group, "could be moved")
 		for _, r := range rows {
 			c := command.Change{What: fmt.Sprintf("%s/%d", r.Topic, r.Partition), New: new(fmt.Sprint(r.New))}
-			c.Volatile = !to.shift && to.Kind != client.AtOffset // with new records, or when old ones are deleted
+			c.Volatile = !to.shift && to.Kind != client.AtOffset // changes as records are appended or deleted
 			if r.Committed != nil {
 				c.Old = new(fmt.Sprint(*r.Committed))
 			}

@@ -21,14 +21,15 @@ type memberTasks struct {
 	Standby []string `json:"standby"`
 }
 
-// describeStreamsGroup looks a group of Kafka Streams up. It returns false if there is none of this name.
+// describeStreamsGroup describes a streams group. It returns false if there is no streams group of
+// this name.
 func (s *session) describeStreamsGroup(ctx context.Context, g *groupDescription) (bool, error) {
 	if _, ok := s.served[int16(kmsg.StreamsGroupDescribe)]; !ok {
 		return false, nil
 	}
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups = []string{g.Name}
-	// The client library sends this request to any broker unless told which.
+	// kgo does not route this request to the coordinator by itself.
 	coordinator := s.adm.FindGroupCoordinators(ctx, g.Name)[g.Name]
 	if coordinator.Err != nil {
 		return false, coordinator.Err
@@ -38,7 +39,7 @@ func (s *session) describeStreamsGroup(ctx context.Context, g *groupDescription)
 		return false, err
 	}
 	if len(resp.Groups) != 1 {
-		return false, fmt.Errorf("group %s: an answer to StreamsGroupDescribe with %d groups", g.Name, len(resp.Groups))
+		return false, fmt.Errorf("group %s: the StreamsGroupDescribe response has %d groups", g.Name, len(resp.Groups))
 	}
 	d := &resp.Groups[0]
 	switch err := kerr.ErrorForCode(d.ErrorCode); {
@@ -72,7 +73,7 @@ func (s *session) describeStreamsGroup(ctx context.Context, g *groupDescription)
 			for _, topic := range sources[task.SubtopologyID] {
 				subscribed[topic] = true
 				for _, p := range task.Partitions {
-					if int(p) < len(topics[topic].Partitions) { // sources need not have equally many
+					if int(p) < len(topics[topic].Partitions) { // source topics can differ in their partition counts
 						assigned.Add(topic, p)
 					}
 				}

@@ -10,8 +10,8 @@ import (
 	"kserver/client"
 )
 
-// kafkaFlags says, for flags of the tools that come with Apache Kafka, what does the same here. A flag that is a command
-// here, such as --list, needs no line.
+// kafkaFlags maps flags of Apache Kafka's tools to a hint on the equivalent here. Flags that are
+// commands here, such as --list, need no entry.
 var kafkaFlags = map[string]string{
 	"broker-list": "use --bootstrap-server",
 	"zookeeper":   "use --bootstrap-server",
@@ -29,15 +29,15 @@ var kafkaFlags = map[string]string{
 	"request-required-acks": "use --acks",
 
 	"formatter-property": "use --columns to print more than values",
-	"from-beginning":     "consume begins there unless --from says otherwise",
-	"isolation-level":    "consume leaves out what is not committed, unless --uncommitted is given",
+	"from-beginning":     "consume starts at the beginning unless --from is given",
+	"isolation-level":    "consume reads only committed records unless --uncommitted is given",
 	"max-messages":       "use --count",
 	"offset":             "use --from",
 	"property":           "use --columns to print keys, --key-separator to send them",
-	"timeout-ms":         "use --exit-at-end to end after the last record",
+	"timeout-ms":         "use --exit-at-end to exit after the last record",
 
 	"all-groups":  "use kserver group list, and kserver group describe GROUP...",
-	"by-duration": "use --to-datetime, which takes 90m, too",
+	"by-duration": "use --to-datetime, which also accepts a duration such as 90m",
 	"members":     "use kserver group describe GROUP, which shows them",
 	"offsets":     "use kserver group describe GROUP, which shows them",
 	"state":       "use kserver group describe GROUP, which shows it",
@@ -49,19 +49,19 @@ var kafkaFlags = map[string]string{
 	"entity-name":   "use kserver config get KIND NAME, such as topic orders",
 	"entity-type":   "use kserver config get KIND NAME, such as topic orders",
 
-	"group":   "a group is named without a flag",
-	"topic":   "a topic is named without a flag",
+	"group":   "give the group as an argument, without a flag",
+	"topic":   "give the topic as an argument, without a flag",
 	"version": "use kserver version",
 }
 
-// explainFlag adds to the error of a command's flags what to do about it.
+// explainFlag adds a hint to a flag error.
 func explainFlag(cmd *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
 		return client.Usagef("%w; %s --help lists the flags", err, cmd.CommandPath())
 	}
 	name := unknown.GetSpecifiedName()
-	if name == "t" { // of kcat
+	if name == "t" { // kcat's flag for the topic
 		name = "topic"
 	}
 	near := cmd.Commands()
@@ -74,7 +74,7 @@ func explainFlag(cmd *cobra.Command, err error) error {
 		}
 	}
 	if strings.Contains(cmd.Use, " "+strings.ToUpper(name)) {
-		return client.Usagef("%w; give the %s without it: %s", err, name, usage(cmd))
+		return client.Usagef("%w; give the %s as an argument: %s", err, name, usage(cmd))
 	}
 	if hint := kafkaFlags[name]; hint != "" {
 		return client.Usagef("%w; %s", err, hint)
@@ -82,11 +82,12 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	return client.Usagef("%w; %s --help lists the flags", err, cmd.CommandPath())
 }
 
-// usage is a command with its arguments.
+// usage returns the command's usage line without [flags].
 func usage(cmd *cobra.Command) string { return strings.TrimSuffix(cmd.UseLine(), " [flags]") }
 
-// SaysWhere reports whether a flag, named without dashes, tells the commands how to reach a cluster.
-func SaysWhere(flag string) bool {
+// IsConnectionFlag reports whether a flag, named without dashes, configures the connection to a
+// cluster.
+func IsConnectionFlag(flag string) bool {
 	var cmd cobra.Command
 	newConnection(&cmd, nil)
 	return cmd.PersistentFlags().Lookup(flag) != nil || len(flag) == 1 && cmd.PersistentFlags().ShorthandLookup(flag) != nil

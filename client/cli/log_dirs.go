@@ -20,7 +20,7 @@ type logDirLine struct {
 	Broker     int32  `json:"broker"`
 	Dir        string `json:"dir"`
 	Error      string `json:"error,omitempty"`
-	Full       bool   `json:"full"` // it takes no records
+	Full       bool   `json:"full"` // the directory rejects writes
 	Partitions int    `json:"partitions"`
 	Size       int64  `json:"size"`
 	VolumeSize int64  `json:"volume_size"`
@@ -73,7 +73,7 @@ func newLogDirsCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// byteSize prints bytes for people, "" if unknown.
+// byteSize formats a size with a unit, or as "" if it is unknown.
 func byteSize(n int64) string {
 	if n < 0 {
 		return ""
@@ -81,13 +81,13 @@ func byteSize(n int64) string {
 	return humanize.IBytes(uint64(n))
 }
 
-// isFull reports whether a log directory takes no records for want of room.
+// isFull reports whether a log directory rejects writes because its disk is full.
 func isFull(d kadm.DescribedLogDir) bool {
 	return d.Err == nil && d.UsableBytes == 0 && d.TotalBytes > 0
 }
 
-// logDirs asks each broker for its log directories, with the replicas of some partitions. Those
-// that do not answer are left out.
+// logDirs asks each broker for its log directories, with the replicas of the given partitions. It
+// omits brokers that do not respond.
 func (s *session) logDirs(ctx context.Context, partitions kadm.TopicsSet) []kadm.DescribedLogDir {
 	m, err := s.adm.BrokerMetadata(ctx)
 	if err != nil {
@@ -113,7 +113,7 @@ func (s *session) logDirs(ctx context.Context, partitions kadm.TopicsSet) []kadm
 
 // onFullDisks counts the partitions of each topic that have a replica on a full disk.
 func (s *session) onFullDisks(ctx context.Context) map[string]int {
-	noPartitions := kadm.TopicsSet{"": nil} // an empty set asks for all, which takes long where there are many
+	noPartitions := kadm.TopicsSet{"": nil} // an empty set means all partitions, which is slow in a large cluster
 	brief, cancel := s.optional(ctx)
 	defer cancel()
 	if !slices.ContainsFunc(s.logDirs(brief, noPartitions), isFull) {

@@ -27,7 +27,7 @@ func (s *session) checkOutput() error {
 	return nil
 }
 
-// show prints v as JSON, or as human prints it.
+// show prints v as JSON if --output asks for that, and otherwise calls human.
 func (s *session) show(v any, human func(w io.Writer) error) error {
 	out := s.cmd.OutOrStdout()
 	if s.conn.output == outputJSON {
@@ -39,7 +39,7 @@ func (s *session) show(v any, human func(w io.Writer) error) error {
 	return human(out)
 }
 
-// note tells something on standard error.
+// note prints a message to standard error.
 func (s *session) note(format string, args ...any) {
 	fmt.Fprintf(s.cmd.ErrOrStderr(), "kserver: "+format+"\n", args...)
 }
@@ -63,8 +63,8 @@ func Table(w io.Writer, headings string, rows [][]string) error {
 	return tw.Flush()
 }
 
-// visible writes control characters as escapes such as \n. Names and values are text that anybody may choose: they shall
-// neither break a table nor steer a terminal.
+// visible replaces control characters with escapes such as \n. Any client can choose names and values,
+// so they must not break a table or control the terminal.
 func visible(text string) string {
 	if strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
 		return text
@@ -97,7 +97,7 @@ func count(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// orEmpty keeps JSON lists lists: [] instead of null.
+// orEmpty makes a nil slice encode as [] instead of null.
 func orEmpty[T any](list []T) []T {
 	if list == nil {
 		return []T{}

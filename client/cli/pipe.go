@@ -10,11 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readerCheck bounds the wait for the end of a reader, after which the wait looks whether it is still needed.
+// readerCheck limits one wait for the reader to close the pipe, so that the watcher can check whether
+// it is still needed.
 const readerCheck = time.Second
 
-// whileRead returns a context that also ends when nobody reads any more what is written to w, as behind "| head". A
-// command that waits for records would not notice by itself before it writes again. stop ends the watch.
+// whileRead returns a context that also ends when the reader of w closes it, as "| head" does.
+// Otherwise a command that waits for records would notice only at its next write. stop ends the watch.
 func whileRead(parent context.Context, w io.Writer) (ctx context.Context, stop context.CancelFunc) {
 	ctx, stop = context.WithCancel(parent)
 	f, ok := w.(*os.File)
@@ -36,9 +37,10 @@ func whileRead(parent context.Context, w io.Writer) (ctx context.Context, stop c
 	return ctx, stop
 }
 
-// isOpen waits for the other end of fd to be closed, for readerCheck at most.
+// isOpen waits up to readerCheck for the other end of fd to close, and reports whether it is still
+// open.
 func isOpen(fd int32) bool {
-	// Without an event to wait for, poll tells of errors and hang-ups alone.
+	// With no events requested, poll reports only errors and hang-ups.
 	n, err := unix.Poll([]unix.PollFd{{Fd: fd}}, int(readerCheck.Milliseconds()))
 	return n == 0 && err == nil || errors.Is(err, unix.EINTR)
 }

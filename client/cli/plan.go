@@ -10,7 +10,7 @@ import (
 	"kserver/client/command"
 )
 
-// printPlan writes a plan for people.
+// printPlan writes a plan as text.
 func printPlan(w io.Writer, p command.Plan) error {
 	for _, part := range p {
 		if _, err := fmt.Fprintln(w, visible(part.Title)); err != nil {
@@ -37,13 +37,13 @@ func printPlan(w io.Writer, p command.Plan) error {
 	return nil
 }
 
-// dryRunFlag adds --dry-run to a command that changes something. Each of them has it.
+// dryRunFlag adds --dry-run. Every command that changes something has this flag.
 func dryRunFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("dry-run", false, "show what would change, and change nothing")
 }
 
-// showPlan prints a plan. Programs get v, which is the plan itself unless the command's result has another form that
-// the plan adds to.
+// showPlan prints a plan. The JSON output is v: the plan itself, or the command's usual result with
+// the plan added.
 func (s *session) showPlan(p command.Plan, v any) error {
 	if s.embedded != nil {
 		s.embedded.plan = p

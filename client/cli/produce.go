@@ -23,11 +23,11 @@ import (
 
 const (
 	defaultMaxMessageBytes = 1 << 20
-	leastMaxMessageBytes   = 1 << 10
-	mostMaxMessageBytes    = 90 << 20 // what fits into one request of the client
+	minMessageBytesLimit   = 1 << 10
+	maxMessageBytesLimit   = 90 << 20 // must fit into one request of the client
 	// maxBufferedBytes bounds the records read and not yet acknowledged.
 	maxBufferedBytes = 128 << 20
-	// unknownTopicRetries is how often to ask again for a topic the broker is about to create.
+	// unknownTopicRetries is the number of retries for a topic that the broker is still creating.
 	unknownTopicRetries = 8
 	anyPartition        = -1
 )
@@ -132,23 +132,23 @@ func (o produceOptions) check(output string) error {
 	case o.hasDelimiter && o.delimiter == "":
 		return client.Usagef("--delimiter is empty; --whole makes one record of everything")
 	case o.hasKeySepr && o.hasKey:
-		return client.Usagef("--key and --key-separator contradict each other")
+		return client.Usagef("--key cannot be combined with --key-separator")
 	case o.hasKeySepr && (o.input == outputJSON || o.whole || o.hasValue):
-		return client.Usagef("--key-separator is for lines of text")
+		return client.Usagef("--key-separator applies only to lines of text")
 	case o.whole && o.input == outputJSON:
-		return client.Usagef("--whole and --input json contradict each other")
+		return client.Usagef("--whole cannot be combined with --input json")
 	case o.hasValue && (len(o.files) > 0 || o.whole || o.input == outputJSON):
-		return client.Usagef("--value is a record of its own: no --file, --whole or --input json goes with it")
+		return client.Usagef("--value cannot be combined with --file, --whole or --input json")
 	case o.partition < anyPartition:
-		return client.Usagef("--partition %d: give a partition's number", o.partition)
-	case o.maxMessageBytes < leastMaxMessageBytes || o.maxMessageBytes > mostMaxMessageBytes:
-		return client.Usagef("--max-message-bytes %d: give a number from %d to %d", o.maxMessageBytes, leastMaxMessageBytes, mostMaxMessageBytes)
+		return client.Usagef("--partition %d: give a partition number", o.partition)
+	case o.maxMessageBytes < minMessageBytesLimit || o.maxMessageBytes > maxMessageBytesLimit:
+		return client.Usagef("--max-message-bytes %d: give a number from %d to %d", o.maxMessageBytes, minMessageBytesLimit, maxMessageBytesLimit)
 	}
 	return nil
 }
 
-// reading is how records are to be read.
-func (o produceOptions) reading() (recordtext.Input, error) {
+// inputFormat returns the input format that the flags select.
+func (o produceOptions) inputFormat() (recordtext.Input, error) {
 	in := recordtext.Input{JSON: o.input == outputJSON, Whole: o.whole, MaxBytes: o.maxMessageBytes}
 	if o.hasNull {
 		in.Null = &o.null
@@ -163,8 +163,8 @@ func (o produceOptions) reading() (recordtext.Input, error) {
 	return in, nil
 }
 
-// sending are the client's options.
-func (o produceOptions) sending() ([]kgo.Opt, error) {
+// producerOptions returns the client options that the flags select.
+func (o produceOptions) producerOptions() ([]kgo.Opt, error) {
 	opts := []kgo.Opt{
 		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(unknownTopicRetries),
 		kgo.ProducerBatchMaxBytes(int32(o.maxMessageBytes)), kgo.MaxBufferedBytes(maxBufferedBytes),
@@ -193,7 +193,7 @@ func (o produceOptions) sending() ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-// finish gives a record what the flags say of every record.
+// finish applies the flags that are common to all records.
 func (o produceOptions) finish(r *kgo.Record, topic string, headers []kgo.RecordHeader) {
 	r.Topic = topic
 	if o.hasKey && (!o.hasNull || o.key != o.null) {
@@ -209,11 +209,11 @@ func (s *session) produce(topic string, o produceOptions) error {
 	if err := o.check(s.conn.output); err != nil {
 		return err
 	}
-	in, err := o.reading()
+	in, err := o.inputFormat()
 	if err != nil {
 		return err
 	}
-	opts, err := o.sending()
+	opts, err := o.producerOptions()
 	if err != nil {
 		return err
 	}
@@ -258,7 +258,7 @@ func (s *session) produce(topic string, o produceOptions) error {
 	if errors.Is(failed, kerr.UnknownTopicOrPartition) {
 		failed = s.notCreated(topic)
 	}
-	if errors.Is(failed, context.DeadlineExceeded) { // the client tries again as long as it may, and forgets why it has to
+	if errors.Is(failed, context.DeadlineExceeded) { // the client retries until the deadline, and does not report the cause
 		failed = cmp.Or(s.notAccepted(topic, o.partition), failed)
 	}
 	if failed == nil {
@@ -268,7 +268,7 @@ func (s *session) produce(topic string, o produceOptions) error {
 		return errors.Join(failed, err)
 	}
 	if sent.sent > 0 { // finish has waited for them
-		return client.Failf(client.ExitFailed, "%w; sent before it: %s", err, count(sent.sent, "record"))
+		return client.Failf(client.ExitFailed, "%w; already sent: %s", err, count(sent.sent, "record"))
 	}
 	return err
 }
@@ -308,7 +308,7 @@ func (s *session) readAll(ctx context.Context, files []string, in recordtext.Inp
 			defer f.Close()
 			src, in.Name = f, name
 		} else if onTerminal(src) {
-			s.note("type records, one a line; Ctrl-D ends")
+			s.note("type one record per line; press Ctrl-D to end")
 		}
 		if err := readEach(ctx, recordtext.NewReader(src, in), send); err != nil {
 			return err
@@ -317,8 +317,9 @@ func (s *session) readAll(ctx context.Context, files []string, in recordtext.Inp
 	return nil
 }
 
-// readEach hands over each record until the reader's end or ctx's. After the latter the goroutine that reads stays
-// in its read until the process ends: nothing can call a read of a terminal back.
+// readEach calls send for each record, until the input ends or ctx is done. In the latter case the
+// reading goroutine stays blocked until the process exits, because a read from a terminal cannot be
+// cancelled.
 func readEach(ctx context.Context, r *recordtext.Reader, send func(*kgo.Record)) error {
 	type next struct {
 		r   *kgo.Record
@@ -341,7 +342,7 @@ func readEach(ctx context.Context, r *recordtext.Reader, send func(*kgo.Record))
 	for {
 		select {
 		case <-ctx.Done():
-			return nil // the failure or the signal is told by who ended ctx
+			return nil // the caller reports the failure or signal that ended ctx
 		case n := <-records:
 			if errors.Is(n.err, io.EOF) {
 				return nil
@@ -354,7 +355,7 @@ func readEach(ctx context.Context, r *recordtext.Reader, send func(*kgo.Record))
 	}
 }
 
-// onTerminal reports whether someone types what is read from r.
+// onTerminal reports whether r is a terminal.
 func onTerminal(r io.Reader) bool {
 	f, ok := r.(*os.File)
 	if !ok {
@@ -364,10 +365,11 @@ func onTerminal(r io.Reader) bool {
 	return err == nil
 }
 
-// sender sends records and prints where they went.
+// sender sends records and prints their partitions and offsets.
 //
-// The client bounds the delivery of a record by its timestamp, which is of no use for records with timestamps of
-// their own. So the sender has an alarm: it goes off when records wait and none has been acknowledged for --timeout.
+// The client measures its delivery timeout from a record's timestamp, which does not work for records
+// with explicit timestamps. So the sender has its own timer, which fires when records are pending and
+// none has been acknowledged for --timeout.
 type sender struct {
 	cl      *kgo.Client
 	output  string
@@ -392,13 +394,13 @@ func newSender(s *session, failed context.CancelFunc) *sender {
 	return sent
 }
 
-// send hands a record to the client, waiting while too many are under way.
+// send passes a record to the client. It blocks while too many records are in flight.
 func (s *sender) send(ctx context.Context, r *kgo.Record) {
 	s.alarm.Reset(s.timeout)
 	s.cl.Produce(ctx, r, s.acknowledged)
 }
 
-// acknowledged takes the fate of a record, on the client's goroutine.
+// acknowledged handles the result for a record. It runs on the client's goroutine.
 func (s *sender) acknowledged(r *kgo.Record, err error) {
 	if err != nil {
 		s.fail(sendError(r, err))
@@ -414,7 +416,7 @@ func (s *sender) acknowledged(r *kgo.Record, err error) {
 	}
 }
 
-// fail keeps the first failure and ends the sending.
+// fail records the first failure and stops sending.
 func (s *sender) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -433,21 +435,22 @@ func (s *sender) report(r *kgo.Record) error {
 		_, err = fmt.Fprintf(s.out, "{\"topic\":%q,\"partition\":%d,\"offset\":%d,\"timestamp\":%d}\n", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli())
 	}
 	if err == nil && s.cl.BufferedProduceRecords() <= 1 {
-		err = s.out.Flush() // somebody may be waiting for it
+		err = s.out.Flush() // a reader may be waiting for this output
 	}
 	return err
 }
 
-// sendError says why a record was not sent.
+// sendError describes why a record was not sent.
 func sendError(r *kgo.Record, err error) error {
 	switch {
 	case errors.Is(err, kerr.MessageTooLarge):
-		return client.Failf(client.ExitFailed, "a record of %d bytes is more than --max-message-bytes or the topic's max.message.bytes allows", len(r.Key)+len(r.Value))
+		return client.Failf(client.ExitFailed, "a record of %d bytes exceeds --max-message-bytes or the topic's max.message.bytes", len(r.Key)+len(r.Value))
 	}
 	return client.ResponseError("topic "+r.Topic, err, "")
 }
 
-// finish waits for what is under way, until a failure or a signal ends ctx, and returns the first failure.
+// finish waits for the records in flight, or until a failure or a signal ends ctx. It returns the
+// first failure.
 func (s *sender) finish(ctx, signals context.Context) error {
 	flushed := s.cl.Flush(ctx)
 	s.mu.Lock()

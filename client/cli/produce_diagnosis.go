@@ -15,10 +15,10 @@ import (
 	"kserver/client"
 )
 
-// leastCheckedAge is the age of a record from which produce compares it with the topic's retention.
-const leastCheckedAge = time.Hour
+// minCheckedAge is the minimum age of a record for which produce checks the topic's retention.
+const minCheckedAge = time.Hour
 
-// notCreated says why the broker has not created a topic that it was asked for: it may not be able to.
+// notCreated explains why the broker did not create a topic automatically.
 func (s *session) notCreated(topic string) error {
 	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
 	defer cancel()
@@ -26,11 +26,11 @@ func (s *session) notCreated(topic string) error {
 	if a := answers[topic]; err == nil && a.Err != nil && !errors.Is(a.Err, kerr.TopicAlreadyExists) {
 		return client.Failf(client.ExitNotFound, "there is no such topic, and the broker cannot create it: %w", createError(topic, -1, a.Err, a.ErrMessage))
 	}
-	return client.Failf(client.ExitNotFound, "there is no topic %s, and the broker does not create topics by itself; kserver topic create %s does", topic, topic)
+	return client.Failf(client.ExitNotFound, "there is no topic %s, and the broker does not create topics automatically; run kserver topic create %s", topic, topic)
 }
 
-// notAccepted says why the cluster accepts no records for a topic: partitions are offline or have too
-// few in-sync replicas, or a disk is full. partition is the one asked for, or anyPartition. It returns
+// notAccepted explains why the cluster accepts no records for a topic: partitions are offline or have
+// too few in-sync replicas, or a disk is full. partition is the target, or anyPartition. It returns
 // nil if it finds no such cause.
 func (s *session) notAccepted(topic string, partition int32) error {
 	ctx, cancel := context.WithTimeout(s.signals, client.RequestTimeout)
@@ -62,7 +62,7 @@ func (s *session) notAccepted(topic string, partition int32) error {
 			causes = append(causes, fmt.Sprintf("%s of broker %d is offline", d.Dir, d.Broker))
 		case isFull(d) && len(d.Topics) > 0:
 			causes = append(causes, full)
-		case isFull(d): // it may hold the metadata, which a new topic and a new producer write to
+		case isFull(d): // it may hold the metadata log, which creating a topic or a producer ID writes to
 			elsewhere = append(elsewhere, full)
 		}
 	}
@@ -72,13 +72,13 @@ func (s *session) notAccepted(topic string, partition int32) error {
 	if len(causes) == 0 {
 		return nil
 	}
-	return client.Failf(client.ExitFailed, "topic %s has taken no record for %s: %s", topic, s.conn.timeout, strings.Join(causes, ", "))
+	return client.Failf(client.ExitFailed, "topic %s has accepted no record for %s: %s", topic, s.conn.timeout, strings.Join(causes, ", "))
 }
 
-// noteExpired warns if the retention of a topic deletes a record with that timestamp right away.
+// noteExpired warns if the topic's retention would delete a record with this timestamp immediately.
 func (s *session) noteExpired(topic string, timestamp time.Time) {
 	age := time.Since(timestamp)
-	if age < leastCheckedAge {
+	if age < minCheckedAge {
 		return
 	}
 	config := s.topicConfig(s.signals, topic)
@@ -90,7 +90,8 @@ func (s *session) noteExpired(topic string, timestamp time.Time) {
 	}
 }
 
-// topicConfig returns the settings of a topic, or none: a producer need not be allowed to read them.
+// topicConfig returns the settings of a topic. The map is empty on failure: a producer may lack
+// permission to read them.
 func (s *session) topicConfig(ctx context.Context, topic string) map[string]string {
 	ctx, cancel := s.optional(ctx)
 	defer cancel()

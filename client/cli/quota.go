@@ -53,7 +53,8 @@ func newQuotaCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-// quotaEntity is whose quota it is; a nil name is one that does not count, defaultEntity the default.
+// quotaEntity identifies the clients that a quota applies to. A nil name is not part of the entity,
+// and defaultEntity means the default.
 type quotaEntity struct {
 	User     *string `json:"user,omitempty"`
 	ClientID *string `json:"client_id,omitempty"`
@@ -92,7 +93,7 @@ func newQuotaEntity(components kadm.ClientQuotaEntity) quotaEntity {
 	return e
 }
 
-// components are the entity as the client library takes it.
+// components converts the entity for kadm.
 func (e quotaEntity) components() kadm.ClientQuotaEntity {
 	var out kadm.ClientQuotaEntity
 	add := func(kind string, name *string) {
@@ -147,7 +148,7 @@ func newQuotaListCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// quotaFlags say whose quotas to change.
+// quotaFlags select the quota entity.
 type quotaFlags struct {
 	user, clientID, ip string
 	dryRun             *bool
@@ -178,9 +179,9 @@ func (q *quotaFlags) entity() (quotaEntity, error) {
 	}
 	switch {
 	case e == quotaEntity{}:
-		return e, client.Usagef("say whose quotas, with --user, --client-id, both, or --ip")
+		return e, client.Usagef("select the clients with --user, --client-id, both, or --ip")
 	case e.IP != nil && (e.User != nil || e.ClientID != nil):
-		return e, client.Usagef("--ip goes with neither --user nor --client-id")
+		return e, client.Usagef("--ip cannot be combined with --user or --client-id")
 	}
 	return e, nil
 }
@@ -188,7 +189,7 @@ func (q *quotaFlags) entity() (quotaEntity, error) {
 // checkQuotaKey refuses a quota Kafka does not know.
 func checkQuotaKey(key string) error {
 	if !slices.Contains(quotaKeys(), key) {
-		return client.Usagef("there is no quota %s; there are %s", key, strings.Join(quotaKeys(), ", "))
+		return client.Usagef("unknown quota %s; the quotas are %s", key, strings.Join(quotaKeys(), ", "))
 	}
 	return nil
 }
@@ -247,7 +248,7 @@ func newQuotaUnsetCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// changeQuota makes the RunE of a command that changes the quotas its arguments name; parse reads them.
+// changeQuota returns the RunE of a command that changes quotas. parse converts its arguments.
 func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kadm.AlterClientQuotaOp, error)) func(*cobra.Command, []string) error {
 	var entity quotaEntity
 	var ops []kadm.AlterClientQuotaOp
@@ -256,7 +257,7 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 			return err
 		}
 		if len(args) == 0 {
-			return client.Usagef("say which quotas; there are %s", strings.Join(quotaKeys(), ", "))
+			return client.Usagef("give at least one quota; the quotas are %s", strings.Join(quotaKeys(), ", "))
 		}
 		ops, err = parse(args)
 		return err
@@ -300,7 +301,7 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 	})
 }
 
-// planQuota says what a change does to the quotas of an entity.
+// planQuota returns the old and new quotas of an entity.
 func (s *session) planQuota(ctx context.Context, entity quotaEntity, ops []kadm.AlterClientQuotaOp) (command.PlanPart, error) {
 	part := command.NewPart("quota", entity.String(), "could be changed")
 	part.Title = fmt.Sprintf("%s: %s could be changed", entity, count(len(ops), "quota"))

@@ -17,7 +17,7 @@ import (
 const (
 	// maxMovesPerRequest bounds the partitions of one reassignment request; controllers refuse more than 10,000.
 	maxMovesPerRequest = 1000
-	// progressInterval is how often a command that waits for reassignments says what is left.
+	// progressInterval is how often a command reports the progress of reassignments.
 	progressInterval = 5 * time.Second
 )
 
@@ -28,9 +28,9 @@ type topicPartition struct {
 
 func (p topicPartition) String() string { return fmt.Sprintf("%s/%d", p.topic, p.index) }
 
-// layout is where the replicas of a cluster are.
+// layout is the replica assignment of a cluster.
 type layout struct {
-	brokers []placement.Broker // those that are down are closed: a copy to them would not finish
+	brokers []placement.Broker // brokers that are down are marked closed: a copy to them would not finish
 	topics  kadm.TopicDetails
 	// moving holds the replicas that partitions will have after their reassignments. Meanwhile the
 	// metadata lists the old and the new replicas together.
@@ -113,8 +113,8 @@ func (l *layout) target(p kadm.PartitionDetail) []int32 {
 	return p.Replicas
 }
 
-// place returns the moves that give the partitions of topics factor replicas, or with 0 as many as
-// they have, and take the replicas off the leaving brokers. They are in the order of topics.
+// place returns the moves that give each partition of topics factor replicas (0 keeps the number) and
+// remove all replicas from the leaving brokers. The moves are in the order of topics.
 func (l *layout) place(topics []string, factor int, leaving ...int32) (moves []move) {
 	var brokers []placement.Broker
 	for _, id := range leaving {
@@ -143,7 +143,7 @@ func (l *layout) place(topics []string, factor int, leaving ...int32) (moves []m
 	return moves
 }
 
-// reassign starts moves. It returns, by topic, the first refusal of the controller.
+// reassign starts the reassignments. It returns the controller's first error for each topic.
 func (s *session) reassign(ctx context.Context, moves []move) (refused map[string]error, err error) {
 	refused = map[string]error{}
 	for batch := range slices.Chunk(moves, maxMovesPerRequest) {
@@ -193,18 +193,18 @@ func (s *session) awaitMoves(pending func(*layout, kadm.PartitionDetail) bool) e
 		case left == 0:
 			return nil
 		case time.Since(lastMoving) > s.conn.timeout:
-			return client.Failf(client.ExitFailed, "%s left, but none is being moved: it is new, or its move was cancelled; run the command again",
+			return client.Failf(client.ExitFailed, "%s left, but no reassignment is in progress: a partition is new, or its reassignment was cancelled; run the command again",
 				count(left, "partition"))
 		case time.Since(told) > progressInterval:
 			told = time.Now()
-			s.note("%s left to move; Ctrl-C ends this command, and the moves go on", count(left, "partition"))
+			s.note("%s left to move; the reassignment continues if you press Ctrl-C", count(left, "partition"))
 			if len(down) > 0 {
-				s.note("brokers that are down may hold them up: %s", ids(slices.Sorted(maps.Keys(down))))
+				s.note("brokers that are down may delay the reassignment: %s", ids(slices.Sorted(maps.Keys(down))))
 			}
 		}
 		select {
 		case <-s.signals.Done():
-			return client.Failf(client.ExitInterrupted, "interrupted; the moves go on, and the same command waits for them again")
+			return client.Failf(client.ExitInterrupted, "interrupted; the reassignment continues, and the same command waits for it again")
 		case <-time.After(retryPause):
 		}
 	}

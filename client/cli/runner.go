@@ -12,7 +12,7 @@ import (
 	"kserver/client/command"
 )
 
-// executeFlag is what the commands that only plan without it have.
+// executeFlag applies the change in commands that only show a plan by default.
 const executeFlag = "--execute"
 
 // Runner implements command.Runner.

@@ -19,17 +19,18 @@ import (
 type session struct {
 	conn *connection
 	cmd  *cobra.Command
-	// signals ends at the first signal that asks to stop.
+	// signals is cancelled by the first termination signal.
 	signals  context.Context
 	watch    *client.Watcher
-	embedded *embedded // nil for a command of a shell
+	embedded *embedded // nil unless a Runner runs the command
 
 	cl     *kgo.Client
 	adm    *kadm.Client
-	served map[int16]int16 // API keys the broker serves with their highest versions; nil until asked
+	served map[int16]int16 // the highest version of each API that the broker supports; nil until requested
 }
 
-// run makes the RunE of a command that opens its clients itself. A second signal ends the command at once.
+// run returns the RunE of a command that opens its own clients. A second signal ends the command
+// immediately.
 func (c *connection) run(do func(s *session, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		embedded, _ := cmd.Context().Value(embeddedKey{}).(*embedded)
@@ -50,8 +51,8 @@ func (c *connection) run(do func(s *session, args []string) error) func(*cobra.C
 	}
 }
 
-// admin makes the RunE of a command that asks and prints; ctx ends with --timeout. check looks at the command line
-// before any broker is asked; it may be nil.
+// admin returns the RunE of an admin command, whose ctx expires after --timeout. check, if not nil,
+// validates the command line before connecting.
 func (c *connection) admin(check func(args []string) error, do func(ctx context.Context, s *session, args []string) error) func(*cobra.Command, []string) error {
 	return c.run(func(s *session, args []string) error {
 		if err := s.checkOutput(); err != nil {
@@ -71,7 +72,7 @@ func (c *connection) admin(check func(args []string) error, do func(ctx context.
 	})
 }
 
-// open makes the client and makes sure that a broker answers. A client opened before is closed.
+// open creates the client and checks that a broker responds. It closes the previous client.
 func (s *session) open(ctx context.Context, extra ...kgo.Opt) error {
 	cl, err := s.newClient(extra)
 	if err != nil {
@@ -84,11 +85,12 @@ func (s *session) open(ctx context.Context, extra ...kgo.Opt) error {
 	if err := client.Ping(ping, cl); err != nil {
 		if reason, ok := client.DialFailure(err); ok && s.signals.Err() == nil {
 			reason = strings.TrimPrefix(reason, s.conn.where()+": ") // name a single address once
-			return client.Failf(client.ExitUnreachable, "no broker at %s: %s; -b host:port names another", s.conn.where(), reason)
+			return client.Failf(client.ExitUnreachable, "no broker at %s: %s; use -b host:port for another address", s.conn.where(), reason)
 		}
 		return err
 	}
-	// The client tries only a few brokers for some requests, and a node that is down would count twice.
+	// Drop the seeds that are down. For some requests the client tries only a few brokers, and a node
+	// that is down could use up two attempts: as a seed and as a broker.
 	up := slices.DeleteFunc(slices.Clone(s.conn.bootstrap), s.watch.IsDown)
 	if len(up) == 0 || len(up) == len(s.conn.bootstrap) {
 		return nil
@@ -97,8 +99,8 @@ func (s *session) open(ctx context.Context, extra ...kgo.Opt) error {
 	return cl.UpdateSeedBrokers(up...)
 }
 
-// newClient makes a client after closing the one before. Inside of another program it is the one of that program,
-// or one that connects as that does.
+// newClient closes the previous client and creates one. Under a Runner it returns the Target's client,
+// or a new one with the same options plus extra.
 func (s *session) newClient(extra []kgo.Opt) (*kgo.Client, error) {
 	if s.embedded != nil && len(extra) == 0 {
 		return s.embedded.Client, nil
@@ -123,12 +125,13 @@ func (s *session) close() {
 	s.cl = nil
 }
 
-// optional limits the wait for something that a command can do without, so that the rest has time left.
+// optional limits the wait for data that the command can do without, so that time remains for the
+// rest.
 func (s *session) optional(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, max(s.conn.timeout/3, client.MinSilence))
 }
 
-// need fails when the broker does not serve an API; doing says what for.
+// need fails if the broker does not support all the APIs. doing names the operation in the error.
 func (s *session) need(ctx context.Context, doing string, keys ...kmsg.Key) error {
 	if s.served == nil {
 		resp, err := s.versions(ctx)
@@ -142,7 +145,7 @@ func (s *session) need(ctx context.Context, doing string, keys ...kmsg.Key) erro
 	}
 	for _, key := range keys {
 		if _, ok := s.served[int16(key)]; !ok {
-			return client.Failf(client.ExitUnsupported, "%s is not supported by this broker: it does not serve %s", doing, key.Name())
+			return client.Failf(client.ExitUnsupported, "%s is not supported by this broker: it lacks the %s API", doing, key.Name())
 		}
 	}
 	return nil

@@ -76,18 +76,18 @@ func newTopicListCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// topicLine is what a list tells of a topic.
+// topicLine is a row of topic list.
 type topicLine struct {
 	Name       string `json:"name"`
 	ID         string `json:"id"`
 	Internal   bool   `json:"internal"`
 	Partitions int    `json:"partitions"`
 	Replicas   int    `json:"replicas"`
-	// UnderReplicated counts partitions with fewer replicas in sync than replicas.
+	// UnderReplicated counts partitions whose ISR is smaller than their replica set.
 	UnderReplicated int `json:"under_replicated"`
-	// Leaderless counts partitions nobody leads.
+	// Leaderless counts partitions without a leader.
 	Leaderless int `json:"leaderless"`
-	// OnFullDisk counts partitions that take no records because a disk is full.
+	// OnFullDisk counts partitions that reject writes because a disk is full.
 	OnFullDisk int `json:"on_full_disk"`
 }
 
@@ -105,19 +105,19 @@ func newTopicLine(t kadm.TopicDetail) topicLine {
 	return line
 }
 
-// health names what is wrong with the partitions, followed by more, or says ok.
+// health lists the problems of the partitions, followed by more. Without any it returns "ok".
 func (t topicLine) health(more ...string) string {
-	var trouble []string
+	var problems []string
 	if t.Leaderless > 0 {
-		trouble = append(trouble, fmt.Sprintf("%d without leader", t.Leaderless))
+		problems = append(problems, fmt.Sprintf("%d without leader", t.Leaderless))
 	}
 	if t.UnderReplicated > 0 {
-		trouble = append(trouble, fmt.Sprintf("%d under-replicated", t.UnderReplicated))
+		problems = append(problems, fmt.Sprintf("%d under-replicated", t.UnderReplicated))
 	}
 	if t.OnFullDisk > 0 {
-		trouble = append(trouble, fmt.Sprintf("%d on a full disk", t.OnFullDisk))
+		problems = append(problems, fmt.Sprintf("%d on a full disk", t.OnFullDisk))
 	}
-	return cmp.Or(strings.Join(append(trouble, more...), ", "), "ok")
+	return cmp.Or(strings.Join(append(problems, more...), ", "), "ok")
 }
 
 // topicID prints a topic's id as Kafka does, "" for one that has none.
@@ -128,7 +128,7 @@ func topicID(id kadm.TopicID) string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// topics looks the named topics up; one that does not exist is a failure.
+// topics returns the metadata of the named topics. It fails if one does not exist.
 func (s *session) topics(ctx context.Context, names ...string) (kadm.TopicDetails, error) {
 	details, err := s.adm.ListTopicsWithInternal(ctx, names...)
 	if err != nil {
@@ -193,10 +193,10 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// topicDescription is what describe tells of a topic.
+// topicDescription is the output of topic describe.
 type topicDescription struct {
 	topicLine
-	// Configs are the settings made for this topic; null stands for a value the broker does not show.
+	// Configs are the topic's own settings. A value that the broker hides is null.
 	Configs          map[string]*string     `json:"configs"`
 	PartitionDetails []partitionDescription `json:"partition_details"`
 	// Durability is what an acknowledgement promises, in words.
@@ -206,7 +206,7 @@ type topicDescription struct {
 // never is Kafka's "never" of flush.messages and flush.ms.
 const never = "9223372036854775807"
 
-// topicDurability says what the topic's settings promise on the disk of each replica.
+// topicDurability describes when each replica flushes, given flush.messages and flush.ms.
 func topicDurability(messages, ms string) string {
 	if messages == "1" {
 		return "acknowledged records are on stable storage"

@@ -91,16 +91,17 @@ func newTopicCreateCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// createError is topicError for a topic that was not created with so many replicas.
+// createError is client.TopicError for a failed creation. replicas is the requested replication
+// factor.
 func createError(name string, replicas int16, err error, message string) error {
 	failure := client.TopicError(name, err, message)
 	if errors.Is(err, kerr.InvalidReplicationFactor) && replicas < 0 {
-		return client.Failf(client.ExitFailed, "%w; the cluster's default.replication.factor asks for more than it has: kserver topic create %s --replicas 1", failure, name)
+		return client.Failf(client.ExitFailed, "%w; default.replication.factor exceeds the number of brokers; try kserver topic create %s --replicas 1", failure, name)
 	}
 	return failure
 }
 
-// topicResult is what became of a topic.
+// topicResult is the result of a command for one topic.
 type topicResult struct {
 	Name       string `json:"name"`
 	ID         string `json:"id,omitempty"`
@@ -128,7 +129,7 @@ func (s *session) showTopicResults(results []topicResult) error {
 	})
 }
 
-// showTopicPlan prints a plan about topics. To programs it is the result with the changes beside it.
+// showTopicPlan prints a plan for topics. The JSON output is the usual result with the changes added.
 func (s *session) showTopicPlan(plan command.Plan, results []topicResult) error {
 	type planned struct {
 		topicResult
@@ -187,11 +188,11 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 		case given && replicas.factor < 1:
 			return client.Usagef("%s: --replicas %d: give 1 or more", short(cmd), replicas.factor)
 		case given && (partitions != 0 || !change.empty()):
-			return client.Usagef("%s: give --replicas in a command of its own, before or after the other changes", short(cmd))
+			return client.Usagef("%s: --replicas cannot be combined with other changes; use a separate command", short(cmd))
 		case !given && (replicas.all || replicas.noWait):
 			return client.Usagef("%s: --all and --no-wait need --replicas N", short(cmd))
 		case !given && (partitions < 0 || partitions == 0 && change.empty()):
-			return client.Usagef("%s: say what to alter, with --partitions N, --replicas N, --config key=value or --unset key", short(cmd))
+			return client.Usagef("%s: give a change with --partitions N, --replicas N, --config key=value or --unset key", short(cmd))
 		}
 		return nil
 	}

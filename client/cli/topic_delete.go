@@ -62,7 +62,7 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 	for _, name := range names {
 		err := details[name].Err
 		if err == nil {
-			err = mayDo(details[name].AuthorizedOperations, kmsg.ACLOperationDelete, kerr.TopicAuthorizationFailed)
+			err = checkAuthorized(details[name].AuthorizedOperations, kmsg.ACLOperationDelete, kerr.TopicAuthorizationFailed)
 		}
 		if !(errors.Is(err, kerr.UnknownTopicOrPartition) && ifExists) && failures.add(client.TopicError(name, err, "")) {
 			there = append(there, name)
@@ -126,15 +126,16 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 	return errors.Join(s.showTopicPlan(plan, results), failures.err())
 }
 
-// mayDo returns refusal when the broker says that who asks may not do op. An empty list says nothing.
-func mayDo(allowed []kadm.ACLOperation, op kadm.ACLOperation, refusal error) error {
+// checkAuthorized returns refusal if the authorized operations do not include op. An empty list means
+// unknown, and passes.
+func checkAuthorized(allowed []kadm.ACLOperation, op kadm.ACLOperation, refusal error) error {
 	if len(allowed) == 0 || slices.Contains(allowed, op) {
 		return nil
 	}
 	return refusal
 }
 
-// readers says for each topic which groups have members that read it now.
+// readers returns, by topic, a note on each group that is consuming it.
 func (s *session) readers(ctx context.Context) (map[string][]string, error) {
 	list, err := s.listGroups(ctx)
 	if err != nil {
@@ -149,7 +150,7 @@ func (s *session) readers(ctx context.Context) (map[string][]string, error) {
 	out := make(map[string][]string)
 	add := func(group string, members int, assigned kadm.TopicsSet) {
 		for topic := range assigned {
-			out[topic] = append(out[topic], fmt.Sprintf("Group %s reads it: it has %s now.", group, count(members, "member")))
+			out[topic] = append(out[topic], fmt.Sprintf("Group %s is consuming the topic with %s.", group, count(members, "member")))
 		}
 	}
 	if names := byType["consumer"]; len(names) > 0 {

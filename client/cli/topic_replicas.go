@@ -13,7 +13,7 @@ import (
 	"kserver/client/command"
 )
 
-// replicasChange is what topic alter --replicas is asked to do.
+// replicasChange holds the options of topic alter --replicas.
 type replicasChange struct {
 	factor              int16
 	all, noWait, dryRun bool
@@ -58,7 +58,8 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 		moves = append(moves, byTopic[name]...)
 		plan = append(plan, replicasPart(name, byTopic[name], minISR[name]))
 	}
-	// done returns the results, with what was done to the topics that change or were changing already.
+	// done returns the results, with Done set to what for the topics that change or are already being
+	// reassigned.
 	done := func(what string) (results []topicResult) {
 		for _, name := range names {
 			r := topicResult{Name: name, Partitions: int32(len(l.topics[name].Partitions)), Replicas: c.factor, Done: what}
@@ -106,12 +107,12 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 	return errors.Join(s.showTopicResults(done("altered")), failures.err())
 }
 
-// topicsUpTo returns the topics that --all alters. It never removes replicas, because the warnings about single
-// replicas recommend it whatever the other topics have.
+// topicsUpTo returns the topics that --all alters. --all never removes replicas, because the warnings
+// about single replicas recommend it regardless of the other topics.
 func (s *session) topicsUpTo(l *layout, factor int) (names []string) {
 	for _, t := range l.topics.Sorted() {
 		if slices.ContainsFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(l.target(p)) > factor }) {
-			s.note("topic %s has more than %s and is left as it is; to alter it, give its name", t.Topic, count(factor, "replica"))
+			s.note("topic %s has more than %s and is skipped; to alter it, give its name", t.Topic, count(factor, "replica"))
 		} else {
 			names = append(names, t.Topic)
 		}
@@ -119,7 +120,8 @@ func (s *session) topicsUpTo(l *layout, factor int) (names []string) {
 	return names
 }
 
-// fallsShort reports whether a partition of a topic cannot get factor replicas from the brokers that run.
+// fallsShort reports whether the running brokers are too few to give some partition of the topic
+// factor replicas.
 func (l *layout) fallsShort(topic string, factor int) bool {
 	running := l.running()
 	return slices.ContainsFunc(l.topics[topic].Partitions.Sorted(), func(p kadm.PartitionDetail) bool {
@@ -127,11 +129,12 @@ func (l *layout) fallsShort(topic string, factor int) bool {
 	})
 }
 
-// checkMoves refuses moves of one topic that could not finish, or would weaken what the topic promises.
+// checkMoves rejects moves of one topic that could not finish, or would leave fewer replicas than
+// min.insync.replicas.
 func (l *layout) checkMoves(moves []move, minISR int) error {
 	for _, m := range moves {
 		if l.topics[m.topic].Partitions[m.index].Leader < 0 {
-			return client.Failf(client.ExitFailed, "topic %s: partition %d has no leader; first start a broker that has it (%s)", m.topic, m.index, ids(m.from))
+			return client.Failf(client.ExitFailed, "topic %s: partition %d has no leader; first start a broker that has a replica (%s)", m.topic, m.index, ids(m.from))
 		}
 		if n := len(m.to); n < len(m.from) && n < minISR {
 			return client.Failf(client.ExitFailed, "topic %s: min.insync.replicas=%d needs more than %s; first: kserver topic alter %s -c min.insync.replicas=%d",
@@ -169,14 +172,15 @@ func (s *session) minISR(ctx context.Context, topics []string) (map[string]int, 
 		}
 		for _, c := range t.Configs {
 			if c.Key == "min.insync.replicas" {
-				values[t.Name], _ = strconv.Atoi(c.MaybeValue()) // the broker has checked it
+				values[t.Name], _ = strconv.Atoi(c.MaybeValue()) // the broker has validated the value
 			}
 		}
 	}
 	return values, err
 }
 
-// noteDefaultFactor warns if new topics would get fewer replicas than factor. A user who may not create topics is not told.
+// noteDefaultFactor warns if new topics would get fewer replicas than factor. It needs permission to
+// create topics, and is silent without it.
 func (s *session) noteDefaultFactor(ctx context.Context, factor int16) {
 	answers, err := s.adm.ValidateCreateTopics(ctx, 1, -1, nil, probeTopic)
 	if a := answers[probeTopic]; err == nil && a.Err == nil && a.ReplicationFactor > 0 && a.ReplicationFactor < factor {

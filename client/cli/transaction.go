@@ -31,10 +31,10 @@ func newTransactionCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-// transactionStates are those that a list can be limited to.
+// transactionStates are the states by which transaction list can filter.
 var transactionStates = []string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"}
 
-// transactionLine is what a list tells of a transactional id.
+// transactionLine is a row of transaction list.
 type transactionLine struct {
 	ID          string `json:"transactional_id"`
 	Coordinator int32  `json:"coordinator"`
@@ -56,7 +56,7 @@ func newTransactionListCommand(c *connection) *cobra.Command {
 	check := func([]string) error {
 		for _, state := range states {
 			if !slices.Contains(transactionStates, state) {
-				return client.Usagef("there is no state %s; there are %s", state, strings.Join(transactionStates, ", "))
+				return client.Usagef("unknown state %s; the states are %s", state, strings.Join(transactionStates, ", "))
 			}
 		}
 		return nil
@@ -84,7 +84,7 @@ func newTransactionListCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// transactionDescription is what describe tells of a transactional id.
+// transactionDescription is the output of transaction describe.
 type transactionDescription struct {
 	transactionLine
 	ProducerEpoch int16 `json:"producer_epoch"`
@@ -207,7 +207,7 @@ aborts it, or when it times out.`,
 func (s *session) openTransaction(ctx context.Context, id string) (transactionDescription, error) {
 	t, err := s.describeTransaction(ctx, id)
 	if err == nil && t.State != "Ongoing" {
-		err = client.Failf(client.ExitFailed, "%s has no open transaction: it is in the state %s", id, t.State)
+		err = client.Failf(client.ExitFailed, "%s has no open transaction: its state is %s", id, t.State)
 	}
 	return t, err
 }
@@ -229,13 +229,13 @@ func (s *session) planAbort(ctx context.Context, ids []string) error {
 		if t.StartMs != nil {
 			part.Note("It began at %s.", time.UnixMilli(*t.StartMs).Format(time.DateTime))
 		}
-		part.Note("Consumers of committed records will never see its records. Producer %d, epoch %d, can send nothing more until it starts again.", t.ProducerID, t.ProducerEpoch)
+		part.Note("Consumers with read_committed will never see its records. Producer %d, epoch %d, is fenced until it restarts.", t.ProducerID, t.ProducerEpoch)
 		plan = append(plan, part)
 	}
 	return errors.Join(s.showPlan(plan, plan), failures.err())
 }
 
-// abortTransaction does what a new producer of the transactional id would begin with.
+// abortTransaction sends InitProducerId, as a new producer with this transactional ID would.
 func (s *session) abortTransaction(ctx context.Context, id string) error {
 	t, err := s.openTransaction(ctx, id)
 	if err != nil {
@@ -247,14 +247,15 @@ func (s *session) abortTransaction(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	// The coordinator says so while it aborts the transaction; success means that it had ended meanwhile.
+	// The coordinator returns CONCURRENT_TRANSACTIONS while it aborts. Success means that the
+	// transaction had already ended.
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil && !errors.Is(err, kerr.ConcurrentTransactions) {
 		return client.ResponseError("transaction "+id, err, "")
 	}
 	return nil
 }
 
-// transactionalIDs completes the first arguments by transactional ids; 0 means all of them.
+// transactionalIDs completes transactional IDs for the first most arguments, or for all if most is 0.
 func (c *connection) transactionalIDs(most int) completion {
 	return c.ask(most, func(ctx context.Context, s *session) ([]string, error) {
 		listed, err := s.adm.ListTransactions(ctx, nil, nil)

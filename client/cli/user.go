@@ -24,10 +24,10 @@ const userHelp = `List, add and remove users who authenticate with a password (S
 hashes of the passwords. Clients must authenticate on listeners whose protocol in
 listener.security.protocol.map is SASL_PLAINTEXT or SASL_SSL.`
 
-// scramIterations is how often the password of a new user is hashed.
+// scramIterations is the SCRAM iteration count for new passwords.
 const scramIterations = 8192
 
-// scramMechanisms are those of SCRAM.
+// scramMechanisms lists the SCRAM mechanisms.
 var scramMechanisms = []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512}
 
 func newUserCommand(environ []string) *cobra.Command {
@@ -43,7 +43,7 @@ func newUserCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-// userNames completes arguments by the names of users.
+// userNames completes user names.
 func (c *connection) userNames() completion {
 	return c.ask(0, func(ctx context.Context, s *session) ([]string, error) {
 		users, err := s.adm.DescribeUserSCRAMs(ctx)
@@ -94,7 +94,7 @@ func newUserListCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// userError is answerError for a user.
+// userError is client.ResponseError for a user.
 func userError(name string, err error, message string) error {
 	if errors.Is(err, kerr.ResourceNotFound) {
 		return client.Failf(client.ExitNotFound, "there is no user %s; kserver user list lists all users", name)
@@ -136,7 +136,7 @@ func newUserAddCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		for _, m := range mechanisms { // a request can have each user once
+		for _, m := range mechanisms { // a request may name each user only once
 			set := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: scramIterations, Password: password}
 			if err := s.alterUser(ctx, args[0], nil, []kadm.UpsertSCRAM{set}); err != nil {
 				return err
@@ -185,7 +185,7 @@ func newUserRemoveCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// alterUser changes how one user logs in.
+// alterUser changes the SCRAM credentials of one user.
 func (s *session) alterUser(ctx context.Context, name string, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
 	answers, err := s.adm.AlterUserSCRAMs(ctx, del, set)
 	if err != nil {
@@ -194,7 +194,7 @@ func (s *session) alterUser(ctx context.Context, name string, del []kadm.DeleteS
 	return userError(name, answers[name].Err, answers[name].ErrMessage)
 }
 
-// userResult is what became of a user.
+// userResult is the result of a command for one user.
 type userResult struct {
 	Name string `json:"name"`
 	Done string `json:"done"`
@@ -211,7 +211,7 @@ func (s *session) showUserResults(results []userResult) error {
 	})
 }
 
-// readPassword reads a line from standard input. Who types it is asked for it, and does not see it.
+// readPassword reads a line from standard input. On a terminal it prompts, and turns echo off.
 func (s *session) readPassword(question string) (string, error) {
 	in := s.cmd.InOrStdin()
 	if onTerminal(in) {
@@ -233,7 +233,7 @@ func (s *session) readPassword(question string) (string, error) {
 	return line, nil
 }
 
-// hideTyping has a terminal show nothing of what is typed, until restore is called.
+// hideTyping turns the terminal's echo off until restore is called.
 func hideTyping(terminal *os.File) (restore func(), err error) {
 	fd := int(terminal.Fd())
 	before, err := unix.IoctlGetTermios(fd, unix.TCGETS)

@@ -13,7 +13,7 @@ import (
 	"kserver/client/command"
 )
 
-// planUserAdd shows by which mechanisms a user could log in then. Kafka has no dry run for this.
+// planUserAdd shows the SCRAM credentials that a user would have. Kafka has no dry run for this.
 func (s *session) planUserAdd(ctx context.Context, name string, mechanisms []kadm.ScramMechanism) error {
 	if err := s.mayAlterCluster(ctx); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (s *session) planUserAdd(ctx context.Context, name string, mechanisms []kad
 	return s.showPlan(command.Plan{part}, command.Plan{part})
 }
 
-// planUserRemove shows what users lose. Kafka has no dry run for this.
+// planUserRemove shows the credentials that would be removed. Kafka has no dry run for this.
 func (s *session) planUserRemove(ctx context.Context, users kadm.DescribedUserSCRAMs) error {
 	if err := s.mayAlterCluster(ctx); err != nil {
 		return err
@@ -53,15 +53,16 @@ func (s *session) planUserRemove(ctx context.Context, users kadm.DescribedUserSC
 			part.Remove(i.Mechanism.String(), "a password")
 		}
 		f := (&aclFlags{user: u.User}).describe()
-		if rules, err := s.describeACLs(ctx, f); err == nil && len(rules) > 0 { // without an authorizer there are none
-			part.Note("%s for the user stay: kserver acl list --user %s", count(len(rules), "rule"), command.Quote(u.User))
+		if acls, err := s.describeACLs(ctx, f); err == nil && len(acls) > 0 { // without an authorizer there are none
+			part.Note("The user's ACLs are not removed (%s): kserver acl list --user %s", count(len(acls), "ACL"), command.Quote(u.User))
 		}
 		plan = append(plan, part)
 	}
 	return errors.Join(s.showPlan(plan, plan), failures.err())
 }
 
-// mayAlterCluster fails when the broker says that who asks may not change what belongs to the whole cluster.
+// mayAlterCluster fails if the broker reports that the caller lacks the Alter permission on the
+// cluster.
 func (s *session) mayAlterCluster(ctx context.Context) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeClusterAuthorizedOperations = true
@@ -72,6 +73,6 @@ func (s *session) mayAlterCluster(ctx context.Context) error {
 	if err := brokerError("the cluster", resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return err
 	}
-	err = mayDo(kadm.DecodeACLOperations(resp.ClusterAuthorizedOperations), kmsg.ACLOperationAlter, kerr.ClusterAuthorizationFailed)
+	err = checkAuthorized(kadm.DecodeACLOperations(resp.ClusterAuthorizedOperations), kmsg.ACLOperationAlter, kerr.ClusterAuthorizationFailed)
 	return client.ResponseError("the cluster", err, "")
 }

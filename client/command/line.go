@@ -7,14 +7,14 @@ import (
 
 // Line is a command line in its parts, so that no value is taken for a flag.
 type Line struct {
-	// Command are its words, such as topic and alter.
+	// Command is the command's path, such as "topic", "alter".
 	Command []string
 	// Flags are written --name=value, or --name.
 	Flags []string
 	Args  []string
 }
 
-// Words is the command line for the parser.
+// Words returns the arguments for the command line parser.
 func (l Line) Words() []string {
 	words := append(slices.Clone(l.Command), l.Flags...)
 	if slices.ContainsFunc(l.Args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
@@ -23,7 +23,7 @@ func (l Line) Words() []string {
 	return append(words, l.Args...)
 }
 
-// String is the command line for a shell.
+// String returns the command line, quoted for a shell.
 func (l Line) String() string {
 	quoted := []string{"kserver"}
 	for _, word := range l.Words() {
@@ -32,7 +32,7 @@ func (l Line) String() string {
 	return strings.Join(quoted, " ")
 }
 
-// Quote writes a word so that a shell takes it as it is.
+// Quote quotes a word for a shell, if necessary.
 func Quote(word string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_./:,=+@%", r)

@@ -6,38 +6,38 @@ import (
 	"fmt"
 )
 
-// Plan is what a command would change, one part for each thing that it is about.
+// Plan describes what a command would change. It has one part per resource.
 type Plan []PlanPart
 
-// PlanPart is what would become of one thing, such as a topic.
+// PlanPart describes the changes to one resource, such as a topic.
 type PlanPart struct {
 	Kind string `json:"kind"`
 	Name string `json:"name"`
-	// Done says what would become of it, such as "could be altered".
+	// Done is the expected outcome, such as "could be altered".
 	Done    string   `json:"done"`
 	Changes []Change `json:"changes"`
-	// Notes tell what else follows, such as who is cut off.
+	// Notes describe side effects, such as the consumers that are affected.
 	Notes []string `json:"notes"`
-	// Title says the same as Kind, Name and Done in a sentence for people.
+	// Title is the heading in the text output. It combines Kind, Name and Done.
 	Title string `json:"-"`
 }
 
-// Change is a value before and after; a value that is not there is null.
+// Change is a value before and after. A missing value is null.
 type Change struct {
 	What string  `json:"what"`
 	Old  *string `json:"old"`
 	New  *string `json:"new"`
 	Note string  `json:"note,omitempty"`
-	// Volatile says that the value changes by itself: the old one if it is lost, else the new one.
+	// Volatile marks a value that changes over time, which Digest ignores: Old if New is nil, else New.
 	Volatile bool `json:"-"`
 }
 
-// NewPart makes the part of a plan for one thing.
+// NewPart returns a part without changes.
 func NewPart(kind, name, done string) PlanPart {
 	return PlanPart{Kind: kind, Name: name, Done: done, Changes: []Change{}, Notes: []string{}, Title: kind + " " + name + " " + done}
 }
 
-// Change adds a value that is different afterwards.
+// Change records a changed value.
 func (p *PlanPart) Change(what, before, after string) {
 	p.Changes = append(p.Changes, Change{What: what, Old: &before, New: &after})
 }
@@ -52,7 +52,7 @@ func (p *PlanPart) Remove(what, value string) {
 	p.Changes = append(p.Changes, Change{What: what, Old: &value})
 }
 
-// MarkVolatile marks the value added last as one that changes by itself.
+// MarkVolatile marks the last change as Volatile.
 func (p *PlanPart) MarkVolatile() { p.Changes[len(p.Changes)-1].Volatile = true }
 
 // Note adds a note.
@@ -60,7 +60,7 @@ func (p *PlanPart) Note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
-// Values are the values before and after, as people read them.
+// Values formats the old and the new value for display.
 func (c Change) Values() (before, after string) {
 	text := func(value *string) string {
 		switch {
@@ -74,7 +74,7 @@ func (c Change) Values() (before, after string) {
 	return text(c.Old), text(c.New)
 }
 
-// Digest tells plans apart. Two are the same when only values differ that change by themselves, such as a count of records.
+// Digest returns a hash that identifies the plan. It ignores volatile values, such as a record count.
 func (p Plan) Digest() string {
 	h := sha256.New()
 	for _, part := range p {

@@ -8,33 +8,35 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// cursor goes through one partition, on or back.
+// cursor reads one partition, forward or backward.
 //
-// It reads a piece at a time and keeps of it what may be shown: a step for each record that is wanted, and one for all between two
-// of them. So its memory depends on what is found, not on what is searched.
+// It reads one piece at a time and reduces it to steps: one for each matching record, and one for each
+// run of other records. So its memory depends on the matches, not on the amount searched.
 type cursor struct {
 	topic     *topic
 	partition int32
 	back      bool
 	want      matcher
-	// rank orders partitions: those with a higher one are searched after all with a lower one.
+	// rank orders partitions: all partitions of a lower rank are searched first.
 	rank int
 
-	// start and end bound the partition: offsets from start to before end.
+	// start (inclusive) and end (exclusive) are the partition's offset range.
 	start, end int64
-	// read is where the next piece begins or, going back, ends. place is the same for steps: a later search begins at it.
+	// read is the offset where the next piece begins, or ends when going backward. place is the same
+	// for the next step; a later search resumes there.
 	read, place int64
 	steps       []step // in the direction of the search
-	held        int    // bytes that steps may hold; a single one may hold more
+	held        int    // the limit for steps in bytes; a single step may exceed it
 	window      int64  // how many offsets to read at once when going back
 }
 
-// step is a record that is wanted, or a number of records that are not. It covers the offsets from first to before behind.
+// step is one matching record, or a run of records that do not match. It covers the offsets from first
+// (inclusive) to end (exclusive).
 type step struct {
-	found             *Record // nil: none of them is wanted
-	records           int64
-	first, behind     int64
-	firstMs, behindMs int64 // the times of the first and last record
+	found           *Record // nil for a run without a match
+	records         int64
+	first, end      int64
+	firstMs, lastMs int64 // the times of the first and last record
 }
 
 const firstWindow = 64
@@ -47,10 +49,10 @@ func (c *cursor) done() bool {
 	return len(c.steps) == 0 && c.read >= c.end
 }
 
-// next is the time of the next step.
+// next returns the timestamp of the next step.
 func (c *cursor) next() int64 {
 	if c.back {
-		return c.steps[0].behindMs
+		return c.steps[0].lastMs
 	}
 	return c.steps[0].firstMs
 }
@@ -65,16 +67,16 @@ func (c *cursor) take() step {
 	case c.back:
 		c.place = s.first
 	default:
-		c.place = s.behind
+		c.place = s.end
 	}
 	return s
 }
 
-// fill reads until there is a step, or the partition is done. It returns the sum of what it has read.
+// fill reads until there is a step or the partition is done. It returns the totals of what it read.
 func (c *cursor) fill(ctx context.Context) (piece, error) {
 	var all piece
 	for len(c.steps) == 0 && !c.done() {
-		read := c.readOn
+		read := c.readForward
 		if c.back {
 			read = c.readBack
 		}
@@ -91,8 +93,8 @@ func (c *cursor) fill(ctx context.Context) (piece, error) {
 	return all, nil
 }
 
-// readOn reads one piece behind the last one.
-func (c *cursor) readOn(ctx context.Context) (piece, error) {
+// readForward reads the next piece.
+func (c *cursor) readForward(ctx context.Context) (piece, error) {
 	var steps steps
 	p, err := c.topic.read(ctx, c.partition, c.read, func(b recordbatch.Batch, r *recordbatch.Record, offset int64) bool {
 		if offset < c.read {
@@ -111,8 +113,8 @@ func (c *cursor) readOn(ctx context.Context) (piece, error) {
 	return p, nil
 }
 
-// readBack reads the offsets before the last ones. Records can only be read on, so it begins some offsets earlier, how many the
-// size of the records decides.
+// readBack reads the previous piece. Fetch only reads forward, so it starts some offsets earlier; the
+// distance depends on the record size.
 func (c *cursor) readBack(ctx context.Context) (piece, error) {
 	var all piece
 	var steps steps
@@ -161,16 +163,16 @@ func (s *steps) add(want matcher, b recordbatch.Batch, r *recordbatch.Record, of
 	if !want.wants(r) {
 		if last := len(s.list) - 1; last >= 0 && s.list[last].found == nil {
 			s.list[last].records++
-			s.list[last].behind, s.list[last].behindMs = offset+1, ms
+			s.list[last].end, s.list[last].lastMs = offset+1, ms
 			return
 		}
-		s.list = append(s.list, step{records: 1, first: offset, behind: offset + 1, firstMs: ms, behindMs: ms})
+		s.list = append(s.list, step{records: 1, first: offset, end: offset + 1, firstMs: ms, lastMs: ms})
 		return
 	}
 	found := newRecord(b, r, listedRecord)
 	found.Partition, found.Offset, found.Time = partition, offset, time.UnixMilli(ms).UTC()
 	s.held += found.memory()
-	s.list = append(s.list, step{found: found, records: 1, first: offset, behind: offset + 1, firstMs: ms, behindMs: ms})
+	s.list = append(s.list, step{found: found, records: 1, first: offset, end: offset + 1, firstMs: ms, lastMs: ms})
 }
 
 // dropFirst removes the first step and returns where the next one begins.

@@ -1,19 +1,19 @@
-// Package records finds records in the topics of a cluster, for people who look at them.
+// Package records searches the records of a topic, for display.
 //
-// It is a client like any other, without a group: it commits nothing and leaves no trace in the cluster. A search begins at a
-// place and goes on or back in time, over one partition or several at once, until it has found enough or has read as much as one
-// answer may cost. Then its result has the place to go on from, as a short text that fits into a link. Nothing is kept between
-// two calls.
+// It is an ordinary client without a consumer group, and writes nothing to the cluster. A search
+// starts at a place (an offset per partition) and goes forward or backward in time, over one or
+// several partitions, until it has found enough or reaches its cost limit. The result has the place
+// to continue from, as a short text that fits in a URL. No state is kept between searches.
 //
 // # Files
 //
-//	query.go    what to look for, and the limits
-//	search.go   the search: several partitions merged by time
-//	cursor.go   one partition, on or back
-//	topic.go    fetch requests, and the pace at which they are sent
-//	match.go    which records are wanted
+//	query.go    the query, the result and the limits
+//	search.go   the search: several partitions merged by timestamp
+//	cursor.go   one partition, forward or backward
+//	topic.go    fetch requests
+//	match.go    which records match
 //	place.go    places as text
-//	schemas.go  the schemas that a registry keeps in the cluster
+//	schemas.go  the schemas that a registry stores in the cluster
 //
-// Package payload below says what the bytes of a key or value mean.
+// Package payload decodes the bytes of a key or value.
 package records

@@ -12,19 +12,19 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// matcher decides which records are wanted.
+// matcher decides which records match.
 //
-// A key is compared as a whole. People type it as they see it, so it may be the text itself, or a number that a producer writes
-// in 4 or 8 bytes, or either of them in the format of a schema registry. 0x and hexadecimal digits stand for any bytes. Text may
-// be anywhere in the key, the value or a header, in the same case.
+// A key must match in full. Users type it as it is displayed, so it may be the text itself, a number
+// encoded in 4 or 8 bytes, or either in a schema registry's wire format. 0x and hexadecimal digits
+// give raw bytes. Text may occur anywhere in the key, the value or a header, and is case-sensitive.
 type matcher struct {
 	keys [][]byte
-	// registered are keys behind the five bytes that name a schema.
+	// registered are the key's encodings after the schema registry header.
 	registered [][]byte
 	text       []byte
 }
 
-// registryHeader is how many bytes stand before a payload that has a schema in a registry: zero and the schema's number.
+// registryHeader is the size of a schema registry's header: a zero byte and the schema ID.
 const registryHeader = 5
 
 func newMatcher(key, text string) matcher {
@@ -85,7 +85,7 @@ func (m matcher) hasText(r *recordbatch.Record) bool {
 	return false
 }
 
-// likely are the partitions that a producer with Kafka's usual partitioner has chosen for the key.
+// likely returns the partitions that Kafka's default partitioner would choose for the key.
 func (m matcher) likely(topic string, partitions int) map[int32]bool {
 	likely := make(map[int32]bool)
 	choose := kgo.StickyKeyPartitioner(nil).ForTopic(topic)

@@ -14,8 +14,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// ErrNoRecord says that a partition has no record with an offset.
-var ErrNoRecord = errors.New("there is no such record: it was deleted, removed by compaction, or never written; offsets of transaction markers have none either")
+// ErrNoRecord means that a partition has no record at the offset.
+var ErrNoRecord = errors.New("there is no such record: it was deleted, removed by compaction, or never written, or the offset is a transaction marker")
 
 // One returns a whole record, whether its transaction was committed or not.
 func One(ctx context.Context, cl *kgo.Client, topic string, partition int32, offset int64) (*Record, error) {
@@ -50,7 +50,7 @@ func One(ctx context.Context, cl *kgo.Client, topic string, partition int32, off
 	return found, nil
 }
 
-// Kafka is the record for the functions that write records down. It must be whole.
+// Kafka converts the record for package recordtext. The record must not be truncated.
 func (r *Record) Kafka(topic string) *kgo.Record {
 	out := &kgo.Record{Topic: topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Time, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
 	for _, h := range r.Headers {

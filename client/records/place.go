@@ -7,12 +7,12 @@ import (
 	"slices"
 )
 
-var errPlace = &QueryError{"the address has no valid place to go on from; begin the search again"}
+var errPlace = &QueryError{"the URL has no valid position to continue from; start the search again"}
 
 // place is an offset in each partition of a topic.
 type place map[int32]int64
 
-// String packs a place into letters, digits, - and _.
+// String encodes a place in URL-safe characters.
 func (p place) String() string {
 	partitions := make([]int32, 0, len(p))
 	for partition := range p {
@@ -29,7 +29,7 @@ func (p place) String() string {
 	return base64.RawURLEncoding.EncodeToString(packed)
 }
 
-// parsePlace reads what String has made.
+// parsePlace decodes the result of String.
 func parsePlace(text string) (place, error) {
 	packed, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(packed) == 0 {

@@ -2,41 +2,42 @@ package records
 
 import "time"
 
-// Query says which records to find.
+// Query selects the records to find.
 type Query struct {
 	Topic string
-	// Partitions are searched, all if there are none.
+	// Partitions lists the partitions to search. Empty means all.
 	Partitions []int32
-	// From is the position to begin at, as kserver consume --from takes it, but times may lack their @ and are UTC. "" is the end of a search back in time, and the
-	// start of one that goes on.
+	// From is the start position, as for kserver consume --from, but a time may omit the @ and is in
+	// UTC. "" means the end for a backward search, and the start for a forward search.
 	From string
-	// At is a place from an earlier result. It goes before From.
+	// At is Begin or Next of an earlier Result. It overrides From.
 	At string
 	// Back finds the newest records first.
 	Back bool
-	// Key and Text are what a record must have, both if both are given. matcher says how they are compared.
+	// Key and Text filter the records; a record must match both if both are set. See matcher.
 	Key, Text string
 	// Committed leaves out records of transactions that are open or were aborted.
 	Committed bool
 	// Limit is how many records to find, at most maxLimit.
 	Limit int
-	// Most is how many records to look at, at most searchRecords, which is also what 0 stands for.
+	// Most limits the records examined. 0 means the maximum, searchRecords.
 	Most int64
 }
 
 const (
 	maxLimit = 1000
-	// What one search may cost. It stops after the step that exceeds one of them, and can go on with the next.
+	// The limits of one search. It stops after the step that exceeds one of them, and can be continued.
 	searchRecords = 2_000_000
 	searchBytes   = 256 << 20
 	searchTime    = 4 * time.Second
 	// searchesAtOnce bounds the searches of this process. Others wait.
 	searchesAtOnce = 4
-	// heldBytes bounds the records that are held for merging, over all partitions of a search. Each partition holds one at least.
+	// heldBytes limits the records buffered for merging, over all partitions of a search. Each
+	// partition buffers at least one.
 	heldBytes = 32 << 20
 )
 
-// QueryError says what is wrong with a query.
+// QueryError reports an invalid query.
 type QueryError struct{ Reason string }
 
 func (e *QueryError) Error() string { return e.Reason }
@@ -44,17 +45,19 @@ func (e *QueryError) Error() string { return e.Reason }
 // Result is what a search has found.
 type Result struct {
 	Records []Record
-	// Searched is how many records were looked at, and Until the time of the last one.
+	// Searched is the number of records examined, and Until the timestamp of the last one.
 	Searched int64
 	Until    time.Time
-	// Bytes were read for it.
+	// Bytes is the number of bytes fetched.
 	Bytes int64
-	// Skipped are batches that nobody can read: they are damaged, or decompress to more than batchBytes.
+	// Skipped counts unreadable batches: corrupt ones, and those that decompress to more than
+	// batchBytes.
 	Skipped int
-	// Whole says that there is nothing left to search in this direction, for now.
+	// Whole reports that the search reached the current end in its direction.
 	Whole bool
-	// Begin is the place where the search began, Next the one where it ended: the next search may go on there.
+	// Begin and Next are the places where the search began and ended. Pass Next as Query.At to
+	// continue.
 	Begin, Next string
-	// Leaderless are partitions that nobody can read now.
+	// Leaderless lists the partitions that have no leader.
 	Leaderless []int32
 }

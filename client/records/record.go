@@ -13,29 +13,30 @@ type Record struct {
 	Partition int32
 	Offset    int64
 	Time      time.Time
-	// AppendTime says that the broker has set the time, not the producer.
+	// AppendTime reports that the broker set the timestamp (LogAppendTime).
 	AppendTime bool
-	// Key and Value may be only the beginning, see KeySize and ValueSize; nil is null.
+	// Key and Value may be truncated; see KeySize and ValueSize. nil is null.
 	Key, Value []byte
 	// KeySize and ValueSize are the sizes in bytes, -1 for null.
 	KeySize, ValueSize int
 	Headers            []Header
 	// HeaderCount is how many headers there are.
 	HeaderCount int
-	// Codec compresses the batch: none, gzip, snappy, lz4 or zstd.
+	// Codec is the batch's compression: none, gzip, snappy, lz4 or zstd.
 	Codec string
-	// Transactional says that a transaction wrote it.
+	// Transactional reports that the record was written in a transaction.
 	Transactional bool
 }
 
-// Header is a header of a record. Its value may be only the beginning; Size is its size, -1 for null.
+// Header is a record header. Value may be truncated; Size is the full size, -1 for null.
 type Header struct {
 	Name  string
 	Value []byte
 	Size  int
 }
 
-// extent is how much to copy of a record: bytes of each key, value and header, and headers.
+// extent limits the copy of a record: the bytes of each key, value and header, and the number of
+// headers.
 type extent struct{ bytes, headers int }
 
 var (
@@ -43,7 +44,7 @@ var (
 	wholeRecord  = extent{math.MaxInt, math.MaxInt}
 )
 
-// newRecord copies a record, so that its batch can go. Place and time are left to the caller.
+// newRecord copies a record out of its batch. The caller sets partition, offset and time.
 func newRecord(b recordbatch.Batch, r *recordbatch.Record, e extent) *Record {
 	out := &Record{
 		AppendTime: b.TimestampType() == recordbatch.LogAppendTime, Codec: b.Codec().String(), Transactional: b.IsTransactional(),
@@ -69,7 +70,7 @@ func size(b []byte) int {
 	return len(b)
 }
 
-// memory is what the record takes, about.
+// memory estimates the record's memory in bytes.
 func (r *Record) memory() int {
 	if r == nil {
 		return 0

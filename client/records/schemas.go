@@ -19,18 +19,19 @@ import (
 )
 
 const (
-	// schemasTopic is where Schema Registry and Karapace keep their schemas unless they are told otherwise.
+	// schemasTopic is the default topic of Schema Registry and Karapace.
 	schemasTopic = "_schemas"
-	// mostSchemaBytes bounds the text of all schemas. What comes later is left out.
-	mostSchemaBytes = 64 << 20
-	// schemasAge is how long to go without looking for new schemas.
+	// maxSchemaBytes limits the total text of all schemas. Later schemas are ignored.
+	maxSchemaBytes = 64 << 20
+	// schemasAge is the minimum time between two checks for new schemas.
 	schemasAge = 2 * time.Second
-	// mostReferences bounds the schemas that one needs, with all that those need.
-	mostReferences = 1000
+	// maxReferences limits the transitive references of a schema.
+	maxReferences = 1000
 )
 
-// Schemas are the schemas that a registry keeps in a topic of the cluster. They are read when the first is asked for, and later only
-// what is new. Nobody but the cluster is asked. The zero value is ready, and may be used by several goroutines.
+// Schemas caches the schemas that a registry stores in a topic. It reads the topic at the first
+// lookup, and later only the new records. It never contacts the registry itself. The zero value is
+// ready to use, and is safe for concurrent use.
 type Schemas struct {
 	mu       sync.Mutex
 	next     place // how far the topic was read
@@ -47,7 +48,7 @@ type schemaVersion struct {
 	version int
 }
 
-// registered is a schema as the registry writes it down.
+// registered is a schema as the registry stores it.
 type registered struct {
 	Subject    string `json:"subject"`
 	Version    int    `json:"version"`
@@ -62,7 +63,8 @@ type registered struct {
 	ready *payload.Schema // nil until it is used
 }
 
-// For returns the schemas for one person's use: client reads them with that person's rights, until ctx ends.
+// For returns a view that reads the topic through cl, and so with that user's permissions, until ctx
+// is done.
 func (s *Schemas) For(ctx context.Context, cl *kgo.Client) payload.Schemas {
 	return lookup{s, ctx, cl}
 }
@@ -77,7 +79,7 @@ type lookup struct {
 func (l lookup) ByID(id int32) (*payload.Schema, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	err := l.look(func() bool { return l.byID[id] != nil })
+	err := l.refresh(func() bool { return l.byID[id] != nil })
 	if err != nil || l.byID[id] == nil {
 		return nil, err
 	}
@@ -98,15 +100,16 @@ func (l lookup) ByFingerprint(fingerprint [8]byte) (*payload.Schema, error) {
 		}
 		return false
 	}
-	err := l.look(find)
+	err := l.refresh(find)
 	if err == nil && found == nil {
 		find()
 	}
 	return found, err
 }
 
-// look reads what is new in the topic, unless found says that this is not needed or it was done a moment ago.
-func (l lookup) look(found func() bool) error {
+// refresh reads the topic's new records, unless found returns true or the topic was read within
+// schemasAge.
+func (l lookup) refresh(found func() bool) error {
 	if found() || time.Since(l.looked) < schemasAge {
 		return nil
 	}
@@ -145,7 +148,8 @@ func (l lookup) look(found func() bool) error {
 	return nil
 }
 
-// learn takes a record of the topic. A schema that is deleted stays: records that were written with it may still be there.
+// learn applies a record of the topic. Deleted schemas are kept, because records written with them may
+// still exist.
 func (l lookup) learn(key, value []byte) {
 	var kind struct {
 		Type string `json:"keytype"`
@@ -154,7 +158,7 @@ func (l lookup) learn(key, value []byte) {
 	if json.Unmarshal(key, &kind) != nil || kind.Type != "SCHEMA" || json.Unmarshal(value, &r) != nil || r.ID <= 0 {
 		return
 	}
-	if l.bytes += len(value); l.bytes > mostSchemaBytes {
+	if l.bytes += len(value); l.bytes > maxSchemaBytes {
 		return
 	}
 	if r.Type == "" {
@@ -187,7 +191,7 @@ func (l lookup) prepare(r *registered) *payload.Schema {
 	return r.ready
 }
 
-// references are the texts of the schemas that r needs, each behind those that it needs itself.
+// references returns the texts of the schemas that r depends on, in dependency order.
 func (l lookup) references(r *registered) ([]string, error) {
 	var texts []string
 	seen := make(map[*registered]bool)
@@ -197,11 +201,11 @@ func (l lookup) references(r *registered) ([]string, error) {
 			needed := l.versions[schemaVersion{ref.Subject, ref.Version}]
 			switch {
 			case needed == nil:
-				return fmt.Errorf("it refers to version %d of %s, which is not there", ref.Version, ref.Subject)
+				return fmt.Errorf("it refers to version %d of %s, which does not exist", ref.Version, ref.Subject)
 			case seen[needed]:
 				continue
-			case len(seen) == mostReferences:
-				return fmt.Errorf("it refers to more than %d others", mostReferences)
+			case len(seen) == maxReferences:
+				return fmt.Errorf("it refers to more than %d other schemas", maxReferences)
 			}
 			seen[needed] = true
 			if err := visit(needed); err != nil {

@@ -18,20 +18,21 @@ import (
 const (
 	// fillsAtOnce is how many partitions are read at the same time when a search begins.
 	fillsAtOnce = 8
-	// firstBytes is what a search reads of all partitions together before it can compare them, leastPiece what it reads of each.
+	// firstBytes is the total size of the first fetches from all partitions, and minPiece the minimum
+	// for each partition.
 	firstBytes = 64 << 20
-	leastPiece = 16 << 10
-	// freeBytes are read without a pause: enough for a page. After them a search rests as long as it reads, so that the disks of
-	// brokers have half of their time for others.
+	minPiece   = 16 << 10
+	// freeBytes are read without pausing, which is enough for a page. After that a search pauses as
+	// long as it reads, which leaves half of the brokers' disk time to others.
 	freeBytes = 8 << 20
-	// longestRest bounds one pause.
-	longestRest = 100 * time.Millisecond
+	// maxPause limits one pause.
+	maxPause = 100 * time.Millisecond
 )
 
 var searches = make(chan struct{}, searchesAtOnce)
 
-// Search finds records. It ends with ctx, and earlier when it has found enough or cost enough; then the result has the place to go
-// on from. A wrong query is a *QueryError.
+// Search finds records. It stops when ctx is done, when it has found enough, or at its cost limit; the
+// result then has the place to continue from. An invalid query returns a *QueryError.
 func Search(ctx context.Context, cl *kgo.Client, q Query) (Result, error) {
 	select {
 	case searches <- struct{}{}:
@@ -46,11 +47,11 @@ func Search(ctx context.Context, cl *kgo.Client, q Query) (Result, error) {
 	return s.run(ctx)
 }
 
-// search is a search under way.
+// search is a search in progress.
 type search struct {
 	cursors []*cursor
 	limit   int
-	most    int64 // records to look at
+	most    int64 // the limit of records to examine
 	back    bool
 	until   time.Time // when to stop
 	result  Result
@@ -74,7 +75,7 @@ func begin(ctx context.Context, cl *kgo.Client, q Query) (*search, error) {
 	if q.Most <= 0 || q.Most > searchRecords {
 		q.Most = searchRecords
 	}
-	t.pieceBytes = int32(min(max(firstBytes/max(len(places), 1), leastPiece), pieceBytes))
+	t.pieceBytes = int32(min(max(firstBytes/max(len(places), 1), minPiece), pieceBytes))
 	s := &search{limit: min(max(q.Limit, 1), maxLimit), most: q.Most, back: q.Back, until: time.Now().Add(searchTime)}
 	want := newMatcher(q.Key, q.Text)
 	likely := want.likely(q.Topic, len(t.detail.Partitions))
@@ -126,7 +127,7 @@ func locate(ctx context.Context, cl *kgo.Client, q Query) ([]client.Place, error
 	}
 	for i, p := range places {
 		offset, known := at[p.Partition]
-		if !known && q.Back { // a partition that is new since then
+		if !known && q.Back { // the partition was created after the earlier search
 			offset = p.Start
 		}
 		places[i].At = min(max(offset, p.Start), p.End)
@@ -164,7 +165,8 @@ func (s *search) run(ctx context.Context) (Result, error) {
 	return s.result, nil
 }
 
-// merge takes the steps of some partitions in the order of time until all are done, or until it is enough for one search.
+// merge takes steps from the cursors in timestamp order, until all are done or the search has reached
+// a limit.
 func (s *search) merge(ctx context.Context, cursors []*cursor) (enough bool, err error) {
 	if err := s.fillAll(ctx, cursors); err != nil {
 		return false, err
@@ -195,7 +197,7 @@ func (s *search) merge(ctx context.Context, cursors []*cursor) (enough bool, err
 			return false, err
 		}
 		if s.result.Bytes > freeBytes && p.bytes > 0 {
-			if err := rest(ctx, time.Since(began)); err != nil {
+			if err := pause(ctx, time.Since(began)); err != nil {
 				return false, err
 			}
 		}
@@ -210,12 +212,12 @@ func (s *search) before(a, b *cursor) bool {
 	return a.next() < b.next()
 }
 
-// rest leaves the brokers alone for a while.
-func rest(ctx context.Context, d time.Duration) error {
+// pause waits for d, or until ctx is done.
+func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(min(d, longestRest)):
+	case <-time.After(min(d, maxPause)):
 		return nil
 	}
 }
@@ -225,7 +227,7 @@ func (s *search) add(p piece) {
 	s.result.Skipped += p.skipped
 }
 
-// fillAll reads the first piece of partitions, some at the same time.
+// fillAll reads the first piece of each partition, fillsAtOnce at a time.
 func (s *search) fillAll(ctx context.Context, cursors []*cursor) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -238,7 +240,7 @@ func (s *search) fillAll(ctx context.Context, cursors []*cursor) error {
 			defer func() { <-slots }()
 			p, err := c.fill(ctx)
 			if err != nil {
-				cancel(err) // the first one counts
+				cancel(err) // only the first error is kept
 			}
 			mu.Lock()
 			defer mu.Unlock()

@@ -21,7 +21,7 @@ const (
 	pieceBytes = 1 << 20
 	// batchBytes bounds what a batch may decompress to.
 	batchBytes = 128 << 20
-	// leaderTries is how often a partition is asked for whose leader has changed, leaderPause how long to wait in between.
+	// leaderTries limits the fetch attempts after a leader change, and leaderPause is the backoff.
 	leaderTries = 10
 	leaderPause = 100 * time.Millisecond
 )
@@ -34,7 +34,7 @@ type topic struct {
 	pieceBytes int32 // how much one fetch asks for
 }
 
-// openTopic finds out where the partitions are.
+// openTopic fetches the topic's metadata.
 func openTopic(ctx context.Context, cl *kgo.Client, name string, committed bool) (*topic, error) {
 	t := &topic{cl: cl, committed: committed, detail: kadm.TopicDetail{Topic: name}, pieceBytes: pieceBytes}
 	return t, t.find(ctx)
@@ -53,25 +53,27 @@ func (t *topic) find(ctx context.Context) error {
 	return nil
 }
 
-// visitor is told of each record, whose slices are only good for the call. It returns false to end the reading before the record.
+// visitor is called for each record, whose slices are valid only during the call. It returns false to
+// stop before that record.
 type visitor func(b recordbatch.Batch, r *recordbatch.Record, offset int64) bool
 
-// piece says what was read.
+// piece summarizes one read.
 type piece struct {
-	next  int64 // the offset to go on from
+	next  int64 // the offset to continue from
 	bytes int64
-	// skipped are batches that nobody can read: they are damaged, or decompress to more than batchBytes.
+	// skipped counts unreadable batches: corrupt ones, and those that decompress to more than
+	// batchBytes.
 	skipped int
 }
 
-// read tells visit of the records from offset on, out of one piece of batches, but neither of markers of transactions nor, if
-// only committed records are wanted, of aborted ones. The partition must reach beyond offset. The batch that holds offset may begin
-// earlier; visit is told of all its records.
+// read fetches one piece at offset and calls visit for its records. It skips transaction markers and,
+// if only committed records are wanted, aborted records. offset must be before the partition's end.
+// The first batch may begin before offset; visit gets all its records.
 func (t *topic) read(ctx context.Context, partition int32, offset int64, visit visitor) (piece, error) {
 	for tries := 1; ; tries++ {
 		p, err := t.fetch(ctx, partition, offset, visit)
 		if err == nil && p.next <= offset {
-			err = fmt.Errorf("no broker has the records of %s/%d from offset %d on, though the partition does not end there", t.detail.Topic, partition, offset)
+			err = fmt.Errorf("no broker returned records of %s/%d at offset %d, although that is before the end offset", t.detail.Topic, partition, offset)
 		} else if err == nil || !movedAway(err) {
 			return p, err
 		}
@@ -127,7 +129,7 @@ func (t *topic) fetch(ctx context.Context, partition int32, offset int64, visit 
 		return piece{}, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return piece{}, fmt.Errorf("a broker answered for %d topics instead of %s/%d", len(resp.Topics), t.detail.Topic, partition)
+		return piece{}, fmt.Errorf("a broker returned %d topics instead of %s/%d", len(resp.Topics), t.detail.Topic, partition)
 	}
 	got := &resp.Topics[0].Partitions[0]
 	if errors.Is(kerr.ErrorForCode(got.ErrorCode), kerr.OffsetOutOfRange) {
@@ -139,21 +141,21 @@ func (t *topic) fetch(ctx context.Context, partition int32, offset int64, visit 
 	return visitBatches(got, offset, visit)
 }
 
-// visitBatches goes through the batches of an answer.
+// visitBatches iterates over the batches of a fetch response.
 func visitBatches(got *kmsg.FetchResponseTopicPartition, offset int64, visit visitor) (piece, error) {
 	p := piece{next: offset, bytes: int64(len(got.RecordBatches))}
 	aborted := newAborted(got.AbortedTransactions)
 	for rest := got.RecordBatches; len(rest) > 0; {
-		batch, behind, err := recordbatch.Next(rest)
+		batch, end, err := recordbatch.Next(rest)
 		switch {
 		case errors.Is(err, recordbatch.ErrTruncated) && p.next > offset:
-			return p, nil // the next answer begins with it
+			return p, nil // a partial batch: the next fetch begins with it
 		case errors.Is(err, recordbatch.ErrMagic):
 			return p, fmt.Errorf("partition %d has records in a format older than that of Kafka 0.11 at offset %d", got.Partition, p.next)
 		case err != nil:
 			return p, err
 		}
-		rest = behind
+		rest = end
 		if batch.CheckCRC() != nil {
 			p.skipped++
 		} else if !aborted.hides(batch) && !batch.IsControl() {
@@ -174,7 +176,7 @@ func visitBatches(got *kmsg.FetchResponseTopicPartition, offset int64, visit vis
 	return p, nil
 }
 
-// aborted knows which transactions were aborted, as a consumer with isolation.level=read_committed does.
+// aborted tracks aborted transactions, as a consumer with isolation.level=read_committed does.
 type aborted struct {
 	coming []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
 	open   map[int64]bool                                       // producer ids
@@ -187,7 +189,7 @@ func newAborted(list []kmsg.FetchResponseTopicPartitionAbortedTransaction) *abor
 	return &aborted{coming: list, open: make(map[int64]bool)}
 }
 
-// hides reports whether the records of a batch were aborted. Batches have to come in their order.
+// hides reports whether a batch was aborted. Call it for batches in offset order.
 func (a *aborted) hides(b recordbatch.Batch) bool {
 	for len(a.coming) > 0 && a.coming[0].FirstOffset <= b.LastOffset() {
 		a.open[a.coming[0].ProducerID] = true
@@ -199,7 +201,8 @@ func (a *aborted) hides(b recordbatch.Batch) bool {
 	return b.IsTransactional() && a.open[b.ProducerID()]
 }
 
-// afterDeletion is for an offset that is no longer there: the records before the start of the partition were deleted meanwhile.
+// afterDeletion handles an offset that is out of range because retention has moved the log start
+// offset past it.
 func (t *topic) afterDeletion(ctx context.Context, partition int32, offset int64) (piece, error) {
 	listed, err := kadm.NewClient(t.cl).ListStartOffsets(ctx, t.detail.Topic)
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// utf8Text reads a file of text as UTF-8. Windows begins such files with a byte order mark, which is no part of the
-// text and says whether the rest is UTF-8 or UTF-16. Without a mark the bytes stay as they are.
+// utf8Text reads text as UTF-8. Files from Windows may begin with a byte order mark, which is dropped
+// and selects UTF-8 or UTF-16. Without a mark the bytes are unchanged.
 type utf8Text struct {
 	src  *bufio.Reader
 	text io.Reader // nil before the first read
@@ -33,8 +33,8 @@ func (t *utf8Text) Read(p []byte) (int, error) {
 	return t.text.Read(p)
 }
 
-// begins reports whether the text begins with mark. It waits for no more bytes than it takes to tell: someone may be
-// typing them.
+// begins reports whether the text begins with mark. It reads no more bytes than necessary, because the
+// input may be a terminal.
 func (t *utf8Text) begins(mark string) bool {
 	for i := range len(mark) {
 		if b, err := t.src.Peek(i + 1); err != nil || b[i] != mark[i] {

@@ -45,7 +45,7 @@ func escape(text string) (b byte, n int, err error) {
 				return byte(v), 4, nil
 			}
 		}
-		return 0, 0, fmt.Errorf("%q: two hexadecimal digits have to follow \\x", text)
+		return 0, 0, fmt.Errorf("%q: \\x must be followed by two hexadecimal digits", text)
 	}
-	return 0, 0, fmt.Errorf("unknown escape %q; there are \\n \\t \\r \\0 \\\\ and \\xHH", text[:2])
+	return 0, 0, fmt.Errorf("unknown escape %q; the escapes are \\n \\t \\r \\0 \\\\ and \\xHH", text[:2])
 }

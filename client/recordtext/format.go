@@ -51,7 +51,7 @@ func NewFormatter(format, null string) (*Formatter, error) {
 			}
 			verb := verbAppender(format[i], null)
 			if verb == nil {
-				return nil, fmt.Errorf("format %q: there is no %%%c; there are %%s %%S %%R %%k %%K %%h %%t %%p %%o %%T %%d and %%%%", format, format[i])
+				return nil, fmt.Errorf("format %q: unknown verb %%%c; the verbs are %%s %%S %%R %%k %%K %%h %%t %%p %%o %%T %%d and %%%%", format, format[i])
 			}
 			f.add(literal)
 			literal = nil
@@ -159,7 +159,7 @@ func ColumnFormat(names []string) (string, error) {
 			}
 		}
 		if !found {
-			return "", fmt.Errorf("there is no column %q; there are %s and all", name, strings.Join(ColumnNames(), ", "))
+			return "", fmt.Errorf("unknown column %q; the columns are %s and all", name, strings.Join(ColumnNames(), ", "))
 		}
 	}
 	return strings.Join(verbs, `\t`) + `\n`, nil

@@ -43,7 +43,7 @@ func TestFormat(t *testing.T) {
 
 func TestFormatMistakes(t *testing.T) {
 	for format, want := range map[string]string{
-		`%`: "single percent", `%q`: "no %q", `\`: "single backslash", `\q`: "unknown escape", `\xg1`: "hexadecimal", `\x1`: "hexadecimal",
+		`%`: "single percent", `%q`: "unknown verb %q", `\`: "single backslash", `\q`: "unknown escape", `\xg1`: "hexadecimal", `\x1`: "hexadecimal",
 	} {
 		if _, err := NewFormatter(format, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", format, err)
@@ -71,7 +71,7 @@ func TestColumns(t *testing.T) {
 			t.Errorf("%s: %q", c.columns, got)
 		}
 	}
-	if _, err := ColumnFormat([]string{"size"}); err == nil || !strings.Contains(err.Error(), `no column "size"`) {
+	if _, err := ColumnFormat([]string{"size"}); err == nil || !strings.Contains(err.Error(), `unknown column "size"`) {
 		t.Error(err)
 	}
 }

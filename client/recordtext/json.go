@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// jsonRecord is a record read from JSON. Bytes that are not UTF-8 stand in the fields that end in Base64;
-// such a field goes before the one of the same name without the ending.
+// jsonRecord is a record read from JSON. Bytes that are not UTF-8 are in the Base64 fields, which
+// override the plain ones.
 type jsonRecord struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -83,7 +83,7 @@ func appendField(dst []byte, name string, b []byte) ([]byte, error) {
 	return appendString(append(dst, `":`...), b)
 }
 
-// appendString adds text as a JSON string. What needs no escape, which is most, does not go through package json.
+// appendString appends text as a JSON string. Most text needs no escaping, and bypasses package json.
 func appendString(dst, text []byte) ([]byte, error) {
 	for _, c := range text {
 		if c < ' ' || c > '~' || c == '"' || c == '\\' {
@@ -95,7 +95,7 @@ func appendString(dst, text []byte) ([]byte, error) {
 	return append(dst, '"'), nil
 }
 
-// marshal is json.Marshal that leaves <, > and & as they are: the text is for people and pipes, not for HTML.
+// marshal is json.Marshal without the HTML escaping of <, > and &.
 func marshal(v any) ([]byte, error) {
 	var out bytes.Buffer
 	enc := json.NewEncoder(&out)
@@ -106,16 +106,16 @@ func marshal(v any) ([]byte, error) {
 	return bytes.TrimSuffix(out.Bytes(), []byte("\n")), nil
 }
 
-// ParseJSON makes a record out of one JSON object: key, value, headers and timestamp, each of them optional.
+// ParseJSON parses one JSON object with the optional fields key, value, headers and timestamp.
 //
-// A key or value that is a string stands for its bytes, null or absence for null, and any other JSON for its own
-// text. Headers are a list of {"key":..., "value":...}, or an object. Topic, partition and offset are taken
-// without effect, so that what AppendJSON printed can be read.
+// A string as key or value means its bytes, null or a missing field means null, and any other JSON
+// means its own text. Headers are a list of {"key":..., "value":...}, or an object. Topic, partition
+// and offset are accepted and ignored, so that the output of AppendJSON can be parsed.
 func ParseJSON(text []byte) (*kgo.Record, error) {
 	switch {
 	case !bytes.HasPrefix(text, []byte("{")):
 		return nil, fmt.Errorf(`%s is no record, which is an object such as {"key":"k","value":"v"}`, clip(text))
-	case !utf8.Valid(text): // package json would put other characters in the place of these bytes
+	case !utf8.Valid(text): // package json would replace the invalid bytes
 		return nil, errors.New("the text is not UTF-8; iconv can convert it")
 	}
 	var j jsonRecord
@@ -161,7 +161,8 @@ func decodeBytes(text json.RawMessage, raw []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// decodeTimestamp reads a timestamp. That of a stored record, as AppendJSON printed it, may look like seconds.
+// decodeTimestamp parses a timestamp. With stored, the record comes from AppendJSON, and a value that
+// looks like seconds is accepted.
 func decodeTimestamp(text json.RawMessage, stored bool) (time.Time, error) {
 	if len(text) == 0 || string(text) == "null" {
 		return time.Time{}, nil

@@ -9,10 +9,10 @@ import (
 
 var errTooLong = errors.New("record too long")
 
-// blankBytes is how much white space may stand before a value that is as long as allowed.
+// blankBytes is the white space allowed before a value of the maximum length.
 const blankBytes = 4096
 
-// jsonStream takes JSON values out of a stream: one after the other or in arrays, each on a line or over several.
+// jsonStream reads JSON values from a stream, either in sequence or in arrays. A value may span lines.
 type jsonStream struct {
 	src     io.LimitedReader // bounds what the decoder reads for one value
 	dec     *json.Decoder
@@ -25,8 +25,8 @@ func newJSONStream(src io.Reader) *jsonStream {
 	return s
 }
 
-// next returns the text of the next value, which is the caller's, io.EOF after the last one, and errTooLong for one of
-// more than maxBytes.
+// next returns the text of the next value, which the caller owns. It returns io.EOF after the last
+// value, and errTooLong for a value above maxBytes.
 func (s *jsonStream) next(maxBytes int) (json.RawMessage, error) {
 	s.src.N = int64(maxBytes) + blankBytes
 	for {
@@ -47,23 +47,24 @@ func (s *jsonStream) next(maxBytes int) (json.RawMessage, error) {
 	}
 }
 
-// opensArray reports whether an array comes next. The decoder has to stand at the first character of a value.
+// opensArray reports whether an array comes next. The decoder must be at the first character of a
+// value.
 func (s *jsonStream) opensArray() bool {
 	var first [1]byte
 	n, err := s.dec.Buffered().Read(first[:])
 	return n == 1 && err == nil && first[0] == '['
 }
 
-// explain says why the decoder cannot go on.
+// explain rewords a decoder error.
 func (s *jsonStream) explain(err error) error {
 	cut := errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) && s.inArray
 	switch {
 	case s.src.N == 0 && (cut || errors.Is(err, io.EOF)):
 		return errTooLong
 	case cut && s.inArray:
-		return errors.New("the input ends before its array does")
+		return errors.New("the input ends inside an array")
 	case cut:
-		return errors.New("the input ends before the record does")
+		return errors.New("the input ends inside a record")
 	}
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return fmt.Errorf("not JSON: %w", syntax)

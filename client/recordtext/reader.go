@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Input says how a Reader finds records in its bytes.
+// Input describes the format that a Reader parses.
 type Input struct {
 	// Name names the stream in errors, such as "standard input".
 	Name string
@@ -21,15 +21,15 @@ type Input struct {
 	// Delimiter ends each record but the last, which may lack it. Without one a record is a line, which ends with
 	// "\n" or "\r\n".
 	Delimiter []byte
-	// KeySeparator parts key and value where it stands first. None: no keys.
+	// KeySeparator splits key and value at its first occurrence. If it is empty, records have no keys.
 	KeySeparator []byte
-	// Null, if there is one, is the text of a key or value that stands for null.
+	// Null, if set, is the text that means a null key or value.
 	Null *string
 	// MaxBytes bounds the bytes of one record's text. It must be positive.
 	MaxBytes int
 }
 
-// Reader takes records out of a stream.
+// Reader parses records from a stream.
 type Reader struct {
 	in      Input
 	src     io.Reader
@@ -39,7 +39,7 @@ type Reader struct {
 	done    bool
 }
 
-// NewReader reads records from src. It holds no more of it than one record and a buffer.
+// NewReader returns a Reader for src. It holds at most one record and a buffer in memory.
 func NewReader(src io.Reader, in Input) *Reader {
 	r := &Reader{in: in, src: src}
 	switch {
@@ -90,8 +90,8 @@ func splitLines() bufio.SplitFunc {
 
 var errOnlyCR = errors.New(`the lines end with a carriage return alone: give the delimiter \r, or \n if this is one record`)
 
-// Next returns the next record, which is the caller's, and io.EOF after the last. Other errors name the stream and
-// the number of the record, counted from 1.
+// Next returns the next record, which the caller owns, or io.EOF after the last. Other errors name the
+// stream and the record number, counted from 1.
 func (r *Reader) Next() (*kgo.Record, error) {
 	if r.in.Whole {
 		return r.whole()
@@ -125,7 +125,7 @@ func (r *Reader) next() (*kgo.Record, error) {
 		case len(line) > r.in.MaxBytes: // the last one, which needs no delimiter
 			return nil, errTooLong
 		case len(r.in.KeySeparator) > 0 && len(bytes.TrimSpace(line)) == 0 && !bytes.Contains(line, r.in.KeySeparator):
-			continue // a blank line is no record where each has a key
+			continue // with a key separator, blank lines are skipped
 		}
 		return r.parse(line)
 	}
@@ -161,7 +161,7 @@ func (r *Reader) parse(line []byte) (*kgo.Record, error) {
 	if len(r.in.KeySeparator) > 0 {
 		key, rest, found := bytes.Cut(line, r.in.KeySeparator)
 		if !found {
-			return nil, fmt.Errorf("no key: %q does not hold the key separator %q", clip(line), r.in.KeySeparator)
+			return nil, fmt.Errorf("no key: %q does not contain the key separator %q", clip(line), r.in.KeySeparator)
 		}
 		rec.Key, value = r.orNull(key), rest
 	}

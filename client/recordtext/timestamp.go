@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// CheckMillis refuses a time since 1970 that is most likely not in milliseconds: it has as many digits as
-// the present has in seconds, or more than any date before the year 5000 has in milliseconds.
+// CheckMillis rejects a Unix timestamp that is probably not in milliseconds: it has as many digits as
+// the current time in seconds, or it would be after the year 5000.
 func CheckMillis(n int64) error {
 	var unit string
 	var meant time.Time

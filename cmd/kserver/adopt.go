@@ -43,7 +43,7 @@ func newAdoptCommand(stdout io.Writer) *cobra.Command {
 		Example: "  kserver adopt /var/lib/kafka\n  kserver adopt /var/lib/kafka --yes\n  kserver adopt /var/lib/kafka --back --yes",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usageError{fmt.Errorf("adopt: give the log directories; kserver adopt --help shows how")}
+				return usageError{fmt.Errorf("adopt: give the log directories; see kserver adopt --help")}
 			}
 			return nil
 		},
@@ -124,7 +124,7 @@ func printPlan(w io.Writer, p *adopt.Plan, o adoptOptions) error {
 	return err
 }
 
-// verdict says what was done, and what to do now.
+// verdict returns the closing line: the outcome and the next step.
 func verdict(p *adopt.Plan, o adoptOptions) string {
 	var dirs []string
 	metadata := ""
@@ -140,7 +140,7 @@ func verdict(p *adopt.Plan, o adoptOptions) string {
 	case p.Refused():
 		return "Refused; nothing was changed."
 	case !p.Done:
-		return "Nothing was changed; --yes carries this out."
+		return "Nothing was changed; add --yes to execute the plan."
 	case o.back:
 		return "Done. Kafka can start again, with " + keys + "."
 	}

@@ -12,10 +12,10 @@ import (
 	"kserver/web/console"
 )
 
-// fact is something that a human wants to know of a broker that has started.
+// fact is one line of the startup message.
 type fact struct{ name, value string }
 
-// facts tell what was started. fresh are the data directories that were empty before.
+// facts returns the startup message. fresh lists the data directories that were empty before.
 func facts(b *configs.Broker, n node, web *console.Console, fresh []string) []fact {
 	backend, why := n.Backend()
 	if why != "" {
@@ -53,7 +53,7 @@ func facts(b *configs.Broker, n node, web *console.Console, fresh []string) []fa
 	return list
 }
 
-// printFacts returns what prints facts, a line each.
+// printFacts returns a function that prints one fact per line.
 func printFacts(w io.Writer) func([]fact) error {
 	return func(list []fact) error {
 		text := versionLine() + "\n"
@@ -65,7 +65,7 @@ func printFacts(w io.Writer) func([]fact) error {
 	}
 }
 
-// logFacts returns what logs facts, all in one line.
+// logFacts returns a function that logs all facts in one line.
 func logFacts(logger *slog.Logger) func([]fact) error {
 	return func(list []fact) error {
 		attrs := []any{"version", versionLine()}
@@ -77,7 +77,7 @@ func logFacts(logger *slog.Logger) func([]fact) error {
 	}
 }
 
-// durability says what an acknowledgement means with this configuration.
+// durability describes what an acknowledgement guarantees with this configuration.
 func durability(b *configs.Broker) string {
 	switch messages, _ := b.Value("log.flush.interval.messages"); messages {
 	case "1":
@@ -94,7 +94,7 @@ func count(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// absolute is a path that does not depend on the working directory, as far as that is known.
+// absolute returns the absolute form of path, or path itself if that fails.
 func absolute(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs

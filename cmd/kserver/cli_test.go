@@ -111,8 +111,8 @@ func TestCommandConfig(t *testing.T) {
 	u.prints("topic t created, 1 partition, 1 replica each\n", "topic", "create", "t", "--command-config", file)
 	u.run(exitOK, "produce", "t", "--value", "v", "--command-config", file)
 	u.prints("v\n", "consume", "t", "--exit-at-end", "--command-config", file)
-	u.fails(exitUsage, "give no other flag for TLS or SASL", "topic", "list", "--command-config", file, "--tls")
-	u.fails(client.ExitUnreachable, "does it want TLS (--tls) or a user", "topic", "list")
+	u.fails(exitUsage, "cannot be combined with other TLS or SASL flags", "topic", "list", "--command-config", file, "--tls")
+	u.fails(client.ExitUnreachable, "does the listener require TLS (--tls) or SASL", "topic", "list")
 }
 
 func TestTopicCommands(t *testing.T) {
@@ -162,7 +162,7 @@ func TestProduceAndConsume(t *testing.T) {
 	u.fails(client.ExitNotFound, "no partition 2, only 0 to 1", "consume", "t", "-p", "2")
 	u.fails(client.ExitNotFound, "there is no topic nope", "consume", "nope")
 	u.fails(client.ExitFailed, "input: record 1: no key", "produce", "t", "-K", ":", "--file", u.file("x"))
-	u.fails(client.ExitFailed, "does not hold the key separator \":\"; sent before it: 2 records", "produce", "t", "-K", ":", "--file", u.file("a:1\nb:2\nx"))
+	u.fails(client.ExitFailed, "does not contain the key separator \":\"; already sent: 2 records", "produce", "t", "-K", ":", "--file", u.file("a:1\nb:2\nx"))
 	u.run(exitOK, "produce", "windows", "-K", ":", "--file", u.file("\ufeffa:1\r\nb:2\r\n\r\n"))
 	u.prints("a=1;b=2;", "consume", "windows", "-e", "-f", "%k=%s;")
 	u.run(exitOK, "produce", "windows", "-D", "\\n", "--file", u.file("as it stands\r\n"))
@@ -352,5 +352,5 @@ func TestTopicsThatCannotBeCreated(t *testing.T) {
 
 	address = startBroker(t, configs.FlagSetting("auto.create.topics.enable", "false"))
 	u = user{t, []string{cli.EnvBootstrap + "=" + address}}
-	u.fails(client.ExitNotFound, "the broker does not create topics by itself", "produce", "orders", "--value", "x")
+	u.fails(client.ExitNotFound, "the broker does not create topics automatically", "produce", "orders", "--value", "x")
 }

@@ -86,7 +86,7 @@ func newKeysCommand(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-// unknownKey is the error for a text that no key has in its name.
+// unknownKey returns the error for a search that matches no key.
 func unknownKey(text string) error {
 	if near := configs.NearestBrokerKey(text); near != "" {
 		return fmt.Errorf("no configuration key has %q in its name; did you mean %s?", text, near)
@@ -109,10 +109,10 @@ func printDef(w io.Writer, d *configs.Def) error {
 	case configs.Inert:
 		line += "\n    No effect: " + d.Note + "."
 	case configs.Refused:
-		line += "\n    Only the default is served: " + d.Note + "."
+		line += "\n    Only the default is supported: " + d.Note + "."
 	}
 	if d.ControllerOnly {
-		line += "\n    Only controllers obey it: set it on every node that has the role controller."
+		line += "\n    Only controllers use this setting: set it on every node with the controller role."
 	}
 	if d.Doc != "" {
 		line += "\n    " + d.Doc
@@ -122,7 +122,7 @@ func printDef(w io.Writer, d *configs.Def) error {
 		for _, synonym := range d.Synonyms {
 			names = append(names, synonym.Name)
 		}
-		line += "\n    The broker's default for it: " + strings.Join(names, ", ") + "."
+		line += "\n    Broker-wide default: " + strings.Join(names, ", ") + "."
 	}
 	_, err := fmt.Fprintln(w, line)
 	return err

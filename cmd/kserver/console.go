@@ -20,7 +20,7 @@ import (
 	"kserver/web/console"
 )
 
-// openConsole binds the addresses of console.listeners, so that one that is taken is known before the broker starts.
+// openConsole binds console.listeners, so that an address in use is detected before the broker starts.
 func openConsole(b *configs.Broker) (*console.Console, error) {
 	var addresses []string
 	for _, l := range b.Console.Listeners {
@@ -34,8 +34,8 @@ func openConsole(b *configs.Broker) (*console.Console, error) {
 	return console.Open(addresses)
 }
 
-// consoleListener chooses the listener for clients by which the console reaches the cluster: the first one where people log in with a
-// password, else the first one without a login. login is the mechanism, "" without.
+// consoleListener chooses the client listener through which the console connects: the first with
+// password authentication, else the first without authentication. login is the SASL mechanism, or "".
 func consoleListener(b *configs.Broker) (listener, login string, err error) {
 	if !b.Roles.Broker {
 		return "", "", errors.New("console.listeners: a dedicated controller has no console: set it on a broker")
@@ -43,7 +43,7 @@ func consoleListener(b *configs.Broker) (listener, login string, err error) {
 	for _, l := range b.Network.Listeners {
 		security := b.Network.Security[l.Name]
 		if security.TLS != nil && security.TLS.Certificates.ClientAuth == "required" {
-			continue // people have no certificate here, and must not use that of the broker
+			continue // users have no client certificate here, and must not use the broker's
 		}
 		if security.SASL == nil {
 			if listener == "" {
@@ -58,19 +58,20 @@ func consoleListener(b *configs.Broker) (listener, login string, err error) {
 		}
 	}
 	if listener == "" {
-		err = errors.New("console.listeners: the console reaches no listener: add one without a login, or one of protocol SASL_PLAINTEXT or SASL_SSL with one of " +
+		err = errors.New("console.listeners: the console cannot use any listener: add one without authentication, " +
+			"or a SASL_PLAINTEXT or SASL_SSL listener with one of " +
 			strings.Join(web.Mechanisms, ", ") + " in sasl.enabled.mechanisms and without ssl.client.auth=required")
 	}
 	return listener, "", err
 }
 
-// serveConsole has the console answer, if there is one.
+// serveConsole starts the console, if there is one.
 func serveConsole(ui *console.Console, b *configs.Broker, n node, logger *slog.Logger) {
 	broker, ok := n.(*cluster.Broker)
-	if ui == nil || !ok { // tests have other nodes
+	if ui == nil || !ok { // tests use fake nodes
 		return
 	}
-	listener, login, _ := consoleListener(b) // openConsole has seen its error
+	listener, login, _ := consoleListener(b) // openConsole has checked the error
 	cfg := console.Config{Hosts: ownNames(b), Commands: cli.Runner{}, Node: thisNode{broker}, Logger: logger}
 	cfg.Cluster.Mechanism = login
 	cfg.Cluster.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
@@ -84,7 +85,7 @@ func serveConsole(ui *console.Console, b *configs.Broker, n node, logger *slog.L
 	ui.Serve(cfg)
 }
 
-// withConsole is a broker with a console, which ends first: it looks at the broker.
+// withConsole is a broker with a console. The console stops first, because it reads from the broker.
 type withConsole struct {
 	node
 	ui *console.Console
@@ -95,7 +96,7 @@ func (n withConsole) Stop(ctx context.Context) error {
 	return errors.Join(n.ui.Close(), n.node.Stop(ctx))
 }
 
-// ownNames are the names by which browsers may call the console of this machine.
+// ownNames returns the host names that browsers may use for this machine's console.
 func ownNames(b *configs.Broker) []string {
 	names := slices.Clone(b.Console.Hosts)
 	if name, err := os.Hostname(); err == nil {
@@ -107,7 +108,7 @@ func ownNames(b *configs.Broker) []string {
 	return names
 }
 
-// thisNode tells the console what only this process knows. It implements console.Node.
+// thisNode implements console.Node: it provides the data that only this process has.
 type thisNode struct{ *cluster.Broker }
 
 // Stats implements console.Node.
@@ -119,7 +120,7 @@ func (w thisNode) Stats() console.Stats {
 	}
 }
 
-// residentMemory is the memory that this process takes, in bytes; 0 if the system does not tell.
+// residentMemory returns the resident set size of this process in bytes, 0 if it is unknown.
 func residentMemory() int64 {
 	text, err := os.ReadFile("/proc/self/statm")
 	if fields := strings.Fields(string(text)); err == nil && len(fields) > 1 {

@@ -46,7 +46,7 @@ the file says why.`,
 		}
 		var settings []configs.Setting
 		m, err := config.orInstalled(environ, cmd.ErrOrStderr())
-		if err == nil { // an error has its place in the file
+		if err == nil { // the archive reports the error
 			settings, _, err = m.config.gather(m.environ)
 		}
 		return diagnose.Write(cmd.Context(), stdout, file, force, diagnose.Config{

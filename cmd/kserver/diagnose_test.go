@@ -63,7 +63,7 @@ func TestDiagnoseRunningBroker(t *testing.T) {
 	u.run(exitOK, "topic", "create", "orders", "-b", address)
 	path := filepath.Join(t.TempDir(), "report.tar.gz")
 	stdout, _ := u.run(exitOK, "diagnose", "-f", path, "--log", u.file("the log\n"), "--listeners", "PLAINTEXT://"+address, "--metrics.listeners", "http://"+metrics, "--log.dirs", dir)
-	if strings.Contains(stdout, "not complete") || !strings.HasPrefix(stdout, path+" holds") {
+	if strings.Contains(stdout, "not complete") || !strings.HasPrefix(stdout, path+" contains") {
 		t.Errorf("it printed:\n%s", stdout)
 	}
 	files := readArchive(t, path)
@@ -72,7 +72,7 @@ func TestDiagnoseRunningBroker(t *testing.T) {
 	wants(t, files, "log-dirs.txt", "== "+dir, "free for kserver", "orders-0/", `"partition.metadata"`)
 	wants(t, files, "ready.txt", "[+]listeners ok")
 	wants(t, files, "metrics.txt", "# TYPE kserver_")
-	wants(t, files, "cluster.txt", "brokers: 1\n", "topics: 1, partitions: 1\n", "that are offline: 0\n", "metadata.version  ", "controllers: leader 1")
+	wants(t, files, "cluster.txt", "brokers: 1\n", "topics: 1, partitions: 1\n", "offline partitions: 0\n", "metadata.version  ", "controllers: leader 1")
 	wants(t, files, "log.txt", "the log\n")
 }
 
@@ -113,7 +113,7 @@ func TestDiagnoseKeepsFiles(t *testing.T) {
 	}
 	u.run(exitOK, append(args, "--force")...)
 	wants(t, readArchive(t, path), "cluster.txt", "connection refused")
-	u.fails(exitFailed, "is no file", "diagnose", "--force", "-f", t.TempDir())
+	u.fails(exitFailed, "is not a regular file", "diagnose", "--force", "-f", t.TempDir())
 }
 
 // TestDiagnoseWithoutVariables: a variable that only the service has keeps nothing else out of the archive.

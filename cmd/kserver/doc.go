@@ -1,17 +1,17 @@
-// Kserver is a Kafka broker: started without any argument it serves a durable single node on 127.0.0.1:9092 with
+// Kserver is a Kafka broker. Without arguments it runs a durable single node on 127.0.0.1:9092, with
 // its data in ./kserver-data.
 //
-// Main makes the effective configuration out of flags, environment and file (package configs), looks at the
-// place it is to run in (open files, file system of the data), composes the broker (package cluster), says in a
-// few lines what it started, and stops it at SIGTERM, SIGINT or SIGHUP.
+// Main builds the configuration from flags, environment and file (package configs), checks the open
+// file limit and the data's file system, creates the broker (package cluster), prints a startup
+// message, and stops the broker at SIGTERM, SIGINT or SIGHUP.
 //
-// The commands for clients of any cluster, such as topic and consume, are in package cli below; they have exit codes
-// of their own.
+// The client commands, such as topic and consume, are in package client/cli and have their own exit
+// codes.
 //
 // # Exit codes
 //
-//	0    stopped as asked, the data directory is clean
+//	0    clean shutdown
 //	1    the broker could not start or had to stop
 //	2    the command line or the configuration is wrong
-//	130  a second SIGINT, 143 a second SIGTERM, or 129 a second SIGHUP, cut the stop short
+//	130  a second SIGINT aborted the shutdown (143 for SIGTERM, 129 for SIGHUP)
 package main

@@ -25,7 +25,7 @@ func TestDoctor(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, stdout, stderr = execute(t, nil, "doctor", "--listeners", free, "--log.dirs", file)
-	if code != exitFailed || stderr != "" || !strings.Contains(stdout, "is no directory") || !strings.Contains(stdout, "-> choose another one in log.dirs") {
+	if code != exitFailed || stderr != "" || !strings.Contains(stdout, "is not a directory") || !strings.Contains(stdout, "-> choose another one in log.dirs") {
 		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
 	}
 	if code, _, _ := execute(t, nil, "doctor", "-o", "xml"); code != exitUsage {

@@ -12,7 +12,7 @@ import (
 	"kserver/web/console"
 )
 
-// explainStart turns the errors a user can mend into one sentence that says how.
+// explainStart adds the remedy to startup errors that the user can fix.
 func explainStart(b *configs.Broker, err error) error {
 	listeners, scheme := "--listeners", "PLAINTEXT"
 	if errors.Is(err, cluster.ErrMetricsListener) {
@@ -25,22 +25,22 @@ func explainStart(b *configs.Broker, err error) error {
 	case errors.Is(err, engine.ErrLocked):
 		return fmt.Errorf("%w; stop that process, or choose another directory with --log.dirs", err)
 	case errors.Is(err, syscall.EADDRINUSE) && listeners == "--listeners" && (len(b.Network.Listeners) > 1 || len(b.Network.Controller) > 0):
-		return fmt.Errorf("%w; another program listens there: stop it, or change the port in listeners, and that of a controller in controller.quorum.voters, too", err)
+		return fmt.Errorf("%w; another program listens there: stop it, or change the port in listeners (for a controller also in controller.quorum.voters)", err)
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("%w; another program listens there: stop it, or choose another address with %s %s://127.0.0.1:%d", err, listeners, scheme, freshPort(b))
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("%w; this machine has no such address: choose one it has with %s", err, listeners)
+		return fmt.Errorf("%w; this machine has no such address: choose a local address with %s", err, listeners)
 	case errors.Is(err, syscall.EACCES) && privileged(b):
-		return fmt.Errorf("%w; ports below 1024 need a privilege: choose a higher one with %s", err, listeners)
+		return fmt.Errorf("%w; ports below 1024 are privileged: choose a higher port with %s", err, listeners)
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return fmt.Errorf("%w; raise the hard limit of open files (ulimit -Hn, or LimitNOFILE= in systemd)", err)
 	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("%w; make room, or choose a directory on another disk with --log.dirs", err)
+		return fmt.Errorf("%w; free disk space, or choose a directory on another disk with --log.dirs", err)
 	}
 	return err
 }
 
-// freshPort is a port to propose: the one after the highest that was asked for.
+// freshPort suggests a port: the one after the highest configured port.
 func freshPort(b *configs.Broker) int {
 	highest := 0
 	for _, l := range slices.Concat(b.Network.Listeners, b.Metrics.Listeners, b.Console.Listeners) {

@@ -13,9 +13,9 @@ import (
 	"kserver/cluster/configs"
 )
 
-// prepareDirs makes the data directories and warns of what is wrong with them. One that cannot be used is an
-// error only if it is the first, which holds the metadata: without another the broker starts, as Kafka does. A
-// full disk is none, because the broker is how it gets empty again.
+// prepareDirs creates the data directories and logs their problems. An unusable directory is an error
+// only if it is the first, which holds the metadata; otherwise the broker starts without it, as Kafka
+// does. A full disk is not an error, because only a running broker can delete records.
 func prepareDirs(dirs []string, logger *slog.Logger) error {
 	for i, dir := range dirs {
 		err := prepareDir(dir)
@@ -38,8 +38,8 @@ func prepareDirs(dirs []string, logger *slog.Logger) error {
 	return nil
 }
 
-// emptyDirs returns the data directories that hold nothing yet: a broker begins anew there. On a disk of its own
-// there is lost+found.
+// emptyDirs returns the data directories that are empty, apart from the lost+found of a dedicated
+// disk.
 func emptyDirs(dirs []string) (empty []string) {
 	for _, dir := range dirs {
 		entries, err := os.ReadDir(dir)
@@ -51,22 +51,22 @@ func emptyDirs(dirs []string) (empty []string) {
 	return empty
 }
 
-// dirsAreDefault reports whether nobody said where the data is.
+// dirsAreDefault reports whether the log directories were left at their default.
 func dirsAreDefault(b *configs.Broker) bool {
 	return b.Storage.Dirs[0] != b.Storage.MetadataDir && !slices.ContainsFunc(b.Effective(), func(e configs.Effective) bool {
 		return (e.Def.Name == "log.dirs" || e.Def.Name == "log.dir") && e.Layer != configs.FromDefault
 	})
 }
 
-// prepareDir makes a data directory and checks that files can be written there. The error says what to do.
+// prepareDir creates a data directory and checks that it is writable. The error includes the remedy.
 func prepareDir(dir string) error {
 	shown := absolute(dir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("cannot make the data directory %s: %w; choose another", shown, reason(err))
+		return fmt.Errorf("cannot create the data directory %s: %w; choose another", shown, reason(err))
 	}
 	probe, err := os.CreateTemp(dir, ".kserver-write-check-")
 	if err != nil {
-		return fmt.Errorf("cannot write to the data directory %s: %w; give this user the right to, or choose another", shown, reason(err))
+		return fmt.Errorf("cannot write to the data directory %s: %w; give this user write permission, or choose another", shown, reason(err))
 	}
 	if err := errors.Join(probe.Close(), os.Remove(probe.Name())); err != nil {
 		return fmt.Errorf("cannot write to the data directory %s: %w; choose another", shown, reason(err))
@@ -74,7 +74,7 @@ func prepareDir(dir string) error {
 	return nil
 }
 
-// reason strips the path, which the message names already, from a file system error.
+// reason removes the path from a file system error, because the message already has it.
 func reason(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e.Err
@@ -82,8 +82,8 @@ func reason(err error) error {
 	return err
 }
 
-// fileSystemWarning names the trouble with the file system a data directory lies on, or returns "". Kserver runs
-// on such file systems, because tests and short-lived brokers do, but never without saying what is lost.
+// fileSystemWarning returns a warning if the file system of a data directory may lose data, or "".
+// Such file systems are allowed, because tests and short-lived brokers use them.
 func fileSystemWarning(dir string) (string, error) {
 	var stat unix.Statfs_t
 	for {
@@ -101,14 +101,14 @@ func fileSystemWarning(dir string) (string, error) {
 func warningFor(magic int64, dir string) string {
 	switch magic {
 	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC:
-		return fmt.Sprintf("%s lies in memory: a restart of the machine loses every record, acknowledged or not", dir)
+		return fmt.Sprintf("%s is on an in-memory file system: a reboot loses all records, even acknowledged ones", dir)
 	case unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.AFS_SUPER_MAGIC,
 		unix.CODA_SUPER_MAGIC, unix.NCP_SUPER_MAGIC, unix.V9FS_MAGIC, unix.CEPH_SUPER_MAGIC:
-		return fmt.Sprintf("%s lies on a network file system: locks and syncs may not hold what durability needs; use a local disk", dir)
+		return fmt.Sprintf("%s is on a network file system: locks and fsync may not guarantee durability; use a local disk", dir)
 	case unix.FUSE_SUPER_MAGIC:
-		return fmt.Sprintf("%s lies on a FUSE file system: whether a sync reaches the disk is up to the program behind it", dir)
+		return fmt.Sprintf("%s is on a FUSE file system: fsync may not reach the disk", dir)
 	case unix.OVERLAYFS_SUPER_MAGIC:
-		return fmt.Sprintf("%s lies in a container's own layer: removing the container loses every record; mount a volume there", dir)
+		return fmt.Sprintf("%s is in the container's writable layer: removing the container loses all records; mount a volume there", dir)
 	}
 	return ""
 }

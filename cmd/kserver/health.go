@@ -35,7 +35,7 @@ listeners if there is no metrics listener.`,
 			return usageError{err}
 		}
 		m, err := config.orInstalled(environ, cmd.ErrOrStderr())
-		if err != nil { // a user who cannot read them may still find the broker by the defaults
+		if err != nil { // a user who cannot read the settings may still reach the broker with the defaults
 			fmt.Fprintf(cmd.ErrOrStderr(), "kserver: using the defaults: %v\n", err)
 		}
 		broker, err := m.read()

@@ -44,7 +44,7 @@ func TestHealth(t *testing.T) {
 		{"--live --metrics.listeners " + unready.URL, exitOK, "live\n"},
 		{"--listeners PLAINTEXT://" + unusedAddress(t), exitFailed, "connection refused"},
 		{"--live --listeners PLAINTEXT://" + unusedAddress(t), exitFailed, "not live: "},
-		{"--listeners PLAINTEXT://" + strings.TrimPrefix(unready.URL, "http://"), exitFailed, "does not answer"},
+		{"--listeners PLAINTEXT://" + strings.TrimPrefix(unready.URL, "http://"), exitFailed, "does not respond"},
 		{"--listeners PLAINTEXT://:0", exitFailed, "set metrics.listeners"},
 		{"--num.partitions 0", exitUsage, "num.partitions=0"},
 	} {

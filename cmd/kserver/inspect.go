@@ -47,7 +47,7 @@ func newInspectCommand(stdout io.Writer) *cobra.Command {
 		Example: "  kserver inspect kserver-data\n  kserver inspect kserver-data orders-3\n  kserver inspect /var/lib/kafka --verify --output json",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usageError{fmt.Errorf("inspect: give the log directory; kserver inspect --help shows how")}
+				return usageError{fmt.Errorf("inspect: give the log directory; see kserver inspect --help")}
 			}
 			return nil
 		},
@@ -97,7 +97,7 @@ func inspect(w io.Writer, dir string, names []string, o inspectOptions) error {
 	return err
 }
 
-// isLogDir reports whether anything shows that a broker has used the directory.
+// isLogDir reports whether a broker has used the directory.
 func isLogDir(d *engine.DirInspection) bool {
 	return hasMetaProperties(d.Path) || len(d.Missing) > 0 ||
 		slices.ContainsFunc(d.Partitions, func(p engine.PartitionInspection) bool { return len(p.Segments) > 0 })
@@ -124,11 +124,12 @@ func nearbyLogDir(dir string) string {
 	return ""
 }
 
-// printInspection prints the directory, then its partitions: one a line, or each with its segments.
+// printInspection prints the directory and its partitions: one line each, or with details their
+// segments.
 func printInspection(w io.Writer, d *engine.DirInspection, details bool) error {
-	state := "after a clean stop"
+	state := "shut down cleanly"
 	if !d.Clean {
-		state = "in use, or left by an unclean stop: the next start recovers it"
+		state = "in use, or not shut down cleanly: the next start recovers it"
 	}
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(out, "directory\t%s\nstate\t%s\nnode\t%d\ncluster\t%s\nid\t%s\n", d.Path, state, d.NodeID, d.ClusterID, d.DirectoryID)
@@ -207,7 +208,7 @@ func printProblems(w io.Writer, d *engine.DirInspection) error {
 
 func size(n int64) string { return humanize.IBytes(uint64(n)) }
 
-// unlessNone leaves a cell empty for the value that stands for none.
+// unlessNone formats v, or returns "" if v equals none.
 func unlessNone(v, none int64) string {
 	if v == none {
 		return ""
@@ -221,7 +222,7 @@ func recovery(r *engine.RecoveryPlan) string {
 	}
 	text := "check " + size(r.ScanBytes)
 	if r.CutBytes > 0 {
-		text += ", cut " + size(r.CutBytes)
+		text += ", truncate " + size(r.CutBytes)
 	}
 	if r.DropSegments > 0 {
 		text += fmt.Sprintf(", drop %d segments", r.DropSegments)

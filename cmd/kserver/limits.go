@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// leastOpenFiles is the number of open files below which a broker with some thousand connections and partitions
-// will run out.
-const leastOpenFiles = 10000
+// minOpenFiles is the open file limit that a broker with a few thousand connections and partitions
+// needs.
+const minOpenFiles = 10000
 
 // raiseOpenFiles lifts the soft limit of open files to the hard one and warns when that is still low.
 func raiseOpenFiles(logger *slog.Logger) {
@@ -33,24 +33,26 @@ func raiseOpenFiles(logger *slog.Logger) {
 	}
 }
 
-// openFilesWarning returns what to tell of a limit, "" when it is high enough.
+// openFilesWarning returns the warning for a low limit, or "".
 func openFilesWarning(limit uint64) string {
-	if limit >= leastOpenFiles {
+	if limit >= minOpenFiles {
 		return ""
 	}
-	return fmt.Sprintf("only %d files may be open, connections and log segments together; raise the hard limit to %d or more (ulimit -Hn, or LimitNOFILE= in systemd)", limit, leastOpenFiles)
+	return fmt.Sprintf("only %d files may be open, connections and log segments together; raise the hard limit to %d or more (ulimit -Hn, or LimitNOFILE= in systemd)", limit, minOpenFiles)
 }
 
-// ensureProcs lets more threads run Go than there are processors, unless GOMAXPROCS in the environment says
-// otherwise: one more for each event loop and one for who waits for the disks. They sleep in the kernel, and when they
-// are woken they have to run at once, which is up to the kernel then. With as many as processors they would queue
-// behind every request that is decoded elsewhere, for as long as Go lets a goroutine run: 10 ms. Two are the least: a
-// thread in a system call keeps its place until Go's scheduler looks again.
+// ensureProcs raises GOMAXPROCS above the number of CPUs, unless the environment sets it: by one for
+// each event loop, and one for the goroutine that waits for the disks. These threads sleep in the
+// kernel and must run as soon as they wake. With a spare P for each, the kernel schedules them.
+// Without one they would queue behind goroutines that decode requests, for up to Go's time slice of 10
+// ms. The minimum is two, because a thread in a system call holds its P until Go's scheduler takes it
+// back.
 func ensureProcs(loops int) {
 	runtime.GOMAXPROCS(procs(runtime.GOMAXPROCS(0), loops, os.Getenv("GOMAXPROCS") != ""))
 }
 
-// procs is the number of threads that may run Go; processors is what the runtime has found, or was told.
+// procs returns the value for GOMAXPROCS. processors is the runtime's current value; told means that
+// the environment set it.
 func procs(processors, loops int, told bool) int {
 	if told {
 		return max(2, processors)

@@ -12,12 +12,12 @@ import (
 	"github.com/coreos/go-systemd/v22/journal"
 )
 
-// logStyle is how the lines of the log look.
+// logStyle is the format of log lines.
 type logStyle struct {
 	// json makes each line a JSON object (--log-format=json).
 	json bool
-	// journal says that systemd's journal reads the log. It has a time for each line, and takes the priority from
-	// "<3>" at its start.
+	// journal is set if the log goes to systemd's journal, which adds timestamps and reads the priority
+	// from a prefix such as "<3>".
 	journal bool
 }
 
@@ -28,7 +28,7 @@ func parseLogStyle(format string, stderr io.Writer) (logStyle, error) {
 		return s, fmt.Errorf("--log-format %s: give text or json, here or in KSERVER_LOG_FORMAT", format)
 	}
 	if stderr == os.Stderr {
-		s.journal, _ = journal.StderrIsJournalStream() // an error says that it is not known, and a time does no harm
+		s.journal, _ = journal.StderrIsJournalStream() // on error, keep the timestamps
 	}
 	return s, nil
 }
@@ -75,7 +75,7 @@ func (s logStyle) writeError(w io.Writer, err error) {
 	switch {
 	case s.json:
 		s.logger(w, slog.LevelError).Error(err.Error())
-	case s.journal: // which takes each line for itself
+	case s.journal: // the journal needs the prefix on every line
 		for line := range strings.Lines("kserver: " + err.Error() + "\n") {
 			fmt.Fprint(w, priorities[3], line)
 		}

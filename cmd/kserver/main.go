@@ -33,7 +33,7 @@ type usageError struct{ err error }
 func (e usageError) Error() string { return e.err.Error() }
 func (e usageError) Unwrap() error { return e.err }
 
-// exitError ends the process with a code of its own, without a message.
+// exitError exits with a specific code and no message.
 type exitError int
 
 func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
@@ -56,7 +56,7 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 	return exitCode(err)
 }
 
-// exitCode is the code that an error ends the process with.
+// exitCode returns the process's exit code for an error.
 func exitCode(err error) int {
 	if err == nil {
 		return exitOK
@@ -73,13 +73,13 @@ func exitCode(err error) int {
 	return exitFailed
 }
 
-// serves reports whether a command line can only mean to serve. Such a process does without the commands, which
-// would stay in its memory.
+// serves reports whether the command line can only mean to start the broker. Such a process does not
+// build the subcommands, which would stay in memory.
 func serves(args []string) bool {
 	return (len(args) == 0 || strings.HasPrefix(args[0], "-")) && !slices.Contains(args, "--help") && !slices.Contains(args, "-h")
 }
 
-// options are the values of the flags that are no configuration keys.
+// options holds the flags that are not configuration keys.
 type options struct {
 	printConfig string
 	logLevel    string
@@ -172,7 +172,7 @@ func (o *options) run(config *configFlags, style logStyle, environ []string, std
 	case "changed":
 		return printConfig(broker, false, stdout, stderr)
 	default:
-		return usageError{fmt.Errorf("--print-config=%s: give --print-config, or --print-config=changed for what has not its default", o.printConfig)}
+		return usageError{fmt.Errorf("--print-config=%s: give --print-config, or --print-config=changed to omit defaults", o.printConfig)}
 	}
 	logger, announce := style.logger(stderr, level), printFacts(stdout)
 	if style.json {
@@ -181,7 +181,7 @@ func (o *options) run(config *configFlags, style logStyle, environ []string, std
 	return serve(broker, logger, announce)
 }
 
-// printConfig prints the configuration, with what a start would warn of on stderr.
+// printConfig prints the configuration, and writes the startup warnings to stderr.
 func printConfig(b *configs.Broker, defaults bool, stdout, stderr io.Writer) error {
 	for _, notice := range b.Notices {
 		fmt.Fprintln(stderr, "kserver:", notice)
@@ -204,7 +204,7 @@ func noArguments(cmd *cobra.Command, args []string) error {
 	return cli.UnknownCommand(cmd, args[0])
 }
 
-// explainFlag adds to the message about an unknown flag what may be meant.
+// explainFlag adds a hint to the error for an unknown flag.
 func explainFlag(err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
@@ -214,9 +214,9 @@ func explainFlag(err error) error {
 	near := configs.NearestBrokerKey(name)
 	switch {
 	case unknown.GetSpecifiedShortnames() == "daemon":
-		return fmt.Errorf("%w; kserver stays in the foreground, a service manager or nohup runs it in the background", err)
-	case cli.SaysWhere(name):
-		return fmt.Errorf("%w; it stands after a command: kserver topic list --bootstrap-server 127.0.0.1:9092", err)
+		return fmt.Errorf("%w; kserver always runs in the foreground: use a service manager or nohup", err)
+	case cli.IsConnectionFlag(name):
+		return fmt.Errorf("%w; it belongs after a command: kserver topic list --bootstrap-server 127.0.0.1:9092", err)
 	case near != "":
 		return fmt.Errorf("%w; did you mean --%s?", err, near)
 	}

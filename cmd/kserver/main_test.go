@@ -114,7 +114,7 @@ func TestSignalDuringStart(t *testing.T) {
 	}
 	code, stdout, stderr := execute(t, nil, "--process.roles", "broker", "--listeners", "PLAINTEXT://127.0.0.1:0",
 		"--controller.quorum.bootstrap.servers", silent.Addr().String())
-	if code != exitOK || stdout != "" || !strings.Contains(stderr, "stopped before this broker has served") {
+	if code != exitOK || stdout != "" || !strings.Contains(stderr, "stopped before the broker was ready") {
 		t.Errorf("exit code %d: %q, %s", code, stdout, stderr)
 	}
 }
@@ -167,13 +167,13 @@ func TestStartErrorsSayWhatToDo(t *testing.T) {
 		{fmt.Errorf("listener CONTROLLER://127.0.0.1:9093: %w", syscall.EADDRINUSE), []string{
 			"--process.roles", "broker,controller", "--controller.listener.names", "CONTROLLER", "--node.id", "1",
 			"--controller.quorum.voters", "1@127.0.0.1:9093", "--listeners", "PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093",
-		}, "change the port in listeners, and that of a controller in controller.quorum.voters, too"},
+		}, "change the port in listeners (for a controller also in controller.quorum.voters)"},
 		{fmt.Errorf("%w: listen tcp 127.0.0.1:9404: %w", cluster.ErrMetricsListener, syscall.EADDRINUSE), []string{"--metrics.listeners", "http://127.0.0.1:9404"},
 			"another program listens there: stop it, or choose another address with --metrics.listeners http://127.0.0.1:9405"},
-		{syscall.EADDRNOTAVAIL, nil, "this machine has no such address: choose one it has with --listeners"},
-		{syscall.EACCES, []string{"--listeners", "PLAINTEXT://:80"}, "ports below 1024 need a privilege"},
+		{syscall.EADDRNOTAVAIL, nil, "this machine has no such address: choose a local address with --listeners"},
+		{syscall.EACCES, []string{"--listeners", "PLAINTEXT://:80"}, "ports below 1024 are privileged"},
 		{syscall.EMFILE, nil, "raise the hard limit of open files"},
-		{syscall.ENOSPC, nil, "make room"},
+		{syscall.ENOSPC, nil, "free disk space"},
 		{errors.New("plain"), nil, "kserver: plain\n"},
 	} {
 		for _, at := range []string{"compose", "start"} {
@@ -209,9 +209,9 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"--override", "listener.name.plaintext.socket.request.max.bytes=3"}, nil, "set socket.request.max.bytes\n"},
 		{[]string{"--log-level", "loud"}, nil, "kserver: --log-level loud: give debug, info, warn or error"},
 		{[]string{"server.properties"}, nil, "kserver: server.properties: give the file as --config server.properties\n"},
-		{[]string{"--bootstrap-server", "h:1", "topic", "list"}, nil, "it stands after a command: kserver topic list --bootstrap-server"},
-		{[]string{"-b", "h:1", "topic", "list"}, nil, "it stands after a command: kserver topic list --bootstrap-server"},
-		{[]string{"-daemon", "server.properties"}, nil, "kserver stays in the foreground"},
+		{[]string{"--bootstrap-server", "h:1", "topic", "list"}, nil, "it belongs after a command: kserver topic list --bootstrap-server"},
+		{[]string{"-b", "h:1", "topic", "list"}, nil, "it belongs after a command: kserver topic list --bootstrap-server"},
+		{[]string{"-daemon", "server.properties"}, nil, "kserver always runs in the foreground"},
 		{[]string{"inspect", "--nonsense"}, nil, "kserver inspect --help lists the flags"},
 		{[]string{"vresion"}, nil, "kserver: unknown command \"kserver vresion\"; did you mean version?\n"},
 		{[]string{"topik", "list"}, nil, "did you mean topic?"},
@@ -261,7 +261,7 @@ func TestVersionAndKeys(t *testing.T) {
 			t.Errorf("%s: exit code %d: %q", arg, code, stdout)
 		}
 	}
-	if _, stdout, _ := execute(t, nil, "keys", "controller.quorum.auto.join.enable"); !strings.Contains(stdout, "Only controllers obey it") {
+	if _, stdout, _ := execute(t, nil, "keys", "controller.quorum.auto.join.enable"); !strings.Contains(stdout, "Only controllers use this setting") {
 		t.Errorf("a key of controllers is explained as:\n%s", stdout)
 	}
 	if code, stdout, _ := execute(t, nil, "keys"); code != exitOK || !strings.Contains(stdout, "log.flush.interval.messages (LONG, default \"1\", values [1,...])\n") {
@@ -305,7 +305,7 @@ func TestDataDirectoryMustBeWritable(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, _, stderr := execute(t, nil, "--log.dirs", filepath.Join(file, "data"))
-	if code != exitFailed || !strings.Contains(stderr, "cannot make the data directory") || !strings.Contains(stderr, "--log.dirs") {
+	if code != exitFailed || !strings.Contains(stderr, "cannot create the data directory") || !strings.Contains(stderr, "--log.dirs") {
 		t.Errorf("exit code %d: %q", code, stderr)
 	}
 	if os.Getuid() != 0 {
@@ -322,7 +322,7 @@ func TestDataDirectoryMustBeWritable(t *testing.T) {
 
 func TestFileSystemWarnings(t *testing.T) {
 	for magic, want := range map[int64]string{
-		unix.TMPFS_MAGIC: "in memory", unix.NFS_SUPER_MAGIC: "network", unix.FUSE_SUPER_MAGIC: "FUSE",
+		unix.TMPFS_MAGIC: "in-memory file system", unix.NFS_SUPER_MAGIC: "network", unix.FUSE_SUPER_MAGIC: "FUSE",
 		unix.OVERLAYFS_SUPER_MAGIC: "container", unix.EXT4_SUPER_MAGIC: "", unix.XFS_SUPER_MAGIC: "",
 	} {
 		if got := warningFor(magic, "/d"); want == "" && got != "" || !strings.Contains(got, want) {
@@ -338,7 +338,7 @@ func TestOpenFilesWarning(t *testing.T) {
 	if got := openFilesWarning(1024); !strings.Contains(got, "only 1024 files") {
 		t.Error(got)
 	}
-	if got := openFilesWarning(leastOpenFiles); got != "" {
+	if got := openFilesWarning(minOpenFiles); got != "" {
 		t.Error(got)
 	}
 }

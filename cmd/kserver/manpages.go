@@ -11,8 +11,8 @@ import (
 	"kserver/client/cli"
 )
 
-// With the tag manpages the program writes its manual pages: kserver manpages DIRECTORY. What makes them is not in the
-// program that is shipped.
+// With the build tag manpages, "kserver manpages DIRECTORY" writes the manual pages. Release builds
+// leave the generator out.
 func init() {
 	if len(os.Args) != 3 || os.Args[1] != "manpages" {
 		return

@@ -15,13 +15,13 @@ import (
 	"kserver/cluster/configs"
 )
 
-// leastHeap is the lowest soft memory limit, in bytes.
-const leastHeap = 84 << 20
+// minHeap is the lowest soft memory limit, in bytes.
+const minHeap = 84 << 20
 
-// leastGarbage is how many bytes of garbage may accumulate between collections, however small the live
+// minGarbage is how many bytes of garbage may accumulate between collections, however small the live
 // heap is. A broker's live heap is only a few megabytes. At Go's default ratio, one stream of large
 // requests caused fifty collections a second, and event loops spent up to 44 ms in GC assists.
-const leastGarbage = leastHeap / 3
+const minGarbage = minHeap / 3
 
 // collectPercent is Go's default GOGC.
 const collectPercent = 100
@@ -40,7 +40,7 @@ func limitMemory(b *configs.Broker) {
 // for requests (at most half of memory). The garbage of a burst is then collected before the kernel
 // kills the process.
 func heapLimit(memory, requests int64) int64 {
-	return max(leastHeap, memory/4*3-min(requests, memory/2))
+	return max(minHeap, memory/4*3-min(requests, memory/2))
 }
 
 // heap keeps the soft memory limit close to the live heap. With GOGC alone, a burst of large requests
@@ -84,18 +84,18 @@ func (h *heap) adjust() {
 }
 
 // garbagePercent returns the GOGC for a live heap of the given size: Go's default, or more if that
-// allows less than leastGarbage.
+// allows less than minGarbage.
 func garbagePercent(live int64) int {
-	return max(collectPercent, int(100*leastGarbage/max(live, leastLive)))
+	return max(collectPercent, int(100*minGarbage/max(live, minLive)))
 }
 
-// leastLive is the smallest heap to which Go applies GOGC. It replaces a smaller or unknown live heap.
-const leastLive = 4 << 20
+// minLive is the smallest heap to which Go applies GOGC. It replaces a smaller or unknown live heap.
+const minLive = 4 << 20
 
-// limit returns the soft memory limit for the given live heap and runtime overhead. It is leastHeap
+// limit returns the soft memory limit for the given live heap and runtime overhead. It is minHeap
 // while that leaves a third for garbage, then grows with twice the live heap, up to most.
 func (h *heap) limit(live, overhead int64) int64 {
-	return min(h.most, max(leastHeap, overhead+2*live-leastHeap/3))
+	return min(h.most, max(minHeap, overhead+2*live-minHeap/3))
 }
 
 // memoryOf is the memory the process may use: the machine's, or that of its
@@ -116,7 +116,7 @@ func memoryOf(root string) int64 {
 		if !ok {
 			continue
 		}
-		// A group's limit holds for all below it.
+		// A cgroup's limit also applies to its descendants.
 		for dir := filepath.Clean(path); ; dir = filepath.Dir(dir) {
 			text, err := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", dir, "memory.max"))
 			if limit, perr := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && perr == nil {

@@ -12,8 +12,8 @@ import (
 func TestHeapLimit(t *testing.T) {
 	for _, tc := range []struct{ memory, requests, want int64 }{
 		{4 << 30, 128 << 20, 3<<30 - 128<<20},
-		{256 << 20, 128 << 20, leastHeap},
-		{1 << 20, 1 << 30, leastHeap},
+		{256 << 20, 128 << 20, minHeap},
+		{1 << 20, 1 << 30, minHeap},
 		{16 << 30, math.MaxInt64, 4 << 30},
 	} {
 		if got := heapLimit(tc.memory, tc.requests); got != tc.want {
@@ -24,19 +24,19 @@ func TestHeapLimit(t *testing.T) {
 
 // The limit is low as long as little is alive, leaves garbage a third of it at least, and follows what stays.
 func TestHeapFollows(t *testing.T) {
-	h := &heap{most: 100 * leastHeap}
+	h := &heap{most: 100 * minHeap}
 	for _, tc := range []struct{ live, beside, want int64 }{
-		{0, 0, leastHeap},
-		{leastHeap / 2, leastHeap / 12, leastHeap},
-		{2 * leastHeap, leastHeap / 3, 4 * leastHeap},
-		{leastHeap * 1000, 0, h.most},
+		{0, 0, minHeap},
+		{minHeap / 2, minHeap / 12, minHeap},
+		{2 * minHeap, minHeap / 3, 4 * minHeap},
+		{minHeap * 1000, 0, h.most},
 	} {
 		if got := h.limit(tc.live, tc.beside); got != tc.want {
 			t.Errorf("%d bytes alive, %d beside: limit %d, want %d", tc.live, tc.beside, got, tc.want)
 		}
 	}
-	for live := int64(0); live < 50*leastHeap; live += leastHeap / 10 {
-		if room := h.limit(live, 0) - live; room < leastHeap/3-1 {
+	for live := int64(0); live < 50*minHeap; live += minHeap / 10 {
+		if room := h.limit(live, 0) - live; room < minHeap/3-1 {
 			t.Fatalf("%d bytes alive, room for %d", live, room)
 		}
 	}
@@ -47,7 +47,7 @@ func TestGarbagePercent(t *testing.T) {
 	for _, tc := range []struct {
 		live int64
 		want int
-	}{{0, 100 * leastGarbage / leastLive}, {leastLive, 100 * leastGarbage / leastLive}, {leastGarbage / 4, 400}, {leastGarbage, collectPercent}, {1 << 40, collectPercent}} {
+	}{{0, 100 * minGarbage / minLive}, {minLive, 100 * minGarbage / minLive}, {minGarbage / 4, 400}, {minGarbage, collectPercent}, {1 << 40, collectPercent}} {
 		if got := garbagePercent(tc.live); got != tc.want {
 			t.Errorf("%d bytes alive: %d %%, want %d", tc.live, got, tc.want)
 		}

@@ -8,7 +8,7 @@ import (
 	"kserver/cluster/configs"
 )
 
-// composeCluster makes the broker out of its rooms. It gives up when asked ends.
+// composeCluster creates the broker. It gives up when asked is done.
 func composeCluster(asked context.Context, b *configs.Broker, logger *slog.Logger) (node, error) {
 	n, err := cluster.New(cluster.Config{Broker: b, Until: asked, Logger: logger})
 	if err != nil {

@@ -44,7 +44,7 @@ func TestPlansOfGroups(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + address}}
 	u.run(exitOK, "produce", "t", "--file", u.file("1\n2\n3\n"))
 	u.run(exitOK, "consume", "t", "-g", "g", "-n", "2")
-	u.plans("group g could be deleted\n  offsets of t  1 partition -> none\n  Consumers that join the group later begin where their auto.offset.reset says.\n", "group", "delete", "g")
+	u.plans("group g could be deleted\n  offsets of t  1 partition -> none\n  Consumers that join the group later start according to their auto.offset.reset.\n", "group", "delete", "g")
 	u.fails(client.ExitNotFound, "there is no group nope", "group", "delete", "nope", "--dry-run")
 
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
@@ -60,7 +60,7 @@ func TestPlansOfGroups(t *testing.T) {
 		t.Error(stderr)
 	}
 	text, _ := u.run(exitOK, "topic", "delete", "t", "--dry-run")
-	if !strings.HasPrefix(text, "topic t could be deleted\n  partitions    1 -> none\n  records       3 -> none\n") || !strings.Contains(text, "  Group g reads it: it has 1 member now.\n") {
+	if !strings.HasPrefix(text, "topic t could be deleted\n  partitions    1 -> none\n  records       3 -> none\n") || !strings.Contains(text, "  Group g is consuming the topic with 1 member.\n") {
 		t.Error(text)
 	}
 	u.plans("topic nope does not exist\n", "topic", "delete", "nope", "--if-exists")
@@ -71,15 +71,15 @@ func TestPlansOfRights(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t,
 		configs.FlagSetting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		configs.FlagSetting("super.users", "User:ANONYMOUS"))}}
-	u.plans("1 rule could be added\n  allow User:ann write on topic orders  none -> a rule\nwhat the rules allow then\n  User:ann on topic orders  none -> write, describe\n",
+	u.plans("1 ACL could be added\n  allow User:ann write on topic orders  none -> a rule\neffective permissions\n  User:ann on topic orders  none -> write, describe\n",
 		"acl", "add", "--user", "ann", "--topic", "orders", "write")
 	u.run(exitOK, "acl", "add", "--user", "ann", "--topic", "orders", "write")
 	u.run(exitOK, "acl", "add", "--user", "*", "--topic", "ord", "--prefixed", "write")
-	u.plans("1 rule could be removed\n  allow User:ann write on topic orders  a rule -> none\n"+
-		"what the rules allow then\n  User:ann on topic orders  write, describe -> write, describe  (the same: other rules decide)\n", "acl", "remove", "--user", "ann")
-	u.plans("1 rule could be added\n  deny User:ann all on all topics  none -> a rule\nwhat the rules allow then\n  User:ann on all topics  none -> none  (the same: other rules decide)\n",
+	u.plans("1 ACL could be removed\n  allow User:ann write on topic orders  a rule -> none\n"+
+		"effective permissions\n  User:ann on topic orders  write, describe -> write, describe  (unchanged because of other ACLs)\n", "acl", "remove", "--user", "ann")
+	u.plans("1 ACL could be added\n  deny User:ann all on all topics  none -> a rule\neffective permissions\n  User:ann on all topics  none -> none  (unchanged because of other ACLs)\n",
 		"acl", "add", "--user", "ann", "--topic", "*", "--deny", "all")
-	u.plans("0 rules could be removed\n", "acl", "remove", "--user", "bob")
+	u.plans("0 ACLs could be removed\n", "acl", "remove", "--user", "bob")
 	u.plans("user ann could log in\n  SCRAM-SHA-256  none -> the new password, hashed 8192 times\n  SCRAM-SHA-512  none -> the new password, hashed 8192 times\n", "user", "add", "ann")
 	u.fails(client.ExitNotFound, "there is no user ann", "user", "remove", "ann", "--dry-run")
 }
@@ -88,9 +88,9 @@ func TestPlansOfNodes(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.plans("0 features could be changed\n", "cluster", "features", "--latest")
 	u.plans("1 feature could be changed\n  group.version  1 -> 0\n", "cluster", "features", "group.version=0", "--downgrade")
-	u.plans("node 1 has a vote already\n", "cluster", "add", "1")
-	u.fails(client.ExitFailed, "no other broker is running", "cluster", "drain", "1", "--dry-run")
-	u.fails(client.ExitFailed, "still runs", "cluster", "remove", "1", "--dry-run")
+	u.plans("node 1 is already a voter\n", "cluster", "add", "1")
+	u.fails(client.ExitFailed, "no other running broker", "cluster", "drain", "1", "--dry-run")
+	u.fails(client.ExitFailed, "is still running", "cluster", "remove", "1", "--dry-run")
 	u.fails(client.ExitNotFound, "the cluster has no node 7", "cluster", "remove", "7", "--dry-run")
 	u.prints("node 7 is not registered as a broker\n", "cluster", "remove", "7", "--keep-voter")
 }

@@ -46,7 +46,7 @@ func TestAlterReplicas(t *testing.T) {
 	u.prints("topic a altered, 2 partitions, 2 replicas each\n", "topic", "alter", "a", "-r", "2")
 	u.prints("topic a is unchanged, 2 partitions, 2 replicas each\n", "topic", "alter", "a", "-r", "2")
 	says(true, "new topics still get 1 replica", "topic", "alter", "--all", "-r", "2")
-	says(true, "topic a has more than 1 replica and is left as it is", "topic", "alter", "--all", "-r", "1")
+	says(true, "topic a has more than 1 replica and is skipped", "topic", "alter", "--all", "-r", "1")
 	says(true, "5 (ok)", "cluster")
 	says(false, "single replica", doctor...)
 

@@ -12,7 +12,7 @@ import (
 	"kserver/internal/interrupt"
 )
 
-// node is a composed broker.
+// node is the broker as this package uses it.
 type node interface {
 	// Start opens the listeners and serves.
 	Start() error
@@ -22,30 +22,30 @@ type node interface {
 	Advertised() []string
 	// Metrics returns the URLs at which metrics are read.
 	Metrics() []string
-	// Backend returns how sockets are driven and why.
+	// Backend returns the network I/O backend, and why it was chosen.
 	Backend() (name, reason string)
-	// Failed tells, once, why the broker cannot go on.
+	// Failed delivers the fatal error that ends the broker, once.
 	Failed() <-chan error
-	// Stop answers what is in flight until ctx ends, then closes everything and leaves clean directories.
+	// Stop completes the requests in flight until ctx is done, then shuts down cleanly.
 	Stop(ctx context.Context) error
 }
 
-// compose makes the broker; tests put their own in its place.
+// compose creates the broker. Tests replace it.
 var compose = composeCluster
 
-// serve runs the broker until a signal asks it to stop. announce tells what was started.
+// serve runs the broker until a signal stops it. announce prints the startup message.
 func serve(b *configs.Broker, logger *slog.Logger, announce func([]fact) error) error {
 	err := interrupt.Run(context.Background(), func(asked context.Context) error {
 		return serveUntil(asked, b, logger, announce)
 	})
 	if second, ok := errors.AsType[interrupt.Signal](err); ok {
-		logger.Warn("stopped at once by a second signal; the next start will recover the logs", "signal", second.String())
+		logger.Warn("stopped immediately by a second signal; the next start will recover the logs", "signal", second.String())
 		return exitError(128 + int(second.Signal))
 	}
 	return err
 }
 
-// serveUntil runs the broker until asked ends, and then stops it within its bound.
+// serveUntil runs the broker until asked is done, and then stops it.
 func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, announce func([]fact) error) error {
 	signal.Ignore(syscall.SIGPIPE)
 	ensureProcs(b.Network.EventLoops)
@@ -62,7 +62,7 @@ func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, a
 		return fmt.Errorf("%w with --log.dirs", err)
 	}
 	if len(fresh) > 0 && dirsAreDefault(b) {
-		logger.Info("no data here, a new broker begins; log.dirs is not set, so kserver looks for its data where it is started", "dir", absolute(b.Storage.Dirs[0]))
+		logger.Info("starting a new broker in an empty directory; log.dirs is not set, so the data directory depends on the working directory", "dir", absolute(b.Storage.Dirs[0]))
 	}
 	web, err := openConsole(b)
 	if err != nil {
@@ -71,7 +71,7 @@ func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, a
 	defer web.Close()
 	n, err := compose(asked, b, logger)
 	if early, ok := errors.AsType[interrupt.Signal](err); ok {
-		logger.Info("stopped before this broker has served", "signal", early.String())
+		logger.Info("stopped before the broker was ready", "signal", early.String())
 		return nil
 	}
 	if err != nil {
@@ -89,7 +89,7 @@ func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, a
 	select {
 	case <-asked.Done():
 	case err := <-n.Failed():
-		// Whoever waits for this broker finds another one sooner if it goes at once.
+		// Stop without waiting, so that clients fail over to another broker sooner.
 		notifyStopping(logger, 0)
 		return errors.Join(err, n.Stop(expired()))
 	}
@@ -98,7 +98,7 @@ func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, a
 	return stop(n, b, logger)
 }
 
-// stop stops the broker within its bound.
+// stop stops the broker within the shutdown timeout.
 func stop(n node, b *configs.Broker, logger *slog.Logger) error {
 	notifyStopping(logger, b.ShutdownTimeout)
 	ctx, cancel := context.WithTimeout(context.Background(), b.ShutdownTimeout)
@@ -110,7 +110,7 @@ func stop(n node, b *configs.Broker, logger *slog.Logger) error {
 	return nil
 }
 
-// expired is a context that leaves no time.
+// expired returns a context that is already done.
 func expired() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

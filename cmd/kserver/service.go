@@ -19,7 +19,7 @@ import (
 // installedRoot is where the installed service is looked for. Tests change it.
 var installedRoot = "/"
 
-// machine is the broker that a command looks at.
+// machine is the local broker that a command examines.
 type machine struct {
 	config  *configFlags
 	environ []string
@@ -27,9 +27,9 @@ type machine struct {
 	service *installed.Service
 }
 
-// orInstalled chooses the settings for a command that looks at the broker of this machine. They are those
-// of the installed service if the caller gives none, or only the service's file; a line on stderr says so.
-// With an error, the result has the caller's settings.
+// orInstalled chooses the settings for a command that examines the local broker. If the caller gives
+// no settings, or only the service's own file, it uses those of the installed service and says so on
+// stderr. On error the result has the caller's settings.
 func (f *configFlags) orInstalled(environ []string, stderr io.Writer) (machine, error) {
 	own := machine{config: f, environ: environ}
 	fileless := *f
@@ -59,10 +59,10 @@ func findInstalled(environ []string) (machine, error) {
 	}
 	flags := pflag.NewFlagSet("service", pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
-	flags.ParseErrorsAllowlist.UnknownFlags = true // those of the log
+	flags.ParseErrorsAllowlist.UnknownFlags = true // such as the logging flags
 	m := machine{config: addConfigFlags(flags), service: service}
 	m.config.addKeys(nil)
-	// The caller's variables for clients still say how to connect.
+	// The caller's client variables, such as KSERVER_PASSWORD, still apply.
 	m.environ = slices.Concat(service.Environ, slices.DeleteFunc(slices.Clone(environ), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
 		return !cli.IsVariable(name)
@@ -81,7 +81,8 @@ func findInstalled(environ []string) (machine, error) {
 	return m, file.Close()
 }
 
-// read makes the configuration. For the service it first changes to its working directory, where relative paths begin.
+// read builds the configuration. For the service it first changes to the service's working directory,
+// so that relative paths resolve the same way.
 func (m machine) read() (*configs.Broker, error) {
 	if m.service != nil {
 		if err := os.Chdir(cmp.Or(m.service.WorkingDir, "/")); err != nil {

@@ -38,7 +38,7 @@ func TestServiceManager(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, stderr)
 	}
 	heard("READY=1\nSTATUS=serving PLAINTEXT://127.0.0.1:1234")
-	heard("STOPPING=1\nSTATUS=answering the requests in flight\nEXTEND_TIMEOUT_USEC=150000000")
+	heard("STOPPING=1\nSTATUS=completing the requests in flight\nEXTEND_TIMEOUT_USEC=150000000")
 
 	withNode(t, &fakeNode{startErr: errors.New("no")}, nil)
 	if code, _, _ := execute(t, nil); code != exitFailed {

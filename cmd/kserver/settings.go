@@ -27,7 +27,7 @@ type configFlags struct {
 	root      string             // images.Input.Root
 }
 
-// addConfigFlags adds those that are no configuration keys.
+// addConfigFlags adds the flags that are not configuration keys.
 func addConfigFlags(flags *pflag.FlagSet) *configFlags {
 	f := &configFlags{flags: flags, values: make(map[string]*string)}
 	flags.StringVar(&f.file, "config", "", "properties `file` to read, such as Kafka's server.properties")
@@ -35,7 +35,7 @@ func addConfigFlags(flags *pflag.FlagSet) *configFlags {
 	return f
 }
 
-// addKeys makes every configuration key a flag. --help shows those of common.
+// addKeys adds a flag for every configuration key. --help shows only those in common.
 func (f *configFlags) addKeys(common []string) {
 	add := func(d *configs.Def, usage string) {
 		f.values[d.Name] = f.flags.String(d.Name, "", usage)
@@ -73,10 +73,11 @@ func (f *configFlags) keys() []configs.Setting {
 	return settings
 }
 
-// flagVariables set the flags that are no configuration keys, by flag.
+// flagVariables maps the flags that are not configuration keys to their environment variables.
 var flagVariables = map[string]string{"config": "KSERVER_CONFIG", "log-level": "KSERVER_LOG_LEVEL", "log-format": "KSERVER_LOG_FORMAT"}
 
-// flagsFromEnvironment gives flags that the command line leaves out the values of their variables.
+// flagsFromEnvironment sets the flags that are missing on the command line from their environment
+// variables.
 func flagsFromEnvironment(flags *pflag.FlagSet, environ []string) error {
 	for _, variable := range environ {
 		name, value, _ := strings.Cut(variable, "=")
@@ -92,7 +93,7 @@ func flagsFromEnvironment(flags *pflag.FlagSet, environ []string) error {
 	return nil
 }
 
-// read makes the configuration out of every layer.
+// read builds the configuration from all layers.
 func (f *configFlags) read(environ []string) (*configs.Broker, error) {
 	settings, notices, err := f.gather(environ)
 	if err != nil {
@@ -106,8 +107,8 @@ func (f *configFlags) read(environ []string) (*configs.Broker, error) {
 	return b, nil
 }
 
-// gather reads every layer. notices tell of environment variables that are not used. If only the environment or a variable in a
-// value is at fault, the settings come with the error, as they were written.
+// gather reads all layers. notices name unused environment variables. If the error is only in the
+// environment or in a variable within a value, the unexpanded settings are returned with it.
 func (f *configFlags) gather(environ []string) (settings []configs.Setting, notices []string, err error) {
 	in := images.Input{Environ: settingsOf(environ), Root: f.root}
 	if f.file != "" {
@@ -139,7 +140,7 @@ func (f *configFlags) gather(environ []string) (settings []configs.Setting, noti
 	return expanded, append(notices, more...), nil
 }
 
-// settingsOf leaves out the environment variables that stand for flags, and those of the commands.
+// settingsOf removes the environment variables of flags and of the client commands.
 func settingsOf(environ []string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")

@@ -8,7 +8,8 @@ import (
 	"kserver/security/providers"
 )
 
-// expand puts the values of variables into settings, such as ${env:NAME}. Notices tell of those that no provider is for.
+// expand resolves variables such as ${env:NAME} in settings. notices name the variables without a
+// provider.
 func expand(settings []configs.Setting, environ []string) (out []configs.Setting, notices []string, err error) {
 	find := func(key string) (found configs.Setting) {
 		for _, s := range settings {
@@ -33,7 +34,7 @@ func expand(settings []configs.Setting, environ []string) (out []configs.Setting
 			errs = append(errs, fmt.Errorf("%s: %s: %w", s.Where, s.Key, err))
 		}
 		if unknown != "" {
-			notices = append(notices, fmt.Sprintf("%s: %s has a variable of %q, which config.providers does not name, and it stays as it is", s.Where, s.Key, unknown))
+			notices = append(notices, fmt.Sprintf("%s: %s has a variable of provider %q, which is not in config.providers; the variable is not expanded", s.Where, s.Key, unknown))
 		}
 		if value != s.Value {
 			s.Value, s.Written = value, s.Value

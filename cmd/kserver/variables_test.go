@@ -25,7 +25,7 @@ func TestVariables(t *testing.T) {
 		{providers + "broker.rack=${file:" + secrets + ":rack}\nnum.io.threads=${env:THREADS}", exitOK, "\nbroker.rack=${file:" + secrets + ":rack}\n"},
 		{providers + "num.io.threads=${env:SECRET}", exitUsage, "server.properties:3: num.io.threads=${env:SECRET}: is not a valid value for this key"},
 		{providers + "broker.rack=${env:MISSING}", exitUsage, "server.properties:3: broker.rack: ${env:MISSING}: the environment has no such variable"},
-		{"broker.rack=${env:THREADS}", exitOK, `broker.rack has a variable of "env", which config.providers does not name`},
+		{"broker.rack=${env:THREADS}", exitOK, `broker.rack has a variable of provider "env", which is not in config.providers`},
 		{"config.providers=vault", exitUsage, "server.properties:1: config.providers.vault.class is"},
 	} {
 		code, stdout, stderr := execute(t, []string{"THREADS=3", "SECRET=hush"}, "--config", file(c.text), "--print-config")

@@ -1,24 +1,24 @@
-// Package lag computes how far groups are behind the end of the partitions they read: in records, and in seconds.
+// Package lag computes consumer lag, in records and in seconds.
 //
-// Lag in records is the end of a partition less the committed offset. The end is the high watermark, as in Kafka's own
-// tools: records of a transaction that is still open count. A share group has no single offset; its coordinator counts
-// its lag.
+// Lag in records is the end offset minus the committed offset. The end offset is the high watermark,
+// as in Kafka's tools, so records of open transactions count. A share group has no single offset;
+// its coordinator computes its lag.
 //
-// Lag in seconds is the age of the first record that the group has not consumed, and 0 when there is none. That record
-// stays the same until the group commits again, so its time is looked up once and kept.
+// Lag in seconds is the age of the first record that the group has not consumed, or 0 if there is
+// none. That record stays the same until the group commits again, so its timestamp is cached.
 //
 // # Use
 //
-// A [Tracker] asks a [Source] and does the rest. Keep the Tracker: it remembers the times of records.
+// A [Tracker] computes lag from a [Source]. Reuse the Tracker, because it holds the cache.
 //
 //	tracker := lag.NewTracker(client.NewLagSource(cl), lag.Config{})        // once
-//	report, err := tracker.Read(ctx, []lag.Group{{Name: "billing"}})        // whenever somebody looks
-//	for _, l := range report.Groups["billing"] { ... l.Records, l.Behind }  // one for each partition
-//	sum := lag.Sum(report.Groups["billing"])                                // of the whole group
+//	report, err := tracker.Read(ctx, []lag.Group{{Name: "billing"}})        // one round
+//	for _, l := range report.Groups["billing"] { ... l.Records, l.Behind }  // per partition
+//	sum := lag.Sum(report.Groups["billing"])                                // for the whole group
 //
-// A round asks for at most [Config.MaxTimes] times, those that are missing longest first. What is not known is
-// [Unknown], and a later round fills it in. When a part of the cluster does not answer, Read returns both an error and
-// what the rest said.
+// A round looks up at most [Config.MaxTimes] timestamps, the longest missing first. The others are
+// [Unknown] until a later round. If part of the cluster does not respond, Read returns an error
+// together with the partial report.
 //
 // # Sources
 //

@@ -12,28 +12,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Cluster knows who leads partitions, and reaches them.
+// Cluster looks up partition leaders and sends requests to them.
 type Cluster interface {
 	// Topics returns the topics that exist, by name.
 	Topics(ctx context.Context, names []string) (map[string]Topic, error)
-	// Send sends a request to a broker and waits for its answer. It may be called by several goroutines at once.
+	// Send sends a request to a broker and waits for the response. It must be safe for concurrent use.
 	Send(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 }
 
-// Topic is what a request for its partitions needs.
+// Topic is the metadata needed to send requests for a topic's partitions.
 type Topic struct {
 	ID [16]byte
 	// Leaders are the brokers that lead the partitions, by partition. A partition without a leader is left out.
 	Leaders map[int32]int32
 }
 
-// Leaders asks the leaders of partitions. It implements two methods of Source.
+// Leaders implements Extents and Times of Source with requests to the partition leaders.
 type Leaders struct{ Cluster Cluster }
 
 // maxPartitions bounds the partitions in one ListOffsets.
 const maxPartitions = 10_000
 
-// byLeader puts items together that the same broker answers for.
+// byLeader groups items by the leader of their partition.
 func byLeader[T any](ctx context.Context, c Cluster, items []T, partition func(T) TopicPartition) (topics map[string]Topic, leaders map[int32][]T, err error) {
 	names := make(map[string]struct{})
 	for _, item := range items {
@@ -86,7 +86,7 @@ func (l Leaders) Extents(ctx context.Context, partitions []TopicPartition) (map[
 	return extents, errors.Join(errs...)
 }
 
-// Times that ListOffsets has for the ends of a partition.
+// The special timestamps of ListOffsets.
 const (
 	latest   = -1
 	earliest = -2
@@ -111,7 +111,7 @@ func listOffsets(partitions []TopicPartition, timestamp int64) *kmsg.ListOffsets
 	return req
 }
 
-// readOffsets puts the offsets of an answer into found, and returns the first error in it.
+// readOffsets stores the offsets of a response in found, and returns the first partition error.
 func readOffsets(resp *kmsg.ListOffsetsResponse, found map[TopicPartition]int64) (first error) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -128,7 +128,7 @@ func readOffsets(resp *kmsg.ListOffsetsResponse, found map[TopicPartition]int64)
 	return first
 }
 
-// send sends a request whose answer is an R.
+// send sends a request whose response has type R.
 func send[R kmsg.Response](ctx context.Context, c Cluster, broker int32, req kmsg.Request) (R, error) {
 	resp, err := c.Send(ctx, broker, req)
 	if err != nil {
@@ -137,7 +137,7 @@ func send[R kmsg.Response](ctx context.Context, c Cluster, broker int32, req kms
 	}
 	r, ok := resp.(R)
 	if !ok {
-		return r, fmt.Errorf("%s to broker %d: unexpected answer %T", kmsg.NameForKey(req.Key()), broker, resp)
+		return r, fmt.Errorf("%s to broker %d: unexpected response %T", kmsg.NameForKey(req.Key()), broker, resp)
 	}
 	return r, nil
 }

@@ -8,11 +8,11 @@ type Summary struct {
 	Records, MaxRecords int64
 	// Behind is the greatest known lag in time, or Unknown.
 	Behind time.Duration
-	// Partitions is how many there are, Unknown how many of them have no known lag in records.
+	// Partitions counts all partitions, and Unknown those whose lag in records is unknown.
 	Partitions, Unknown int
 }
 
-// Sum puts the lag of several partitions together.
+// Sum summarizes the lag of several partitions.
 func Sum(lags []Lag) Summary {
 	s := Summary{Behind: Unknown}
 	for i := range lags {
@@ -21,7 +21,7 @@ func Sum(lags []Lag) Summary {
 	return s
 }
 
-// Add adds a partition. A Summary that is made by Add alone begins with Behind: Unknown.
+// Add adds a partition. To build a Summary with Add alone, start with Behind set to Unknown.
 func (s *Summary) Add(l *Lag) {
 	s.Partitions++
 	s.Behind = max(s.Behind, l.Behind)

@@ -19,9 +19,10 @@ import (
 const (
 	// fetchPartitions bounds the partitions of one Fetch.
 	fetchPartitions = 200
-	// fetchBytes bounds its answer.
+	// fetchBytes limits the size of its response.
 	fetchBytes = 4 << 20
-	// minBatchBytes is asked of a partition first. A batch may be larger: each further try asks for more.
+	// minBatchBytes is the first fetch size for a partition. If the batch is larger, each retry
+	// multiplies the size by batchGrowth.
 	minBatchBytes = 4 << 10
 	batchGrowth   = 16
 	// maxFetches bounds the fetches from one broker in a round.
@@ -33,8 +34,8 @@ const (
 // search looks for the first record of a partition at or after an offset.
 type search struct {
 	asked Position
-	next  int64 // where to look now
-	bytes int32 // to ask for
+	next  int64 // the next fetch offset
+	bytes int32 // the next fetch size
 }
 
 // Times implements Source.
@@ -62,7 +63,7 @@ func (l Leaders) Times(ctx context.Context, positions []Position) (map[Position]
 	return found, errors.Join(errs...)
 }
 
-// timesOf fetches from one leader until all is found, or the bound of fetches is reached.
+// timesOf fetches from one leader until all timestamps are found, at most maxFetches times.
 func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]Topic, positions []Position) (map[Position]time.Time, error) {
 	found := make(map[Position]time.Time, len(positions))
 	open := make([]*search, len(positions))
@@ -93,7 +94,7 @@ func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]To
 				}
 				s := asked[key]
 				if s == nil {
-					continue // an answer to nothing that was asked
+					continue // a partition that was not requested
 				}
 				ms, done, err := s.read(p)
 				if err != nil && failed == nil {
@@ -109,7 +110,8 @@ func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]To
 				ended[s] = done || err != nil
 			}
 		}
-		// What is still open stays in front: the first partition of a fetch gets a whole batch, however large.
+		// Unfinished searches stay first, because the first partition of a fetch always gets a whole
+		// batch.
 		rest := open[:0]
 		for _, s := range open {
 			if !ended[s] {
@@ -121,7 +123,7 @@ func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]To
 	return found, failed
 }
 
-// fetched names a partition in the answer to a Fetch: by the topic's name, or from version 13 on by its id.
+// fetched identifies a partition in a Fetch response: by topic name, or from version 13 by topic ID.
 type fetched struct {
 	topic     string
 	id        [16]byte
@@ -165,7 +167,7 @@ func fetch(open []*search, topics map[string]Topic) (*kmsg.FetchRequest, map[fet
 // noRecord is the time when no record follows.
 const noRecord = math.MinInt64
 
-// read looks for the record in an answer. done says that the search is over: ms is the time of the record, or noRecord.
+// read looks for the record in a response. If done is true, ms is the record's timestamp or noRecord.
 func (s *search) read(p *kmsg.FetchResponseTopicPartition) (ms int64, done bool, err error) {
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		return 0, false, err
@@ -185,9 +187,9 @@ func (s *search) read(p *kmsg.FetchResponseTopicPartition) (ms int64, done bool,
 	return 0, false, nil
 }
 
-// FirstRecord looks in batches for the first record at or after offset and returns its time in ms since 1970, which is
-// recordbatch.NoTimestamp if its producer set none. When the batches hold no such record, Found reports false for ms, and
-// the search goes on at next. A batch that is cut off at the end is passed over.
+// FirstRecord returns the timestamp (Unix ms) of the first record in batches at or after offset, or
+// recordbatch.NoTimestamp if the producer set none. If there is no such record, Found(ms) is false,
+// and the search continues at next. A truncated last batch is ignored.
 func FirstRecord(batches []byte, offset int64) (ms, next int64, err error) {
 	for len(batches) > 0 {
 		var b recordbatch.Batch

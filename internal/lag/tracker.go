@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// Config says how a [Tracker] works. Its zero value has the defaults.
+// Config configures a [Tracker]. The zero value selects the defaults.
 type Config struct {
-	// MaxTimes bounds the times of records that one round looks up; 1000 by default.
+	// MaxTimes limits the record timestamps that one Read looks up; 1000 by default.
 	MaxTimes int
-	// Now tells the time; time.Now by default.
+	// Now returns the current time; time.Now by default.
 	Now func() time.Time
 }
 
@@ -24,8 +24,8 @@ const (
 	keepUnused = 10 * time.Minute
 )
 
-// Tracker computes the lag of groups and remembers the times of records between rounds. It may be used by several
-// goroutines at once.
+// Tracker computes the lag of groups. It caches record timestamps between calls of Read, which are
+// called rounds. It is safe for concurrent use.
 type Tracker struct {
 	source Source
 	cfg    Config
@@ -38,9 +38,9 @@ type Tracker struct {
 // recordTime is what is known of the first record that a group has not consumed. Tracker.mu guards it.
 type recordTime struct {
 	time  time.Time // zero: not known yet
-	since time.Time // of the round that first wanted it
-	used  time.Time // of the last round that wanted it
-	end   int64     // of the partition in that round
+	since time.Time // the first round that needed the timestamp
+	used  time.Time // the last round that needed it
+	end   int64     // the partition's end offset in that round
 }
 
 // NewTracker returns a Tracker that asks source.
@@ -54,12 +54,12 @@ func NewTracker(source Source, cfg Config) *Tracker {
 	return &Tracker{source: source, cfg: cfg, times: make(map[Position]*recordTime)}
 }
 
-// Lag is how far a group is behind in one partition.
+// Lag is a group's lag in one partition.
 type Lag struct {
 	TopicPartition
 	// Committed is the offset of the first record that the group has not consumed.
 	Committed int64
-	// Start and End are where the records of the partition lie, or Unknown.
+	// Start and End are the partition's offset range, or Unknown.
 	Start, End int64
 	// Records is how many offsets lie between Committed and End, or Unknown.
 	Records int64
@@ -71,11 +71,11 @@ type Lag struct {
 type Report struct {
 	// Groups holds the lag of each group that was found, by topic and partition.
 	Groups map[string][]Lag
-	// MissingTimes is how many times of records are still to be looked up, by later rounds.
+	// MissingTimes counts the record timestamps that later rounds still have to look up.
 	MissingTimes int
 }
 
-// Read computes the lag of groups. With an error, the report holds what could be found out nevertheless.
+// Read computes the lag of groups. On error the report holds the partial result.
 func (t *Tracker) Read(ctx context.Context, groups []Group) (Report, error) {
 	report := Report{Groups: make(map[string][]Lag, len(groups))}
 	commits, commitsErr := t.source.Commits(ctx, groups)
@@ -103,8 +103,8 @@ func (t *Tracker) Read(ctx context.Context, groups []Group) (Report, error) {
 		report.Groups[name] = list
 	}
 	now := t.cfg.Now()
-	answers, timesErr := t.source.Times(ctx, t.missing(now, report.Groups))
-	report.MissingTimes = t.fillIn(now, report.Groups, answers)
+	fetched, timesErr := t.source.Times(ctx, t.missing(now, report.Groups))
+	report.MissingTimes = t.fillIn(now, report.Groups, fetched)
 	return report, errors.Join(commitsErr, extentsErr, timesErr)
 }
 
@@ -123,16 +123,16 @@ func measure(p TopicPartition, c Commit, extents map[TopicPartition]Extent) Lag 
 	return l
 }
 
-// next is where the first record that l's group has not consumed is to be looked for. ok is false when there is none, or
-// when the partition did not answer.
+// next returns the position of the first record that the group has not consumed. ok is false if there
+// is none, or if the partition's offsets are unknown.
 func (l *Lag) next() (p Position, ok bool) {
 	// Records before the start are deleted.
 	p = Position{l.TopicPartition, max(l.Committed, l.Start)}
 	return p, l.Records > 0 && p.Offset < l.End
 }
 
-// missing returns the positions whose times this round looks up: those that are wanted longest, and of these the ones
-// with the greatest lag.
+// missing returns the positions whose timestamps this round looks up: the longest waiting first, and
+// among those the greatest lag first.
 func (t *Tracker) missing(now time.Time, groups map[string][]Lag) []Position {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -153,7 +153,8 @@ func (t *Tracker) missing(now time.Time, groups map[string][]Lag) []Position {
 			}
 			r := t.times[p]
 			if r == nil || l.End < r.end {
-				// A partition whose end went back was made anew or cut: another record may be there.
+				// If the end offset went back, the partition was recreated or truncated, and the cached
+				// timestamp is stale.
 				r = &recordTime{since: now}
 				t.times[p] = r
 			}
@@ -175,7 +176,7 @@ func (t *Tracker) missing(now time.Time, groups map[string][]Lag) []Position {
 	return positions
 }
 
-// removeUnused forgets times that no round wanted for a while. The caller holds t.mu.
+// removeUnused drops the timestamps that no round has needed for keepUnused. The caller holds t.mu.
 func (t *Tracker) removeUnused(now time.Time) {
 	if now.Sub(t.swept) < keepUnused/10 {
 		return
@@ -184,11 +185,12 @@ func (t *Tracker) removeUnused(now time.Time) {
 	maps.DeleteFunc(t.times, func(_ Position, r *recordTime) bool { return now.Sub(r.used) > keepUnused })
 }
 
-// fillIn keeps the answers and computes the lag in time. It returns how many times are not known.
-func (t *Tracker) fillIn(now time.Time, groups map[string][]Lag, answers map[Position]time.Time) (unknown int) {
+// fillIn caches the fetched timestamps and computes the lag in time. It returns the number of unknown
+// timestamps.
+func (t *Tracker) fillIn(now time.Time, groups map[string][]Lag, fetched map[Position]time.Time) (unknown int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for p, at := range answers {
+	for p, at := range fetched {
 		if r := t.times[p]; r != nil {
 			r.time = at
 		}
@@ -200,13 +202,13 @@ func (t *Tracker) fillIn(now time.Time, groups map[string][]Lag, answers map[Pos
 			if !ok {
 				continue
 			}
-			at, answered := answers[p]
+			at, answered := fetched[p]
 			if r := t.times[p]; !answered && r != nil {
 				at = r.time
 			}
 			switch {
 			case !at.IsZero():
-				l.Behind = max(now.Sub(at), 0) // clocks of producers may be ahead
+				l.Behind = max(now.Sub(at), 0) // a producer's clock may be ahead
 			case answered:
 				l.Behind = 0
 			default:

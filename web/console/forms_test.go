@@ -115,13 +115,13 @@ func TestFormsForGroupsAndRights(t *testing.T) {
 	shows(t, b.get(http.StatusOK, "/group/delete?group=g"), "offsets of t", "1 partition", "To confirm, type <code>g</code>")
 	b.change("/group/delete", url.Values{"group": {"g"}}, url.Values{"typed": {"g"}}, "offsets of t")
 
-	b.change("/rule/add", url.Values{"user": {"ann"}, "kind": {"topic"}, "resource": {"t"}, "operation": {"read", "write"}}, nil, "2 rules could be added", "<td>none</td><td>read, write, describe</td>")
+	b.change("/rule/add", url.Values{"user": {"ann"}, "kind": {"topic"}, "resource": {"t"}, "operation": {"read", "write"}}, nil, "2 ACLs could be added", "<td>none</td><td>read, write, describe</td>")
 	rules := b.get(http.StatusOK, "/rules")
 	remove := regexp.MustCompile(`href="(/rule/remove[^"]*)"`).FindStringSubmatch(rules)
 	if remove == nil {
 		t.Fatal(rules)
 	}
-	shows(t, b.get(http.StatusOK, html.UnescapeString(remove[1])), "1 rule could be removed", "--user=ann --topic=t read")
+	shows(t, b.get(http.StatusOK, html.UnescapeString(remove[1])), "1 ACL could be removed", "--user=ann --topic=t read")
 }
 
 // Errors appear next to their field, and nothing changes without a valid confirmation.

@@ -55,7 +55,7 @@ func TestMessages(t *testing.T) {
 	shows(t, b.get(http.StatusOK, "/messages?topic=orders&order=old&from=2023-11-14+23:00"), "2 messages; there are no newer ones yet.")
 	shows(t, b.get(http.StatusOK, "/messages?topic=orders&from=yesterday"), "yesterday&#34; is not a time", `value="yesterday"`)
 	shows(t, b.get(http.StatusOK, "/messages?topic=orders&partition=7"), "has no partition 7, only 0 to 0")
-	shows(t, b.get(http.StatusOK, "/messages?topic=orders&at=!"), "begin the search again")
+	shows(t, b.get(http.StatusOK, "/messages?topic=orders&at=!"), "start the search again")
 	b.get(http.StatusNotFound, "/messages?topic=nothing")
 
 	last := b.get(http.StatusOK, "/messages?topic=orders&order=old")

@@ -109,9 +109,9 @@ func TestLogicalTypes(t *testing.T) {
 
 func TestWrongSchemas(t *testing.T) {
 	for schema, want := range map[string]string{
-		"":                            "no JSON",
-		"7":                           "no type",
-		"{}":                          "no attribute type",
+		"":                            "not JSON",
+		"7":                           "not a type",
+		"{}":                          `lacks the attribute "type"`,
 		`"nope"`:                      "not defined",
 		`{"type":"array"}`:            "no items",
 		`{"type":"record"}`:           "no name",
@@ -127,13 +127,13 @@ func TestWrongSchemas(t *testing.T) {
 // TestBounds: a few bytes cannot ask for much.
 func TestBounds(t *testing.T) {
 	for _, c := range []struct{ schema, in, want string }{
-		{`{"type":"array","items":"null"}`, "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01", "too much text"},
-		{`{"type":"array","items":"null"}`, "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x00", "too much text"},
-		{`{"type":"array","items":{"type":"record","name":"r","fields":[]}}`, "\xfe\xff\xff\xff\x0f", "too much text"},
+		{`{"type":"array","items":"null"}`, "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01", "text is too long"},
+		{`{"type":"array","items":"null"}`, "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x00", "text is too long"},
+		{`{"type":"array","items":{"type":"record","name":"r","fields":[]}}`, "\xfe\xff\xff\xff\x0f", "text is too long"},
 		{`{"type":"record","name":"r","fields":[{"name":"a","type":"r"},{"name":"b","type":"r"}]}`, "", "deep"},
 		{`"bytes"`, "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01", "too early"},
 		{`"bytes"`, "\x01", "too early"},
-		{`["null"]`, "\x02", "choice 1 of 1"},
+		{`["null"]`, "\x02", "index 1 is out of range for 1"},
 	} {
 		s, err := Parse(c.schema)
 		if err != nil {

@@ -15,19 +15,20 @@ import (
 )
 
 const (
-	// mostScale and mostDecimal bound decimals, in digits behind the point and in bytes. Others are shown as bytes.
-	mostScale   = 1000
-	mostDecimal = 1000
+	// maxScale and maxDecimal limit decimals, in digits after the point and in bytes. Larger ones are
+	// shown as bytes.
+	maxScale   = 1000
+	maxDecimal = 1000
 )
 
 var (
-	errEnd     = errors.New("it ends too early")
-	errTooMuch = errors.New("it becomes too much text")
-	errDepth   = fmt.Errorf("its values are nested more than %d deep", mostDepth)
+	errEnd     = errors.New("the data ends too early")
+	errTooMuch = errors.New("the decoded text is too long")
+	errDepth   = fmt.Errorf("values are nested more than %d deep", maxDepth)
 )
 
-// JSON decodes one value at the beginning of b, and returns it as JSON without white space, together with the bytes behind it. It
-// fails if the text becomes longer than about most bytes.
+// JSON decodes the value at the start of b. It returns compact JSON and the remaining bytes. It fails
+// if the text exceeds about most bytes.
 func (s *Schema) JSON(b []byte, most int) (text, rest []byte, err error) {
 	d := decoder{in: b, most: most}
 	if err := d.value(s.root, 0); err != nil {
@@ -36,7 +37,8 @@ func (s *Schema) JSON(b []byte, most int) (text, rest []byte, err error) {
 	return d.out, d.in, nil
 }
 
-// decoder writes JSON while it reads. Every value makes at least one byte of text, so the bound of the text bounds the work too.
+// decoder writes JSON while it reads. Every value produces at least one byte of text, so the limit on
+// the text also limits the work.
 type decoder struct {
 	in, out []byte
 	most    int
@@ -46,7 +48,7 @@ func (d *decoder) value(n *node, depth int) error {
 	if len(d.out) > d.most {
 		return errTooMuch
 	}
-	if depth > mostDepth {
+	if depth > maxDepth {
 		return errDepth
 	}
 	switch n.kind {
@@ -140,13 +142,13 @@ func (d *decoder) elements(n *node, depth int) error {
 			d.out = append(d.out, brackets[1])
 			return nil
 		}
-		if count < 0 { // the size of the block follows, for those who skip it
+		if count < 0 { // the block's size follows, for readers that skip it
 			if _, err := d.long(); err != nil {
 				return err
 			}
 			count = -count
 		}
-		for ; count != 0; count-- { // a count that has no positive form ends by the text
+		for ; count != 0; count-- { // if the count cannot be negated, the text limit ends the loop
 			if !first {
 				d.out = append(d.out, ',')
 			}
@@ -186,7 +188,7 @@ func (d *decoder) long() (int64, error) {
 	return v, nil
 }
 
-// bytes reads bytes behind their count.
+// bytes reads length-prefixed bytes.
 func (d *decoder) bytes() ([]byte, error) {
 	n, err := d.long()
 	if err != nil {
@@ -195,11 +197,11 @@ func (d *decoder) bytes() ([]byte, error) {
 	return d.take(n)
 }
 
-// index reads which of several choices follows.
+// index reads the index of a union branch or enum symbol.
 func (d *decoder) index(choices int) (int64, error) {
 	i, err := d.long()
 	if err == nil && (i < 0 || i >= int64(choices)) {
-		err = fmt.Errorf("it names choice %d of %d", i, choices)
+		err = fmt.Errorf("index %d is out of range for %d choices", i, choices)
 	}
 	return i, err
 }
@@ -218,7 +220,7 @@ func (d *decoder) text(text string) {
 	d.out = append(d.out, strings.TrimSuffix(quoted.String(), "\n")...)
 }
 
-// plain reports whether JSON has a text as it is.
+// plain reports whether text needs no escaping in JSON.
 func plain(text string) bool {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
@@ -239,10 +241,10 @@ func (d *decoder) float(f float64, bits int) {
 	}
 }
 
-// content writes bytes: as what they mean, as text if they are text, else in hexadecimal.
+// content writes bytes: by their logical type, else as text if they are text, else in hexadecimal.
 func (d *decoder) content(b []byte, n *node) {
 	switch {
-	case n.logical == "decimal" && len(b) <= mostDecimal:
+	case n.logical == "decimal" && len(b) <= maxDecimal:
 		d.out = append(d.out, decimal(b, n.scale)...)
 	case n.logical == "uuid":
 		d.text(fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]))
@@ -258,7 +260,7 @@ func (d *decoder) content(b []byte, n *node) {
 
 func control(r rune) bool { return r < ' ' && r != '\n' && r != '\r' && r != '\t' || r == 0x7f }
 
-// decimal writes a number in two's complement with its point scale digits from the right.
+// decimal formats a two's complement number with scale digits after the point.
 func decimal(b []byte, scale int) string {
 	n := new(big.Int).SetBytes(b)
 	if len(b) > 0 && b[0] >= 0x80 {
@@ -278,7 +280,7 @@ func decimal(b []byte, scale int) string {
 	return text
 }
 
-// number writes a number, or the date or time that it stands for.
+// number writes a number, or the date or time that it encodes.
 func (d *decoder) number(v int64, logical string) {
 	var at time.Time
 	layout := time.RFC3339Nano

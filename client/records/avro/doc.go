@@ -1,6 +1,7 @@
-// Package avro turns what Avro has written into JSON, for people who look at it.
+// Package avro decodes Avro data into JSON for display.
 //
-// It goes from bytes to text without values in between, because whoever writes a record decides how many there are: a byte may
-// stand for a record, and a few bytes for an array of any length. So Schema.JSON needs no more memory than the text it may make.
-// Fields keep their order, and numbers all their digits. Libraries for programs that want values have neither.
+// It converts bytes directly to text, without intermediate values, because the producer controls how
+// many values there are: a few bytes can encode an array of any length. So Schema.JSON needs no more
+// memory than its text limit. Fields keep their order, and numbers keep all their digits. General Avro
+// libraries guarantee neither.
 package avro

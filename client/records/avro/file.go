@@ -14,10 +14,11 @@ import (
 // Magic begins every object container file.
 const Magic = "Obj\x01"
 
-var errFile = errors.New("it is damaged")
+var errFile = errors.New("the file is corrupt")
 
-// File decodes an object container file, which has its schema with it. It calls each with every object as JSON until it returns
-// false. most bounds the text of an object, and what a block decompresses to.
+// File decodes an object container file, which includes its schema. It calls each with every object as
+// JSON, until each returns false. most limits the text of an object and the decompressed size of a
+// block.
 func File(b []byte, most int, each func(text []byte) bool) error {
 	d := decoder{in: bytes.TrimPrefix(b, []byte(Magic))}
 	meta, err := d.meta()
@@ -26,7 +27,7 @@ func File(b []byte, most int, each func(text []byte) bool) error {
 	}
 	schema, err := Parse(string(meta["avro.schema"]))
 	if err != nil {
-		return fmt.Errorf("its schema: %w", err)
+		return fmt.Errorf("schema: %w", err)
 	}
 	mark, err := d.take(16)
 	for err == nil && len(d.in) > 0 {
@@ -111,7 +112,7 @@ func decompress(codec string, block []byte, most int) ([]byte, error) {
 		defer r.Close()
 		from = r
 	default:
-		return nil, fmt.Errorf("its compression %.20q is not known here", codec)
+		return nil, fmt.Errorf("unsupported compression %.20q", codec)
 	}
 	out, err := io.ReadAll(io.LimitReader(from, int64(most)+1))
 	if err == nil && len(out) > most {

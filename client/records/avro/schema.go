@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// mostDepth bounds how deep schemas and values may be nested.
-const mostDepth = 200
+// maxDepth bounds how deep schemas and values may be nested.
+const maxDepth = 200
 
-// Schema decodes what was written with it. It may be used by several goroutines.
+// Schema decodes data that was written with it. It is safe for concurrent use.
 type Schema struct{ root *node }
 
 // node is a type within a schema.
@@ -34,13 +34,13 @@ type field struct {
 	node *node
 }
 
-// Parse reads a schema. references are the schemas whose types it uses, each behind those whose types it uses itself.
+// Parse parses a schema. references are the schemas whose types it uses, in dependency order.
 func Parse(schema string, references ...string) (*Schema, error) {
 	p := parser{named: make(map[string]*node)}
 	var root *node
 	for _, text := range append(references[:len(references):len(references)], schema) {
 		if !json.Valid([]byte(text)) {
-			return nil, errors.New("it is no JSON")
+			return nil, errors.New("it is not JSON")
 		}
 		var err error
 		if root, err = p.parse(json.RawMessage(text), "", 0); err != nil {
@@ -59,8 +59,8 @@ var primitives = map[string]*node{
 
 // parse reads a type. Names without a namespace belong to the one given.
 func (p *parser) parse(text json.RawMessage, namespace string, depth int) (*node, error) {
-	if depth > mostDepth {
-		return nil, fmt.Errorf("its types are nested more than %d deep", mostDepth)
+	if depth > maxDepth {
+		return nil, fmt.Errorf("types are nested more than %d deep", maxDepth)
 	}
 	switch text[0] {
 	case '"':
@@ -90,7 +90,7 @@ func (p *parser) parse(text json.RawMessage, namespace string, depth int) (*node
 		}
 		return p.object(o, namespace, depth)
 	}
-	return nil, fmt.Errorf("%.40s is no type", text)
+	return nil, fmt.Errorf("%.40s is not a type", text)
 }
 
 // find returns the type with a name.
@@ -114,7 +114,8 @@ func fullName(name, namespace string) string {
 	return namespace + "." + name
 }
 
-// object is a type written as a JSON object. Its attributes are looked at by their exact names; there may be any others.
+// object is a type written as a JSON object. Attribute names are case-sensitive, and unknown ones are
+// ignored.
 type object map[string]json.RawMessage
 
 func (o object) text(name string) (text string) {
@@ -133,7 +134,7 @@ func (o object) number(name string) (n int) {
 
 func (p *parser) object(o object, namespace string, depth int) (*node, error) {
 	if o["type"] == nil {
-		return nil, errors.New("a type has no attribute type")
+		return nil, errors.New("a type lacks the attribute \"type\"")
 	}
 	kind := o.text("type")
 	switch kind {
@@ -159,7 +160,7 @@ func (p *parser) object(o object, namespace string, depth int) (*node, error) {
 	return n, nil
 }
 
-// define reads a type that has a name. It may use itself.
+// define parses a named type, which may be recursive.
 func (p *parser) define(o object, kind, namespace string, depth int) (*node, error) {
 	name := o.text("name")
 	if name == "" {
@@ -203,11 +204,12 @@ func (p *parser) define(o object, kind, namespace string, depth int) (*node, err
 	return n, nil
 }
 
-// setLogical makes a type a logical one, if it is of the right kind. Others are ignored, as Avro wants it.
+// setLogical sets the logical type if it fits the underlying type. Otherwise it is ignored, as the
+// specification requires.
 func (n *node) setLogical(logical string, o object) {
 	switch logical + " " + n.kind {
 	case "decimal bytes", "decimal fixed":
-		if n.scale = max(o.number("scale"), 0); n.scale > mostScale {
+		if n.scale = max(o.number("scale"), 0); n.scale > maxScale {
 			return
 		}
 	case "duration fixed":
@@ -226,7 +228,8 @@ func (n *node) setLogical(logical string, o object) {
 	n.logical = logical
 }
 
-// Fingerprint is the CRC-64-AVRO of the schema's canonical form, little-endian, as single objects have it.
+// Fingerprint returns the CRC-64-AVRO of the schema's canonical form, little-endian, as in the single
+// object encoding.
 func (s *Schema) Fingerprint() (fingerprint [8]byte) {
 	const empty = 0xc15d213aa4d7a795
 	// Package crc64 inverts the sum before and after.

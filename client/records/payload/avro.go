@@ -8,12 +8,12 @@ import (
 	"kserver/client/records/avro"
 )
 
-// avroText decodes a payload into JSON for people.
+// avroText decodes a payload into indented JSON.
 func (s *Schema) avroText(payload []byte) (string, error) {
 	if s.AvroErr != nil {
 		return "", fmt.Errorf("the schema is not valid: %w", s.AvroErr)
 	}
-	compact, rest, err := s.Avro.JSON(payload, mostText)
+	compact, rest, err := s.Avro.JSON(payload, maxText)
 	if err != nil {
 		return "", err
 	}
@@ -22,12 +22,12 @@ func (s *Schema) avroText(payload []byte) (string, error) {
 	}
 	text, ok := indentJSON(compact)
 	if !ok {
-		panic(fmt.Sprintf("payload: no JSON: %.200s", compact))
+		panic(fmt.Sprintf("payload: invalid JSON: %.200s", compact))
 	}
 	return text, nil
 }
 
-// singleObject shows Avro's encoding of one object, which names its schema by a fingerprint.
+// singleObject decodes Avro's single object encoding, which identifies its schema by a fingerprint.
 func singleObject(b []byte, schemas Schemas) (Shown, bool) {
 	if len(b) < 10 || !bytes.HasPrefix(b, []byte{0xc3, 1}) || schemas == nil {
 		return Shown{}, false
@@ -39,21 +39,21 @@ func singleObject(b []byte, schemas Schemas) (Shown, bool) {
 	}
 	text, err := schema.avroText(b[10:])
 	if err != nil {
-		return Shown{Problem: fmt.Sprintf("It names the schema %s, but cannot be read with it: %s.", schema, err)}, true
+		return Shown{Problem: fmt.Sprintf("It refers to the schema %s, but cannot be decoded with it: %s.", schema, err)}, true
 	}
 	return Shown{Format: "Avro", Schema: schema.String(), Text: text}, true
 }
 
-// container shows an Avro file, which brings its schema along.
+// container decodes an Avro container file, which includes its schema.
 func container(b []byte, _ Schemas) (Shown, bool) {
 	if !bytes.HasPrefix(b, []byte(avro.Magic)) {
 		return Shown{}, false
 	}
 	s := Shown{Format: "Avro file"}
 	var out strings.Builder
-	err := avro.File(b, mostText, func(compact []byte) bool {
+	err := avro.File(b, maxText, func(compact []byte) bool {
 		text, _ := indentJSON(compact)
-		if s.Cut = out.Len()+len(text) > mostText; s.Cut {
+		if s.Cut = out.Len()+len(text) > maxText; s.Cut {
 			return false
 		}
 		out.WriteString(text + "\n")

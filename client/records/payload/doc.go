@@ -1,6 +1,7 @@
-// Package payload says what the bytes of a key or value mean, for people who look at them.
+// Package payload decodes the bytes of a key or value for display.
 //
-// Nothing in a record says how it was written, so Show looks at the bytes: a schema of a registry that they name, Avro with a
-// schema of its own, JSON, text, a number. What is none of it is shown as bytes. Whoever can write records decides what is read
-// here. So every decoder has bounds, and what it refuses is shown as bytes too, with the reason.
+// A record does not say how it was encoded, so Show detects the format: a schema registry's wire
+// format, Avro with its own schema, JSON, text, or a number. Anything else is shown as bytes. The
+// input comes from any producer, so every decoder has limits. Input that a decoder rejects is also
+// shown as bytes, with the reason.
 package payload

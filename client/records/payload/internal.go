@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Record shows the key and the value of a record of a topic. Kafka's own topics have formats of their own.
+// Record decodes the key and the value of a record. It knows the formats of Kafka's internal topics.
 func Record(topic string, key, value Input, schemas Schemas) (k, v Shown) {
 	if k, v, ok := coordinated(topic, key.Bytes, value.Bytes); ok && value.Size <= len(value.Bytes) {
 		return k, v
@@ -19,7 +19,7 @@ func Record(topic string, key, value Input, schemas Schemas) (k, v Shown) {
 	return Show(key, schemas), Show(value, schemas)
 }
 
-// coordinated shows what group and transaction coordinators write down.
+// coordinated decodes the records of the group and transaction coordinators.
 func coordinated(topic string, key, value []byte) (k, v Shown, ok bool) {
 	if len(key) < 2 {
 		return k, v, false
@@ -43,7 +43,7 @@ func coordinated(topic string, key, value []byte) (k, v Shown, ok bool) {
 	return k, described(what, value, readValue), true
 }
 
-// described shows b as JSON of what read makes of it.
+// described decodes b with read, and shows the result as JSON.
 func described(what string, b []byte, read func([]byte) (any, error)) Shown {
 	text, err := safely(func() (string, error) {
 		v, err := read(b)

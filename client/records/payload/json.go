@@ -5,11 +5,12 @@ import (
 	"encoding/json"
 )
 
-// mostDepth is how deep JSON may be nested to get a line for each field.
-const mostDepth = 64
+// maxDepth is the deepest nesting of JSON that is indented.
+const maxDepth = 64
 
-// indentJSON gives each field of JSON a line of its own. It changes white space only: numbers keep their digits, and fields their
-// order, even if there are two of a name. It returns false for what is no JSON; JSON that would become too long stays as it is.
+// indentJSON puts each field on its own line. It changes only white space: numbers keep their digits,
+// and fields keep their order, even duplicates. It returns false for invalid JSON. JSON that would
+// become too long is returned unchanged.
 func indentJSON(b []byte) (string, bool) {
 	if !json.Valid(b) {
 		return "", false
@@ -24,7 +25,7 @@ func indentJSON(b []byte) (string, bool) {
 	return out.String(), true
 }
 
-// fitsIndented reports whether valid JSON stays below mostText with its lines indented.
+// fitsIndented reports whether valid JSON stays below maxText with its lines indented.
 func fitsIndented(b []byte) bool {
 	size, depth, quoted := len(b), 0, false
 	for i := 0; i < len(b); i++ {
@@ -43,7 +44,7 @@ func fitsIndented(b []byte) bool {
 		case c == ',':
 			size += 2 * depth
 		}
-		if depth > mostDepth || size > mostText {
+		if depth > maxDepth || size > maxText {
 			return false
 		}
 	}

@@ -11,38 +11,38 @@ import (
 	"unicode/utf8"
 )
 
-// Shown is what bytes mean.
+// Shown is a decoded key or value.
 type Shown struct {
-	// Format names it, such as JSON or Avro.
+	// Format is the detected format, such as JSON or Avro.
 	Format string
-	// Text is for people: JSON with a line for each field, text as it is, or a dump of the bytes.
+	// Text is the display form: indented JSON, plain text, or a hex dump.
 	Text string
 	// Schema names the schema that was used, "" if none.
 	Schema string
-	// Problem says why the bytes could not be shown as what they seem to be.
+	// Problem explains why the bytes could not be decoded in their apparent format.
 	Problem string
-	// Cut says that Text is only the beginning.
+	// Cut reports that Text is truncated.
 	Cut bool
 }
 
 // Input is a key or a value.
 type Input struct {
 	Bytes []byte // nil for null
-	// Size is the whole size, if Bytes is only the beginning; else 0.
+	// Size is the full size if Bytes is truncated, else 0.
 	Size int
-	// Key says that it is a key. Numbers are common there.
+	// Key is set for keys, which are often numbers.
 	Key bool
 }
 
 const (
-	// mostBytes bounds what is decoded. It is more than a broker takes without being told to.
-	mostBytes = 2 << 20
-	// mostText bounds the text of a decoded value, mostDump the bytes of a dump.
-	mostText = 4 << 20
-	mostDump = 4 << 10
+	// maxBytes limits the input that is decoded. It exceeds a broker's default message.max.bytes.
+	maxBytes = 2 << 20
+	// maxText bounds the text of a decoded value, maxDump the bytes of a dump.
+	maxText = 4 << 20
+	maxDump = 4 << 10
 )
 
-// Show says what bytes mean. schemas may be nil.
+// Show detects the format of in and decodes it. schemas may be nil.
 func Show(in Input, schemas Schemas) Shown {
 	b := in.Bytes
 	switch {
@@ -54,8 +54,8 @@ func Show(in Input, schemas Schemas) Shown {
 		s := plain(trimRune(b))
 		s.Cut = true
 		return s
-	case len(b) > mostBytes:
-		s := plain(trimRune(b[:mostBytes]))
+	case len(b) > maxBytes:
+		s := plain(trimRune(b[:maxBytes]))
 		s.Cut = true
 		return s
 	}
@@ -107,7 +107,7 @@ func isText(b []byte) bool {
 	return true
 }
 
-// trimRune drops a character at the end that is cut in the middle.
+// trimRune drops an incomplete UTF-8 character at the end.
 func trimRune(b []byte) []byte {
 	for i := 1; i <= min(utf8.UTFMax-1, len(b)); i++ {
 		if last := b[len(b)-i:]; utf8.RuneStart(last[0]) {
@@ -133,12 +133,13 @@ func number(b []byte) (Shown, bool) {
 
 // dump shows bytes in hexadecimal and as text, side by side.
 func dump(b []byte) Shown {
-	s := Shown{Format: formatBytes, Cut: len(b) > mostDump}
-	s.Text = hex.Dump(b[:min(len(b), mostDump)])
+	s := Shown{Format: formatBytes, Cut: len(b) > maxDump}
+	s.Text = hex.Dump(b[:min(len(b), maxDump)])
 	return s
 }
 
-// safely calls a decoder. A panic of a library becomes an error: the record is to blame, and the process has other work.
+// safely calls a decoder and converts a panic into an error, so that a malformed record cannot crash
+// the process.
 func safely(decode func() (string, error)) (text string, err error) {
 	defer func() {
 		if fault := recover(); fault != nil {

@@ -88,7 +88,7 @@ func TestShow(t *testing.T) {
 		{"control characters", "a\x1b[31m", "bytes", "00000000  61 1b 5b 33 31 6d                                 |a.[31m|\n", ""},
 		{"avro", named(1, order), "Avro", orderText, ""},
 		{"avro by fingerprint", "\xc3\x01" + string(fingerprint[:]) + order, "Avro", orderText, ""},
-		{"avro cut", named(1, order[:9]), "bytes", "", "cannot be read with it"},
+		{"avro cut", named(1, order[:9]), "bytes", "", "cannot be decoded with it"},
 		{"avro and more", named(1, order+"x"), "bytes", "", "1 bytes are left over"},
 		{"unknown schema", named(9, "x"), "bytes", "", "schema 9"},
 		{"json schema", named(2, `{"a":1}`), "JSON", "{\n  \"a\": 1\n}", ""},

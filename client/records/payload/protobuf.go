@@ -10,18 +10,19 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-var errProtobuf = errors.New("it is no Protobuf")
+var errProtobuf = errors.New("it is not Protobuf")
 
-// protobufText shows a Protobuf message behind Confluent's header by the numbers of its fields, in the manner of
-// protoc --decode_raw. Names stand in the schema only.
+// protobufText decodes a Protobuf message after Confluent's header. It shows field numbers, like
+// protoc --decode_raw, because only the schema has the names.
 func protobufText(b []byte) (string, error) {
-	// The header goes on with the place of the message's type in the schema: a count and so many numbers, or 0 for the first.
+	// The header continues with the index of the message type in the schema: a count and that many
+	// numbers, or 0 for the first type.
 	count, n := protowire.ConsumeVarint(b)
 	if n < 0 {
 		return "", errProtobuf
 	}
 	b = b[n:]
-	for range min(protowire.DecodeZigZag(count), mostDepth) {
+	for range min(protowire.DecodeZigZag(count), maxDepth) {
 		if _, n = protowire.ConsumeVarint(b); n < 0 {
 			return "", errProtobuf
 		}
@@ -34,12 +35,12 @@ func protobufText(b []byte) (string, error) {
 	return out.String(), nil
 }
 
-// appendMessage writes the fields of a message, each on a line. It returns false for what is no message.
+// appendMessage writes the fields of a message, one per line. It returns false if b is not a message.
 func appendMessage(out *strings.Builder, b []byte, depth int) bool {
 	indent := strings.Repeat("  ", depth)
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)
-		if n < 0 || out.Len() > mostText {
+		if n < 0 || out.Len() > maxText {
 			return false
 		}
 		b = b[n:]
@@ -65,7 +66,7 @@ func appendMessage(out *strings.Builder, b []byte, depth int) bool {
 			if v, n = protowire.ConsumeBytes(b); n >= 0 {
 				appendField(out, v, indent, depth)
 			}
-		default: // groups, which nobody writes any more
+		default: // groups, which are deprecated
 			return false
 		}
 		if n < 0 {
@@ -76,7 +77,8 @@ func appendMessage(out *strings.Builder, b []byte, depth int) bool {
 	return true
 }
 
-// appendField writes a field that is text, a message or bytes: the schema alone knows which.
+// appendField writes a length-delimited field as text, a message or bytes. Without the schema it has
+// to guess which.
 func appendField(out *strings.Builder, v []byte, indent string, depth int) {
 	var inner strings.Builder
 	switch {

@@ -8,7 +8,7 @@ import (
 	"kserver/client/records/avro"
 )
 
-// Schemas finds the schemas of a registry. Both return nil if there is none.
+// Schemas looks up a registry's schemas. Both methods return nil for an unknown schema.
 type Schemas interface {
 	ByID(id int32) (*Schema, error)
 	// ByFingerprint finds an Avro schema by the CRC-64-AVRO of its canonical form, little-endian.
@@ -28,7 +28,7 @@ type Schema struct {
 	Subject string
 	Version int
 	Kind    string
-	// Avro decodes records of the kind AVRO; a schema that is wrong has an error instead.
+	// Avro decodes records of the kind AVRO. An invalid schema has AvroErr instead.
 	Avro    *avro.Schema
 	AvroErr error
 }
@@ -37,10 +37,10 @@ func (s *Schema) String() string {
 	return fmt.Sprintf("%s, version %d (id %d)", s.Subject, s.Version, s.ID)
 }
 
-// registryHeader is zero and the number of the schema, in the format that Confluent's serializers write.
+// registryHeader is the size of Confluent's header: a zero byte and the schema ID.
 const registryHeader = 5
 
-// registered shows a payload that names a schema of a registry.
+// registered decodes a payload in a schema registry's wire format.
 func registered(b []byte, schemas Schemas) (Shown, bool) {
 	if schemas == nil || len(b) <= registryHeader || b[0] != 0 {
 		return Shown{}, false
@@ -54,7 +54,7 @@ func registered(b []byte, schemas Schemas) (Shown, bool) {
 		return Shown{Problem: fmt.Sprintf("The schemas of the cluster could not be read: %s.", err)}, true
 	}
 	if schema == nil {
-		return Shown{Problem: fmt.Sprintf("It may have been written with schema %d, which the cluster's topic of schemas does not have.", id)}, true
+		return Shown{Problem: fmt.Sprintf("It may have been written with schema %d, which is not in the cluster's schemas topic.", id)}, true
 	}
 	s := Shown{Schema: schema.String()}
 	payload := b[registryHeader:]
@@ -66,16 +66,16 @@ func registered(b []byte, schemas Schemas) (Shown, bool) {
 		var ok bool
 		s.Format = "JSON"
 		if s.Text, ok = indentJSON(payload); !ok || !isText(payload) {
-			err = errors.New("it is no JSON")
+			err = errors.New("it is not JSON")
 		}
 	case KindProtobuf:
 		s.Format = "Protobuf"
 		s.Text, err = protobufText(payload)
 	default:
-		err = fmt.Errorf("schemas of the kind %s are not known here", schema.Kind)
+		err = fmt.Errorf("schemas of type %s are not supported", schema.Kind)
 	}
 	if err != nil {
-		return Shown{Problem: fmt.Sprintf("It names the schema %s, but cannot be read with it: %s.", schema, err)}, true
+		return Shown{Problem: fmt.Sprintf("It refers to the schema %s, but cannot be decoded with it: %s.", schema, err)}, true
 	}
 	return s, true
 }

@@ -49,7 +49,7 @@ func TestPartBounds(t *testing.T) {
 		_, err := w.Write(bytes.Repeat([]byte("x"), maxPart+1))
 		return err
 	}}
-	if g := gather(t.Context(), long, newSecrets(Config{})); len(g.text) > maxPart+100 || !strings.HasSuffix(g.text, "not complete: cut after 8 MiB\n") {
+	if g := gather(t.Context(), long, newSecrets(Config{})); len(g.text) > maxPart+100 || !strings.HasSuffix(g.text, "not complete: truncated after 8 MiB\n") {
 		t.Errorf("%v, %d bytes", g.err, len(g.text))
 	}
 }

@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// clusterTime bounds all questions to the broker.
+	// clusterTime limits all requests to the broker together.
 	clusterTime = 5 * time.Second
-	// maxTrouble bounds how many partitions of each problem are listed.
-	maxTrouble = 200
+	// maxListed limits the partitions that are listed for each problem.
+	maxListed = 200
 )
 
-// writeCluster asks the broker of this machine, and no other, what it knows of its cluster.
+// writeCluster writes the cluster's state as the local broker sees it. It contacts no other broker.
 func writeCluster(ctx context.Context, w io.Writer, b *configs.Broker, client string, environ []string) error {
 	ctx, cancel := context.WithTimeout(ctx, clusterTime)
 	defer cancel()
@@ -41,7 +41,7 @@ func writeCluster(ctx context.Context, w io.Writer, b *configs.Broker, client st
 	}
 	defer c.Close()
 	broker := c.SeedBrokers()[0]
-	fmt.Fprintf(w, "asked at %s\n", address)
+	fmt.Fprintf(w, "connected to %s\n", address)
 	for _, question := range []func(context.Context, io.Writer, *kgo.Broker) error{writeMetadata, writeFeatures, writeQuorum} {
 		if err := question(ctx, w, broker); err != nil {
 			return fmt.Errorf("%s: %w", address, err)
@@ -50,7 +50,8 @@ func writeCluster(ctx context.Context, w io.Writer, b *configs.Broker, client st
 	return nil
 }
 
-// connection finds the listener that takes the client of a file, or else one without a login.
+// connection finds the listener that matches the client properties in file. Without a file it finds a
+// listener without authentication.
 func connection(b *configs.Broker, file string, environ []string) (address string, opts []kgo.Opt, err error) {
 	dialer := &net.Dialer{}
 	var client *clientconfig.Connection
@@ -84,21 +85,21 @@ func connection(b *configs.Broker, file string, environ []string) (address strin
 	case address != "":
 		return address, opts, nil
 	case len(b.Network.Listeners) == 0:
-		return "", nil, errors.New("this node is a controller only: ask on a broker")
+		return "", nil, errors.New("this node is a dedicated controller: run this on a broker")
 	case client != nil:
 		return "", nil, fmt.Errorf("no listener has a port and the security.protocol of %s", file)
 	}
-	return "", nil, errors.New("no listener has a port and takes clients without a login: name a client's properties file with --command-config")
+	return "", nil, errors.New("no listener has a fixed port and accepts clients without authentication: give a client properties file with --command-config")
 }
 
-// ask sends a request to the broker and returns its answer.
+// ask sends a request to the broker and returns the response.
 func ask[R kmsg.Response](ctx context.Context, broker *kgo.Broker, request kmsg.Request) (R, error) {
-	answer, err := broker.Request(ctx, request)
+	response, err := broker.Request(ctx, request)
 	if err != nil {
 		var none R
 		return none, err
 	}
-	return answer.(R), nil
+	return response.(R), nil
 }
 
 func writeMetadata(ctx context.Context, w io.Writer, broker *kgo.Broker) error {
@@ -120,7 +121,7 @@ func writeMetadata(ctx context.Context, w io.Writer, broker *kgo.Broker) error {
 		}
 		fmt.Fprintf(w, "  %d  %s:%d%s\n", b.NodeID, b.Host, b.Port, rack)
 	}
-	var offline, behind []string
+	var offline, underReplicated []string
 	partitions := 0
 	for _, topic := range m.Topics {
 		name := "?"
@@ -137,22 +138,22 @@ func writeMetadata(ctx context.Context, w io.Writer, broker *kgo.Broker) error {
 			case p.Leader < 0:
 				offline = append(offline, line)
 			case len(p.ISR) < len(p.Replicas):
-				behind = append(behind, line)
+				underReplicated = append(underReplicated, line)
 			}
 		}
 	}
 	fmt.Fprintf(w, "\ntopics: %d, partitions: %d\n", len(m.Topics), partitions)
-	writeSome(w, "partitions that are offline", offline)
-	writeSome(w, "partitions that are not fully replicated", behind)
+	writeSome(w, "offline partitions", offline)
+	writeSome(w, "under-replicated partitions", underReplicated)
 	return nil
 }
 
 func writeSome(w io.Writer, title string, lines []string) {
 	fmt.Fprintf(w, "%s: %d\n", title, len(lines))
-	for _, line := range lines[:min(len(lines), maxTrouble)] {
+	for _, line := range lines[:min(len(lines), maxListed)] {
 		fmt.Fprintln(w, line)
 	}
-	if rest := len(lines) - maxTrouble; rest > 0 {
+	if rest := len(lines) - maxListed; rest > 0 {
 		fmt.Fprintf(w, "  and %d more\n", rest)
 	}
 }

@@ -13,11 +13,11 @@ import (
 
 const hidden = "[hidden]"
 
-// parse makes a configuration out of the settings. Where some are wrong it does without them, so that the other parts
-// still find the broker; problems names them. The broker is nil if that does not help.
+// parse builds a configuration from the settings. It skips invalid settings and lists them in
+// problems, so that the other parts can still find the broker. b is nil if no configuration results.
 func parse(cfg Config) (b *configs.Broker, problems configs.Problems) {
 	if cfg.SettingsErr != nil && len(cfg.Settings) == 0 {
-		return nil, nil // the defaults would be those of another broker
+		return nil, nil // the defaults would point to a different broker
 	}
 	b, err := configs.ParseBroker(cfg.Settings...)
 	if err == nil {
@@ -33,8 +33,8 @@ func parse(cfg Config) (b *configs.Broker, problems configs.Problems) {
 	return b, problems
 }
 
-// writeConfiguration writes the settings in effect. Names of unknown keys are left out, too: a line of a private key that is not
-// joined to the one before looks like a key.
+// writeConfiguration writes the effective settings. It omits even the names of unknown keys: a line of
+// a private key without a continuation backslash before it parses as a key.
 func writeConfiguration(w io.Writer, b *configs.Broker, problems configs.Problems) error {
 	for _, p := range problems {
 		text := p.String()
@@ -44,7 +44,7 @@ func writeConfiguration(w io.Writer, b *configs.Broker, problems configs.Problem
 		fmt.Fprintf(w, "# PROBLEM, the broker does not start: %s\n", strings.ReplaceAll(text, "\n", " "))
 	}
 	if b == nil {
-		return errors.New("no configuration can be made of these settings")
+		return errors.New("these settings do not form a valid configuration")
 	}
 	for _, notice := range b.Notices {
 		fmt.Fprintf(w, "# %s\n", strings.ReplaceAll(notice, "\n", " "))
@@ -64,7 +64,7 @@ func writeConfiguration(w io.Writer, b *configs.Broker, problems configs.Problem
 	return nil
 }
 
-// known reports whether a key may stand in a broker's configuration.
+// known reports whether a key is valid in a broker's configuration.
 func known(key string) bool {
 	_, ok := definition(key)
 	return ok
@@ -77,8 +77,8 @@ func definition(key string) (*configs.Def, bool) {
 	return nil, false
 }
 
-// mayBeSecret reports whether the value of a key stays out of the archive. Providers of variables have parameters that only they
-// know.
+// mayBeSecret reports whether a key's value must be kept out of the archive. That includes the
+// parameters of config providers, whose meaning is unknown here.
 func mayBeSecret(d *configs.Def) bool {
 	return d.Sensitive() || strings.HasPrefix(d.Name, "config.providers.") && strings.Contains(d.Name, ".param.")
 }

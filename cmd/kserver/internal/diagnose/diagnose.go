@@ -1,9 +1,9 @@
-// Package diagnose gathers what a report about a broker of this machine needs, without secrets, and writes it to one
-// archive. It changes nothing else, and needs no running broker.
+// Package diagnose collects the data for a bug report about the local broker into one archive, without
+// secrets. It changes nothing else, and works without a running broker.
 //
-// Each part of the archive is a text file. A part that fails has the reason in its place, and the next one follows. Secrets are kept
-// out twice: a part leaves out what may be one, and the text of every part then passes a filter that knows the secrets of the
-// configuration (see secrets).
+// Each part of the archive is a text file. If a part fails, its file has the reason, and the other
+// parts still run. Secrets are removed twice: each part omits what may be secret, and its text then
+// passes a filter that knows the configuration's secrets (see secrets).
 package diagnose
 
 import (
@@ -33,17 +33,17 @@ const (
 	folder = "kserver-diagnosis"
 )
 
-// Config says what to look at.
+// Config holds the inputs of a diagnosis.
 type Config struct {
 	Version string
-	// Settings are all that were given. Their secrets are kept out of the archive.
+	// Settings are all given settings. Their secrets are kept out of the archive.
 	Settings []configs.Setting
-	// SettingsErr is why some of them could not be read, nil if all could.
+	// SettingsErr is the error from reading the settings, if any.
 	SettingsErr error
 	Environ     []string
-	// Log is the file that the broker writes its log to; "" asks systemd's journal.
+	// Log is the broker's log file; "" means systemd's journal.
 	Log string
-	// Client is a properties file that says how clients connect; "" connects without a login.
+	// Client is a client properties file; "" connects without authentication.
 	Client string
 }
 
@@ -53,17 +53,17 @@ type part struct {
 	write       func(ctx context.Context, w io.Writer) error
 }
 
-// gathered is a part with its text. err is why it is not complete.
+// gathered is a part with its text. err is set if the text is incomplete.
 type gathered struct {
 	part
 	text string
 	err  error
 }
 
-// Write gathers everything, writes it to the archive at path and prints on stdout what is in there. A file that exists is replaced
-// only with force, else the error is fs.ErrExist.
+// Write collects all parts, writes the archive to path, and lists its contents on stdout. It replaces
+// an existing file only with force, and otherwise returns fs.ErrExist.
 func Write(ctx context.Context, stdout io.Writer, path string, force bool, cfg Config) error {
-	if err := free(path, force); err != nil {
+	if err := checkTarget(path, force); err != nil {
 		return err
 	}
 	broker, problems := parse(cfg)
@@ -79,7 +79,7 @@ func Write(ctx context.Context, stdout io.Writer, path string, force bool, cfg C
 		return err
 	}
 	out := &strings.Builder{}
-	fmt.Fprintf(out, "%s holds, without secrets:\n", path)
+	fmt.Fprintf(out, "%s contains, without secrets:\n", path)
 	for _, p := range parts {
 		fmt.Fprintf(out, "  %-18s %s\n", p.name, p.about)
 		if p.err != nil {
@@ -87,7 +87,7 @@ func Write(ctx context.Context, stdout io.Writer, path string, force bool, cfg C
 			fmt.Fprintf(out, "  %-18s not complete: %s\n", "", reason)
 		}
 	}
-	out.WriteString("It names hosts, topics and directories. Look through it before you pass it on.\n")
+	out.WriteString("It contains names of hosts, topics and directories. Review it before you share it.\n")
 	_, err := io.WriteString(stdout, out.String())
 	return err
 }
@@ -97,12 +97,12 @@ func (cfg Config) parts(broker *configs.Broker, problems configs.Problems, hide 
 	needs := func(write func(context.Context, io.Writer, *configs.Broker) error) func(context.Context, io.Writer) error {
 		return func(ctx context.Context, w io.Writer) error {
 			if broker == nil {
-				return errors.New("this needs a configuration that can be read; see configuration.txt")
+				return errors.New("this part needs a valid configuration; see configuration.txt")
 			}
 			return write(ctx, w, broker)
 		}
 	}
-	answer := func(path string) func(context.Context, io.Writer) error {
+	response := func(path string) func(context.Context, io.Writer) error {
 		return needs(func(ctx context.Context, w io.Writer, b *configs.Broker) error {
 			text, err := probe.Get(ctx, b, path, maxPart)
 			_, werr := w.Write(text)
@@ -115,16 +115,17 @@ func (cfg Config) parts(broker *configs.Broker, problems configs.Problems, hide 
 			return errors.Join(cfg.SettingsErr, writeConfiguration(w, broker, problems))
 		}},
 		{"log-dirs.txt", "disks, and the names and sizes of files in log.dirs", needs(writeDirs)},
-		{"ready.txt", "whether the broker is ready", answer(metrics.ReadyPath + "?verbose")},
-		{"metrics.txt", "the metrics of the broker", answer(metrics.Path)},
-		{"cluster.txt", "brokers, controller, features and partitions in trouble", needs(func(ctx context.Context, w io.Writer, b *configs.Broker) error {
+		{"ready.txt", "whether the broker is ready", response(metrics.ReadyPath + "?verbose")},
+		{"metrics.txt", "the metrics of the broker", response(metrics.Path)},
+		{"cluster.txt", "brokers, controller, features and unhealthy partitions", needs(func(ctx context.Context, w io.Writer, b *configs.Broker) error {
 			return writeCluster(ctx, w, b, cfg.Client, cfg.Environ)
 		})},
 		{"log.txt", fmt.Sprintf("the last %d lines of the log", logLines), func(ctx context.Context, w io.Writer) error { return writeLog(ctx, w, cfg.Log, hide) }},
 	}
 }
 
-// gather runs a part for at most partTime. What hangs, such as a lost network disk, is left behind.
+// gather runs a part for at most partTime. A part that hangs, for example on a lost network disk, is
+// abandoned.
 func gather(ctx context.Context, p part, hide *secrets) gathered {
 	ctx, cancel := context.WithTimeout(ctx, partTime)
 	defer cancel()
@@ -143,7 +144,7 @@ func gather(ctx context.Context, p part, hide *secrets) gathered {
 	g.text = hide.text(g.text)
 	if len(g.text) > maxPart {
 		g.text = strings.ToValidUTF8(g.text[:maxPart], "") + "\n"
-		g.err = errors.Join(g.err, fmt.Errorf("cut after %d MiB", maxPart>>20))
+		g.err = errors.Join(g.err, fmt.Errorf("truncated after %d MiB", maxPart>>20))
 	}
 	if g.err != nil {
 		g.text += fmt.Sprintf("\nnot complete: %s\n", hide.text(g.err.Error()))
@@ -151,15 +152,15 @@ func gather(ctx context.Context, p part, hide *secrets) gathered {
 	return g
 }
 
-// free reports why the archive cannot be written to path.
-func free(path string, force bool) error {
+// checkTarget returns an error if the archive may not be written to path.
+func checkTarget(path string, force bool) error {
 	switch info, err := os.Lstat(path); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s is no file: name another with -f", path)
+		return fmt.Errorf("%s is not a regular file: name another with -f", path)
 	case !force:
 		return fmt.Errorf("%s: %w: name another with -f, or replace it with --force", path, fs.ErrExist)
 	}
@@ -168,7 +169,7 @@ func free(path string, force bool) error {
 
 // save writes the archive, which only this user may read.
 func save(path string, force bool, parts []gathered) error {
-	if err := free(path, force); err != nil {
+	if err := checkTarget(path, force); err != nil {
 		return err
 	}
 	if force {

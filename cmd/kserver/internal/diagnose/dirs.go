@@ -18,9 +18,9 @@ import (
 	"kserver/cluster/configs"
 )
 
-// Bounds of what is listed of a log directory.
+// Limits for the listing of a log directory.
 const (
-	maxEntries    = 20000 // partitions and files whose size is asked for
+	maxEntries    = 20000 // partitions and files whose size is read
 	maxPartitions = 20    // partitions whose files are listed: the largest
 	maxFiles      = 50    // files of one directory
 )
@@ -72,7 +72,7 @@ func writeDir(ctx context.Context, w io.Writer, dir string) error {
 		p := folderSize{name: entry.Name()}
 		inside, cut, err := list(filepath.Join(whole, p.name), left)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // deleted just now
+			continue // deleted concurrently
 		}
 		if err != nil {
 			fmt.Fprintln(w, err)
@@ -89,7 +89,7 @@ func writeDir(ctx context.Context, w io.Writer, dir string) error {
 	}
 	fmt.Fprintf(w, "holds  %d directories with %s\n", len(partitions), humanize.IBytes(uint64(total)))
 	if more {
-		fmt.Fprintf(w, "There is more: only %d files were looked at.\n", maxEntries)
+		fmt.Fprintf(w, "The list is incomplete: only %d files were examined.\n", maxEntries)
 	}
 	writeFiles(w, ".", files)
 	slices.SortFunc(partitions, func(a, b folderSize) int {
@@ -104,14 +104,14 @@ func writeDir(ctx context.Context, w io.Writer, dir string) error {
 	return nil
 }
 
-// folderSize is a directory of a partition with its files.
+// folderSize is a partition directory with its files.
 type folderSize struct {
 	name  string
 	size  int64
 	files []fs.DirEntry
 }
 
-// list reads a directory. more says that it has more than most entries.
+// list reads up to most entries of a directory. more reports that there are further entries.
 func list(dir string, most int) (entries []fs.DirEntry, more bool, err error) {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -134,7 +134,7 @@ func writeFiles(w io.Writer, dir string, files []fs.DirEntry) {
 	}
 }
 
-// size is that of a file in bytes, 0 when it has just been deleted.
+// size returns a file's size in bytes, 0 if the file was just deleted.
 func size(file fs.DirEntry) int64 {
 	info, err := file.Info()
 	if err != nil {
@@ -143,7 +143,8 @@ func size(file fs.DirEntry) int64 {
 	return info.Size()
 }
 
-// mountOf describes the mount that a path lies on: its place, type and flags. What else it was mounted with may hold a login.
+// mountOf describes the mount of a path: mount point, type and flags. It omits other mount options,
+// which may contain credentials.
 func mountOf(path string) string {
 	text, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 const (
 	logLines = 2000
-	// logBytes bounds what is read of the end of a log.
+	// logBytes limits how much of the end of a log is read.
 	logBytes = 4 << 20
 )
 
@@ -34,7 +34,8 @@ func writeLog(ctx context.Context, w io.Writer, file string, hide *secrets) erro
 	return err
 }
 
-// readEnd returns the last whole lines of a file. The rest of a line could be a value without its name.
+// readEnd returns the last complete lines of a file. A partial line could be a secret value without
+// its name.
 func readEnd(file string) ([]byte, error) {
 	if file == "" {
 		return nil, nil
@@ -49,7 +50,7 @@ func readEnd(file string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no file", file)
+		return nil, fmt.Errorf("%s is not a regular file", file)
 	}
 	start := max(0, info.Size()-logBytes)
 	text, err := io.ReadAll(io.NewSectionReader(f, start, logBytes))
@@ -67,21 +68,22 @@ func readJournal(ctx context.Context) ([]byte, error) {
 		err = fmt.Errorf("%w: %s", err, bytes.TrimSpace(failed.Stderr))
 	}
 	if err == nil && len(text) == 0 {
-		err = errors.New("the journal has no line of the service kserver")
+		err = errors.New("the journal has no entries for the kserver service")
 	}
 	if err != nil {
-		err = fmt.Errorf("%w; name the file that has the log with --log", err)
+		err = fmt.Errorf("%w; give the log file with --log", err)
 	}
 	return text, err
 }
 
 var (
-	// namedSecret is the name of a secret with all that follows, and with the value where the message has it before the name.
+	// namedSecret matches the name of a secret and the rest of the line, and a value that precedes the
+	// name.
 	namedSecret = regexp.MustCompile(`(?i)(?:\bvalue\b.*?)?([\w.-]*` + secretName + `[\w.-]*).+`)
 	keyLine     = regexp.MustCompile(`\A[A-Za-z0-9+/=]+\z`)
 )
 
-// withoutSecrets cuts the values of passwords, tokens and JAAS settings out of lines of a log, and private keys.
+// withoutSecrets removes passwords, tokens, JAAS settings and private keys from log lines.
 func withoutSecrets(lines []string, hide *secrets) []string {
 	out := make([]string, 0, len(lines))
 	inKey := false
@@ -92,7 +94,7 @@ func withoutSecrets(lines []string, hide *secrets) []string {
 			inKey = end < begin
 			line = line[:strings.Index(line, "-----BEGIN ")] + hidden
 		case end >= 0:
-			if !inKey { // it began before the first line
+			if !inKey { // the key began before the first line
 				for i := len(out) - 1; i >= 0 && endsAsKey(out[i]); i-- {
 					out[i] = hidden
 				}
@@ -106,7 +108,7 @@ func withoutSecrets(lines []string, hide *secrets) []string {
 	return out
 }
 
-// endsAsKey reports whether the last word of a line may be one of a key in PEM.
+// endsAsKey reports whether the last word of a line could be part of a PEM key.
 func endsAsKey(line string) bool {
 	fields := strings.Fields(line)
 	return len(fields) > 0 && keyLine.MatchString(fields[len(fields)-1])

@@ -10,46 +10,51 @@ import (
 	"kserver/cluster/configs"
 )
 
-// secrets keeps the secrets of a configuration and of the environment out of texts, such as errors and logs.
+// secrets removes the secrets of the configuration and the environment from texts such as errors and
+// logs.
 type secrets struct{ replacer *strings.Replacer }
 
 const (
-	// leastSecret is the length from which a secret is looked for in every text. Shorter ones are in too many words.
-	leastSecret = 4
-	// leastPiece is the length from which a part of a secret, such as a line of a private key, is one of its own.
-	leastPiece = 16
+	// minSecretLength is the minimum length of a secret that is searched for in all text. Shorter ones
+	// occur in too many words.
+	minSecretLength = 4
+	// minPieceLength is the minimum length at which part of a secret, such as a line of a private key,
+	// counts as a secret itself.
+	minPieceLength = 16
 )
 
-// secretName is in the names of settings, variables and options whose value nobody else may see.
+// secretName matches the names of settings, variables and options that have secret values.
 const secretName = `(?:pas+w|passphrase|pwd|secret|token|jaas|loginmodule|credential|bearer|authorization["']?\s*[:=]|api[._-]?key|access[._-]?key|private[._ -]?key|keystore\.key)`
 
 var (
 	secretVariable = regexp.MustCompile(`(?i)` + secretName + `|_key$`)
-	// jaasOption is an option of a login module that holds a password; PLAIN has those of its users in user_NAME.
+	// jaasOption matches a login module's option that holds a password. PLAIN has its users' passwords
+	// in user_NAME.
 	jaasOption = regexp.MustCompile(`(?i)(?:\w*(?:pass|secret|token)\w*|user_\S+?)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s;"']+))`)
 	urlUser    = regexp.MustCompile(`://[^\s"']*@`)
 	urlQuery   = regexp.MustCompile(`(://[^\s"'?,]*\?)[^\s"',]+`)
-	// oneVariable is a value that only names where the secret is.
+	// oneVariable matches a value that only refers to a secret stored elsewhere.
 	oneVariable = regexp.MustCompile(`\A\$\{[^{}]*\}\z`)
 	plainKey    = regexp.MustCompile(`\A[a-z][a-z0-9._-]*\z`)
 )
 
-// newSecrets collects the values of passwords, of unknown keys and of variables whose name says that they are secret.
+// newSecrets collects the values of passwords, of unknown keys, and of variables whose names suggest a
+// secret.
 func newSecrets(cfg Config) *secrets {
 	var all []string
 	add := func(text string) {
-		if _, err := strconv.Atoi(text); len(text) < leastSecret || err == nil && len(text) < 6 || slices.Contains([]string{"true", "false", "null", "kserver", "kafka"}, text) {
-			return // public words: to hide them everywhere would tell the secret
+		if _, err := strconv.Atoi(text); len(text) < minSecretLength || err == nil && len(text) < 6 || slices.Contains([]string{"true", "false", "null", "kserver", "kafka"}, text) {
+			return // hiding a well-known word everywhere would reveal the secret
 		}
 		all = append(all, text)
 		if quoted := strconv.Quote(text); quoted[1:len(quoted)-1] != text {
-			all = append(all, quoted[1:len(quoted)-1]) // as logs have it
+			all = append(all, quoted[1:len(quoted)-1]) // escaped, as in logs
 		}
 	}
 	addValue := func(text string) {
 		add(strings.TrimSpace(text))
 		for _, piece := range strings.Fields(text) {
-			if len(piece) >= leastPiece {
+			if len(piece) >= minPieceLength {
 				add(piece)
 			}
 		}
@@ -82,7 +87,8 @@ func newSecrets(cfg Config) *secrets {
 	return &secrets{strings.NewReplacer(pairs...)}
 }
 
-// ofPlainSetting reports whether a variable sets a key that holds no secret, such as the time that tokens live.
+// ofPlainSetting reports whether a variable sets a key that is not secret, such as the lifetime of
+// tokens.
 func ofPlainSetting(name string) bool {
 	settings, _ := configs.ParseEnvironment([]string{name + "="})
 	if len(settings) == 0 {

@@ -13,14 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// systemFiles are read whole. They hold numbers only.
+// systemFiles are copied in full. They contain only numbers.
 var systemFiles = []string{
 	"/proc/loadavg", "/proc/uptime", "/proc/pressure/cpu", "/proc/pressure/memory", "/proc/pressure/io", "/proc/sys/fs/file-max", "/proc/sys/fs/aio-max-nr",
 	"/proc/sys/vm/max_map_count", "/proc/sys/vm/swappiness", "/proc/sys/vm/dirty_ratio", "/proc/sys/vm/dirty_background_ratio", "/proc/sys/vm/overcommit_memory",
 	"/proc/sys/kernel/io_uring_disabled", "/proc/sys/net/core/somaxconn", "/sys/kernel/mm/transparent_hugepage/enabled",
 }
 
-// groupFiles are the limits of a control group, of both versions.
+// groupFiles are the files with the limits of a cgroup, version 1 and 2.
 var groupFiles = []string{
 	"memory.max", "memory.high", "memory.current", "memory.swap.max", "memory.events", "cpu.max", "cpu.weight", "cpu.stat", "cpuset.cpus.effective", "io.max", "pids.max",
 	"memory/memory.limit_in_bytes", "cpu/cpu.cfs_quota_us", "cpu/cpu.cfs_period_us", "pids/pids.max",
@@ -29,7 +29,7 @@ var groupFiles = []string{
 // maxProcesses bounds how many brokers of this machine are described.
 const maxProcesses = 5
 
-// writeSystem describes the machine, and the limits of the brokers that run on it and of this process.
+// writeSystem describes the machine, and the limits of this process and of the running brokers.
 func writeSystem(w io.Writer, version string) error {
 	var name unix.Utsname
 	if err := unix.Uname(&name); err != nil {
@@ -63,7 +63,8 @@ func writeSystem(w io.Writer, version string) error {
 	return nil
 }
 
-// writeProcess writes the limits of a process and of its control groups. Its command line and environment may hold secrets.
+// writeProcess writes the limits of a process and its cgroups. It omits the command line and the
+// environment, which may contain secrets.
 func writeProcess(w io.Writer, dir string) {
 	writeFields(w, dir+"/status", "State:", "Threads:", "VmRSS:", "VmSwap:", "Cpus_allowed_list:", "Seccomp:")
 	writeNumbers(w, dir+"/limits")
@@ -104,7 +105,7 @@ func writeFields(w io.Writer, file string, names ...string) {
 	}
 }
 
-// writeNumbers writes a small file of the kernel, if this kernel has it.
+// writeNumbers copies a small kernel file, if it exists.
 func writeNumbers(w io.Writer, file string) {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// rejoin checks that a controller of a grown cluster would find the others after the loss of its disk.
+// rejoin checks that a controller in a multi-node quorum would find the others after losing its disk.
 func rejoin(b *configs.Broker) []Finding {
 	if !b.Roles.Controller || len(b.Quorum.Voters) > 1 || len(b.Quorum.Others) > 0 {
 		return nil
@@ -26,7 +26,7 @@ func rejoin(b *configs.Broker) []Finding {
 		}
 		slices.Sort(servers)
 		return []Finding{{
-			Warning, "controllers", "the settings name no other controller: after the loss of its disk this node would start a second cluster",
+			Warning, "controllers", "the settings list no other controller: this node would start a second cluster if it lost its disk",
 			"set controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
 		}}
 	}

@@ -15,7 +15,7 @@ import (
 	"kserver/engine"
 )
 
-// logDir looks at one directory of log.dirs, or at where it would be made.
+// logDir checks one directory of log.dirs, or the place where it would be created.
 func logDir(b *configs.Broker, dir string) []Finding {
 	path, err := filepath.Abs(dir)
 	if err != nil {
@@ -25,16 +25,16 @@ func logDir(b *configs.Broker, dir string) []Finding {
 	at := path
 	info, err := os.Stat(at)
 	for errors.Is(err, os.ErrNotExist) && at != "/" {
-		state, at = "will be made", filepath.Dir(at)
+		state, at = "will be created", filepath.Dir(at)
 		info, err = os.Stat(at)
 	}
 	switch {
 	case err != nil:
-		return []Finding{{Problem, check, err.Error(), "repair the disk, or take the directory out of log.dirs"}}
+		return []Finding{{Problem, check, err.Error(), "repair the disk, or remove the directory from log.dirs"}}
 	case !info.IsDir():
-		return []Finding{{Problem, check, at + " is no directory", "choose another one in log.dirs"}}
+		return []Finding{{Problem, check, at + " is not a directory", "choose another one in log.dirs"}}
 	case unix.Access(at, unix.W_OK|unix.X_OK) != nil:
-		return []Finding{{Problem, check, "this user may not write to " + at, "run this as the user of the broker, or give that user the right to"}}
+		return []Finding{{Problem, check, "this user may not write to " + at, "run this as the broker's user, or give that user write permission"}}
 	}
 	return []Finding{ok(check, state), space(b, path, at), fileSystem(path, at)}
 }
@@ -52,9 +52,9 @@ func judgeSpace(path string, free, total, reserve int64) Finding {
 	f := ok("free space", fmt.Sprintf("%s: %s of %s", path, humanize.IBytes(uint64(free)), humanize.IBytes(uint64(total))))
 	switch {
 	case free < reserve:
-		f.Level, f.Advice = Problem, fmt.Sprintf("records are refused below %s, log.dir.reserve.bytes: make room, or let topics keep less", humanize.IBytes(uint64(reserve)))
+		f.Level, f.Advice = Problem, fmt.Sprintf("writes are rejected below %s (log.dir.reserve.bytes): free disk space, or lower the retention of topics", humanize.IBytes(uint64(reserve)))
 	case free < total/10:
-		f.Level, f.Advice = Warning, "make room soon, or let topics keep less"
+		f.Level, f.Advice = Warning, "free disk space soon, or lower the retention of topics"
 	}
 	return f
 }
@@ -76,7 +76,7 @@ type mount struct {
 	options     []string // of the mount and of the file system
 }
 
-// mountOf finds what a path lies on: the last mount at the longest path above it.
+// mountOf finds the mount that contains path: the last one with the longest matching mount point.
 func mountOf(table, path string) (found mount) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(table) {
@@ -99,15 +99,15 @@ func judgeFileSystem(path string, m mount) Finding {
 	unsafe := slices.ContainsFunc(m.options, func(o string) bool { return o == "nobarrier" || o == "barrier=0" })
 	switch {
 	case slices.Contains(m.options, "ro"):
-		f.Level, f.Advice = Problem, "it is read-only: look for errors of the disk in dmesg, and mount it again"
+		f.Level, f.Advice = Problem, "it is read-only: check dmesg for disk errors, and remount it"
 	case unsafe:
-		f.Level, f.Advice = Warning, "mount it without nobarrier: a power cut loses records that were acknowledged"
+		f.Level, f.Advice = Warning, "mount it without nobarrier: a power failure loses acknowledged records"
 	case m.kind == "tmpfs" || m.kind == "ramfs":
-		f.Level, f.Advice = Warning, "it lies in memory: a restart of the machine loses every record"
+		f.Level, f.Advice = Warning, "it is an in-memory file system: a reboot loses all records"
 	case m.kind == "overlay":
-		f.Level, f.Advice = Warning, "it lies in the container: removing that loses every record; mount a volume there"
+		f.Level, f.Advice = Warning, "it is the container's writable layer: removing the container loses all records; mount a volume there"
 	case !slices.Contains([]string{"ext4", "xfs", "btrfs", "zfs", "f2fs", "ext3"}, m.kind):
-		f.Level, f.Advice = Warning, "whether a sync reaches the disk is not known there: use ext4 or XFS on a local disk"
+		f.Level, f.Advice = Warning, "fsync may not reach the disk on this file system: use ext4 or XFS on a local disk"
 	}
 	return f
 }

@@ -1,5 +1,5 @@
-// Package doctor looks whether this machine suits a broker with a given configuration: what it lacks, what slows the
-// broker down, and what to do about it. It writes nothing.
+// Package doctor checks whether this machine suits a broker with a given configuration. It reports
+// what is missing or slow, and how to fix it. It writes nothing.
 //
 //	doctor.go    the findings and their order
 //	machine.go   limits, memory, kernel, clock
@@ -16,17 +16,17 @@ import (
 	"kserver/cluster/configs"
 )
 
-// Level says how bad a finding is.
+// Level is the severity of a finding.
 type Level string
 
 // The levels.
 const (
 	OK      Level = "ok"
 	Warning Level = "warning" // the broker runs, but slower or less safe than it could
-	Problem Level = "problem" // it does not start, or clients do not reach it
+	Problem Level = "problem" // the broker does not start, or clients cannot reach it
 )
 
-// Finding is the result of one look.
+// Finding is the result of one check.
 type Finding struct {
 	Level  Level  `json:"level"`
 	Check  string `json:"check"`
@@ -37,7 +37,7 @@ type Finding struct {
 
 func ok(check, result string) Finding { return Finding{OK, check, result, ""} }
 
-// Examine looks at everything. ctx bounds the connections that are tried.
+// Examine runs all checks. ctx limits the connection attempts.
 func Examine(ctx context.Context, b *configs.Broker) []Finding {
 	findings := []Finding{openFiles(), memory(), swap("/"), ioUring(b), clock()}
 	if usesTLS(b) {

@@ -54,7 +54,7 @@ func TestProblems(t *testing.T) {
 	// Without an endpoint for metrics whoever takes a connection counts as the broker.
 	findings := examine(t, "listeners", "PLAINTEXT://"+free.Addr().String(), "metrics.listeners", "http://"+taken.Addr().String(), "log.dirs", missing+","+file)
 	taken.Close()
-	if got := find(findings, "directory"); len(got) != 2 || got[0].Level != OK || got[0].Result != "will be made" || got[1].Level != Problem {
+	if got := find(findings, "directory"); len(got) != 2 || got[0].Level != OK || got[0].Result != "will be created" || got[1].Level != Problem {
 		t.Errorf("%+v", got)
 	}
 	if Healthy(findings) {

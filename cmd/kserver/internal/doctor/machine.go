@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// LeastOpenFiles is the number of open files below which a broker with some thousand connections and partitions
-	// runs out.
-	LeastOpenFiles = 10000
-	// leastMemory is what a broker with its requests in flight and some records in the page cache needs, in bytes.
-	leastMemory = 512 << 20
-	// mostSwappiness is the value of vm.swappiness up to which the kernel rather gives up records that can be read
-	// again than memory of the broker.
-	mostSwappiness = 10
+	// MinOpenFiles is the open file limit that a broker with a few thousand connections and partitions
+	// needs.
+	MinOpenFiles = 10000
+	// minMemory is the memory in bytes that a broker needs for requests in flight and some page cache.
+	minMemory = 512 << 20
+	// maxSwappiness is the highest vm.swappiness at which the kernel prefers dropping page cache to
+	// swapping out the broker.
+	maxSwappiness = 10
 )
 
 func openFiles() Finding {
@@ -36,8 +36,8 @@ func openFiles() Finding {
 
 func judgeOpenFiles(most uint64) Finding {
 	f := ok("open files", fmt.Sprintf("up to %d", most))
-	if most < LeastOpenFiles {
-		f.Level, f.Advice = Warning, fmt.Sprintf("raise the hard limit to %d or more: ulimit -Hn, or LimitNOFILE= in systemd", LeastOpenFiles)
+	if most < MinOpenFiles {
+		f.Level, f.Advice = Warning, fmt.Sprintf("raise the hard limit to %d or more: ulimit -Hn, or LimitNOFILE= in systemd", MinOpenFiles)
 	}
 	return f
 }
@@ -50,16 +50,16 @@ func memory() Finding {
 	total := uint64(info.Totalram) * uint64(info.Unit)
 	text := humanize.IBytes(total)
 	if limit, limited := groupMemory("/"); limited && limit < total {
-		total, text = limit, humanize.IBytes(limit)+", the limit of this control group"
+		total, text = limit, humanize.IBytes(limit)+", the limit of this cgroup"
 	}
 	f := ok("memory", text)
-	if total < leastMemory {
-		f.Level, f.Advice = Warning, "give the broker more, or lower queued.max.request.bytes"
+	if total < minMemory {
+		f.Level, f.Advice = Warning, "give the broker more memory, or lower queued.max.request.bytes"
 	}
 	return f
 }
 
-// groupMemory is the least limit of memory of this process' control groups (version 2), in bytes.
+// groupMemory returns the lowest memory limit of this process's cgroups (version 2), in bytes.
 func groupMemory(root string) (least uint64, limited bool) {
 	groups, err := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	if err != nil {
@@ -84,7 +84,7 @@ func groupMemory(root string) (least uint64, limited bool) {
 }
 
 func swap(root string) Finding {
-	areas, err := os.ReadFile(filepath.Join(root, "proc/swaps")) // a heading, and a line for each
+	areas, err := os.ReadFile(filepath.Join(root, "proc/swaps")) // a header, then one line per swap area
 	if err != nil || strings.Count(string(areas), "\n") < 2 {
 		return ok("swap", "none")
 	}
@@ -94,7 +94,7 @@ func swap(root string) Finding {
 		return ok("swap", "on")
 	}
 	f := ok("swap", fmt.Sprintf("on, vm.swappiness is %d", swappiness))
-	if swappiness > mostSwappiness {
+	if swappiness > maxSwappiness {
 		f.Level, f.Advice = Warning, "a broker that is swapped out stalls its clients: sysctl vm.swappiness=1, or swapoff"
 	}
 	return f
@@ -108,16 +108,16 @@ func ioUring(b *configs.Broker) Finding {
 	if err == nil {
 		return ok("io_uring", "available")
 	}
-	f := Finding{Warning, "io_uring", err.Error(), "kserver uses epoll instead, which takes more processor time; let the container or service use io_uring"}
+	f := Finding{Warning, "io_uring", err.Error(), "kserver uses epoll instead, which needs more CPU; allow io_uring in the container or service"}
 	if b.Network.Backend == string(netio.BackendUring) {
-		f.Level, f.Advice = Problem, "let the container or service use io_uring, or set io.backend=auto"
+		f.Level, f.Advice = Problem, "allow io_uring in the container or service, or set io.backend=auto"
 	}
 	return f
 }
 
 func kernelTLS() Finding {
 	if err := netio.KernelTLS(); err != nil {
-		return Finding{Warning, "TLS in the kernel", err.Error(), "kserver encrypts by itself, which takes more processor time: modprobe tls"}
+		return Finding{Warning, "TLS in the kernel", err.Error(), "kserver encrypts in user space, which needs more CPU: modprobe tls"}
 	}
 	return ok("TLS in the kernel", "available")
 }
@@ -132,7 +132,7 @@ func usesTLS(b *configs.Broker) bool {
 }
 
 func clock() Finding {
-	var t unix.Timex // no mode: nothing is set
+	var t unix.Timex // without a mode, the call only reads
 	state, err := unix.Adjtimex(&t)
 	if err != nil {
 		return Finding{Warning, "clock", err.Error(), ""}
@@ -140,12 +140,12 @@ func clock() Finding {
 	return judgeClock(state)
 }
 
-// timeError is the state of a clock that nothing keeps right (TIME_ERROR of adjtimex(2)).
+// timeError is the state of an unsynchronised clock (TIME_ERROR of adjtimex(2)).
 const timeError = 5
 
 func judgeClock(state int) Finding {
 	if state == timeError {
-		return Finding{Warning, "clock", "not synchronised", "run chrony or systemd-timesyncd: records are kept and found by time"}
+		return Finding{Warning, "clock", "not synchronised", "run chrony or systemd-timesyncd: retention and offset lookups depend on timestamps"}
 	}
 	return ok("clock", "synchronised")
 }

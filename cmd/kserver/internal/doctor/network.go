@@ -18,7 +18,7 @@ import (
 // dialTimeout bounds the wait for one address.
 const dialTimeout = 3 * time.Second
 
-// network looks at the addresses of this broker.
+// network checks the listeners and advertised addresses.
 func network(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	running := runs(ctx, b)
 	for _, l := range slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners, b.Console.Listeners) {
@@ -30,55 +30,55 @@ func network(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	return findings
 }
 
-// runs reports whether the broker answers on this machine.
+// runs reports whether the local broker responds.
 func runs(ctx context.Context, b *configs.Broker) bool {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	return probe.Live(ctx, b) == nil
 }
 
-// port looks whether a listener can be opened, by opening it for a moment.
+// port checks that a listener can be bound, by binding it briefly.
 func port(l configs.Listener, running bool) Finding {
 	check := "port " + strconv.Itoa(l.Port)
 	if l.Port == 0 {
-		return ok("port", l.Name+": any that is free")
+		return ok("port", l.Name+": any free port")
 	}
 	opened, err := net.Listen("tcp", l.Addr())
 	switch {
 	case err == nil && opened.Close() == nil:
 		return ok(check, "free")
 	case errors.Is(err, unix.EADDRINUSE) && running:
-		return ok(check, "in use, a broker answers")
+		return ok(check, "in use by a running broker")
 	case errors.Is(err, unix.EADDRINUSE):
 		return Finding{Problem, check, l.Addr() + " is in use", "stop the program that listens there (ss -ltnp), or choose another port"}
 	case errors.Is(err, unix.EADDRNOTAVAIL):
-		return Finding{Problem, check, "this machine has no address " + l.Host, "choose one it has, or none for all"}
+		return Finding{Problem, check, "this machine has no address " + l.Host, "choose a local address, or omit the host to listen on all"}
 	case errors.Is(err, unix.EACCES):
-		return Finding{Problem, check, "ports below 1024 need a privilege", "choose a higher one"}
+		return Finding{Problem, check, "ports below 1024 are privileged", "choose a higher port"}
 	}
 	return Finding{Problem, check, fmt.Sprint(err), ""}
 }
 
-// advertised looks whether an address leads somewhere that clients are told to connect to. While the broker does not
-// run, only the name can be looked up.
+// advertised checks that an advertised address is reachable. If the broker is not running, it only
+// resolves the name.
 func advertised(ctx context.Context, l configs.Listener, running bool) Finding {
 	check := "advertised " + l.Name
 	if l.Port == 0 {
-		return ok(check, "known when the broker runs")
+		return ok(check, "known only when the broker is running")
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	const advice = "clients are sent there: correct advertised.listeners"
+	const advice = "clients connect to this address: correct advertised.listeners"
 	if !running {
 		if _, err := net.DefaultResolver.LookupHost(ctx, l.Host); err != nil {
 			return Finding{Problem, check, err.Error(), advice}
 		}
-		return ok(check, l.Addr()+" has an address; the broker does not run, so nothing more is known")
+		return ok(check, l.Addr()+" resolves; no connection was tried, because the broker is not running")
 	}
 	if err := dial(ctx, l.Addr()); err != nil {
 		return Finding{Problem, check, err.Error(), advice}
 	}
-	return ok(check, l.Addr()+" is reached from here")
+	return ok(check, l.Addr()+" is reachable from here")
 }
 
 func dial(ctx context.Context, address string) error {

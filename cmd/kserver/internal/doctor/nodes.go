@@ -20,8 +20,8 @@ import (
 	"kserver/security/sasl"
 )
 
-// nodes looks for what would keep this node and the others from accepting each other. It calls the
-// controllers that run, and otherwise assumes that the others have the same settings.
+// nodes checks that this node and the others would accept each other. It connects to the running
+// controllers, and otherwise assumes that the other nodes have the same settings.
 func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	stored := storedClusterID(b)
 	r, err := transport.NewPreflight(b, cmp.Or(stored, b.ClusterID))
@@ -39,7 +39,7 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	for _, a := range b.Quorum.Others {
 		called = append(called, controller(b, r, -1, a.Host, a.Port))
 	}
-	var between []string // the listeners that other nodes call
+	var between []string // the listeners that other nodes connect to
 	if len(called) > 0 {
 		between = append(between, b.Network.ToController)
 		if b.Roles.Broker {
@@ -71,7 +71,7 @@ func storedClusterID(b *configs.Broker) string {
 	return ""
 }
 
-// reachedAt lists the listeners of this node with the hosts that others call them by.
+// reachedAt lists this node's listeners, with the host names that others use for them.
 func reachedAt(b *configs.Broker) []configs.Listener {
 	all := slices.Clone(b.Network.Advertised)
 	if len(b.Network.Controller) > 0 {
@@ -87,7 +87,7 @@ func reachedAt(b *configs.Broker) []configs.Listener {
 	return all
 }
 
-// controller calls a controller as this node would.
+// controller connects to a controller as this node would.
 func controller(b *configs.Broker, r *transport.Preflight, id int32, host string, port int32) Finding {
 	check := "controller " + net.JoinHostPort(host, strconv.Itoa(int(port)))
 	mistake, err := r.CallController(id, host, port, dialTimeout)
@@ -96,7 +96,7 @@ func controller(b *configs.Broker, r *transport.Preflight, id int32, host string
 		return ok(check, "reached")
 	case mistake == nil:
 		return Finding{Warning, check, err.Error(),
-			"start that node, open its port in firewalls, or correct the address; most of the controllers have to be reached"}
+			"start that node, open its port in firewalls, or correct the address; a majority of the controllers must be reachable"}
 	case errors.Is(err, io.EOF): // also from a proxy whose node is down
 		return Finding{Warning, check, "it closes the connection: " + mistake.What, mistake.Fix}
 	case errors.Is(err, peer.ErrNotAuthorized) && b.Authorizer != nil && b.Authorizer.Open: // it may be starting
@@ -105,8 +105,8 @@ func controller(b *configs.Broker, r *transport.Preflight, id int32, host string
 	return Finding{Problem, check, mistake.What + ": " + err.Error(), mistake.Fix}
 }
 
-// certificate compares the certificate of a listener with its host. Clients have their own trust
-// stores and may skip the check of the host, so only other nodes make a mismatch a problem.
+// certificate checks a listener's certificate against its host. Clients have their own trust stores
+// and may skip host verification, so a mismatch is a Problem only on listeners between nodes.
 func certificate(r *transport.Preflight, l configs.Listener, betweenNodes bool) Finding {
 	check := "certificate " + l.Name
 	err := r.CheckCertificate(l.Name, l.Host)
@@ -128,7 +128,8 @@ func certificate(r *transport.Preflight, l configs.Listener, betweenNodes bool) 
 	return Finding{level, check, err.Error(), "replace the certificate in ssl.keystore.location, or add its CA to ssl.truststore.location"}
 }
 
-// ownLogin checks that the listener of this node would accept the login that this node uses at the others.
+// ownLogin checks that this node's listener would accept the credentials that this node sends to
+// others.
 func ownLogin(ctx context.Context, listener string, s configs.Security) []Finding {
 	if s.Login == nil || s.SASL == nil {
 		return nil
@@ -136,25 +137,26 @@ func ownLogin(ctx context.Context, listener string, s configs.Security) []Findin
 	check, name := "login "+listener, s.Login.Name()
 	at := slices.IndexFunc(s.SASL.Mechanisms, func(m configs.Mechanism) bool { return m.Name == name })
 	if at < 0 {
-		return []Finding{{Warning, check, "this node logs in by " + name + ", and does not accept that from others",
+		return []Finding{{Warning, check, "this node authenticates with " + name + ", but does not accept that mechanism from others",
 			"add it to sasl.enabled.mechanisms, or change sasl.mechanism.inter.broker.protocol or sasl.mechanism.controller.protocol"}}
 	}
 	if name != sasl.Plain {
 		return nil
 	}
 	user := sasl.User(s.Login)
-	advice := fmt.Sprintf("give user_%s the value of password in listener.name.%s.plain.sasl.jaas.config", user, strings.ToLower(listener))
+	advice := fmt.Sprintf("set user_%s to the value of password in listener.name.%s.plain.sasl.jaas.config", user, strings.ToLower(listener))
 	password, listed := s.SASL.Mechanisms[at].Passwords[user]
 	if !listed {
-		return []Finding{{Warning, check, "this node logs in as " + user + ", and does not accept that user from others", advice}}
+		return []Finding{{Warning, check, "this node authenticates as " + user + ", but does not accept that user from others", advice}}
 	}
 	if _, message, err := s.Login.Authenticate(ctx, ""); err == nil && !strings.HasSuffix(string(message), "\x00"+password) {
-		return []Finding{{Problem, check, "this node logs in as " + user + " with another password than it accepts for that user", advice}}
+		return []Finding{{Problem, check, "this node authenticates as " + user + " with a different password than it accepts for that user", advice}}
 	}
 	return nil
 }
 
-// superUser checks the principal of this node against super.users. An ACL will do too, but a new cluster has none.
+// superUser checks this node's principal against super.users. An ACL also works, but a new cluster has
+// none.
 func superUser(b *configs.Broker, listener, principal string, newDisk, accepted bool) Finding {
 	check := "principal " + listener
 	for _, s := range b.Authorizer.SuperUsers {
@@ -162,14 +164,14 @@ func superUser(b *configs.Broker, listener, principal string, newDisk, accepted 
 			return ok(check, principal+" is in super.users")
 		}
 	}
-	f := Finding{Warning, check, "this node calls others as " + principal + ", which is not in super.users",
+	f := Finding{Warning, check, "this node connects to others as " + principal + ", which is not in super.users",
 		"add " + principal + " to super.users on all nodes, unless an ACL allows it ClusterAction on the cluster"}
 	switch {
 	case accepted && listener == b.Network.ToController:
 		return ok(check, principal+" is authorized by the controllers")
 	case accepted:
 	case len(b.Authorizer.SuperUsers) == 0, newDisk && b.Roles.Controller && listener == b.Network.ToController:
-		f.Level, f.Advice = Problem, "add "+principal+" to super.users on all nodes: a new cluster has no ACLs, and cannot form without that"
+		f.Level, f.Advice = Problem, "add "+principal+" to super.users on all nodes: a new cluster has no ACLs, and cannot form otherwise"
 	}
 	return f
 }

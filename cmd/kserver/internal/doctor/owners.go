@@ -17,7 +17,7 @@ import (
 	"kserver/cluster/configs"
 )
 
-// Service is how the broker is run. The zero value says that nothing is known of that.
+// Service describes how the broker is run. The zero value means unknown.
 type Service struct {
 	// User and Group are names or numbers, "" where they are not set.
 	User, Group string
@@ -34,8 +34,9 @@ type account struct {
 	groups []string
 }
 
-// Permissions checks that the broker's user can write all data files and read the settings and certificates. That
-// user is the service's or, for root, which may do everything, the owner of each log directory.
+// Permissions checks that the broker's user can write all data files and read the settings and
+// certificates. That user is the service's user. For root, which may do everything, it is the owner of
+// each log directory.
 func Permissions(b *configs.Broker, service Service) (findings []Finding) {
 	var who account
 	for _, dir := range b.Storage.AllDirs() {
@@ -82,7 +83,7 @@ func findAccount(name, group string) (account, error) {
 	}
 	a := account{name: name, uid: name}
 	if u, err := lookup(name); err == nil {
-		groups, _ := u.GroupIds() // the primary group will do
+		groups, _ := u.GroupIds() // on error, the primary group is enough
 		a = account{u.Username, u.Uid, append(groups, u.Gid)}
 	} else if notNumber != nil {
 		return a, err
@@ -94,8 +95,8 @@ func findAccount(name, group string) (account, error) {
 	return a, nil
 }
 
-// may reports whether the account has permissions (R_OK, W_OK, X_OK) on a file. For another user than
-// the one who asks, it goes by the mode and ignores POSIX ACLs. A file that has gone is no obstacle.
+// may reports whether the account has the permissions want (R_OK, W_OK, X_OK) on a file. For a user
+// other than the caller it checks only the mode, not POSIX ACLs. A deleted file counts as permitted.
 func (a account) may(path string, want uint32) bool {
 	if a.uid == strconv.Itoa(os.Getuid()) {
 		return !errors.Is(unix.Access(path, want), unix.EACCES)
@@ -112,7 +113,7 @@ func (a account) may(path string, want uint32) bool {
 	return uint32(s.Mode)&want == want
 }
 
-// obstacle returns the file or the directory above it that keeps the account from using it, "" if none does.
+// obstacle returns the file or parent directory that denies the account access to path, or "".
 func (a account) obstacle(path string, want uint32) string {
 	for ; ; path, want = filepath.Dir(path), unix.X_OK {
 		if !a.may(path, want) {
@@ -143,7 +144,7 @@ func (a account) dataFiles(dir string, stateDirs []string) []Finding {
 	}
 	var first string
 	count := 0
-	_ = filepath.WalkDir(dir+"/", func(path string, entry fs.DirEntry, err error) error { // the slash follows a link
+	_ = filepath.WalkDir(dir+"/", func(path string, entry fs.DirEntry, err error) error { // the slash makes WalkDir follow a symlink
 		if err != nil {
 			return nil // counted already, or deleted by the running broker
 		}

@@ -8,7 +8,8 @@ import (
 	"kserver/cmd/kserver/internal/probe"
 )
 
-// replicas warns about partitions with one replica in a cluster of several brokers, those that exist and those to come.
+// replicas warns if a cluster of several brokers has partitions with a single replica, or would create
+// them by default.
 func replicas(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()

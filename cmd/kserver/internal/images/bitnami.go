@@ -10,7 +10,7 @@ import (
 	"kserver/security/sasl"
 )
 
-// bitnamiPrefix begins the variables of Bitnami's image that are named after a key.
+// bitnamiPrefix is the prefix of Bitnami's variables that map to a configuration key.
 const bitnamiPrefix = "KAFKA_CFG_"
 
 // bitnamiVariables are the variables of Bitnami's image that are not named after a key.
@@ -25,8 +25,9 @@ type bitnamiVariables struct {
 	initialControllers variable
 }
 
-// isBitnami reports whether the environment is written for Bitnami's image. A stray KAFKA_CFG_ variable in that of another image
-// does not count, as it would bring in Bitnami's defaults.
+// isBitnami reports whether the environment is written for Bitnami's image. A stray KAFKA_CFG_
+// variable in another image's environment does not count, because it would activate Bitnami's
+// defaults.
 func (c *container) isBitnami() bool {
 	isGiven := func(name string) bool { return c.variables[name] != "" || c.variables[name+"_FILE"] != "" }
 	return slices.ContainsFunc([]string{
@@ -92,7 +93,7 @@ func (c *container) takeBitnamiVariables() (v bitnamiVariables) {
 	return v
 }
 
-// bitnamiListeners keeps the underscore in the two listener names for which Bitnami's script does.
+// bitnamiListeners keeps the underscore in two listener names, as Bitnami's script does.
 var bitnamiListeners = strings.NewReplacer("_NAME_SASL_SSL_", "_NAME_SASL__SSL_", "_NAME_SASL_PLAINTEXT_", "_NAME_SASL__PLAINTEXT_")
 
 // readBitnamiSetting reads a variable that begins with bitnamiPrefix.
@@ -108,7 +109,8 @@ func (c *container) readBitnamiSetting(name, value string) {
 	}
 }
 
-// dropBitnamiSettings leaves out the KAFKA_CFG_ variables: Bitnami's image ignores them beside a mounted server.properties.
+// dropBitnamiSettings drops the KAFKA_CFG_ variables, which Bitnami's image ignores if a
+// server.properties is mounted.
 func (c *container) dropBitnamiSettings(file string) {
 	var names []string
 	for name := range c.variables {
@@ -136,7 +138,7 @@ func (c *container) bitnamiFile(name string) (path string, found bool) {
 	return filepath.Join(c.bitnamiMounted(), name), false
 }
 
-// deriveBitnami sets what Bitnami's script makes of its own variables.
+// deriveBitnami derives the settings that Bitnami's script derives from its own variables.
 func (c *container) deriveBitnami(v bitnamiVariables) {
 	if scripts, _ := filepath.Glob(c.path("/docker-entrypoint-initdb.d/*.sh")); len(scripts) > 0 {
 		c.fail("%s: kserver runs no init scripts; run it from another container, and remove the mount", scripts[0])
@@ -154,11 +156,11 @@ func (c *container) deriveBitnami(v bitnamiVariables) {
 }
 
 func (c *container) deriveBitnamiTLS(v bitnamiVariables) {
-	encrypted := c.speaking("SSL", "SASL_SSL")
+	encrypted := c.listenersWith("SSL", "SASL_SSL")
 	if len(encrypted) == 0 {
 		return
 	}
-	if len(c.speaking("SSL")) > 0 || v.clientAuth.value != "" { // a SASL_SSL listener obeys only its own value
+	if len(c.listenersWith("SSL")) > 0 || v.clientAuth.value != "" { // a SASL_SSL listener uses only its own setting
 		c.derive("ssl.client.auth", cmp.Or(v.clientAuth.value, "required"), cmp.Or(v.clientAuth.name, "default of KAFKA_TLS_CLIENT_AUTH"))
 	}
 	for _, listener := range encrypted {
@@ -193,7 +195,7 @@ func (c *container) deriveBitnamiTLS(v bitnamiVariables) {
 	case foundTrust:
 		c.derive("ssl.truststore.location", trust, where)
 	case foundKeys && !c.isSetForListener("ssl.truststore.location", "ssl.truststore.certificates"):
-		// Without a trust store, every public authority could vouch for a client.
+		// Without a trust store, a client certificate from any public CA would be accepted.
 		c.fail("listener %s uses TLS, and there is no %s; mount it, or set KAFKA_TLS_TRUSTSTORE_FILE", encrypted[0], trust)
 	}
 	password := v.certificatePassword

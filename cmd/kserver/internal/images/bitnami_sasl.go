@@ -19,7 +19,7 @@ const (
 	scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 )
 
-// login is a user of Bitnami's variables. where is the variable of its password.
+// login is a user from Bitnami's variables. where names the variable with the password.
 type login struct{ user, password, where string }
 
 // nodeLogin returns the login of the nodes. It has no password if the variable is not set.
@@ -41,7 +41,7 @@ func (c *container) clientLogins(v bitnamiVariables) (logins []login) {
 
 // deriveBitnamiSASL sets the JAAS lines of the listeners, and the first SCRAM users.
 func (c *container) deriveBitnamiSASL(v bitnamiVariables) {
-	listeners := c.speaking("SASL_PLAINTEXT", "SASL_SSL")
+	listeners := c.listenersWith("SASL_PLAINTEXT", "SASL_SSL")
 	if len(listeners) == 0 && !strings.Contains(c.value("listener.security.protocol.map"), ":SASL_") {
 		return
 	}
@@ -76,8 +76,9 @@ func (c *container) deriveBitnamiSASL(v bitnamiVariables) {
 	}
 }
 
-// deriveJAAS sets the JAAS lines of a listener, unless bitnamiJAASFile is mounted. own is the login of the nodes there; without
-// a user, they do not log in, and its where names the variable of the clients' passwords.
+// deriveJAAS sets a listener's JAAS configuration, unless bitnamiJAASFile is mounted. own is the login
+// that nodes use on that listener. If own has no user, nodes do not authenticate there, and own.where
+// names the variable with the clients' passwords.
 func (c *container) deriveJAAS(listener string, clients []login, own login) {
 	if _, mounted := c.bitnamiFile(bitnamiJAASFile); mounted {
 		return

@@ -12,8 +12,8 @@ import (
 	"kserver/internal/properties"
 )
 
-// dataDirs are the default data directories of the images, each with the other places at which its volume may be mounted.
-// release/image creates them, so that a new volume is writable.
+// dataDirs are the images' default data directories, each with the other paths where its volume may be
+// mounted. release/image creates them, so that a new volume is writable.
 var dataDirs = []struct {
 	dir     string
 	parents []string
@@ -73,7 +73,8 @@ func (c *container) dataDir() string {
 	return strings.TrimSpace(first)
 }
 
-// storedClusterID returns the cluster id of the data directory, or "" for a new one. The start reports a file that cannot be read.
+// storedClusterID returns the data directory's cluster ID, or "" for a new directory. An unreadable
+// file is reported later, at startup.
 func (c *container) storedClusterID() string {
 	text, _ := os.ReadFile(filepath.Join(c.dataDir(), "meta.properties"))
 	entries, _ := properties.Parse("", string(text))
@@ -103,12 +104,13 @@ func (c *container) deriveClusterID(id variable) {
 			id.name, id.value, c.dataDir(), stored)
 	case invalid == nil:
 		c.derive("cluster.id", id.value, id.name)
-	case c.foreign && stored == "": // else the name may belong to another program
+	case c.foreign && stored == "": // otherwise the variable may belong to another program
 		c.notice("%s=%s is not used: a cluster id has %s; the controllers choose one", id.name, id.value, def.Valid)
 	}
 }
 
-// checkZooKeeper stops a new broker that expects to find the others of its cluster in ZooKeeper. Each would serve alone.
+// checkZooKeeper rejects a new broker that expects to find its cluster through ZooKeeper. Each such
+// broker would form a cluster of its own.
 func (c *container) checkZooKeeper() {
 	connect := c.find("zookeeper.connect")
 	if connect.Layer != configs.FromEnvironment || c.storedClusterID() != "" ||
@@ -117,7 +119,7 @@ func (c *container) checkZooKeeper() {
 	}
 	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor", "broker.id"} {
 		if n, _ := strconv.Atoi(c.value(key)); n > 1 {
-			c.fail("%s: kserver does not use ZooKeeper and would serve alone, but %s=%d suggests several brokers; "+
+			c.fail("%s: kserver does not use ZooKeeper and would run as a single node, but %s=%d suggests several brokers; "+
 				"set controller.quorum.voters on all of them, or delete %[1]s for a single broker", connect.Where, key, n)
 			return
 		}

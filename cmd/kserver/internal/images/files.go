@@ -24,7 +24,7 @@ func (c *container) readMountedFile() {
 	}
 	dirs := []string{c.bitnamiMounted(), c.path(bitnamiConfigDir), c.path(apacheMountedDir)}
 	if !c.foreign {
-		dirs = append(dirs, c.path(apacheDefaultsDir)) // Apache's image uses this file only without any variable
+		dirs = append(dirs, c.path(apacheDefaultsDir)) // Apache's image uses this file only if no variable is set
 	}
 	for _, dir := range dirs {
 		path := filepath.Join(dir, "server.properties")
@@ -83,7 +83,7 @@ func (c *container) takeStoreVariables() map[string]string {
 func (c *container) deriveStores(files map[string]string) {
 	// The scripts read these variables only if an advertised listener's name ends in SSL. Otherwise they may name missing files.
 	required := strings.Contains(c.value("advertised.listeners"), "SSL://")
-	encrypted := len(c.speaking("SSL", "SASL_SSL")) > 0
+	encrypted := len(c.listenersWith("SSL", "SASL_SSL")) > 0
 	for _, v := range storeVariables {
 		path := c.path(secretsDir, files[v.name])
 		inline := c.isSet("ssl.keystore.key")
@@ -98,7 +98,7 @@ func (c *container) deriveStores(files map[string]string) {
 			c.notice("%s is not used: there is no file %s", v.name, path)
 		case strings.HasSuffix(v.key, ".location"):
 			c.derive(v.key, path, v.name)
-		case strings.EqualFold(c.value(v.typeKey), "PEM"): // has no password, but the scripts ask for the variable
+		case strings.EqualFold(c.value(v.typeKey), "PEM"): // PEM needs no password, but the scripts require the variable
 		default:
 			c.derive(v.key, unescape(c.readFile(path, v.name)), v.name)
 		}

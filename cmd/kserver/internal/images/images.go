@@ -14,10 +14,10 @@ import (
 
 // Input is what a node was started with.
 type Input struct {
-	File    []configs.Setting // of the configuration file; none without one
+	File    []configs.Setting // from the configuration file, if any
 	Environ []string          // as os.Environ returns it
 	Flags   []configs.Setting
-	// Root is put before the fixed paths of the images. It is empty except in tests.
+	// Root is prepended to the images' fixed paths. It is empty except in tests.
 	Root string
 }
 
@@ -26,9 +26,11 @@ type container struct {
 	root string
 	// variables are those that no step has taken yet.
 	variables map[string]string
-	// settings are the operator's and those derived from them. Within a layer, the last of a key counts.
+	// settings holds the operator's settings and the derived ones. Within a layer, the last value of a
+	// key wins.
 	settings []configs.Setting
-	// defaults are the settings of kserver's own image. They count only for keys that are not in settings.
+	// defaults are the settings of kserver's own image. They apply only to keys that are not in
+	// settings.
 	defaults []configs.Setting
 	// foreign is set if the environment has variables of another image, and bitnami if that image is Bitnami's.
 	foreign, bitnami bool
@@ -40,8 +42,9 @@ type container struct {
 	errs    []error
 }
 
-// Read returns the settings of all layers, and notices about what is not used. With an error, it returns the settings that it
-// could read, so that a diagnosis can hide their secrets. Errors and notices never contain a secret.
+// Read returns the settings of all layers, and notices about unused input. On error it also returns
+// the settings read so far, so that kserver diagnose can hide their secrets. Errors and notices never
+// contain a secret.
 func Read(in Input) (settings []configs.Setting, notices []string, err error) {
 	c := newContainer(in)
 	c.readMountedFile()
@@ -111,7 +114,8 @@ func (c *container) dropDefault(key string) {
 	c.defaults = slices.DeleteFunc(c.defaults, func(s configs.Setting) bool { return s.Key == key })
 }
 
-// variable is an environment variable. It is the zero value if unset or empty: the scripts make no difference.
+// variable is an environment variable. It is the zero value if unset or empty, which the scripts treat
+// alike.
 type variable struct{ name, value string }
 
 // take removes a variable from the environment and returns it.
@@ -124,7 +128,7 @@ func (c *container) take(name string) variable {
 	return variable{name, value}
 }
 
-// find returns the setting that counts for a key, without the defaults.
+// find returns the effective setting for a key, ignoring the defaults.
 func (c *container) find(key string) (found configs.Setting) {
 	for _, s := range c.settings {
 		if strings.EqualFold(s.Key, key) && s.Layer >= found.Layer {
@@ -155,12 +159,13 @@ func (c *container) notice(format string, args ...any) {
 	c.notices = append(c.notices, fmt.Sprintf(format, args...))
 }
 
-// path returns where a fixed path of an image is.
+// path prepends Root to a fixed path of an image.
 func (c *container) path(elements ...string) string {
 	return filepath.Join(c.root, filepath.Join(elements...))
 }
 
-// readFile returns the text of a file without its last line breaks, as a shell reads it. where names who asks for the file.
+// readFile returns a file's text without trailing newlines, as a shell reads it. where names the
+// source of the path in errors.
 func (c *container) readFile(path, where string) string {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -169,7 +174,8 @@ func (c *container) readFile(path, where string) string {
 	return strings.TrimRight(string(text), "\r\n")
 }
 
-// exists reports whether there is a file at path. One that is hidden by permissions counts, so that reading it names the cause.
+// exists reports whether there is a file at path. A permission error counts as true, so that reading
+// the file reports the cause.
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil || errors.Is(err, os.ErrPermission)

@@ -24,13 +24,14 @@ func (c *container) deriveListeners() {
 	}
 }
 
-// forOtherImage reports whether one of the keys is set without which the Apache and Confluent images do not start.
+// forOtherImage reports whether any of the keys that the Apache and Confluent images require is set.
 func (c *container) forOtherImage() bool {
 	return c.isSet("process.roles") || c.isSet("zookeeper.connect")
 }
 
-// listenersFor returns the listeners for the advertised ones, or none to keep the default. That stays if it can serve the
-// advertised address, behind a published port or a proxy: advertising alone must not open a private node to the network.
+// listenersFor derives listeners from the advertised ones. It returns none if the default listener can
+// serve the advertised address, behind a published port or a proxy: setting advertised.listeners alone
+// must not expose a private node to the network.
 func (c *container) listenersFor(advertised []string) (listeners []string) {
 	host := "0.0.0.0"
 	if len(advertised) == 1 && strings.HasPrefix(advertised[0], "PLAINTEXT://") && !c.forOtherImage() {
@@ -92,8 +93,9 @@ func (c *container) protocol(listener string) string {
 	return listener
 }
 
-// speaking returns the listeners of some protocols that the node opens, or connects to as a broker.
-func (c *container) speaking(protocols ...string) []string {
+// listenersWith returns the listeners with one of the protocols that the node opens, or connects to as
+// a broker.
+func (c *container) listenersWith(protocols ...string) []string {
 	names := slices.Compact(slices.Sorted(slices.Values(append(c.listeners(), c.controllerListeners()...))))
 	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(protocols, c.protocol(name)) })
 }

@@ -9,8 +9,8 @@ import (
 	"kserver/internal/properties"
 )
 
-// readVariables turns the variables that are named after a key into settings. KSERVER_KEY wins over KAFKA_KEY, and that over
-// KAFKA_CFG_KEY, as in Bitnami's script.
+// readVariables converts the variables that map to a key into settings. KSERVER_KEY overrides
+// KAFKA_KEY, which overrides KAFKA_CFG_KEY, as in Bitnami's script.
 func (c *container) readVariables() {
 	for _, name := range []string{"KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS", "KAFKA_LOG_DIRS"} {
 		if c.variables[name] == "" {
@@ -35,7 +35,8 @@ func (c *container) readVariables() {
 	c.notices = append(c.notices, notices...)
 }
 
-// unescape reads a value as a part of a properties file, which is where the scripts put it. Line breaks without a backslash stay.
+// unescape parses a value as part of a properties file, where the scripts would write it. Line breaks
+// without a backslash are kept.
 func unescape(value string) string {
 	if !usesEscapes(value) {
 		return value
@@ -59,15 +60,16 @@ func unescape(value string) string {
 	return entries[0].Value
 }
 
-// usesEscapes reports whether a value was written for a properties file: it has a continuation line, or all its backslashes
-// begin escapes. Java would drop the backslash of a password such as pa\ss, which nobody means.
+// usesEscapes reports whether a value was written for a properties file: it has a continuation line,
+// or all its backslashes begin escapes. Java would drop the backslash in a password such as pa\ss,
+// which is never intended.
 func usesEscapes(value string) bool {
 	if strings.Contains(value, "\\\n") || strings.Contains(value, "\\\r\n") {
 		return true
 	}
 	escapes := `\ntru =:#!`
 	if strings.Count(value, `"`) == strings.Count(value, `\"`) {
-		escapes += `"` // beside plain quotes, \" belongs to the syntax of JAAS
+		escapes += `"` // if there are also plain quotes, \" is JAAS syntax
 	}
 	_, rest, found := strings.Cut(value, `\`)
 	for more := found; more; _, rest, more = strings.Cut(rest[1:], `\`) {
@@ -78,7 +80,8 @@ func usesEscapes(value string) bool {
 	return found
 }
 
-// refuseCommands stops a node whose id or voters would come from a shell command. It would start a cluster of its own.
+// refuseCommands rejects a node whose ID or voters would come from a shell command. Without them it
+// would start a cluster of its own.
 func (c *container) refuseCommands() {
 	for _, command := range []struct{ name, key string }{
 		{"KAFKA_NODE_ID_COMMAND", "node.id"},

@@ -1,5 +1,5 @@
-// Package installed finds how the service of this machine is started, by reading its systemd unit and
-// the drop-ins of that (systemd.unit(5), systemd.exec(5)). systemd need not run. Specifiers such as %i
+// Package installed finds out how the local kserver service is started, by reading its systemd unit
+// and drop-ins (systemd.unit(5), systemd.exec(5)). systemd need not be running. Specifiers such as %i
 // are not expanded.
 package installed
 
@@ -16,16 +16,16 @@ import (
 
 const (
 	unitName = "kserver.service"
-	// defaultConfig is the package's settings file. It also counts without a unit.
+	// defaultConfig is the settings file of the OS package. It is used even if there is no unit.
 	defaultConfig = "/etc/kserver/server.properties"
 )
 
-// unitDirs are where units are, from the highest priority.
+// unitDirs are systemd's unit directories, highest priority first.
 var unitDirs = []string{
 	"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system",
 }
 
-// Service is what the broker of this machine is started with.
+// Service describes how the local broker is started.
 type Service struct {
 	// Args are the arguments of ExecStart=, without the program.
 	Args []string
@@ -35,7 +35,7 @@ type Service struct {
 	User, Group, WorkingDir string
 	// StateDirs are the directories that systemd creates for the user.
 	StateDirs []string
-	// Sources are the files that all this was read from.
+	// Sources are the files that were read.
 	Sources []string
 }
 
@@ -120,7 +120,8 @@ func unitFiles(root string) []string {
 	return files
 }
 
-// expand replaces the variables of a command line: ${NAME} within a word, and the word $NAME by several.
+// expand substitutes variables in a command line. ${NAME} is replaced within a word; the word $NAME is
+// split into several.
 func expand(args []string, variables map[string]string) (out []string) {
 	for _, arg := range args {
 		if name, ok := strings.CutPrefix(arg, "$"); ok && !strings.ContainsAny(name, "{$") {

@@ -1,5 +1,5 @@
-// Package probe asks the broker of this machine whether it is live or ready, by the configuration that it was
-// started with.
+// Package probe checks whether the local broker is live or ready. It finds the broker through its
+// configuration.
 package probe
 
 import (
@@ -18,10 +18,10 @@ import (
 	"kserver/cluster/metrics"
 )
 
-// Ready returns why the broker does not serve clients, nil if it does.
+// Ready returns nil if the broker serves clients, and otherwise the reason.
 func Ready(ctx context.Context, b *configs.Broker) error {
 	if address, ok := own(b.Metrics.Listeners); ok {
-		_, err := get(ctx, "http://"+address+metrics.ReadyPath, maxAnswer)
+		_, err := get(ctx, "http://"+address+metrics.ReadyPath, maxResponse)
 		return err
 	}
 	l, err := clientListener(b)
@@ -31,10 +31,10 @@ func Ready(ctx context.Context, b *configs.Broker) error {
 	return askVersions(ctx, l, b.Network.Security[l.Name].TLS != nil)
 }
 
-// Live returns why nothing answers, nil if the process runs.
+// Live returns nil if the broker process responds, and otherwise the reason.
 func Live(ctx context.Context, b *configs.Broker) error {
 	if address, ok := own(b.Metrics.Listeners); ok {
-		_, err := get(ctx, "http://"+address+metrics.LivePath, maxAnswer)
+		_, err := get(ctx, "http://"+address+metrics.LivePath, maxResponse)
 		return err
 	}
 	l, err := clientListener(b)
@@ -48,7 +48,7 @@ func Live(ctx context.Context, b *configs.Broker) error {
 	return conn.Close()
 }
 
-// Get returns the answer to a path of metrics.listeners, cut after most bytes.
+// Get fetches a path from metrics.listeners, and returns up to most bytes of the body.
 func Get(ctx context.Context, b *configs.Broker, path string, most int64) ([]byte, error) {
 	address, ok := own(b.Metrics.Listeners)
 	if !ok {
@@ -57,10 +57,10 @@ func Get(ctx context.Context, b *configs.Broker, path string, most int64) ([]byt
 	return get(ctx, "http://"+address+path, most)
 }
 
-// clientListener is a listener for clients, without TLS if there is one. A dedicated controller has
-// only listeners for other nodes; those answer from its start on, before it is ready.
+// clientListener returns a client listener, preferably one without TLS. A dedicated controller has
+// only listeners for other nodes, which respond even before it is ready.
 func clientListener(b *configs.Broker) (found configs.Listener, err error) {
-	err = errors.New("no address to ask at: set metrics.listeners, or a port in listeners")
+	err = errors.New("no address to connect to: set metrics.listeners, or a port in listeners")
 	listeners := b.Network.Listeners
 	if !b.Roles.Broker {
 		listeners = b.Network.Controller
@@ -73,7 +73,7 @@ func clientListener(b *configs.Broker) (found configs.Listener, err error) {
 	return found, err
 }
 
-// own is the first listener that has a port, as this machine reaches it.
+// own returns the local address of the first listener with a fixed port.
 func own(listeners []configs.Listener) (address string, ok bool) {
 	for _, l := range listeners {
 		if l.Port > 0 {
@@ -83,7 +83,8 @@ func own(listeners []configs.Listener) (address string, ok bool) {
 	return "", false
 }
 
-// Local is where this machine reaches a listener, which may be open at all addresses.
+// Local returns the address for connecting to a listener from this machine, even if it binds all
+// addresses.
 func Local(l configs.Listener) string {
 	host := l.Host
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
@@ -92,11 +93,11 @@ func Local(l configs.Listener) string {
 	return net.JoinHostPort(host, strconv.Itoa(l.Port))
 }
 
-// maxAnswer bounds what is read of an answer about health, in bytes.
-const maxAnswer = 64 << 10
+// maxResponse limits the health response that is read, in bytes.
+const maxResponse = 64 << 10
 
-// get returns the answer, cut after most bytes, and the text of any answer but 200 as an error. It uses no proxy and follows no
-// redirect.
+// get returns up to most bytes of the body. For a status other than 200 it returns the body as an
+// error. It uses no proxy and follows no redirects.
 func get(ctx context.Context, url string, most int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -118,7 +119,8 @@ func get(ctx context.Context, url string, most int64) ([]byte, error) {
 	return text, err
 }
 
-// askVersions sends ApiVersions, which needs no login. A broker accepts clients only while it is ready.
+// askVersions sends ApiVersions, which needs no authentication. A broker accepts clients only while it
+// is ready.
 func askVersions(ctx context.Context, l configs.Listener, secure bool) error {
 	address := Local(l)
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -129,29 +131,30 @@ func askVersions(ctx context.Context, l configs.Listener, secure bool) error {
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 	if secure {
-		// Nothing is sent that has to be kept from anybody, and the certificate may be for another name.
+		// Nothing secret is sent, and the certificate may be for another name.
 		c := tls.Client(conn, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12})
 		if err := c.HandshakeContext(ctx); err != nil && !refusedByServer(err) {
 			return fmt.Errorf("%s: %w", address, err)
 		}
-		return nil // whether it asks for a certificate then or not, it serves
+		return nil // the broker is serving, even if it requires a client certificate
 	}
 	request := binary.BigEndian.AppendUint32(nil, 10)
 	request = append(request, 0, 18, 0, 0, 0, 0, 0, 7, 0xff, 0xff) // ApiVersions, version 0, correlation id 7, no client id
 	if _, err := conn.Write(request); err != nil {
 		return fmt.Errorf("%s: %w", address, err)
 	}
-	answer := make([]byte, 10)
-	if _, err := io.ReadFull(conn, answer); err != nil {
-		return fmt.Errorf("%s does not answer: %w", address, errors.Join(context.Cause(ctx), err))
+	response := make([]byte, 10)
+	if _, err := io.ReadFull(conn, response); err != nil {
+		return fmt.Errorf("%s does not respond: %w", address, errors.Join(context.Cause(ctx), err))
 	}
-	if id, code := binary.BigEndian.Uint32(answer[4:]), binary.BigEndian.Uint16(answer[8:]); id != 7 || code != 0 {
-		return fmt.Errorf("%s does not answer as a Kafka broker does", address)
+	if id, code := binary.BigEndian.Uint32(response[4:]), binary.BigEndian.Uint16(response[8:]); id != 7 || code != 0 {
+		return fmt.Errorf("%s does not respond like a Kafka broker", address)
 	}
 	return nil
 }
 
-// refusedByServer reports whether the server has ended a handshake by an alert, such as one that asks for a certificate.
+// refusedByServer reports whether the server ended the TLS handshake with an alert, such as
+// "certificate required".
 func refusedByServer(err error) bool {
 	remote, ok := errors.AsType[*net.OpError](err)
 	return ok && remote.Op == "remote error"

@@ -16,9 +16,9 @@ import (
 // maxMetrics bounds what is read of the metrics, in bytes.
 const maxMetrics = 64 << 20
 
-// SingleReplicas returns the number of partitions with one replica, or 0 if the cluster has only one broker.
-// It reads the metrics. Without metrics.listeners it asks at a listener that needs neither TLS nor a
-// login, and counts the topics that it may see there.
+// SingleReplicas returns the number of partitions with one replica, or 0 if the cluster has only one
+// broker. It reads the metrics. Without metrics.listeners it uses a listener without TLS and
+// authentication, and counts the topics that are visible there.
 func SingleReplicas(ctx context.Context, b *configs.Broker) (int, error) {
 	if text, err := Get(ctx, b, "/metrics", maxMetrics); err == nil {
 		_, rest, _ := strings.Cut(string(text), "\nkserver_controller_single_replica_partitions ")
@@ -30,7 +30,7 @@ func SingleReplicas(ctx context.Context, b *configs.Broker) (int, error) {
 			return askSingleReplicas(ctx, Local(l))
 		}
 	}
-	return 0, errors.New("no address to ask at: set metrics.listeners")
+	return 0, errors.New("no address to connect to: set metrics.listeners")
 }
 
 func askSingleReplicas(ctx context.Context, address string) (single int, err error) {
@@ -39,11 +39,11 @@ func askSingleReplicas(ctx context.Context, address string) (single int, err err
 		return 0, err
 	}
 	defer client.Close()
-	answer, err := client.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
+	response, err := client.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return 0, err
 	}
-	m, brokers := answer.(*kmsg.MetadataResponse), map[int32]bool{}
+	m, brokers := response.(*kmsg.MetadataResponse), map[int32]bool{}
 	for _, b := range m.Brokers {
 		brokers[b.NodeID] = true
 	}
