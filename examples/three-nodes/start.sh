@@ -23,7 +23,6 @@ for i in 1 2 3; do
 	: >"data/node-$i.out" # the loop below must not read that of an earlier start
 	"$KSERVER" --config "server-$i.properties" >"data/node-$i.out" 2>"data/node-$i.log" &
 	nodes[i]=$!
-	echo "$!" >"data/node-$i.pid"
 done
 for i in 1 2 3; do
 	pid=${nodes[i]}

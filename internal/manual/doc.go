@@ -1,51 +1,59 @@
-// Package manual holds no code, only the tests that keep the documentation true: README.md and the pages below docs.
+// Package manual contains only tests. They check that README.md and the pages in docs are correct.
 //
-//	go test ./internal/manual                            all of it, but for examples whose tools are not installed
+//	go test ./internal/manual                            everything, except examples whose tools are not installed
 //	go test ./internal/manual -run TestExamples/README   the examples of one page
-//	go test ./internal/manual -tools kafka               a missing tool of this name is a failure; interop/run.sh does this
+//	go test ./internal/manual -tools kafka               fail if a tool with this name is missing; interop/run.sh does this
 //
 // # What is checked
 //
-//   - Every kserver and kbench command exists, with its flags, in examples and in `code` within sentences.
-//   - Every configuration key, environment variable and metric exists. Names of keys are written as `code`.
-//   - Every link within the repository leads to a file and a heading that are there.
-//   - The examples of a page run, in its order, and print what the page shows.
+//   - Every kserver and kbench command and flag exists, both in examples and in inline `code`.
+//   - Every configuration key, environment variable and metric exists. Write keys as inline `code`.
+//   - Every link within the repository points to an existing file and heading.
+//   - The examples of a page run in order, and print the output that the page shows.
 //
-// # How a page is written
+// # How to write a page
 //
-// An example is a block of the language sh. The reader pastes it into a shell, so it has no prompt. All examples of a
-// page run one after the other, each in a bash of its own that goes on in the directory and with the exported variables of
-// the last one. They begin in an empty directory, with kserver and kbench in the path. An example fails when its
-// last command does, or one before.
+// An example is a code block in the language sh. Readers paste it into a shell, so it has no
+// prompt. Each example runs in a new bash that inherits the directory and exported variables of the
+// previous example. The first one starts in an empty directory, with kserver and kbench in PATH. An
+// example fails if any of its commands fails.
 //
-// A block without a language shows what the example before it prints, on both outputs, but for the lines of the
-// broker's log. Where the output differs from run to run the page has ...: within a line it stands for any text, alone in
-// a line for any lines. The width of gaps does not count.
+// A block without a language shows the stdout and stderr of the preceding example, without the
+// broker's log lines. Write ... for output that varies: within a line it matches any text, and on
+// its own line it matches any number of lines. The amount of white space is ignored.
 //
-// 127.0.0.1, localhost and listeners on all interfaces become an address of the loopback network that no other page has, in
-// examples, their files and their output. So a page uses the usual ports. A kserver that is told no address listens there,
-// and its commands find it; kbench needs its -b.
+// Each page gets its own loopback address, which replaces 127.0.0.1, localhost and wildcard
+// listeners in examples, files and output. Pages can therefore use the usual ports. By default,
+// kserver listens on that address and its commands connect to it; kbench needs -b.
 //
-// A comment directly before a block, which readers do not see, tells the test more:
+// The machines kafka-1 to kafka-4 and controller-1 to controller-3 each get a loopback address and
+// a directory, which holds their /etc and /var. An example controls the service on a machine with
+// "ssh kafka-1 sudo systemctl ...". testdata/machines.sh has the stand-in for these commands.
 //
-//	<!-- serves -->              the example does not end. The page goes on in another terminal when it has printed
-//	                             what the page shows, or else that it is ready. The next such example, or the end of the
-//	                             page, stops it by Ctrl-C, and it has to end well.
-//	<!-- serves beside -->       the same, but those before go on, too
-//	<!-- file: NAME -->          the reader puts this block into the file NAME
-//	<!-- on: HOST... -->         these settings start a node on each machine, such as kafka-1, with the directories of the
-//	                             package. Each gets its own node.id and advertises its own name; its /etc is HOST/etc
-//	<!-- added -->               those machines start a new cluster with these lines added to their settings
-//	<!-- fails -->               the example's exit code is not 0
-//	<!-- not run: REASON -->     the example is not run; its commands, flags and keys are checked nevertheless
-//	<!-- before: COMMANDS -->    not for a block: does what the page takes for granted, such as making a topic
-//	<!-- stop -->                not for a block: the reader types Ctrl-C in the terminal that was opened last
-//	<!-- stop: TEXT -->          the same, in the terminal whose example contains TEXT
-//	<!-- stop all -->            the same, in all terminals
-//	<!-- checkout -->            not for a block: the page begins in a checkout of kserver instead of an empty directory
-//	<!-- built checkout -->      the same, with ./kserver built
+// An HTML comment directly before a block tells the test how to treat the block:
 //
-// Blocks in languages other than sh have to be a file, be started, or say why they are not run. An example that needs a
-// tool of others, such as kcat or kafka-topics.sh, runs where that tool is installed; later examples must not
-// depend on it.
+//	<!-- serves -->              the example keeps running. The page continues in another terminal once the example has
+//	                             printed the output shown, or the broker is ready. The next such example, or the end of
+//	                             the page, stops it with Ctrl-C, and it must exit cleanly.
+//	<!-- file: NAME -->          write the block to the file NAME
+//	<!-- installed: HOST... -->  install the package on each machine, with these settings. Each machine gets its own
+//	                             node.id and advertises its own name.
+//	<!-- edited: HOST... -->     set these keys in the settings of each machine
+//	<!-- on: HOST... -->         like installed, and start each node in its own terminal
+//	<!-- added -->               start a new cluster on the machines of the last "on", with these additional settings
+//	<!-- fails -->               the example must exit with an error
+//	<!-- not run: REASON -->     do not run the example; its commands, flags and keys are still checked
+//
+// These comments need no block:
+//
+//	<!-- before: COMMANDS -->    run hidden commands, for example to create a topic that the page assumes
+//	<!-- cluster: PAGE -->       install the first "on" block of another page, and start its nodes as services
+//	<!-- stop -->                press Ctrl-C in the most recently opened terminal
+//	<!-- stop all -->            press Ctrl-C in all terminals
+//	<!-- checkout -->            start the page in a checkout of kserver instead of an empty directory
+//	<!-- built checkout -->      the same, with ./kserver already built
+//
+// A block in a language other than sh must be written to a file, be used as settings, or say why it
+// is not run. An example that needs a third-party tool, such as kcat or kafka-topics.sh, runs only
+// if that tool is installed, so later examples must not depend on it.
 package manual

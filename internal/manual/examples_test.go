@@ -19,13 +19,13 @@ import (
 var required = flag.String("tools", "^$", "fail when a tool that an example needs is not installed and matches this expression")
 
 const (
-	// patience is how long an example may take, and a server to start or to end.
-	patience = 3 * time.Minute
+	// timeout is how long an example may take, and a server to start or to end.
+	timeout = 3 * time.Minute
 	pause    = 5 * time.Millisecond // between two looks at a server's output
 )
 
-// others are tools that need not be installed where the tests run.
-var others = regexp.MustCompile(`^(kafka-[a-z-]+\.sh|kcat|curl|jq|openssl|promtool)$`)
+// optionalTools are tools that need not be installed where the tests run.
+var optionalTools = regexp.MustCompile(`^(kafka-[a-z-]+\.sh|kcat|curl|jq|openssl|promtool)$`)
 
 // The examples of each page run, in its order, and print what it shows.
 func TestExamples(t *testing.T) {
@@ -110,6 +110,12 @@ func (r *reader) follow(p *page) {
 			r.write(file, r.address.toReader.Replace(b.text))
 		case b.mark == "on":
 			r.startOn(where, strings.Fields(b.argument), b.text)
+		case b.mark == "installed":
+			r.installOn(strings.Fields(b.argument), b.text)
+		case b.mark == "edited":
+			r.editOn(strings.Fields(b.argument), b.text)
+		case b.mark == "cluster":
+			r.startClusterOf(where, filepath.Join(filepath.Dir(p.path), strings.TrimSpace(b.text)))
 		case b.mark == "added":
 			base := r.settings
 			r.stopServers(0)
@@ -118,7 +124,7 @@ func (r *reader) follow(p *page) {
 		case b.mark == "stop all":
 			r.stopServers(0)
 		case b.mark == "stop":
-			r.stop(where, strings.TrimSpace(b.text))
+			r.stopLast(where)
 		case b.mark == "checkout":
 			r.checkOut()
 		case b.mark == "built checkout":
@@ -129,10 +135,8 @@ func (r *reader) follow(p *page) {
 			r.write(r.state, r.read(r.state)+"export KSERVER="+program(r.t, "kserver")+"\n")
 		case b.language != "sh":
 		case r.lacks(where, b.text):
-		case b.mark == "serves", b.mark == "serves beside":
-			if b.mark == "serves" {
-				r.stopServers(0)
-			}
+		case b.mark == "serves":
+			r.stopServers(0)
 			r.serve(where, b.text, shown)
 		default:
 			r.run(where, b, shown)
@@ -158,7 +162,7 @@ func (r *reader) lacks(where, script string) bool {
 		r.t.Fatalf("%s: %v", where, err)
 	}
 	for _, words := range found {
-		if !others.MatchString(words[0]) {
+		if !optionalTools.MatchString(words[0]) {
 			continue
 		}
 		if _, err := exec.LookPath(words[0]); err != nil {
@@ -174,7 +178,7 @@ func (r *reader) lacks(where, script string) bool {
 
 // command is a bash that takes an example where the last one has ended.
 func (r *reader) command(ctx context.Context, script string, out *os.File) *exec.Cmd {
-	text := ". '" + r.state + "'\n" + r.address.toReader.Replace(script)
+	text := machinesScript + ". '" + r.state + "'\n" + r.address.toReader.Replace(script)
 	cmd := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", text)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = r.dir, out, out
 	// Settings of whoever runs the test are not those of the reader.
@@ -193,7 +197,7 @@ func (r *reader) run(where string, b block, shown *string) {
 		r.t.Fatal(err)
 	}
 	defer out.Close()
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.t.Context(), timeout)
 	defer cancel()
 	err = r.command(ctx, b.text+"\n{ export -p; echo \"cd '$PWD'\"; } >'"+r.state+"'\n", out).Run()
 	printed := r.address.toPage.Replace(r.read(out.Name()))
@@ -249,23 +253,19 @@ func (r *reader) await(where string, s *server, want string) {
 		if shows(want, printed) {
 			return
 		}
-		if len(s.ended) > 0 || time.Since(begin) > patience {
+		if len(s.ended) > 0 || time.Since(begin) > timeout {
 			r.t.Fatalf("%s:\n%s\nprints\n%s\nand not\n%s", where, s.script, printed, want)
 		}
 	}
 }
 
-// stop types Ctrl-C in the last terminal whose example contains text.
-func (r *reader) stop(where, text string) {
+// stopLast presses Ctrl-C in the most recently opened terminal.
+func (r *reader) stopLast(where string) {
 	r.t.Helper()
-	for i, s := range slices.Backward(r.servers) {
-		if strings.Contains(s.script, text) {
-			r.servers = append(slices.Delete(r.servers, i, i+1), s)
-			r.stopServers(len(r.servers) - 1)
-			return
-		}
+	if len(r.servers) == 0 {
+		r.t.Fatalf("%s: no example is running", where)
 	}
-	r.t.Fatalf("%s: no example with %q runs", where, text)
+	r.stopServers(len(r.servers) - 1)
 }
 
 // stopServers types Ctrl-C in the terminals of the examples that have not ended, but for those of the first few.
@@ -280,7 +280,7 @@ func (r *reader) stopServers(keep int) {
 			if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && (!ok || exit.ExitCode() != 130) {
 				r.t.Errorf("%v, when stopped:\n%s", err, r.read(s.out))
 			}
-		case <-time.After(patience):
+		case <-time.After(timeout):
 			r.t.Errorf("does not stop:\n%s", r.read(s.out))
 		}
 	}

@@ -1,6 +1,7 @@
 package manual
 
 import (
+	_ "embed"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,8 +11,16 @@ import (
 	"testing"
 )
 
-// hosts are the machines of the examples. Each has an address of its own, and a directory of its name for its files.
+// hosts are the machines of the examples. Each has its own address, and a directory named after it.
 var hosts = []string{"kafka-1", "kafka-2", "kafka-3", "kafka-4", "controller-1", "controller-2", "controller-3"}
+
+// settingsFile is where the package puts a machine's settings.
+const settingsFile = "etc/kserver/server.properties"
+
+// machinesScript defines the ssh of the examples.
+//
+//go:embed testdata/machines.sh
+var machinesScript string
 
 var (
 	packagedDir = regexp.MustCompile(`dst: (\S+), type: dir`)
@@ -24,32 +33,72 @@ var (
 func TestSettingsAreStarted(t *testing.T) {
 	for _, p := range manual(t) {
 		for _, b := range p.blocks {
-			if b.language == "properties" && !slices.Contains([]string{"file", "on", "added", "not run"}, b.mark) {
+			if b.language == "properties" && !slices.Contains([]string{"file", "on", "installed", "edited", "added", "not run"}, b.mark) {
 				t.Errorf("%s:%d: no test starts these settings", p.path, b.line)
 			}
 		}
 	}
 }
 
-// startOn starts a node on each of some machines, which have just installed the package. The settings are those
-// of the first machine: the others get the number in their name as node.id, and advertise themselves.
-func (r *reader) startOn(where string, machines []string, settings string) {
+// installOn installs the package on each machine and writes its settings. The given settings are
+// those of the first machine. The others use the number in their name as node.id, and advertise
+// their own name.
+func (r *reader) installOn(machines []string, settings string) {
 	r.t.Helper()
-	var started []*server
 	for _, host := range machines {
 		own := nodeID.ReplaceAllString(settings, "node.id="+host[strings.LastIndex(host, "-")+1:])
 		own = advertised.ReplaceAllStringFunc(own, func(line string) string { return strings.ReplaceAll(line, machines[0], host) })
 		own = strings.NewReplacer("//:", "//"+host+":", "127.0.0.1", host).Replace(own)
 		own = systemPath.ReplaceAllString(own, "${1}"+host+"${2}")
-		top := filepath.Join(r.directory(), r.address.toReader.Replace(host))
-		r.install(top)
-		r.write(filepath.Join(top, "etc/kserver/server.properties"), r.address.toReader.Replace(own))
-		started = append(started, r.start(fmt.Sprintf("kserver --config %s/etc/kserver/server.properties", host)))
+		r.install(r.rootOf(host))
+		r.write(filepath.Join(r.rootOf(host), settingsFile), r.address.toReader.Replace(own))
+	}
+}
+
+// rootOf returns the directory that holds a machine's files.
+func (r *reader) rootOf(host string) string {
+	return filepath.Join(r.directory(), r.address.toReader.Replace(host))
+}
+
+// editOn sets keys in the settings of each machine, and replaces their earlier values.
+func (r *reader) editOn(machines []string, settings string) {
+	r.t.Helper()
+	for _, host := range machines {
+		file := filepath.Join(r.rootOf(host), settingsFile)
+		kept := slices.DeleteFunc(slices.Collect(strings.Lines(r.read(file))), func(line string) bool {
+			key, _, _ := strings.Cut(line, "=")
+			return strings.Contains("\n"+settings, "\n"+key+"=")
+		})
+		r.write(file, strings.Join(kept, "")+r.address.toReader.Replace(settings))
+	}
+}
+
+// startOn installs a node on each machine, and starts it in its own terminal.
+func (r *reader) startOn(where string, machines []string, settings string) {
+	r.t.Helper()
+	r.installOn(machines, settings)
+	var started []*server
+	for _, host := range machines {
+		started = append(started, r.start(fmt.Sprintf("kserver --config %s/%s", host, settingsFile)))
 	}
 	for _, s := range started {
 		r.await(where, s, "...\nI/O ...\n...\n")
 	}
 	r.machines, r.settings = machines, settings
+}
+
+// startClusterOf installs the first cluster that another page configures, and starts its nodes as services.
+func (r *reader) startClusterOf(where, path string) {
+	r.t.Helper()
+	blocks := pages(r.t, path)[0].blocks
+	i := slices.IndexFunc(blocks, func(b block) bool { return b.mark == "on" })
+	if i < 0 {
+		r.t.Fatalf("%s: %s configures no cluster", where, path)
+	}
+	machines := blocks[i].argument
+	r.installOn(strings.Fields(machines), blocks[i].text)
+	r.run(where, block{text: fmt.Sprintf(`for host in %[1]s; do ssh $host systemctl start --no-block kserver; done
+for host in %[1]s; do ssh $host systemctl start kserver; done`, machines)}, nil)
 }
 
 // install makes the empty directories of the package below top, and keeps the files in /etc.
