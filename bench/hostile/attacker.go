@@ -96,10 +96,10 @@ func startAttacker(addr string, seed uint64, nice int) (*attacker, error) {
 // attack runs one kind to its end.
 func (a *attacker) attack(kind string, inputs int) (c counts, err error) {
 	if err := a.enc.Encode(order{kind, inputs}); err != nil {
-		return c, fmt.Errorf("%s: the attacker has ended: %w", kind, err)
+		return c, fmt.Errorf("%s: the attacker has exited: %w", kind, err)
 	}
 	if err := a.dec.Decode(&c); err != nil {
-		return c, fmt.Errorf("%s: the attacker has ended: %w", kind, err)
+		return c, fmt.Errorf("%s: the attacker has exited: %w", kind, err)
 	}
 	return c, nil
 }

@@ -26,18 +26,18 @@ type kind struct {
 
 // kinds run in this order: those that hold connections first, the others beside them.
 var kinds = []kind{
-	{"lengths", "frames announced and never sent, impossible lengths", 100, (*attack).lengths},
-	{"half-open", "connections that say nothing or end their side", 20, (*attack).halfOpen},
+	{"lengths", "frames that are announced but never sent, and invalid lengths", 100, (*attack).lengths},
+	{"half-open", "silent and half-closed connections", 20, (*attack).halfOpen},
 	{"slow", "one byte at a time", 20, (*attack).slow},
-	{"unread", "large answers that nobody reads", 5, (*attack).unread},
+	{"unread", "large responses that are never read", 5, (*attack).unread},
 	{"garbage", "random bytes", 50, (*attack).garbage},
 	{"counts", "arrays, strings and tags longer than the frame", 100, (*attack).counts},
-	{"requests", "every key and version with odd values", 275, (*attack).requests},
-	{"damaged", "the same with bits flipped, parts cut, repeated, moved", 275, (*attack).damaged},
-	{"batches", "damaged record batches", 100, (*attack).batches},
-	{"bombs", "compressed batches that grow, declared sizes that lie", 5, (*attack).bombs},
+	{"requests", "every API key and version with unusual values", 275, (*attack).requests},
+	{"damaged", "the same with flipped bits, and with parts removed, repeated or moved", 275, (*attack).damaged},
+	{"batches", "corrupt record batches", 100, (*attack).batches},
+	{"bombs", "decompression bombs and false declared sizes", 5, (*attack).bombs},
 	{"resets", "connect, send a little, reset", 45, (*attack).resets},
-	{"floods", "many requests at once, reset before or after the answers", 5, (*attack).floods},
+	{"floods", "many requests at once, reset before or after the responses", 5, (*attack).floods},
 }
 
 func kindNames() []string {
@@ -212,7 +212,7 @@ func (s *session) receive(timeout time.Duration) error {
 	n := int32(binary.BigEndian.Uint32(s.buf[:]))
 	if n < 4 || n > largestAnswer {
 		s.a.strange.Add(1)
-		return errors.New("strange answer")
+		return errors.New("unexpected response")
 	}
 	_, err := io.CopyN(io.Discard, s.conn, int64(n))
 	return err

@@ -30,7 +30,7 @@ func TestVerdict(t *testing.T) {
 		{"panic", func(r *result) { r.alarmCount, r.alarms = 1, []string{"handler panicked"} }, "handler panicked"},
 		{"answers", func(r *result) { r.phases[0].Strange = 1 }, "x: 1 wrong"},
 		{"slow", func(r *result) { _ = r.attack.RecordValue(31_000) }, "3.1 times"},
-		{"dead", func(r *result) { r.errs = []error{errors.New("the broker has ended")} }, "has ended"},
+		{"dead", func(r *result) { r.errs = []error{errors.New("the broker has exited")} }, "has exited"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

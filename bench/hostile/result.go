@@ -59,7 +59,7 @@ func (r *result) verdict(o *options) error {
 		errs = append(errs, fmt.Errorf("resident memory reached %s, more than %s", size(r.largestRSS), size(o.maxRSSSize)))
 	}
 	if times := r.times(r.attack); o.mostTimes > 0 && times > o.mostTimes {
-		errs = append(errs, fmt.Errorf("well-behaved client: its 99th percentile was %.1f times as long beside the attack, more than %.1f", times, o.mostTimes))
+		errs = append(errs, fmt.Errorf("well-behaved client: p99 was %.1f times higher during the attack, more than %.1f", times, o.mostTimes))
 	}
 	if r.after.More(r.before) {
 		added := r.after.Added(r.before)
@@ -70,7 +70,7 @@ func (r *result) verdict(o *options) error {
 	}
 	for _, p := range r.phases {
 		if p.Strange > 0 {
-			errs = append(errs, fmt.Errorf("%s: %d wrong or missing answers", p.name, p.Strange))
+			errs = append(errs, fmt.Errorf("%s: %d wrong or missing responses", p.name, p.Strange))
 		}
 	}
 	return errors.Join(errs...)
@@ -109,8 +109,8 @@ func (r *result) write(out io.Writer, verdict error) error {
 	if verdict != nil {
 		word = "FAILED"
 	}
-	_, err := fmt.Fprintf(out, "good client: %d acknowledged, %d read back, %d lost, %d repeated; p99 %s alone, %s beside the attack, %.1f times as long\n"+
-		"attacker: %.1f s of processor time in %.1f s\nmemory: largest %s, at the end %s\ndescriptors: before %v; after %v\nthreads: before %d, after %d\nseed %d\nverdict %s\n",
+	_, err := fmt.Fprintf(out, "good client: %d acknowledged, %d read back, %d lost, %d repeated; p99 %s alone, %s during the attack, %.1f times as long\n"+
+		"attacker: %.1f s of CPU time in %.1f s\nmemory: largest %s, at the end %s\ndescriptors: before %v; after %v\nthreads: before %d, after %d\nseed %d\nverdict %s\n",
 		i.Acked, i.Records, i.Lost, i.Duplicate, millis(r.quiet.ValueAtQuantile(99)), millis(r.attack.ValueAtQuantile(99)),
 		r.times(r.attack), r.attackerCPU.Seconds(), took.Seconds(),
 		size(r.largestRSS), size(r.endRSS), r.before, r.after, r.threadsBefore, r.threadsAfter, r.seed, word)

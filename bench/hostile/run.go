@@ -104,7 +104,7 @@ func measure(ctx context.Context, o *options, b *broker) (r *result, err error) 
 		r.attack.Merge(p.latency)
 		r.phases = append(r.phases, p)
 		if b.gone() {
-			r.errs = append(r.errs, fmt.Errorf("%s: the broker has ended", k.name))
+			r.errs = append(r.errs, fmt.Errorf("%s: the broker has exited", k.name))
 		}
 		return !b.gone()
 	})

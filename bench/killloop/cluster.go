@@ -185,10 +185,10 @@ func (c *cluster) hit(ctx context.Context, f fault) error {
 		return err
 	}
 	if err := c.settle(ctx); err != nil {
-		return fmt.Errorf("after it: %w", err)
+		return fmt.Errorf("after the fault: %w", err)
 	}
 	if err := c.load.resumed(ctx, w, settleTimeout); err != nil {
-		return fmt.Errorf("after it: %w", err)
+		return fmt.Errorf("after the fault: %w", err)
 	}
 	run.Healing = slices.Max(w.gaps)
 	if err := <-replaced; err != nil {
@@ -207,7 +207,7 @@ func (c *cluster) serveFor(ctx context.Context, d time.Duration) error {
 	for _, n := range c.nodes {
 		select {
 		case <-n.process.Exited():
-			return fmt.Errorf("node %d ended by itself: %v", n.Node, n.process.Err())
+			return fmt.Errorf("node %d exited unexpectedly: %v", n.Node, n.process.Err())
 		default:
 		}
 	}
@@ -236,7 +236,7 @@ func (c *cluster) settle(ctx context.Context) error {
 	return until(ctx, func() error {
 		return c.each(ctx, func(p kadm.PartitionDetail) error {
 			if p.Err != nil || len(p.ISR) < len(c.nodes) {
-				return fmt.Errorf("partition %d: in sync are %v: %w", p.Partition, p.ISR, p.Err)
+				return fmt.Errorf("partition %d: the ISR is %v: %w", p.Partition, p.ISR, p.Err)
 			}
 			return nil
 		})
@@ -251,7 +251,7 @@ func (c *cluster) each(ctx context.Context, f func(kadm.PartitionDetail) error) 
 	}
 	partitions := topics[topic].Partitions.Sorted()
 	if len(partitions) != c.o.partitions {
-		return fmt.Errorf("the metadata know %d partitions", len(partitions))
+		return fmt.Errorf("the metadata has %d partitions", len(partitions))
 	}
 	for _, p := range partitions {
 		if err := f(p); err != nil {

@@ -103,7 +103,7 @@ func (l *loop) serveFor(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 		return nil
 	case <-l.process.Exited():
-		return errors.New("the broker ended by itself")
+		return errors.New("the broker exited unexpectedly")
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -39,5 +39,5 @@
 // cluster; faults.go what befalls it; waits.go how long writes wait; client.go, producer.go, group.go and transact.go the load;
 // readback.go and transact_check.go the check.
 //
-// The exit code is 1 when any of it does not hold. The seed of the random moments is printed and can be given again.
+// The exit code is 1 when any of it does not hold. The seed of the random kill times is printed and can be given again.
 package main

@@ -44,7 +44,7 @@ func parseFaults(names []string, script string) ([]fault, error) {
 		f := fault{name: name, script: script}
 		f.act, f.atController = strings.CutSuffix(name, atController)
 		if f.fromScript() && script == "" {
-			return nil, fmt.Errorf("--faults %s: without --fault-script only %s are possible, each with %s if wanted", name, strings.Join(ownActs, ", "), atController)
+			return nil, fmt.Errorf("--faults %s: without --fault-script only %s are possible, each optionally with %s", name, strings.Join(ownActs, ", "), atController)
 		}
 		faults = append(faults, f)
 	}
@@ -91,7 +91,7 @@ func (f *fault) end(ctx context.Context, c *cluster, n *node) (e effect, err err
 		return effect{len(c.nodes), "restarts"}, nil
 	case actPause:
 		if n.process.Stopped() {
-			e = effect{1, "process stood still"}
+			e = effect{1, "process was paused"}
 		}
 		err = n.process.Signal(syscall.SIGCONT)
 	default:
@@ -131,7 +131,7 @@ func (e effect) String() string { return fmt.Sprintf("%d %s", e.Count, e.What) }
 func parseEffect(s string) (e effect, err error) {
 	count, what, _ := strings.Cut(s, " ")
 	if e.Count, err = strconv.Atoi(count); err != nil || what == "" {
-		return e, fmt.Errorf("the effect of a fault is a number and words, not %q", s)
+		return e, fmt.Errorf("the effect of a fault must be a number followed by text, not %q", s)
 	}
 	e.What = what
 	return e, nil

@@ -57,7 +57,7 @@ func main() { program.Main(newCommand()) }
 func newCommand() *cobra.Command {
 	o := new(options)
 	cmd := &cobra.Command{
-		Use: "killloop", Short: "Kill a broker under load and prove that nothing acknowledged is lost or repeated",
+		Use: "killloop", Short: "Kill a broker under load and verify that no acknowledged record is lost or duplicated",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.nodes > 1 && !cmd.Flags().Changed("cmd") {
@@ -78,30 +78,30 @@ func newCommand() *cobra.Command {
 	}
 	o.AddFlags(cmd, launch.DefaultCommand)
 	f := cmd.Flags()
-	f.IntVarP(&o.cycles, "cycles", "n", 50, "how often the broker is killed")
+	f.IntVarP(&o.cycles, "cycles", "n", 50, "number of times that the broker is killed")
 	f.IntVar(&o.partitions, "partitions", 6, "partitions of the topic")
 	f.IntVar(&o.producers, "producers", 4, "number of producers")
 	f.IntVar(&o.recordSize, "record-size", 200, "size of a record value in bytes")
-	f.Float64Var(&o.rate, "rate", 20_000, "records per second of all producers together")
-	f.BoolVar(&o.usualClient, "usual-client", false, "let the producers wait between attempts as the client library does by default, not shorter")
+	f.Float64Var(&o.rate, "rate", 20_000, "total records per second of all producers")
+	f.BoolVar(&o.usualClient, "usual-client", false, "use the client library's default retry backoff instead of a shorter one")
 	f.DurationVar(&o.minUp, "min-up", 100*time.Millisecond, "shortest time from serving to the kill")
 	f.DurationVar(&o.maxUp, "max-up", 1200*time.Millisecond, "longest time from serving to the kill")
-	f.Float64Var(&o.early, "early", 0.2, "share of the cycles with an additional kill while the broker is starting")
+	f.Float64Var(&o.early, "early", 0.2, "fraction of the cycles with an additional kill while the broker is starting")
 	f.DurationVar(&o.maxRestart, "max-restart", time.Second, "longest time from exec to serving; 0 is no limit")
 	f.DurationVar(&o.startTimeout, "start-timeout", 60*time.Second, "give up when a start takes longer")
-	f.Uint64Var(&o.seed, "seed", 0, "seed of the random moments, 0 for a new one")
-	f.StringVar(&o.powerLoss, "power-loss", "", "ext4 or xfs: put the data on such a file system of its own and take its power away before each kill (needs root)")
+	f.Uint64Var(&o.seed, "seed", 0, "seed of the random kill times, 0 for a random seed")
+	f.StringVar(&o.powerLoss, "power-loss", "", "ext4 or xfs: keep the data on a separate file system of this type, and simulate a power loss before each kill (needs root)")
 	f.Int64Var(&o.diskBytes, "disk-bytes", 2<<30, "size of that file system")
-	f.IntVar(&o.transactions, "transactions", 0, "clients that copy records in transactions meanwhile, each with a transactional id")
-	f.IntVar(&o.nodes, "nodes", 1, "nodes of the cluster; from 3 on, --faults befall it in turn, -n times")
-	f.StringSliceVar(&o.faultNames, "faults", []string{actKill}, "kill, stop, pause, roll (restarts of all nodes in turn), or what --fault-script knows; "+
-		"the node leads most partitions, and with @controller behind the name also the quorum")
-	f.StringVar(&o.faultScript, "fault-script", "", "program that makes other faults: begin|end NAME NODE PID")
+	f.IntVar(&o.transactions, "transactions", 0, "number of clients that also copy records in transactions, each with a transactional id")
+	f.IntVar(&o.nodes, "nodes", 1, "number of nodes; with 3 or more, each of --faults is injected -n times")
+	f.StringSliceVar(&o.faultNames, "faults", []string{actKill}, "kill, stop, pause, roll (restarts of all nodes in turn), or a fault of --fault-script; "+
+		"the fault hits the node that leads most partitions; with the suffix @controller, that node also leads the quorum")
+	f.StringVar(&o.faultScript, "fault-script", "", "program that injects other faults: begin|end NAME NODE PID")
 	f.StringVar(&o.host, "host", "", "address of the nodes, with %d for the number (default: the loopback address)")
-	f.DurationVar(&o.duration, "duration", 0, "go on with the faults for so long, and then to the end of their turn")
-	f.DurationVar(&o.maxMedian, "max-median", 0, "longest time, in the median of each fault, in which a partition may take no writes; 0 is no limit")
-	f.DurationVar(&o.maxGap, "max-gap", 0, "longest time ever in which a partition may take no writes; 0 is no limit")
-	f.StringVar(&o.jsonFile, "json", "", "write the result to this file, too")
+	f.DurationVar(&o.duration, "duration", 0, "inject faults for this long, and then finish the current round")
+	f.DurationVar(&o.maxMedian, "max-median", 0, "limit on the median time per fault during which a partition accepts no writes; 0 is no limit")
+	f.DurationVar(&o.maxGap, "max-gap", 0, "limit on the longest time during which a partition accepts no writes; 0 is no limit")
+	f.StringVar(&o.jsonFile, "json", "", "also write the result to this file")
 	return cmd
 }
 
@@ -175,7 +175,7 @@ func (r *result) verdict(o *options) error {
 		errs = append(errs, err)
 	}
 	if r.Failed > 0 && r.PowerLoss == "" {
-		errs = append(errs, fmt.Errorf("%d records were given up by the client", r.Failed))
+		errs = append(errs, fmt.Errorf("%d records failed in the client", r.Failed))
 	}
 	if limit := float64(o.maxRestart.Milliseconds()); limit > 0 && r.Serving.MaxMs > limit {
 		errs = append(errs, fmt.Errorf("a restart took %.0f ms until serving, more than %.0f", r.Serving.MaxMs, limit))
@@ -194,10 +194,10 @@ func (r *result) write(out io.Writer, verdict error) error {
 	fmt.Fprintf(w, "records\t%d attempted, %d acknowledged, %d read back (%d without acknowledgement), %d given up\n",
 		r.Attempted, i.Acked, i.Records, i.Unacked, r.Failed)
 	if r.Nodes > 1 {
-		fmt.Fprintf(w, "\tall read by a consumer group, %d of them again after it had changed\n", r.ReadAgain)
+		fmt.Fprintf(w, "\tall read by a consumer group, %d of them again after a rebalance\n", r.ReadAgain)
 	}
 	if r.PowerLoss != "" {
-		fmt.Fprintf(w, "\t%d acknowledged while the power went, and not held against the broker\n", r.Uncertain)
+		fmt.Fprintf(w, "\t%d acknowledged during the power loss, which may be lost\n", r.Uncertain)
 	}
 	fmt.Fprintf(w, "found\t%d lost, %d repeated, %d out of order, %d corrupt, %d offset gaps\n", i.Lost, i.Duplicate, i.Disorder, i.Corrupt, i.OffsetGaps)
 	if t := r.Transactions; t != nil {

@@ -22,7 +22,7 @@ func TestVerdict(t *testing.T) {
 		{"gaps", func(r *result) { r.Integrity.OffsetGaps = 3 }, "3 gaps"},
 		{"foreign", func(r *result) { r.Integrity.Foreign = 1 }, "no producer wrote"},
 		{"empty", func(r *result) { r.Integrity.Records = 0 }, "no record was read"},
-		{"given up", func(r *result) { r.Failed = 4 }, "4 records were given up"},
+		{"given up", func(r *result) { r.Failed = 4 }, "4 records failed"},
 		{"given up without power", func(r *result) { r.Failed, r.PowerLoss = 4, "ext4" }, ""},
 		{"slow", func(r *result) { r.Serving.MaxMs = 1001 }, "1001 ms"},
 	}

@@ -35,7 +35,7 @@ const (
 )
 
 // errNoPower says why this machine cannot make such disks; the run is skipped.
-var errNoPower = errors.New("power cannot be taken away here")
+var errNoPower = errors.New("cannot simulate a power loss here")
 
 // newDisk makes and mounts a file system of size bytes below dir.
 func newDisk(dir, kind string, size int64) (*disk, error) {

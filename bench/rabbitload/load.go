@@ -158,7 +158,7 @@ func (p *producer) take(ctx context.Context) error {
 			select {
 			case due, open = <-confirms:
 				if !open {
-					return errors.New("the connection ended")
+					return errors.New("the connection was closed")
 				}
 			case <-ctx.Done():
 				return errors.Join(errUnconfirmed, ctx.Err())

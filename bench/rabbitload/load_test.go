@@ -89,7 +89,7 @@ func TestTakeGivesUp(t *testing.T) {
 		want string
 	}{
 		"silent":       {&fakePublisher{silent: true}, func(_ *fakePublisher, cancel context.CancelFunc) { cancel() }, "not confirmed in time"},
-		"disconnected": {&fakePublisher{silent: true}, func(f *fakePublisher, _ context.CancelFunc) { close(f.out) }, "the connection ended"},
+		"disconnected": {&fakePublisher{silent: true}, func(f *fakePublisher, _ context.CancelFunc) { close(f.out) }, "the connection was closed"},
 	} {
 		pub, err := fake(tt.f)(t.Context(), o, "q")
 		if err != nil {

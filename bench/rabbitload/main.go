@@ -76,14 +76,14 @@ func newCommand() *cobra.Command {
 	f.StringVar(&o.kind, "kind", kindClassic, "kind of queue: classic, quorum or stream")
 	f.IntVar(&o.port, "port", 5672, "port of AMQP on 127.0.0.1; streams are on the next one")
 	f.IntVar(&o.brokerPID, "broker-pid", 0, "process id of the broker, to report its CPU time and memory")
-	f.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "load before measuring")
-	f.DurationVar(&o.duration, "duration", 10*time.Second, "measured time")
+	f.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "duration of unmeasured load at the start")
+	f.DurationVar(&o.duration, "duration", 10*time.Second, "duration of the measurement")
 	f.IntVarP(&o.queues, "partitions", "p", 1, "number of queues")
 	f.IntVar(&o.producers, "producers", 1, "number of producers, each a connection")
 	f.IntVar(&o.pipeline, "pipeline", 5, "batches unconfirmed per producer")
 	f.IntVar(&o.batchRecords, "batch-records", 1, "messages that count as a batch")
 	f.IntVar(&o.recordSize, "record-size", 1024, "bytes of a message")
-	f.StringVar(&o.jsonFile, "json", "", "write the result to this file, too")
+	f.StringVar(&o.jsonFile, "json", "", "also write the result to this file")
 	return cmd
 }
 

@@ -40,7 +40,7 @@ func main() { program.Main(newCommand()) }
 func newCommand() *cobra.Command {
 	o := new(options)
 	cmd := &cobra.Command{
-		Use: "soak", Short: "Run a broker under mixed load for long and show whether it stays as it was",
+		Use: "soak", Short: "Run a broker under mixed load for a long time, and check that latency and resource usage stay stable",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.validate(); err != nil {
@@ -51,17 +51,17 @@ func newCommand() *cobra.Command {
 	}
 	o.AddFlags(cmd, command)
 	f := cmd.Flags()
-	f.DurationVar(&o.duration, "duration", time.Hour, "time of the load, after the warm-up")
-	f.DurationVar(&o.warmUp, "warm-up", time.Minute, "time of the load before the first row, in which retention comes to delete as much as is written")
-	f.DurationVar(&o.report, "report", time.Minute, "time of a row; there must be at least six")
-	f.IntVar(&o.partitions, "partitions", 16, "partitions of the tail's topic")
-	f.StringVar(&o.rate, "rate", "2MB", "bytes a second the tail's producer writes")
-	f.IntVar(&o.recordSize, "record-size", 1000, "size of its record values in bytes")
-	f.StringVar(&o.catchUp, "catch-up-rate", "6MB", "bytes a second the reader of the whole log takes at most")
-	f.StringVar(&o.segment, "segment-bytes", "1MiB", "segment.bytes of the tail's topic; Kafka takes no less")
-	f.StringVar(&o.retention, "retention-bytes", "4MiB", "retention.bytes of the tail's topic")
-	f.DurationVar(&o.churn, "churn", time.Second, "time between two topics that are created and deleted again")
-	f.Uint64Var(&o.seed, "seed", 0, "seed of the topics, 0 for a new one")
+	f.DurationVar(&o.duration, "duration", time.Hour, "duration of the load, after the warm-up")
+	f.DurationVar(&o.warmUp, "warm-up", time.Minute, "duration of the warm-up, in which retention must reach a steady state")
+	f.DurationVar(&o.report, "report", time.Minute, "reporting interval; --duration must cover at least six")
+	f.IntVar(&o.partitions, "partitions", 16, "partitions of the main topic")
+	f.StringVar(&o.rate, "rate", "2MB", "bytes per second produced to the main topic")
+	f.IntVar(&o.recordSize, "record-size", 1000, "size of a record value in bytes")
+	f.StringVar(&o.catchUp, "catch-up-rate", "6MB", "maximum bytes per second of the catch-up reader")
+	f.StringVar(&o.segment, "segment-bytes", "1MiB", "segment.bytes of the main topic; Kafka rejects values below the default")
+	f.StringVar(&o.retention, "retention-bytes", "4MiB", "retention.bytes of the main topic")
+	f.DurationVar(&o.churn, "churn", time.Second, "interval at which a temporary topic is created and deleted")
+	f.Uint64Var(&o.seed, "seed", 0, "seed of the topics, 0 for a random seed")
 	o.bounds.addFlags(f)
 	return cmd
 }

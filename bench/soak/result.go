@@ -24,7 +24,7 @@ func (r *result) verdict(b bounds) error {
 		errs = append(errs, errors.New("catch-up: no record was read"))
 	}
 	if r.churn.all.Load() == 0 {
-		errs = append(errs, errors.New("churn: no topic has come and gone"))
+		errs = append(errs, errors.New("churn: no topic was created and deleted"))
 	}
 	if r.deletedTo == 0 {
 		errs = append(errs, errors.New("retention has deleted nothing"))
@@ -45,7 +45,7 @@ func (r *result) write(out io.Writer, b bounds, verdict error) error {
 	i := &r.report
 	w := &lines{out: out}
 	w.printf("tail: %d acknowledged, %d read back, %d lost, %d repeated, %d out of order\n", i.Acked, i.Records, i.Lost, i.Duplicate, i.Disorder)
-	w.printf("catch-up: %d times through the log, %d records; retention deleted %d, %d times what was about to be read\n",
+	w.printf("catch-up: %d times through the log, %d records; retention deleted %d, %d times just ahead of the reader\n",
 		r.catchUp.passes.Load(), r.catchUp.records.Load(), r.deletedTo, r.catchUp.overtaken.Load())
 	w.printf("churn: %d topics\n", r.churn.all.Load())
 	for _, t := range trends(r.rows, b) {

@@ -124,7 +124,7 @@ func (r *result) watch(ctx context.Context, o *options, p *launch.Place, process
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-process.Exited():
-			return fmt.Errorf("the broker has ended: %v", process.Err())
+			return fmt.Errorf("the broker has exited: %v", process.Err())
 		case err := <-failed:
 			return err
 		case <-time.After(time.Until(until)):

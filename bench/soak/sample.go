@@ -111,7 +111,7 @@ func parseMetrics(r io.Reader, names ...string) (map[string]float64, error) {
 	}
 	for _, want := range names {
 		if _, ok := values[want]; !ok {
-			return nil, fmt.Errorf("the broker shows no metric %s", want)
+			return nil, fmt.Errorf("the broker exports no metric %s", want)
 		}
 	}
 	return values, nil

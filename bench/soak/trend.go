@@ -25,11 +25,11 @@ type row struct {
 type bounds struct{ p99, rss, descriptors, goroutines, disk float64 }
 
 func (b *bounds) addFlags(f *pflag.FlagSet) {
-	f.Float64Var(&b.p99, "max-p99-ratio", 2, "how many times as long the 99th percentiles of the last sixth may be as those of the first, 0 for any")
-	f.Float64Var(&b.rss, "max-rss-growth", 1.25, "how many times as much the resident memory may be, 0 for any")
-	f.Float64Var(&b.descriptors, "max-descriptor-growth", 1.25, "how many times as many the descriptors may be, 0 for any")
-	f.Float64Var(&b.goroutines, "max-goroutine-growth", 1.25, "how many times as many the goroutines may be, 0 for any")
-	f.Float64Var(&b.disk, "max-disk-growth", 1.25, "how many times as much the disk may hold, 0 for any")
+	f.Float64Var(&b.p99, "max-p99-ratio", 2, "maximum growth factor of p99 latency from the first to the last sixth of the run, 0 for no limit")
+	f.Float64Var(&b.rss, "max-rss-growth", 1.25, "maximum growth factor of resident memory, 0 for no limit")
+	f.Float64Var(&b.descriptors, "max-descriptor-growth", 1.25, "maximum growth factor of file descriptors, 0 for no limit")
+	f.Float64Var(&b.goroutines, "max-goroutine-growth", 1.25, "maximum growth factor of goroutines, 0 for no limit")
+	f.Float64Var(&b.disk, "max-disk-growth", 1.25, "maximum growth factor of disk usage, 0 for no limit")
 }
 
 // trend is a figure of the first sixth of the rows, and of the last.

@@ -43,12 +43,12 @@ func (o *freshOptions) addFlags(cmd *cobra.Command) {
 	o.AddFlags(cmd, launch.DefaultCommand)
 	f := cmd.Flags()
 	f.IntVarP(&o.runs, "runs", "n", 10, "number of runs")
-	f.DurationVar(&o.settle, "settle", 2*time.Second, "idle time before memory is read; 0 leaves it out")
-	f.DurationVar(&o.idle, "idle", 0, "how long to watch the processor time of the idle broker after that; 0 leaves it out")
+	f.DurationVar(&o.settle, "settle", 2*time.Second, "idle time before memory is measured; 0 skips the measurement")
+	f.DurationVar(&o.idle, "idle", 0, "how long to measure the CPU usage of the idle broker after that; 0 skips the measurement")
 	f.BoolVar(&o.restarts, "restarts", true, "measure restarts, too")
-	f.StringVar(&o.prepare, "prepare", "", "command to run before the first start, with the same replacements, for brokers that want their directory formatted")
+	f.StringVar(&o.prepare, "prepare", "", "command to run before the first start, with the same replacements, for brokers whose directory must be formatted")
 	f.DurationVar(&o.startTimeout, "start-timeout", 60*time.Second, "how long a start may take")
-	f.StringVar(&o.jsonFile, "json", "", "write the result to this file, too")
+	f.StringVar(&o.jsonFile, "json", "", "also write the result to this file")
 	f.DurationVar(&o.maxFirstAck, "max-first-ack", 0, "fail when the median of the first acknowledgement is later; 0 is no limit")
 	f.DurationVar(&o.maxRestart, "max-restart", 0, "fail when a median of the restarts is later; 0 is no limit")
 	f.Float64Var(&o.maxIdleMiB, "max-idle-mib", 0, "fail when idle memory exceeds it; 0 is no limit")
@@ -137,12 +137,12 @@ func (r *result) write(out io.Writer) error {
 	fmt.Fprintf(w, "first acknowledged record\t%s\n", r.FirstAck.Row())
 	fmt.Fprintf(w, "acknowledged after clean stop\t%s\n", r.AfterStop.Row())
 	fmt.Fprintf(w, "acknowledged after kill -9\t%s\n", r.AfterKill.Row())
-	fmt.Fprintf(w, "SIGTERM to end\t%s\n", r.Stop.Row())
+	fmt.Fprintf(w, "SIGTERM to exit\t%s\n", r.Stop.Row())
 	if r.IdleRSS > 0 {
 		fmt.Fprintf(w, "idle memory\t%s RSS, %d threads\n", humanize.IBytes(uint64(r.IdleRSS)), r.IdleThreads)
 	}
 	if r.IdleCPU != nil {
-		fmt.Fprintf(w, "idle processor time\t%.3f %% of a core\n", *r.IdleCPU)
+		fmt.Fprintf(w, "idle CPU\t%.3f %% of a core\n", *r.IdleCPU)
 	}
 	if e := r.Executable; e != nil {
 		fmt.Fprintf(w, "executable\t%s, static %v, stripped %v\n", humanize.IBytes(uint64(e.Bytes)), e.Static, e.Stripped)
@@ -237,7 +237,7 @@ func (o *freshOptions) runPrepare(spec launch.Spec) error {
 	case <-p.Exited():
 		return p.Err()
 	case <-time.After(o.startTimeout):
-		return errors.Join(fmt.Errorf("--prepare has not ended after %v", o.startTimeout), p.Kill())
+		return errors.Join(fmt.Errorf("--prepare has not finished after %v", o.startTimeout), p.Kill())
 	}
 }
 

@@ -42,16 +42,15 @@ type idleOptions struct {
 	maxBytes                                         int64
 }
 
-const idleHelp = `Measure what a broker pays for clients and partitions that do nothing, or little: memory and threads for each of many
-partitions, silent connections, members of groups that send heartbeats, and fetches that wait.
+const idleHelp = `Measure the memory and threads that a broker needs for idle partitions, silent connections, group members that send
+heartbeats, and waiting fetches.
 
-Each kind is opened beside those before it only as far as it needs them (partitions stay), measured, and closed again. The
-memory of the kernel for sockets is not counted.`
+Each kind is opened, measured and closed in turn; only the partitions stay. The kernel's socket memory is not counted.`
 
 func newIdleCommand() *cobra.Command {
 	o := new(idleOptions)
 	cmd := &cobra.Command{
-		Use: "idle", Short: "Measure the memory and threads of many partitions, connections and members that do nothing",
+		Use: "idle", Short: "Measure the memory and threads of many idle partitions, connections and group members",
 		Long: idleHelp,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -66,7 +65,7 @@ func newIdleCommand() *cobra.Command {
 	f.IntVar(&o.members, "members", 10000, "connections of group members that send heartbeats")
 	f.IntVar(&o.waits, "fetches", 5000, "connections with a fetch that waits for records")
 	f.DurationVar(&o.settle, "settle", 2*time.Second, "time before each measurement")
-	f.Int64Var(&o.maxBytes, "max-bytes", 0, "resident bytes a connection may cost, whatever it does; more is a failure, 0 for no limit")
+	f.Int64Var(&o.maxBytes, "max-bytes", 0, "fail when a connection of any kind uses more resident bytes; 0 is no limit")
 	return cmd
 }
 

@@ -104,7 +104,7 @@ func onConnections(ctx context.Context, o *partitionsOptions, addr string, f fun
 }
 
 // errUnfilled: the time for filling is over, and there is more to write.
-var errUnfilled = errors.New("not filled yet, go on with the same options")
+var errUnfilled = errors.New("the partitions are not full yet: run again with the same options")
 
 // fill makes the topic and writes what its partitions lack of their segments, and stops the broker.
 func fill(ctx context.Context, o *partitionsOptions, p *launch.Place) (err error) {

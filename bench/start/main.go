@@ -29,7 +29,7 @@ func main() { program.Main(newCommand()) }
 func newCommand() *cobra.Command {
 	o := new(freshOptions)
 	cmd := &cobra.Command{
-		Use: "start", Short: "Measure what a broker's start costs", Args: cobra.NoArgs,
+		Use: "start", Short: "Measure a broker's startup time and idle resource usage", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), cmd.OutOrStdout()) },
 	}
 	o.addFlags(cmd)

@@ -26,17 +26,17 @@ type partitionsOptions struct {
 	maxBytes                                         int64
 }
 
-const partitionsHelp = `Measure what a broker with many partitions pays to start again: after a clean stop, and after kill -9 under load.
+const partitionsHelp = `Measure the restart of a broker with many partitions, after a clean shutdown and after kill -9 under load.
 
-Every partition is filled with segments of real records, so that a start that reads the data shows. From exec it takes the
-time to the first answer about the topic's metadata, and to the first record acknowledged by, and fetched from, a partition
-that was written to when the broker was killed and one that was not. Then it takes memory and descriptors at once, and again
-when the broker has done what it does after a start. The load goes on meanwhile, and its latency is told.`
+Every partition is filled with segments of real records, so a startup that reads them is slower. Times count from exec to
+the first Metadata response, and to the first acknowledged and the first fetched record. The last two are measured both
+for a partition that was being written at the kill and for an idle one. Memory and file descriptors are read immediately,
+and again when the broker has finished its background work. The load continues meanwhile, and its latency is reported.`
 
 func newPartitionsCommand() *cobra.Command {
 	o := new(partitionsOptions)
 	cmd := &cobra.Command{
-		Use: "partitions", Short: "Measure what a start with many partitions costs, after a clean stop and after kill -9",
+		Use: "partitions", Short: "Measure a restart with many partitions, after a clean shutdown and after kill -9",
 		Long: partitionsHelp,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,16 +54,16 @@ func newPartitionsCommand() *cobra.Command {
 	o.AddFlags(cmd, launch.DefaultCommand)
 	f := cmd.Flags()
 	f.IntVar(&o.partitions, "partitions", 2000, "partitions of the topic")
-	f.IntVar(&o.segments, "segments", 3, "segments of each")
-	f.IntVar(&o.segmentBatches, "segment-batches", 9, "batches of a segment")
-	f.IntVar(&o.batchBytes, "batch-bytes", 16<<10, "bytes of a batch")
+	f.IntVar(&o.segments, "segments", 3, "segments per partition")
+	f.IntVar(&o.segmentBatches, "segment-batches", 9, "batches per segment")
+	f.IntVar(&o.batchBytes, "batch-bytes", 16<<10, "bytes per batch")
 	f.IntVar(&o.connections, "connections", 8, "connections that fill the partitions, and then write to some of them")
 	f.IntVar(&o.hot, "hot", 64, "partitions that are written to when the broker is killed")
-	f.DurationVar(&o.fill, "fill", 0, "stop filling the partitions after so long; the next run with the same --data goes on. 0 is no limit")
-	f.DurationVar(&o.load, "load", 5*time.Second, "how long they are written to, before the kill and after the start")
-	f.DurationVar(&o.settle, "settle", 30*time.Second, "longest wait for a broker that has started to come to rest")
+	f.DurationVar(&o.fill, "fill", 0, "stop filling the partitions after this time; the next run with the same --data continues. 0 is no limit")
+	f.DurationVar(&o.load, "load", 5*time.Second, "duration of the load before the kill and after the start")
+	f.DurationVar(&o.settle, "settle", 30*time.Second, "longest wait for a started broker to become idle")
 	f.Int64Var(&o.dirty, "dirty", 0, "bytes written to the same file system, and not synced, before the start after the kill")
-	f.StringVar(&o.data, "data", "", "use, and keep, this data directory; one that is there must be of the same options")
+	f.StringVar(&o.data, "data", "", "use and keep this data directory; an existing one must have been created with the same options")
 	f.DurationVar(&o.maxRestart, "max-restart", 0, "fail when a start serves later; 0 is no limit")
 	f.Int64Var(&o.maxBytes, "max-bytes", 0, "fail when a partition costs more resident bytes; 0 is no limit")
 	return cmd
@@ -78,7 +78,7 @@ type table struct {
 
 func (o *partitionsOptions) run(ctx context.Context, p *launch.Place, out io.Writer) error {
 	t := &table{w: tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)} // Flush reports what fails
-	fmt.Fprintln(t.w, "start\tms: connected\tmetadata\tack, written\tack, other\tfetch, written\tfetch, other\tRSS then\tfiles then\tat rest after s\tRSS at rest\teach\tfiles\tload ms: median\tp99\tmax\t")
+	fmt.Fprintln(t.w, "start\tms: connected\tmetadata\tack, written\tack, other\tfetch, written\tfetch, other\tRSS then\tfiles then\tidle after s\tRSS when idle\teach\tfiles\tload ms: median\tp99\tmax\t")
 	t.idle = idleMemory(ctx, o, p)
 	if err := fill(ctx, o, p); err != nil {
 		return fmt.Errorf("fill: %w", err)

@@ -173,7 +173,7 @@ func (s *start) fetch(ctx context.Context, p *launch.Place, partition int32) err
 		case err != nil:
 			return err
 		case len(parts) != 1:
-			return fmt.Errorf("answer about %d partitions", len(parts))
+			return fmt.Errorf("the response has %d partitions", len(parts))
 		case parts[0].Err != nil:
 			return parts[0].Err
 		case parts[0].Batches == 0:

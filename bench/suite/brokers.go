@@ -98,7 +98,7 @@ func (r *runningBrokers) stop() error {
 func (r *runningBrokers) lastWords() error {
 	var errs []error
 	for _, b := range r.list {
-		errs = append(errs, fmt.Errorf("last words of %s:\n%s", b.name, launch.Tail(b.log.Name(), lastWordsBytes)))
+		errs = append(errs, fmt.Errorf("last log lines of %s:\n%s", b.name, launch.Tail(b.log.Name(), lastWordsBytes)))
 	}
 	return errors.Join(errs...)
 }

@@ -61,19 +61,19 @@ func newCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.root, "root", ".", "the repository")
+	f.StringVar(&o.root, "root", ".", "root directory of the repository")
 	f.StringVar(&o.out, "out", "", "directory for the results (default: bench/results/ and today's date)")
 	f.StringVar(&o.work, "work", "", "directory for programs and the brokers' data (default: bench/results/tmp)")
 	f.StringVar(&o.kserver, "kserver", "", "executable to measure (default: built)")
 	f.StringSliceVar(&o.systems, "systems", nil, "only these systems of each scenario")
-	f.BoolVar(&o.quick, "quick", false, "one short round: shows that everything works, and little else")
-	f.IntVar(&o.rounds, "rounds", 3, "rounds that count")
-	f.DurationVar(&o.duration, "duration", 4*time.Second, "measured time of a run")
-	f.DurationVar(&o.warmUp, "warm-up", time.Second, "load before measuring, in every run")
-	f.DurationVar(&o.prime, "prime", 2*time.Second, "duration of the runs of the round that does not count")
-	f.Int64Var(&o.touchGiB, "touch", 16, "GiB of free memory to write to before each scenario, so that none pays for memory that a virtual machine gets on first use; 0 for none")
+	f.BoolVar(&o.quick, "quick", false, "run one short round, as a smoke test")
+	f.IntVar(&o.rounds, "rounds", 3, "number of measured rounds")
+	f.DurationVar(&o.duration, "duration", 4*time.Second, "measured duration of each run")
+	f.DurationVar(&o.warmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
+	f.DurationVar(&o.prime, "prime", 2*time.Second, "duration of each run in the unmeasured first round")
+	f.Int64Var(&o.touchGiB, "touch", 16, "GiB of free memory to write to before each scenario, so that no system pays for a virtual machine's first access to memory; 0 for none")
 	f.BoolVar(&o.once, "once", false,
-		"do not repeat runs beside which the machine was busy; the kernel's work for a broker's disk counts as that, too")
+		"do not repeat runs during which other processes were busy, including the kernel's writeback threads")
 	return cmd
 }
 

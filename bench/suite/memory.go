@@ -66,5 +66,5 @@ func freeMemory(meminfo string) (int64, error) {
 			return max(0, kib<<10-spareMemory), err
 		}
 	}
-	return 0, fmt.Errorf("/proc/meminfo does not say what is free")
+	return 0, fmt.Errorf("/proc/meminfo does not report free memory")
 }

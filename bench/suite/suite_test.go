@@ -40,7 +40,7 @@ func TestReadScenariosRefuses(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "x"+scenario.Extension), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := readScenarios(dir, nil); err == nil || !strings.Contains(err.Error(), "no system is called nobody") {
+	if _, err := readScenarios(dir, nil); err == nil || !strings.Contains(err.Error(), "unknown system nobody") {
 		t.Errorf("%v", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 // What an acknowledgement promises.
 const (
 	synced    = "on stable storage"
-	pageCache = "in the page cache of one machine: lost with its power"
+	pageCache = "in the page cache of one machine (lost on power failure)"
 )
 
 const (
@@ -85,8 +85,8 @@ var systems = map[string]system{
 		settings: append(slices.Clone(threeSettings), kafkaSettings[1:]...), prime: jvmPrime},
 	"kafka-3-sync": {broker: "kafka-3", durability: synced + " of every in-sync replica", topic: []string{"flush.messages=1"},
 		settings: append(slices.Clone(threeSettings), append([]string{"topic flush.messages=1"}, kafkaSettings[1:]...)...), prime: jvmPrime},
-	"floor":      {broker: "floor", durability: "in the page cache, of a server that can do nothing else", settings: []string{"kbench floor"}},
-	"floor-sync": {broker: "floor-sync", durability: synced + ", of a server that can do nothing else", settings: []string{"kbench floor --durable"}},
+	"floor":      {broker: "floor", durability: "in the page cache (minimal baseline server)", settings: []string{"kbench floor"}},
+	"floor-sync": {broker: "floor-sync", durability: synced + " (minimal baseline server)", settings: []string{"kbench floor --durable"}},
 	"rabbitmq-classic": {broker: "rabbitmq", queue: "classic", noVerify: true, durability: "persistent message in a durable classic queue, confirmed",
 		settings: []string{"classic queues, version 1, lazy off"}},
 	"rabbitmq-quorum": {broker: "rabbitmq", queue: "quorum", noVerify: true, durability: "in the synced log of a quorum queue with one member, confirmed",
@@ -98,7 +98,7 @@ var systems = map[string]system{
 func systemOf(name string) (system, error) {
 	s, ok := systems[name]
 	if !ok {
-		return s, fmt.Errorf("no system is called %s", name)
+		return s, fmt.Errorf("unknown system %s", name)
 	}
 	return s, nil
 }

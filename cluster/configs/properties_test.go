@@ -62,7 +62,7 @@ func TestParsePropertiesEncodings(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	for _, text := range []string{"\xff\xfea\x00=\x001\x00", "\xfe\xff\x00a\x00=\x001", "a\x00=\x001\x00", "\x00a\x00=\x001"} {
-		if got, err := ParseProperties("f", text); err == nil || !strings.HasPrefix(err.Error(), "f: the file is written in UTF-16") {
+		if got, err := ParseProperties("f", text); err == nil || !strings.HasPrefix(err.Error(), "f: the file is binary or in UTF-16") {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}

@@ -38,19 +38,19 @@ func newCompareCommand() *cobra.Command {
 	o := new(compareOptions)
 	cmd := &cobra.Command{
 		Use:   "compare SCENARIO.scenario...",
-		Short: "Run scenarios on two or more systems in turn and set them side by side",
-		Long: `Run scenarios on two or more systems in turn and set them side by side.
+		Short: "Run scenarios on two or more systems and compare the results",
+		Long: `Run scenarios on two or more systems and compare the results.
 
-In every round each system has its turn, so a machine that slows down slows down all. What a system has written is
-synced before the next has its turn. A round that does not count comes first: it warms the systems up, and every record
-produced in it is read back and checked. The systems run already and stay as they are; topics are left behind.
+Every round runs each system once, so a slow phase of the machine affects all systems. A system's data is synced before
+the next system runs. An unmeasured first round warms up the systems, and every record produced in it is read back and
+verified. The systems must already be running, and are not restarted. The topics are not deleted.
 
---out names a directory for results.json (what every run said), report.html (one page with plots), table.md and summary.md (its headlines). What is
-there of other scenarios stays.
+--out names a directory for results.json (all runs), report.html (one page with plots), table.md and summary.md (the main
+results). Results of other scenarios in that directory are kept.
 
-A system is NAME=HOST:PORT, NAME=HOST:PORT,PID to know what it costs, NAME=HOST:PORT,PID,DIR for scenarios that evict
-its log from the page cache. --systems names a JSON file with more to say about each. The first system is set against
-every other.`,
+A system is NAME=HOST:PORT. Use NAME=HOST:PORT,PID to also measure its CPU and memory, and NAME=HOST:PORT,PID,DIR for
+scenarios that evict its log from the page cache. --systems names a JSON file with more details of each system. The first
+system is compared with each of the others.`,
 		Example: `  kbench compare --system a=127.0.0.1:9092,4711 --system b=127.0.0.1:9192,4712 --out results bench/scenarios/ping-pong.scenario`,
 		Args:    usageArgs(cobra.MinimumNArgs(1)),
 		RunE:    func(cmd *cobra.Command, files []string) error { return o.run(cmd, files) },
@@ -58,23 +58,23 @@ every other.`,
 	f := cmd.Flags()
 	f.StringArrayVar(&o.systems, "system", nil, "a system: NAME=HOST:PORT[,PID[,DIR]]; may be repeated")
 	f.StringVar(&o.systemsFile, "systems", "", "JSON file with systems")
-	f.IntVar(&o.rounds, "rounds", 3, "rounds that count")
-	f.DurationVarP(&o.duration, "duration", "d", 5*time.Second, "measured time of a run")
-	f.BoolVar(&o.short, "short", false, "runs of --duration even where a scenario wants longer ones")
-	f.BoolVar(&o.targets, "targets", false, "say which targets of the scenarios are met: they are kserver's own")
-	f.DurationVar(&o.warmUp, "warm-up", time.Second, "load before measuring, in every run")
-	f.DurationVar(&o.prime, "prime", 3*time.Second, "duration of the runs of the round that does not count")
+	f.IntVar(&o.rounds, "rounds", 3, "number of measured rounds")
+	f.DurationVarP(&o.duration, "duration", "d", 5*time.Second, "measured duration of each run")
+	f.BoolVar(&o.short, "short", false, "use --duration even if a scenario asks for longer runs")
+	f.BoolVar(&o.targets, "targets", false, "report which of the scenarios' targets for kserver are met")
+	f.DurationVar(&o.warmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
+	f.DurationVar(&o.prime, "prime", 3*time.Second, "duration of each run in the unmeasured first round")
 	f.StringVar(&o.out, "out", "", "directory for the results")
-	f.Float64Var(&o.maxOthers, "max-others", 0.35, "cores that processes besides broker and client may use; a run that was disturbed is run again, twice at most; 0 lets all pass")
+	f.Float64Var(&o.maxOthers, "max-others", 0.35, "repeat a run, at most twice, if other processes use more than this many cores; 0 is no limit")
 	f.BoolVar(&o.limits, "limits", true, "measure the machine's limits first")
-	f.DurationVar(&o.limitsTime, "limits-time", 300*time.Millisecond, "time for each of the limits")
+	f.DurationVar(&o.limitsTime, "limits-time", 300*time.Millisecond, "duration of each measurement of a machine limit")
 	return cmd
 }
 
 func newReportCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "report DIR",
-		Short: "Write report.html, table.md and summary.md anew from the results.json of a comparison",
+		Short: "Regenerate report.html, table.md and summary.md from the results.json of a comparison",
 		Args:  usageArgs(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			results, err := comparison.ReadResults(filepath.Join(args[0], comparison.ResultsFile))
@@ -115,7 +115,7 @@ func (o *compareOptions) run(cmd *cobra.Command, files []string) error {
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find kbench itself: %w", err)
+		return fmt.Errorf("find the kbench executable: %w", err)
 	}
 	for _, s := range scenarios {
 		outcome, err := o.compare(cmd, s, systems, self)

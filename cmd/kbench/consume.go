@@ -19,14 +19,14 @@ func newConsumeCommand() *cobra.Command {
 	var pipeline int
 	cmd := &cobra.Command{
 		Use:   "consume",
-		Short: "Consume what is in a topic",
-		Long: `Consume what is in a topic, from its beginning, and report rates, latencies of fetches and costs.
+		Short: "Consume a topic from its beginning",
+		Long: `Consume a topic from its beginning, and report throughput, fetch latency and resource usage.
 
---at-end says what happens when everything that was there at the start is read: rewind starts over until the time is
-up (so later rounds come from the page cache), stop ends the run, wait waits for more. With stop, --duration and
---warm-up default to no limit and none.
-With --verify every record is read once and checked, against --manifest if given; without one, a missing tail cannot
-be noticed.`,
+--at-end selects what happens after the records that existed at the start have been read: rewind starts over until the
+time is up (so later passes read from the page cache), stop ends the run, and wait waits for new records. With stop, the
+defaults are no time limit and no warm-up.
+With --verify, every record is read once and verified. Missing records at the end of a partition are detected only with
+--manifest.`,
 		Example: `  kbench consume -t load -p 0 --driver raw --consumers 2 -d 10s --limits
   kbench consume -t check -p 0 --verify --manifest acked.json`,
 		Args: usageArgs(cobra.NoArgs),
@@ -38,7 +38,7 @@ be noticed.`,
 			c.rule(o.AtEnd == load.AtEndStop || o.AtEnd == load.AtEndWait || o.AtEnd == load.AtEndRewind, "--at-end must be stop, wait or rewind")
 			c.rule(pipeline >= 1 && pipeline <= maxPipeline, "--pipeline must be 1 to %d", maxPipeline)
 			c.rule(!common.verify || !cmd.Flags().Changed("at-end") || o.AtEnd == load.AtEndStop, "--verify needs --at-end stop")
-			c.rule(!common.verify || !fanOut, "--verify does not go with --fan-out")
+			c.rule(!common.verify || !fanOut, "--verify cannot be combined with --fan-out")
 			c.rule(!common.verify || common.partitions == 0 || consume.consumers <= common.partitions, "--verify needs at most one consumer per partition")
 			c.rule(common.verify || common.manifest == "", "--manifest needs --verify")
 			if err := c.err(); err != nil {
@@ -52,7 +52,7 @@ be noticed.`,
 	}
 	common.register(cmd.Flags())
 	consume.register(cmd.Flags())
-	cmd.Flags().StringVar(&atEnd, "at-end", string(load.AtEndRewind), "when all is read: rewind, stop or wait")
+	cmd.Flags().StringVar(&atEnd, "at-end", string(load.AtEndRewind), "action at the end of the topic: rewind, stop or wait")
 	cmd.Flags().BoolVar(&fanOut, "fan-out", false, "every consumer reads all partitions")
 	cmd.Flags().IntVar(&pipeline, "pipeline", 1, "raw driver: fetches in flight per connection, over separate partitions")
 	return cmd

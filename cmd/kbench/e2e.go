@@ -20,11 +20,11 @@ func newE2ECommand() *cobra.Command {
 	common, produce, consume := new(commonOptions), new(produceOptions), new(consumeOptions)
 	cmd := &cobra.Command{
 		Use:   "e2e",
-		Short: "Produce and consume at once and time every record from due to arrival",
-		Long: `Produce and consume at once and time every record from the moment it was due to its arrival at a consumer.
+		Short: "Produce and consume concurrently, and measure end-to-end latency",
+		Long: `Produce and consume concurrently, and measure each record's latency from its scheduled send time to its arrival.
 
-Use it with --rate; without one it shows how long the queues are. Records carry their due time, so producers and
-consumers run in this one process. With the raw driver a request carries one record unless --batch-size says more.`,
+Use --rate; without it, the latency only shows the length of the queues. Records carry their scheduled time, so producers
+and consumers run in this process. With the raw driver, a request has one record unless --batch-size allows more.`,
 		Example: `  kbench e2e -t tail -p 1 -r 1000 -d 10s --driver raw
   kbench e2e -t tail -p 6 -r 20000 --producers 2 --consumers 2 --verify`,
 		Args: usageArgs(cobra.NoArgs),

@@ -13,11 +13,10 @@ func newFloorCommand() *cobra.Command {
 	var durable bool
 	cmd := &cobra.Command{
 		Use:   "floor",
-		Short: "Serve as the least a broker can be, to set brokers against",
-		Long: `Serve as the least a broker can be, to set brokers against: read the request, check the CRC, write the file, answer;
-and of the file, sendfile. With --durable it answers when the batches that came meanwhile have been written to one more file
-and synced, all together; else nothing is synced. Everything is removed at the end. It serves the raw driver's requests until
-it is interrupted.`,
+		Short: "Run a minimal server as a baseline for brokers",
+		Long: `Run a minimal server as a baseline for brokers. For Produce, it checks the CRC, writes to a file and responds. For Fetch,
+it uses sendfile. With --durable, it also writes the pending batches to a journal, and responds after one fsync for all of
+them; otherwise it never syncs. It serves only the raw driver, runs until it is interrupted, and then deletes its files.`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := floor.Listen(listen, dir, durable)
@@ -31,8 +30,8 @@ it is interrupted.`,
 			return s.Close()
 		},
 	}
-	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:9092", "address to serve, host:port")
+	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:9092", "address to listen on, host:port")
 	cmd.Flags().StringVar(&dir, "dir", ".", "directory for the files")
-	cmd.Flags().BoolVar(&durable, "durable", false, "answer when it is on stable storage")
+	cmd.Flags().BoolVar(&durable, "durable", false, "acknowledge records only when they are on stable storage")
 	return cmd
 }

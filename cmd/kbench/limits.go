@@ -16,10 +16,10 @@ func newLimitsCommand() *cobra.Command {
 	var each time.Duration
 	cmd := &cobra.Command{
 		Use:   "limits",
-		Short: "Measure what the machine itself can do",
-		Long: `Measure what the machine itself can do: synced writes, sendfile over loopback, memory copies, round trips.
+		Short: "Measure the limits of the machine's disk, network and memory",
+		Long: `Measure the machine's limits: synced writes, sendfile over loopback, memory copies and round trips.
 
-Results of the other commands are set against these with --limits. Use a directory on the broker's disk.`,
+With --limits, the other commands compare their results with these limits. Use a directory on the broker's disk.`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if each <= 0 {
@@ -38,7 +38,7 @@ Results of the other commands are set against these with --limits. Use a directo
 		},
 	}
 	registerLimits(cmd.Flags(), &dir, &each)
-	cmd.Flags().StringVar(&jsonFile, "json", "", "write the result to this file, too")
+	cmd.Flags().StringVar(&jsonFile, "json", "", "also write the result to this file")
 	return cmd
 }
 

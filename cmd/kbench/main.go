@@ -23,7 +23,7 @@ const (
 )
 
 var (
-	errUsage       = errors.New("wrong usage")
+	errUsage       = errors.New("invalid usage")
 	errIntegrity   = errors.New("the integrity check found a fault")
 	errInterrupted = errors.New("interrupted, the result is partial")
 )

@@ -26,12 +26,12 @@ func newProduceCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "produce",
 		Short: "Produce at a rate or as fast as possible",
-		Long: `Produce at a rate or as fast as possible, and report rates, latencies and costs.
+		Long: `Produce at a fixed rate or as fast as possible, and report throughput, latency and resource usage.
 
-With --rate, record i is due at a moment fixed beforehand and its latency counts from then (no coordinated omission).
-Without, latencies include the time in the client's buffer; --in-flight bounds that (closed loop).
-With --transaction-records, producers send transactions, and their rate and latencies are reported, too.
-With --verify, everything is read back and checked; with --manifest, a later "kbench consume --verify" can do that.`,
+With --rate, each record has a scheduled send time, and its latency counts from then (no coordinated omission).
+Without --rate, latency includes the time in the client's buffer; --in-flight limits that time (closed loop).
+With --transaction-records, producers use transactions, and their rate and latency are also reported.
+With --verify, all records are read back and verified. With --manifest, a later "kbench consume --verify" can do that.`,
 		Example: `  kbench produce -b 127.0.0.1:9092 -t load -p 6 -s 1KiB -r 50000 -d 30s --broker-pid $(pgrep kserver)
   kbench produce -t load -p 6 --driver raw --batch-size 64KiB --producers 2 --limits --json result.json
   kbench produce -t load -p 6 --producers 8 --transaction-records 10
@@ -41,7 +41,7 @@ With --verify, everything is read back and checked; with --manifest, a later "kb
 	}
 	common.register(cmd.Flags())
 	produce.register(cmd.Flags(), produceLinger, produceBatch)
-	cmd.Flags().IntVar(&produce.transaction, "transaction-records", 0, "real driver: records of each transaction, committed before the next begins; 0 is without transactions")
+	cmd.Flags().IntVar(&produce.transaction, "transaction-records", 0, "real driver: records per transaction; 0 disables transactions")
 	return cmd
 }
 

@@ -35,15 +35,15 @@ func newRebalanceCommand() *cobra.Command {
 	common, o := new(commonOptions), new(rebalanceOptions)
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Rebalance a large consumer group again and again",
-		Long: `Rebalance a large consumer group again and again, and report how long each takes and what it costs the broker.
+		Short: "Rebalance a large consumer group repeatedly",
+		Long: `Rebalance a large consumer group repeatedly, and report the duration and the broker's CPU time per rebalance.
 
-The members of one group join and have their partitions. Then, until the time is up, one more joins and leaves again, in
-turn. A rebalance ends when every member has its part of the new assignment. Members behave as clients do, each on a
-connection of its own, but read no records. Most learn of a rebalance from their next heartbeat, so its interval is part
-of the time: --heartbeat for the classic protocol, group.consumer.heartbeat.interval.ms of the broker for the other.
---warm-up rebalances the group for that long before measuring. The topic gets one partition more than there are
-members unless --partitions says otherwise.`,
+First the members join one group and receive their assignments. Then one extra member joins and leaves until the time is
+up. A rebalance ends when every member has its new assignment. Each member has its own connection and behaves like a
+client, but fetches no records. Most members learn of a rebalance from their next heartbeat, so the duration depends on
+the heartbeat interval: --heartbeat for the classic protocol, and the broker's group.consumer.heartbeat.interval.ms for
+the consumer protocol. Rebalances during --warm-up are not measured. By default, the topic gets one partition more than
+there are members.`,
 		Example: `  kbench rebalance -t crowd --members 1000 --protocol classic --broker-pid $(pgrep kserver)
   kbench rebalance -t crowd --members 1000 --protocol consumer -d 30s`,
 		Args: usageArgs(cobra.NoArgs),
@@ -59,10 +59,10 @@ members unless --partitions says otherwise.`,
 	for _, of := range []string{"driver", "verify", "manifest"} { // of records, and there are none
 		f.Lookup(of).Hidden = true
 	}
-	f.IntVar(&o.members, "members", 100, "members of the group")
+	f.IntVar(&o.members, "members", 100, "number of group members")
 	f.StringVar(&o.protocol, "protocol", "classic", "group protocol: classic or consumer (KIP-848)")
-	f.StringVar(&o.assignor, "assignor", "range", "classic protocol: how the leader divides the partitions: range or cooperative-sticky")
-	f.DurationVar(&o.heartbeat, "heartbeat", 3*time.Second, "classic protocol: time between two heartbeats of a member")
+	f.StringVar(&o.assignor, "assignor", "range", "classic protocol: partition assignor: range or cooperative-sticky")
+	f.DurationVar(&o.heartbeat, "heartbeat", 3*time.Second, "classic protocol: heartbeat interval")
 	return cmd
 }
 
@@ -71,8 +71,8 @@ func (o *rebalanceOptions) validate(c *check, common *commonOptions) {
 	c.rule(o.protocol == "classic" || o.protocol == "consumer", "--protocol must be classic or consumer")
 	c.rule(assignors[o.assignor] != nil, "--assignor must be range or cooperative-sticky")
 	c.rule(o.heartbeat > 0 && o.heartbeat <= time.Minute/2, "--heartbeat must be above 0 and at most 30s")
-	c.rule(common.partitions == 0 || common.partitions > o.members, "--partitions must be more than --members, so that everybody gets one")
-	c.rule(!common.verify && common.manifest == "", "--verify and --manifest are for records, and a rebalance has none")
+	c.rule(common.partitions == 0 || common.partitions > o.members, "--partitions must be more than --members, so that every member gets a partition")
+	c.rule(!common.verify && common.manifest == "", "--verify and --manifest do not apply: rebalance sends no records")
 }
 
 func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions) error {
@@ -141,11 +141,11 @@ func comeAndGo(ctx context.Context, group *members.Group, d time.Duration, times
 	for end := pace.Now() + int64(d); pace.Now() < end; {
 		joined, err := group.Join(ctx, 1)
 		if err != nil {
-			return fmt.Errorf("one more member joins: %w", err)
+			return fmt.Errorf("add a member: %w", err)
 		}
 		left, err := group.Leave(ctx)
 		if err != nil {
-			return fmt.Errorf("a member leaves: %w", err)
+			return fmt.Errorf("remove a member: %w", err)
 		}
 		times.Record(joined, 1)
 		times.Record(left, 1)

@@ -230,7 +230,7 @@ func clock(w load.Window) string {
 	case w.End-w.From >= int64(unlimited):
 		return fmt.Sprintf("%.0fs", seconds(now-w.From))
 	case now >= w.End:
-		return "waiting for answers"
+		return "waiting for responses"
 	}
 	return fmt.Sprintf("%.0f/%.0fs", seconds(now-w.From), seconds(w.End-w.From))
 }

@@ -124,7 +124,7 @@ func (t *target) create(ctx context.Context, o *commonOptions) error {
 		return t.checkConfig(ctx, o)
 	}
 	if o.partitions == 0 {
-		return fmt.Errorf("it does not exist, and --partitions 0 takes it as it is")
+		return fmt.Errorf("it does not exist, and --partitions 0 needs an existing topic")
 	}
 	configs := make(map[string]*string, len(o.topicConfig))
 	for k, v := range o.topicConfig {
@@ -228,7 +228,7 @@ func (t *target) listed(l kadm.ListedOffsets, err error) (map[int32]int64, error
 	for id := range t.leaders {
 		o, ok := l.Lookup(t.topic, id)
 		if !ok {
-			return nil, fmt.Errorf("partition %d is missing in the answer", id)
+			return nil, fmt.Errorf("partition %d is missing from the response", id)
 		}
 		m[id] = o.Offset
 	}

@@ -23,7 +23,7 @@ type Entry struct {
 // escapes, and a continuation that a trailing blank breaks.
 func Parse(file, text string) ([]Entry, error) {
 	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") || strings.Contains(text, "\x00") {
-		return nil, fmt.Errorf("%s: the file is written in UTF-16, as some editors on Windows do, or it is no text; save it as UTF-8", file)
+		return nil, fmt.Errorf("%s: the file is binary or in UTF-16, which some Windows editors use; save it as UTF-8", file)
 	}
 	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\n\ufeff", "\n") // files may be concatenated
 	var entries []Entry

@@ -31,7 +31,7 @@ func Command(name string, args cobra.PositionalArgs, run func(cmd *cobra.Command
 			return run(cmd, args)
 		},
 	}
-	cmd.Flags().IntVar(&nice, niceFlag, 0, "niceness of the process; 0 leaves it that of the one that starts it")
+	cmd.Flags().IntVar(&nice, niceFlag, 0, "niceness of the process; 0 keeps the parent's")
 	return cmd
 }
 

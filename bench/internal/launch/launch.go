@@ -118,7 +118,7 @@ func (s *Spec) Start() (*Process, error) {
 // PID is the broker's process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Exited is closed when the broker has ended.
+// Exited is closed when the broker has exited.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 
 // Err says how the broker ended, once Exited is closed; nil when its exit code was 0.
@@ -181,7 +181,7 @@ func (p *Process) Until(ctx context.Context, timeout time.Duration, try func() e
 		}
 		select {
 		case <-p.exited:
-			return fmt.Errorf("the broker ended (%v): %w", p.err, err)
+			return fmt.Errorf("the broker exited (%v): %w", p.err, err)
 		case <-ctx.Done():
 			return ctx.Err()
 		default:

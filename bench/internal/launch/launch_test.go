@@ -34,7 +34,7 @@ func TestProcess(t *testing.T) {
 	if err := p.Kill(); err != nil {
 		t.Errorf("kill an ended process: %v", err)
 	}
-	if _, err := p.Connect(t.Context(), "127.0.0.1:1", time.Minute); err == nil || !strings.Contains(err.Error(), "the broker ended") {
+	if _, err := p.Connect(t.Context(), "127.0.0.1:1", time.Minute); err == nil || !strings.Contains(err.Error(), "the broker exited") {
 		t.Errorf("connect to an ended broker: %v", err)
 	}
 

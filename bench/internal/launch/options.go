@@ -28,7 +28,7 @@ func (o *Options) AddFlags(cmd *cobra.Command, command string) {
 	f.StringVar(&o.Command, "cmd", command, "command line; {binary}, {dir}, {port}, {metrics} (a free port) and {backend} are replaced")
 	f.StringVar(&o.Backend, "backend", "auto", "replaces {backend}")
 	f.IntVar(&o.Port, "port", 0, "port of the broker, 0 for a free one")
-	f.StringVar(&o.BaseDir, "dir", "", "directory for the broker's directory (default: the system's for temporary files)")
+	f.StringVar(&o.BaseDir, "dir", "", "parent of the broker's directory (default: the system's temporary directory)")
 	f.BoolVar(&o.Keep, "keep", false, "keep the broker's directory; after a failure it is kept anyway")
 }
 
@@ -79,7 +79,7 @@ func (o *Options) inPlaces(program string, n int, f func([]*Place) error) (err e
 		if err != nil {
 			err = fmt.Errorf("%w\nkept: %s", err, base)
 			for _, p := range places {
-				err = fmt.Errorf("%w\nthe last words in %s:\n%s", err, p.Log, Tail(p.Log, logTailBytes))
+				err = fmt.Errorf("%w\nthe last lines of %s:\n%s", err, p.Log, Tail(p.Log, logTailBytes))
 			}
 			return
 		}

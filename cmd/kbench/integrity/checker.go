@@ -143,7 +143,7 @@ func (c *Checker) Report(m *Manifest) Report {
 		if !known[stream] {
 			n := st.next - st.missing.Len()
 			r.Corrupt += n
-			r.note("producer %d partition %d: %d records of a stream nobody wrote", stream.Producer, stream.Partition, n)
+			r.note("producer %d partition %d: %d records that were never produced", stream.Producer, stream.Partition, n)
 		}
 	}
 	return r

@@ -54,7 +54,7 @@ func Pin(pid int, cpus []int) (release func() error, err error) {
 			return release, nil
 		}
 	}
-	return nil, errors.Join(fmt.Errorf("pin process %d: it does not cease to start threads", pid), release())
+	return nil, errors.Join(fmt.Errorf("pin process %d: it keeps starting threads", pid), release())
 }
 
 // unpin binds the threads of pid and its descendants to what they were bound to before.

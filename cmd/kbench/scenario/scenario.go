@@ -185,19 +185,19 @@ func (p *parser) line(line string) error {
 	rest = strings.TrimSpace(rest)
 	if word == "evict" {
 		if rest != "" {
-			return errors.New("evict stands alone")
+			return errors.New("evict takes no arguments")
 		}
 		p.evict = true
 		return nil
 	}
 	if rest == "" {
-		return fmt.Errorf("%q says nothing", word)
+		return fmt.Errorf("%q needs an argument", word)
 	}
 	words := strings.Fields(rest)
 	switch word {
 	case "title":
 		if p.s.Title != "" {
-			return errors.New("a second title")
+			return errors.New("duplicate title")
 		}
 		p.s.Title = rest
 	case "about":
@@ -234,7 +234,7 @@ func (p *parser) named(words []string) (string, Command, error) {
 		return "", nil, fmt.Errorf("run %s has no command", words[0])
 	}
 	if slices.Contains(p.s.RunNames(), words[0]) {
-		return "", nil, fmt.Errorf("a second run %s", words[0])
+		return "", nil, fmt.Errorf("duplicate run %s", words[0])
 	}
 	return words[0], words[1:], nil
 }
@@ -251,7 +251,7 @@ func (p *parser) run(words []string) error {
 
 func (p *parser) beside(words []string) error {
 	if len(p.s.Runs) == 0 {
-		return errors.New("beside what? there is no run before it")
+		return errors.New("beside must follow a run")
 	}
 	name, command, err := p.named(words)
 	if err != nil {
@@ -289,7 +289,7 @@ func (p *parser) ref(word string) (Ref, error) {
 	runs := p.s.RunNames()
 	if !named {
 		if len(runs) != 1 {
-			return Ref{}, fmt.Errorf("%s: of which of %d runs?", word, len(runs))
+			return Ref{}, fmt.Errorf("%s: add @RUN to select one of the %d runs", word, len(runs))
 		}
 		run = runs[0]
 	}
@@ -304,11 +304,11 @@ func (p *parser) ref(word string) (Ref, error) {
 
 func (p *parser) headline(text string) error {
 	if len(p.s.Shows) == 0 {
-		return errors.New("headline of what? there is no show before it")
+		return errors.New("headline must follow a show")
 	}
 	last := &p.s.Shows[len(p.s.Shows)-1]
 	if last.Headline != "" {
-		return errors.New("a second headline")
+		return errors.New("duplicate headline")
 	}
 	last.Headline = text
 	return nil
@@ -316,7 +316,7 @@ func (p *parser) headline(text string) error {
 
 func (p *parser) target(words []string) error {
 	if len(p.s.Shows) == 0 {
-		return errors.New("target of what? there is no show before it")
+		return errors.New("target must follow a show")
 	}
 	if len(words) != 3 {
 		return fmt.Errorf("target %s: want SYSTEM[/SYSTEM] OP NUMBER", strings.Join(words, " "))
@@ -324,11 +324,11 @@ func (p *parser) target(words []string) error {
 	t := Target{Op: words[1]}
 	t.System, t.Base, _ = strings.Cut(words[0], "/")
 	if !slices.Contains([]string{"<", "<=", ">", ">="}, t.Op) {
-		return fmt.Errorf("target: %q is none of < <= > >=", t.Op)
+		return fmt.Errorf("target: %q is not one of < <= > >=", t.Op)
 	}
 	var err error
 	if t.Value, err = strconv.ParseFloat(words[2], 64); err != nil || !(t.Value > 0) {
-		return fmt.Errorf("target: %q is no number above 0", words[2])
+		return fmt.Errorf("target: %q is not a positive number", words[2])
 	}
 	last := &p.s.Shows[len(p.s.Shows)-1]
 	last.Targets = append(last.Targets, t)
@@ -347,7 +347,7 @@ func (p *parser) finish() {
 	rule(len(s.Systems) > 0, "no systems")
 	rule(len(s.Runs) > 0, "no run")
 	rule(len(s.Shows) > 0, "nothing to show")
-	rule(!p.evict, "evict is followed by no run")
+	rule(!p.evict, "evict must be followed by a run")
 	for i, name := range s.Systems {
 		rule(!slices.Contains(s.Systems[:i], name), "system %s is named twice", name)
 	}

@@ -52,7 +52,7 @@ func ParseCodec(name string) (Codec, error) {
 			return Codec(i), nil
 		}
 	}
-	return 0, fmt.Errorf("codec %q is none of %q", name, codecNames)
+	return 0, fmt.Errorf("codec %q is not one of %q", name, codecNames)
 }
 
 // ErrCompressed is returned where records are wanted one by one and the batch is compressed.

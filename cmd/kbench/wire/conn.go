@@ -115,7 +115,7 @@ func (c *Conn) exchange(req kmsg.Request, deadline time.Time) (kmsg.Response, er
 		err = fmt.Errorf("correlation id %d, expected %d", corr, c.corr)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the answer to %s: %w", kmsg.NameForKey(req.Key()), err)
+		return nil, fmt.Errorf("read the response to %s: %w", kmsg.NameForKey(req.Key()), err)
 	}
 	return resp, nil
 }
@@ -141,7 +141,7 @@ func (c *Conn) readFrame(buf []byte) (corr int32, rest []byte, err error) {
 		return 0, nil, err
 	}
 	if n > maxFrameBytes {
-		return 0, nil, fmt.Errorf("answer of %d bytes, more than %d", n, maxFrameBytes)
+		return 0, nil, fmt.Errorf("response of %d bytes, more than %d", n, maxFrameBytes)
 	}
 	if n > cap(buf) {
 		buf = make([]byte, n)
@@ -159,7 +159,7 @@ func (c *Conn) frameHead() (rest int, corr int32, err error) {
 	size := int32(binary.BigEndian.Uint32(head))
 	corr = int32(binary.BigEndian.Uint32(head[4:]))
 	if size < 4 || size == math.MaxInt32 {
-		return 0, 0, fmt.Errorf("answer announces %d bytes", size)
+		return 0, 0, fmt.Errorf("invalid response size of %d bytes", size)
 	}
 	if err := c.r.skip(8); err != nil {
 		return 0, 0, err

@@ -101,10 +101,10 @@ func (f *FetchReader) Next() (corr int32, parts []FetchedPartition, err error) {
 		return 0, nil, err
 	}
 	if err := f.body(); err != nil {
-		return corr, f.parts, fmt.Errorf("fetch answer: %w", err)
+		return corr, f.parts, fmt.Errorf("fetch response: %w", err)
 	}
 	if f.c.r.limit != 0 {
-		return corr, f.parts, fmt.Errorf("fetch answer: %d bytes left over", f.c.r.limit)
+		return corr, f.parts, fmt.Errorf("fetch response: %d bytes left over", f.c.r.limit)
 	}
 	return corr, f.parts, nil
 }

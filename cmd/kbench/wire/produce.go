@@ -113,7 +113,7 @@ func (r *ProduceReader) Next() (ProduceResult, error) {
 		return ProduceResult{}, err
 	}
 	if len(r.resp.Topics) != 1 || len(r.resp.Topics[0].Partitions) != 1 {
-		return ProduceResult{}, fmt.Errorf("produce answer is not about one partition: %d topics", len(r.resp.Topics))
+		return ProduceResult{}, fmt.Errorf("produce response does not have exactly one partition: %d topics", len(r.resp.Topics))
 	}
 	p := &r.resp.Topics[0].Partitions[0]
 	res := ProduceResult{Correlation: corr, Partition: p.Partition, BaseOffset: p.BaseOffset, Err: kerr.ErrorForCode(p.ErrorCode)}

@@ -25,7 +25,7 @@ type reader struct {
 	total *atomic.Int64
 }
 
-var errFrameEnd = errors.New("answer ends inside a field")
+var errFrameEnd = errors.New("response ends inside a field")
 
 func (r *reader) init(c io.Reader, size int, total *atomic.Int64) {
 	r.c, r.total = c, total

@@ -340,7 +340,7 @@ func TestSystems(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "systems.json")
 	for body, want := range map[string]string{
 		`[{"name":"a","address":"h:1"},{"name":"b","programs":{"produce":["x"]}}]`: "",
-		`[{"name":"a"}]`: "neither address nor program",
+		`[{"name":"a"}]`: "no address and no program",
 		`{}`:             "cannot unmarshal",
 	} {
 		if err := os.WriteFile(file, []byte(body), 0o600); err != nil {
@@ -532,7 +532,7 @@ func helper(mode, file string) int {
 func TestExecute(t *testing.T) {
 	slowtest.SkipIfShort(t)
 	for mode, tt := range map[string]struct{ fault, err string }{
-		"good": {}, "fault": {fault: "3 records failed"}, "silent": {err: "it wrote no result"}, "garbage": {err: "no JSON"},
+		"good": {}, "fault": {fault: "3 records failed"}, "silent": {err: "the command wrote no result"}, "garbage": {err: "not valid JSON"},
 	} {
 		t.Setenv("COMPARISON_HELPER", mode)
 		result, fault, err := Execute(t.Context(), []string{os.Args[0]})

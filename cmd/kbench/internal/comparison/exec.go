@@ -37,13 +37,13 @@ func Execute(ctx context.Context, program []string) (result json.RawMessage, fau
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if runErr == nil {
-			runErr = errors.New("it wrote no result")
+			runErr = errors.New("the command wrote no result")
 		}
 		return nil, "", fmt.Errorf("%s: %w\n%s", strings.Join(program, " "), runErr, tail(output))
 	case err != nil:
 		return nil, "", err
 	case !json.Valid(b):
-		return nil, "", fmt.Errorf("%s: its result is no JSON", strings.Join(program, " "))
+		return nil, "", fmt.Errorf("%s: the result is not valid JSON", strings.Join(program, " "))
 	}
 	if runErr != nil && ctx.Err() == nil {
 		fault = lastLine(output)

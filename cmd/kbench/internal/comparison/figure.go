@@ -37,7 +37,7 @@ var figures = []Figure{
 	{"transactions.p99", "transaction p99", "ms", "transactions.latency.p99_ns", perMilli, false},
 	{"commit.p99", "commit p99", "ms", "transactions.commit.p99_ns", perMilli, false},
 	{"rebalance", "rebalance", "ms", "rebalances.latency.mean_ns", perMilli, false},
-	{"rebalance.wait", "a member's wait for its part, p99", "ms", "rebalances.waits.p99_ns", perMilli, false},
+	{"rebalance.wait", "member's wait for its assignment, p99", "ms", "rebalances.waits.p99_ns", perMilli, false},
 	{"rebalance.cpu", "broker CPU of a rebalance", "ms", "rebalances.broker_cpu_seconds", 1e3, false},
 	{"rebalance.formed", "group formed", "ms", "rebalances.formed_ns", perMilli, false},
 	{"consume.records", "consumed", "records/s", "consume.records_per_second", 1, true},
@@ -52,8 +52,8 @@ var figures = []Figure{
 	{"broker.cores", "broker CPU", "cores", "broker.cores", 1, false},
 	{"broker.rss", "broker RSS", "MiB", "broker.max_rss_bytes", perMiB, false},
 	{"client.cores", "client CPU", "cores", "client.cores", 1, false},
-	{"others.cores", "CPU of others", "cores", "other_cores", 1, false},
-	{"machine.stolen", "stolen by the hypervisor", "% of the processors", "stolen_percent", 1, false},
+	{"others.cores", "CPU of other processes", "cores", "other_cores", 1, false},
+	{"machine.stolen", "stolen by the hypervisor", "% of CPU time", "stolen_percent", 1, false},
 	{"start.first_ack", "exec to first acknowledgement", "ms", "first_ack.median_ms", 1, false},
 	{"start.restart", "exec to acknowledgement after kill -9", "ms", "after_kill.median_ms", 1, false},
 	{"start.idle_rss", "idle RSS", "MiB", "idle_rss", perMiB, false},
@@ -67,7 +67,7 @@ var otherCores = Figure{path: "other_cores", scale: 1}
 func FigureOf(name string) (Figure, error) {
 	i := slices.IndexFunc(figures, func(f Figure) bool { return f.Name == name })
 	if i < 0 {
-		return Figure{}, fmt.Errorf("no figure is called %q", name)
+		return Figure{}, fmt.Errorf("unknown figure %q", name)
 	}
 	return figures[i], nil
 }

@@ -38,7 +38,7 @@ type Options struct {
 	Rounds   int      // that count
 	Duration time.Duration
 	Short    bool          // even where the scenario wants longer runs
-	WarmUp   time.Duration // load before measuring, in every run
+	WarmUp   time.Duration // duration of unmeasured load at the start of each run
 	Prime    time.Duration // duration of the runs of the round before the first, which does not count
 	KBench   string        // the program to run commands with
 	Exec     Exec
@@ -166,7 +166,7 @@ func (c *comparison) undisturbed(ctx context.Context, round int, s *System, r *s
 		others, known := otherCores.in(ended[0].result)
 		disturbed := known && c.MaxOthers > 0 && others > c.MaxOthers && len(r.Beside) == 0 && round > 0 && ended[0].err == nil
 		if disturbed && again < maxAgain {
-			c.say("         disturbed: others used %.2f cores", others)
+			c.say("         disturbed: other processes used %.2f cores", others)
 			continue
 		}
 		for i := range ended {
@@ -175,7 +175,7 @@ func (c *comparison) undisturbed(ctx context.Context, round int, s *System, r *s
 			}
 		}
 		if disturbed {
-			c.checks = append(c.checks, Check{System: s.Name, Run: r.Name, Fault: fmt.Sprintf("round %d: others used %.2f cores", round, others)})
+			c.checks = append(c.checks, Check{System: s.Name, Run: r.Name, Fault: fmt.Sprintf("round %d: other processes used %.2f cores", round, others)})
 		}
 		return nil
 	}

@@ -26,7 +26,7 @@ type System struct {
 	Dir     string `json:"dir,omitempty"`     // the broker's data, empty for unknown: then a scenario that evicts is refused
 	// Args are added to every command of kbench on this system.
 	Args []string `json:"args,omitempty"`
-	// Prime is the duration of the runs of the round that does not count, for systems that need longer to warm up than
+	// Prime is the duration of each run in the unmeasured first round, for systems that need longer to warm up than
 	// others; 0 leaves it to the options.
 	Prime time.Duration `json:"prime_ns,omitempty"`
 	// NoVerify says that the system cannot be checked, because what it took cannot be read back from it.
@@ -37,7 +37,7 @@ type System struct {
 }
 
 // ErrSystem is returned for systems that cannot be compared.
-var ErrSystem = errors.New("wrong system")
+var ErrSystem = errors.New("invalid system")
 
 // ParseSystem reads NAME=ADDRESS[,PID[,DIR]].
 func ParseSystem(text string) (System, error) {
@@ -47,7 +47,7 @@ func ParseSystem(text string) (System, error) {
 	if len(parts) > 1 {
 		var err error
 		if s.PID, err = strconv.Atoi(parts[1]); err != nil {
-			return s, fmt.Errorf("%w %q: the process id is no number", ErrSystem, text)
+			return s, fmt.Errorf("%w %q: the process id is not a number", ErrSystem, text)
 		}
 	}
 	if len(parts) > 2 {
@@ -76,10 +76,10 @@ func ReadSystems(file string) ([]System, error) {
 
 func (s *System) validate() error {
 	if s.Name == "" || strings.ContainsAny(s.Name, "/@ ") {
-		return fmt.Errorf("%w: %q is no name", ErrSystem, s.Name)
+		return fmt.Errorf("%w: %q is not a valid name", ErrSystem, s.Name)
 	}
 	if s.Address == "" && len(s.Programs) == 0 {
-		return fmt.Errorf("%w %s: neither address nor program", ErrSystem, s.Name)
+		return fmt.Errorf("%w %s: no address and no program", ErrSystem, s.Name)
 	}
 	if s.Address != "" {
 		if _, _, err := net.SplitHostPort(s.Address); err != nil {
@@ -99,7 +99,7 @@ func (s *System) validate() error {
 func checkNames(systems []System) error {
 	for i, s := range systems {
 		if slices.ContainsFunc(systems[:i], func(o System) bool { return o.Name == s.Name }) {
-			return fmt.Errorf("%w: two are called %s", ErrSystem, s.Name)
+			return fmt.Errorf("%w: duplicate name %s", ErrSystem, s.Name)
 		}
 	}
 	return nil

@@ -106,7 +106,7 @@ func (c Check) String() string {
 // WriteMarkdown writes all results as one table, a line per figure.
 func (r *Results) WriteMarkdown(out io.Writer) error {
 	var b strings.Builder
-	b.WriteString("| | the first system | the others, and how the first stands to them | target |\n|---|---|---|---|\n")
+	b.WriteString("| | the first system | the other systems, and the ratio of the first system to each | target |\n|---|---|---|---|\n")
 	for _, o := range r.Outcomes {
 		lines, err := o.Lines()
 		if err != nil {

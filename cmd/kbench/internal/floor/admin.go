@@ -23,7 +23,7 @@ func (c *conn) admin(key, version int16, corr uint32, body []byte) error {
 	req := kmsg.RequestForKey(key)
 	v, ok := served[kmsg.Key(key)]
 	if req == nil || !ok || version < v[0] || version > v[1] {
-		return fmt.Errorf("request %d of version %d is not understood", key, version)
+		return fmt.Errorf("request %d of version %d cannot be decoded", key, version)
 	}
 	req.SetVersion(version)
 	if req.IsFlexible() {
@@ -48,7 +48,7 @@ func (c *conn) admin(key, version int16, corr uint32, body []byte) error {
 	case *kmsg.ListOffsetsRequest:
 		resp = c.server.listOffsets(req)
 	default:
-		return fmt.Errorf("request %s of version %d has no business here", kmsg.NameForKey(key), version)
+		return fmt.Errorf("request %s of version %d is not supported", kmsg.NameForKey(key), version)
 	}
 	resp.SetVersion(version)
 	c.answer(corr, resp)

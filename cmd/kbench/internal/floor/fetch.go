@@ -112,7 +112,7 @@ func (c *conn) sendRecords(corr uint32, resp *kmsg.FetchResponse, found records)
 			var n int
 			if n, sendErr = unix.Sendfile(int(fd), int(found.in.file.Fd()), &found.position, left); sendErr == nil {
 				if left -= n; n == 0 {
-					sendErr = errors.New("a log file is shorter than what was written to it")
+					sendErr = errors.New("a log file is shorter than expected")
 				}
 			}
 		}

@@ -18,7 +18,7 @@ const (
 	journalBlock      = 4096
 )
 
-var errTooLarge = errors.New("a batch larger than a round of the journal")
+var errTooLarge = errors.New("batch is too large for one journal write")
 
 // journal makes batches durable, all that came while a round was under way by the next one: one write over blocks that
 // were written before, past the page cache where the file system has that, and one fdatasync. Nothing ever reads it.

@@ -25,7 +25,7 @@ func (c *conn) produce(corr uint32, body []byte) error {
 	index := r.Int32()
 	batch := r.CompactNullableBytes()
 	if !r.Ok() || topics != 1 || partitions != 1 {
-		return errors.New("a produce request that is not about one partition")
+		return errors.New("produce request must have exactly one partition")
 	}
 	code := kerr.UnknownTopicOrPartition.Code
 	var offset int64

@@ -179,7 +179,7 @@ func (c *conn) serve() error {
 		for to-from >= 4 {
 			size := int(binary.BigEndian.Uint32(c.in[from:]))
 			if size < headBytes || size > maxFrameBytes {
-				return fmt.Errorf("a request of %d bytes", size)
+				return fmt.Errorf("invalid request size of %d bytes", size)
 			}
 			if to-from < 4+size {
 				if 4+size > len(c.in) {
@@ -229,7 +229,7 @@ func (c *conn) request(frame []byte) error {
 	corr := binary.BigEndian.Uint32(frame[4:])
 	client := max(0, int(int16(binary.BigEndian.Uint16(frame[8:]))))
 	if headBytes+client > len(frame) {
-		return fmt.Errorf("request %d: the header is cut off", key)
+		return fmt.Errorf("request %d: the header is truncated", key)
 	}
 	body := frame[headBytes+client:]
 	switch {

@@ -27,7 +27,7 @@ const maxBatches = 1 << 26
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
-	errBatch = errors.New("damaged record batch")
+	errBatch = errors.New("corrupt record batch")
 	errFull  = errors.New("too many batches in a partition")
 )
 

@@ -60,7 +60,7 @@ func Measure(ctx context.Context, dir string, each time.Duration) (*Limits, erro
 		{"synced overwrites", l.syncOverwrites},
 		{"synced stream", l.syncedStream},
 		{"sendfile", l.sendfile},
-		{"sendfile answers", l.sendfileAnswers},
+		{"sendfile responses", l.sendfileAnswers},
 		{"memory copy", l.memoryCopy},
 		{"round trip", l.roundTrip},
 	}

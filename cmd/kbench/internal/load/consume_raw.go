@@ -101,7 +101,7 @@ func (c *rawConsumer) loop(ctx context.Context) error {
 		now := pace.Now()
 		g := int(corr)
 		if g < 0 || g >= len(c.groups) {
-			return fmt.Errorf("fetch from %s: answer to request %d that was not sent", c.addr, g)
+			return fmt.Errorf("fetch from %s: response to request %d, which was not sent", c.addr, g)
 		}
 		if err := c.advance(parts, g, now); err != nil {
 			return err
@@ -124,7 +124,7 @@ func (c *rawConsumer) advance(parts []wire.FetchedPartition, g int, now int64) e
 		f := &parts[i]
 		p := c.positions[f.Partition]
 		if p == nil {
-			return fmt.Errorf("fetch from %s: answer for partition %d that was not asked for", c.addr, f.Partition)
+			return fmt.Errorf("fetch from %s: response for partition %d, which was not requested", c.addr, f.Partition)
 		}
 		if f.Err != nil {
 			return fmt.Errorf("fetch %s-%d at %d: %w", c.o.Topic, f.Partition, p.next, f.Err)
@@ -133,7 +133,7 @@ func (c *rawConsumer) advance(parts []wire.FetchedPartition, g int, now int64) e
 			continue
 		}
 		if f.NextOffset <= p.next {
-			return fmt.Errorf("fetch %s-%d at %d: the answer ends at %d", c.o.Topic, f.Partition, p.next, f.NextOffset)
+			return fmt.Errorf("fetch %s-%d at %d: the response ends at %d", c.o.Topic, f.Partition, p.next, f.NextOffset)
 		}
 		records += f.Records
 		bytes += f.Bytes

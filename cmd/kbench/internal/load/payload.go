@@ -18,7 +18,7 @@ type Payload struct {
 	block []byte
 }
 
-// NewPayload returns a maker of values of size bytes for run. random is the share of incompressible bytes, 0 to 1:
+// NewPayload returns a maker of values of size bytes for run. random is the fraction of incompressible bytes, 0 to 1:
 // in every 64 bytes that share is random. With stamp, size must be at least integrity.StampSize.
 func NewPayload(size int, run uint64, stamp bool, random float64) *Payload {
 	p := &Payload{size: size, run: run, stamp: stamp, block: make([]byte, fillBytes+size)}

@@ -33,7 +33,7 @@ type ProduceOptions struct {
 	Linger       time.Duration // real driver only
 	Buffered     int           // records a real producer may hold before it blocks
 	Pipeline     int           // requests in flight per connection
-	Rate         float64       // records per second of all producers together; 0 is as fast as possible
+	Rate         float64       // total records per second of all producers; 0 is as fast as possible
 	InFlight     int           // closed loop: records (real) or batches (raw) one producer may have unanswered; 0 is open
 	Drain        time.Duration // how long to wait for answers after the window
 	RoundRobin   bool          // real driver: change the partition with every record instead of every batch
@@ -48,7 +48,7 @@ type ProduceOptions struct {
 }
 
 // errUnanswered is the failure of a record whose answer did not come before the run gave up waiting.
-var errUnanswered = errors.New("unanswered when the run ended")
+var errUnanswered = errors.New("unacknowledged when the run ended")
 
 // recordsPerBatch is BatchRecords, or how many records fit into BatchBytes, at least one.
 func (o *ProduceOptions) recordsPerBatch() int {

@@ -86,7 +86,7 @@ func (p *kgoProducer) run(ctx context.Context) error {
 	}
 	p.send(ctx, drain)
 	if err := p.client.Flush(drain); err != nil && ctx.Err() == nil {
-		return fmt.Errorf("%d records of producer %d are unanswered %v after the end", p.client.BufferedProduceRecords(), p.index, p.o.Drain)
+		return fmt.Errorf("%d records of producer %d are unacknowledged %v after the end", p.client.BufferedProduceRecords(), p.index, p.o.Drain)
 	}
 	return nil
 }

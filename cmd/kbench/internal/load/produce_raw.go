@@ -332,11 +332,11 @@ func (p *rawProducer) answered(l *rawLink, f flight) error {
 	res, err := l.reader.Next()
 	now := pace.Now()
 	if err == nil && (res.Correlation != f.corr || res.Partition != f.partition) {
-		err = fmt.Errorf("answer %d for partition %d, expected %d for %d", res.Correlation, res.Partition, f.corr, f.partition)
+		err = fmt.Errorf("response %d for partition %d, expected %d for %d", res.Correlation, res.Partition, f.corr, f.partition)
 	}
 	if err != nil {
 		p.m.Fail(int64(p.count), errUnanswered)
-		return fmt.Errorf("answer from %s: %w", p.lane.addr, err)
+		return fmt.Errorf("response from %s: %w", p.lane.addr, err)
 	}
 	if res.Err != nil {
 		p.m.Fail(int64(p.count), res.Err)

@@ -95,7 +95,7 @@ func (c *classic) sync(joined *kmsg.JoinGroupResponse) error {
 	if joined.LeaderID == c.id {
 		plan, err := c.divide(joined.Members)
 		if err != nil {
-			return fmt.Errorf("divide the partitions: %w", err)
+			return fmt.Errorf("assign the partitions: %w", err)
 		}
 		req.GroupAssignment = plan
 	}

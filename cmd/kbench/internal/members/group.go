@@ -209,7 +209,7 @@ func (g *Group) progress() string {
 		}
 		owned += len(h.partitions)
 	}
-	return fmt.Sprintf("%d of %d members have assignment %d, and %d of %d partitions belong to somebody",
+	return fmt.Sprintf("%d of %d members have assignment %d, and %d of %d partitions are assigned",
 		have, len(g.holds), newest, owned, g.o.Partitions)
 }
 

@@ -63,7 +63,7 @@ func (r *Result) WriteTable(out io.Writer) error {
 		e.line("others\t%.2f cores, used by neither broker nor client", *r.OtherCores)
 	}
 	if r.StolenPercent > 0 {
-		e.line("stolen\t%.1f %% of the processors' time, by the hypervisor", r.StolenPercent)
+		e.line("stolen\t%.1f %% of CPU time, by the hypervisor", r.StolenPercent)
 	}
 	for _, s := range r.OfLimits {
 		e.line("%% of limit\t%5.1f %%  %s", s.Percent, s.Name)
@@ -85,7 +85,7 @@ func WriteLimits(out io.Writer, l *limits.Limits) error {
 	e.line("1 MiB append + fdatasync\t%s", Rate(l.SyncedBytes))
 	e.line("sendfile over loopback\t%s", Rate(l.SendfileBytes))
 	for _, a := range l.SendfileAnswers {
-		e.line("sendfile answers of %s x %d\t%s\t%.3f CPU s/GB", humanize.Bytes(uint64(a.Bytes)), a.Connections, Rate(a.BytesPerSecond), a.CPUPerGB)
+		e.line("sendfile responses of %s x %d\t%s\t%.3f CPU s/GB", humanize.Bytes(uint64(a.Bytes)), a.Connections, Rate(a.BytesPerSecond), a.CPUPerGB)
 	}
 	e.line("memory copy\t%s", Rate(l.CopyBytes))
 	e.line("loopback round trip\t%s", Duration(l.RoundTrip))
@@ -116,7 +116,7 @@ func (e *tableWriter) flow(name string, f *Flow) {
 		target = fmt.Sprintf(" (asked for %s, %.1f %%)", Count(f.TargetRate), 100*f.RecordsPerSecond/f.TargetRate)
 	}
 	e.line("%s\t%s records/s%s, %s", name, Count(f.RecordsPerSecond), target, Rate(f.BytesPerSecond))
-	e.line("\t%s records, %s; %d failed, %d due but never sent", Count(float64(f.Records)), humanize.Bytes(uint64(f.Bytes)), f.Failed, f.Unsent)
+	e.line("\t%s records, %s; %d failed, %d scheduled but never sent", Count(float64(f.Records)), humanize.Bytes(uint64(f.Bytes)), f.Failed, f.Unsent)
 	e.failures(f.Errors)
 }
 
@@ -155,16 +155,16 @@ func (e *tableWriter) latencies(r *Result) {
 		}
 	}
 	if r.Produce != nil {
-		row("produce, due to answer", &r.Produce.Latency)
-		row("produce, sent to answer", r.Produce.Service)
+		row("produce, scheduled to ack", &r.Produce.Latency)
+		row("produce, sent to ack", r.Produce.Service)
 	}
 	if t := r.Transactions; t != nil {
-		row("transaction, due to committed", &t.Latency)
+		row("transaction, scheduled to committed", &t.Latency)
 		row("commit", &t.Commit)
 	}
 	if r.Rebalances != nil {
 		row("rebalance", &r.Rebalances.Latency)
-		row("a member's wait for its part", &r.Rebalances.Waits)
+		row("member's wait for its assignment", &r.Rebalances.Waits)
 	}
 	if r.Consume != nil {
 		row("fetch request", &r.Consume.Latency)
