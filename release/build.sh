@@ -16,7 +16,7 @@ mkdir -p "$out"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# A checkout without its history says itself when it was made.
+# A checkout without git history has to supply its own timestamp.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH CGO_ENABLED=0 TZ=UTC LC_ALL=C GOFLAGS="${GOFLAGS:-} -trimpath"
 umask 022
@@ -26,7 +26,7 @@ mkdir "$tools"
 go build -tags manpages -o "$tools/" ./cmd/kserver ./cmd/kbench
 go build -C release -o "$tools/" ./image github.com/goreleaser/nfpm/v2/cmd/nfpm
 
-# What is the same for all architectures.
+# Files that all architectures share.
 common=$work/common
 mkdir -p "$common/completions" "$common/man"
 cp LICENSE release/kserver.service release/server.properties "$common/"

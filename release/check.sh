@@ -24,7 +24,7 @@ service=
 clean() {
 	[ -z "$service" ] || kill "$service" 2>/dev/null || true
 	dpkg --purge kserver || true
-	rm -rf /var/lib/kserver /var/log/kserver # which the package leaves to their owner
+	rm -rf /var/lib/kserver /var/log/kserver # the package does not remove these
 	userdel kserver || true
 	rm -rf "$work"
 }
@@ -63,7 +63,7 @@ wait "$service" || { echo "exit code $?"; cat "$work/log"; exit 1; }
 service=
 grep -q numbers "$KSERVER_AUDIT_LOG"
 
-# The package goes, records and settings stay until they are removed, too.
+# Removing the package keeps the data and the settings.
 dpkg --remove kserver
 [ ! -e /usr/bin/kserver ] && [ -e /etc/kserver/server.properties ] && [ -d /var/lib/kserver/numbers-0 ]
 dpkg --purge kserver

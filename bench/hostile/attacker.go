@@ -16,20 +16,21 @@ import (
 	"kserver/cmd/kbench/process"
 )
 
-// The attack runs in a process of its own, with a lower priority: what it takes of the processors is neither the
-// broker's nor the well-behaved client's. It reads orders from its standard input, one JSON value each, and answers
-// each with its counts. The end of the input, or an order without a kind, lets go of the connections it holds.
+// The attack runs in a separate process with a lower priority, so that it does not take CPU time
+// from the broker or the well-behaved client. It reads orders from its standard input, one JSON
+// value each, and responds to each with its counts. At the end of the input, or on an order without
+// a kind, it closes the connections that it holds.
 
-// order is one kind of attack, or "" for the end of all.
+// order names a kind of attack to run; an empty kind ends the attack.
 type order struct {
 	Kind   string
 	Inputs int
 }
 
-// counts are how the inputs of one kind ended.
+// counts are the outcomes of the inputs of one kind.
 type counts struct {
 	Inputs, Answered, Closed, Silent, Refused int64
-	Strange                                   int64 // answers no broker may give
+	Strange                                   int64 // responses no broker may give
 	CPU                                       time.Duration
 }
 
@@ -44,7 +45,7 @@ func newAttackCommand() *cobra.Command {
 	})
 }
 
-// obey attacks as it is ordered.
+// obey executes the orders that it reads.
 func obey(ctx context.Context, addr string, seed uint64, in io.Reader, out io.Writer) error {
 	holds := newHolds(ctx)
 	defer holds.release()
@@ -78,7 +79,7 @@ func obey(ctx context.Context, addr string, seed uint64, in io.Reader, out io.Wr
 	}
 }
 
-// attacker is the attacking process, seen from outside. One goroutine uses it.
+// attacker is the parent's handle of the attacking process. It is not safe for concurrent use.
 type attacker struct {
 	process *beside.Process
 	enc     *json.Encoder
@@ -104,7 +105,7 @@ func (a *attacker) attack(kind string, inputs int) (c counts, err error) {
 	return c, nil
 }
 
-// release lets go of every connection and returns the attacker's processor time.
+// release closes all held connections and returns the attacker's CPU time.
 func (a *attacker) release() (time.Duration, error) {
 	c, err := a.attack("", 0)
 	return c.CPU, err

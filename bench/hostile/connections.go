@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	announced = 100 << 20 // of the frames that never come: the largest the broker takes
+	announced = 100 << 20 // declared size of the frames that are never sent: the broker's maximum
 	// slowInterval is the time between two bytes of a slow writer.
 	slowInterval = 20 * time.Millisecond
 	// mostSlow is how many peers are slow at the same time.
 	mostSlow = 1000
-	// unreadRequests is how often a peer that reads nothing asks for a large answer.
+	// unreadRequests is the number of large responses that a non-reading peer requests.
 	unreadRequests = 200
-	// floodRequests is how many requests a flood sends before it looks at the answers.
+	// floodRequests is the number of requests that a flood sends before it reads the responses.
 	floodRequests = 500
 )
 
@@ -34,7 +34,8 @@ func (a *attack) opened(n int, f func(c *net.TCPConn, rng *rand.Rand)) {
 	})
 }
 
-// lengths announces frames. Possible ones are held open, a few bytes in; impossible ones must be refused.
+// lengths sends frame lengths. For a valid length, it sends a few bytes and keeps the connection
+// open; an invalid length must be rejected.
 func (a *attack) lengths(n int) {
 	impossible := []int32{-1, math.MinInt32, math.MaxInt32, 0, 1, announced + 1, 1 << 30}
 	a.opened(n, func(c *net.TCPConn, rng *rand.Rand) {
@@ -47,12 +48,12 @@ func (a *attack) lengths(n int) {
 		}
 		p := binary.BigEndian.AppendUint32(nil, announced)
 		switch rng.IntN(3) {
-		case 0: // a Produce request that promises much
+		case 0: // a Produce request with a large declared size
 			p = append(p, 0, 0, 0, 9, 0, 0, 0, 1, 0, 1, 'h')
 		case 1:
 			p = append(p, malformed.RandomBytes(rng, rng.IntN(2000))...)
 		default:
-			p = p[:1+rng.IntN(4)] // not even the length is whole
+			p = p[:1+rng.IntN(4)] // only a part of the length field
 		}
 		a.hold(c, p)
 	})
@@ -69,7 +70,7 @@ func (a *attack) hold(c net.Conn, p []byte) {
 	a.holds.add(c)
 }
 
-// halfOpen connects and says nothing, or ends its side without or within a request.
+// halfOpen connects and stays silent, or half-closes the connection before or during a request.
 func (a *attack) halfOpen(n int) {
 	a.opened(n, func(c *net.TCPConn, rng *rand.Rand) {
 		var p []byte
@@ -120,7 +121,7 @@ func (a *attack) slow(n int) {
 	})
 }
 
-// unread asks again and again for answers and reads none, with a small receive buffer.
+// unread requests many responses and reads none, with a small receive buffer.
 func (a *attack) unread(n int) {
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Version, fetch.MaxBytes, fetch.MinBytes, fetch.MaxWaitMillis = 11, 50<<20, 1, 10
@@ -135,7 +136,7 @@ func (a *attack) unread(n int) {
 	metadata := kmsg.NewPtrMetadataRequest() // all topics
 	metadata.Version, metadata.Topics = 7, nil
 	a.opened(n, func(c *net.TCPConn, rng *rand.Rand) {
-		_ = c.SetReadBuffer(4096) // only makes it easier for the broker
+		_ = c.SetReadBuffer(4096) // a failure only makes the attack milder
 		_ = c.SetWriteDeadline(time.Now().Add(sendTimeout))
 		req := []kmsg.Request{fetch, metadata, kmsg.NewPtrApiVersionsRequest()}[rng.IntN(3)]
 		for i := range int32(unreadRequests) {
@@ -148,7 +149,7 @@ func (a *attack) unread(n int) {
 	})
 }
 
-// resets leaves at every moment of a connection's life.
+// resets resets connections at every stage.
 func (a *attack) resets(n int) {
 	a.opened(n, func(c *net.TCPConn, rng *rand.Rand) {
 		p := malformed.Encode(malformed.Request(rng), rng.Int32())
@@ -194,7 +195,7 @@ func (a *attack) floods(n int) {
 		go func(c net.Conn) { // ends with the connection
 			defer close(done)
 			_ = c.SetWriteDeadline(time.Now().Add(10 * sendTimeout))
-			_, _ = c.Write(p) // what was not taken is not answered
+			_, _ = c.Write(p) // requests that were not sent get no response
 		}(s.conn)
 		want := floodRequests
 		if rng.IntN(2) == 0 {

@@ -1,29 +1,31 @@
-// Hostile attacks a broker with everything a client may not do, beside a client that behaves well, and then proves
-// that nobody was hurt.
+// Hostile sends invalid and abusive requests to a broker while a well-behaved client runs, and then
+// verifies that neither was harmed.
 //
-// The attack runs in a process of its own with a lower priority (attacker.go), so that the latencies of the
-// well-behaved client measure the broker and not who gets a processor. The kinds of attack (kinds.go) run one after
-// the other. Those that hold connections (announced frames that never
-// come, half-open, slow and never-reading peers) keep them until the end, so that the others run beside them. The
-// well-behaved client (bench/internal/steady) writes stamped records at a fixed rate and reads them back all the while.
-// Afterwards:
+// The attacker is a separate process with a lower priority, so that the well-behaved client's
+// latency measures the broker and not CPU contention. The kinds of attack run one after another.
+// Those that hold connections (frames that are announced but never sent, and half-open, slow or
+// non-reading peers) keep them until the end, so they overlap with the others. The well-behaved
+// client (bench/internal/steady) produces stamped records at a fixed rate and consumes them. The
+// run passes if:
 //
-//   - the broker is alive and answers ApiVersions on a new connection,
-//   - its log shows no panic, no fatal error and no data race,
-//   - the well-behaved client lost nothing, got nothing twice, changed or out of order,
-//   - resident memory never exceeded --max-rss,
-//   - the sockets and files of the broker are as many as before,
-//   - it stops in order when told to (only a broker that this program has started).
+//   - the broker is alive and responds to ApiVersions on a new connection;
+//   - its log shows no panic, fatal error or data race;
+//   - the well-behaved client saw no lost, duplicated, corrupt or reordered record;
+//   - resident memory never exceeded --max-rss;
+//   - the broker has as many open sockets and files as before;
+//   - the broker shuts down cleanly, if this program started it.
 //
-// Every input is drawn from --seed, its kind and its number, so a finding can be repeated with --kinds, --seed and
-// --inputs. What is not repeated is the time in record batches and the order in which inputs of several connections reach the broker.
+// Every input is derived from --seed, its kind and its number, so --kinds, --seed and --inputs
+// reproduce a failure. Only the timestamps in record batches and the interleaving of connections
+// vary.
 //
-// The attacker stays away from the topic of the well-behaved client and from the settings of the broker: without
-// authentication anybody may change both, which is no defect.
+// The attacker does not touch the well-behaved client's topic or the broker's settings. Without
+// authentication anyone may change them, so that would not be a defect.
 //
-// How long the well-behaved client waits also depends on what the attacker leaves it of the processors. The table shows how
-// much processor time was used by processes that take no part: of a run with much of that, latencies say little.
+// The table shows the CPU time of unrelated processes. If it is high, the latencies are not
+// meaningful.
 //
-// Files: main.go options; run.go the course of a run; attacker.go the attacking process; kinds.go, connections.go,
-// requests.go the attacks (their inputs are bench/hostile/malformed's); result.go table and verdict.
+// Files: main.go has the options; run.go the steps of a run; attacker.go the attacking process;
+// kinds.go, connections.go and requests.go the attacks, with inputs from bench/hostile/malformed;
+// result.go the table and the verdict.
 package main

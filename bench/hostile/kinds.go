@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// kind is one way to attack. Its share of all inputs is weight in a thousand. run attacks with n inputs and returns
-// when all have been sent; connections given to attack.hold stay open.
+// kind is one kind of attack. weight is its share of all inputs, in thousandths. run sends n inputs
+// and then returns; connections passed to attack.hold stay open.
 type kind struct {
 	name   string
 	about  string
@@ -24,7 +24,8 @@ type kind struct {
 	run    func(a *attack, n int)
 }
 
-// kinds run in this order: those that hold connections first, the others beside them.
+// kinds run in this order. Those that hold connections come first, so that they overlap with the
+// others.
 var kinds = []kind{
 	{"lengths", "frames that are announced but never sent, and invalid lengths", 100, (*attack).lengths},
 	{"half-open", "silent and half-closed connections", 20, (*attack).halfOpen},
@@ -56,15 +57,15 @@ const (
 	workers = 16
 	// attackDialTimeout bounds connecting; the broker's backlog may be full for a moment.
 	attackDialTimeout = 5 * time.Second
-	// patience is how long an answer is waited for. Many inputs deserve none, or one that waits.
-	patience = 40 * time.Millisecond
+	// responseTimeout is the timeout for a response. Many inputs get no response, or a delayed one.
+	responseTimeout = 40 * time.Millisecond
 	// sendTimeout bounds sending where the broker may stop reading.
 	sendTimeout = time.Second
-	// largestAnswer is what is believed of an announced answer length.
+	// largestAnswer is the largest response length that is accepted.
 	largestAnswer = 256 << 20
 )
 
-// attack is one kind under way.
+// attack holds the state of one running kind.
 type attack struct {
 	ctx   context.Context
 	addr  string
@@ -73,11 +74,11 @@ type attack struct {
 	holds *holds
 
 	inputs, answered, closed, silent, refused atomic.Int64
-	strange                                   atomic.Int64 // answers no broker may give
+	strange                                   atomic.Int64 // responses no broker may give
 }
 
-// mostHeld is how many connections are kept open at the same time; of more, the oldest go. It stays below what one
-// process may have open.
+// mostHeld limits the held connections, to stay below the open files limit. Above it, the oldest
+// are closed.
 const mostHeld = 4000
 
 // holds keeps connections open until release. It is safe for concurrent use.
@@ -105,7 +106,7 @@ func (h *holds) add(c net.Conn) {
 	}
 }
 
-// release ends what runs beside and resets every connection.
+// release stops the background goroutines and resets every connection.
 func (h *holds) release() {
 	h.stop()
 	h.mu.Lock()
@@ -161,11 +162,11 @@ type session struct {
 	a    *attack
 	conn *net.TCPConn
 	buf  [4]byte
-	// patience is how long an answer is waited for.
-	patience time.Duration
+	// responseTimeout is the timeout for a response.
+	responseTimeout time.Duration
 }
 
-func newSession(a *attack) *session { return &session{a: a, patience: patience} }
+func newSession(a *attack) *session { return &session{a: a, responseTimeout: responseTimeout} }
 
 func (s *session) reset() {
 	if s.conn != nil {
@@ -182,7 +183,8 @@ func reset(c net.Conn) {
 	_ = c.Close()
 }
 
-// send sends bytes and waits a little for one answer. It keeps the connection when there was one.
+// send sends bytes and waits briefly for one response. It keeps the connection if there was a
+// response.
 func (s *session) send(p []byte) {
 	if s.conn == nil {
 		if s.conn = s.a.dial(); s.conn == nil {
@@ -194,14 +196,14 @@ func (s *session) send(p []byte) {
 		_, err = s.conn.Write(p)
 	}
 	if err == nil {
-		err = s.receive(s.patience)
+		err = s.receive(s.responseTimeout)
 	}
 	if s.a.count(err); err != nil {
 		s.reset()
 	}
 }
 
-// receive reads one answer and drops it.
+// receive reads and discards one response.
 func (s *session) receive(timeout time.Duration) error {
 	if err := s.conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return err

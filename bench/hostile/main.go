@@ -16,7 +16,8 @@ import (
 	"kserver/cmd/kbench/integrity"
 )
 
-// command is the broker's. Files of deleted topics go soon, so that descriptors can be counted at the end.
+// command starts the broker. Files of deleted topics are removed quickly, so that descriptors can
+// be counted at the end.
 const command = launch.DefaultCommand + " --override log.segment.delete.delay.ms=500"
 
 type options struct {

@@ -32,7 +32,7 @@ func (a *attack) garbage(n int) {
 func (a *attack) damaged(n int) {
 	a.each(n, func(s *session, rng *rand.Rand) {
 		body := malformed.Encode(malformed.Request(rng), rng.Int32())[4:]
-		const keepHead = 8 // key, version and correlation id: damage there is the garbage kind's
+		const keepHead = 8 // key, version and correlation id; the garbage attack corrupts those
 		p := slices.Clone(body[min(keepHead, len(body)):])
 		for range 1 + rng.IntN(3) {
 			p = malformed.Damage(rng, p)
@@ -41,7 +41,8 @@ func (a *attack) damaged(n int) {
 	})
 }
 
-// counts sends requests in which one number says more than the frame holds, and long runs of true but tiny elements.
+// counts sends requests with a count that exceeds the frame, and requests with very many tiny
+// elements.
 func (a *attack) counts(n int) {
 	a.each(n, func(s *session, rng *rand.Rand) {
 		switch rng.IntN(4) {
@@ -61,21 +62,21 @@ func (a *attack) requests(n int) {
 	a.each(n, func(s *session, rng *rand.Rand) { s.send(malformed.Encode(malformed.Request(rng), rng.Int32())) })
 }
 
-// bombPatience is how long the answer to a bomb is waited for.
-const bombPatience = 5 * time.Second
+// bombTimeout is the timeout for the response to a decompression bomb.
+const bombTimeout = 5 * time.Second
 
-// batches sends damaged record batches in Produce requests that are right otherwise.
+// batches sends corrupt record batches in otherwise valid Produce requests.
 func (a *attack) batches(n int) {
 	a.each(n, func(s *session, rng *rand.Rand) {
 		s.send(malformed.Encode(malformed.Produce(malformed.Topic(rng), int16(rng.IntN(3)-1), malformed.DamagedBatch(rng)), rng.Int32()))
 	})
 }
 
-// bombs sends batches that grow and batches that lie.
+// bombs sends decompression bombs and batches with false declared sizes.
 func (a *attack) bombs(n int) {
 	malformed.Bomb(rand.New(rand.NewPCG(1, 1))) // makes the packed ones
 	a.each(n, func(s *session, rng *rand.Rand) {
-		s.patience = bombPatience // every one deserves an error
+		s.responseTimeout = bombTimeout // every one deserves an error
 		s.send(malformed.Encode(malformed.Produce(malformed.Topic(rng), 1, malformed.Bomb(rng)), rng.Int32()))
 	})
 }

@@ -14,11 +14,11 @@ import (
 	"kserver/cmd/kbench/integrity"
 )
 
-// phase is what was seen while one kind attacked, or nobody.
+// phase holds the measurements during one kind of attack, or during the baseline.
 type phase struct {
 	name      string
 	took, cpu time.Duration // cpu: of the broker
-	others    time.Duration // processor time of what takes no part
+	others    time.Duration // CPU time of unrelated processes
 
 	counts
 
@@ -44,7 +44,7 @@ type result struct {
 	errs       []error // what failed on the way
 }
 
-// verdict returns what did not hold, nil when all did.
+// verdict returns the failed checks, or nil.
 func (r *result) verdict(o *options) error {
 	errs := append([]error(nil), r.errs...)
 	i := &r.report
@@ -76,7 +76,7 @@ func (r *result) verdict(o *options) error {
 	return errors.Join(errs...)
 }
 
-// times is how many times as long as alone the 99th percentile of h is.
+// times returns the ratio of h's p99 to the baseline p99.
 func (r *result) times(h *hdrhistogram.Histogram) float64 {
 	return float64(h.ValueAtQuantile(99)) / float64(max(1, r.quiet.ValueAtQuantile(99)))
 }

@@ -29,7 +29,8 @@ const (
 	settleTimeout = 20 * time.Second
 	stopTimeout   = 30 * time.Second
 	deleteTimeout = 30 * time.Second
-	// warmGroup is a group that exists before descriptors are counted: the first one creates a topic for all.
+	// warmGroup is created before descriptors are counted, because the first group creates
+	// __consumer_offsets.
 	warmGroup = "warm-up"
 )
 
@@ -56,7 +57,7 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 	})
 }
 
-// judge runs the attack and prints what came of it.
+// judge runs the attack and prints the result.
 func judge(ctx context.Context, o *options, b *broker, out io.Writer) error {
 	r, err := measure(ctx, o, b)
 	if err != nil {
@@ -66,7 +67,8 @@ func judge(ctx context.Context, o *options, b *broker, out io.Writer) error {
 	return errors.Join(verdict, r.write(out, verdict))
 }
 
-// measure runs the attack. Its error is a run that says nothing; what the broker did wrong is in the result.
+// measure runs the attack. An error means that the run is invalid; faults of the broker are in the
+// result.
 func measure(ctx context.Context, o *options, b *broker) (r *result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -115,7 +117,8 @@ func measure(ctx context.Context, o *options, b *broker) (r *result, err error) 
 	return r, nil
 }
 
-// meter measures the time a phase takes, and the processor time in it of the broker and of those that take no part.
+// meter measures the duration of a phase, and the CPU time of the broker and of unrelated
+// processes.
 type meter struct {
 	pid                             int
 	began                           time.Time
@@ -128,7 +131,7 @@ func newMeter(pid int) *meter {
 	return m
 }
 
-// read fills what p took since the last call. attacker is the processor time of the attacker so far.
+// read stores in p the usage since the last call. attacker is the attacker's total CPU time so far.
 func (m *meter) read(p *phase, attacker time.Duration) {
 	was := *m
 	m.began, m.broker, m.attacker, m.machine = time.Now(), observe.CPU(m.pid), attacker, observe.MachineCPU()
@@ -137,8 +140,8 @@ func (m *meter) read(p *phase, attacker time.Duration) {
 	p.others = max(0, m.machine-was.machine-p.cpu-(m.attacker-was.attacker)-(m.self-was.self))
 }
 
-// attack has a new attacker go through the kinds and calls seen after each, which says whether to go on. It returns
-// the processor time of the attacker.
+// attack starts an attacker and runs each kind. After each, it calls seen, which reports whether to
+// continue. It returns the attacker's CPU time.
 func (o *options) attack(ctx context.Context, addr string, seen func(*kind, counts) bool) (cpu time.Duration, err error) {
 	a, err := startAttacker(addr, o.seed, o.nice)
 	if err != nil {
@@ -164,7 +167,7 @@ func (o *options) attack(ctx context.Context, addr string, seen func(*kind, coun
 	return a.release()
 }
 
-// after checks what is left of the broker.
+// after checks the broker's state after the attack.
 func (b *broker) after(ctx context.Context, r *result, g *steady.Client, mem *observe.Memory) {
 	fail := func(err error) {
 		if err != nil {

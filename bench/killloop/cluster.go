@@ -19,11 +19,12 @@ import (
 )
 
 const (
-	// settleTimeout is how long the nodes may take until all replicas are in sync again.
+	// settleTimeout limits the time until all replicas are in sync again.
 	settleTimeout = 60 * time.Second
-	// settlePause is the time between two looks at the metadata.
+	// settlePause is the interval between metadata requests.
 	settlePause = 20 * time.Millisecond
-	// faultAtLeast is how long a network or a disk fails: nodes must have the time to notice.
+	// faultAtLeast is the minimum duration of a network or disk fault, so that the nodes can detect
+	// it.
 	faultAtLeast = 2 * time.Second
 	// stopTimeout is how long a controlled stop may take.
 	stopTimeout = 30 * time.Second
@@ -70,7 +71,8 @@ func (c *cluster) addrs() (out []string) {
 	return out
 }
 
-// whole starts the nodes, lets every fault befall them in turn under load, and reads everything back at each node.
+// whole starts the nodes, injects each fault in turn under load, and reads everything back from
+// each node.
 func (c *cluster) whole(ctx context.Context) (err error) {
 	defer func() {
 		for _, n := range c.nodes {
@@ -144,8 +146,8 @@ func (c *cluster) createTopic(ctx context.Context) error {
 	return withConn(ctx, first.Addr(), func(conn *wire.Conn) error { return createTopic(first.process, conn, c.o) })
 }
 
-// hit has one fault befall a node: it measures how long writes wait, ends the fault when they have resumed, and waits until
-// all replicas are in sync again.
+// hit injects one fault, measures how long writes pause, ends the fault when they have resumed, and
+// waits until all replicas are in sync again.
 func (c *cluster) hit(ctx context.Context, f fault) error {
 	if err := c.settle(ctx); err != nil {
 		return err
@@ -199,7 +201,7 @@ func (c *cluster) hit(ctx context.Context, f fault) error {
 	return err
 }
 
-// serveFor waits; a node that ends by itself meanwhile is an error.
+// serveFor waits, and fails if a node exits meanwhile.
 func (c *cluster) serveFor(ctx context.Context, d time.Duration) error {
 	if err := program.Sleep(ctx, d); err != nil {
 		return err
@@ -243,7 +245,7 @@ func (c *cluster) settle(ctx context.Context) error {
 	})
 }
 
-// each shows f what the metadata say of the partitions, until one is an error.
+// each calls f with the metadata of each partition, until f returns an error.
 func (c *cluster) each(ctx context.Context, f func(kadm.PartitionDetail) error) error {
 	topics, err := c.admin.ListTopics(ctx, topic)
 	if err != nil {
@@ -261,8 +263,8 @@ func (c *cluster) each(ctx context.Context, f func(kadm.PartitionDetail) error) 
 	return nil
 }
 
-// choose returns the node for a fault: the one that leads the quorum or another, as the fault says. It leads two of three
-// partitions.
+// choose returns the node for a fault: the active controller or another node, as the fault
+// specifies. The node leads two thirds of the partitions.
 func (c *cluster) choose(ctx context.Context, f fault) (n *node, err error) {
 	err = until(ctx, func() error {
 		leader, err := c.quorumLeader(ctx)
@@ -273,7 +275,7 @@ func (c *cluster) choose(ctx context.Context, f fault) (n *node, err error) {
 		if !f.atController {
 			id = (leader+c.rng.IntN(len(c.nodes)-1))%len(c.nodes) + 1
 		}
-		if err := c.giveLead(ctx, int32(id)); err != nil {
+		if err := c.assignLeaders(ctx, int32(id)); err != nil {
 			return err
 		}
 		n = c.nodes[id-1]
@@ -305,10 +307,11 @@ func (c *cluster) quorumLeader(ctx context.Context) (int, error) {
 	return leader, nil
 }
 
-// giveLead has a node lead two of three partitions, and the others the rest: then the clients are connected to each node, as
-// where leaders are balanced. To a node that leads nothing they have a connection of before its last restart, and would notice
-// only at the next request that it is closed.
-func (c *cluster) giveLead(ctx context.Context, id int32) error {
+// assignLeaders makes a node the leader of two thirds of the partitions, and the other nodes leaders of
+// the rest. Clients are then connected to every node, as in a balanced cluster. Otherwise they
+// would keep a stale connection to a node that leads nothing, and notice only on their next request
+// that it is closed.
+func (c *cluster) assignLeaders(ctx context.Context, id int32) error {
 	var move kadm.AlterPartitionAssignmentsReq
 	elect := kadm.TopicsSet{}
 	want, others := make([]int32, c.o.partitions), int32(len(c.nodes)-1)
@@ -342,8 +345,8 @@ func (c *cluster) giveLead(ctx context.Context, id int32) error {
 	})
 }
 
-// watchLeaders begins to ask another node who leads. The function it returns ends that, and tells after how long nothing
-// was led by n any more; 0 when that did not happen.
+// watchLeaders starts polling another node for the partition leaders. The returned function stops
+// the polling, and returns the time after which n led no partition, or 0 if that never happened.
 func (c *cluster) watchLeaders(ctx context.Context, n *node) func() time.Duration {
 	ctx, cancel := context.WithCancel(ctx)
 	began, moved := time.Now(), make(chan time.Duration, 1)
@@ -365,7 +368,7 @@ func (c *cluster) watchLeaders(ctx context.Context, n *node) func() time.Duratio
 			}
 			return nil
 		})
-		_ = err // a node that does not answer has no news
+		_ = err // a failed request is retried at the next poll
 	}()
 	return func() time.Duration {
 		cancel()
@@ -373,5 +376,5 @@ func (c *cluster) watchLeaders(ctx context.Context, n *node) func() time.Duratio
 	}
 }
 
-// leadersPause is the time between two questions of watchLeaders.
+// leadersPause is the polling interval of watchLeaders.
 const leadersPause = 2 * time.Millisecond

@@ -26,7 +26,7 @@ type loop struct {
 	connect, serving, firstAck launch.Durations
 }
 
-// run does everything on a fresh directory and judges it.
+// run runs the whole test in a new directory and checks the result.
 func run(ctx context.Context, o *options, out io.Writer) error {
 	if o.nodes > 1 {
 		return runCluster(ctx, o, out)
@@ -97,7 +97,7 @@ func (l *loop) cycle(ctx context.Context, load *load) error {
 	return l.start(ctx, func(*wire.Conn) error { return nil })
 }
 
-// serveFor waits; a broker that ends by itself meanwhile is an error.
+// serveFor waits, and fails if the broker exits meanwhile.
 func (l *loop) serveFor(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -125,8 +125,8 @@ func (l *loop) killEarly(load *load) error {
 	return l.end(load)
 }
 
-// start starts the broker, calls prepare with a connection, and waits until every partition tells its end offset.
-// Only restarts are counted.
+// start starts the broker, calls prepare with a connection, and waits until every partition reports
+// its end offset. Only restarts are counted.
 func (l *loop) start(ctx context.Context, prepare func(*wire.Conn) error) (err error) {
 	if l.process, err = l.spec.Start(); err != nil {
 		return err

@@ -1,43 +1,48 @@
-// Killloop kills a broker again and again under load and then proves that it kept its promises.
+// Killloop repeatedly kills a broker under load, and then verifies its durability guarantees.
 //
-// Idempotent producers write stamped records (package integrity) to several partitions and retry for ever. The
-// broker is killed with SIGKILL at random moments, some of them while it is still starting, and started again on the
-// same directory. At the end everything is read back:
+// Idempotent producers write stamped records (package integrity) to several partitions, and retry
+// without limit. The broker gets SIGKILL at random times, sometimes during startup, and is
+// restarted on the same directory. At the end, all records are read back. The exit code is 1
+// unless:
 //
-//   - no acknowledged record is lost,
-//   - none is there twice (a retry after a crash must be recognised),
-//   - order within a partition is kept, and no byte is changed,
-//   - offsets are continuous from 0,
-//   - from exec to serving (the end offset of every partition answered) never takes longer than --max-restart.
+//   - no acknowledged record is lost;
+//   - no record is duplicated, so retries after a crash were recognized;
+//   - each partition is in order, and no byte has changed;
+//   - offsets are contiguous from 0;
+//   - no restart took longer than --max-restart, from exec until every partition's end offset is
+//     served.
 //
-// What a SIGKILL cannot show is the loss of data that was written and not synced: the page cache survives it. With
-// --power-loss ext4 or xfs the data lies on a file system of its own, which is shut down under the broker before each
-// kill, with the journal written or not, and mounted again. That needs root, mkfs and loop devices; without them the
-// run is skipped with a message, exit code 0.
+// The random seed is printed, and --seed reuses it.
+//
+// SIGKILL cannot reveal a missing fsync, because the page cache survives it. With --power-loss ext4
+// or xfs, the data is on a separate file system. Before each kill, that file system is shut down,
+// with or without flushing its journal, and it is then mounted again. This needs root, mkfs and
+// loop devices; without them, the run is skipped with a message and exit code 0.
 //
 // # Clusters
 //
-// With --nodes 3 the topic has three replicas, and --faults befall the node that leads most partitions, in turn. It leads the
-// quorum, too, where the name of the fault ends in @controller, and otherwise not. For each fault are measured
+// With --nodes 3, the topic has three replicas, and each of --faults in turn hits the node that
+// leads most partitions. That node is the active controller if, and only if, the fault's name ends
+// in @controller. For each fault, killloop measures:
 //
-//   - the longest time in which a partition took no writes,
-//   - after how long another node told clients of new leaders,
-//   - the longest wait of a record, which has the producers' own time-outs and pauses in it,
-//   - the first again, while the node comes back and its replicas catch up.
+//   - the longest time in which a partition accepted no writes;
+//   - the time until another node reported new leaders to clients;
+//   - the highest latency of a record, which includes the producers' timeouts and backoff;
+//   - the longest time without writes while the node returns and its replicas catch up.
 //
-// The next fault waits until all replicas are in sync. Meanwhile a consumer group reads, whose members change with each fault. At the end every node is read,
-// and must hold the same bytes.
+// The next fault waits until all replicas are in sync. A consumer group reads throughout, and its
+// members change with each fault. At the end, every node's replicas are read and must be identical.
 //
-// network.sh runs this on networks and disks that fail.
+// network.sh adds network and disk faults.
 //
 // # Transactions
 //
-// With --transactions, clients copy records and move money in transactions meanwhile; now and then one of them is cut off or
-// replaced by another of its transactional id. Package internal/history has the list of what must hold.
+// With --transactions, additional clients copy records and transfer money between accounts in
+// transactions. Occasionally one of them is disconnected, or fenced by a new client with the same
+// transactional id. Package internal/history lists the guarantees that are checked.
 //
-// Files: main.go options and result; cycle.go the loop of one broker; power.go the loss of power; cluster.go the loop of a
-// cluster; faults.go what befalls it; waits.go how long writes wait; client.go, producer.go, group.go and transact.go the load;
-// readback.go and transact_check.go the check.
-//
-// The exit code is 1 when any of it does not hold. The seed of the random kill times is printed and can be given again.
+// Files: main.go has the options and the result; cycle.go the loop for one broker; power.go the
+// power loss; cluster.go the loop for a cluster; faults.go its faults; waits.go the measurement of
+// write pauses; client.go, producer.go, group.go and transact.go the load; readback.go and
+// transact_check.go the verification.
 package main

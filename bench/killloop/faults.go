@@ -15,15 +15,15 @@ import (
 	"kserver/bench/internal/launch"
 )
 
-// fault is what befalls one node of a cluster. Its name is that of an act, with @controller when the node also leads the
-// quorum.
+// fault is a failure that is injected into one node. Its name is that of an act, followed by
+// @controller if the node is the active controller.
 type fault struct {
 	name, act    string
 	atController bool
-	script       string // that knows acts that are not ours
+	script       string // implements the acts that are not built in
 }
 
-// The acts that need nothing but the process. All others are left to --fault-script.
+// The built-in acts, which only signal the process. --fault-script implements all others.
 const (
 	actKill  = "kill"  // SIGKILL
 	actStop  = "stop"  // SIGTERM, a controlled stop
@@ -137,7 +137,8 @@ func parseEffect(s string) (e effect, err error) {
 	return e, nil
 }
 
-// run has the script begin or end an act. To the end it answers what shows that the act had an effect.
+// run calls the script to begin or end an act. For the end, the script prints evidence that the act
+// had an effect.
 func (f *fault) run(ctx context.Context, step string, n *node) (string, error) {
 	var complaints strings.Builder
 	cmd := exec.CommandContext(ctx, f.script, step, f.act, strconv.Itoa(n.Node), strconv.Itoa(n.process.PID()))
@@ -160,7 +161,8 @@ type faultRun struct {
 	Node   int       `json:"node"`
 	At     time.Time `json:"at"`
 	Effect effect    `json:"effect"`
-	// NewLeaders is when another node told clients of new leaders for all partitions; 0 when the leaders stayed.
+	// NewLeaders is the time until another node reported new leaders for all partitions; 0 if the
+	// leaders did not change.
 	NewLeaders time.Duration `json:"new_leaders_ns"`
 	// Gap is the longest time in which a partition took no writes, and Partitions that of each.
 	Gap        time.Duration   `json:"gap_ns"`
@@ -177,7 +179,8 @@ func (r faultRun) String() string {
 		slices.Min(r.Partitions).Milliseconds(), r.Gap.Milliseconds(), r.Healing.Milliseconds(), r.Wait.Milliseconds())
 }
 
-// tooSlow returns which kinds of fault kept partitions from taking writes beyond the limits; a limit of 0 is none.
+// tooSlow returns the kinds of fault that paused writes for longer than the limits; 0 means no
+// limit.
 func (r *result) tooSlow(median, longest time.Duration) (errs []error) {
 	for _, kind := range r.kinds() {
 		s := kind.gap.Summary()
@@ -214,7 +217,7 @@ func (r *result) kinds() (kinds []*faultKind) {
 	return kinds
 }
 
-// writeFaults writes a table of how long writes stood still.
+// writeFaults writes a table of how long writes paused.
 func (r *result) writeFaults(w *tabwriter.Writer) {
 	fmt.Fprintln(w, "a partition took no writes, ms\tmin\tmedian\tmax\truns")
 	for _, k := range r.kinds() {

@@ -16,12 +16,12 @@ import (
 const (
 	groupMembers   = 2
 	commitInterval = 200 * time.Millisecond
-	// memberTimeout is when the group goes on without a member that could not leave it.
+	// memberTimeout is how long the group waits for a member that could not leave.
 	memberTimeout = 6 * time.Second
 )
 
-// group is a consumer group that reads the topic while faults befall the cluster. Every record must reach one of its
-// members, and a member must never begin before an offset whose commit was acknowledged.
+// group is a consumer group that reads the topic during the faults. Every record must reach a
+// member, and no member may start before an offset whose commit was acknowledged.
 type group struct {
 	o       *options
 	addrs   []string
@@ -86,7 +86,7 @@ func (g *group) join(ctx context.Context) (err error) {
 	return nil
 }
 
-// replace has the oldest member leave and another one join.
+// replace removes the oldest member and adds a new one.
 func (g *group) replace(ctx context.Context) error {
 	if err := g.join(ctx); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (g *group) close() {
 	g.members = nil
 }
 
-// leave ends a member. It says so to the group if the coordinator answers in time.
+// leave stops a member. The member leaves the group if the coordinator responds in time.
 func (m *member) leave() {
 	ctx, cancel := context.WithTimeout(context.Background(), memberTimeout)
 	defer cancel()
@@ -113,14 +113,14 @@ func (m *member) leave() {
 	<-m.ended
 }
 
-// fail keeps the first thing that is wrong. The caller holds mu.
+// fail stores the first error. The caller holds mu.
 func (g *group) fail(err error) {
 	if g.wrong == nil {
 		g.wrong = err
 	}
 }
 
-// read notes the records of one answer.
+// read records the offsets of one poll.
 func (g *group) read(p kgo.FetchTopicPartition) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -134,7 +134,7 @@ func (g *group) read(p kgo.FetchTopicPartition) {
 	}
 }
 
-// acknowledged notes what the coordinator has taken.
+// acknowledged records the offsets that the coordinator has committed.
 func (g *group) acknowledged(_ *kgo.Client, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
 	if err != nil {
 		return
@@ -167,7 +167,7 @@ func (g *group) begins(floor []int64, at map[int32]kgo.Offset) {
 	}
 }
 
-// check waits until the group has read everything, and tells what was wrong.
+// check waits until the group has read everything, and returns its errors.
 func (g *group) check(ctx context.Context) error {
 	ends, err := endOffsets(ctx, g.addrs[0], g.o.partitions)
 	if err != nil {

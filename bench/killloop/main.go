@@ -143,12 +143,12 @@ type result struct {
 	ReadAgain  int64            `json:"read_again,omitempty"` // records that reached the consumer group more than once
 	Kills      int              `json:"kills"`                // of a serving broker
 	EarlyKills int              `json:"early_kills"`          // of a broker that was starting
-	Connect    launch.Summary   `json:"connect"`              // exec to the answer to ApiVersions, restarts only
+	Connect    launch.Summary   `json:"connect"`              // exec to the response to ApiVersions, restarts only
 	Serving    launch.Summary   `json:"serving"`              // exec to the end offset of every partition
 	FirstAck   launch.Summary   `json:"first_ack"`            // exec to the first record a producer got acknowledged
 	Attempted  int64            `json:"attempted"`
-	Failed     int64            `json:"failed"`    // records the client gave up; they may be there or not
-	Uncertain  int64            `json:"uncertain"` // records acknowledged while the power went; they may be there or not
+	Failed     int64            `json:"failed"`    // records that failed in the client; they may or may not be in the log
+	Uncertain  int64            `json:"uncertain"` // records acknowledged during a power loss; they may or may not be in the log
 	Errors     map[string]int64 `json:"errors,omitempty"`
 	EndOffsets int64            `json:"end_offsets"` // sum over the partitions
 	LogBytes   int64            `json:"log_bytes"`   // read back
@@ -157,7 +157,7 @@ type result struct {
 	Transactions *transactions `json:"transactions,omitempty"`
 }
 
-// verdict returns what did not hold, nil when all did.
+// verdict returns the failed checks, or nil.
 func (r *result) verdict(o *options) error {
 	errs := r.tooSlow(o.maxMedian, o.maxGap)
 	i := &r.Integrity
@@ -170,7 +170,7 @@ func (r *result) verdict(o *options) error {
 	if i.Records == 0 {
 		errs = append(errs, errors.New("no record was read back"))
 	}
-	// A broker whose disk dies ends by itself, and the client gives up on connections closed that early.
+	// A broker whose disk fails exits, and the client gives up on connections that close so early.
 	if err := r.Transactions.verdict(); err != nil {
 		errs = append(errs, err)
 	}

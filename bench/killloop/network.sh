@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs killloop on three nodes that have a network and a disk of their own, so that cables can be cut and disks can fail.
+# Runs killloop on three nodes that each have their own network and disk, and injects network and disk faults.
 #
 #   bench/killloop/network.sh [flags of killloop]     as root; for example: --binary ./kserver --duration 30m --rate 2000
 #
@@ -7,24 +7,24 @@
 # file system in a file. All of it lives in namespaces of this run, and ends with it. Without root, ip, nft, unshare,
 # mkfs.ext4 or Perl the run is skipped, exit code 0. Faults beside those of killloop, of node N:
 #
-#   cut         its cable: it hears nobody, and nobody hears it
-#   deaf, mute  one direction: it hears nobody, or nobody hears it
+#   cut         full network partition: it can neither send nor receive
+#   deaf, mute  one-way partition: it cannot receive, or cannot send
 #   alone       it reaches no other node, but clients reach it
-#   uncontrolled   no connection to or from other controllers; records and clients go on
-#   full        its disk has no room
-#   dead        its disk takes nothing more, and the process ends
+#   uncontrolled   no connection to or from other controllers; replication and clients still work
+#   full        its disk is full
+#   dead        its disk rejects all writes, and the process exits
 #
 # killloop calls this script for them: network.sh begin|end FAULT NODE PID. At the end it prints how much shows that the
 # fault had an effect.
 set -euo pipefail
 
-base_port=9092 # node N serves at base_port + 2 (N - 1), and its controller at the port above
+base_port=9092 # node N serves clients on base_port + 2 (N - 1); its controller uses the next port
 
 begin() {
 	local fault=$1 port="n$2" disk=$DISKS/$2
 	case $fault in
 	cut | deaf | mute | alone | uncontrolled)
-		# A frame from a node comes in by its port of the bridge, and one to it goes out there.
+		# Packets from a node enter through its bridge port, and packets to the node leave through it.
 		nft -f - <<-END
 			table bridge faults {
 				chain in { type filter hook prerouting priority 0; }
@@ -67,7 +67,7 @@ end() {
 			grep -q '^State:.*Z' "/proc/$pid/status" 2>/dev/null || [ ! -e "/proc/$pid" ] && break
 			sleep 0.1
 		done
-		for _ in $(seq 200); do # the kernel lets go of a ring's files a moment later
+		for _ in $(seq 200); do # the kernel releases the files of an io_uring a moment later
 			umount "$disk" 2>/dev/null && break
 			sleep 0.025
 		done
@@ -99,7 +99,7 @@ if [ -z "${DISKS:-}" ]; then
 	DISKS=$(mktemp -d "${TMPDIR:-/tmp}/killloop-disks-XXXXXX")
 	export DISKS
 	unshare --mount --net --pid --fork --kill-child --mount-proc "$0" "$@" &
-	trap 'kill -KILL $! 2>/dev/null || true; wait; rm -rf "$DISKS"' EXIT # all that runs inside ends with it
+	trap 'kill -KILL $! 2>/dev/null || true; wait; rm -rf "$DISKS"' EXIT # also ends all processes in the namespace
 	wait $!
 	exit
 fi

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// disk is a file system in a file, mounted by loop, that can lose its power: the ioctl shuts the file system down, so
-// that nothing more reaches the image; what the broker does until it is killed gets EIO; mounting it again replays
-// the journal, as after a real loss.
+// disk is a loop-mounted file system that can simulate a power loss. An ioctl shuts the file system
+// down, so nothing more reaches the image, and the broker gets EIO until it is killed. The next
+// mount replays the journal, as after a real power loss.
 type disk struct {
 	kind  string // ext4 or xfs
 	image string
@@ -24,10 +24,10 @@ type disk struct {
 const (
 	// goingDown is EXT4_IOC_SHUTDOWN and XFS_IOC_GOINGDOWN, _IOR('X', 125, __u32).
 	goingDown = 0x8004587d
-	// Modes of it: what is in the journal's memory is written, or not even that.
+	// Modes of the ioctl: with or without flushing the file system's journal.
 	modeLogFlush   = 1
 	modeNoLogFlush = 2
-	// deadAtMost is how long the broker goes on after the loss.
+	// deadAtMost is the longest time that the broker keeps running after the power loss.
 	deadAtMost = 50 * time.Millisecond
 	// detachTries with detachPause between them bound an unmount.
 	detachTries = 200
@@ -67,7 +67,8 @@ func (d *disk) attach() error {
 	return command("mount", "-t", d.kind, "-o", "loop", d.image, d.mount)
 }
 
-// detach unmounts. The kernel lets go of the files of a ring a moment after its process has ended.
+// detach unmounts the disk. The kernel releases the files of an io_uring a moment after its process
+// has exited.
 func (d *disk) detach() (err error) {
 	for range detachTries {
 		if err = command("umount", d.mount); err == nil {
@@ -98,7 +99,7 @@ func command(name string, args ...string) error {
 	return nil
 }
 
-// onDisk runs f, with --power-loss with the broker's data on a file system of its own, below its directory.
+// onDisk runs f. With --power-loss, it first mounts a separate file system for the broker's data.
 func (l *loop) onDisk(f func() error) (err error) {
 	if l.o.powerLoss == "" {
 		return f()
@@ -114,7 +115,7 @@ func (l *loop) onDisk(f func() error) (err error) {
 	return f()
 }
 
-// end kills the broker; with a disk, its power goes first.
+// end kills the broker. With a disk, it first simulates the power loss.
 func (l *loop) end(load *load) error {
 	if l.disk == nil {
 		return l.process.Kill()

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// bufferedRecords is what one producer holds while the broker is away; then it waits.
+	// bufferedRecords is the number of records that a producer buffers while the broker is down;
+	// then it blocks.
 	bufferedRecords = 2000
 	// sendInterval is the time between two bursts of one producer.
 	sendInterval = 5 * time.Millisecond
@@ -23,7 +24,7 @@ const (
 	maxErrorKinds = 16
 )
 
-// load is the producers. drain ends them and waits for the answers.
+// load runs the producers. drain stops them and waits for the responses.
 type load struct {
 	run     uint64
 	ledger  *integrity.Ledger
@@ -32,9 +33,10 @@ type load struct {
 	wg      sync.WaitGroup
 
 	attempted, failed atomic.Int64
-	// losing: the power is going. What is acknowledged from here until the broker is dead is not held against it: a file
-	// system that is being shut down can report a sync as done of which nothing reaches the disk (an inode that the
-	// shutdown has unpinned looks clean to fsync), as no loss of power does. uncertain counts those records.
+	// losing is set during a power loss. Records acknowledged from then until the broker is dead
+	// may be lost, and uncertain counts them. Unlike a real power loss, a file system shutdown can
+	// report a successful fsync that wrote nothing, because an inode that the shutdown has unpinned
+	// looks clean.
 	losing    atomic.Bool
 	uncertain atomic.Int64
 
@@ -71,7 +73,7 @@ func startProducers(ctx context.Context, o *options, addrs ...string) (*load, er
 	return l, nil
 }
 
-// produce sends bursts until ctx ends. Records whose answer is outstanding stay with the client.
+// produce sends bursts until ctx ends. Unacknowledged records stay in the client.
 func (l *load) produce(ctx context.Context, client *kgo.Client, producer uint32, o *options, perBurst int) {
 	tick := time.NewTicker(sendInterval)
 	defer tick.Stop()
@@ -93,7 +95,7 @@ func (l *load) produce(ctx context.Context, client *kgo.Client, producer uint32,
 			integrity.Stamp{Run: l.run, Producer: producer, Partition: partition, Sequence: seq}.Put(value)
 			l.attempted.Add(1)
 			sent := time.Now()
-			// Not ctx: a record that was attempted is seen through, so that its fate is known.
+			// Not ctx: an attempted record must complete, so that its outcome is known.
 			client.Produce(context.WithoutCancel(ctx), &kgo.Record{Partition: partition, Value: value}, func(_ *kgo.Record, err error) {
 				l.answered(stream, seq, sent, err)
 			})

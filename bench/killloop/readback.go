@@ -22,8 +22,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// readBack reads every partition from offset 0 to its end, at each of the nodes, and judges the records. All nodes must
-// hold the same bytes.
+// readBack reads every partition from offset 0 to its end from each node, and verifies the records.
+// All nodes must hold the same bytes.
 func readBack(ctx context.Context, nodes []string, partitions int, m *integrity.Manifest, r *result) error {
 	ends, err := endOffsets(ctx, nodes[0], partitions)
 	if err != nil {
@@ -100,7 +100,8 @@ func withConn(ctx context.Context, addr string, f func(*wire.Conn) error) error 
 	return errors.Join(f(conn), conn.Close())
 }
 
-// readPartition shows see every batch of a partition as a node has it, and returns the checksum of them all.
+// readPartition calls see for every batch in one node's replica, and returns the checksum of all
+// batches.
 func readPartition(ctx context.Context, addr string, partition int32, end int64, see func(int32, []byte) error) (sum uint32, err error) {
 	err = withConn(ctx, addr, func(conn *wire.Conn) error {
 		if err := conn.SetDeadline(time.Now().Add(readTimeout)); err != nil {

@@ -29,14 +29,15 @@ const (
 	readsAtMost = 100
 	// abortShare is how many transactions their client aborts.
 	abortShare = 0.1
-	// transactionTimeout is when the coordinator ends what a client has left behind.
+	// transactionTimeout is the time after which the coordinator aborts an abandoned transaction.
 	transactionTimeout = 10 * time.Second
 )
 
-// transact runs transactions while faults befall the brokers: each of its clients reads records, writes a copy of each
-// elsewhere, moves money from one account to another, and commits all of it with the offsets of what it read, or aborts.
-// Now and then a client is replaced by one of the same transactional id: it either loses its connections in the middle
-// of whatever it does, or goes on and must find itself fenced. All that clients see is noted, and judged in the end.
+// transact runs transactions during the faults. In each transaction, a client reads records, copies
+// them to another topic, transfers money between two accounts, and then commits together with the
+// consumed offsets, or aborts. Occasionally a client is replaced by a new one with the same
+// transactional id; the old client either loses its connections, or continues and must be fenced.
+// All observations are recorded, and checked at the end.
 type transact struct {
 	o      *options
 	addrs  []string
@@ -44,7 +45,7 @@ type transact struct {
 	ctx    context.Context // of the clients
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	// fed ends the input and waits for its last answers.
+	// fed stops the input and waits for its last responses.
 	fed    func()
 	serial atomic.Int64 // makes values and names unique
 	rng    *rand.Rand
@@ -61,9 +62,9 @@ type copier struct {
 	id     string
 	name   string // unique
 	cancel context.CancelFunc
-	// lives is the dialer's context: when it ends, the connections do.
+	// lives is the dialer's context; cancelling it closes the connections.
 	lives context.Context
-	// assigned counts times of ownership: each one is a reader of its own.
+	// assigned counts the assignments; each counts as a separate reader.
 	assigned atomic.Int64
 }
 
@@ -110,7 +111,7 @@ func (t *transact) note(x history.Txn) {
 	t.history.Txns = append(t.history.Txns, x)
 }
 
-// feed writes the records that the transactions read, until ctx ends, and waits for the answers.
+// feed writes the records that the transactions read, until ctx ends, and waits for the responses.
 func (t *transact) feed(ctx context.Context, client *kgo.Client) {
 	tick := time.NewTicker(time.Second / inputRate)
 	defer tick.Stop()
@@ -150,7 +151,7 @@ func (t *transact) watch(ctx context.Context) {
 	}
 }
 
-// polled notes the records of one answer.
+// polled notes the records of one response.
 func (t *transact) polled(reader string, fetches kgo.Fetches) []history.Record {
 	p := history.Poll{Reader: reader, At: t.now()}
 	fetches.EachRecord(func(r *kgo.Record) { p.Records = append(p.Records, seen(r)) })
@@ -162,7 +163,7 @@ func (t *transact) polled(reader string, fetches kgo.Fetches) []history.Record {
 	return p.Records
 }
 
-// start starts a client for a transactional id. Whoever had the id before is fenced.
+// start starts a client for a transactional id, which fences the previous client.
 func (t *transact) start(id string) *copier {
 	c := &copier{t: t, id: id, name: fmt.Sprint(id, "/", t.serial.Add(1))}
 	c.lives, c.cancel = context.WithCancel(t.ctx)
@@ -202,7 +203,7 @@ func (c *copier) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	if err := c.lives.Err(); err != nil {
 		return nil, err
 	}
-	conn, err := dialImpatiently(ctx, network, addr)
+	conn, err := dialWithUserTimeout(ctx, network, addr)
 	if err == nil {
 		context.AfterFunc(c.lives, func() { _ = conn.Close() })
 	}
@@ -224,7 +225,7 @@ func (c *copier) run() error {
 		return err
 	}
 	defer func() {
-		_ = s.Client().LeaveGroupContext(c.lives) // whoever is cut off cannot, and its session ends
+		_ = s.Client().LeaveGroupContext(c.lives) // a disconnected client cannot leave; its session expires
 		s.Close()
 	}()
 	for c.lives.Err() == nil {
@@ -267,7 +268,7 @@ func (c *copier) transaction(s *kgo.GroupTransactSession, reads []history.Record
 		x.CommitAsked = c.t.now()
 	}
 	committed, err := s.End(c.lives, try)
-	if err != nil { // nobody knows, and the client may still be at work on the records
+	if err != nil { // the outcome is unknown, and the client may still be using the records
 		c.t.note(x)
 		return err
 	}

@@ -25,7 +25,7 @@ type transactions struct {
 	Findings  []string         `json:"findings,omitempty"`
 }
 
-// check waits until everything was copied, ends the clients and judges what they saw.
+// check waits until everything is copied, stops the clients, and checks their observations.
 func (t *transact) check(ctx context.Context, res *result) error {
 	client, err := kgo.NewClient(append(clientOptions(t.o, t.addrs), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	if err != nil {
@@ -38,7 +38,7 @@ func (t *transact) check(ctx context.Context, res *result) error {
 		return err
 	}
 	t.close()
-	// What the last clients left behind ends by its timeout; then nothing is open any more.
+	// Transactions that the last clients abandoned time out, and then none is open.
 	if err := until(ctx, func() error { return closed(ctx, admin) }); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func readCommitted(ctx context.Context, client *kgo.Client, admin *kadm.Client) 
 	return out, nil
 }
 
-// balance adds up the accounts: what one transaction takes it gives.
+// balance returns the sum of the accounts, which transfers must not change.
 func balance(final map[history.Partition][]history.Record) []history.Finding {
 	sum := 0
 	for p, records := range final {
@@ -181,7 +181,7 @@ func balance(final map[history.Partition][]history.Record) []history.Finding {
 	return nil
 }
 
-// verdict returns what did not hold.
+// verdict returns the failed checks, or nil.
 func (r *transactions) verdict() error {
 	switch {
 	case r == nil:

@@ -7,17 +7,18 @@ import (
 	"time"
 )
 
-// waits measures what producers notice while something befalls the cluster. They send to every partition all the time.
+// waits measures the write pauses that producers see during a fault. The producers send to every
+// partition continuously.
 type waits struct {
-	// gaps is, for each partition, the longest time in which no record was acknowledged to anybody: it took no writes.
+	// gaps holds, for each partition, the longest time without any acknowledgement.
 	gaps []time.Duration
 	last []time.Time // the last acknowledgement
 	// longest is the longest time from a record to its acknowledgement. It is more than the gap when a producer found the
 	// new leader later than others.
 	longest time.Duration
 
-	// since is when what befell the cluster was complete, zero before. A partition has resumed when a record sent later
-	// is acknowledged.
+	// since is when the fault was fully injected, and zero before that. A partition has resumed
+	// when a record sent later is acknowledged.
 	since   time.Time
 	resumed []bool
 	over    chan struct{} // closed when all have resumed

@@ -35,7 +35,7 @@ java_flags() {
 		-XX:+ExplicitGCInvokesConcurrent "-Dlog4j2.configurationFile=$here/log4j2.properties" -cp "$(cat "$jars/classpath")"
 }
 
-# What one node needs instead of the defaults, which ask for three replicas. Everything else is Kafka's default.
+# A single node cannot use the defaults that need three replicas. All other settings are Kafka's defaults.
 configure() {
 	local dir=$1 port=$2
 	shift 2

@@ -16,7 +16,7 @@ import (
 const (
 	// drainTimeout is how long to wait for confirms after the end.
 	drainTimeout = 20 * time.Second
-	// courseInterval is the length of the intervals in which the course is kept.
+	// courseInterval is the resolution of the time series.
 	courseInterval = 200 * time.Millisecond
 	// memoryInterval is the time between two samples of the broker's memory.
 	memoryInterval = 250 * time.Millisecond
@@ -54,8 +54,8 @@ type producer struct {
 	window    window
 	course    []atomic.Int64 // bytes by interval, shared by all
 	room      chan struct{}  // a token per unconfirmed message; its capacity is how many there may be
-	// sent holds when the unconfirmed messages were handed over, the oldest first. Only who has a token puts in, and the
-	// token goes back after the time was taken out, so it never overflows.
+	// sent holds the publish times of the unconfirmed messages, oldest first. It never overflows: a
+	// token is taken before a time is added, and returned after the time is removed.
 	sent chan time.Time
 
 	// Of the goroutine that takes confirms, until it has ended.
@@ -181,7 +181,7 @@ func (p *producer) confirmed(sent, now time.Time) {
 		p.course[now.Sub(p.window.from)/courseInterval].Add(int64(p.o.recordSize))
 	}
 	if p.window.contains(sent) {
-		// What is out of range is as long as can be told apart.
+		// Values out of range count as the maximum.
 		_ = p.latency.RecordValue(int64(min(now.Sub(sent), longestLatency)))
 	}
 }

@@ -1,12 +1,14 @@
-// Rabbitload publishes to RabbitMQ as fast as confirms allow and writes a result as kbench does, so that kbench compare
-// can set the two side by side. It takes kbench produce's flags as far as they mean something: partitions are queues,
-// each producer has a connection and publishes to a queue of its own as long as there are as many.
+// Rabbitload publishes to RabbitMQ as fast as confirms allow, and writes its result in kbench's
+// format for kbench compare. It accepts the relevant flags of kbench produce. Partitions correspond
+// to queues; each producer has one connection, and its own queue if there are enough.
 //
-// Kinds of queues: classic (durable, messages persistent) and quorum over AMQP 0.9.1, stream over the stream protocol
-// with the client's own batches. Every message is confirmed by the broker; its latency counts from when it was handed to
-// the client. A producer has at least leastInFlight messages unconfirmed, more when pipeline times batch-records is more.
+// It supports classic queues (durable, with persistent messages) and quorum queues over AMQP 0.9.1,
+// and streams over the stream protocol with the client's batching. The broker confirms every
+// message, and latency counts from when the message was passed to the client. A producer may have
+// pipeline times batch-records unconfirmed messages, but at least leastInFlight.
 //
-// Files: main.go options; load.go the course of a run; amqp.go and stream.go the two protocols; result.go what is written.
+// Files: main.go has the options; load.go the run; amqp.go and stream.go the two protocols;
+// result.go the output.
 package main
 
 import (
@@ -21,7 +23,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// leastInFlight is how many messages a producer has unconfirmed at least: RabbitMQ's throughput needs many.
+// leastInFlight is the lower bound of a producer's limit on unconfirmed messages. RabbitMQ needs
+// many for good throughput.
 const leastInFlight = 1000
 
 // Bounds of the options.

@@ -19,8 +19,9 @@ const (
 	catchUpMaxWaitMs      = 100
 )
 
-// catchUp reads the tail's topic from its beginning to where it ended when a pass began, again and again. The topic has
-// one producer, of which each record is written once: so the record at an offset is that of the same sequence number.
+// catchUp repeatedly reads the tail's topic, from its beginning to the end offset at the start of
+// the pass. The topic has one producer that writes each record once, so a record's offset equals
+// its sequence number.
 type catchUp struct {
 	o    *options
 	addr string
@@ -76,7 +77,7 @@ func (c *catchUp) pass(ctx context.Context, conn *wire.Conn, run uint64, p *pace
 	v := visitor{run: run, next: from}
 	reader.OnBatch = v.batch
 	for corr := int32(0); ; corr++ {
-		if len(left) == 0 { // also of an empty log, which is asked again and again, but not at once
+		if len(left) == 0 { // an empty log is also polled repeatedly, but with a pause
 			return p.wait(ctx, catchUpPartitionBytes/16)
 		}
 		if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
@@ -106,7 +107,8 @@ func (c *catchUp) pass(ctx context.Context, conn *wire.Conn, run uint64, p *pace
 	}
 }
 
-// answer looks at that of one partition. Behind a deletion the reader goes on where the log begins now.
+// answer processes the response for one partition. If its position was deleted, the reader
+// continues at the log start offset.
 func (c *catchUp) answer(conn *wire.Conn, part *wire.FetchedPartition, next map[int32]int64) error {
 	if part.Err == nil {
 		return nil
@@ -128,8 +130,8 @@ func (c *catchUp) answer(conn *wire.Conn, part *wire.FetchedPartition, next map[
 	return nil
 }
 
-// positions are where to read next, without the partitions that are read. Those that were first go last, so that none
-// waits until the others are through.
+// positions returns the next offsets of the unfinished partitions. It rotates their order, so that
+// no partition starves.
 func positions(read []wire.FetchPosition, next, to map[int32]int64) []wire.FetchPosition {
 	left := make([]wire.FetchPosition, 0, len(read))
 	for i := range read {
@@ -170,7 +172,8 @@ type visitor struct {
 	records int64           // checked
 }
 
-// batch checks those of one batch that are at or behind the next offset: a fetch may begin inside it.
+// batch verifies the records of one batch from the next offset on; a fetch may start inside a
+// batch.
 func (v *visitor) batch(partition int32, batch []byte) error {
 	return wire.VisitRecords(batch, func(offset int64, value []byte) error {
 		if offset < v.next[partition] {
@@ -192,7 +195,7 @@ func (v *visitor) batch(partition int32, batch []byte) error {
 	})
 }
 
-// pace keeps a rate: what a stall has cost is not made good.
+// pace limits a rate. It does not catch up after a stall.
 type pace struct {
 	rate  float64 // bytes per second
 	began time.Time

@@ -20,7 +20,7 @@ const (
 	maxChurnRecordSize = 4000
 )
 
-// churn makes topics and takes them away again, one at a time, each by a client that connects for it.
+// churn creates and deletes topics, one at a time, each with a new client.
 type churn struct {
 	o    *options
 	addr string
@@ -33,10 +33,10 @@ func newChurn(o *options, addr string) *churn {
 	return &churn{o: o, addr: addr, rand: rand.New(rand.NewPCG(o.seed, 1))}
 }
 
-// next returns how many topics have come and gone since the last call.
+// next returns the number of topics completed since the last call.
 func (c *churn) next() int64 { return c.done.Swap(0) }
 
-// run goes on until ctx ends. Its error is that of the first topic that was not what it should be.
+// run runs until ctx ends, and returns the error of the first topic that failed.
 func (c *churn) run(ctx context.Context) error {
 	tick := time.NewTicker(c.o.churn)
 	defer tick.Stop()
@@ -54,7 +54,7 @@ func (c *churn) run(ctx context.Context) error {
 	}
 }
 
-// topic is the life of one.
+// topic creates, writes, verifies and deletes one topic.
 func (c *churn) topic(ctx context.Context, name string) error {
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(c.addr), kgo.ClientID("soak-churn"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -91,7 +91,7 @@ func (c *churn) topic(ctx context.Context, name string) error {
 	return nil
 }
 
-// produce writes some records, compressed as the client likes it, and waits for their answers.
+// produce writes some records with the client's compression, and waits for the acknowledgements.
 func (c *churn) produce(ctx context.Context, client *kgo.Client, run uint64, partitions int) (*integrity.Ledger, error) {
 	ledger := integrity.NewLedger()
 	records := make([]*kgo.Record, 1+c.rand.IntN(maxChurnRecords))
@@ -109,7 +109,7 @@ func (c *churn) produce(ctx context.Context, client *kgo.Client, run uint64, par
 	return ledger, client.ProduceSync(ctx, records...).FirstErr()
 }
 
-// readBack reads everything that was written, and judges it.
+// readBack reads and verifies everything that was written.
 func readBack(ctx context.Context, client *kgo.Client, m *integrity.Manifest) error {
 	checker := integrity.NewChecker(m.Run)
 	want := int64(0)

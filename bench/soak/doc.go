@@ -1,26 +1,27 @@
-// Soak runs a broker under a mixed load for long, and shows whether it is at the end what it was at the beginning: as
-// quick, as small, and right about every record.
+// Soak runs a broker under mixed load for a long time. It checks that latency and resource usage
+// stay stable, and that every record is correct.
 //
-// The load, all of it at once (run.go):
+// These workloads run concurrently (run.go):
 //
-//   - tail: a producer on a schedule over many partitions, and a consumer at its heels (bench/internal/steady);
-//     every record is checked,
-//   - catch-up (catchup.go): a reader that goes through the whole log again and again at a bounded rate, and checks
-//     every record it finds,
-//   - retention: segments and what is kept of the log are so small that segments begin and are deleted all the time,
-//     also below the reader's feet, who then goes on where the log begins,
-//   - churn (churn.go): topics that are created, written, read and deleted, each by a client of its own.
+//   - tail: a fixed-rate producer over many partitions, and a consumer that verifies every record
+//     as it arrives (bench/internal/steady);
+//   - catch-up (catchup.go): a rate-limited reader that repeatedly reads and verifies the whole
+//     log;
+//   - retention: segments and retention are so small that segments are constantly rolled and
+//     deleted. If the reader's position is deleted, it continues at the log start offset;
+//   - churn (churn.go): topics that are created, written, read and deleted, each by a new client.
 //
-// Every --report it prints a row: the latencies of the tail, what the load did, and what the broker took (sample.go):
-// memory, descriptors, goroutines, processor time, disk. At the end the last sixth of the rows is set against the first
-// sixth, of what came after --warm-up (trend.go). It fails when
+// At every --report interval, it prints a row with the tail's latencies, the progress of the
+// workloads, and the broker's memory, file descriptors, goroutines, CPU time and disk usage
+// (sample.go). At the end, it compares the last sixth of the rows with the first sixth after
+// --warm-up (trend.go). The run fails if:
 //
-//   - a record of the tail was lost, repeated, changed, put out of order or refused, or the reader found another one
-//     than was written,
-//   - a topic could not be created, written, read or deleted, or the catch-up failed,
-//   - retention has deleted nothing,
-//   - a figure has grown by more than its bound,
-//   - the log shows what no client may cause, or the broker does not stop in order.
+//   - a record of the tail was lost, duplicated, corrupted, reordered or rejected, or the catch-up
+//     reader found a wrong record;
+//   - a topic could not be created, written, read or deleted, or the catch-up reader failed;
+//   - retention deleted nothing;
+//   - a figure grew by more than its limit;
+//   - the broker logged an error that no client may cause, or did not shut down cleanly.
 //
-// Latencies mean something on a machine that does nothing else.
+// Latencies are meaningful only on an otherwise idle machine.
 package main

@@ -14,7 +14,8 @@ import (
 	"kserver/cmd/kbench/integrity"
 )
 
-// command is the broker's. What is deleted goes soon, so that the disk shows what is kept.
+// command starts the broker. Deleted files are removed quickly, so that disk usage shows only
+// retained data.
 const command = launch.DefaultCommand + " --metrics.listeners http://127.0.0.1:{metrics}" +
 	" --override log.retention.check.interval.ms=2000 --override log.segment.delete.delay.ms=5000"
 

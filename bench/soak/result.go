@@ -9,7 +9,7 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
-// verdict returns what did not hold, nil when all did.
+// verdict returns the failed checks, or nil.
 func (r *result) verdict(b bounds) error {
 	errs := append([]error(nil), r.errs...)
 	i := &r.report
@@ -40,7 +40,7 @@ func (r *result) verdict(b bounds) error {
 	return errors.Join(errs...)
 }
 
-// write prints what came of the run, behind its rows.
+// write prints the result of the run, after its rows.
 func (r *result) write(out io.Writer, b bounds, verdict error) error {
 	i := &r.report
 	w := &lines{out: out}

@@ -89,7 +89,7 @@ type result struct {
 	errs       []error // what failed on the way
 }
 
-// load runs the load and prints its rows. Its error is a run that says nothing.
+// load runs the load and prints its rows. An error means that the run is invalid.
 func (r *result) load(ctx context.Context, o *options, p *launch.Place, process *launch.Process, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -116,7 +116,7 @@ func (r *result) load(ctx context.Context, o *options, p *launch.Place, process 
 	return err
 }
 
-// watch prints a row for each time of --report, until --duration has passed or something fails.
+// watch prints a row at every --report interval, until --duration has passed or something fails.
 func (r *result) watch(ctx context.Context, o *options, p *launch.Place, process *launch.Process, tail *steady.Client, failed <-chan error, out io.Writer) error {
 	s := newSampler(ctx, process.PID(), p)
 	wait := func(until time.Time) error {
@@ -175,7 +175,7 @@ func newGroup(ctx context.Context) *group {
 	return g
 }
 
-// start calls work on a goroutine of its own. What it returns once it is to stop is no failure.
+// start calls work on a new goroutine. Errors that work returns after the stop are ignored.
 func (g *group) start(work func(context.Context) error) {
 	g.wg.Go(func() {
 		err := work(g.ctx)

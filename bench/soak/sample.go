@@ -24,17 +24,17 @@ const (
 	maxMetricLine    = 1 << 20
 )
 
-// sample is what the broker took in the time since the one before.
+// sample is the broker's resource usage since the previous sample.
 type sample struct {
 	rss, rssPeak int64   // bytes, resident: now, and the largest since
-	cores        float64 // processor time over time
+	cores        float64 // CPU time over time
 	heap         int64   // bytes of its Go heap in use, garbage included; 0 of a broker without metrics
 	goroutines   int64   // 0 of a broker without metrics
 	descriptors  int64
 	disk         int64 // bytes its data directory takes
 }
 
-// sampler looks at a broker from outside.
+// sampler reads a broker's resource usage.
 type sampler struct {
 	pid     int
 	dir     string
@@ -69,7 +69,7 @@ func (s *sampler) sample(ctx context.Context) (w sample, err error) {
 	return w, s.scrape(ctx, &w)
 }
 
-// scrape asks the broker what only it knows.
+// scrape reads the figures that only the broker's metrics provide.
 func (s *sampler) scrape(ctx context.Context, w *sample) (err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.metrics, nil)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // maxRows bounds the rows that are kept.
 const maxRows = 10_000
 
-// row is a time of --report.
+// row holds the figures of one --report interval.
 type row struct {
 	at           time.Duration // its end, since the warm-up
 	latencies    steady.Latencies
@@ -21,7 +21,8 @@ type row struct {
 	sample
 }
 
-// bounds are how many times as much the last sixth may be as the first; 0 is without bound.
+// bounds are the maximum growth factors from the first to the last sixth of the rows; 0 is no
+// limit.
 type bounds struct{ p99, rss, descriptors, goroutines, disk float64 }
 
 func (b *bounds) addFlags(f *pflag.FlagSet) {
@@ -40,7 +41,7 @@ type trend struct {
 	show        func(float64) string
 }
 
-// ratio is how many times as much the last is, 0 of what is not measured.
+// ratio returns the growth factor, or 0 if the figure was not measured.
 func (t *trend) ratio() float64 {
 	if t.first <= 0 {
 		return 0
@@ -51,8 +52,8 @@ func (t *trend) ratio() float64 {
 // held says whether the ratio is within its bound.
 func (t *trend) held() bool { return t.bound <= 0 || t.ratio() <= t.bound }
 
-// trends compares the ends of the rows, of which there are at least six. Of memory it takes the mean of each sixth,
-// and of latencies the percentile of all its records.
+// trends compares the first and the last sixth of the rows, of which there are at least six. It
+// uses the mean for memory, and the percentile over all records for latency.
 func trends(rows []row, b bounds) []trend {
 	n := max(1, len(rows)/6)
 	first, last := rows[:n], rows[len(rows)-n:]

@@ -59,7 +59,7 @@ func (o *freshOptions) addFlags(cmd *cobra.Command) {
 type result struct {
 	Command     string         `json:"command"`
 	Executable  *executable    `json:"executable,omitempty"`
-	Connect     launch.Summary `json:"connect"`                    // exec to the answer to ApiVersions
+	Connect     launch.Summary `json:"connect"`                    // exec to the response to ApiVersions
 	Created     launch.Summary `json:"topic"`                      // exec to the topic being created
 	FirstAck    launch.Summary `json:"first_ack"`                  // exec to the first acknowledged record
 	Stop        launch.Summary `json:"stop"`                       // SIGTERM to the end of the process
@@ -193,7 +193,7 @@ func (m *measurements) one(ctx context.Context, o *freshOptions, res *result) er
 	})
 }
 
-// lives are the starts and ends of one run.
+// lives tracks the broker's starts and stops in one run.
 func (m *measurements) lives(ctx context.Context, o *freshOptions, spec *launch.Spec, res *result) error {
 	r := &round{spec: spec, timeout: o.startTimeout}
 	if err := r.start(ctx, true); err != nil {
@@ -241,7 +241,7 @@ func (o *freshOptions) runPrepare(spec launch.Spec) error {
 	}
 }
 
-// round is one life of the broker.
+// round is one process of the broker, from start to exit.
 type round struct {
 	spec    *launch.Spec
 	timeout time.Duration
@@ -293,7 +293,7 @@ func (r *round) start(ctx context.Context, create bool) (err error) {
 	return nil
 }
 
-// idle waits and reads the broker's memory, then waits again and reads what processor time that took.
+// idle waits and reads the broker's memory, and then measures its CPU time during a second wait.
 func (r *round) idle(ctx context.Context, settle, watch time.Duration, res *result) error {
 	if settle <= 0 {
 		return nil

@@ -30,7 +30,7 @@ const (
 	// writers are the connections that write to partitions, and batchValueBytes the value in each of their batches.
 	writers         = 8
 	batchValueBytes = 1000
-	// heartbeats is how often each member sends one while it is measured.
+	// heartbeats is the number of heartbeats that each member sends during the measurement.
 	heartbeats = 2
 )
 
@@ -75,7 +75,7 @@ type broker struct {
 	pid  int
 }
 
-// kind is something of which there are many. open returns how to close it.
+// kind is a type of idle resource to measure. open returns a function that closes it.
 type kind struct {
 	name  string
 	n     int
@@ -165,7 +165,7 @@ func (c connections) Close() error {
 	return errors.Join(errs...)
 }
 
-// open dials n connections and calls each on every one.
+// open dials n connections and calls the function each for every connection.
 func open(ctx context.Context, b *broker, n int, each func(i int, c *wire.Conn) error) (io.Closer, error) {
 	all := make(connections, 0, n)
 	var mu sync.Mutex
@@ -302,7 +302,8 @@ func openMembers(ctx context.Context, b *broker, n int) (io.Closer, error) {
 	})
 }
 
-// joinGroup joins as soon as the group has a coordinator, which creates its topic for the first.
+// joinGroup joins as soon as the group has a coordinator. The first group has to wait for
+// __consumer_offsets.
 func joinGroup(c *wire.Conn, find *kmsg.FindCoordinatorRequest, join *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, error) {
 	for end := time.Now().Add(timeout); ; {
 		if _, err := c.Do(find, timeout); err != nil {

@@ -103,10 +103,10 @@ func onConnections(ctx context.Context, o *partitionsOptions, addr string, f fun
 	return errors.Join(errs...)
 }
 
-// errUnfilled: the time for filling is over, and there is more to write.
+// errUnfilled means that the time for filling ran out before all partitions were full.
 var errUnfilled = errors.New("the partitions are not full yet: run again with the same options")
 
-// fill makes the topic and writes what its partitions lack of their segments, and stops the broker.
+// fill creates the topic, writes the missing segments of its partitions, and stops the broker.
 func fill(ctx context.Context, o *partitionsOptions, p *launch.Place) (err error) {
 	if err := os.MkdirAll(p.Dir, 0o755); err != nil {
 		return err

@@ -1,4 +1,4 @@
-// Start measures what a broker costs before it does any work. Every part takes any broker's command line (--cmd).
+// Start measures a broker's startup time and idle resource usage. Every command takes any broker's command line (--cmd).
 //
 //	go run ./bench/start               exec to the first acknowledged record of a new topic, idle memory, the time to stop and
 //	                                   to start again, the size of the executable                                (fresh.go)

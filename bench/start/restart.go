@@ -17,7 +17,7 @@ import (
 	"kserver/cmd/kbench/wire"
 )
 
-// usage is what a broker holds.
+// usage is a broker's resource usage.
 type usage struct {
 	rss   int64 // bytes
 	files int   // descriptors that are no sockets
@@ -60,15 +60,15 @@ func idleMemory(ctx context.Context, o *partitionsOptions, p *launch.Place) int6
 		return 0
 	}
 	defer conn.Close()
-	u, _, err := atRest(ctx, o, proc)
+	u, _, err := awaitIdle(ctx, o, proc)
 	if err != nil {
 		return 0
 	}
 	return u.rss
 }
 
-// atRest waits until the broker uses next to no processor time.
-func atRest(ctx context.Context, o *partitionsOptions, p *launch.Process) (u usage, after time.Duration, err error) {
+// awaitIdle waits until the broker uses almost no CPU.
+func awaitIdle(ctx context.Context, o *partitionsOptions, p *launch.Process) (u usage, after time.Duration, err error) {
 	const window = time.Second
 	deadline := time.Now().Add(o.settle)
 	for {
@@ -86,8 +86,8 @@ func atRest(ctx context.Context, o *partitionsOptions, p *launch.Process) (u usa
 	}
 }
 
-// serve executes the broker and takes the times to its first answers, which are asked for side by side, and then its
-// memory.
+// serve starts the broker, measures the times to its first responses with concurrent requests, and
+// then reads its memory.
 func serve(ctx context.Context, o *partitionsOptions, p *launch.Place) (s *start, err error) {
 	s = new(start)
 	if s.process, err = p.Start(); err != nil {
@@ -183,14 +183,14 @@ func (s *start) fetch(ctx context.Context, p *launch.Place, partition int32) err
 	})
 }
 
-// afterStop starts a cleanly stopped broker, waits for its rest, and loads it.
+// afterStop starts a cleanly stopped broker, waits until it is idle, and puts it under load.
 func (t *table) afterStop(ctx context.Context, o *partitionsOptions, p *launch.Place) (err error) {
 	s, err := serve(ctx, o, p)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.process.Terminate(timeout)) }()
-	if s.rested, s.rest, err = atRest(ctx, o, s.process); err != nil {
+	if s.rested, s.rest, err = awaitIdle(ctx, o, s.process); err != nil {
 		return err
 	}
 	if s.latency, err = load(ctx, o, p, o.load); err != nil {
@@ -238,7 +238,7 @@ func (t *table) afterKill(ctx context.Context, o *partitionsOptions, p *launch.P
 	if s.latency, err = load(ctx, o, p, o.load); err != nil {
 		return err
 	}
-	if s.rested, s.rest, err = atRest(ctx, o, s.process); err != nil {
+	if s.rested, s.rest, err = awaitIdle(ctx, o, s.process); err != nil {
 		return err
 	}
 	t.row(o, "kill -9", s)

@@ -15,8 +15,8 @@ import (
 const (
 	startTimeout = 60 * time.Second
 	stopTimeout  = 30 * time.Second
-	// lastWordsBytes of a broker's log are shown after a failure.
-	lastWordsBytes = 2 << 10
+	// logTailBytes is how much of a broker's log is shown after a failure.
+	logTailBytes = 2 << 10
 )
 
 // runningBroker is a process with its directory, its port and its log.
@@ -59,12 +59,13 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 	}
 	r.list = append(r.list, b)
 	if err := b.wait(ctx); err != nil {
-		return nil, fmt.Errorf("%s: %w\n%s", name, err, launch.Tail(b.log.Name(), lastWordsBytes))
+		return nil, fmt.Errorf("%s: %w\n%s", name, err, launch.Tail(b.log.Name(), logTailBytes))
 	}
 	return b, nil
 }
 
-// wait waits until the broker answers, or takes connections where it does not speak Kafka's protocol.
+// wait waits until the broker responds or, if it does not speak the Kafka protocol, accepts
+// connections.
 func (b *runningBroker) wait(ctx context.Context) error {
 	if brokers[b.name].amqp {
 		return b.process.Until(ctx, startTimeout, func() error {
@@ -94,11 +95,11 @@ func (r *runningBrokers) stop() error {
 	return errors.Join(errs...)
 }
 
-// lastWords is an error with the ends of the brokers' logs.
-func (r *runningBrokers) lastWords() error {
+// logTails is an error with the ends of the brokers' logs.
+func (r *runningBrokers) logTails() error {
 	var errs []error
 	for _, b := range r.list {
-		errs = append(errs, fmt.Errorf("last log lines of %s:\n%s", b.name, launch.Tail(b.log.Name(), lastWordsBytes)))
+		errs = append(errs, fmt.Errorf("last log lines of %s:\n%s", b.name, launch.Tail(b.log.Name(), logTailBytes)))
 	}
 	return errors.Join(errs...)
 }

@@ -1,5 +1,5 @@
 // Suite compares kserver with the peers on this machine: it builds what is needed, starts the brokers that a scenario
-// of bench/scenarios names, has kbench compare run it on them in turn, stops them, and goes on to the next. The
+// of bench/scenarios names, runs kbench compare on them, stops them, and goes on to the next. The
 // results of all scenarios gather in one directory: results.json, report.html, table.md, summary.md.
 //
 //	go run ./bench/suite                    everything, some minutes per scenario
@@ -98,7 +98,7 @@ func (o *options) run(ctx context.Context, names []string) error {
 			return ctx.Err()
 		}
 		if err := o.compare(ctx, s, programs); err != nil {
-			// The others may be fine, and a long run must not be lost to one of them.
+			// One failed scenario must not abort a long run.
 			fmt.Fprintf(o.stderr, "suite: scenario %s: %v\n", s.Name, err)
 			failed = append(failed, fmt.Errorf("scenario %s failed", s.Name))
 		}
@@ -203,7 +203,7 @@ func (o *options) build(ctx context.Context, scenarios []*scenario.Scenario) (*p
 	return p, nil
 }
 
-// takesPart reports whether --systems lets a system in.
+// takesPart reports whether --systems includes a system.
 func (o *options) takesPart(name string) bool {
 	return len(o.systems) == 0 || slices.Contains(o.systems, name)
 }
@@ -236,7 +236,7 @@ func (o *options) compare(ctx context.Context, s *scenario.Scenario, p *programs
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Run(); err != nil {
-		return errors.Join(fmt.Errorf("kbench compare: %w", err), running.lastWords())
+		return errors.Join(fmt.Errorf("kbench compare: %w", err), running.logTails())
 	}
 	return nil
 }

@@ -18,9 +18,9 @@ const (
 	touchTimeout = 30 * time.Second
 )
 
-// touchMemory writes to free memory, at most most bytes of it, and gives it back. The memory of a virtual machine may be
-// given to it only when it is first used, and taken away again when it is free; a page then costs many times what it
-// costs otherwise. Without this, who happens to get such pages for the page cache looks several times as slow.
+// touchMemory writes to free memory, up to the given limit, and releases it. A hypervisor may back
+// a page only on first use and reclaim it when it is free, which makes that use many times more
+// expensive. A system that gets such pages for the page cache would look several times slower.
 func touchMemory(most int64) error {
 	text, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
@@ -50,7 +50,7 @@ func touchMemory(most int64) error {
 	return nil
 }
 
-// spareMemory is left untouched, for everybody else.
+// spareMemory is left untouched for other processes.
 const spareMemory = 1 << 30
 
 // freeMemory reads from the text of /proc/meminfo how many bytes are free, less what is spared. Memory that holds cached

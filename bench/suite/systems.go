@@ -27,8 +27,8 @@ const (
 	threeScript  = "three.sh" // runs another program as a cluster of three nodes
 )
 
-// broker is a process to start. In its command {binary} stands for the executable, or its script; {dir} and {port} are
-// its own.
+// broker is a process to start. In its command, {binary} is replaced by the executable or its
+// script, and {dir} and {port} by its directory and port.
 type broker struct {
 	script  string // of bench/peers; empty for our own programs
 	binary  func(p *programs) string
@@ -37,7 +37,7 @@ type broker struct {
 	amqp    bool   // speaks AMQP instead of Kafka's protocol
 }
 
-// brokers are the processes by name. Several systems may live on one.
+// brokers are the processes by name. Several systems may share one.
 var brokers = map[string]broker{
 	"kserver":       {binary: func(p *programs) string { return p.kserver }, command: kserverCommand},
 	"kserver-copy":  {binary: func(p *programs) string { return p.kserver }, command: kserverCommand + " --sendfile.enable false"},
@@ -65,7 +65,7 @@ type system struct {
 	prime      time.Duration // how long it warms up; 0 for as long as the others
 }
 
-// jvmPrime is how long a JVM warms up: it compiles what runs often, and is several times as fast afterwards.
+// jvmPrime is the warm-up time of a JVM, which is several times faster after JIT compilation.
 const jvmPrime = 6 * time.Second
 
 var kafkaSettings = []string{"one KRaft node, broker and controller", "heap 1 GiB, G1 with the flags of Kafka's start script"}
@@ -118,7 +118,8 @@ type entry struct {
 	Programs   map[string][]string `json:"programs,omitempty"`
 }
 
-// startCommand is the command of scenarios that measure the start: they get a program instead of a broker.
+// startCommand is the command of scenarios that measure startup. They get a program instead of a
+// running broker.
 const startCommand = "start"
 
 // writeSystems starts the brokers of a scenario and writes what kbench compare needs to know of its systems.
@@ -157,7 +158,7 @@ func (o *options) writeSystems(ctx context.Context, s *scenario.Scenario, runnin
 	return os.WriteFile(file, b, 0o644)
 }
 
-// place fills in where the system is, and starts its broker if it is not there.
+// place fills in the system's address, and starts its broker if necessary.
 func (e *entry) place(ctx context.Context, sys *system, running *runningBrokers) error {
 	b, err := running.get(ctx, sys.broker)
 	if err != nil {
@@ -197,7 +198,8 @@ func (p *programs) binary(name string) string {
 	return filepath.Join(p.peers, brokers[name].script)
 }
 
-// versionOf asks a broker's executable, or its script, what it is. What was built here is named by its commit, too.
+// versionOf returns the version that a broker's executable or script reports. For a local build, it
+// adds the commit.
 func (o *options) versionOf(ctx context.Context, p *programs, name string) (string, error) {
 	word := "version"
 	if p.binary(name) == p.kbench {

@@ -169,7 +169,7 @@ func (o *compareOptions) compare(cmd *cobra.Command, s *scenario.Scenario, syste
 		if machine, err = measureLimits(cmd.Context(), dir, o.limitsTime); err != nil {
 			return nil, err
 		}
-		machine.Dir = "" // where it was says nothing to the reader
+		machine.Dir = "" // the path is of no use to a reader of the report
 	}
 	outcome, err := comparison.Compare(cmd.Context(), options)
 	if err != nil {
@@ -181,7 +181,7 @@ func (o *compareOptions) compare(cmd *cobra.Command, s *scenario.Scenario, syste
 	return outcome, nil
 }
 
-// keep adds the outcome to what --out holds.
+// keep adds the outcome to the results in --out.
 func (o *compareOptions) keep(outcome *comparison.Outcome) error {
 	if o.out == "" {
 		return nil

@@ -14,7 +14,8 @@ import (
 // memoryInterval is the time between two samples of the broker's memory.
 const memoryInterval = 250 * time.Millisecond
 
-// costs samples, in a goroutine of its own, what broker and client use inside the measured window.
+// costs samples the resource usage of broker and client during the measured window, on its own
+// goroutine.
 type costs struct {
 	pid  int // of the broker, 0 for none
 	w    load.Window
@@ -65,7 +66,7 @@ func (c *costs) run() {
 	}
 }
 
-// wait waits until t; false when the run ended before.
+// wait waits until t, and returns false if the run ends first.
 func (c *costs) wait(t int64) bool {
 	timer := time.NewTimer(time.Duration(t - pace.Now()))
 	defer timer.Stop()
@@ -105,8 +106,8 @@ func (c *costs) sample() (broker process.Usage, client time.Duration, all proces
 	return broker, client, all
 }
 
-// stop ends the sampling and puts the costs into the result: the broker's only with a process id, and so those of the
-// rest of the machine, for without one the broker is among the rest.
+// stop ends the sampling and stores the usage in the result. The usage of the broker and of other
+// processes is reported only if the broker's process id is known.
 func (c *costs) stop(r *report.Result) error {
 	close(c.quit)
 	<-c.done

@@ -1,23 +1,24 @@
-// Kbench measures any Kafka endpoint: throughput, latency, cost and whether every record survives.
+// Kbench measures the throughput, latency, resource usage and data integrity of any Kafka broker.
 //
-//	kbench produce   load of producers
-//	kbench consume   load of consumers over what is in a topic
-//	kbench e2e       producers and consumers at once, latency from due time to arrival
-//	kbench rebalance one large consumer group, whose members come and go
-//	kbench limits    what the machine itself can do
-//	kbench floor     the least a broker can be, to set brokers against
-//	kbench compare   scenarios on two or more systems in turn, side by side
-//	kbench report    the page and the table of a comparison, anew
+//	kbench produce    produces records
+//	kbench consume    consumes the records of a topic
+//	kbench e2e        produces and consumes concurrently, and measures end-to-end latency
+//	kbench rebalance  rebalances a large consumer group
+//	kbench limits     measures the limits of the machine
+//	kbench floor      runs a minimal server as a baseline
+//	kbench compare    runs scenarios on two or more systems
+//	kbench report     regenerates the reports of a comparison
 //
-// Two drivers: "real" is franz-go with everything a client does, "raw" sends pre-encoded requests and drops what it
-// reads. With --rate the load follows a schedule fixed beforehand and latencies count from the due time; without, it
-// is as fast as possible; with --in-flight it is a closed loop.
+// There are two drivers: "real" is the franz-go client, and "raw" sends pre-encoded requests and
+// discards what it reads. With --rate, the load follows a fixed schedule, and latency counts from
+// each record's scheduled (due) time. Without it, the load runs as fast as possible; --in-flight
+// makes it a closed loop.
 //
-// The packages: wire (raw client), integrity (what was written is what is read), process (cost of a process),
-// internal/pace (schedules), internal/load (workers), internal/members (of a consumer group), internal/latency
-// (histograms), internal/limits (the machine), internal/report (results), scenario (files), internal/comparison (systems
-// side by side). No server package is imported, so that any broker can be driven.
+// Packages: wire (raw client), integrity (record verification), process (resource usage), scenario
+// (scenario files), and under internal: pace (schedules), load (producers and consumers), members
+// (group members), latency (histograms), limits (the machine), floor (the baseline), report
+// (results) and comparison. Kbench imports no package of the server.
 //
-// Exit codes: 0 the run is good; 1 it failed or records failed; 2 wrong usage; 3 the integrity check found a fault;
-// 130 interrupted, with the partial result printed.
+// Exit codes: 0 success; 1 the run or some records failed; 2 invalid usage; 3 the integrity check
+// found a fault; 130 interrupted, after printing the partial result.
 package main

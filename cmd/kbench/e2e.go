@@ -13,7 +13,8 @@ import (
 	"kserver/cmd/kbench/internal/load"
 )
 
-// arrivalPoll is the time between two looks whether everything has arrived, after the producers are done.
+// arrivalPoll is the interval between checks that all records have arrived, after the producers are
+// done.
 const arrivalPoll = 2 * time.Millisecond
 
 func newE2ECommand() *cobra.Command {
@@ -101,7 +102,7 @@ func runE2E(cmd *cobra.Command, common *commonOptions, produce *produceOptions, 
 	s.result.Produce, s.result.Consume = s.flow(produced, po.Rate), s.flow(arrived, po.Rate)
 	e2e := s.result.Consume.Latency
 	s.result.EndToEnd = &e2e
-	s.result.Consume.Latency, s.result.Consume.Service = latency.Summary{}, nil // they are those of records, not of fetches
+	s.result.Consume.Latency, s.result.Consume.Service = latency.Summary{}, nil // the latencies are per record, not per fetch
 	if checker != nil {
 		manifest, manifestErr := po.Ledger.Manifest(po.Topic, run)
 		err = errors.Join(err, manifestErr, s.writeManifest(manifest))

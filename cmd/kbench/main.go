@@ -69,7 +69,7 @@ func newRootCommand() *cobra.Command {
 	return root
 }
 
-// usageArgs marks what check refuses as wrong usage.
+// usageArgs marks the errors of check as usage errors.
 func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {

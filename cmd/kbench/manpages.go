@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra/doc"
 )
 
-// With the tag manpages the program writes its manual pages: kbench manpages DIRECTORY. What makes them is not in the
-// program that is shipped.
+// With the build tag manpages, "kbench manpages DIRECTORY" writes the manual pages. The released
+// program does not include the generator.
 func init() {
 	if len(os.Args) != 3 || os.Args[1] != "manpages" {
 		return

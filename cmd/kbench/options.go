@@ -17,10 +17,10 @@ import (
 	"kserver/security/clientconfig"
 )
 
-// Bounds of the options. They keep memory within a few gigabytes and mistakes out.
+// Bounds of the options. They catch mistakes and keep memory within a few gigabytes.
 const (
 	maxWorkers = 1024
-	// maxConnections is what ports of one address, and usual limits of descriptors, allow.
+	// maxConnections is within the port range of one address and the usual file descriptor limits.
 	maxConnections = 20_000
 	maxPartitions  = 100_000
 	maxRecordSize  = 64 << 20

@@ -87,8 +87,8 @@ func runProduce(cmd *cobra.Command, common *commonOptions, produce *produceOptio
 	return s.finish(err)
 }
 
-// prepareProducers gets everything ready that must not count into the run, and returns how to run the producers and how
-// many workers their meter needs.
+// prepareProducers does the setup that must not be measured. It returns a function that runs the
+// producers, and the number of workers that their meter needs.
 func prepareProducers(ctx context.Context, common *commonOptions, o *load.ProduceOptions) (workers int, do func(context.Context, *load.Meter) error, err error) {
 	if !common.raw() {
 		return o.Producers, func(ctx context.Context, m *load.Meter) error { return load.ProduceReal(ctx, o, m) }, nil
@@ -97,8 +97,9 @@ func prepareProducers(ctx context.Context, common *commonOptions, o *load.Produc
 	return len(ps), ps.Run, err
 }
 
-// checkProduced writes the manifest and, with --verify, reads everything produced since before and judges it. It
-// does so after an interruption, too: what was acknowledged must be there.
+// checkProduced writes the manifest and, with --verify, reads and verifies all records after the
+// offsets in before. It also does so after an interruption, because acknowledged records must still
+// be present.
 func (s *session) checkProduced(o *load.ProduceOptions, run uint64, before map[int32]int64) error {
 	manifest, err := o.Ledger.Manifest(o.Topic, run)
 	if err != nil {

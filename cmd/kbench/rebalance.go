@@ -56,7 +56,7 @@ there are members.`,
 	}
 	f := cmd.Flags()
 	common.register(f)
-	for _, of := range []string{"driver", "verify", "manifest"} { // of records, and there are none
+	for _, of := range []string{"driver", "verify", "manifest"} { // these flags are about records, and rebalance sends none
 		f.Lookup(of).Hidden = true
 	}
 	f.IntVar(&o.members, "members", 100, "number of group members")
@@ -111,7 +111,7 @@ func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions
 	return s.finish(err)
 }
 
-// rebalance forms the group, and has one more member come and go until the time is up.
+// rebalance forms the group, and then adds and removes one member until the time is up.
 func (s *session) rebalance(group *members.Group, o *rebalanceOptions) error {
 	r := &report.Rebalances{Protocol: o.protocol, Members: o.members}
 	began := pace.Now()
@@ -124,7 +124,7 @@ func (s *session) rebalance(group *members.Group, o *rebalanceOptions) error {
 	if err := comeAndGo(s.cmd.Context(), group, s.o.warmUp, latency.NewRecorder()); err != nil {
 		return err
 	}
-	group.Waits() // those until now do not count
+	group.Waits() // discard the waits so far
 	times := latency.NewSet(1)
 	now := pace.Now()
 	w := load.Window{Start: began, From: now, End: now + int64(unlimited)}
@@ -136,7 +136,7 @@ func (s *session) rebalance(group *members.Group, o *rebalanceOptions) error {
 	return err
 }
 
-// comeAndGo has one more member join and leave until d has passed.
+// comeAndGo adds and removes one member repeatedly until d has passed.
 func comeAndGo(ctx context.Context, group *members.Group, d time.Duration, times *latency.Recorder) error {
 	for end := pace.Now() + int64(d); pace.Now() < end; {
 		joined, err := group.Join(ctx, 1)
@@ -162,10 +162,12 @@ func rebalanceState(w load.Window, times latency.Set) func(time.Duration) string
 }
 
 const (
-	// coordinatorTimeout bounds the wait for a coordinator. In Apache Kafka a new one begins when the partitions of all
-	// topics before it are made, which may take long for thousands of them.
+	// coordinatorTimeout limits the wait for a coordinator. In Apache Kafka, a new coordinator
+	// starts only after the partitions of all earlier topics have been created, which is slow for
+	// thousands of partitions.
 	coordinatorTimeout = 3 * time.Minute
-	// coordinatorPoll is the time between two questions for one. Apache Kafka tries to create the topic of the groups at each.
+	// coordinatorPoll is the interval between FindCoordinator requests. Apache Kafka tries to
+	// create __consumer_offsets on each one.
 	coordinatorPoll = time.Second
 )
 

@@ -5,11 +5,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// nearestRelease names the release of Kafka whose APIs are most like these. Brokers do not name their software.
+// nearestRelease returns the Kafka release whose APIs are closest to these. Brokers do not report
+// their software version.
 //
-// kversion.VersionGuess looks for a release that has exactly these APIs. It takes a broker that lacks one, such as
-// those of transactions, for older than that API, whatever else the broker serves. Here the versions of the APIs that
-// both have decide; the APIs that only one of them has count between releases that are equal in that.
+// kversion.VersionGuess requires an exact match, so it takes a broker that lacks one API for older
+// than that API. Here, the versions of the common APIs decide, and the APIs that only one side has
+// break ties.
 func nearestRelease(resp *kmsg.ApiVersionsResponse) string {
 	served := kversion.FromApiVersionsResponse(resp)
 	var nearest string

@@ -28,7 +28,7 @@ type session struct {
 	end    int64 // when the measured time ended: the window's end or earlier
 }
 
-// newRun returns a number that tells this run's records from those of others; never 0.
+// newRun returns a non-zero id that distinguishes this run's records from those of other runs.
 func newRun() uint64 { return rand.Uint64() | 1 }
 
 // begin measures the machine if asked to, and opens the endpoint. The caller closes s.target.
@@ -68,8 +68,8 @@ func settings(cmd *cobra.Command) map[string]any {
 	return m
 }
 
-// measure runs f, which makes the load of the window, and meanwhile samples what broker and client cost and shows
-// the live line that state returns.
+// measure runs f, which generates the load. Meanwhile it samples the resource usage of broker and
+// client, and shows the progress line that state returns.
 func (s *session) measure(w load.Window, state func(since time.Duration) string, f func(ctx context.Context) error) error {
 	ctx := s.cmd.Context()
 	unpin, err := s.pin()
@@ -91,7 +91,7 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 	return errors.Join(err, costErr, unpin())
 }
 
-// pin binds client and broker to the processors that --cpus and --broker-cpus name; unpin ends that.
+// pin binds client and broker to the CPUs that --cpus and --broker-cpus name; unpin ends that.
 func (s *session) pin() (unpin func() error, err error) {
 	var releases []func() error
 	unpin = func() error {
@@ -150,8 +150,8 @@ func (s *session) transactions(m *load.Meter) *report.Transactions {
 	return t
 }
 
-// finish completes the result, prints and writes it, and says how the run ended. err is the failure of the load, if
-// any; the figures are printed all the same.
+// finish completes the result, prints and writes it, and returns the run's error. err is the error
+// of the load, if any; the figures are printed anyway.
 func (s *session) finish(err error) error {
 	r := s.result
 	if nothing(r.Produce) && nothing(r.Consume) && err != nil {
@@ -192,7 +192,7 @@ func nothing(f *report.Flow) bool {
 	return f == nil || f.Records == 0 && f.Failed == 0 && f.Latency.Count == 0
 }
 
-// perUnit relates a cost to what was moved: bytes and records produced plus consumed.
+// perUnit divides a cost by the bytes and records that were produced and consumed.
 func perUnit(c *report.Cost, bytes, records float64) {
 	if c == nil || bytes <= 0 || records <= 0 {
 		return

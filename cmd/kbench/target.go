@@ -21,7 +21,7 @@ import (
 // setUpTimeout bounds what happens before the load: connecting, creating the topic, waiting for its leaders.
 const setUpTimeout = 60 * time.Second
 
-// leaderPoll is the time between two looks at a topic that has no leaders yet.
+// leaderPoll is the interval between checks of a topic that has no leaders yet.
 const leaderPoll = 50 * time.Millisecond
 
 // target is the endpoint and the topic, ready to be loaded.
@@ -140,8 +140,8 @@ func (t *target) create(ctx context.Context, o *commonOptions) error {
 	return err
 }
 
-// checkConfig refuses a topic that exists with another configuration than --topic-config asks for: what is measured on
-// it would be shown as something it is not.
+// checkConfig rejects an existing topic whose configuration differs from --topic-config, because
+// the results would be mislabelled.
 func (t *target) checkConfig(ctx context.Context, o *commonOptions) error {
 	if len(o.topicConfig) == 0 {
 		return nil
@@ -157,7 +157,7 @@ func (t *target) checkConfig(ctx context.Context, o *commonOptions) error {
 	return differing(r.Configs, o.topicConfig)
 }
 
-// differing returns an error that names what is configured otherwise than wanted, nil when nothing is.
+// differing returns an error that names the settings that differ from the wanted values, or nil.
 func differing(have []kadm.Config, want map[string]string) error {
 	values := make(map[string]*string, len(have))
 	for i := range have {

@@ -1,5 +1,5 @@
-# A cluster of three nodes in containers: docker compose up
-# Programs on this machine reach it at 127.0.0.1:19092, :29092 and :39092, those in containers at kserver-1:9092.
+# A cluster of three nodes in containers; start it with "docker compose up". Clients on this machine connect to
+# 127.0.0.1:19092, :29092 and :39092. Clients in containers connect to kserver-1:9092.
 name: three-nodes
 
 x-settings: &settings

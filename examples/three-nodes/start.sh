@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Starts a cluster of three nodes on this machine; Ctrl-C stops it, and the next start goes on with its data.
-# KSERVER names the program to start; without it, it is built from this checkout.
+# Starts a cluster of three nodes on this machine. Ctrl-C stops it, and the next start keeps its data. KSERVER names
+# the binary; by default, it is built from this checkout.
 set -euo pipefail
 cd "$(dirname "$0")"
 if [ -z "${KSERVER:-}" ]; then
@@ -8,7 +8,7 @@ if [ -z "${KSERVER:-}" ]; then
 	go build -C ../.. -o "$KSERVER" ./cmd/kserver
 fi
 
-nodes=() # process of node 1, 2, 3
+nodes=() # process ids of nodes 1, 2 and 3
 stop() {
 	trap '' INT TERM
 	kill "${nodes[@]}" 2>/dev/null || true
@@ -20,7 +20,7 @@ trap 'exit 143' TERM
 
 mkdir -p data
 for i in 1 2 3; do
-	: >"data/node-$i.out" # the loop below must not read that of an earlier start
+	: >"data/node-$i.out" # the loop below must not read the output of an earlier run
 	"$KSERVER" --config "server-$i.properties" >"data/node-$i.out" 2>"data/node-$i.log" &
 	nodes[i]=$!
 done

@@ -1,5 +1,5 @@
-// Package histogram counts durations in buckets of powers of two. Recording is two atomic additions and allocates
-// nothing, so that the busiest paths can afford it.
+// Package histogram counts durations in buckets whose bounds are powers of two. Recording takes two
+// atomic additions and does not allocate, so it is cheap enough for hot paths.
 package histogram
 
 import (
@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// The bounds of the buckets: the first one ends at 16 us, each following one at twice the time, the last one at 33.6 s.
-// One more bucket has what took longer.
+// The first bucket ends at 16 us, and each further bound doubles, up to 33.6 s. An overflow bucket
+// counts longer durations.
 const (
 	first   = 4 // 2^4 us
 	last    = 25
@@ -23,7 +23,7 @@ type Histogram struct {
 	nanos  atomic.Int64
 }
 
-// Observe counts d. A negative one, from a clock that is read once in a while, counts as 0.
+// Observe counts d. A negative duration, which a cached clock can cause, counts as 0.
 func (h *Histogram) Observe(d time.Duration) {
 	d = max(d, 0)
 	h.counts[bucket(d)].Add(1)
@@ -38,13 +38,13 @@ func bucket(d time.Duration) int {
 	return min(max(bits.Len64(uint64((d-1)/time.Microsecond)), first)-first, buckets)
 }
 
-// Snapshot is what a Histogram, or several, had counted. Its zero value is empty.
+// Snapshot holds a copy of the counts of one or more Histograms. Its zero value is empty.
 type Snapshot struct {
 	counts [buckets + 1]int64
 	sum    time.Duration
 }
 
-// Add adds what h has counted so far. The counters are read one after another, not at one instant.
+// Add adds the current counts of h. The counters are read one by one, not atomically.
 func (s *Snapshot) Add(h *Histogram) {
 	for i := range s.counts {
 		s.counts[i] += h.counts[i].Load()
@@ -52,7 +52,7 @@ func (s *Snapshot) Add(h *Histogram) {
 	s.sum += time.Duration(h.nanos.Load())
 }
 
-// Merge adds what another snapshot has.
+// Merge adds the counts of another snapshot.
 func (s *Snapshot) Merge(other *Snapshot) {
 	for i := range s.counts {
 		s.counts[i] += other.counts[i]
@@ -70,8 +70,8 @@ func (s *Snapshot) Since(earlier *Snapshot) Snapshot {
 	return later
 }
 
-// Quantile estimates the time within which a share of the durations lies, from the buckets: it supposes that the durations of a bucket
-// are spread evenly. ok is false if there are none.
+// Quantile estimates a quantile, assuming that durations are distributed evenly within each bucket.
+// ok is false if the snapshot is empty.
 func (s *Snapshot) Quantile(share float64) (d time.Duration, ok bool) {
 	all := s.Count()
 	if all == 0 {
@@ -100,8 +100,8 @@ func (s *Snapshot) Count() (n int64) {
 // Sum is all durations together.
 func (s *Snapshot) Sum() time.Duration { return s.sum }
 
-// Buckets are the bounds, ascending, each with the number of durations that were not longer. Those longer than the
-// last bound are in Count only.
+// Buckets yields the upper bounds in ascending order, each with its cumulative count. Durations
+// above the last bound are included only in Count.
 func (s *Snapshot) Buckets() iter.Seq2[time.Duration, int64] {
 	return func(yield func(time.Duration, int64) bool) {
 		var n int64

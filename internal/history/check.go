@@ -5,23 +5,23 @@ import (
 	"sort"
 )
 
-// maxFindings bounds what Check tells of one kind.
+// maxFindings limits the findings of one kind that Check reports.
 const maxFindings = 10
 
 // checker is one judgement.
 type checker struct {
 	h *History
-	// writer is the transaction that wrote a value, by its place in h.Txns.
+	// writer maps a value to the transaction that wrote it, as an index into h.Txns.
 	writer map[string]int
-	// final is where a value is in the end.
+	// final maps a value to its position in the final log.
 	final    map[string]Record
-	visible  []bool // by transaction: its writes are there
+	visible  []bool // by transaction: whether its writes are in the final log
 	findings []Finding
 	kinds    map[string]int
 }
 
-// Check judges a history. It returns nothing when every promise was kept, and else at most ten findings of
-// each kind.
+// Check verifies a history. It returns the violations of the transactional guarantees, at most ten
+// of each kind.
 func (h *History) Check() []Finding {
 	c := &checker{h: h, writer: map[string]int{}, final: map[string]Record{}, visible: make([]bool, len(h.Txns)), kinds: map[string]int{}}
 	c.index()
@@ -68,7 +68,7 @@ func (c *checker) index() {
 	}
 }
 
-// writes compares a transaction's writes with what is there.
+// writes compares a transaction's writes with the final log.
 func (c *checker) writes(i int) {
 	t := &c.h.Txns[i]
 	there := 0
@@ -95,7 +95,7 @@ func (c *checker) writes(i int) {
 	}
 }
 
-// order compares the places of each producer's records with the order in which they were written.
+// order checks that each producer's records are in the log in the order in which they were written.
 func (c *checker) order() {
 	type stream struct {
 		producer string
@@ -117,7 +117,7 @@ func (c *checker) order() {
 	}
 }
 
-// polls compares what consumers got with what is there.
+// polls compares the records that consumers received with the final log.
 func (c *checker) polls() {
 	type position struct {
 		reader string
@@ -137,7 +137,7 @@ func (c *checker) polls() {
 	}
 }
 
-// polled judges one record that a consumer got.
+// polled checks one record that a consumer received.
 func (c *checker) polled(p *Poll, r Record) {
 	if now, ok := c.final[r.Value]; !ok {
 		if i, known := c.writer[r.Value]; !known {
@@ -155,7 +155,7 @@ func (c *checker) polled(p *Poll, r Record) {
 	}
 }
 
-// step judges a reader's way from one offset to the record it got next.
+// step checks that a reader neither skipped nor repeated records between two offsets.
 func (c *checker) step(reader string, before int64, r Record) {
 	if r.Offset <= before {
 		c.find("repeated", "%s got %v after offset %d", reader, r, before)
@@ -168,8 +168,7 @@ func (c *checker) step(reader string, before int64, r Record) {
 	}
 }
 
-// consumed looks for records that two transactions of a group have read, and both have committed, and for
-// those that none has.
+// consumed looks for records that were read by two committed transactions of a group, or by none.
 func (c *checker) consumed() {
 	type read struct{ group, value string }
 	by := map[read]int{}

@@ -1,21 +1,24 @@
-// Package history judges what clients saw of transactions. Clients note each transaction with its
-// reads, writes and outcome, and each poll of a read_committed consumer; at the end the partitions are
-// read once more. Check then says which promises were broken:
+// Package history checks transactional guarantees against what clients observed. Clients record
+// each transaction with its reads, writes and outcome, and each poll of a read_committed consumer.
+// At the end, the partitions are read once more to get the final log. Check then reports these
+// anomalies:
 //
-//	lost write          a write of a committed transaction is not there
-//	torn transaction    a part of a transaction is there, and another is not
-//	aborted read        a consumer got a record of a transaction that was aborted
-//	early read          a consumer got a record before its producer asked to commit it
-//	duplicate           one record is there twice
-//	changed record      an offset had another record than it has now, or than its producer was told
-//	disorder            records of one producer have changed places in a partition
-//	skipped, repeated   a consumer jumped ahead or back within one time of ownership
-//	read twice          a group's transactions that were committed have read one record twice
-//	passed over         a group has gone past a record that none of its transactions has read
-//	cycle               transactions that read from each other in a circle (G1c of Adya's anomalies)
+//	lost write          a write of a committed transaction is missing
+//	torn transaction    only a part of a transaction is in the log
+//	aborted read        a consumer received a record of an aborted transaction
+//	early read          a consumer received a record before its producer requested the commit
+//	duplicate           a record is in the log twice
+//	changed record      the record at an offset differs from what was read or acknowledged there
+//	disorder            records of one producer are reordered within a partition
+//	skipped, repeated   a consumer jumped ahead or back while it owned a partition
+//	read twice          two committed transactions of a group read the same record
+//	passed over         a group committed an offset past a record that none of its transactions read
+//	cycle               transactions read each other's writes in a cycle (Adya's G1c)
 //
-// A write cycle (G0) is none: Kafka does not order the writes of transactions among partitions.
+// A write cycle (G0) is not an anomaly, because Kafka does not order transactional writes across
+// partitions.
 //
-// An outcome that a client never learned is Unknown. Such a transaction may be there or not, but whole.
-// The package knows no client and no clock, so that tests with real clients and simulated ones share it.
+// If a client never learned the outcome of a transaction, it is Unknown. Such a transaction must be
+// either complete or absent. The package depends on no client and no clock, so tests with real
+// clients and simulations share it.
 package history

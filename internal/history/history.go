@@ -9,46 +9,51 @@ type Partition struct {
 // Record is a record as a client knows it. Value is unique in the history.
 type Record struct {
 	Partition Partition
-	Offset    int64 // -1: the producer was not told
+	Offset    int64 // -1 if the producer did not learn it
 	Value     string
 }
 
-// Outcome is what a producer knows of the end of a transaction.
+// Outcome is the result of a transaction, as far as its producer knows.
 type Outcome int8
 
-// A transaction is Unknown until its client learned what became of it.
+// A transaction is Unknown until its client learns the result.
 const (
 	Unknown Outcome = iota
 	Committed
 	Aborted
 )
 
-// Txn is one transaction. A record written outside of transactions is one of its own.
+// Txn is one transaction. A non-transactional record counts as a transaction with one write.
 type Txn struct {
-	// Producer is who ran it. One producer's records keep their order in a partition.
+	// Producer names the client that ran the transaction. One producer's records keep their order
+	// in a partition.
 	Producer string
-	// Group, unless it is empty, is the consumer group whose offsets the transaction moved past Reads.
+	// Group, if set, is the consumer group for which the transaction committed the offsets after
+	// Reads.
 	Group   string
 	Reads   []Record
 	Writes  []Record
 	Outcome Outcome
-	// CommitAsked is when the client began to ask for the commit, in the unit of Poll.At; 0 if it never did.
+	// CommitAsked is when the client requested the commit, in the unit of Poll.At; 0 if it never
+	// did.
 	CommitAsked int64
 }
 
-// Poll is one answer of a read_committed consumer.
+// Poll is the result of one poll of a read_committed consumer.
 type Poll struct {
-	// Reader names a consumer and its assignment: who gets a partition anew is another reader.
+	// Reader identifies a consumer and its assignment. A consumer that is assigned a partition
+	// again is a new reader.
 	Reader  string
 	At      int64 // when the answer was there
 	Records []Record
 }
 
-// History is what all clients noted.
+// History holds the observations of all clients.
 type History struct {
-	Txns  []Txn  // those of one producer in its order
-	Polls []Poll // those of one reader in its order
-	// Final holds what a read_committed consumer finds in the end: all records of each partition, by offset.
+	Txns  []Txn  // in order for each producer
+	Polls []Poll // in order for each reader
+	// Final is the final log: all records of each partition that a read_committed consumer sees, in
+	// offset order.
 	Final map[Partition][]Record
 	// Finished are the groups that have committed offsets up to the end of a topic, by group.
 	Finished map[string]string

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// address is the reader's own part of the loopback network. It stands for 127.0.0.1, for all interfaces and for the
-// hosts, so that the servers of pages that are tried at the same time, and those of the machine, do not meet.
+// address maps 127.0.0.1, wildcard listeners and the host names to loopback addresses that only
+// this reader uses. Its servers then do not conflict with those of other pages or of the machine.
 type address struct {
 	toReader, toPage *strings.Replacer
 }

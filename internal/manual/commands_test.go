@@ -12,11 +12,11 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// command is what the help of a command says that it has.
+// command holds the flags and subcommands that a command's help lists.
 type command struct {
 	help  string
-	flags map[string]bool // with their dashes; whether one takes a value
-	below []string        // names of the commands below it
+	flags map[string]bool // by name, with dashes: whether the flag takes a value
+	below []string        // names of its subcommands
 }
 
 var (
@@ -27,7 +27,7 @@ var (
 	commandName = regexp.MustCompile(`^[a-z][a-z-]*$`)
 )
 
-// commands asks kserver and kbench for the help of their commands, and remembers it.
+// commands caches the parsed help of the kserver and kbench commands.
 type commands map[string]command
 
 func (c commands) find(t *testing.T, path []string) command {
@@ -57,7 +57,7 @@ func (c commands) find(t *testing.T, path []string) command {
 	return found
 }
 
-// check returns what a command line of kserver or kbench has that does not exist.
+// check returns an error if a kserver or kbench command line uses an unknown command or flag.
 func (c commands) check(t *testing.T, words []string) error {
 	t.Helper()
 	path := []string{filepath.Base(words[0])}
@@ -144,7 +144,7 @@ func ours(name string) bool {
 func TestCommands(t *testing.T) {
 	known := commands{}
 	for _, p := range manual(t) {
-		var flags []string // those of other programs, and of ours
+		var flags []string // of all programs in the page's examples
 		for _, b := range p.blocks {
 			if b.language != "sh" {
 				continue
@@ -184,7 +184,7 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// anyHas reports whether a command that was asked for its help has a flag.
+// anyHas reports whether any cached command has the flag.
 func (c commands) anyHas(flag string) bool {
 	for _, found := range c {
 		if _, ok := found.flags[flag]; ok {

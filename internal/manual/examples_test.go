@@ -19,15 +19,15 @@ import (
 var required = flag.String("tools", "^$", "fail when a tool that an example needs is not installed and matches this expression")
 
 const (
-	// timeout is how long an example may take, and a server to start or to end.
+	// timeout limits the run time of an example, and the startup and shutdown of a server.
 	timeout = 3 * time.Minute
-	pause    = 5 * time.Millisecond // between two looks at a server's output
+	pause   = 5 * time.Millisecond // between two polls of a server's output
 )
 
 // optionalTools are tools that need not be installed where the tests run.
 var optionalTools = regexp.MustCompile(`^(kafka-[a-z-]+\.sh|kcat|curl|jq|openssl|promtool)$`)
 
-// The examples of each page run, in its order, and print what it shows.
+// The examples of each page run in order, and print the output that the page shows.
 func TestExamples(t *testing.T) {
 	for _, p := range manual(t) {
 		if !slices.ContainsFunc(p.blocks, func(b block) bool { return b.language == "sh" && b.mark != "not run" && b.mark != "before" }) {
@@ -40,11 +40,11 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// reader does what a page says, in a directory of its own.
+// reader follows the instructions of a page, in its own directory.
 type reader struct {
 	t       *testing.T
 	dir     string // where the page begins
-	state   string // a script that goes to the directory and sets the variables of the last example
+	state   string // a script that restores the directory and variables of the previous example
 	address address
 	servers []*server
 	// machines and settings are those of the nodes that were started last.
@@ -52,7 +52,7 @@ type reader struct {
 	settings string
 }
 
-// server is an example that does not end by itself.
+// server is an example that runs until it is stopped.
 type server struct {
 	script string
 	cmd    *exec.Cmd
@@ -62,7 +62,8 @@ type server struct {
 
 func newReader(t *testing.T) *reader {
 	program(t, "kserver") // the build does not count towards the time of an example
-	// A path without links, so that the processes that are left over are found by it.
+	// Resolve symbolic links, so that endAll can find leftover processes by their working
+	// directory.
 	home, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +146,7 @@ func (r *reader) follow(p *page) {
 	r.stopServers(0)
 }
 
-// directory is where the last example has left the reader.
+// directory returns the working directory after the previous example.
 func (r *reader) directory() string {
 	out, err := exec.Command("bash", "-c", fmt.Sprintf(". '%s' && pwd", r.state)).Output()
 	if err != nil {
@@ -154,7 +155,7 @@ func (r *reader) directory() string {
 	return strings.TrimSpace(string(out))
 }
 
-// lacks reports whether an example needs a tool that is not there.
+// lacks reports whether an example needs a tool that is not installed.
 func (r *reader) lacks(where, script string) bool {
 	r.t.Helper()
 	found, err := calls(script)
@@ -176,12 +177,12 @@ func (r *reader) lacks(where, script string) bool {
 	return false
 }
 
-// command is a bash that takes an example where the last one has ended.
+// command returns a bash that runs an example in the state that the previous example left.
 func (r *reader) command(ctx context.Context, script string, out *os.File) *exec.Cmd {
 	text := machinesScript + ". '" + r.state + "'\n" + r.address.toReader.Replace(script)
 	cmd := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", text)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = r.dir, out, out
-	// Settings of whoever runs the test are not those of the reader.
+	// Hide the kserver and Kafka variables of the user who runs the test.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "KSERVER") || strings.HasPrefix(v, "KAFKA_") })
 	cmd.Env = append(cmd.Env, "PATH="+filepath.Dir(program(r.t, "kserver"))+":"+os.Getenv("PATH"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -210,10 +211,10 @@ func (r *reader) run(where string, b block, shown *string) {
 	}
 }
 
-// serve starts an example that goes on beside the following ones, and waits until it is ready.
+// serve starts an example in the background, and waits until it is ready.
 func (r *reader) serve(where, script string, shown *string) {
 	r.t.Helper()
-	// A kserver that is told no address would take that of another page.
+	// With its default address, kserver would conflict with the servers of other pages.
 	found, err := calls(script)
 	if err != nil {
 		r.t.Fatal(err)
@@ -245,7 +246,7 @@ func (r *reader) start(script string) *server {
 	return s
 }
 
-// await waits until a server has printed what is wanted.
+// await waits until a server has printed the wanted output.
 func (r *reader) await(where string, s *server, want string) {
 	r.t.Helper()
 	for begin := time.Now(); ; time.Sleep(pause) {
@@ -268,7 +269,7 @@ func (r *reader) stopLast(where string) {
 	r.stopServers(len(r.servers) - 1)
 }
 
-// stopServers types Ctrl-C in the terminals of the examples that have not ended, but for those of the first few.
+// stopServers presses Ctrl-C in all terminals except the first keep.
 func (r *reader) stopServers(keep int) {
 	r.t.Helper()
 	for _, s := range slices.Backward(r.servers[keep:]) {
@@ -287,7 +288,7 @@ func (r *reader) stopServers(keep int) {
 	r.servers = r.servers[:keep]
 }
 
-// endAll kills the processes that work below a directory.
+// endAll kills the processes whose working directory is under dir.
 func endAll(t *testing.T, dir string) {
 	links, err := filepath.Glob("/proc/[0-9]*/cwd")
 	if err != nil {
@@ -303,7 +304,8 @@ func endAll(t *testing.T, dir string) {
 	}
 }
 
-// checkOut makes the reader's directory look like a checkout: all of this one, but with examples that can be written to.
+// checkOut makes the reader's directory look like a checkout. It links to this one, but copies the
+// examples so that they are writable.
 func (r *reader) checkOut() {
 	r.t.Helper()
 	top, err := filepath.Abs(root)

@@ -10,10 +10,11 @@ import (
 	"testing"
 )
 
-// measured is a comment before a table of figures: the results that they are from, and the system of each column.
+// measured matches a table of results and the comment before it, which names the result set and the
+// system of each column.
 var measured = regexp.MustCompile(`<!-- (bench/results/\S+): ([^>]*) -->\n((?:\|.*\n)+)`)
 
-// Measured figures are those of the results that the page names: each line has the figures of one line there.
+// Every row of a results table matches a row in the summary of the result set that the page names.
 func TestFigures(t *testing.T) {
 	tables := 0
 	for _, p := range manual(t) {

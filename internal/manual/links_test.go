@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Links within the repository lead to files and headings that are there.
+// Links within the repository point to existing files and headings.
 func TestLinks(t *testing.T) {
 	for _, p := range append(manual(t), pages(t, "ARCHITECTURE.md", "*/README.md", "*/*/README.md", "bench/results/*/notes.md")...) {
 		for _, link := range p.links {

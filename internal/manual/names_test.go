@@ -13,7 +13,8 @@ import (
 	"kserver/cluster/configs"
 )
 
-// keysOfClients are settings of Kafka's clients and tools. What kserver's own commands read of them is among the broker's.
+// keysOfClients are settings of Kafka's clients and tools. The client settings that kserver's
+// commands read are also broker keys.
 var keysOfClients = strings.Fields(`
 	enable.metrics.push group.protocol isolation.level processing.guarantee sasl.mechanism security.protocol transactional.id
 	transaction.timeout.ms`)
@@ -25,7 +26,7 @@ var features = strings.Fields(`
 // keysOfSubscriptions are those of client-metrics subscriptions.
 var keysOfSubscriptions = []string{"interval.ms"}
 
-// isKey reports whether a key of the configuration exists: of a broker, topics, groups or subscriptions.
+// isKey reports whether name is a configuration key of brokers, topics, groups or subscriptions.
 func isKey(name string) bool {
 	return slices.ContainsFunc(configs.FindKeys(name), func(d *configs.Def) bool { return d.Name == name }) ||
 		slices.Contains(keysOfSubscriptions, name)
@@ -33,9 +34,9 @@ func isKey(name string) bool {
 
 var (
 	dotted = regexp.MustCompile(`^([a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+)(?:=|$)`)
-	// notKeys are ends of names with dots that are files, hosts, packages or functions.
+	// notKeys matches dotted names that are files, hosts, packages or functions.
 	notKeys = regexp.MustCompile(`^org\.apache\.|\.(com|conf|crt|csr|d|deb|example|go|gz|html|io|json|key|keytab|log|md|org|out|p12|pem|pid|properties|rpm|service|sh|txt|yaml|yml)$`)
-	// openPart is how the documentation leaves a part of a key open.
+	// openPart matches the placeholders that the documentation uses in keys.
 	openPart = regexp.MustCompile(`\b(NAME|PARAMETER|ID)\b`)
 )
 
@@ -105,7 +106,7 @@ func imageSources(t *testing.T) (text string) {
 	return text
 }
 
-// isErrorCode tells variables from the protocol's error codes, such as KAFKA_STORAGE_ERROR.
+// isErrorCode reports whether name is a protocol error code, such as KAFKA_STORAGE_ERROR.
 func isErrorCode(name string) bool {
 	for code := int16(-1); code < 200; code++ {
 		if e := kerr.TypedErrorForCode(code); e != nil && e.Message == name {

@@ -12,7 +12,7 @@ var (
 	gap     = regexp.MustCompile(`[ \t]+`)
 )
 
-// normal has text without the broker's log, the width of gaps, and empty lines at the end.
+// normal removes the broker's log lines and trailing empty lines, and collapses white space.
 func normal(text string) string {
 	text = gap.ReplaceAllString(logLine.ReplaceAllString(text, ""), " ")
 	text = strings.ReplaceAll(text, " \n", "\n")

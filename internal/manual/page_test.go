@@ -27,7 +27,7 @@ type page struct {
 	headings []string // their ids
 }
 
-// block is a fenced block, or a comment that stands for one: its language is sh then.
+// block is a fenced code block, or an HTML comment that acts as an sh block.
 type block struct {
 	line     int
 	language string
@@ -133,7 +133,7 @@ func parse(t *testing.T, path, source string) *page {
 	return p
 }
 
-// lineOf is the number of the first of some lines.
+// lineOf returns the line number of the first segment.
 func (p *page) lineOf(lines *text.Segments) int {
 	if lines.Len() == 0 {
 		return 0

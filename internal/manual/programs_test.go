@@ -13,7 +13,7 @@ import (
 // built is the directory of kserver and kbench, "" when no test has needed them.
 var built string
 
-// build makes both as the README says, once.
+// build builds both programs once, as the README describes.
 var build = sync.OnceValue(func() (err error) {
 	if built, err = os.MkdirTemp("", "kserver-manual-"); err != nil {
 		return err

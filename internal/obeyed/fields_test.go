@@ -16,7 +16,7 @@ import (
 	"kserver/protocol"
 )
 
-// scripts are the requests whose answers are compared with Apache Kafka's.
+// scripts are the requests whose responses are compared with Apache Kafka's.
 var scripts = []string{"interop/differential/testdata/*.txt", "interop/differential/testdata/acls/*.txt"}
 
 // TestRequestFields checks the fields of the advertised request versions; the package comment says how, and what that
@@ -46,7 +46,8 @@ func TestRequestFields(t *testing.T) {
 	found.report(t, "request fields")
 }
 
-// ownDecoders has the fields that hold those of Produce and Fetch, which are decoded without kmsg.
+// ownDecoders maps the fields of Produce and Fetch, which are decoded without kmsg, to the fields
+// that hold their values.
 var ownDecoders = func() map[string]field {
 	out := make(map[string]field)
 	add := func(prefix string, of any, names ...string) {

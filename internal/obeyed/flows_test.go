@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// flows says where the values of variables go. A struct field is one variable for all values of the struct, and the
-// order of statements is not looked at.
+// flows is a data flow graph of variables. A struct field is one variable for all instances of the
+// struct, and statement order is ignored.
 type flows struct {
 	copies map[*types.Var][]*types.Var // by assignment, also of a value that is computed from the variable
 	passes map[*types.Var][]*types.Var // to the parameters of functions of the module
@@ -20,7 +20,8 @@ func newFlows() flows {
 	return flows{make(map[*types.Var][]*types.Var), make(map[*types.Var][]*types.Var), make(map[*types.Var][]string)}
 }
 
-// reach returns v and the variables that its value gets to along the edges, without entering the excluded packages.
+// reach returns v and the variables that its value flows to, without entering the excluded
+// packages.
 func reach(v *types.Var, excluded []string, edges ...map[*types.Var][]*types.Var) []*types.Var {
 	found, seen := []*types.Var{v}, map[*types.Var]bool{v: true}
 	for i := 0; i < len(found); i++ {
@@ -48,7 +49,8 @@ const configsPackage = "kserver/cluster/configs"
 // field, whether or not anything else does.
 var preparesConfig = regexp.MustCompile(`(Config|Options)\)\.([eE]nsureDefaults|Validate|check)$`)
 
-// add follows the values in the files of a package. What cluster/configs does with its own values is no use of them.
+// add records the flows in the files of a package. Reads within cluster/configs do not count as
+// uses.
 func (f flows) add(importPath string, files []*ast.File, info *types.Info) {
 	if importPath == configsPackage {
 		return
@@ -70,7 +72,7 @@ type walker struct {
 	info *types.Info
 }
 
-// A sink is told of each variable that an expression reads.
+// A sink is called for each variable that an expression reads.
 type sink func(*types.Var)
 
 func discard(*types.Var) {}
@@ -103,7 +105,8 @@ func variable(info *types.Info, e ast.Expr) *types.Var {
 	return nil
 }
 
-// walk passes the variables that a node reads to the sink, except for those that go elsewhere within the node.
+// walk passes the variables that a node reads to the sink, except those that flow to another
+// destination within the node.
 func (w *walker) walk(node ast.Node, to sink) {
 	ast.Inspect(node, func(n ast.Node) bool {
 		switch n := n.(type) {

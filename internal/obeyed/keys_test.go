@@ -16,7 +16,7 @@ import (
 	"kserver/cluster/configs"
 )
 
-// controllerPackages do their work on controllers only.
+// controllerPackages run only on controllers.
 var controllerPackages = []string{"kserver/cluster/control/quorum", "kserver/cluster/control/controller"}
 
 // TestKeys checks the keys that are called obeyed; the package comment says how, and what that proves.
@@ -69,8 +69,8 @@ func TestKeys(t *testing.T) {
 	found.report(t, "keys")
 }
 
-// keysInTests returns the words like keys in the strings of tests and in the tests with other clients, and the keys that the
-// differential scripts create topics with.
+// keysInTests returns the key-like words in the strings of tests and in the interop tests, and the
+// topic keys that the differential scripts set.
 func keysInTests(t *testing.T, p *program) map[string]bool {
 	texts := slices.Clone(p.literals)
 	for _, text := range readFiles(t, "interop/*_test.go") {
@@ -134,8 +134,9 @@ func (s settings) with(in scope, key, value string) settings {
 	return out
 }
 
-// tryKey returns the fields of the typed configuration that other values of a key change, in the first surroundings where
-// there are any. stale are those that stay as they are when the value is set at run time, although that is accepted.
+// tryKey returns the fields of the typed configuration that change when a key gets other values, in
+// the first surroundings in which any field changes. stale lists the fields that do not change when
+// the key is accepted at run time.
 func tryKey(in scope, d *configs.Def) (changed, stale []field) {
 	for _, around := range surroundings {
 		before := around.typed()
@@ -197,7 +198,8 @@ type leaf struct {
 	value string
 }
 
-// typed returns everything that cluster/configs makes of the settings for the rest of the server, or nil if it refuses them.
+// typed returns the typed configurations that cluster/configs builds from the settings, or nil if
+// it rejects them.
 func (s settings) typed() leaves {
 	var flags []configs.Setting
 	for _, in := range []scope{ofBroker, ofAuthorizer} {

@@ -26,7 +26,7 @@ import (
 // root is the directory of the module.
 const root = "../.."
 
-// program is what the source says about the server and its tests.
+// program holds the type-checked source of the server and its tests.
 type program struct {
 	flows
 	fset     *token.FileSet
@@ -38,7 +38,7 @@ type program struct {
 	literals   []string
 }
 
-// listed is what go list says of a package.
+// listed is a package in the output of go list.
 type listed struct {
 	ImportPath, Dir, Export            string
 	GoFiles, TestGoFiles, XTestGoFiles []string
@@ -62,8 +62,8 @@ func ours(importPath string) bool { return strings.HasPrefix(importPath, "kserve
 // isServer reports whether the uses in a package count. The commands and the console are clients of the server.
 func isServer(importPath string) bool { return !strings.HasPrefix(importPath, "kserver/cmd/kserver/") }
 
-// testsBehaviour reports whether a test file counts. Tests of parsing and decoding do not, nor those that go through all
-// keys or fields and only check that the server survives.
+// testsBehaviour reports whether a test file counts. Parsing and decoding tests do not count, nor
+// do tests that try all keys or fields and only check that the server survives.
 func testsBehaviour(importPath, file string) bool {
 	return importPath != "kserver/cluster/configs" && importPath != "kserver/protocol" &&
 		!strings.HasSuffix(file, "_bounds_test.go") && !strings.HasPrefix(file, "protocol_fuzz")

@@ -7,8 +7,8 @@ import (
 	"kserver/cluster/configs"
 )
 
-// samples are the values to try for keys that have a syntax of their own, or a default that otherValues cannot vary. They
-// are only parsed: no address is contacted and only the JAAS file is opened.
+// samples are the values to try for keys with a special syntax, or with a default that otherValues
+// cannot vary. They are only parsed: no address is contacted, and only the JAAS file is opened.
 var samples = map[string][]string{
 	"advertised.listeners":                    {"PLAINTEXT://127.0.0.2:9092"},
 	"authorizer.class.name":                   {""},
@@ -51,7 +51,8 @@ var samples = map[string][]string{
 
 const scramLogin = `org.apache.kafka.common.security.scram.ScramLoginModule required username="u" password="p";`
 
-// surroundings are the other settings that a key is tried among: some keys have an effect only together with others.
+// surroundings are the sets of other settings with which each key is tried, because some keys have
+// an effect only together with others.
 var surroundings = []settings{
 	{},
 	{ofBroker: {"controller.quorum.voters": "1@127.0.0.1:9093"}, ofGroup: everyGroupNumber("2147483647")},
@@ -83,7 +84,8 @@ var surroundings = []settings{
 	}},
 }
 
-// everyGroupNumber gives each number of a group the value, or with "" its smallest one, so that the broker's bounds apply.
+// everyGroupNumber sets every numeric group setting to the value, or to its minimum for "", so that
+// the broker's bounds apply.
 func everyGroupNumber(value string) map[string]string {
 	out := make(map[string]string)
 	for _, d := range configs.GroupDefs() {

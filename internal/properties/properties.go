@@ -1,4 +1,5 @@
-// Package properties reads Java's properties files, in which Kafka's brokers, tools and clients have their settings.
+// Package properties reads Java properties files, the configuration format of Kafka's brokers,
+// tools and clients.
 package properties
 
 import (
@@ -8,7 +9,7 @@ import (
 	"unicode/utf16"
 )
 
-// Entry is a key with its value, and the number of the line that the key stands on, from 1.
+// Entry is a key, its value, and the key's line number, starting at 1.
 type Entry struct {
 	Key, Value string
 	Line       int
@@ -49,7 +50,8 @@ func Parse(file, text string) ([]Entry, error) {
 type logicalLine struct {
 	number int
 	text   string
-	// broken is the number of its last line if that was meant to be continued, but has blanks after the backslash; else 0.
+	// broken is the number of the last line if white space after a backslash prevents its
+	// continuation; otherwise 0.
 	broken int
 }
 

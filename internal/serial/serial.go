@@ -1,15 +1,15 @@
-// Package serial runs functions one at a time, in the order they were posted. A room whose state
-// only its executor touches needs no lock, and a simulation can take the room's work over by
-// passing an executor of its own.
+// Package serial runs functions one at a time, in the order in which they were posted. State that
+// only one executor accesses needs no lock, and a simulation can control the work by passing its
+// own executor.
 package serial
 
 import "sync"
 
 // Executor runs functions one at a time, in the order of Post.
 type Executor interface {
-	// Post has f run soon, never before Post returns. Any goroutine may call it, also a function
-	// that was posted. It does not wait and keeps any number of functions: who posts bounds how
-	// many are under way.
+	// Post schedules f and never calls it inline. Any goroutine may call Post, including a posted
+	// function. It does not block, and the queue is unbounded, so callers must limit the functions
+	// that they post.
 	Post(f func())
 }
 
@@ -23,7 +23,7 @@ type queue struct {
 	running bool // run has a goroutine
 }
 
-// keptFunctions is how long a list an idle queue keeps for later.
+// keptFunctions is the largest list capacity that an idle queue keeps for reuse.
 const keptFunctions = 64
 
 // Post implements Executor.
@@ -37,7 +37,7 @@ func (q *queue) Post(f func()) {
 	}
 }
 
-// run ends when nothing is left.
+// run calls the posted functions, and returns when the queue is empty.
 func (q *queue) run() {
 	var batch []func()
 	for {
@@ -51,7 +51,7 @@ func (q *queue) run() {
 	}
 }
 
-// take returns all posted functions; done is the list before, now empty, for the next ones.
+// take returns all posted functions. done is the previous list, now empty, which is reused.
 func (q *queue) take(done []func()) []func() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

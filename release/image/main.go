@@ -25,7 +25,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// user owns the data. Nobody needs a name for it: there is no /etc/passwd.
+// user is the uid that owns the data. It has no name, because the image has no /etc/passwd.
 const user = 65532
 
 const (
@@ -33,9 +33,9 @@ const (
 	configFile = "/etc/kserver/server.properties"
 )
 
-// otherDataDirs are where compose files for other Kafka images mount their volumes, parents first; see package
-// cmd/kserver/internal/images. A new volume takes its owner and mode from the image. Group 0 is that of any user
-// that a compose file gives by number.
+// otherDataDirs are the mount points that compose files for other Kafka images use, parents first;
+// see cmd/kserver/internal/images. A new volume inherits its owner and mode from the image. A user
+// that a compose file gives by number is in group 0.
 var otherDataDirs = []string{
 	"/bitnami", "/bitnami/kafka", "/bitnami/kafka/data", "/var/lib/kafka", "/var/lib/kafka/data", "/tmp/kafka-logs", "/tmp/kraft-combined-logs",
 }
@@ -92,7 +92,7 @@ func run(version, created, properties, out string, binaries []string) error {
 	return archive(dir, out, at)
 }
 
-// image has the program and its settings on nothing else.
+// image builds an image that contains only the binary and its settings.
 func image(version, arch string, at time.Time, program, settings []byte) (v1.Image, error) {
 	files, err := layer(at, program, settings)
 	if err != nil {
@@ -121,7 +121,7 @@ func image(version, arch string, at time.Time, program, settings []byte) (v1.Ima
 			"org.opencontainers.image.title": "kserver", "org.opencontainers.image.description": "Kafka broker in one static binary",
 			"org.opencontainers.image.version": version, "org.opencontainers.image.licenses": "Apache-2.0",
 		},
-		// Docker takes it from here, although OCI has no such field.
+		// Docker reads this field, although OCI does not define it.
 		Healthcheck: &v1.HealthConfig{
 			Test: []string{"CMD", "/usr/bin/kserver", "health"}, Interval: 10 * time.Second, Timeout: 6 * time.Second, StartPeriod: time.Minute, Retries: 3,
 		},
@@ -163,7 +163,7 @@ func layer(at time.Time, program, settings []byte) ([]byte, error) {
 	if err := add(configFile, 0o644, 0, 0, settings); err != nil {
 		return nil, err
 	}
-	// Not every runtime brings this file, without which nobody finds localhost.
+	// Some runtimes do not provide this file, which is needed to resolve localhost.
 	if err := add("/etc/hosts", 0o644, 0, 0, []byte("127.0.0.1 localhost\n::1 localhost\n")); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The service is neither started, because a node of a cluster needs its settings first, nor restarted by a new
-# release, because the nodes of a cluster restart one after the other.
+# The service is not started, because a cluster node must be configured first. An upgrade does not restart it, because
+# the nodes of a cluster must restart one at a time.
 set -e
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true

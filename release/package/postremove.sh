@@ -1,5 +1,5 @@
 #!/bin/sh
-# The user stays, because the data in /var/lib/kserver does.
+# Keep the user, because it owns the data in /var/lib/kserver.
 set -e
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true

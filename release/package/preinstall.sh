@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the user of the service, to whom files of the package belong.
+# Creates the service's user, which owns files of the package.
 set -e
 if ! getent group kserver >/dev/null; then
 	groupadd --system kserver

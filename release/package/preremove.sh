@@ -1,5 +1,6 @@
 #!/bin/sh
-# Stops the service when the package goes: deb says "remove", rpm 0. A new release comes with other words.
+# Stops the service when the package is removed: deb passes "remove", and rpm passes 0. An upgrade passes other
+# arguments.
 set -e
 case "${1:-}" in
 remove | 0)

@@ -25,16 +25,16 @@ const (
 	batchRecords = 61
 	validBatches = 16 // of each codec
 	bombBytes    = 64 << 20
-	snappyBytes  = 16 << 20 // snappy packs less; the batch must stay below what a broker takes
+	snappyBytes  = 16 << 20 // snappy compresses less, and the batch must stay below the broker's size limit
 )
 
-// Codecs is the number of compression formats, none among them: none, gzip, snappy, lz4, zstd.
+// Codecs is the number of compression formats: none, gzip, snappy, lz4 and zstd.
 const Codecs = 5
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// valid are batches nothing is wrong with, by codec. They are made once: compressing costs the attacker more than an
-// attack costs the broker.
+// valid holds a valid batch for each codec. They are built once, because compression costs the
+// attacker more than the attack costs the broker.
 var valid = sync.OnceValue(func() (all [Codecs][validBatches][]byte) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for codec := range all {
@@ -56,7 +56,8 @@ func RecordBatch(rng *rand.Rand, codec int) []byte {
 	return slices.Clone(valid()[codec][rng.IntN(validBatches)])
 }
 
-// seal corrects length and checksum, so that the damage is found further in.
+// seal corrects the length and the checksum, so that the broker finds the corruption in a later
+// check.
 func seal(b []byte) {
 	if len(b) > batchAttrs {
 		binary.BigEndian.PutUint32(b[batchLength:], uint32(len(b)-batchLength-4))
@@ -77,7 +78,7 @@ func Produce(topic string, acks int16, records []byte) kmsg.Request {
 	return req
 }
 
-// DamagedBatch returns a batch that is wrong in one way, or several of them, or half of one.
+// DamagedBatch returns a batch with one defect, several batches, or half a batch.
 func DamagedBatch(rng *rand.Rand) []byte {
 	b := RecordBatch(rng, rng.IntN(Codecs))
 	switch rng.IntN(8) {
@@ -93,7 +94,7 @@ func DamagedBatch(rng *rand.Rand) []byte {
 		b = append(b[:batchRecords:batchRecords], Damage(rng, slices.Clone(b[batchRecords:]))...)
 	case 4: // huge variable integers
 		b = append(b[:batchRecords:batchRecords], PutCount(rng, b[batchRecords:], rng.IntN(len(b)-batchRecords))...)
-	case 5: // another codec than the records have, or none that exists
+	case 5: // a codec that does not match the records, or an unknown one
 		b[batchAttrs+1] = b[batchAttrs+1]&^7 | byte(rng.IntN(8))
 	case 6: // control, transactional, attributes nobody defined
 		binary.BigEndian.PutUint16(b[batchAttrs:], uint16(rng.Uint32()))
@@ -109,7 +110,7 @@ func DamagedBatch(rng *rand.Rand) []byte {
 	return b
 }
 
-// Bomb returns a batch whose records grow when unpacked, or packed records whose declared sizes lie.
+// Bomb returns a decompression bomb, or compressed records with false declared sizes.
 func Bomb(rng *rand.Rand) []byte {
 	all := packed()
 	var b []byte
@@ -127,7 +128,7 @@ func Bomb(rng *rand.Rand) []byte {
 	return b
 }
 
-// packed are batches that grow by a factor of hundreds, made once.
+// packed are batches that expand by a factor of hundreds. They are built once.
 var packed = sync.OnceValue(func() [][]byte {
 	var all [][]byte
 	for _, codec := range []wire.Codec{wire.CodecGzip, wire.CodecSnappy, wire.CodecLZ4, wire.CodecZstd} {

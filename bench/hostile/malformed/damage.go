@@ -40,7 +40,7 @@ func Damage(rng *rand.Rand, p []byte) []byte {
 // mostElements is the logarithm of the length of the longest arrays that are really sent.
 const mostElements = 17
 
-// largeCounts are numbers of elements or bytes that few requests have.
+// largeCounts are unusually large element or byte counts.
 var largeCounts = []int64{-1, -2, math.MinInt32, math.MaxInt32, math.MaxInt32 - 1, 1 << 24, 1 << 20, 20_000_000, math.MaxInt16, 1000, math.MaxUint32}
 
 // PutCount overwrites p from at with a count, as fixed integers or variable ones write it.

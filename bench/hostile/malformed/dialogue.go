@@ -15,9 +15,10 @@ const (
 	batchBaseSequence  = 53
 )
 
-// Dialogue is a client whose requests follow from the answers it had: it gets where single requests do not, to a
-// joined group, an open fetch session, a known producer. Most of what it asks for is right then, some of it is not:
-// an epoch, generation or sequence of before or of nobody. All its requests are of versions without tagged fields.
+// Dialogue is a client whose requests depend on earlier responses. It reaches states that single
+// requests cannot: a joined group, an open fetch session, a known producer. Most of its requests
+// are valid, but some have a stale or unknown epoch, generation or sequence. It uses only versions
+// without tagged fields.
 type Dialogue struct {
 	kind   func(*Dialogue, *rand.Rand) kmsg.Request
 	topic  string
@@ -41,7 +42,7 @@ type Dialogue struct {
 	Accepted int
 }
 
-// dialogues are the kinds there are.
+// dialogues lists the kinds of dialogue.
 var dialogues = []func(*Dialogue, *rand.Rand) kmsg.Request{(*Dialogue).asMember, (*Dialogue).asReader, (*Dialogue).asProducer}
 
 // Dialogues is the number of kinds.
@@ -72,7 +73,7 @@ func (d *Dialogue) createTopic() kmsg.Request {
 	return req
 }
 
-// sometimes returns the value that is right, and now and then one beside it.
+// sometimes usually returns the correct value, and occasionally a nearby one.
 func sometimes[T int16 | int32 | int64](rng *rand.Rand, right T) T {
 	switch rng.IntN(12) {
 	case 0:
@@ -164,7 +165,8 @@ func (d *Dialogue) asProducer(rng *rand.Rand) kmsg.Request {
 	return Produce(d.topic, -1, b)
 }
 
-// Observe takes the answer to a request of the dialogue, which may have been sent more than once.
+// Observe processes the response to a request of the dialogue, which may have been sent more than
+// once.
 func (d *Dialogue) Observe(resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
@@ -216,7 +218,7 @@ func (d *Dialogue) Observe(resp kmsg.Response) {
 	d.Accepted++
 }
 
-// rejected reports that the group has refused the member, which then joins anew.
+// rejected reports whether the group has rejected the member, which then rejoins.
 func (d *Dialogue) rejected(code int16) bool {
 	const unknownMember = 25
 	if code == unknownMember {

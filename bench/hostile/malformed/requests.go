@@ -191,8 +191,8 @@ func (g *generator) bytes(name string) []byte {
 	return RandomBytes(g.rng, g.rng.IntN(40))
 }
 
-// tame keeps a valid request from what anybody may do to a broker without access control and what would only spoil
-// the measurement: changing the broker's own settings, deleting what it keeps for itself.
+// tame removes from a valid request the changes that would only spoil the measurement, and that
+// anyone may make without ACLs: altering the broker's settings and deleting its internal topics.
 func (g *generator) tame(req kmsg.Request) {
 	internal := func(name string) bool { return strings.HasPrefix(name, "__") }
 	const topicResource = 2

@@ -58,7 +58,8 @@ func New(cfg Config, rng *rand.Rand) *Generator {
 	return g
 }
 
-// scripts are the API keys in the orders in which clients use them. The empty one stands for any API.
+// scripts are sequences of API keys in the order in which clients use them. The empty script means
+// any API.
 var scripts = [][]int16{
 	{11, 11, 14, 12, 8, 9, 15, 11, 14, 8, 47, 16, 13, 42},    // classic group
 	{68, 68, 8, 68, 9, 69, 68, 47, 16, 42},                   // consumer group
@@ -102,11 +103,12 @@ type actor struct {
 	learned map[string]any
 }
 
-// NewScene begins a scene. Privileged clients are expected to have every permission, so they leave alone
-// what would break the broker by right: its registration and its internal topics. They also do not use Own
-// transactional ids, whose owner could end their transactions on other topics.
+// NewScene begins a scene. Privileged clients are expected to have every permission, so they avoid
+// what would legitimately break the broker: its registration and its internal topics. They also
+// avoid Own transactional ids, whose owner could end their transactions on other topics.
 //
-// Some scenes continue one of privileged clients, with the member ids, producer ids and epochs of those.
+// Some scenes continue an earlier scene of privileged clients, and reuse its member ids, producer
+// ids and epochs.
 func (g *Generator) NewScene(privileged bool) *Scene {
 	if len(g.past) > 0 && g.oneIn(3) {
 		s := *pick(g, g.past...)
@@ -159,7 +161,7 @@ type Request struct {
 	Grow func(n, maxBytes int) bool
 }
 
-// growOneIn is the number of requests for each one that grows.
+// growOneIn means that one in this many requests grows.
 const growOneIn = 12
 
 // Next returns the next request of the scene.

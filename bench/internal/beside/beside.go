@@ -1,5 +1,5 @@
-// Package beside runs a part of a benchmark in a process of its own, with a lower priority if asked: what that part takes
-// of the processors is neither the broker's nor that of the clients that are measured.
+// Package beside runs a part of a benchmark in a separate process, optionally with a lower
+// priority. That part then takes no CPU time from the broker or the measured clients.
 package beside
 
 import (
@@ -15,15 +15,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Command makes the hidden command NAME that Start runs. Its arguments are checked by args, and run gets them when the
-// process has its priority.
+// Command returns the hidden command NAME that Start runs. args checks its arguments, and run is
+// called after the priority is set.
 func Command(name string, args cobra.PositionalArgs, run func(cmd *cobra.Command, args []string) error) *cobra.Command {
 	var nice int
 	cmd := &cobra.Command{
 		Use: name, Hidden: true, Args: args,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if nice != 0 {
-				// The group is this process alone; a process would be only the calling thread.
+				// The process group contains only this process. PRIO_PROCESS would affect only the
+				// calling thread.
 				if err := unix.Setpriority(unix.PRIO_PGRP, 0, nice); err != nil {
 					return fmt.Errorf("niceness %d: %w", nice, err)
 				}
@@ -37,7 +38,8 @@ func Command(name string, args cobra.PositionalArgs, run func(cmd *cobra.Command
 
 const niceFlag = "nice"
 
-// Process is such a process, seen from outside. It ends with the one that started it at the latest.
+// Process is the parent's handle of such a process. The process exits with its parent at the
+// latest.
 type Process struct {
 	In  io.WriteCloser // its standard input
 	Out io.Reader      // its standard output

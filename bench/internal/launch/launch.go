@@ -1,11 +1,12 @@
-// Package launch starts a broker's executable for the programs under bench, waits until it answers, and ends it,
-// gently or not.
+// Package launch starts a broker for the programs under bench, waits until it responds, and stops
+// or kills it.
 //
-// The command line is a template, so that any broker can be tried: words separated by spaces, in which {binary},
-// {script}, {dir}, {host}, {port}, {metrics} and {backend} are replaced, and for a node of a cluster {node} (its number,
-// from 1), {controller} (the port of its controller) and {voters} (controller.quorum.voters).
+// The command line is a template, so that any broker can be tested. Its words are separated by
+// spaces, and {binary}, {script}, {dir}, {host}, {port}, {metrics} and {backend} are replaced. For
+// a node of a cluster, so are {node} (its number, from 1), {controller} (its controller port) and
+// {voters} (controller.quorum.voters).
 //
-// Concurrency: a Process may be used by many goroutines.
+// Concurrency: a Process is safe for concurrent use.
 package launch
 
 import (
@@ -124,7 +125,7 @@ func (p *Process) Exited() <-chan struct{} { return p.exited }
 // Err says how the broker ended, once Exited is closed; nil when its exit code was 0.
 func (p *Process) Err() error { return p.err }
 
-// Stopped reports whether the broker stands still, after SIGSTOP.
+// Stopped reports whether the broker is paused by SIGSTOP.
 func (p *Process) Stopped() bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	_, state, _ := strings.Cut(string(stat), ") ") // after the name, which may hold spaces
@@ -138,7 +139,8 @@ func (p *Process) Kill() error {
 	return err
 }
 
-// Terminate sends SIGTERM and waits until the broker is gone, at most for timeout; then it kills and says so.
+// Terminate sends SIGTERM and waits until the broker exits. After timeout, it kills the broker and
+// returns an error.
 func (p *Process) Terminate(timeout time.Duration) error {
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		return err
@@ -160,8 +162,8 @@ func (p *Process) Signal(sig syscall.Signal) error {
 	return err
 }
 
-// Connect polls addr closely until the broker answers a request for its API versions. It fails when the broker ends
-// or timeout has passed since its start.
+// Connect polls addr until the broker responds to ApiVersions. It fails if the broker exits, or if
+// timeout has passed since its start.
 func (p *Process) Connect(ctx context.Context, addr string, timeout time.Duration) (*wire.Conn, error) {
 	var conn *wire.Conn
 	err := p.Until(ctx, timeout, func() (err error) {
@@ -171,8 +173,8 @@ func (p *Process) Connect(ctx context.Context, addr string, timeout time.Duratio
 	return conn, err
 }
 
-// Until calls try closely until it succeeds, and fails with its last error when the broker ends or timeout has passed
-// since the broker's start.
+// Until calls try at short intervals until it succeeds. It returns the last error if the broker
+// exits, or if timeout has passed since the broker's start.
 func (p *Process) Until(ctx context.Context, timeout time.Duration, try func() error) error {
 	for {
 		err := try()
@@ -199,10 +201,9 @@ func nap(d time.Duration) {
 	_ = unix.Nanosleep(&ts, nil) // a signal may end it early, which does not matter
 }
 
-// Ports for brokers under test: below the range the kernel takes outgoing ports
-// from. A client that polls a port of that range while nobody listens may be
-// given that very port for its own end, connect to itself, and hold the port
-// against the broker.
+// Brokers under test use ports below the ephemeral range. A client that polls an unused ephemeral
+// port may get that same port for its own end, connect to itself, and so block the broker from
+// binding it.
 const firstPort, lastPort = 12000, 32000
 
 // FreePort returns a TCP port of 127.0.0.1 that nobody listens on now.

@@ -32,21 +32,22 @@ func (o *Options) AddFlags(cmd *cobra.Command, command string) {
 	f.BoolVar(&o.Keep, "keep", false, "keep the broker's directory; after a failure it is kept anyway")
 }
 
-// Place is where one broker lives.
+// Place is the directory and the ports of one broker.
 type Place struct {
 	Spec        // complete: directory, ports and output are set
 	Log  string // name of the file both output streams go to
 }
 
-// InPlace makes a directory for a broker, named after the program, with its data directory and its log, finds it a
-// port, and one for its metrics if the command line has room for it, and calls f. Afterwards the directory is removed, unless it is to be kept or f failed; then the error says
-// where it is and what the broker said last.
+// InPlace creates a directory for a broker's data and log, finds a free port (and a metrics port if
+// the command line uses one), and calls f. It then removes the directory, unless --keep is set or f
+// failed. After a failure, the error includes the directory and the end of the broker's log.
 func (o *Options) InPlace(program string, f func(*Place) error) error {
 	return o.inPlaces(program, 1, func(places []*Place) error { return f(places[0]) })
 }
 
-// InCluster is InPlace for the nodes of a cluster, numbered from 1. %d in host is the number; empty is the loopback
-// address. With a given port p they serve at p, p+2, p+4 and so on, and each has its controller at the port above.
+// InCluster is InPlace for the nodes of a cluster, numbered from 1. %d in host is replaced by the
+// number; an empty host is the loopback address. With a given port p, the nodes serve clients on p,
+// p+2, p+4 and so on, and each controller uses the next port.
 func (o *Options) InCluster(program string, nodes int, host string, f func([]*Place) error) error {
 	return o.inPlaces(program, nodes, func(places []*Place) error {
 		voters := make([]string, nodes)

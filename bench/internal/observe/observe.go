@@ -1,5 +1,5 @@
-// Package observe watches a broker from outside, through /proc and its log: processor time, memory over time, threads,
-// descriptors, and lines that no client may cause.
+// Package observe monitors a broker through /proc and its log: CPU time, memory, threads, file
+// descriptors, and log lines that no client should be able to cause.
 package observe
 
 import (
@@ -28,7 +28,7 @@ const (
 	maxLogLine     = 1 << 20
 )
 
-// CPU returns the processor time the broker has used, 0 when it is gone, which is found elsewhere.
+// CPU returns the broker's CPU time, or 0 if it has exited; other checks report that.
 func CPU(pid int) time.Duration {
 	u, err := process.Read(pid)
 	if err != nil {
@@ -37,8 +37,7 @@ func CPU(pid int) time.Duration {
 	return u.CPU()
 }
 
-// MachineCPU returns the processor time that everything on the machine has used since it started, 0 when the kernel
-// does not tell.
+// MachineCPU returns the CPU time of the whole machine since boot, or 0 if it is unavailable.
 func MachineCPU() time.Duration {
 	m, err := process.Machine()
 	if err != nil {
@@ -47,7 +46,7 @@ func MachineCPU() time.Duration {
 	return m.Used
 }
 
-// Threads returns how many the broker has, 0 when it is gone.
+// Threads returns the broker's number of threads, or 0 if it has exited.
 func Threads(pid int) int {
 	u, err := process.Read(pid)
 	if err != nil {
@@ -56,8 +55,8 @@ func Threads(pid int) int {
 	return u.Threads
 }
 
-// Memory samples the resident memory of the broker until its context ends. The largest sample is kept, not the
-// kernel's mark, which also knows the time before.
+// Memory samples the broker's resident memory until its context ends. It keeps the largest sample,
+// because the kernel's high-water mark also covers the time before the measurement.
 type Memory struct {
 	pid          int
 	largest, now atomic.Int64 // bytes
@@ -83,7 +82,7 @@ func WatchMemory(ctx context.Context, pid int) *Memory {
 	return m
 }
 
-// sample reads once. A broker that is gone is found elsewhere.
+// sample takes one sample. Other checks report a broker that has exited.
 func (m *Memory) sample() {
 	u, err := process.Read(m.pid)
 	if err != nil {
@@ -103,7 +102,7 @@ func (m *Memory) Now() int64 { return m.now.Load() }
 // Next begins a new phase and returns the largest sample of the one before.
 func (m *Memory) Next() int64 { return m.phase.Swap(m.now.Load()) }
 
-// Descriptors are the open ones of a process.
+// Descriptors are the open file descriptors of a process.
 type Descriptors struct {
 	Sockets int
 	Files   []string // everything else, as the kernel names it
@@ -113,12 +112,13 @@ func (d Descriptors) String() string {
 	return fmt.Sprintf("%d sockets, %d others", d.Sockets, len(d.Files))
 }
 
-// More reports whether there are more of them than before.
+// More reports whether more descriptors are open than before.
 func (d Descriptors) More(before Descriptors) bool {
 	return d.Sockets > before.Sockets || len(d.Files) > len(before.Files)
 }
 
-// Added returns the files that were not there before, as often as they are there more often.
+// Added returns the files that are open more often than before, once for each additional
+// descriptor.
 func (d Descriptors) Added(before Descriptors) []string {
 	left := slices.Clone(before.Files)
 	var added []string
@@ -132,7 +132,7 @@ func (d Descriptors) Added(before Descriptors) []string {
 	return added
 }
 
-// ReadDescriptors reads those of a process.
+// ReadDescriptors reads the open descriptors of a process.
 func ReadDescriptors(pid int) (d Descriptors, err error) {
 	dir := filepath.Join("/proc", strconv.Itoa(pid), "fd")
 	entries, err := os.ReadDir(dir)
@@ -148,7 +148,7 @@ func ReadDescriptors(pid int) (d Descriptors, err error) {
 		case strings.HasPrefix(to, "socket:"):
 			d.Sockets++
 		case strings.HasPrefix(filepath.Base(filepath.Dir(to)), "__"):
-			// Logs of internal topics are there before and are opened when somebody first uses them.
+			// The logs of internal topics already exist, but are opened on first use.
 		case filepath.Ext(to) == ".index", filepath.Ext(to) == ".timeindex":
 			// Opened when their first block is written, long after the log, which is counted.
 		default:
@@ -158,7 +158,7 @@ func ReadDescriptors(pid int) (d Descriptors, err error) {
 	return d, nil
 }
 
-// CountDescriptors counts all of a process.
+// CountDescriptors counts all open descriptors of a process.
 func CountDescriptors(pid int) (int64, error) {
 	entries, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "fd"))
 	return int64(len(entries)), err

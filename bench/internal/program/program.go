@@ -1,5 +1,5 @@
-// Package program is what the main functions of the programs under bench have in common: a command that ends when it is
-// interrupted, and says what has failed.
+// Package program runs the main command of the programs under bench. It handles interrupts and
+// reports errors.
 package program
 
 import (
@@ -22,11 +22,12 @@ func Main(cmd *cobra.Command) {
 	os.Exit(execute(ctx, cmd, os.Stderr))
 }
 
-// execute returns the exit code. The error is told here, not by the command library, which adds the usage.
+// execute returns the exit code. It prints the error itself, because the command library would add
+// the usage.
 func execute(ctx context.Context, cmd *cobra.Command, errors io.Writer) int {
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	if err := cmd.ExecuteContext(ctx); err != nil {
-		_, _ = fmt.Fprintf(errors, "%s: %v\n", cmd.Name(), err) // if nobody reads it, the exit code tells
+		_, _ = fmt.Fprintf(errors, "%s: %v\n", cmd.Name(), err) // if the write fails, the exit code still reports the error
 		return 1
 	}
 	return 0

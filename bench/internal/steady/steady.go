@@ -1,12 +1,12 @@
-// Package steady is a client that behaves well and always the same, for the programs under bench that do something
-// else to the broker meanwhile: a producer on a schedule and a consumer at the tail, which together know how late
-// records are, and whether one was lost, repeated, changed or put out of order (integrity).
+// Package steady is a well-behaved client with a constant load, for the programs under bench that
+// stress the broker in other ways. A fixed-rate producer and a tail consumer measure latency, and
+// detect lost, duplicated, corrupt or reordered records (package integrity).
 //
-// The schedule is fixed beforehand: latencies count from the moment a record was due, so a stall shows in every record
-// that was due meanwhile. Records are not compressed, and each is written and answered once; what is unanswered at a
-// time is bounded by the client library (kgo.MaxBufferedRecords), and then the schedule waits.
+// Latency counts from a record's scheduled send time, so a stall shows in every record that was due
+// during it. Records are not compressed, and each is written once. The client library limits the
+// unacknowledged records (kgo.MaxBufferedRecords); at that limit, the producer waits.
 //
-// Concurrency: a Client has a goroutine for each side; its methods may be called by one other.
+// Concurrency: a Client has one goroutine for each side. One other goroutine may call its methods.
 package steady
 
 import (
@@ -31,7 +31,7 @@ const (
 	fetchMaxWait = 100 * time.Millisecond
 	// drainTimeout is how long records may take to be answered and read once no more are sent.
 	drainTimeout = 30 * time.Second
-	// longestLatencyUs is the largest latency told apart from larger ones.
+	// longestLatencyUs is the largest latency that is recorded accurately.
 	longestLatencyUs = 60_000_000
 )
 
@@ -45,7 +45,7 @@ type Config struct {
 	RecordSize int     // bytes of a value, at least integrity.StampSize
 }
 
-// Latencies are those of the records of a time, in us from the moment a record was due.
+// Latencies are the record latencies of one period, in us from each record's due time.
 type Latencies struct {
 	Produced *hdrhistogram.Histogram // to its acknowledgement
 	Consumed *hdrhistogram.Histogram // to its arrival at the consumer
@@ -56,7 +56,7 @@ func NewHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, longest
 
 func newLatencies() Latencies { return Latencies{NewHistogram(), NewHistogram()} }
 
-// Client is a producer and a consumer at work.
+// Client is a running producer and consumer.
 type Client struct {
 	cfg    Config
 	client *kgo.Client
@@ -136,7 +136,7 @@ func (c *Client) send(ctx context.Context, partition int32, due time.Time) {
 	seq := c.ledger.Next(stream, 1)
 	value := make([]byte, c.cfg.RecordSize)
 	integrity.Stamp{Run: c.run, Partition: partition, Sequence: seq, Time: int64(due.Sub(c.began))}.Put(value)
-	// Not ctx: a record that was attempted is seen through, so that its fate is known.
+	// Not ctx: an attempted record must complete, so that its outcome is known.
 	c.client.Produce(context.WithoutCancel(ctx), &kgo.Record{Partition: partition, Value: value}, func(_ *kgo.Record, err error) {
 		if err == nil {
 			c.ledger.Ack(stream, seq, 1)
@@ -171,7 +171,7 @@ func (c *Client) consume(ctx context.Context) {
 	}
 }
 
-// arrived judges what was fetched at a time since the beginning.
+// arrived verifies fetched records. Their arrival time counts from the client's start.
 func (c *Client) arrived(fetches kgo.Fetches, now time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,8 +196,8 @@ func (c *Client) Err() error {
 	return c.err
 }
 
-// Finish ends the producer, waits until everything acknowledged is read, and judges it. Records that failed are an
-// error; what was lost, repeated, changed or out of order is in the report.
+// Finish stops the producer, waits until all acknowledged records are consumed, and verifies them.
+// Failed records are an error; lost, duplicated, corrupt and reordered records are in the report.
 func (c *Client) Finish(ctx context.Context) (integrity.Report, error) {
 	c.cancel()
 	c.producer.Wait()

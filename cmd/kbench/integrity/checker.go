@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// maxExamples bounds the findings a Checker describes in words; all are counted.
+// maxExamples limits the findings that a Checker describes; all findings are counted.
 const maxExamples = 20
 
-// Checker judges the records of one run as a reader sees them. Records of one partition must be shown in the order
-// of their offsets; partitions may be mixed. It belongs to one goroutine.
+// Checker verifies the records of one run as a consumer sees them. The records of a partition must
+// be passed in offset order; partitions may be interleaved. It is not safe for concurrent use.
 type Checker struct {
-	// Transactions says that the records come in transactions, whose ends take offsets: gaps between those are no finding.
+	// Transactions allows gaps between offsets, because transaction markers use offsets too.
 	Transactions bool
 
 	run        uint64
@@ -29,7 +29,7 @@ type seen struct {
 // Report is the outcome of a check. The counts are records.
 type Report struct {
 	Records   int64 `json:"records"` // records of this run that were read and intact
-	Foreign   int64 `json:"foreign"` // records of other runs or of somebody else: not judged
+	Foreign   int64 `json:"foreign"` // records of other runs or other producers; not verified
 	Acked     int64 `json:"acked"`   // records the ledger says were acknowledged
 	Lost      int64 `json:"lost"`    // acknowledged and not read
 	Duplicate int64 `json:"duplicate"`
@@ -37,8 +37,8 @@ type Report struct {
 	Corrupt   int64 `json:"corrupt"`  // hash mismatch, wrong partition, or a sequence number never attempted
 	// Unacked counts records read although their acknowledgement never reached the producer. That is allowed.
 	Unacked int64 `json:"unacked"`
-	// OffsetGaps counts places where the offset is not the previous one plus one. Control records and compaction
-	// make gaps, so this is a fault only to callers that know there are none.
+	// OffsetGaps counts the records whose offset is not the previous offset plus one. Control
+	// records and compaction cause gaps, so this is a fault only if the caller expects neither.
 	OffsetGaps int64    `json:"offset_gaps"`
 	Examples   []string `json:"examples,omitempty"` // the first findings in words
 }
@@ -59,7 +59,8 @@ func NewChecker(run uint64) *Checker {
 	return &Checker{run: run, streams: make(map[Stream]*seen), partitions: make(map[int32]int64)}
 }
 
-// Observe judges the record at offset of partition. The value is not kept. The only error is ErrTooManyRanges.
+// Observe verifies the record at an offset of a partition. It does not keep the value. The only
+// error is ErrTooManyRanges.
 func (c *Checker) Observe(partition int32, offset int64, value []byte) error {
 	if next, ok := c.partitions[partition]; ok && offset != next {
 		c.report.OffsetGaps++
@@ -89,7 +90,7 @@ func (c *Checker) Observe(partition int32, offset int64, value []byte) error {
 	return c.sequence(Stream{s.Producer, partition}, s.Sequence, offset)
 }
 
-// sequence places one intact record in its stream.
+// sequence checks the position of an intact record in its stream.
 func (c *Checker) sequence(stream Stream, seq, offset int64) error {
 	st := c.streams[stream]
 	if st == nil {
@@ -149,7 +150,7 @@ func (c *Checker) Report(m *Manifest) Report {
 	return r
 }
 
-// settle compares one stream with its line of the manifest.
+// settle compares one stream with its entry in the manifest.
 func (c *Checker) settle(r *Report, stream Stream, st *seen, ms ManifestStream) {
 	var acked, lost int64
 	first := int64(-1)

@@ -15,8 +15,8 @@ type Stream struct {
 	Partition int32
 }
 
-// Ledger is the producing side's book: per stream, how many records were attempted and which were acknowledged.
-// It is safe for concurrent use.
+// Ledger tracks, for each stream, how many records were attempted and which were acknowledged. It
+// is safe for concurrent use.
 type Ledger struct {
 	mu      sync.Mutex
 	streams map[Stream]*entry
@@ -58,7 +58,8 @@ func (l *Ledger) Ack(s Stream, first, n int64) {
 	}
 }
 
-// Manifest is what a later reader needs to judge a run. It is what `kbench produce --manifest` writes.
+// Manifest holds what a later consumer needs to verify a run. `kbench produce --manifest` writes
+// it.
 type Manifest struct {
 	Topic   string           `json:"topic"`
 	Run     uint64           `json:"run,string"`
@@ -73,8 +74,8 @@ type ManifestStream struct {
 	Acked     []Range `json:"acked"`     // closed intervals, sorted
 }
 
-// Manifest returns a copy of the book. It fails with ErrTooManyRanges when acknowledgements were too scattered to be
-// kept.
+// Manifest returns a copy of the ledger. It fails with ErrTooManyRanges if the acknowledgements
+// were too scattered to track.
 func (l *Ledger) Manifest(topic string, run uint64) (*Manifest, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

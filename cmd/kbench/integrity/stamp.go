@@ -31,14 +31,14 @@ const (
 	timeOffset     = 32
 )
 
-// Stamp is what a record value says about itself.
+// Stamp is the header of a record value. It identifies the record.
 type Stamp struct {
-	Run       uint64 // one run of the benchmark; records of other runs in the same topic are not judged
+	Run       uint64 // identifies the benchmark run; records of other runs are not verified
 	Producer  uint32 // index of the producer in its run
 	Partition int32  // the partition it was sent to
 	Sequence  int64  // position in the stream of (producer, partition), from 0
-	// Time is when the record was due to be sent, in nanoseconds of the sender's own clock. Only the process that
-	// wrote it can make sense of it.
+	// Time is the record's scheduled send time, in nanoseconds of the sender's clock. It is
+	// meaningful only in the process that wrote it.
 	Time int64
 }
 
@@ -49,8 +49,8 @@ var (
 	ErrCorrupt = errors.New("record hash does not match its bytes")
 )
 
-// Put writes s into the first StampSize bytes of value and hashes the whole value. Whatever stands behind the stamp
-// is filler and is covered by the hash. It panics when value is shorter than StampSize.
+// Put writes s to the first StampSize bytes of value and hashes the whole value, including the
+// filler after the stamp. It panics if value is shorter than StampSize.
 func (s Stamp) Put(value []byte) {
 	_ = value[StampSize-1]
 	binary.BigEndian.PutUint32(value, stampMagic)

@@ -9,16 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MaxCPU is the highest number of a processor that Pin takes.
+// MaxCPU is the highest CPU number that Pin accepts.
 const MaxCPU = 1023
 
-// maxPinPasses bounds how often Pin looks for threads that were born while it pinned the others.
+// maxPinPasses limits how often Pin looks for threads that started while it pinned the others.
 const maxPinPasses = 100
 
-// Pin binds every thread of pid and of its living descendants to the processors of these numbers
-// (sched_setaffinity(2)); threads born later inherit that. release gives each thread back what it was bound to before,
-// and to threads born meanwhile what pid's first thread was bound to. Threads that end on the way do not matter; that
-// pid does not exist is ErrGone.
+// Pin binds every thread of pid and of its descendants to the given CPUs (sched_setaffinity(2));
+// new threads inherit this. release restores each thread's previous affinity, and gives new threads
+// the previous affinity of pid's first thread. Threads that exit meanwhile are ignored. If pid does
+// not exist, Pin returns ErrGone.
 func Pin(pid int, cpus []int) (release func() error, err error) {
 	var set unix.CPUSet
 	for _, n := range cpus {

@@ -25,17 +25,17 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// Disks are the block devices with the files that a process has open.
+// Disks are the block devices that hold a process's open files.
 //
-// What a process itself is charged for (write_bytes of /proc/PID/io) is no measure of its writing: the kernel counts whole
-// large pages, many times what reaches the device.
+// The process's own counter (write_bytes in /proc/PID/io) is not usable: the kernel counts whole
+// large folios, which can be many times the bytes that reach the device.
 type Disks struct {
 	root  string   // of sysfs's block devices; tests have their own
 	names []string // MAJOR:MINOR
 }
 
-// DisksOf finds the devices of pid and its living descendants. There are none where the files lie in memory, on a network or
-// on several devices at once, or where the process hides them from this user.
+// DisksOf finds the devices of pid and its descendants. It finds none if the files are in memory,
+// on a network or spread over several devices, or if this user may not see them.
 func DisksOf(pid int) Disks {
 	d := Disks{root: devices}
 	seen := make(map[uint64]bool)
@@ -57,7 +57,8 @@ func DisksOf(pid int) Disks {
 	return d
 }
 
-// Transferred returns the bytes that the devices have read and written since the machine started, for everybody.
+// Transferred returns the bytes that the devices have read and written since boot, for all
+// processes.
 func (d Disks) Transferred() (read, written int64, err error) {
 	for _, name := range d.names {
 		file := filepath.Join(d.root, name, "stat")

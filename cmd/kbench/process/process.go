@@ -1,5 +1,6 @@
-// Package process reads what a process and its descendants cost: processor time, resident memory, threads, file
-// bytes; and binds them to processors. Linux only, from /proc; it needs no privilege for processes of the same user.
+// Package process reads the resource usage of a process and its descendants (CPU time, resident
+// memory, threads and file I/O), and pins them to CPUs. It uses Linux's /proc, and needs no
+// privileges for processes of the same user.
 //
 // Concurrency: all functions are safe for concurrent use.
 package process
@@ -25,7 +26,7 @@ const maxDescendants = 4096
 
 // Usage is the cost of a process tree up to one moment.
 type Usage struct {
-	User, System time.Duration // of all threads, ended ones included, and of ended children that were waited for
+	User, System time.Duration // of all threads, including exited ones, and of reaped children
 	RSSBytes     int64         // resident now
 	PeakRSSBytes int64         // sum of each process's own peak
 	Threads      int
@@ -61,8 +62,8 @@ func Read(pid int) (Usage, error) {
 	return sum, nil
 }
 
-// RunTime returns the processor time of pid's living threads, exact to the nanosecond: for processes that use next to
-// nothing, where Read sees steps of 10 ms. Descendants and threads that have ended are not in it.
+// RunTime returns the CPU time of pid's running threads in nanoseconds, for nearly idle processes
+// where Read's resolution of 10 ms is too coarse. It excludes descendants and exited threads.
 func RunTime(pid int) (time.Duration, error) {
 	tasks := fmt.Sprintf("/proc/%d/task", pid)
 	entries, err := os.ReadDir(tasks)
@@ -88,15 +89,15 @@ func RunTime(pid int) (time.Duration, error) {
 	return sum, nil
 }
 
-// MachineTime is what became of the processor time of the whole machine since it started.
+// MachineTime is the CPU time of the whole machine since boot.
 type MachineTime struct {
 	Used time.Duration // by processes and the kernel, interrupts included
-	// Stolen is the time in which processors had something to do and the hypervisor did not let them, because they shared
-	// the host or had used up their share of it. Nothing on the machine gets on meanwhile.
+	// Stolen is the time in which CPUs were runnable but the hypervisor did not run them (steal
+	// time).
 	Stolen time.Duration
 }
 
-// StolenPercent is the part of the time of all processors that the hypervisor took while elapsed passed.
+// StolenPercent returns the steal time as a percentage of all CPU time during elapsed.
 func StolenPercent(stolen, elapsed time.Duration) float64 {
 	return 100 * stolen.Seconds() / elapsed.Seconds() / float64(runtime.NumCPU())
 }
@@ -110,7 +111,7 @@ func Machine() (MachineTime, error) {
 	return parseMachine(text)
 }
 
-// parseMachine adds up the first line of /proc/stat but for idle time (proc(5)).
+// parseMachine sums the first line of /proc/stat, without idle time (proc(5)).
 func parseMachine(text string) (m MachineTime, err error) {
 	line, _, _ := strings.Cut(text, "\n")
 	f := strings.Fields(line)
@@ -131,7 +132,7 @@ func parseMachine(text string) (m MachineTime, err error) {
 	return m, nil
 }
 
-// Self returns the processor time of the calling process.
+// Self returns the CPU time of the calling process.
 func Self() (time.Duration, error) {
 	var ru unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &ru); err != nil {
@@ -167,7 +168,7 @@ func readFile(name string) (string, error) {
 	return string(b), err
 }
 
-// parseStat reads processor times and the number of threads from the text of /proc/PID/stat. The command name, in
+// parseStat reads CPU times and the number of threads from the text of /proc/PID/stat. The command name, in
 // parentheses, may itself hold spaces and parentheses, so fields count from the last ')'.
 func parseStat(stat string) (Usage, error) {
 	i := strings.LastIndexByte(stat, ')')
@@ -206,8 +207,8 @@ func field(text, name string) int64 {
 	return 0
 }
 
-// children returns the child processes of every thread of pid. The kernel may leave it out
-// (CONFIG_PROC_CHILDREN); then there are none to add.
+// children returns the child processes of every thread of pid, or none if the kernel lacks
+// CONFIG_PROC_CHILDREN.
 func children(pid int) []int {
 	tasks := fmt.Sprintf("/proc/%d/task", pid)
 	entries, err := os.ReadDir(tasks)

@@ -1,25 +1,26 @@
-// Package scenario reads scenario files: what kbench compare does to every system, what it shows of the results, and
-// what is expected of them. A file is text, one directive a line; blank lines and lines that begin with # mean nothing.
+// Package scenario parses scenario files, which define the load that kbench compare runs on every
+// system, the results that it shows, and their targets. A file has one directive per line. Blank
+// lines and lines that start with # are ignored.
 //
-//	title TEXT                  one line about the scenario
-//	about TEXT                  more about it; may be repeated
-//	systems NAME...             whom it is for; the first is the one the others are set against
-//	least DURATION              a run that counts is measured for no less, whatever was asked for: several cycles of what brokers
-//	                            do in the background
-//	setup COMMAND...            once per system before the rounds
-//	run NAME COMMAND...         one measured run of every round; several follow one another
-//	evict                       before the next run, drop the system's files from the page cache
-//	beside NAME COMMAND...      measured, too, at the same time as the run above it
+//	title TEXT                  a one-line description
+//	about TEXT                  more details; may be repeated
+//	systems NAME...             the systems to run; the first is compared with the others
+//	least DURATION              the minimum duration of a measured run, to cover several cycles of background work
+//	setup COMMAND...            runs once per system, before the rounds
+//	run NAME COMMAND...         a measured run in every round; several runs execute in order
+//	evict                       drops the system's files from the page cache before the next run
+//	beside NAME COMMAND...      a measured run that is concurrent with the preceding run
 //	show FIGURE[@RUN] [/ FIGURE[@RUN]]
-//	                            one line of the result: a figure of a run, or what one figure is divided by another
-//	headline TEXT               the line above it belongs into the summary of many scenarios, under this name
+//	                            a line of the result: a figure of a run, or the ratio of two figures
+//	headline TEXT               includes the preceding line in the summary, under this name
 //	target SYSTEM[/SYSTEM] OP NUMBER
-//	                            what the line above it should be: of one system, or of one divided by another;
+//	                            the target of the preceding line, for one system or for the ratio of two;
 //	                            OP is <=, <, >= or >
 //
-// COMMAND is a command of kbench with its flags (produce, consume, e2e, rebalance), or one that a system has a program
-// for. In it {round} stands for the number of the round, 0 for the one that warms up. Commands use the raw driver and a
-// topic called like the scenario and the system (ping-pong-kafka) unless they say otherwise.
+// COMMAND is a kbench command with its flags (produce, consume, e2e, rebalance), or a command for
+// which the system defines a program. {round} is replaced by the round number, 0 for the warm-up.
+// By default, commands use the raw driver and a topic named after the scenario and the system
+// (ping-pong-kafka).
 //
-// Concurrency: a Scenario is not changed after Parse and may be read by many goroutines.
+// Concurrency: a Scenario is immutable after Parse.
 package scenario

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Extension is that of scenario files; the rest of the file's name is the scenario's.
+// Extension is the file extension of scenarios. The rest of the file name is the scenario's name.
 const Extension = ".scenario"
 
 // maxLines bounds a file.
@@ -23,7 +23,7 @@ type Scenario struct {
 	Title   string
 	About   []string
 	Systems []string
-	Least   time.Duration // of a run that counts; 0 for any
+	Least   time.Duration // minimum duration of a measured run; 0 for none
 	Setup   []Command
 	Runs    []Run
 	Shows   []Show
@@ -48,7 +48,7 @@ func (c Command) ForRound(round int) Command {
 // String returns the command as it is written.
 func (c Command) String() string { return strings.Join(c, " ") }
 
-// Run is a measured run with what goes on beside it.
+// Run is a measured run, with the runs that are concurrent to it.
 type Run struct {
 	Name    string
 	Command Command
@@ -108,7 +108,7 @@ func (t Target) String() string {
 	return of + " " + t.Op + " " + strconv.FormatFloat(t.Value, 'g', -1, 64)
 }
 
-// RunNames returns the names of all runs, those beside others included, in the order of the file.
+// RunNames returns the names of all runs, including concurrent ones, in file order.
 func (s *Scenario) RunNames() []string {
 	var names []string
 	for _, r := range s.Runs {
@@ -120,7 +120,8 @@ func (s *Scenario) RunNames() []string {
 	return names
 }
 
-// WithoutTargets returns the scenario as if its file had no targets: they are those of whoever wrote it.
+// WithoutTargets returns a copy of the scenario without targets, which are specific to its author's
+// system.
 func (s *Scenario) WithoutTargets() *Scenario {
 	w := *s
 	w.Text = strings.Join(slices.DeleteFunc(strings.SplitAfter(s.Text, "\n"), func(line string) bool {
@@ -173,7 +174,7 @@ func Parse(name, text string) (*Scenario, error) {
 	return p.s, nil
 }
 
-// parser is a file half read.
+// parser holds the state of parsing one file.
 type parser struct {
 	s     *Scenario
 	evict bool // seen, and no run since
@@ -228,7 +229,7 @@ func (p *parser) line(line string) error {
 	return nil
 }
 
-// named takes a run's name off its words.
+// named splits a run's name from its command.
 func (p *parser) named(words []string) (string, Command, error) {
 	if len(words) < 2 {
 		return "", nil, fmt.Errorf("run %s has no command", words[0])
@@ -335,7 +336,7 @@ func (p *parser) target(words []string) error {
 	return nil
 }
 
-// finish checks what only the whole file shows.
+// finish does the checks that need the whole file.
 func (p *parser) finish() {
 	rule := func(ok bool, format string, args ...any) {
 		if !ok {

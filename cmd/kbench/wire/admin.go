@@ -13,11 +13,12 @@ import (
 // requestTimeout bounds each of the administrative requests of this file.
 const requestTimeout = 30 * time.Second
 
-// partitionsPerRequest is how many are asked for at a time: brokers refuse to make many thousands at once.
+// partitionsPerRequest limits the partitions that one request creates, because brokers reject many
+// thousands at once.
 const partitionsPerRequest = 1000
 
-// CreateTopic creates a topic with the broker's default replication factor and waits until the broker answered. An
-// existing topic is an error (kerr.TopicAlreadyExists).
+// CreateTopic creates a topic with the broker's default replication factor. An existing topic is an
+// error (kerr.TopicAlreadyExists).
 func (c *Conn) CreateTopic(topic string, partitions int) error {
 	return c.CreateTopicWith(topic, partitions, nil)
 }
@@ -58,7 +59,7 @@ func (c *Conn) CreateTopicWith(topic string, partitions int, settings map[string
 	return nil
 }
 
-// growTopic brings a topic to so many partitions.
+// growTopic increases a topic's partition count.
 func (c *Conn) growTopic(topic string, partitions int) error {
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.TimeoutMillis = int32(requestTimeout / time.Millisecond)

@@ -136,7 +136,7 @@ func (b *Batch) SetProducer(id int64, epoch int16, baseSequence int32) {
 	binary.BigEndian.PutUint32(p[10:], uint32(baseSequence))
 }
 
-// Seal computes the batch's checksum anew.
+// Seal recomputes the batch's checksum.
 func (b *Batch) Seal() {
 	binary.BigEndian.PutUint32(b.bytes[batchCRCOffset:], crc32.Checksum(b.bytes[batchAttrOffset:], castagnoli))
 }

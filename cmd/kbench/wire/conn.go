@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// maxFrameBytes bounds an answer that is read as a whole. Fetch responses are read piece by piece instead.
+	// maxFrameBytes bounds a response that is read as a whole. Fetch responses are read piece by piece instead.
 	maxFrameBytes = 64 << 20
 	// readBufferBytes is the size of a connection's read buffer.
 	readBufferBytes = 256 << 10
@@ -66,7 +66,7 @@ func (c *Conn) apiVersions(deadline time.Time) error {
 	return nil
 }
 
-// APIVersions returns the broker's answer to the ApiVersions request sent when connecting.
+// APIVersions returns the broker's response to the ApiVersions request sent when connecting.
 func (c *Conn) APIVersions() *kmsg.ApiVersionsResponse { return c.api }
 
 // Version returns the highest version of an API that the broker serves and that lies in [lowest, highest], or an
@@ -80,8 +80,8 @@ func (c *Conn) Version(key, lowest, highest int16) (int16, error) {
 	return v, nil
 }
 
-// Do sends one request at the highest version both sides know and waits for its answer. Error codes inside the
-// answer are the caller's business. A zero timeout waits for ever.
+// Do sends one request at the highest version both sides know and waits for its response. Error codes inside the
+// response are left to the caller. A zero timeout means no limit.
 func (c *Conn) Do(req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	highest := req.MaxVersion()
 	if req.Key() == int16(kmsg.Produce) || req.Key() == int16(kmsg.Fetch) {
@@ -120,7 +120,7 @@ func (c *Conn) exchange(req kmsg.Request, deadline time.Time) (kmsg.Response, er
 	return resp, nil
 }
 
-// ReadResponse reads the next answer as a whole into resp, whose version must be set, and returns its correlation id.
+// ReadResponse reads the next response as a whole into resp, whose version must be set, and returns its correlation id.
 func (c *Conn) ReadResponse(resp kmsg.Response) (corr int32, err error) {
 	corr, body, err := c.readFrame(nil)
 	if err != nil {
@@ -134,7 +134,7 @@ func (c *Conn) ReadResponse(resp kmsg.Response) (corr int32, err error) {
 	return corr, resp.ReadFrom(body)
 }
 
-// readFrame reads the next answer as a whole, into buf if there is room, and returns what follows its correlation id.
+// readFrame reads the next response as a whole, into buf if it fits, and returns what follows its correlation id.
 func (c *Conn) readFrame(buf []byte) (corr int32, rest []byte, err error) {
 	n, corr, err := c.frameHead()
 	if err != nil {
@@ -149,7 +149,7 @@ func (c *Conn) readFrame(buf []byte) (corr int32, rest []byte, err error) {
 	return corr, buf[:n], c.r.full(buf[:n])
 }
 
-// frameHead reads length and correlation id of the next answer and returns how many bytes follow them.
+// frameHead reads length and correlation id of the next response and returns how many bytes follow them.
 func (c *Conn) frameHead() (rest int, corr int32, err error) {
 	c.r.limit = 8
 	head, err := c.r.peek(8)
@@ -226,15 +226,15 @@ func (c *Conn) Flush() error {
 	return err
 }
 
-// SetDeadline sets the time at which reads and writes under way and to come fail; the zero time removes it.
+// SetDeadline sets the deadline of pending and future reads and writes; the zero time removes it.
 func (c *Conn) SetDeadline(t time.Time) error { return c.c.SetDeadline(t) }
 
-// SetReadBuffer changes the size of the read buffer. Nothing may be unread, as after Dial, and no field of an answer may
+// SetReadBuffer changes the size of the read buffer. Nothing may be unread, as after Dial, and no field of a response may
 // be larger.
 func (c *Conn) SetReadBuffer(bytes int) { c.r.init(c.c, bytes, &c.bytesRead) }
 
 // BytesRead returns how many bytes were received so far, dropped ones included. Safe for concurrent use.
 func (c *Conn) BytesRead() int64 { return c.bytesRead.Load() }
 
-// Close closes the connection; a read or write under way fails.
+// Close closes the connection; a pending read or write fails.
 func (c *Conn) Close() error { return c.c.Close() }

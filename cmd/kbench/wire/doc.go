@@ -1,13 +1,15 @@
-// Package wire is a small Kafka client for measuring: it sends requests that were encoded beforehand and reads
-// answers without copying what nobody looks at. It reconnects never, retries never and hides nothing; for a client
-// that behaves well use franz-go.
+// Package wire is a small Kafka client for benchmarks. It sends pre-encoded requests, and reads
+// responses without copying unused data. It never reconnects or retries; for a complete client, use
+// franz-go.
 //
-// Main types: Conn is one TCP connection. Batch is an encoded record batch whose records can be patched in place;
-// ProduceFrame is a whole Produce request around a Batch, sent again and again. FetchReader walks a Fetch response as
-// it arrives: record bytes are dropped inside the kernel (MSG_TRUNC) unless a visitor wants them.
+// Conn is one TCP connection. Batch is an encoded record batch whose records can be patched in
+// place, and ProduceFrame is a reusable Produce request around a Batch. FetchReader parses a Fetch
+// response as it arrives, and discards the record bytes in the kernel (MSG_TRUNC) unless a visitor
+// needs them.
 //
-// Versions: the package speaks Produce 3-12 and Fetch 12, the last ones that name topics by name, and whatever kmsg
-// and the broker both know for other requests.
+// The package supports Produce 3-12 and Fetch 12, the last versions with topic names. For other
+// requests, it uses any version that both kmsg and the broker support.
 //
-// Concurrency: on a Conn one goroutine may write while another reads. Everything else belongs to one goroutine.
+// Concurrency: one goroutine may write to a Conn while another reads. Everything else belongs to
+// one goroutine.
 package wire

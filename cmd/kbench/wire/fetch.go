@@ -20,7 +20,7 @@ type FetchPosition struct {
 // FetchOptions are the limits of a Fetch request.
 type FetchOptions struct {
 	MinBytes          int32
-	MaxBytes          int32 // whole answer
+	MaxBytes          int32 // whole response
 	PartitionMaxBytes int32
 	MaxWaitMs         int32
 }
@@ -67,7 +67,7 @@ func (w *FetchWriter) Send(corr int32, positions []FetchPosition) error {
 	return err
 }
 
-// FetchedPartition is the answer for one partition, without the records.
+// FetchedPartition is the response for one partition, without the records.
 type FetchedPartition struct {
 	Partition     int32
 	Err           error // nil or a *kerr.Error
@@ -79,7 +79,7 @@ type FetchedPartition struct {
 	NextOffset    int64 // offset after the last whole batch; meaningful when Batches > 0
 }
 
-// FetchReader reads Fetch answers of one connection as they arrive. It belongs to the reading goroutine.
+// FetchReader reads Fetch responses of one connection as they arrive. It belongs to the reading goroutine.
 type FetchReader struct {
 	// OnBatch, when set, is called with every whole batch; the bytes are valid during the call. When nil, record
 	// bytes are dropped, most of them inside the kernel.
@@ -90,10 +90,10 @@ type FetchReader struct {
 	parts   []FetchedPartition
 }
 
-// NewFetchReader returns a reader of the answers to a FetchWriter's requests.
+// NewFetchReader returns a reader of the responses to a FetchWriter's requests.
 func (c *Conn) NewFetchReader() *FetchReader { return &FetchReader{c: c} }
 
-// Next reads the next answer. The returned slice is valid until the next call. The error of the whole answer is a
+// Next reads the next response. The returned slice is valid until the next call. The error of the whole response is a
 // *kerr.Error; everything else that fails leaves the connection unusable.
 func (f *FetchReader) Next() (corr int32, parts []FetchedPartition, err error) {
 	_, corr, err = f.c.frameHead()

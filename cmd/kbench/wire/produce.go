@@ -65,7 +65,7 @@ func NextSequence(base int32, count int) int32 {
 	return int32((int64(base) + int64(count)) & math.MaxInt32)
 }
 
-// ProduceResult is the answer for one partition.
+// ProduceResult is the response for one partition.
 type ProduceResult struct {
 	Correlation int32
 	Partition   int32
@@ -73,14 +73,15 @@ type ProduceResult struct {
 	Err         error // nil or a *kerr.Error
 }
 
-// ProduceReader reads answers to Produce requests of one connection. It belongs to the reading goroutine.
+// ProduceReader reads the Produce responses of one connection. It belongs to the reading goroutine.
 type ProduceReader struct {
 	c    *Conn
 	resp *kmsg.ProduceResponse
-	buf  []byte // the last answer, which resp refers to
+	buf  []byte // the last response, which resp refers to
 }
 
-// NewProduceReader returns a reader for answers to frames made by NewProduceFrame on this connection.
+// NewProduceReader returns a reader for the responses to frames from NewProduceFrame on this
+// connection.
 func (c *Conn) NewProduceReader() (*ProduceReader, error) {
 	v, err := c.Version(int16(kmsg.Produce), minProduceVersion, maxProduceVersion)
 	if err != nil {
@@ -91,13 +92,13 @@ func (c *Conn) NewProduceReader() (*ProduceReader, error) {
 	return &ProduceReader{c: c, resp: resp}, nil
 }
 
-// Ready reports whether the next answer has been received as a whole, so that Next does not wait.
+// Ready reports whether the next response is completely received, so that Next does not block.
 func (r *ProduceReader) Ready() bool {
 	here := r.c.r.buf[r.c.r.r:r.c.r.w]
 	return len(here) >= 4 && uint64(len(here)) >= 4+uint64(binary.BigEndian.Uint32(here))
 }
 
-// Next reads the next answer, which must be about exactly one partition.
+// Next reads the next response, which must have exactly one partition.
 func (r *ProduceReader) Next() (ProduceResult, error) {
 	corr, body, err := r.c.readFrame(r.buf)
 	if err != nil {

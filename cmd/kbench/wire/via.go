@@ -13,7 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 )
 
-// Via is how connections to brokers are made. The zero value is TCP without encryption and login.
+// Via configures connections to brokers. The zero value is TCP without encryption or
+// authentication.
 type Via struct {
 	// Connect opens a connection, and encrypts it where that is wanted.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -58,7 +59,7 @@ func (v Via) Dial(ctx context.Context, addr, clientID string, timeout time.Durat
 	return c, nil
 }
 
-// login does what the broker's listener asks for before any other request.
+// login authenticates, if the broker's listener requires it.
 func (c *Conn) login(ctx context.Context, mechanism sasl.Mechanism, addr string, timeout time.Duration) error {
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
 	handshake.Mechanism = mechanism.Name()

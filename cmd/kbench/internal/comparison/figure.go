@@ -15,7 +15,7 @@ type Figure struct {
 	Unit  string
 	path  string  // into the JSON, by dots
 	scale float64 // from the JSON's unit to Unit
-	// More says that more of it is better.
+	// More is set if higher values are better.
 	More bool
 }
 

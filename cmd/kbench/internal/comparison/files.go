@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Settle writes back what the file system of the system's data has not written yet, or all file systems where the
-// directory is unknown.
+// Settle syncs the file system that holds the system's data, or all file systems if the directory
+// is unknown.
 func Settle(s *System) error {
 	if s.Dir == "" {
 		unix.Sync()
@@ -28,8 +28,8 @@ func Settle(s *System) error {
 	return errors.Join(err, d.Close())
 }
 
-// Evict drops the files below dir from the page cache, but for pages that are dirty or mapped. Files that end
-// meanwhile do not matter.
+// Evict drops the files under dir from the page cache, except dirty and mapped pages. It ignores
+// files that are deleted meanwhile.
 func Evict(dir string) error {
 	return filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -52,7 +52,7 @@ func Evict(dir string) error {
 	})
 }
 
-// FileSystem describes the file system of dir by its kind, or returns nothing when it cannot be found out.
+// FileSystem describes the type and size of dir's file system, or returns "" if they are unknown.
 func FileSystem(dir string) string {
 	var s unix.Statfs_t
 	if unix.Statfs(dir, &s) != nil {

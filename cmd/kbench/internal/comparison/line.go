@@ -9,24 +9,25 @@ import (
 // Line is one line of a result: a figure of every system.
 type Line struct {
 	Label string
-	// Headline is its name in the summary, empty when it is not in it.
+	// Headline is the line's name in the summary; if it is empty, the summary omits the line.
 	Headline string
 	Unit     string // empty for what is divided
 	More     bool   // more is better
-	// Values and Ratios are in the order of the outcome's systems. A ratio is the first system's figure divided by that
-	// of the other, round by round; the first has none. Systems without the figure have spreads of no rounds.
+	// Values and Ratios are in the order of the outcome's systems. A ratio is the first system's
+	// figure divided by the other system's, per round; the first system has none. A system without
+	// the figure has a Spread with zero rounds.
 	Values, Ratios []Spread
 	Verdicts       []Verdict
 }
 
-// Verdict is a target beside what was measured.
+// Verdict compares a measurement with its target.
 type Verdict struct {
 	Target scenario.Target
-	Value  Spread // what is judged by its median
-	Met    bool   // false, too, when nothing was measured
+	Value  Spread // its median is compared with the target
+	Met    bool   // also false if nothing was measured
 }
 
-// Lines finds what the outcome's scenario shows.
+// Lines computes the lines that the outcome's scenario shows.
 func (o *Outcome) Lines() ([]Line, error) {
 	sc, err := o.ParsedScenario()
 	if err != nil {

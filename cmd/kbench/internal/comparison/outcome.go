@@ -17,12 +17,12 @@ import (
 	"kserver/cmd/kbench/scenario"
 )
 
-// Results is what a directory of results holds: one outcome per scenario.
+// Results holds the contents of a results directory: one outcome per scenario.
 type Results struct {
 	Outcomes []*Outcome `json:"outcomes"`
 }
 
-// Outcome is what a comparison gave, raw.
+// Outcome holds the raw results of one scenario.
 type Outcome struct {
 	Scenario string         `json:"scenario"`
 	Text     string         `json:"text"` // of the scenario's file
@@ -39,7 +39,7 @@ type Outcome struct {
 	Checks   []Check        `json:"checks,omitempty"`
 }
 
-// Side is what is kept of a System: nothing of where it ran.
+// Side is the part of a System that is stored with the results. It omits addresses and paths.
 type Side struct {
 	Name       string   `json:"name"`
 	Durability string   `json:"durability,omitempty"`
@@ -64,7 +64,7 @@ type Check struct {
 	Fault   string `json:"fault,omitempty"`
 }
 
-// ParsedScenario returns the scenario as it was when the outcome came about.
+// ParsedScenario returns the scenario as it was when the outcome was measured.
 func (o *Outcome) ParsedScenario() (*scenario.Scenario, error) {
 	return scenario.Parse(o.Scenario, o.Text)
 }
@@ -95,7 +95,7 @@ func (r *Results) Put(o *Outcome) {
 	r.Outcomes = slices.Insert(r.Outcomes, i, o)
 }
 
-// Write writes the file as a whole or not at all, an outcome a line.
+// Write replaces the file atomically, with one outcome per line.
 func (r *Results) Write(file string) error {
 	var b bytes.Buffer
 	b.WriteString("{\"outcomes\":[\n")
@@ -137,11 +137,11 @@ func (r *Results) WriteReports(dir string) error {
 		os.WriteFile(filepath.Join(dir, tableFile), table.Bytes(), 0o644))
 }
 
-// dropped are the fields of a result that say nothing about the system: where kbench was, and what the scenario and
-// the outcome say already.
+// dropped are the result fields that are not stored: details of kbench's environment, and what the
+// scenario and the outcome already contain.
 var dropped = []string{"args", "settings", "machine", "labels", "limits", "of_limits", "version", "integrity", "command"}
 
-// slim leaves out of a result what is said elsewhere.
+// slim removes the dropped fields from a result.
 func slim(result json.RawMessage) (json.RawMessage, error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(result, &fields); err != nil {

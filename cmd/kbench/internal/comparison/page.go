@@ -50,7 +50,7 @@ type section struct {
 // Judged reports whether the scenario has targets.
 func (s section) Judged() bool { return judged(s.Lines) }
 
-// WritePage writes all results as one HTML page that needs nothing else.
+// WritePage writes all results as one self-contained HTML page.
 func (r *Results) WritePage(out io.Writer) error {
 	var p page
 	for _, o := range r.Outcomes {
@@ -85,7 +85,8 @@ func (r *Results) WritePage(out io.Writer) error {
 	return nil
 }
 
-// plots draws every run of the outcome: latencies, the course of rates and of the worst latency, and CPU per GB.
+// plots draws every run of the outcome: latency percentiles, throughput and maximum latency over
+// time, and CPU per GB.
 func (o *Outcome) plots() []template.HTML {
 	sc, err := o.ParsedScenario()
 	if err != nil {
@@ -105,7 +106,7 @@ func (o *Outcome) plots() []template.HTML {
 	return plots
 }
 
-// percentiles are the places of a latency plot.
+// percentiles are the x values of a latency plot.
 var percentiles = []struct {
 	name string
 	of   func(s *latency.Summary) time.Duration
@@ -118,8 +119,8 @@ var percentiles = []struct {
 	{"max", func(s *latency.Summary) time.Duration { return s.Max }},
 }
 
-// summaries returns the latencies of a system's run, round by round: those end to end where there are any, else of
-// produce requests, else of fetches.
+// summaries returns the latencies of a system's run for each round. It prefers end-to-end
+// latencies, then produce latencies, then fetch latencies.
 func (o *Outcome) summaries(system, run string) []latency.Summary {
 	var list []latency.Summary
 	for i := range o.Runs {
@@ -165,7 +166,7 @@ func (o *Outcome) latencyPlot(run, in string) []template.HTML {
 	return []template.HTML{p.svg()}
 }
 
-// course returns the series of the round of a system's run whose bytes are the median.
+// course returns the time series of a system's run, from the round with the median throughput.
 func (o *Outcome) course(system, run string) *report.Series {
 	type candidate struct {
 		bytes  float64

@@ -17,21 +17,21 @@ import (
 	"kserver/cmd/kbench/scenario"
 )
 
-// besideGrace is how long a run beside another may go on when the other has ended.
+// besideGrace is how long a concurrent run may continue after the main run has ended.
 const besideGrace = time.Second
 
-// maxAgain is how often a disturbed run is run again.
+// maxAgain is the maximum number of times that a disturbed run is repeated.
 const maxAgain = 2
 
-// Setup is the name of a check of what was set up.
+// Setup is the run name of the integrity check of the setup commands.
 const Setup = "setup"
 
-// Exec runs a program with its arguments and returns the JSON it wrote. fault is why it says that its own result is not
-// good (records failed, the integrity check found a fault); err is that there is no result. When ctx ends, the program
-// is interrupted and what it wrote until then counts.
+// Exec runs a program and returns the JSON that it wrote. fault is set if the program reports a bad
+// result, such as failed records or a failed integrity check. err means that there is no result.
+// When ctx ends, the program is interrupted and its partial result is used.
 type Exec func(ctx context.Context, program []string) (result json.RawMessage, fault string, err error)
 
-// Options say how Compare goes about it.
+// Options configure Compare.
 type Options struct {
 	Scenario *scenario.Scenario
 	Systems  []System // in the order of each round
@@ -39,31 +39,32 @@ type Options struct {
 	Duration time.Duration
 	Short    bool          // even where the scenario wants longer runs
 	WarmUp   time.Duration // duration of unmeasured load at the start of each run
-	Prime    time.Duration // duration of the runs of the round before the first, which does not count
+	Prime    time.Duration // duration of each run in the unmeasured first round
 	KBench   string        // the program to run commands with
 	Exec     Exec
-	// Settle is called before every run: it waits until what the runs before have written is on disk, so that nobody
-	// pays for another's writes.
+	// Settle is called before every run. It waits until the writes of earlier runs are on disk, so
+	// that they do not slow down the next system.
 	Settle func(s *System) error
 	// Evict drops the files of a directory from the page cache.
 	Evict func(dir string) error
-	// MaxOthers is how many cores others may use beside a run. One that was disturbed is run again, at most maxAgain
-	// times; the last counts in any case, and its disturbance is told. 0 lets everything pass. It does not apply to runs
-	// with another beside them, for they disturb each other on purpose.
+	// MaxOthers is the number of cores that other processes may use during a run; 0 is no limit. A
+	// disturbed run is repeated at most maxAgain times. The last attempt always counts, and its
+	// disturbance is reported. The limit does not apply to concurrent runs, which disturb each
+	// other on purpose.
 	MaxOthers float64
 	Progress  io.Writer // a line per run
 }
 
-// comparison is a Compare under way.
+// comparison holds the state of one Compare call.
 type comparison struct {
 	*Options
 	runs   []Measured
 	checks []Check
 }
 
-// Compare runs the scenario. A round that does not count comes first: it warms up the systems, and in it every record
-// that kbench produces is read back and checked. Runs and Checks of the outcome are filled in, and what the scenario
-// and the options say; the rest is the caller's.
+// Compare runs the scenario. An unmeasured first round warms up the systems, and every record that
+// kbench produces in it is read back and verified. Compare fills in the outcome's Runs and Checks,
+// and the fields that come from the scenario and the options; the caller sets the others.
 func Compare(ctx context.Context, o *Options) (*Outcome, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -94,8 +95,8 @@ func Compare(ctx context.Context, o *Options) (*Outcome, error) {
 	return out, nil
 }
 
-// turns is the order of the systems in a round: backwards in every second one that counts. A system finds memory and disk
-// as the one before it has left them, and that must not always be the same one.
+// turns returns the order of the systems in a round. Every second measured round is reversed,
+// because a system inherits the memory and disk state of its predecessor.
 func turns(systems []System, round int) iter.Seq2[int, System] {
 	if round > 0 && round%2 == 0 {
 		return slices.Backward(systems)
@@ -103,7 +104,7 @@ func turns(systems []System, round int) iter.Seq2[int, System] {
 	return slices.All(systems)
 }
 
-// counted is the duration of a run that counts.
+// counted returns the duration of a measured run.
 func (o *Options) counted() time.Duration {
 	if o.Short {
 		return o.Duration
@@ -111,7 +112,8 @@ func (o *Options) counted() time.Duration {
 	return max(o.Duration, o.Scenario.Least)
 }
 
-// Check refuses what cannot be run: systems without what the scenario needs, figures that nobody knows.
+// Check returns an error if a system lacks something that the scenario needs, or if a figure is
+// unknown.
 func (o *Options) Check() error {
 	if len(o.Systems) == 0 {
 		return fmt.Errorf("%w: there is none", ErrSystem)
@@ -156,7 +158,7 @@ func (c *comparison) setUp(ctx context.Context, s *System) error {
 	return nil
 }
 
-// undisturbed measures r, again when others have disturbed it, and keeps what it says.
+// undisturbed measures r, repeats it if other processes disturbed it, and stores the result.
 func (c *comparison) undisturbed(ctx context.Context, round int, s *System, r *scenario.Run) error {
 	for again := 0; ; again++ {
 		ended, err := c.measure(ctx, round, s, r)
@@ -181,7 +183,7 @@ func (c *comparison) undisturbed(ctx context.Context, round int, s *System, r *s
 	}
 }
 
-// measure runs r with all that goes on beside it; what it returns begins with r itself.
+// measure runs r and its concurrent runs. The first result is that of r.
 func (c *comparison) measure(ctx context.Context, round int, s *System, r *scenario.Run) ([]finished, error) {
 	if err := c.Settle(s); err != nil {
 		return nil, err
@@ -208,7 +210,7 @@ func (c *comparison) measure(ctx context.Context, round int, s *System, r *scena
 			f.run = b.Name
 			f.result, f.fault, f.err = c.Exec(running, c.program(s, b.Command, round, duration, false))
 			if f.err != nil {
-				cancel() // the run has nothing beside it any more
+				cancel() // the main run has lost its concurrent run
 			}
 		})
 	}
@@ -232,7 +234,7 @@ type finished struct {
 	err    error
 }
 
-// keep keeps the result of a round that counts, and what a run says about itself in any.
+// keep stores the result of a measured round, and the faults that a run reports in any round.
 func (c *comparison) keep(round int, s *System, f *finished) error {
 	if f.err != nil {
 		return f.err
@@ -252,7 +254,7 @@ func (c *comparison) keep(round int, s *System, f *finished) error {
 	return nil
 }
 
-// judge keeps what a result says of its integrity, if it does.
+// judge stores the integrity report of a result, if it has one.
 func (c *comparison) judge(s *System, run string, result json.RawMessage) error {
 	raw, ok := lookUp(result, "integrity")
 	if !ok {
@@ -270,7 +272,7 @@ func (c *comparison) judge(s *System, run string, result json.RawMessage) error 
 	return nil
 }
 
-// program returns what to run for a command. What the scenario says goes before what the options say.
+// program returns the command line for a command. The scenario's flags override the options.
 func (c *comparison) program(s *System, command scenario.Command, round int, duration time.Duration, verify bool) []string {
 	command = command.ForRound(round)
 	if p, ok := s.Programs[command.Name()]; ok {
@@ -286,14 +288,14 @@ func (c *comparison) program(s *System, command scenario.Command, round int, dur
 	if s.PID > 0 {
 		words = append(words, "--broker-pid", strconv.Itoa(s.PID))
 	}
-	// On many connections batches may overtake each other, which the check would call disorder.
+	// With several connections, batches may be reordered, which the check would report as a fault.
 	if verify && (command.Name() == "produce" || command.Name() == "e2e") && !slices.Contains(command, "--connections") {
 		words = append(words, "--verify")
 	}
 	return append(append(words, command[1:]...), s.Args...)
 }
 
-// topic names the topic of a system, for commands that name none. Systems on one broker differ in their topics'
+// topic returns a system's default topic. Systems on the same broker differ in their topic
 // configuration, so they must not share a topic.
 func (c *comparison) topic(s *System) string { return c.Scenario.Name + "-" + s.Name }
 

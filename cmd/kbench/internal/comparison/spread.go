@@ -10,8 +10,8 @@ type Spread struct {
 	Max    float64 `json:"max"`
 }
 
-// spreadOf returns the spread of values; zero when there is none. Of an even number the median is the mean of the
-// middle two.
+// spreadOf returns the spread of values, or zero if there are none. For an even count, the median
+// is the mean of the middle two.
 func spreadOf(values []float64) Spread {
 	if len(values) == 0 {
 		return Spread{}

@@ -17,7 +17,7 @@ const (
 	marginBottom          = 34
 )
 
-// colours tell systems apart, also for eyes that see no red or green (the palette of Okabe and Ito).
+// colours are the Okabe-Ito palette, which colour-blind readers can tell apart.
 var colours = []string{"#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#8c6d31", "#666666"}
 
 func colour(i int) string { return colours[i%len(colours)] }
@@ -29,10 +29,10 @@ type curve struct {
 	low, high []float64 // the range around y, or nil
 }
 
-// plot is a drawing of curves over common places on the x axis.
+// plot draws curves that share their x values.
 type plot struct {
 	title  string
-	xNames []string // names of the places; places without a name are not marked
+	xNames []string // labels of the x values; values without a label get no tick
 	log    bool     // of the y axis
 	curves []curve
 }
@@ -91,7 +91,7 @@ func niceStep(v float64) float64 {
 	return 10 * unit
 }
 
-// place returns where v is between the ends, 0 to 1; ok is false where it has no place.
+// place returns the position of v on the axis, from 0 to 1. ok is false if v cannot be shown.
 func (a axis) place(v float64) (at float64, ok bool) {
 	if math.IsNaN(v) || a.log && v <= 0 {
 		return 0, false
@@ -167,7 +167,7 @@ func barsSVG(title string, bars []bar) template.HTML {
 	return d.close()
 }
 
-// drawing is SVG text under way.
+// drawing is an SVG document that is being written.
 type drawing struct{ b strings.Builder }
 
 func (d *drawing) printf(format string, args ...any) { fmt.Fprintf(&d.b, format, args...) }
@@ -186,7 +186,7 @@ func (d *drawing) text(x, y float64, anchor, s string) {
 	d.printf(`<text x="%s" y="%s" text-anchor="%s">%s</text>`, coordinate(x), coordinate(y), anchor, html.EscapeString(s))
 }
 
-// height returns where a place of the y axis is.
+// height converts a position on the y axis to an SVG coordinate.
 func height(at float64) float64 {
 	return plotHeight - marginBottom - (plotHeight-marginTop-marginBottom)*at
 }
@@ -240,7 +240,7 @@ func (d *drawing) band(c curve, a axis, x func(int) float64) {
 	d.printf(`<path d="M%sZ" fill="%s" opacity="0.15"/>`, strings.Join(there, "L"), colour(c.colour))
 }
 
-// coordinate writes a tenth of a unit at most.
+// coordinate formats a coordinate with at most one decimal.
 func coordinate(v float64) string {
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", v), ".0")
 }

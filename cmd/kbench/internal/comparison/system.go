@@ -15,7 +15,7 @@ import (
 // System is one side of a comparison.
 type System struct {
 	Name string `json:"name"`
-	// Durability says what an acknowledgement promises.
+	// Durability describes where a record is when it is acknowledged.
 	Durability string `json:"durability,omitempty"`
 	Version    string `json:"version,omitempty"`
 	// Settings are those that differ from the defaults, for the reader.
@@ -23,16 +23,16 @@ type System struct {
 
 	Address string `json:"address,omitempty"` // host:port of a Kafka endpoint
 	PID     int    `json:"pid,omitempty"`     // of the broker, 0 for unknown: then its CPU and memory are not reported
-	Dir     string `json:"dir,omitempty"`     // the broker's data, empty for unknown: then a scenario that evicts is refused
+	Dir     string `json:"dir,omitempty"`     // the broker's data directory; if empty, scenarios that evict are rejected
 	// Args are added to every command of kbench on this system.
 	Args []string `json:"args,omitempty"`
-	// Prime is the duration of each run in the unmeasured first round, for systems that need longer to warm up than
-	// others; 0 leaves it to the options.
+	// Prime is the duration of each run in the unmeasured first round, for systems that need a
+	// longer warm-up; 0 uses Options.Prime.
 	Prime time.Duration `json:"prime_ns,omitempty"`
-	// NoVerify says that the system cannot be checked, because what it took cannot be read back from it.
+	// NoVerify skips the integrity check, for systems from which records cannot be read back.
 	NoVerify bool `json:"no_verify,omitempty"`
-	// Programs are what to run, by a command's name, in place of kbench: a program and its arguments, to which the
-	// scenario's and --json FILE are added. {warm-up} and {duration} are replaced.
+	// Programs maps a command name to a program, with arguments, that runs instead of kbench. The
+	// scenario's arguments and --json FILE are appended, and {warm-up} and {duration} are replaced.
 	Programs map[string][]string `json:"programs,omitempty"`
 }
 
@@ -95,7 +95,7 @@ func (s *System) validate() error {
 	return nil
 }
 
-// checkNames refuses two systems of one name.
+// checkNames rejects duplicate system names.
 func checkNames(systems []System) error {
 	for i, s := range systems {
 		if slices.ContainsFunc(systems[:i], func(o System) bool { return o.Name == s.Name }) {

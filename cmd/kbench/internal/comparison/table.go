@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 )
 
-// noValue stands where nothing was measured.
+// noValue is shown for a figure that was not measured.
 const noValue = "-"
 
 // String returns the median, and the range where there is more than one round.
@@ -22,7 +22,7 @@ func (s Spread) String() string {
 	return fmt.Sprintf("%s (%s-%s)", number(s.Median), number(s.Min), number(s.Max))
 }
 
-// String says what was asked for and whether it is so.
+// String returns the target and whether it was met.
 func (v Verdict) String() string {
 	switch {
 	case v.Value.Rounds == 0:
@@ -40,7 +40,7 @@ func (l *Line) name() string {
 	return l.Label + ", " + l.Unit
 }
 
-// cell is a system's value, and how the first system stands to it.
+// cell formats a system's value and the first system's ratio to it.
 func (l *Line) cell(i int) string {
 	if l.Ratios[i].Rounds == 0 {
 		return l.Values[i].String()
@@ -48,8 +48,8 @@ func (l *Line) cell(i int) string {
 	return l.Values[i].String() + "  x" + number(l.Ratios[i].Median)
 }
 
-// WriteTable writes the outcome for people: medians, ranges, and behind x what the first system's figure is divided by
-// the other's.
+// WriteTable writes the outcome as text: medians, ranges, and after "x" the ratio of the first
+// system to the other.
 func (o *Outcome) WriteTable(out io.Writer) error {
 	lines, err := o.Lines()
 	if err != nil {
@@ -135,8 +135,9 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 	return err
 }
 
-// WriteSummary writes the lines that have a headline as one table: a column per system that any of them measured, and
-// below it what an acknowledgement of each means. Who is not in a line's scenario has an empty cell.
+// WriteSummary writes the lines that have a headline as one table, with a column for each measured
+// system, followed by each system's durability. A system that is not in a line's scenario has an
+// empty cell.
 func (r *Results) WriteSummary(out io.Writer) error {
 	type row struct {
 		headline string
@@ -187,7 +188,7 @@ func (r *Results) WriteSummary(out io.Writer) error {
 	return err
 }
 
-// about names a system and what it promises.
+// about returns a system's name and durability.
 func (s Side) about() string {
 	if s.Durability == "" {
 		return s.Name

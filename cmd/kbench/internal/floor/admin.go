@@ -18,7 +18,7 @@ var served = map[kmsg.Key][2]int16{
 	kmsg.CreateTopics: {2, 6},
 }
 
-// admin answers everything but produce and fetch.
+// admin handles all requests except Produce and Fetch.
 func (c *conn) admin(key, version int16, corr uint32, body []byte) error {
 	req := kmsg.RequestForKey(key)
 	v, ok := served[kmsg.Key(key)]

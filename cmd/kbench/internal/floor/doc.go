@@ -1,16 +1,17 @@
-// Package floor is the least a server can do that speaks Kafka's protocol to kbench: what a broker's figures can be
-// set against. It is no broker: nothing survives it, nothing is retained or replicated, topics
-// are made by being asked for, and a request that is not understood ends the connection.
+// Package floor is a minimal server that speaks enough of the Kafka protocol for kbench. It is the
+// baseline for a broker's results. It has no recovery, retention or replication, creates topics on
+// request, and closes the connection on any request that it does not support.
 //
-// Produce is a plain Go loop: read the frame, check the batch's CRC, give it its offset, write it to the partition's
-// file, answer. Fetch is a search for the offset, a head, and sendfile(2). Each connection is one goroutine that blocks.
+// Produce reads the frame, checks the batch's CRC, assigns the offset, writes to the partition's
+// file and responds. Fetch looks up the offset, writes a header, and calls sendfile(2). Each
+// connection has one blocking goroutine.
 //
-//	Server   listens, answers, removes its files when closed          (server.go)
-//	topic    partitions, each a file and the places of its batches    (topic.go)
-//	journal  what a durable one syncs before it answers              (journal.go)
-//	         produce and fetch, decoded by hand                       (produce.go, fetch.go)
-//	         all that a client asks for besides                       (admin.go)
+//	Server   accepts and serves connections; removes its files on Close   (server.go)
+//	topic    partitions, each a file and an index of its batches          (topic.go)
+//	journal  the file that a durable server syncs before it responds      (journal.go)
 //
-// Concurrency: a Server may be used by many goroutines. Lock order: Server.mu before partition.mu; journal.mu is a
-// leaf.
+// produce.go and fetch.go decode their requests by hand; admin.go handles the other requests.
+//
+// Concurrency: a Server is safe for concurrent use. Lock order: Server.mu before partition.mu;
+// journal.mu is a leaf.
 package floor

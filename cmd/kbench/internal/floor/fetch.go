@@ -13,8 +13,8 @@ import (
 // fetchVersion is the one version served: the last that names topics.
 const fetchVersion = 12
 
-// fetch answers with the records of the first partition that has any, and with nothing of the others. It waits for a record as
-// long as the request says.
+// fetch responds with the records of the first partition that has any, and with no records for the
+// others. It waits for records up to the request's maximum wait time.
 func (c *conn) fetch(corr uint32, body []byte) error {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = fetchVersion
@@ -47,7 +47,7 @@ type records struct {
 	position, length int64
 }
 
-// look makes the answer to a request with what there is now.
+// look builds the response to a request from the records that exist now.
 func (c *conn) look(req *kmsg.FetchRequest) (*kmsg.FetchResponse, records) {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = fetchVersion
@@ -66,7 +66,8 @@ func (c *conn) look(req *kmsg.FetchRequest) (*kmsg.FetchResponse, records) {
 				p.HighWatermark, p.LastStableOffset, p.LogStartOffset = next, next, 0
 				if found.in == nil && at < size {
 					found = records{log, at, min(size-at, int64(min(rp.PartitionMaxBytes, req.MaxBytes)))}
-					// The records come last in the answer, so this partition and its topic must, too.
+					// The records come last in the response, so their partition and topic must also
+					// be last.
 					resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: rt.Topic, Partitions: []kmsg.FetchResponseTopicPartition{p}})
 					continue
 				}
@@ -83,7 +84,7 @@ func (c *conn) look(req *kmsg.FetchRequest) (*kmsg.FetchResponse, records) {
 // fetchTail is what follows the records of the last partition: no tags of the partition, the topic, the response.
 var fetchTail = []byte{0, 0, 0}
 
-// sendRecords sends the answer with what was found as the records of its last partition.
+// sendRecords sends the response, with the found records in its last partition.
 func (c *conn) sendRecords(corr uint32, resp *kmsg.FetchResponse, found records) error {
 	t := &resp.Topics[len(resp.Topics)-1]
 	t.Partitions[len(t.Partitions)-1].RecordBatches = nil
@@ -101,7 +102,8 @@ func (c *conn) sendRecords(corr uint32, resp *kmsg.FetchResponse, found records)
 	left := int(found.length)
 	var sendErr error
 	err = raw.Write(func(fd uintptr) bool {
-		// The head waits in the kernel for the first of the file, so that both leave together.
+		// The kernel holds the header back until the file data follows, so that both are sent
+		// together.
 		for len(c.out) > 0 && sendErr == nil {
 			var n int
 			if n, sendErr = unix.SendmsgN(int(fd), c.out, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL); sendErr == nil {

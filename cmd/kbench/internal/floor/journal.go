@@ -11,17 +11,18 @@ import (
 )
 
 const (
-	// journalBytes is the size of the journal's file. It is written from its beginning again when it is full.
+	// journalBytes is the size of the journal file. Writing wraps around when it is full.
 	journalBytes = 64 << 20
-	// journalRoundBytes is the most of one round.
+	// journalRoundBytes is the maximum size of one round.
 	journalRoundBytes = 8 << 20
 	journalBlock      = 4096
 )
 
 var errTooLarge = errors.New("batch is too large for one journal write")
 
-// journal makes batches durable, all that came while a round was under way by the next one: one write over blocks that
-// were written before, past the page cache where the file system has that, and one fdatasync. Nothing ever reads it.
+// journal makes batches durable by group commit. Each round takes the batches that arrived during
+// the previous round, overwrites preallocated blocks (with direct I/O if available), and calls
+// fdatasync once. The journal is never read.
 type journal struct {
 	file *os.File
 	off  int64 // of the next round
@@ -29,7 +30,7 @@ type journal struct {
 
 	mu      sync.Mutex
 	changed sync.Cond
-	filling []byte // the next round, of which used bytes
+	filling []byte // buffer of the next round; the first used bytes are filled
 	spare   []byte
 	used    int
 	began   uint64 // rounds so far
@@ -143,7 +144,7 @@ func (j *journal) write(b []byte) error {
 	}
 }
 
-// close ends the rounds, when nobody puts or waits any more, and removes the file.
+// close stops the journal and removes its file. No put or wait may be in progress.
 func (j *journal) close() error {
 	j.mu.Lock()
 	j.closed = true

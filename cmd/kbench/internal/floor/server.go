@@ -18,21 +18,22 @@ import (
 const (
 	maxFrameBytes   = 100 << 20
 	readBufferBytes = 1 << 20
-	// writeBufferBytes is SO_SNDBUF, kserver's default: with bbr the system's own sizing costs a cached log twice the
-	// processor time per byte; without bbr it costs no more.
+	// writeBufferBytes is SO_SNDBUF, set to kserver's default. With bbr, auto-tuning doubles the
+	// CPU time per byte of sending a cached log; without bbr, it makes no difference.
 	writeBufferBytes = 256 << 10
-	// headBytes is the least a request header has: key, version, correlation id, length of the client id.
+	// headBytes is the minimum size of a request header: key, version, correlation id and client id
+	// length.
 	headBytes = 10
 )
 
-// Server is the floor. Make one with Listen.
+// Server is the baseline server. Create one with Listen.
 type Server struct {
 	dir     string
-	journal *journal // nil when an acknowledgement promises nothing
+	journal *journal // nil if the server is not durable
 	ln      net.Listener
 	wg      sync.WaitGroup
 
-	waiting atomic.Bool // somebody waits for grown since it was made
+	waiting atomic.Bool // a fetch waits on the current grown channel
 
 	mu     sync.Mutex
 	grown  chan struct{} // closed by the next append
@@ -61,7 +62,7 @@ func Listen(address, dir string, durable bool) (*Server, error) {
 // Address is where the server listens.
 func (s *Server) Address() *net.TCPAddr { return s.ln.Addr().(*net.TCPAddr) }
 
-// Close ends all connections, removes the files and returns what went wrong with connections.
+// Close closes all connections, removes the files, and returns the errors of the connections.
 func (s *Server) Close() error {
 	err := s.ln.Close()
 	s.mu.Lock()
@@ -82,7 +83,7 @@ func (s *Server) Close() error {
 	return errors.Join(errs...)
 }
 
-// appended returns a channel that the next append closes, or the end of the server.
+// appended returns a channel that is closed by the next append, or by Close.
 func (s *Server) appended() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,7 +91,7 @@ func (s *Server) appended() <-chan struct{} {
 	return s.grown
 }
 
-// wake ends the waiting of fetches. Without any it costs next to nothing.
+// wake wakes the waiting fetches. It is cheap if there are none.
 func (s *Server) wake() {
 	if !s.waiting.Load() {
 		return
@@ -108,7 +109,7 @@ func (s *Server) closed() bool {
 	return s.conns == nil
 }
 
-// wait waits for appended; false when the time is over first.
+// wait waits for an append, and returns false on timeout.
 func wait(appended <-chan struct{}, until time.Time) bool {
 	left := time.Until(until)
 	if left <= 0 {
@@ -155,7 +156,7 @@ func (s *Server) accept() {
 	}
 }
 
-// ended reports whether an error only says that the client went away.
+// ended reports whether an error only means that the client disconnected.
 func ended(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET)
 }
@@ -165,16 +166,16 @@ type conn struct {
 	server *Server
 	tcp    *net.TCPConn
 	in     []byte
-	out    []byte // answers that wait until no whole request is left in the buffer
-	round  uint64 // of the journal that must be durable before they are sent; 0 for none
+	out    []byte // responses, held back until the buffer has no complete request
+	round  uint64 // journal round that must be durable before they are sent; 0 for none
 	// Used again by each produce request.
 	produced *kmsg.ProduceResponse
 	reader   kbin.Reader
 }
 
-// serve answers requests until the client ends.
+// serve handles requests until the client disconnects.
 func (c *conn) serve() error {
-	from, to := 0, 0 // what is read and not yet looked at
+	from, to := 0, 0 // bytes that are read but not yet processed
 	for {
 		for to-from >= 4 {
 			size := int(binary.BigEndian.Uint32(c.in[from:]))
@@ -223,7 +224,7 @@ func (c *conn) flush() error {
 	return err
 }
 
-// request answers one request, or leaves its answer in out.
+// request handles one request. It sends the response or queues it in out.
 func (c *conn) request(frame []byte) error {
 	key, version := int16(binary.BigEndian.Uint16(frame)), int16(binary.BigEndian.Uint16(frame[2:]))
 	corr := binary.BigEndian.Uint32(frame[4:])
@@ -241,7 +242,7 @@ func (c *conn) request(frame []byte) error {
 	return c.admin(key, version, corr, body)
 }
 
-// answer puts a response behind the others that wait.
+// answer queues a response.
 func (c *conn) answer(corr uint32, resp kmsg.Response) {
 	start := len(c.out)
 	c.out = append(c.out, 0, 0, 0, 0)

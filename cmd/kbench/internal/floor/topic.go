@@ -11,7 +11,7 @@ import (
 	"sync"
 )
 
-// Where a record batch of format 2 keeps what is looked at (KIP-98).
+// Offsets of the fields of a version 2 record batch (KIP-98).
 const (
 	batchLengthAt    = 8
 	batchMagicAt     = 16
@@ -21,7 +21,7 @@ const (
 	batchHeadBytes   = 61
 )
 
-// maxBatches bounds the places kept of a partition's batches: 1 GiB of them.
+// maxBatches limits a partition's batch index to 1 GiB.
 const maxBatches = 1 << 26
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -1,9 +1,10 @@
-// Package latency collects latencies in HDR histograms: one Recorder per worker, merged when somebody looks.
+// Package latency collects latencies in HDR histograms. Each worker has a Recorder, and the
+// recorders are merged when they are read.
 //
-// Values run from 1 microsecond to MaxTrackable with two significant digits, so a percentile is exact to 1 %;
-// what is longer counts as MaxTrackable.
+// Values range from 1 microsecond to MaxTrackable with two significant digits, so percentiles are
+// accurate to 1%. Longer values count as MaxTrackable.
 //
-// Concurrency: a Recorder may be used by many goroutines, though one each is cheaper.
+// Concurrency: a Recorder is safe for concurrent use, but one per goroutine is cheaper.
 package latency
 
 import (
@@ -13,7 +14,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// MaxTrackable is the longest latency told apart.
+// MaxTrackable is the longest latency that is recorded accurately.
 const MaxTrackable = 10 * time.Minute
 
 const (

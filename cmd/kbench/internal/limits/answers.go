@@ -16,26 +16,28 @@ import (
 	"kserver/cmd/kbench/wire"
 )
 
-// Answers is what the barest server can do that answers requests from the page cache: one thread, epoll, and for each
-// answer a few bytes and a sendfile(2), with the sockets as the kernel makes them. Its clients are those of the raw
-// driver: they drop the bytes in the kernel and ask again. So a broker's CPU per GB can be set against it.
+// Answers is the result of a minimal server that responds from the page cache: one thread, epoll,
+// default socket options, and a short header and one sendfile(2) per response. Like the raw driver,
+// its clients discard the bytes in the kernel and send the next request. It is the baseline for a
+// broker's CPU per GB.
 type Answers struct {
 	Connections int `json:"connections"`
-	Bytes       int `json:"bytes"` // of one answer
+	Bytes       int `json:"bytes"` // of one response
 	// BytesPerSecond is the rate over all connections.
 	BytesPerSecond float64 `json:"bytes_per_second"`
-	// CPUPerGB is processor time of the server's thread per 10^9 bytes, in seconds.
+	// CPUPerGB is CPU time of the server's thread per 10^9 bytes, in seconds.
 	CPUPerGB float64 `json:"cpu_seconds_per_gb"`
 }
 
-// answerKinds are what is measured: a large fetch and one of 300 KB, by one client and by many.
+// answerKinds are the measured cases: a large fetch and a 300 KB fetch, each with one client and
+// with many.
 var answerKinds = []Answers{
 	{Connections: 1, Bytes: 1 << 20}, {Connections: 1, Bytes: 300_000}, {Connections: 16, Bytes: 1 << 20}, {Connections: 16, Bytes: 300_000},
 }
 
 const (
 	answerRequestBytes = 100 // about a fetch request
-	answerHeadBytes    = 120 // about what a fetch answer has before its records
+	answerHeadBytes    = 120 // about the size of a fetch response before its records
 )
 
 func (l *Limits) sendfileAnswers(ctx context.Context, dir string, each time.Duration) error {
@@ -81,7 +83,7 @@ func (a *Answers) measure(ctx context.Context, f *os.File, each time.Duration) e
 	served := make(chan error, 1)
 	go func() {
 		err := s.run()
-		s.close() // a client that still waits for an answer learns that there is none
+		s.close() // unblocks clients that still wait for a response
 		served <- err
 	}()
 	ctx, cancel := context.WithTimeout(ctx, each)
@@ -93,7 +95,7 @@ func (a *Answers) measure(ctx context.Context, f *os.File, each time.Duration) e
 	for i, c := range clients {
 		wg.Go(func() {
 			errs[i] = askAnswers(ctx, c, answerHeadBytes+a.Bytes, &got)
-			_ = c.CloseWrite() // a client that has failed ends its side as well
+			_ = c.CloseWrite() // a failed client also closes its side
 		})
 	}
 	wg.Wait()
@@ -106,8 +108,8 @@ func (a *Answers) measure(ctx context.Context, f *os.File, each time.Duration) e
 	return nil
 }
 
-// askAnswers asks and drops answers of n bytes, one after another, until ctx ends; one at the least, since a rate of
-// none says nothing.
+// askAnswers requests and discards responses of n bytes, one at a time, until ctx ends. It does so
+// at least once, so that there is a rate to report.
 func askAnswers(ctx context.Context, c *net.TCPConn, n int, got *atomic.Int64) error {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -134,14 +136,14 @@ type answerServer struct {
 	cpu         time.Duration // of the thread in run
 }
 
-// answerConn is a connection with at most one answer under way.
+// answerConn is a connection with at most one response in progress.
 type answerConn struct {
 	fd   int
 	in   int   // bytes of the request read
 	head int   // bytes of the head left
 	off  int64 // of the file
 	left int   // bytes of the file left
-	end  bool  // the client has ended its side
+	end  bool  // the client has closed its side
 }
 
 // accept takes the next connection over.
@@ -174,7 +176,7 @@ func (s *answerServer) close() {
 	s.conns = nil
 }
 
-// run serves until every client has ended its side.
+// run serves until every client has closed its side.
 func (s *answerServer) run() (err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -215,8 +217,8 @@ func (s *answerServer) run() (err error) {
 
 var answerHead [answerHeadBytes]byte
 
-// serve reads and sends what the socket has and takes. It reports once that the client has ended its side: more events may
-// come after that, as when the last bytes have arrived there.
+// serve reads and sends until the socket would block. It reports only once that the client has
+// closed its side, although more events may follow.
 func (s *answerServer) serve(c *answerConn) (ended bool, err error) {
 	var request [4 * answerRequestBytes]byte
 	for {
@@ -263,7 +265,7 @@ func (s *answerServer) serve(c *answerConn) (ended bool, err error) {
 	}
 }
 
-// retry takes EAGAIN for no error: the next event goes on.
+// retry ignores EAGAIN, because the next event resumes the operation.
 func retry(err error, call string) error {
 	if err == unix.EAGAIN {
 		return nil
@@ -271,7 +273,7 @@ func retry(err error, call string) error {
 	return fmt.Errorf("%s: %w", call, err)
 }
 
-// threadTime is the processor time of the calling thread.
+// threadTime is the CPU time of the calling thread.
 func threadTime() (time.Duration, error) {
 	var ru unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_THREAD, &ru); err != nil {

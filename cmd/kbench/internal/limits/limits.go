@@ -1,10 +1,11 @@
-// Package limits measures what the machine itself can do, so that a benchmark result can be read as a share of it:
-// synced writes, bytes from the page cache to a loopback socket, memory copies, loopback round trips.
+// Package limits measures the limits of the machine, so that a benchmark result can be expressed as
+// a percentage of them: synced writes, sendfile to a loopback socket, memory copies and loopback
+// round trips.
 //
-// The figures are upper bounds of one stream on an otherwise idle machine. Several files or connections at once may
-// reach more.
+// The figures are upper bounds for one stream on an otherwise idle machine. Several concurrent
+// files or connections may achieve more.
 //
-// Concurrency: run one Measure at a time; two would measure each other.
+// Concurrency: run one Measure at a time, because concurrent calls disturb each other.
 package limits
 
 import (
@@ -40,16 +41,18 @@ type Limits struct {
 	SyncedBytes float64 `json:"synced_bytes_per_second"`
 	// SendfileBytes is the rate from the page cache over loopback TCP to a reader that drops the bytes.
 	SendfileBytes float64 `json:"sendfile_bytes_per_second"`
-	// SendfileAnswers are the same bytes as answers to requests, with what they cost the sender.
+	// SendfileAnswers are the rates and the sender's CPU cost when the bytes are sent as responses
+	// to requests.
 	SendfileAnswers []Answers `json:"sendfile_answers,omitempty"`
 	// CopyBytes is the rate of copying memory larger than the caches, one thread.
 	CopyBytes float64 `json:"copy_bytes_per_second"`
-	// RoundTrip is the median of one byte there and back over loopback TCP, between two threads that sleep.
+	// RoundTrip is the median round-trip time of one byte over loopback TCP, between two blocking
+	// threads.
 	RoundTrip time.Duration `json:"round_trip_ns"`
 }
 
-// Measure measures everything, each part for about the given time. It uses at most some 1.2 GiB in dir for the
-// moment.
+// Measure measures each limit for about the given time. It temporarily uses up to about 1.2 GiB in
+// dir.
 func Measure(ctx context.Context, dir string, each time.Duration) (*Limits, error) {
 	l := &Limits{Dir: dir}
 	parts := []struct {

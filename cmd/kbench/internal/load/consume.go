@@ -14,7 +14,8 @@ import (
 	"kserver/cmd/kbench/wire"
 )
 
-// AtEnd says what a consumer does with a partition when it has read what was there at the start.
+// AtEnd selects what a consumer does when it has read the records that a partition had at the
+// start.
 type AtEnd string
 
 // The ends.
@@ -37,7 +38,7 @@ type ConsumeOptions struct {
 	To        map[int32]int64 // offset per partition at which AtEnd counts, exclusive
 	AtEnd     AtEnd
 
-	// ReadCommitted has the real driver read no record of an open or aborted transaction.
+	// ReadCommitted makes the real driver skip the records of open and aborted transactions.
 	ReadCommitted bool
 
 	MinBytes, MaxBytes, PartitionMaxBytes int32
@@ -47,7 +48,8 @@ type ConsumeOptions struct {
 	// Visit, when set, is called with every record, in order within a partition, from many goroutines. now is when
 	// the records arrived.
 	Visit func(worker int, partition int32, offset int64, value []byte, now int64) error
-	// VisitorCounts leaves records and latencies to the visitor: the meter then gets nothing from the consumers.
+	// VisitorCounts means that the visitor counts records and latencies, so the consumers do not
+	// report to the meter.
 	VisitorCounts bool
 }
 
@@ -110,7 +112,7 @@ func ConsumeRaw(ctx context.Context, o *ConsumeOptions, m *Meter) error {
 	})
 }
 
-// position follows one partition through a consumer's life.
+// position tracks a consumer's progress in one partition.
 type position struct {
 	partition      int32
 	from, next, to int64
@@ -132,8 +134,8 @@ func (p *position) atEnd(rule AtEnd) (done, rewind bool) {
 	return rule == AtEndStop || rule == AtEndRewind && p.from >= p.to, rule == AtEndRewind && p.from < p.to
 }
 
-// Arrivals judges stamped records as consumers see them: the time each took since it was due, and, with a checker,
-// its place in its stream. It is safe for concurrent use.
+// Arrivals processes stamped records as consumers receive them. It measures their end-to-end
+// latency and, with a checker, verifies their order. It is safe for concurrent use.
 type Arrivals struct {
 	run   uint64
 	meter *Meter // latencies and counts end to end
@@ -143,7 +145,7 @@ type Arrivals struct {
 	checker *integrity.Checker
 }
 
-// NewArrivals returns a judge of the records of run. meter or checker may be nil.
+// NewArrivals returns an Arrivals for the records of run. meter or checker may be nil.
 func NewArrivals(run uint64, meter *Meter, checker *integrity.Checker) *Arrivals {
 	return &Arrivals{run: run, meter: meter, checker: checker}
 }
@@ -175,7 +177,7 @@ func (a *Arrivals) Visit(worker int, partition int32, offset int64, value []byte
 // Count returns how many records of the run arrived; only with a meter.
 func (a *Arrivals) Count() int64 { return a.count.Load() }
 
-// Report closes the checker. Nothing may be visiting any more.
+// Report closes the checker. No Visit call may be in progress.
 func (a *Arrivals) Report(m *integrity.Manifest) integrity.Report { return a.checker.Report(m) }
 
 // windowContext ends with ctx or with the window.

@@ -53,7 +53,7 @@ func consumeKgo(ctx context.Context, o *ConsumeOptions, m *Meter, index int) err
 		kgo.FetchMaxPartitionBytes(o.PartitionMaxBytes),
 		kgo.FetchMaxWait(millis(o.MaxWaitMs)),
 		kgo.BrokerMaxReadBytes(max(2*o.MaxBytes, 100<<20)),
-		kgo.KeepControlRecords(), // the last of a partition may be one
+		kgo.KeepControlRecords(), // a partition may end with a control record
 		kgo.DisableClientMetrics(),
 	}
 	if o.ReadCommitted {

@@ -10,7 +10,8 @@ import (
 	"kserver/cmd/kbench/wire"
 )
 
-// rawConsumer is one connection. Its partitions are dealt to groups; each group has one fetch in flight.
+// rawConsumer is one connection. Its partitions are divided into groups, each with one fetch in
+// flight.
 type rawConsumer struct {
 	o         *ConsumeOptions
 	m         *Meter
@@ -54,7 +55,8 @@ func newRawConsumer(ctx context.Context, o *ConsumeOptions, m *Meter, index int,
 	return c, nil
 }
 
-// visit shows the records of one batch, those below the partition's next offset left out: a fetch begins at a batch.
+// visit passes on the records of one batch. It skips those before the partition's next offset,
+// because a fetch starts at a batch boundary.
 func (c *rawConsumer) visit(partition int32, batch []byte) error {
 	p := c.positions[partition]
 	now := pace.Now()
@@ -69,7 +71,8 @@ func (c *rawConsumer) visit(partition int32, batch []byte) error {
 func (c *rawConsumer) run(ctx context.Context) error {
 	ctx, cancel := windowContext(ctx, c.m.Window)
 	defer cancel()
-	// The end of the run ends a read under way. Close reports what this could not set.
+	// The end of the run interrupts a pending read. If the deadline cannot be set, Close reports
+	// the cause.
 	stop := context.AfterFunc(ctx, func() { _ = c.conn.SetDeadline(time.Now()) })
 	defer stop()
 	err := c.loop(ctx)
@@ -117,7 +120,7 @@ func (c *rawConsumer) loop(ctx context.Context) error {
 	return nil
 }
 
-// advance counts one answer and moves the positions of its partitions.
+// advance counts one response and advances the positions of its partitions.
 func (c *rawConsumer) advance(parts []wire.FetchedPartition, g int, now int64) error {
 	var records, bytes int64
 	for i := range parts {

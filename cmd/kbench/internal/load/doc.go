@@ -1,17 +1,17 @@
-// Package load makes the load of a benchmark: producers and consumers, each by two drivers. The real driver is
-// franz-go, with everything a client does; the raw driver sends pre-encoded requests and drops what it reads, so
-// that the broker saturates before the client.
+// Package load runs the producers and consumers of a benchmark, with one of two drivers. The real
+// driver is the franz-go client. The raw driver sends pre-encoded requests and discards what it
+// reads, so that the broker saturates before the client.
 //
-//	Window   when load starts, when measuring starts, when it ends
-//	Meter    what the workers report to: counts, latencies, failures
-//	Produce  runs producers until the window ends; those of the raw driver are prepared before it begins
-//	                                                    (produce_kgo.go, produce_raw.go; transactions: transact.go)
-//	Consume  runs consumers until they are told to stop (consume_kgo.go, consume_raw.go)
+//	Window   the start of the load, and the start and end of the measurement
+//	Meter    collects counts, latencies and failures from the workers
+//	Produce  runs producers until the window ends (produce_kgo.go, produce_raw.go, transact.go)
+//	Consume  runs consumers until they are stopped (consume_kgo.go, consume_raw.go)
 //
-// A latency counts from the moment the request was due (see package pace). A record counts into the latencies when it
-// was due inside the measured window, and into the rates when its answer came inside it.
+// Latency counts from a request's due time (see package pace). A record counts towards latency if
+// it was due within the measured window, and towards throughput if its response arrived within the
+// window.
 //
-// Concurrency: Produce and Consume block and may run side by side; they start one goroutine or two per worker and
-// wait for all of them. A Meter is safe for concurrent use. Memory is bounded by the buffers in the options times the
-// number of workers.
+// Concurrency: Produce and Consume block, and may run concurrently. They start one or two
+// goroutines per worker and wait for all of them. A Meter is safe for concurrent use. Memory is
+// bounded by the buffer sizes in the options times the number of workers.
 package load

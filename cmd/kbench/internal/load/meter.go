@@ -29,27 +29,27 @@ const maxErrorKinds = 32
 // Meter collects what workers did. It is safe for concurrent use; each worker has recorders of its own.
 type Meter struct {
 	Window Window
-	// Latency counts from the due moment, Service from the moment the client took the record, so their difference is
-	// the time the client itself was behind its schedule.
+	// Latency counts from the scheduled send time, and Service from the time that the client
+	// accepted the record. Their difference is how far the client lagged behind its schedule.
 	Latency, Service latency.Set
 
 	records, bytes       atomic.Int64 // answered inside the window
 	allRecords, allBytes atomic.Int64 // answered at any time
 	failed, unsent       atomic.Int64
 	lastAnswer           atomic.Int64
-	course               []interval // of the measured window; nil when it is too long
+	course               []interval // time series of the measured window; nil if the window is too long
 
 	mu     sync.Mutex
 	errors map[string]int64
 }
 
-// CourseInterval is the length of the intervals in which a Meter keeps the course of a window.
+// CourseInterval is the resolution of a Meter's time series.
 const CourseInterval = 200 * time.Millisecond
 
-// maxIntervals bounds the course; longer windows have none.
+// maxIntervals limits the time series; longer windows have none.
 const maxIntervals = 20_000
 
-// interval is what happened in one of the intervals.
+// interval is one point of the time series.
 type interval struct{ bytes, worst atomic.Int64 }
 
 // NewMeter returns a meter for n workers.
@@ -61,8 +61,8 @@ func NewMeter(w Window, n int) *Meter {
 	return m
 }
 
-// Course returns what was answered in each interval of the window so far: bytes and the highest latency. It is empty
-// for windows that are too long.
+// Course returns the time series so far: the bytes and the maximum latency of each interval. It is
+// empty if the window is too long.
 func (m *Meter) Course() (bytes []int64, worst []time.Duration) {
 	for i := range m.course {
 		bytes = append(bytes, m.course[i].bytes.Load())
@@ -79,7 +79,7 @@ func (m *Meter) at(t int64) *interval {
 	return nil
 }
 
-// late raises the highest latency of the interval of now.
+// late updates the maximum latency of the interval that contains now.
 func (m *Meter) late(now int64, took int64) {
 	in := m.at(now)
 	if in == nil {
@@ -93,7 +93,8 @@ func (m *Meter) late(now int64, took int64) {
 	}
 }
 
-// Done counts n records of bytes together that were due at due, taken by the client at sent and answered at now.
+// Done counts n records with a total size of bytes. They were scheduled for due, accepted by the
+// client at sent, and acknowledged at now.
 func (m *Meter) Done(worker int, due, sent, now int64, n, bytes int64) {
 	m.Count(now, n, bytes)
 	m.late(now, now-due)
@@ -111,7 +112,7 @@ func (m *Meter) Took(worker int, sent, now int64) {
 	}
 }
 
-// Count counts n records of bytes together that arrived at now, without a latency.
+// Count counts n records with a total size of bytes that arrived at now, without a latency.
 func (m *Meter) Count(now int64, n, bytes int64) {
 	m.allRecords.Add(n)
 	m.allBytes.Add(bytes)
@@ -139,7 +140,8 @@ func (m *Meter) Fail(n int64, err error) {
 	m.errors[text] += n
 }
 
-// Unsent counts n records that were due inside the window and never handed to the client, because it was behind.
+// Unsent counts n records that were scheduled within the window but never passed to the client,
+// because it lagged.
 func (m *Meter) Unsent(n int64) { m.unsent.Add(n) }
 
 // Counts is what a Meter counted.
@@ -147,7 +149,7 @@ type Counts struct {
 	Records, Bytes       int64 // answered inside the window
 	AllRecords, AllBytes int64 // answered at any time
 	Failed, Unsent       int64
-	Last                 int64 // when the last answer came, 0 when none did
+	Last                 int64 // time of the last response; 0 if there was none
 	Errors               map[string]int64
 }
 

@@ -9,7 +9,7 @@ import (
 // fillBytes is the size of the block that record values are cut from.
 const fillBytes = 1 << 20
 
-// Payload makes record values of one size: a stamp, when asked for, and filler of which a share is random. It is
+// Payload generates record values of one size: an optional stamp, and partly random filler. It is
 // safe for concurrent use.
 type Payload struct {
 	size  int
@@ -18,8 +18,8 @@ type Payload struct {
 	block []byte
 }
 
-// NewPayload returns a maker of values of size bytes for run. random is the fraction of incompressible bytes, 0 to 1:
-// in every 64 bytes that share is random. With stamp, size must be at least integrity.StampSize.
+// NewPayload returns a generator of values of size bytes for run. random is the fraction of each 64
+// bytes that is incompressible, from 0 to 1. With stamp, size must be at least integrity.StampSize.
 func NewPayload(size int, run uint64, stamp bool, random float64) *Payload {
 	p := &Payload{size: size, run: run, stamp: stamp, block: make([]byte, fillBytes+size)}
 	rng := rand.New(rand.NewPCG(1, 2)) // the same filler in every run

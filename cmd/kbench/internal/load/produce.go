@@ -20,11 +20,11 @@ type ProduceOptions struct {
 	Topic     string
 	Leaders   map[int32]string // address of each partition's leader; partitions are 0 to len-1
 	Producers int
-	// Connections is how many connections each producer of the raw driver has to a broker, used in turn; 0 means one.
-	// With more than one, batches of a producer may overtake each other.
+	// Connections is the number of connections from each raw producer to a broker, used
+	// round-robin; 0 means one. With more than one, a producer's batches may be reordered.
 	Connections int
 	RecordSize  int
-	BatchBytes  int // at most so many bytes per batch, at least one record
+	BatchBytes  int // maximum batch size; a batch has at least one record
 	// BatchRecords is the number of records of every batch of the raw driver; 0 means as many as BatchBytes holds.
 	BatchRecords int
 	Acks         int16 // -1, 0 or 1
@@ -34,20 +34,21 @@ type ProduceOptions struct {
 	Buffered     int           // records a real producer may hold before it blocks
 	Pipeline     int           // requests in flight per connection
 	Rate         float64       // total records per second of all producers; 0 is as fast as possible
-	InFlight     int           // closed loop: records (real) or batches (raw) one producer may have unanswered; 0 is open
-	Drain        time.Duration // how long to wait for answers after the window
+	InFlight     int           // closed loop: limit on a producer's unacknowledged records (real) or batches (raw); 0 is an open loop
+	Drain        time.Duration // how long to wait for responses after the window
 	RoundRobin   bool          // real driver: change the partition with every record instead of every batch
 	Payload      *Payload
 	Ledger       *integrity.Ledger // nil when nobody will check
 
 	// TransactionRecords is how many records a real producer sends in each transaction; 0 is without transactions.
 	TransactionRecords int
-	TransactionalID    string // with a producer's number behind it
-	// Transactions counts them, for o.Producers workers: Latency ends with the answer to the commit, Service is the commit alone.
+	TransactionalID    string // prefix; the producer's number is appended
+	// Transactions measures the transactions of o.Producers workers. Latency ends with the response
+	// to the commit; Service is the commit alone.
 	Transactions *Meter
 }
 
-// errUnanswered is the failure of a record whose answer did not come before the run gave up waiting.
+// errUnanswered is the error of a record that was not acknowledged before the run stopped waiting.
 var errUnanswered = errors.New("unacknowledged when the run ended")
 
 // recordsPerBatch is BatchRecords, or how many records fit into BatchBytes, at least one.
@@ -65,8 +66,8 @@ func ledgerStream(producer int, partition int32) integrity.Stream {
 	return integrity.Stream{Producer: uint32(producer), Partition: partition}
 }
 
-// ProduceReal runs o.Producers producers of the real driver until the window ends or ctx does, and waits for their
-// answers. The meter needs o.Producers workers.
+// ProduceReal runs o.Producers producers of the real driver until the window or ctx ends, and waits
+// for the outstanding responses. The meter needs o.Producers workers.
 func ProduceReal(ctx context.Context, o *ProduceOptions, m *Meter) error {
 	return runAll(ctx, o.Producers, func(ctx context.Context, i int) error {
 		p, err := newKgoProducer(o, m, i)

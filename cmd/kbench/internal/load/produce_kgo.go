@@ -13,11 +13,12 @@ import (
 	"kserver/cmd/kbench/internal/pace"
 )
 
-// recordOverheadBytes is what a batch with one record needs beside the value.
+// recordOverheadBytes is the size of a batch with one record, without the value.
 const recordOverheadBytes = 1024
 
-// transactionBackoff is how long a producer waits when the end of its last transaction is still under way, as Kafka's own
-// does. franz-go first asks for metadata then, and by default no more than every 5 seconds.
+// transactionBackoff is the retry backoff while a producer's previous transaction is still
+// completing, as in Kafka's producer. franz-go refreshes its metadata before it retries, by default
+// at most every 5 seconds.
 const transactionBackoff = 100 * time.Millisecond
 
 type kgoProducer struct {
@@ -51,7 +52,7 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 		kgo.DisableClientMetrics(),
 	}
 	if !o.Idempotent {
-		// An idempotent client fixes its pipeline itself.
+		// An idempotent client sets its own limit of in-flight requests.
 		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(o.Pipeline))
 	}
 	if o.TransactionRecords > 0 {
@@ -74,9 +75,9 @@ func kgoCodec(codec int8) kgo.CompressionCodec {
 	}[codec]
 }
 
-// run sends until the window ends, then waits for the answers.
+// run sends until the window ends, then waits for the outstanding responses.
 func (p *kgoProducer) run(ctx context.Context) error {
-	// Answers may come until drainEnd; when ctx ends earlier, what is unanswered is given up after a moment.
+	// Wait for responses until drainEnd, or for interruptGrace if ctx ends earlier.
 	drain, stop := context.WithDeadline(context.WithoutCancel(ctx), deadline(p.m.Window.End+int64(p.o.Drain)))
 	defer stop()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(interruptGrace, stop) })()
@@ -91,7 +92,7 @@ func (p *kgoProducer) run(ctx context.Context) error {
 	return nil
 }
 
-// interruptGrace is how long an interrupted run still waits for answers under way.
+// interruptGrace is how long an interrupted run still waits for outstanding responses.
 const interruptGrace = time.Second
 
 // deadline turns a time of pace.Now into a time.Time.
@@ -117,7 +118,7 @@ func (p *kgoProducer) send(ctx, drain context.Context) {
 				p.m.Unsent(1)
 				continue
 			}
-			if p.o.Rate == 0 { // at full speed a record is due when there is room for it
+			if p.o.Rate == 0 { // without a rate, a record is due as soon as the client can accept it
 				due = pace.Now()
 			}
 		}
@@ -125,20 +126,22 @@ func (p *kgoProducer) send(ctx, drain context.Context) {
 	}
 }
 
-// place is where a record goes: a partition, and there its number among this producer's.
+// place is a record's partition, and its sequence number among this producer's records there.
 type place struct {
 	partition int32
 	seq       int64
 }
 
-// places gives a producer's records their places: some for one partition, then as many for the next.
+// places assigns a producer's records to partitions, switching to the next partition after a fixed
+// number of records.
 type places struct {
-	each, left int // records for a partition before it is the next one's turn
+	each, left int // records per partition before switching to the next
 	partition  int32
 	sequences  []int64
 }
 
-// places returns places with that many records for one partition after the other, or with one, as o.RoundRobin says.
+// places returns an assigner that switches partitions after that many records, or after each record
+// with o.RoundRobin.
 func (p *kgoProducer) places(each int) *places {
 	if p.o.RoundRobin {
 		each = 1
@@ -199,7 +202,7 @@ func (p *kgoProducer) answered(to place, due, sent int64, value []byte, err erro
 	}
 }
 
-// ack notes that the record there is acknowledged.
+// ack notes that the record at this place is acknowledged.
 func (p *kgoProducer) ack(at place) {
 	if p.o.Ledger != nil && p.o.Acks != 0 {
 		p.o.Ledger.Ack(ledgerStream(p.index, at.partition), at.seq, 1)

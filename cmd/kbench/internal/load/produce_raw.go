@@ -39,14 +39,15 @@ func PrepareRaw(ctx context.Context, o *ProduceOptions) (RawProducers, error) {
 	return ps, nil
 }
 
-// Run produces until the meter's window ends or ctx does, waits for the answers and closes the connections. The meter
-// needs a worker for each of ps.
+// Run produces until the meter's window or ctx ends, waits for the outstanding responses, and
+// closes the connections. The meter needs a worker for each element of ps.
 func (ps RawProducers) Run(ctx context.Context, m *Meter) error {
 	return runAll(ctx, len(ps), func(ctx context.Context, i int) error { return ps[i].run(ctx, m) })
 }
 
-// rawProducer is one lane. At full speed on one link, one goroutine writes and reads (saturate). Else one writes on each of
-// the links in turn, when requests are due, and another for each link reads answers.
+// rawProducer is one lane. Without a rate and with one link, a single goroutine writes and reads
+// (saturate). Otherwise one goroutine writes to the links round-robin, and each link has a
+// goroutine that reads responses.
 type rawProducer struct {
 	o      *ProduceOptions
 	m      *Meter // set by run
@@ -64,12 +65,12 @@ type rawLink struct {
 	conn   *wire.Conn
 	reader *wire.ProduceReader
 	room   chan struct{} // one token per unanswered request; its capacity is the pipeline
-	// flying holds what was sent and not answered, in order. The writer puts in only what it has a token for, and the
-	// reader gives a token back after it took one out, so it never overflows.
+	// flying holds the in-flight requests, in order. It never overflows: the writer takes a token
+	// before it adds a request, and the reader returns the token after it removes one.
 	flying chan flight
 }
 
-// rawFrame is the request for one partition, used again and again.
+// rawFrame is the reusable request for one partition.
 type rawFrame struct {
 	*wire.ProduceFrame
 	stampSeq int64 // next sequence number of the stamps
@@ -83,8 +84,8 @@ type flight struct {
 	due, sent int64
 }
 
-// manyConnections is the number of connections per producer from which each has a small read buffer: answers to produce
-// requests are short, and buffers of the usual size would take gigabytes.
+// manyConnections is the number of connections per producer at which small read buffers are used.
+// Produce responses are short, and buffers of the usual size would need gigabytes.
 const manyConnections, smallReadBuffer = 16, 4 << 10
 
 func newRawProducer(ctx context.Context, o *ProduceOptions, index int, l lane) (*rawProducer, error) {
@@ -121,7 +122,8 @@ func newRawLink(ctx context.Context, o *ProduceOptions, addr string) (*rawLink, 
 	return &rawLink{conn: conn, reader: reader, room: make(chan struct{}, inFlight), flying: make(chan flight, inFlight)}, nil
 }
 
-// prepare encodes the frames. They fit every link, for all are to the same broker.
+// prepare encodes the frames. They are valid on every link, because all links go to the same
+// broker.
 func (p *rawProducer) prepare() (err error) {
 	conn := p.links[0].conn
 	if p.o.Idempotent {
@@ -146,13 +148,14 @@ func (p *rawProducer) prepare() (err error) {
 	return nil
 }
 
-// run writes until the window ends, then waits for the answers.
+// run writes until the window ends, then waits for the outstanding responses.
 func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 	p.m = m
 	if err := p.setDeadline(deadline(m.Window.End + int64(p.o.Drain))); err != nil {
 		return errors.Join(err, p.close())
 	}
-	// An interrupted run gives up what is unanswered after a moment. Close reports what this could not set.
+	// An interrupted run stops waiting for responses after interruptGrace. If the deadline cannot
+	// be set, Close reports the cause.
 	stop := context.AfterFunc(ctx, func() { _ = p.setDeadline(time.Now().Add(interruptGrace)) })
 	defer stop()
 	var err error
@@ -169,14 +172,14 @@ func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 	return errors.Join(err, p.close())
 }
 
-// saturate keeps the pipeline of a link full until the window ends: it takes the answers that are there, and sends the
-// requests that they have made room for together. So the client, which shares the machine with the broker, needs few system
-// calls for a request and no second goroutine.
+// saturate keeps the pipeline of a link full until the window ends. It reads all available
+// responses, and sends as many new requests in one write. The client shares the machine with the
+// broker, and this way needs few system calls and no second goroutine.
 func (p *rawProducer) saturate(ctx context.Context, l *rawLink) error {
 	defer close(l.flying)
 	for corr := int32(0); ; {
 		for len(l.flying) < cap(l.flying) && ctx.Err() == nil {
-			due := pace.Now() // a batch is due when there is room for it
+			due := pace.Now() // a batch is due as soon as the pipeline has space
 			if due >= p.m.Window.End {
 				break
 			}
@@ -201,7 +204,7 @@ func (p *rawProducer) saturate(ctx context.Context, l *rawLink) error {
 	}
 }
 
-// exchange sends requests when they are due until the window ends, and reads the answers beside that.
+// exchange sends requests on schedule until the window ends, and reads the responses concurrently.
 func (p *rawProducer) exchange(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -210,7 +213,7 @@ func (p *rawProducer) exchange(ctx context.Context) error {
 		go func() {
 			err := p.receive(l)
 			if err != nil {
-				cancel() // the writer must not wait for room in the pipeline any more
+				cancel() // stops the writer from waiting for space in the pipeline
 			}
 			read <- err
 		}()
@@ -261,7 +264,7 @@ func (p *rawProducer) send(ctx context.Context) error {
 				p.m.Unsent(int64(p.count))
 				return nil
 			}
-			if rate == 0 { // at full speed a batch is due when there is room for it
+			if rate == 0 { // without a rate, a batch is due as soon as the pipeline has space
 				due = pace.Now()
 			}
 		}
@@ -316,7 +319,8 @@ func (p *rawProducer) patch(f *rawFrame, due int64) {
 	f.baseSeq = wire.NextSequence(f.baseSeq, p.count)
 }
 
-// receive reads a link's answers until the writer has closed flying and all are answered.
+// receive reads a link's responses until the writer has closed flying and no request is
+// outstanding.
 func (p *rawProducer) receive(l *rawLink) error {
 	for f := range l.flying {
 		if err := p.answered(l, f); err != nil {
@@ -327,7 +331,7 @@ func (p *rawProducer) receive(l *rawLink) error {
 	return nil
 }
 
-// answered reads the answer to f, the oldest request of a link without one.
+// answered reads the response to f, the oldest in-flight request of a link.
 func (p *rawProducer) answered(l *rawLink, f flight) error {
 	res, err := l.reader.Next()
 	now := pace.Now()

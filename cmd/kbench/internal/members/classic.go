@@ -13,13 +13,13 @@ import (
 	"kserver/cmd/kbench/internal/pace"
 )
 
-// classic speaks the protocol in which a member divides the partitions.
+// classic implements the classic group protocol, in which a member assigns the partitions.
 type classic struct {
 	*member
 	id         string
 	generation int32
 	partitions []int32 // that it owns
-	asked      int64   // when it last asked to join
+	asked      int64   // when the member last sent JoinGroup
 	joined     bool    // as far as it knows
 }
 
@@ -86,7 +86,8 @@ func (c *classic) join() error {
 	return c.sync(resp)
 }
 
-// sync brings the plan, if the member is the leader, and fetches the member's part of it.
+// sync sends the group's assignment if the member is the leader, and receives the member's own
+// assignment.
 func (c *classic) sync(joined *kmsg.JoinGroupResponse) error {
 	o := c.group.o
 	req := kmsg.NewPtrSyncGroupRequest()
@@ -114,20 +115,20 @@ func (c *classic) sync(joined *kmsg.JoinGroupResponse) error {
 	before := c.partitions
 	c.partitions, c.joined = assigned[o.Topic], true
 	c.group.holding(c.member, holding{c.generation, c.partitions}, c.asked)
-	if lost(before, c.partitions) { // a cooperative member joins again when it has given up what another gets
+	if lost(before, c.partitions) { // a cooperative member rejoins after it has revoked partitions
 		return kerr.RebalanceInProgress
 	}
 	return nil
 }
 
-// divide gives every member its partitions.
+// divide assigns the partitions to the members.
 func (c *classic) divide(members []kmsg.JoinGroupResponseMember) ([]kmsg.SyncGroupRequestGroupAssignment, error) {
 	o := c.group.o
 	balancer, _, err := o.Assignor.MemberBalancer(members)
 	if err != nil {
 		return nil, err
 	}
-	// The assignors of franz-go have nothing behind Balance: this is what its own members call.
+	// The assignors of franz-go do not implement Balance; its own consumers make this call.
 	plan, err := balancer.(kgo.GroupMemberBalancerOrError).BalanceOrError(map[string]int32{o.Topic: int32(o.Partitions)})
 	if err != nil {
 		return nil, err
@@ -147,7 +148,7 @@ func (c *classic) quit() error {
 	return kerr.ErrorForCode(resp.(*kmsg.LeaveGroupResponse).ErrorCode)
 }
 
-// lost reports whether something of before is not in now.
+// lost reports whether before has a partition that now lacks.
 func lost(before, now []int32) bool {
 	return slices.ContainsFunc(before, func(p int32) bool { return !slices.Contains(now, p) })
 }

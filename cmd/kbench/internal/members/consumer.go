@@ -10,7 +10,7 @@ import (
 	"kserver/cmd/kbench/internal/pace"
 )
 
-// consumer speaks the protocol in which the broker divides the partitions (KIP-848).
+// consumer implements the consumer protocol, in which the broker assigns the partitions (KIP-848).
 type consumer struct {
 	*member
 	id         string
@@ -27,7 +27,8 @@ const (
 	leaveEpoch = -1
 )
 
-// step sends a heartbeat: one that says everything to join or after a new assignment, else one that says nothing.
+// step sends a heartbeat. It has all fields when the member joins or has a new assignment, and is
+// minimal otherwise.
 func (c *consumer) step() (pause time.Duration, err error) {
 	req := c.request(c.epoch)
 	if c.epoch == joinEpoch {

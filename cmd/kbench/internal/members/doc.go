@@ -1,10 +1,11 @@
-// Package members plays the members of one consumer group: as many as wanted, each as light as can be. A member joins,
-// heartbeats, takes the partitions it is assigned and gives up the others as a real client does, and consumes nothing.
+// Package members simulates any number of lightweight members of one consumer group. A member
+// joins, sends heartbeats, and accepts and revokes partitions like a real client, but fetches no
+// records.
 //
-//	Group     lets members join and leave, and says when each has its part of the newest assignment   (group.go)
-//	member    one of them, with a connection and a goroutine                                           (member.go)
-//	classic   how it speaks: JoinGroup, SyncGroup, Heartbeat, with the assignors of franz-go           (classic.go)
-//	consumer  or ConsumerGroupHeartbeat (KIP-848), with assignments that the broker makes              (consumer.go)
+//	Group     adds and removes members, and detects the end of a rebalance      (group.go)
+//	member    one member, with its connection and goroutine                     (member.go)
+//	classic   JoinGroup, SyncGroup and Heartbeat, with franz-go's assignors     (classic.go)
+//	consumer  ConsumerGroupHeartbeat (KIP-848), with broker-side assignment     (consumer.go)
 //
 // Concurrency: a Group belongs to one goroutine.
 package members

@@ -14,7 +14,7 @@ import (
 	"kserver/cmd/kbench/wire"
 )
 
-// What Kafka's consumer has by default.
+// Defaults of Kafka's consumer.
 const (
 	sessionTimeout   = 45 * time.Second
 	rebalanceTimeout = 5 * time.Minute
@@ -31,28 +31,28 @@ type Options struct {
 	Group       string
 	Topic       string
 	Partitions  int
-	// Assignor divides the partitions in the classic protocol, and is nil for the consumer protocol, where the broker does.
+	// Assignor assigns the partitions in the classic protocol. It is nil for the consumer protocol.
 	Assignor  kgo.GroupBalancer
-	Heartbeat time.Duration // interval in the classic protocol; in the other the broker says it
+	Heartbeat time.Duration // for the classic protocol; in the consumer protocol the broker sets it
 }
 
-// Group is a consumer group whose members live here.
+// Group is a consumer group whose members all run in this process.
 type Group struct {
 	o       *Options
 	members []*member // in the order of joining
 	wg      sync.WaitGroup
-	waits   latency.Set // of members for assignments that they had asked for
+	waits   latency.Set // how long members waited for their assignments
 
 	mu     sync.Mutex
 	holds  map[*member]holding
-	after  int32 // the newest assignment before the change under way
+	after  int32 // the latest assignment before the current rebalance
 	err    error
-	change chan struct{} // closed when the change under way has reached everybody, or err is set
+	change chan struct{} // closed when the current rebalance has reached all members, or err is set
 	at     int64         // when that was, of pace.Now
 }
 
-// holding is what a member has: partitions of the assignment with that number, which is the classic generation or the
-// member epoch.
+// holding is a member's assignment and its number, which is the classic generation or the member
+// epoch.
 type holding struct {
 	assignment int32
 	partitions []int32
@@ -63,7 +63,7 @@ func NewGroup(o *Options) *Group {
 	return &Group{o: o, holds: make(map[*member]holding), waits: latency.NewSet(1)}
 }
 
-// Join has n more members join at once, and returns how long it took until every member had its partitions.
+// Join adds n members at once, and returns the time until every member had its assignment.
 func (g *Group) Join(ctx context.Context, n int) (time.Duration, error) {
 	joining := make([]*member, 0, n)
 	for range n {
@@ -85,7 +85,8 @@ func (g *Group) Join(ctx context.Context, n int) (time.Duration, error) {
 	})
 }
 
-// Leave has the member that joined last leave, and returns how long it took until the others had its partitions.
+// Leave removes the member that joined last, and returns the time until its partitions were
+// reassigned.
 func (g *Group) Leave(ctx context.Context) (time.Duration, error) {
 	last := len(g.members) - 1
 	gone := g.members[last]
@@ -96,14 +97,14 @@ func (g *Group) Leave(ctx context.Context) (time.Duration, error) {
 	})
 }
 
-// Waits returns how long members have waited for new assignments since the last call, from the request that asked for one:
-// JoinGroup, or the heartbeat whose answer brought it.
+// Waits returns how long members have waited for new assignments since the last call. A wait starts
+// with JoinGroup, or with the heartbeat whose response had the assignment.
 func (g *Group) Waits() latency.Summary { return g.waits.Rotate() }
 
-// leaveTimeout bounds the time that members have to leave; after it they are cut off.
+// leaveTimeout limits the time that members have to leave; then their connections are closed.
 const leaveTimeout = 10 * time.Second
 
-// Close has all members leave. It returns the first failure of any member since the last change.
+// Close removes all members. It returns the first failure of any member since the last change.
 func (g *Group) Close() error {
 	g.mu.Lock()
 	clear(g.holds)
@@ -123,7 +124,8 @@ func (g *Group) Close() error {
 	return g.err
 }
 
-// changes makes a change of the members, and waits until the assignment that follows from it has reached them all.
+// changes applies a membership change, and waits until the resulting assignment has reached all
+// members.
 func (g *Group) changes(ctx context.Context, change func()) (time.Duration, error) {
 	g.mu.Lock()
 	for _, h := range g.holds {
@@ -150,7 +152,7 @@ func (g *Group) changes(ctx context.Context, change func()) (time.Duration, erro
 	return time.Duration(g.at - began), nil
 }
 
-// holding notes what a member has been assigned, and when it asked for that.
+// holding records a member's assignment, and when the member requested it.
 func (g *Group) holding(m *member, h holding, asked int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -168,8 +170,9 @@ func (g *Group) holding(m *member, h holding, asked int64) {
 	}
 }
 
-// settled reports whether every member has its part of the newest assignment, which is that of the member that was heard
-// last: each partition belongs to one member, and no member has two more than another.
+// settled reports whether every member has the latest assignment, which is that of the member that
+// reported last. Each partition must belong to one member, and the members' partition counts must
+// differ by at most one.
 func (g *Group) settled(newest int32) bool {
 	if newest <= g.after {
 		return false
@@ -196,7 +199,7 @@ func (g *Group) settled(newest int32) bool {
 	return true
 }
 
-// progress says how far the change under way has come.
+// progress describes the state of the current rebalance.
 func (g *Group) progress() string {
 	var newest int32
 	for _, h := range g.holds {
@@ -213,7 +216,7 @@ func (g *Group) progress() string {
 		have, len(g.holds), newest, owned, g.o.Partitions)
 }
 
-// fail ends the change under way with an error.
+// fail ends the current rebalance with an error.
 func (g *Group) fail(err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -15,13 +15,14 @@ import (
 
 const (
 	dialTimeout = 10 * time.Second
-	// answerTimeout bounds the wait for any answer. That to JoinGroup comes when all members have joined.
+	// answerTimeout limits the wait for any response. The JoinGroup response arrives only when all
+	// members have joined.
 	answerTimeout = 2 * time.Minute
-	// readBuffer is for short answers; long ones do not go through it.
+	// readBuffer is sized for short responses; long ones bypass it.
 	readBuffer = 4 << 10
 )
 
-// member is one member of a group. All but leave belongs to its goroutine.
+// member is one member of a group. Its goroutine owns all fields except leave.
 type member struct {
 	group    *Group
 	conn     *wire.Conn
@@ -44,15 +45,15 @@ func (g *Group) newMember(ctx context.Context) (*member, error) {
 	return m, nil
 }
 
-// protocol is how a member speaks to its coordinator.
+// protocol is a group protocol, from a member's side.
 type protocol interface {
-	// step does what is next and returns how long to wait before the one after it.
+	// step sends the next request, and returns how long to wait before the following step.
 	step() (pause time.Duration, err error)
 	// quit leaves the group.
 	quit() error
 }
 
-// live is the member's life, from joining to leaving.
+// live runs the member from joining to leaving.
 func (m *member) live() {
 	if err := errors.Join(m.follow(), m.conn.Close()); err != nil {
 		m.group.fail(fmt.Errorf("a member of group %s: %w", m.group.o.Group, err))
@@ -78,7 +79,7 @@ func (m *member) follow() error {
 
 func (m *member) do(req kmsg.Request) (kmsg.Response, error) { return m.conn.Do(req, answerTimeout) }
 
-// again reports whether an error of a coordinator passes when one waits.
+// again reports whether a coordinator error is retriable.
 func again(err error) bool {
 	return errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.NotCoordinator)
 }

@@ -1,9 +1,9 @@
-// Package pace decides when the next request of an open loop is due and waits for that moment.
+// Package pace schedules the requests of an open-loop workload.
 //
-// The schedule is fixed before the run: event i of a worker is due at start + offset + i * interval, whatever
-// happened to the events before it. A worker that falls behind sends at once until it has caught up, and its latency
-// counts from the moment the event was due. So a stall of the broker shows in every event that was due meanwhile
-// (no coordinated omission).
+// The schedule is fixed before the run: event i of a worker is due at start + offset + i *
+// interval, regardless of earlier events. A worker that lags sends immediately until it has caught
+// up, and latency counts from the due time. A broker stall therefore shows in every event that was
+// due during it (no coordinated omission).
 //
 // Concurrency: a Pacer belongs to one goroutine.
 package pace
@@ -29,8 +29,8 @@ type Schedule struct {
 	Interval float64 // nanoseconds between events; 0 means every event is due at once
 }
 
-// Split returns the schedule of worker i of n that together make perSecond events from start on: the workers
-// take turns at equal distances.
+// Split returns the schedule of worker i of n. Together, the workers generate perSecond evenly
+// spaced events, beginning at start.
 func Split(start int64, perSecond float64, i, n int) Schedule {
 	if perSecond <= 0 {
 		return Schedule{Start: start}
@@ -42,7 +42,7 @@ func Split(start int64, perSecond float64, i, n int) Schedule {
 // Due returns when event i (from 0) is due.
 func (s Schedule) Due(i int64) int64 { return s.Start + int64(float64(i)*s.Interval) }
 
-// Clock is the time a Pacer lives in.
+// Clock is a Pacer's source of time.
 type Clock interface {
 	Now() int64
 	// SleepUntil returns at about time t or earlier; callers look at Now again.
@@ -62,8 +62,9 @@ func New(s Schedule, clock Clock) *Pacer { return &Pacer{schedule: s, clock: clo
 // maxSleep bounds one sleep, so that a cancelled run ends soon.
 const maxSleep = 20 * time.Millisecond
 
-// Wait waits until the next event is due and returns when that was: the moment its latency counts from. With an
-// interval of 0 that is now. It returns false when ctx ended or the next event is due at end or later.
+// Wait waits until the next event is due, and returns the due time, from which latency counts. With
+// an interval of 0, that is the current time. It returns false if ctx has ended or the next event
+// is due at or after end.
 func (p *Pacer) Wait(ctx context.Context, end int64) (due int64, ok bool) {
 	if p.schedule.Interval == 0 {
 		now := p.clock.Now()
@@ -95,10 +96,10 @@ const maxProcs = 256
 
 var procsMu sync.Mutex
 
-// LockThread ties the calling goroutine to its thread until it ends and asks the kernel for the finest timers on it.
-// The thread ends with the goroutine. It also lets one more thread run Go: a thread that sleeps in the kernel keeps its
-// place until Go's scheduler looks again, which in a process that does little else is every 10 ms. As many producers as
-// processors would leave the consumers beside them one turn in 10 ms.
+// LockThread locks the calling goroutine to its thread, which then exits with the goroutine, and
+// minimizes the thread's timer slack. It also raises GOMAXPROCS by one. A thread that sleeps in the
+// kernel keeps its P until the scheduler retakes it, which can take 10 ms in a mostly idle process.
+// With as many producers as CPUs, the consumers would otherwise run only once every 10 ms.
 func LockThread() ThreadClock {
 	runtime.LockOSThread()
 	procsMu.Lock()
@@ -107,7 +108,7 @@ func LockThread() ThreadClock {
 	}
 	procsMu.Unlock()
 	const nanosecond = 1
-	// Refusal costs some 50 us of precision and nothing else, so it is not an error.
+	// A failure only costs about 50 us of precision, so it is not an error.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, nanosecond, 0, 0, 0)
 	return ThreadClock{}
 }

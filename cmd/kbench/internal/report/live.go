@@ -10,10 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// liveInterval is the time between two states of the live line.
+// liveInterval is the update interval of the progress line.
 const liveInterval = time.Second
 
-// Live writes a line of progress that replaces itself. On anything that is no terminal it writes nothing.
+// Live shows a progress line that overwrites itself. It writes nothing unless the output is a
+// terminal.
 type Live struct {
 	out  io.Writer
 	stop chan struct{}

@@ -1,7 +1,7 @@
-// Package report holds the result of a benchmark run: its JSON form, its table, the live line while it runs, and the
-// comparison of many results.
+// Package report holds the result of a benchmark run, and formats it as JSON, as a table, and as a
+// progress line during the run.
 //
-// Concurrency: values belong to one goroutine; the live line writes from its own.
+// Concurrency: values belong to one goroutine; the progress line is written by its own goroutine.
 package report
 
 import (
@@ -30,7 +30,7 @@ type Result struct {
 	Command     string            `json:"command"` // produce, consume, e2e or rebalance
 	Version     string            `json:"version"` // of kbench
 	Started     time.Time         `json:"started"`
-	Interrupted bool              `json:"interrupted"` // cut off by a signal: the figures cover what there was
+	Interrupted bool              `json:"interrupted"` // stopped by a signal: the figures are partial
 	Labels      map[string]string `json:"labels,omitempty"`
 	Args        []string          `json:"args"`
 	Settings    map[string]any    `json:"settings"` // every flag with its effective value
@@ -49,10 +49,11 @@ type Result struct {
 
 	Broker *Cost `json:"broker,omitempty"`
 	Client Cost  `json:"client"`
-	// OtherCores is what neither broker nor client used of the machine, in CPU seconds per second: the kernel's own threads,
-	// and everybody who should not run beside a measurement.
+	// OtherCores is the CPU usage of everything except broker and client, in cores. It includes
+	// kernel threads.
 	OtherCores *float64 `json:"other_cores,omitempty"`
-	// StolenPercent is how much of the processors' time the hypervisor took from the machine while they had work.
+	// StolenPercent is the percentage of CPU time that the hypervisor took from the machine (steal
+	// time).
 	StolenPercent float64           `json:"stolen_percent"`
 	Limits        *limits.Limits    `json:"limits,omitempty"`
 	OfLimits      []Share           `json:"of_limits,omitempty"`
@@ -67,12 +68,14 @@ type Flow struct {
 	BytesPerSecond   float64 `json:"bytes_per_second"`
 	TargetRate       float64 `json:"target_rate,omitempty"` // records per second asked for; 0 is as fast as possible
 	Failed           int64   `json:"failed"`
-	Unsent           int64   `json:"unsent"` // due and never sent, because the client was hopelessly behind
-	// Latency is from the due time to the answer (produce), or of one Fetch request (consume).
+	Unsent           int64   `json:"unsent"` // scheduled but never sent, because the client lagged too far
+	// Latency is from the due time to the acknowledgement (produce), or the duration of a Fetch
+	// request (consume).
 	Latency latency.Summary `json:"latency"`
-	// Service is from the moment the client took the record; what Latency has more is the client's own lateness.
+	// Service counts from the time that the client accepted the record. The difference to Latency
+	// is the client's own lag.
 	Service *latency.Summary `json:"service,omitempty"`
-	// Series is the course of the measured window; nil when that has no fixed end.
+	// Series is the time series of the measured window; nil if the window has no fixed end.
 	Series *Series          `json:"series,omitempty"`
 	Errors map[string]int64 `json:"errors,omitempty"`
 }
@@ -82,7 +85,7 @@ type Transactions struct {
 	Committed int64            `json:"committed"` // in the measured window
 	PerSecond float64          `json:"per_second"`
 	Failed    int64            `json:"failed"`
-	Latency   latency.Summary  `json:"latency"` // from the due time to the answer to the commit
+	Latency   latency.Summary  `json:"latency"` // from the due time to the commit's response
 	Commit    latency.Summary  `json:"commit"`  // of the commit alone
 	Errors    map[string]int64 `json:"errors,omitempty"`
 }
@@ -91,21 +94,24 @@ type Transactions struct {
 type Rebalances struct {
 	Protocol string        `json:"protocol"` // classic or consumer
 	Members  int           `json:"members"`
-	Formed   time.Duration `json:"formed_ns"` // from the members' first requests until everybody had partitions
-	// Latency is from the request of the member that joined or left until all members had their part of the new assignment.
+	Formed   time.Duration `json:"formed_ns"` // from the first request until all members had partitions
+	// Latency is from the request of the member that joined or left until all members had their new
+	// assignment.
 	Latency latency.Summary `json:"latency"`
-	// Waits are those of each member for its new assignment, once it had asked for it: from JoinGroup to the answer to
-	// SyncGroup, or of the heartbeat that brought it. What Latency has more is the time until members ask.
+	// Waits are the times from a member's request to its new assignment: from JoinGroup to the
+	// SyncGroup response, or the duration of the heartbeat that returned it. Latency also includes
+	// the time until the members send these requests.
 	Waits latency.Summary `json:"waits"`
-	// BrokerCPUSeconds is what the broker used for one, heartbeats of all members included.
+	// BrokerCPUSeconds is the broker's CPU time per rebalance, including the heartbeats of all
+	// members.
 	BrokerCPUSeconds float64 `json:"broker_cpu_seconds,omitempty"`
 }
 
-// Series is the course of a flow in equal intervals from the beginning of the measured window.
+// Series is the time series of a flow, in equal intervals from the start of the measured window.
 type Series struct {
 	Interval time.Duration   `json:"interval_ns"`
 	Bytes    []int64         `json:"bytes"`    // answered in each interval
-	Worst    []time.Duration `json:"worst_ns"` // highest latency among those answers, 0 when there was none
+	Worst    []time.Duration `json:"worst_ns"` // maximum latency in each interval; 0 without responses
 }
 
 // Cost is what a process used during the measured window.
@@ -121,12 +127,12 @@ type Cost struct {
 	MaxRSSBytes    int64   `json:"max_rss_bytes,omitempty"`  // highest sample
 	PeakRSSBytes   int64   `json:"peak_rss_bytes,omitempty"` // the kernel's own mark, since the process began
 	Threads        int     `json:"threads,omitempty"`
-	WrittenBytes   int64   `json:"written_bytes,omitempty"` // by the disks with the broker's files, for everybody
+	WrittenBytes   int64   `json:"written_bytes,omitempty"` // by the disks that hold the broker's files, for all processes
 	ReadBytes      int64   `json:"read_bytes,omitempty"`
 	WriteAmplified float64 `json:"written_per_byte,omitempty"` // WrittenBytes per payload byte
 }
 
-// Share is a result beside the machine's own limit.
+// Share is a result as a percentage of a limit of the machine.
 type Share struct {
 	Name    string  `json:"name"`
 	Value   float64 `json:"value"`
@@ -156,12 +162,13 @@ type Machine struct {
 	CPUs        int    `json:"cpus"`
 	MemoryBytes int64  `json:"memory_bytes"`
 	Go          string `json:"go"`
-	// Congestion is TCP's congestion control. One that paces, as bbr does, sets a timer for a packet where it takes the
-	// loopback for slower than it is: a broker's cost per byte then depends on its guess.
+	// Congestion is the TCP congestion control algorithm. A pacing algorithm such as bbr sets a
+	// timer per packet if it underestimates the loopback's bandwidth, which affects a broker's CPU
+	// cost per byte.
 	Congestion string `json:"tcp_congestion_control,omitempty"`
 }
 
-// ThisMachine describes the machine; what cannot be found out stays empty.
+// ThisMachine describes the machine. Unknown fields stay empty.
 func ThisMachine() Machine {
 	m := Machine{CPUs: runtime.NumCPU(), Go: runtime.Version()}
 	m.Host, _ = os.Hostname()
@@ -208,7 +215,7 @@ func Version() string {
 	return v
 }
 
-// WriteJSON writes v as indented JSON to the named file, as a whole or not at all.
+// WriteJSON atomically writes v as indented JSON to the named file.
 func WriteJSON(name string, v any) error {
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
@@ -224,8 +231,8 @@ func WriteJSON(name string, v any) error {
 	return nil
 }
 
-// AgainstLimits fills OfLimits from what was measured. Which limit binds depends on the broker's durability and on
-// the payload, so these are shares for the reader to judge, not grades.
+// AgainstLimits computes OfLimits. Which limit applies depends on the broker's durability and on
+// the payload, so the reader has to choose the relevant one.
 func (r *Result) AgainstLimits() {
 	l := r.Limits
 	if l == nil {

@@ -39,7 +39,7 @@ func Duration(d time.Duration) string {
 	return d.Round(time.Microsecond).String()
 }
 
-// WriteTable writes the result for people.
+// WriteTable writes the result as a text table.
 func (r *Result) WriteTable(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	e := &tableWriter{w: w}
@@ -75,7 +75,7 @@ func (r *Result) WriteTable(out io.Writer) error {
 	return w.Flush()
 }
 
-// WriteLimits writes the machine's limits for people.
+// WriteLimits writes the machine's limits as a text table.
 func WriteLimits(out io.Writer, l *limits.Limits) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	e := &tableWriter{w: w}
