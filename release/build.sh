@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Builds what is released, into dist/ or the directory given:
+# Builds the release artifacts, into dist/ or the directory given:
 #
 #   release/build.sh 1.2.3 [DIRECTORY]
 #
 # An archive, a deb and an rpm for each architecture, a container image for all of them, and SHA256SUMS. The same version,
-# commit and release of Go make the same bytes. ARCHES="amd64" builds for fewer.
+# commit and Go release give identical bytes. ARCHES="amd64" selects architectures.
 set -euo pipefail
 [[ ${1:-} =~ ^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?$ ]] || { echo "usage: release/build.sh VERSION [DIRECTORY], with a version like 1.2.3" >&2; exit 2; }
 export VERSION=${1#v}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs the deb of release/build.sh on this machine as a user would, sends records there and back through the command
-# of its service, and removes it again:
+# Installs the deb of release/build.sh on this machine as a user would, produces and consumes records with its service's
+# command line, and removes it again:
 #
 #   release/check.sh dist/kserver_1.2.3_amd64.deb
 #

@@ -63,9 +63,11 @@ func newCommand() *cobra.Command {
 	f.StringVar(&o.maxRSS, "max-rss", "200MiB", "limit on the broker's resident memory; a build with the race detector needs more")
 	f.Float64Var(&o.rate, "rate", 2000, "records per second of the well-behaved client")
 	f.IntVar(&o.recordSize, "record-size", 200, "size of a record value in bytes")
-	f.IntVar(&o.nice, "attacker-nice", 10, "niceness of the attacking process, so that the broker and the well-behaved client get the CPU first")
+	f.IntVar(&o.nice, "attacker-nice", 10,
+		"niceness of the attacking process, so that the broker and the well-behaved client get the CPU first")
 	f.DurationVar(&o.quiet, "quiet", 10*time.Second, "duration of the baseline without an attack, after a warm-up of a fifth of that")
-	f.Float64Var(&o.mostTimes, "max-times", 0, "maximum ratio of the well-behaved client's p99 during the attack to its baseline, 0 for no limit; needs an idle machine")
+	f.Float64Var(&o.mostTimes, "max-times", 0,
+		"maximum ratio of the well-behaved client's p99 during the attack to its baseline, 0 for no limit; needs an idle machine")
 	cmd.AddCommand(newAttackCommand())
 	return cmd
 }

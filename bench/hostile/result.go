@@ -63,7 +63,8 @@ func (r *result) verdict(o *options) error {
 	}
 	if r.after.More(r.before) {
 		added := r.after.Added(r.before)
-		errs = append(errs, fmt.Errorf("descriptors: %v before, %v after, among them %q", r.before, r.after, added[:min(len(added), observe.MaxFindings)]))
+		errs = append(errs, fmt.Errorf("descriptors: %v before, %v after, among them %q",
+			r.before, r.after, added[:min(len(added), observe.MaxFindings)]))
 	}
 	if r.alarmCount > 0 {
 		errs = append(errs, fmt.Errorf("%d alarming lines in the broker's log, the first: %q", r.alarmCount, r.alarms))
@@ -85,7 +86,8 @@ func (r *result) write(out io.Writer, verdict error) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight) // keeps everything until Flush, which reports what fails
 	fmt.Fprintln(w, "kind\tinputs\tanswered\tclosed\tsilent\trefused\tseconds\tper second\tbroker CPU\tothers' CPU\tRSS\tgood p50\tgood p99\tgood max\t")
 	row := func(name string, counts [5]int64, took, cpu, others time.Duration, rss int64, h *hdrhistogram.Histogram) {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%.1f\t%.0f\t%.1f\t%.1f\t%s\t%s\t%s\t%s\t\n", name, counts[0], counts[1], counts[2], counts[3], counts[4],
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%.1f\t%.0f\t%.1f\t%.1f\t%s\t%s\t%s\t%s\t\n",
+			name, counts[0], counts[1], counts[2], counts[3], counts[4],
 			took.Seconds(), float64(counts[0])/took.Seconds(), cpu.Seconds(), others.Seconds(), size(rss), millis(h.ValueAtQuantile(50)), millis(h.ValueAtQuantile(99)), millis(h.Max()))
 	}
 	var sum [5]int64

@@ -44,7 +44,8 @@ func parseFaults(names []string, script string) ([]fault, error) {
 		f := fault{name: name, script: script}
 		f.act, f.atController = strings.CutSuffix(name, atController)
 		if f.fromScript() && script == "" {
-			return nil, fmt.Errorf("--faults %s: without --fault-script only %s are possible, each optionally with %s", name, strings.Join(ownActs, ", "), atController)
+			return nil, fmt.Errorf("--faults %s: without --fault-script only %s are possible, each optionally with %s",
+				name, strings.Join(ownActs, ", "), atController)
 		}
 		faults = append(faults, f)
 	}

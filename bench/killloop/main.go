@@ -90,16 +90,19 @@ func newCommand() *cobra.Command {
 	f.DurationVar(&o.maxRestart, "max-restart", time.Second, "longest time from exec to serving; 0 is no limit")
 	f.DurationVar(&o.startTimeout, "start-timeout", 60*time.Second, "give up when a start takes longer")
 	f.Uint64Var(&o.seed, "seed", 0, "seed of the random kill times, 0 for a random seed")
-	f.StringVar(&o.powerLoss, "power-loss", "", "ext4 or xfs: keep the data on a separate file system of this type, and simulate a power loss before each kill (needs root)")
+	f.StringVar(&o.powerLoss, "power-loss", "",
+		"ext4 or xfs: keep the data on a separate file system of this type, and simulate a power loss before each kill (needs root)")
 	f.Int64Var(&o.diskBytes, "disk-bytes", 2<<30, "size of that file system")
 	f.IntVar(&o.transactions, "transactions", 0, "number of clients that also copy records in transactions, each with a transactional id")
 	f.IntVar(&o.nodes, "nodes", 1, "number of nodes; with 3 or more, each of --faults is injected -n times")
-	f.StringSliceVar(&o.faultNames, "faults", []string{actKill}, "kill, stop, pause, roll (restarts of all nodes in turn), or a fault of --fault-script; "+
-		"the fault hits the node that leads most partitions; with the suffix @controller, that node also leads the quorum")
+	f.StringSliceVar(&o.faultNames, "faults", []string{actKill},
+		"kill, stop, pause, roll (restarts of all nodes in turn), or a fault of --fault-script; "+
+			"the fault hits the node that leads most partitions; with the suffix @controller, that node also leads the quorum")
 	f.StringVar(&o.faultScript, "fault-script", "", "program that injects other faults: begin|end NAME NODE PID")
 	f.StringVar(&o.host, "host", "", "address of the nodes, with %d for the number (default: the loopback address)")
 	f.DurationVar(&o.duration, "duration", 0, "inject faults for this long, and then finish the current round")
-	f.DurationVar(&o.maxMedian, "max-median", 0, "limit on the median time per fault during which a partition accepts no writes; 0 is no limit")
+	f.DurationVar(&o.maxMedian, "max-median", 0,
+		"limit on the median time per fault during which a partition accepts no writes; 0 is no limit")
 	f.DurationVar(&o.maxGap, "max-gap", 0, "limit on the longest time during which a partition accepts no writes; 0 is no limit")
 	f.StringVar(&o.jsonFile, "json", "", "also write the result to this file")
 	return cmd
@@ -199,7 +202,8 @@ func (r *result) write(out io.Writer, verdict error) error {
 	if r.PowerLoss != "" {
 		fmt.Fprintf(w, "\t%d acknowledged during the power loss, which may be lost\n", r.Uncertain)
 	}
-	fmt.Fprintf(w, "found\t%d lost, %d repeated, %d out of order, %d corrupt, %d offset gaps\n", i.Lost, i.Duplicate, i.Disorder, i.Corrupt, i.OffsetGaps)
+	fmt.Fprintf(w, "found\t%d lost, %d repeated, %d out of order, %d corrupt, %d offset gaps\n",
+		i.Lost, i.Duplicate, i.Disorder, i.Corrupt, i.OffsetGaps)
 	if t := r.Transactions; t != nil {
 		fmt.Fprintf(w, "transactions\t%d committed, %d aborted, %d whose client was fenced or cut off\n", t.Committed, t.Aborted, t.Unknown)
 		for text, n := range t.Refused {

@@ -5,7 +5,7 @@
 #
 # Each node is in a network namespace, joined by a bridge to the others and to the clients, and has its data on an ext4
 # file system in a file. All of it lives in namespaces of this run, and ends with it. Without root, ip, nft, unshare,
-# mkfs.ext4 or Perl the run is skipped, exit code 0. Faults beside those of killloop, of node N:
+# mkfs.ext4 or Perl the run is skipped, exit code 0. It adds these faults of a node:
 #
 #   cut         full network partition: it can neither send nor receive
 #   deaf, mute  one-way partition: it cannot receive, or cannot send
@@ -14,7 +14,7 @@
 #   full        its disk is full
 #   dead        its disk rejects all writes, and the process exits
 #
-# killloop calls this script for them: network.sh begin|end FAULT NODE PID. At the end it prints how much shows that the
+# killloop calls this script for them: network.sh begin|end FAULT NODE PID. "end" prints evidence that the
 # fault had an effect.
 set -euo pipefail
 

@@ -148,7 +148,8 @@ func (l *load) drain(ctx context.Context, timeout time.Duration) error {
 	defer cancel()
 	for i, client := range l.clients {
 		if err := client.Flush(ctx); err != nil {
-			return fmt.Errorf("producer %d: %d records unacknowledged %v after the last restart: %w", i, client.BufferedProduceRecords(), timeout, err)
+			return fmt.Errorf("producer %d: %d records unacknowledged %v after the last restart: %w",
+				i, client.BufferedProduceRecords(), timeout, err)
 		}
 	}
 	return nil

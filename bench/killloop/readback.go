@@ -54,7 +54,8 @@ func readBack(ctx context.Context, nodes []string, partitions int, m *integrity.
 	}
 	r.Integrity = checker.Report(m)
 	if i := &r.Integrity; i.Records+i.Foreign+i.Duplicate+i.Corrupt != r.EndOffsets {
-		return fmt.Errorf("read back: end offsets add up to %d, but %d records were read", r.EndOffsets, i.Records+i.Foreign+i.Duplicate+i.Corrupt)
+		return fmt.Errorf("read back: end offsets add up to %d, but %d records were read",
+			r.EndOffsets, i.Records+i.Foreign+i.Duplicate+i.Corrupt)
 	}
 	return nil
 }

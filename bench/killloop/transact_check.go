@@ -95,7 +95,8 @@ func copied(ctx context.Context, client *kgo.Client, admin *kadm.Client) error {
 			for _, p := range t.Partitions {
 				end, _ := ends.Lookup(inputTopic, p.Partition)
 				if p.ErrorCode != 0 || p.Offset != end.Offset {
-					err = errors.Join(err, fmt.Errorf("partition %d: %d of %d records were copied: %w", p.Partition, p.Offset, end.Offset, kerr.ErrorForCode(p.ErrorCode)))
+					err = errors.Join(err, fmt.Errorf("partition %d: %d of %d records were copied: %w",
+						p.Partition, p.Offset, end.Offset, kerr.ErrorForCode(p.ErrorCode)))
 				}
 			}
 		}

@@ -26,7 +26,8 @@ type row struct {
 type bounds struct{ p99, rss, descriptors, goroutines, disk float64 }
 
 func (b *bounds) addFlags(f *pflag.FlagSet) {
-	f.Float64Var(&b.p99, "max-p99-ratio", 2, "maximum growth factor of p99 latency from the first to the last sixth of the run, 0 for no limit")
+	f.Float64Var(&b.p99, "max-p99-ratio", 2,
+		"maximum growth factor of p99 latency from the first to the last sixth of the run, 0 for no limit")
 	f.Float64Var(&b.rss, "max-rss-growth", 1.25, "maximum growth factor of resident memory, 0 for no limit")
 	f.Float64Var(&b.descriptors, "max-descriptor-growth", 1.25, "maximum growth factor of file descriptors, 0 for no limit")
 	f.Float64Var(&b.goroutines, "max-goroutine-growth", 1.25, "maximum growth factor of goroutines, 0 for no limit")

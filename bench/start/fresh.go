@@ -46,7 +46,8 @@ func (o *freshOptions) addFlags(cmd *cobra.Command) {
 	f.DurationVar(&o.settle, "settle", 2*time.Second, "idle time before memory is measured; 0 skips the measurement")
 	f.DurationVar(&o.idle, "idle", 0, "how long to measure the CPU usage of the idle broker after that; 0 skips the measurement")
 	f.BoolVar(&o.restarts, "restarts", true, "measure restarts, too")
-	f.StringVar(&o.prepare, "prepare", "", "command to run before the first start, with the same replacements, for brokers whose directory must be formatted")
+	f.StringVar(&o.prepare, "prepare", "",
+		"command to run before the first start, with the same replacements, for brokers whose directory must be formatted")
 	f.DurationVar(&o.startTimeout, "start-timeout", 60*time.Second, "how long a start may take")
 	f.StringVar(&o.jsonFile, "json", "", "also write the result to this file")
 	f.DurationVar(&o.maxFirstAck, "max-first-ack", 0, "fail when the median of the first acknowledgement is later; 0 is no limit")

@@ -59,7 +59,8 @@ func newPartitionsCommand() *cobra.Command {
 	f.IntVar(&o.batchBytes, "batch-bytes", 16<<10, "bytes per batch")
 	f.IntVar(&o.connections, "connections", 8, "connections that fill the partitions, and then write to some of them")
 	f.IntVar(&o.hot, "hot", 64, "partitions that are written to when the broker is killed")
-	f.DurationVar(&o.fill, "fill", 0, "stop filling the partitions after this time; the next run with the same --data continues. 0 is no limit")
+	f.DurationVar(&o.fill, "fill", 0,
+		"stop filling the partitions after this time; the next run with the same --data continues. 0 is no limit")
 	f.DurationVar(&o.load, "load", 5*time.Second, "duration of the load before the kill and after the start")
 	f.DurationVar(&o.settle, "settle", 30*time.Second, "longest wait for a started broker to become idle")
 	f.Int64Var(&o.dirty, "dirty", 0, "bytes written to the same file system, and not synced, before the start after the kill")

@@ -71,7 +71,8 @@ func newCommand() *cobra.Command {
 	f.DurationVar(&o.duration, "duration", 4*time.Second, "measured duration of each run")
 	f.DurationVar(&o.warmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
 	f.DurationVar(&o.prime, "prime", 2*time.Second, "duration of each run in the unmeasured first round")
-	f.Int64Var(&o.touchGiB, "touch", 16, "GiB of free memory to write to before each scenario, so that no system pays for a virtual machine's first access to memory; 0 for none")
+	f.Int64Var(&o.touchGiB, "touch", 16,
+		"GiB of free memory to write to before each scenario, so that no system pays for a virtual machine's first access to memory; 0 for none")
 	f.BoolVar(&o.once, "once", false,
 		"do not repeat runs during which other processes were busy, including the kernel's writeback threads")
 	return cmd

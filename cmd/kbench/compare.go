@@ -65,7 +65,8 @@ system is compared with each of the others.`,
 	f.DurationVar(&o.warmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
 	f.DurationVar(&o.prime, "prime", 3*time.Second, "duration of each run in the unmeasured first round")
 	f.StringVar(&o.out, "out", "", "directory for the results")
-	f.Float64Var(&o.maxOthers, "max-others", 0.35, "repeat a run, at most twice, if other processes use more than this many cores; 0 is no limit")
+	f.Float64Var(&o.maxOthers, "max-others", 0.35,
+		"repeat a run, at most twice, if other processes use more than this many cores; 0 is no limit")
 	f.BoolVar(&o.limits, "limits", true, "measure the machine's limits first")
 	f.DurationVar(&o.limitsTime, "limits-time", 300*time.Millisecond, "duration of each measurement of a machine limit")
 	return cmd

@@ -39,7 +39,8 @@ With --verify, every record is read once and verified. Missing records at the en
 			c.rule(pipeline >= 1 && pipeline <= maxPipeline, "--pipeline must be 1 to %d", maxPipeline)
 			c.rule(!common.verify || !cmd.Flags().Changed("at-end") || o.AtEnd == load.AtEndStop, "--verify needs --at-end stop")
 			c.rule(!common.verify || !fanOut, "--verify cannot be combined with --fan-out")
-			c.rule(!common.verify || common.partitions == 0 || consume.consumers <= common.partitions, "--verify needs at most one consumer per partition")
+			c.rule(!common.verify || common.partitions == 0 || consume.consumers <= common.partitions,
+				"--verify needs at most one consumer per partition")
 			c.rule(common.verify || common.manifest == "", "--manifest needs --verify")
 			if err := c.err(); err != nil {
 				return err

@@ -74,7 +74,8 @@ type commonOptions struct {
 
 func (o *commonOptions) register(f *pflag.FlagSet) {
 	f.StringSliceVarP(&o.brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "bootstrap servers, host:port")
-	f.StringVar(&o.connection, "command-config", "", "Kafka client properties file with the connection settings: security.protocol, ssl.* and sasl.*")
+	f.StringVar(&o.connection, "command-config", "",
+		"Kafka client properties file with the connection settings: security.protocol, ssl.* and sasl.*")
 	f.StringVar(&o.clientID, "client-id", "kbench", "client id in every request")
 	f.StringVarP(&o.topic, "topic", "t", "kbench", "topic; created when it does not exist")
 	f.IntVarP(&o.partitions, "partitions", "p", 1, "partitions of the topic when it is created; 0 uses an existing topic unchanged")
@@ -131,7 +132,8 @@ func (o *produceOptions) register(f *pflag.FlagSet, linger time.Duration, batch 
 	f.IntVar(&o.producers, "producers", 1, "number of producers")
 	f.IntVar(&o.connections, "connections", 1, "raw driver: connections per producer, used round-robin")
 	f.Float64VarP(&o.rate, "rate", "r", 0, "total records per second of all producers, on a fixed schedule; 0 is as fast as possible")
-	f.IntVar(&o.inFlight, "in-flight", 0, "closed loop: maximum unacknowledged records (real) or batches (raw) per producer; 0 is an open loop")
+	f.IntVar(&o.inFlight, "in-flight", 0,
+		"closed loop: maximum unacknowledged records (real) or batches (raw) per producer; 0 is an open loop")
 	f.IntVar(&o.pipeline, "pipeline", maxIdempotentPipeline, "requests in flight per connection (ignored by the real driver with idempotence)")
 	f.DurationVar(&o.linger, "linger", linger, "how long the real driver waits for a batch to fill")
 	f.IntVar(&o.buffered, "buffered", 10_000, "records that the real driver buffers before it blocks")
@@ -210,15 +212,19 @@ func (o *produceOptions) build(c *check, common *commonOptions, stamp bool, run 
 	c.rule(!idempotent || o.pipeline <= maxIdempotentPipeline && (!common.raw() || o.inFlight <= maxIdempotentPipeline),
 		"an idempotent producer may have at most %d requests in flight", maxIdempotentPipeline)
 	c.rule(o.producers >= 1 && o.producers <= maxWorkers, "--producers must be 1 to %d", maxWorkers)
-	c.rule(o.connections >= 1 && o.producers*o.connections <= maxConnections, "--connections must be 1 to %d for all producers together", maxConnections)
-	c.rule(o.connections <= 1 || common.raw() && !idempotent && !stamp, "--connections needs --driver raw, and cannot be combined with --idempotence or --verify because it reorders batches")
+	c.rule(o.connections >= 1 && o.producers*o.connections <= maxConnections,
+		"--connections must be 1 to %d for all producers together", maxConnections)
+	c.rule(o.connections <= 1 || common.raw() && !idempotent && !stamp,
+		"--connections needs --driver raw, and cannot be combined with --idempotence or --verify because it reorders batches")
 	c.rule(o.recordSize <= maxRecordSize, "--record-size must be at most %d", maxRecordSize)
-	c.rule(!stamp || o.recordSize >= integrity.StampSize, "records that are checked or timed end to end need --record-size %d or more", integrity.StampSize)
+	c.rule(!stamp || o.recordSize >= integrity.StampSize,
+		"records that are checked or timed end to end need --record-size %d or more", integrity.StampSize)
 	c.rule(!stamp || !common.raw() || codec == wire.CodecNone, "the raw driver can stamp records only with --codec none")
 	c.rule(!common.verify || acks != 0, "--verify needs acknowledgements: --acks 1 or all")
 	c.rule(o.batchSize <= maxRecordSize, "--batch-size must be at most %d", maxRecordSize)
 	c.rule(o.records == 0 || common.raw(), "--batch-records needs --driver raw")
-	c.rule(o.records >= 0 && o.records <= maxRecordSize && o.records*max(1, int(o.recordSize)) <= maxRecordSize, "a batch of --batch-records may have at most %d bytes", maxRecordSize)
+	c.rule(o.records >= 0 && o.records <= maxRecordSize && o.records*max(1, int(o.recordSize)) <= maxRecordSize,
+		"a batch of --batch-records may have at most %d bytes", maxRecordSize)
 	c.rule(o.rate >= 0, "--rate must not be negative")
 	c.rule(o.transaction >= 0 && o.transaction <= maxBuffered, "--transaction-records must be 0 to %d", maxBuffered)
 	c.rule(o.transaction == 0 || !common.raw() && idempotent, "--transaction-records needs --driver real and idempotent producers")
@@ -236,7 +242,8 @@ func (o *produceOptions) build(c *check, common *commonOptions, stamp bool, run 
 		Brokers: common.brokers, ClientID: common.clientID, Topic: common.topic, Producers: o.producers, Connections: o.connections,
 		RecordSize: int(o.recordSize), BatchBytes: int(o.batchSize), BatchRecords: o.records, Acks: acks, Codec: codec, Idempotent: idempotent,
 		Linger: o.linger, Buffered: o.buffered, Pipeline: o.pipeline, Rate: o.rate, InFlight: o.inFlight, Drain: o.drain,
-		RoundRobin: o.roundRobin, TransactionRecords: o.transaction, TransactionalID: fmt.Sprintf("%s-%x", common.clientID, run), Payload: load.NewPayload(int(o.recordSize), run, stamp, o.random),
+		RoundRobin: o.roundRobin, TransactionRecords: o.transaction, TransactionalID: fmt.Sprintf("%s-%x",
+			common.clientID, run), Payload: load.NewPayload(int(o.recordSize), run, stamp, o.random),
 	}
 }
 

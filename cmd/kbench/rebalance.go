@@ -71,7 +71,8 @@ func (o *rebalanceOptions) validate(c *check, common *commonOptions) {
 	c.rule(o.protocol == "classic" || o.protocol == "consumer", "--protocol must be classic or consumer")
 	c.rule(assignors[o.assignor] != nil, "--assignor must be range or cooperative-sticky")
 	c.rule(o.heartbeat > 0 && o.heartbeat <= time.Minute/2, "--heartbeat must be above 0 and at most 30s")
-	c.rule(common.partitions == 0 || common.partitions > o.members, "--partitions must be more than --members, so that every member gets a partition")
+	c.rule(common.partitions == 0 || common.partitions > o.members,
+		"--partitions must be more than --members, so that every member gets a partition")
 	c.rule(!common.verify && common.manifest == "", "--verify and --manifest do not apply: rebalance sends no records")
 }
 
@@ -88,7 +89,8 @@ func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions
 	}
 	defer s.target.close()
 	if len(s.target.leaders) <= o.members {
-		return fmt.Errorf("%w: topic %s has %d partitions, too few for %d members and one more", errUsage, common.topic, len(s.target.leaders), o.members)
+		return fmt.Errorf("%w: topic %s has %d partitions, too few for %d members and one more",
+			errUsage, common.topic, len(s.target.leaders), o.members)
 	}
 	name := fmt.Sprintf("%s-%x", common.clientID, newRun())
 	coordinator, err := s.target.coordinator(cmd.Context(), name)

@@ -69,7 +69,8 @@ func (t *target) open(ctx context.Context, o *commonOptions) error {
 		}
 	}
 	if have := len(t.leaders); o.partitions > 0 && have != o.partitions {
-		return fmt.Errorf("topic %s exists with %d partitions, not %d; give --partitions %d or 0, or another --topic", o.topic, have, o.partitions, have)
+		return fmt.Errorf("topic %s exists with %d partitions, not %d; give --partitions %d or 0, or another --topic",
+			o.topic, have, o.partitions, have)
 	}
 	t.endpoint.Topic, t.endpoint.Partitions = o.topic, len(t.leaders)
 	return nil

@@ -204,7 +204,8 @@ func (c *Client) Finish(ctx context.Context) (integrity.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	if err := c.client.Flush(ctx); err != nil {
-		return integrity.Report{}, fmt.Errorf("%d records of %s unacknowledged after %v: %w", c.client.BufferedProduceRecords(), c.cfg.ClientID, drainTimeout, err)
+		return integrity.Report{}, fmt.Errorf("%d records of %s unacknowledged after %v: %w",
+			c.client.BufferedProduceRecords(), c.cfg.ClientID, drainTimeout, err)
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

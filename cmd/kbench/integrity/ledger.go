@@ -109,7 +109,8 @@ func ReadManifest(r io.Reader) (*Manifest, error) {
 		last := int64(-1)
 		for _, a := range s.Acked {
 			if a[0] <= last || a[1] < a[0] || a[1] >= s.Attempted {
-				return nil, fmt.Errorf("manifest: producer %d partition %d: range %v is out of order or beyond the %d attempted", s.Producer, s.Partition, a, s.Attempted)
+				return nil, fmt.Errorf("manifest: producer %d partition %d: range %v is out of order or beyond the %d attempted",
+					s.Producer, s.Partition, a, s.Attempted)
 			}
 			last = a[1]
 		}

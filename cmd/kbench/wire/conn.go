@@ -34,7 +34,6 @@ type Conn struct {
 	formatter *kmsg.RequestFormatter
 	clientID  string
 	versions  map[int16][2]int16 // by API key: lowest and highest version served
-	api       *kmsg.ApiVersionsResponse
 	corr      int32
 	out       []byte // not written yet
 	r         reader
@@ -55,19 +54,16 @@ func (c *Conn) apiVersions(deadline time.Time) error {
 	if err != nil {
 		return err
 	}
-	c.api = resp.(*kmsg.ApiVersionsResponse)
-	if err := kerr.ErrorForCode(c.api.ErrorCode); err != nil {
+	api := resp.(*kmsg.ApiVersionsResponse)
+	if err := kerr.ErrorForCode(api.ErrorCode); err != nil {
 		return err
 	}
-	c.versions = make(map[int16][2]int16, len(c.api.ApiKeys))
-	for _, k := range c.api.ApiKeys {
+	c.versions = make(map[int16][2]int16, len(api.ApiKeys))
+	for _, k := range api.ApiKeys {
 		c.versions[k.ApiKey] = [2]int16{k.MinVersion, k.MaxVersion}
 	}
 	return nil
 }
-
-// APIVersions returns the broker's response to the ApiVersions request sent when connecting.
-func (c *Conn) APIVersions() *kmsg.ApiVersionsResponse { return c.api }
 
 // Version returns the highest version of an API that the broker serves and that lies in [lowest, highest], or an
 // error that wraps ErrUnsupported.

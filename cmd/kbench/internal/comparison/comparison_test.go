@@ -106,16 +106,21 @@ func TestCompareInterleaves(t *testing.T) {
 		}
 		first := []string{
 			"settle ours",
-			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7%s -t tail-%d --rate 10", duration, verify, round),
+			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7%s -t tail-%d --rate 10",
+				duration, verify, round),
 			"settle ours", "evict /ours",
-			fmt.Sprintf("kbench consume --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7 -t cold", duration),
-			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7%s -t tail-%d", duration, verify, round),
+			fmt.Sprintf("kbench consume --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7 -t cold",
+				duration),
+			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:1 --topic tail-ours --warm-up 1s --duration %s --broker-pid 7%s -t tail-%d",
+				duration, verify, round),
 		}
 		second := []string{
 			"settle theirs",
-			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:2 --topic tail-theirs --warm-up 1s --duration %s -t tail-%d --rate 10 --topic-config a=b", theirs, round),
+			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:2 --topic tail-theirs --warm-up 1s --duration %s -t tail-%d --rate 10 --topic-config a=b",
+				theirs, round),
 			"settle theirs", "evict /theirs",
-			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:2 --topic tail-theirs --warm-up 1s --duration %s -t tail-%d --topic-config a=b", theirs, round),
+			fmt.Sprintf("kbench e2e --driver raw --bootstrap-server h:2 --topic tail-theirs --warm-up 1s --duration %s -t tail-%d --topic-config a=b",
+				theirs, round),
 			fmt.Sprintf("reader --for %s 1s -t cold", theirs),
 		}
 		if round == 2 {
@@ -240,7 +245,7 @@ func TestDisturbedRunsAreRepeated(t *testing.T) {
 	if diff := cmp.Diff(map[string]int{"tail-0": 2, "tail-1": 3, "tail-2": 4}, count); diff != "" {
 		t.Error(diff)
 	}
-	if len(out.Runs) != 6 || len(out.Checks) != 1 || out.Checks[0].Fault != "round 2: others used 0.90 cores" {
+	if len(out.Runs) != 6 || len(out.Checks) != 1 || out.Checks[0].Fault != "round 2: other processes used 0.90 cores" {
 		t.Errorf("%d runs, checks %v", len(out.Runs), out.Checks)
 	}
 }
@@ -251,10 +256,10 @@ func TestCheckRefuses(t *testing.T) {
 		want string
 	}{
 		"nobody":           {func(o *Options) { o.Systems = nil }, "there is none"},
-		"twice":            {func(o *Options) { o.Systems[1].Name = "ours" }, "two are called ours"},
+		"twice":            {func(o *Options) { o.Systems[1].Name = "ours" }, "duplicate name ours"},
 		"nothing to evict": {func(o *Options) { o.Systems[0].Dir = "" }, "directory is unknown"},
-		"unknown figure":   {func(o *Options) { o.Scenario.Shows[0].Of.Figure = "x" }, `no figure is called "x"`},
-		"unknown divisor":  {func(o *Options) { o.Scenario.Shows[1].Per.Figure = "y" }, `no figure is called "y"`},
+		"unknown figure":   {func(o *Options) { o.Scenario.Shows[0].Of.Figure = "x" }, `unknown figure "x"`},
+		"unknown divisor":  {func(o *Options) { o.Scenario.Shows[1].Per.Figure = "y" }, `unknown figure "y"`},
 	} {
 		var log []string
 		o := options(t, &log, good)

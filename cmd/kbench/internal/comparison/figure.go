@@ -72,9 +72,6 @@ func FigureOf(name string) (Figure, error) {
 	return figures[i], nil
 }
 
-// String returns label and unit.
-func (f Figure) String() string { return f.Label + ", " + f.Unit }
-
 // in finds the figure in the JSON of a result; ok is false when it has none.
 func (f Figure) in(result json.RawMessage) (v float64, ok bool) {
 	raw, ok := lookUp(result, f.path)

@@ -177,7 +177,8 @@ func (c *comparison) undisturbed(ctx context.Context, round int, s *System, r *s
 			}
 		}
 		if disturbed {
-			c.checks = append(c.checks, Check{System: s.Name, Run: r.Name, Fault: fmt.Sprintf("round %d: other processes used %.2f cores", round, others)})
+			c.checks = append(c.checks, Check{System: s.Name, Run: r.Name, Fault: fmt.Sprintf("round %d: other processes used %.2f cores",
+				round, others)})
 		}
 		return nil
 	}

@@ -47,8 +47,5 @@ func (p *Payload) Restamp(value []byte, s integrity.Stamp) {
 	}
 }
 
-// Run returns the number that the records of this run carry.
-func (p *Payload) Run() uint64 { return p.run }
-
 // Stamped reports whether values carry a stamp.
 func (p *Payload) Stamped() bool { return p.stamp }

@@ -50,7 +50,8 @@ func (r *Result) WriteTable(out io.Writer) error {
 	e.line("kbench %s\t%s%s", r.Command, r.Version, interrupted)
 	e.line("endpoint\t%s, APIs of %s, %d broker(s)", strings.Join(r.Endpoint.Bootstrap, ","), r.Endpoint.Guess, r.Endpoint.Brokers)
 	e.line("topic\t%s, %d partition(s)", r.Endpoint.Topic, r.Endpoint.Partitions)
-	e.line("machine\t%s, %d CPU(s) %s, %s, TCP %s", r.Machine.Kernel, r.Machine.CPUs, r.Machine.CPU, humanize.IBytes(uint64(r.Machine.MemoryBytes)), r.Machine.Congestion)
+	e.line("machine\t%s, %d CPU(s) %s, %s, TCP %s",
+		r.Machine.Kernel, r.Machine.CPUs, r.Machine.CPU, humanize.IBytes(uint64(r.Machine.MemoryBytes)), r.Machine.Congestion)
 	e.line("measured\t%.1f s after %.1f s of warm-up", r.MeasuredSeconds, r.WarmUpSeconds)
 	e.flow("produce", r.Produce)
 	e.flow("consume", r.Consume)
@@ -85,7 +86,8 @@ func WriteLimits(out io.Writer, l *limits.Limits) error {
 	e.line("1 MiB append + fdatasync\t%s", Rate(l.SyncedBytes))
 	e.line("sendfile over loopback\t%s", Rate(l.SendfileBytes))
 	for _, a := range l.SendfileAnswers {
-		e.line("sendfile responses of %s x %d\t%s\t%.3f CPU s/GB", humanize.Bytes(uint64(a.Bytes)), a.Connections, Rate(a.BytesPerSecond), a.CPUPerGB)
+		e.line("sendfile responses of %s x %d\t%s\t%.3f CPU s/GB",
+			humanize.Bytes(uint64(a.Bytes)), a.Connections, Rate(a.BytesPerSecond), a.CPUPerGB)
 	}
 	e.line("memory copy\t%s", Rate(l.CopyBytes))
 	e.line("loopback round trip\t%s", Duration(l.RoundTrip))
@@ -116,7 +118,8 @@ func (e *tableWriter) flow(name string, f *Flow) {
 		target = fmt.Sprintf(" (asked for %s, %.1f %%)", Count(f.TargetRate), 100*f.RecordsPerSecond/f.TargetRate)
 	}
 	e.line("%s\t%s records/s%s, %s", name, Count(f.RecordsPerSecond), target, Rate(f.BytesPerSecond))
-	e.line("\t%s records, %s; %d failed, %d scheduled but never sent", Count(float64(f.Records)), humanize.Bytes(uint64(f.Bytes)), f.Failed, f.Unsent)
+	e.line("\t%s records, %s; %d failed, %d scheduled but never sent",
+		Count(float64(f.Records)), humanize.Bytes(uint64(f.Bytes)), f.Failed, f.Unsent)
 	e.failures(f.Errors)
 }
 
@@ -182,10 +185,12 @@ func (e *tableWriter) cost(name string, c *Cost) {
 	}
 	e.line("%s CPU\t%.2f cores%s", name, c.Cores, perGB)
 	if c.RSSBytes > 0 {
-		e.line("%s memory\tRSS %s mean, %s max; %d threads", name, humanize.IBytes(uint64(c.RSSBytes)), humanize.IBytes(uint64(c.MaxRSSBytes)), c.Threads)
+		e.line("%s memory\tRSS %s mean, %s max; %d threads",
+			name, humanize.IBytes(uint64(c.RSSBytes)), humanize.IBytes(uint64(c.MaxRSSBytes)), c.Threads)
 	}
 	if c.WrittenBytes > 0 {
-		e.line("%s's disk\t%s written (%.2f per payload byte), %s read", name, humanize.Bytes(uint64(c.WrittenBytes)), c.WriteAmplified, humanize.Bytes(uint64(c.ReadBytes)))
+		e.line("%s's disk\t%s written (%.2f per payload byte), %s read",
+			name, humanize.Bytes(uint64(c.WrittenBytes)), c.WriteAmplified, humanize.Bytes(uint64(c.ReadBytes)))
 	}
 }
 
