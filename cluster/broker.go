@@ -16,7 +16,6 @@ import (
 	"kserver/cluster/transport"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
-	"kserver/netio"
 	"kserver/pagecache"
 )
 
@@ -137,9 +136,6 @@ func (b *Broker) Advertised() (out []string) {
 func (b *Broker) Backend() (name, reason string) {
 	return b.front.Backend()
 }
-
-// NetworkStats returns the counters of the event loops.
-func (b *Broker) NetworkStats() netio.Stats { return b.front.Stats() }
 
 // Stop shuts down gracefully. It hands leadership over to other nodes, stops accepting connections,
 // completes requests in flight until ctx ends, and closes the logs cleanly.

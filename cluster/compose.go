@@ -80,7 +80,7 @@ func (n *Node) newPublisher() *publish.Publisher {
 	})
 }
 
-// handlers is the handlers' view of the broker.
+// handlers collects the components that the request handlers use.
 func (n *Node) handlers() *handlers.Broker {
 	return &handlers.Broker{
 		Identity: handlers.Identity{Configs: n.cfg.Broker, Live: n.live, ClusterID: n.logs.ClusterID, Endpoints: n.env.Endpoints},

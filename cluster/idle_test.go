@@ -34,7 +34,7 @@ func TestNothingPerConnectionOrPartition(t *testing.T) {
 			c.send(api)
 			c.receive(kmsg.NewPtrApiVersionsResponse(), 0, 1)
 		}
-		waitFor(t, "silent connections to hold nothing", func() bool { return b.NetworkStats().InputBytes == 0 })
+		waitFor(t, "silent connections to hold nothing", func() bool { return b.front.Stats().InputBytes == 0 })
 		fetch := kmsg.NewPtrFetchRequest()
 		fetch.MaxWaitMillis, fetch.MinBytes, fetch.MaxBytes, fetch.SessionEpoch = 60_000, 1, 1<<20, -1
 		ft := kmsg.NewFetchRequestTopic()
@@ -45,16 +45,16 @@ func TestNothingPerConnectionOrPartition(t *testing.T) {
 			ft.Partitions = append(ft.Partitions, fp)
 		}
 		fetch.Topics = append(fetch.Topics, ft)
-		frames := b.NetworkStats().Frames
+		frames := b.front.Stats().Frames
 		for range fetches {
 			openPipe(t, b).send(encodeRaw(fetch, 11, 3))
 		}
-		waitFor(t, "the fetches to wait", func() bool { return b.NetworkStats().Frames == frames+fetches })
+		waitFor(t, "the fetches to wait", func() bool { return b.front.Stats().Frames == frames+fetches })
 		// Workers come as they are needed, up to num.io.threads.
 		if now, most := runtime.NumGoroutine(), before+b.cfg.Broker.Network.Workers+5; now > most {
 			t.Errorf("%d goroutines, %d before; want at most %d", now, before, most)
 		}
-		if held := b.NetworkStats().InputBytes; held > fetches*fetchBytes {
+		if held := b.front.Stats().InputBytes; held > fetches*fetchBytes {
 			t.Errorf("%d waiting fetches hold %d bytes, more than %d each", fetches, held, fetchBytes)
 		}
 	})

@@ -63,8 +63,8 @@ func TestConnectionLimits(t *testing.T) {
 		waiting := dialRaw(t, b)
 		versions := kmsg.NewPtrApiVersionsRequest()
 		waiting.send(1, versions)
-		waitFor(t, "a connection waits", func() bool { return b.NetworkStats().AcceptsFull > 0 })
-		if n := b.NetworkStats().Connections; n != 1 {
+		waitFor(t, "a connection waits", func() bool { return b.front.Stats().AcceptsFull > 0 })
+		if n := b.front.Stats().Connections; n != 1 {
 			t.Errorf("%d connections", n)
 		}
 		admin.alterBroker("max.connections", "100")
@@ -105,7 +105,7 @@ func TestConnectionCreationRate(t *testing.T) {
 		if !dialFrom(t, b, "127.0.0.8") {
 			t.Error("another address is turned away")
 		}
-		if b.NetworkStats().RejectedRate == 0 {
+		if b.front.Stats().RejectedRate == 0 {
 			t.Error("nothing was counted")
 		}
 	})

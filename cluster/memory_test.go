@@ -41,12 +41,12 @@ func TestDecodedRequestsAreCharged(t *testing.T) {
 			c := openPipe(t, b)
 			c.send(encodeRaw(manyPartitions(n), 11, 1))
 			least := int64(n) * 200
-			waitFor(t, "the request is charged", func() bool { return b.NetworkStats().InputBytes >= least })
+			waitFor(t, "the request is charged", func() bool { return b.front.Stats().InputBytes >= least })
 			if err := c.Conn.(*net.TCPConn).SetLinger(0); err != nil { // else a waiting request is still answered
 				t.Fatal(err)
 			}
 			c.Close()
-			waitFor(t, "nothing is charged", func() bool { return b.NetworkStats().InputBytes == 0 })
+			waitFor(t, "nothing is charged", func() bool { return b.front.Stats().InputBytes == 0 })
 		}
 
 		var all []*pipe
@@ -55,7 +55,7 @@ func TestDecodedRequestsAreCharged(t *testing.T) {
 			c.send(encodeRaw(manyPartitions(worker), 11, 1))
 			all = append(all, c)
 		}
-		waitFor(t, "the memory is not spent", func() bool { return b.NetworkStats().Frames >= int64(len(all)) && b.NetworkStats().InputBytes < memory })
+		waitFor(t, "the memory is not spent", func() bool { return b.front.Stats().Frames >= int64(len(all)) && b.front.Stats().InputBytes < memory })
 		answered := 0
 		for _, c := range all {
 			if err := c.SetReadDeadline(time.Now().Add(10 * time.Millisecond)); err != nil {

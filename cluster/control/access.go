@@ -17,7 +17,8 @@ import (
 // Access selects the ACLs and SCRAM credentials that apply to a request.
 //
 // A controller accepts connections before it has the cluster metadata, because the metadata arrives
-// over them. Logins and ACLs therefore depend on the startup phase:
+// over them. Logins and ACLs therefore depend on the startup phase. A node is current once it has
+// caught up with the metadata that the cluster had when the node started.
 //
 //	               SCRAM credentials     ACLs
 //	not current    the node's own log    none: only super users, as in Kafka
@@ -47,7 +48,7 @@ func newAccess(cfg *Config, view *QuorumView, l *loader.MetadataLoader) *Access 
 	return a
 }
 
-// ACLs returns the ACLs for requests with an API key, nil while only super users may send them.
+// ACLs returns the ACLs for requests with the given API key, or nil while only super users may send them.
 func (a *Access) ACLs(key int16) *acl.Set {
 	image, current := a.image()
 	if current {
@@ -66,7 +67,8 @@ func (a *Access) Credentials() *metadata.MetadataImage {
 }
 
 // OwnPasswordIsNewer reports whether the configured password of this node overrides the one in its
-// own log, which may have changed while the node was down. Another controller must have accepted it.
+// own log, which may have changed while the node was down. Another controller must have accepted
+// the configured password first.
 func (a *Access) OwnPasswordIsNewer() bool {
 	return a.loggedIn.Load() && a.stored.Load() != nil
 }
@@ -82,7 +84,7 @@ func (a *Access) image() (image *metadata.MetadataImage, current bool) {
 	return a.loader.Latest(), true
 }
 
-// metadataState returns how far this controller's metadata has come, for a node of the given
+// metadataState returns the offset of this controller's metadata, for a node of the given
 // cluster. It returns nil if there is nothing to report.
 func (a *Access) metadataState(clusterID string) *protocol.MetadataState {
 	if known := a.cfg.Logs.ClusterID(); a.quorum.raft == nil || known != "" && clusterID != "" && clusterID != known {

@@ -14,8 +14,8 @@ import (
 // a closed connection instead wait for seconds before they refresh their metadata.
 const redirectTime = 500 * time.Millisecond
 
-// Leave hands leadership over before shutdown: first that of the partitions, while the active
-// controller is unchanged, then that of the quorum. It calls done once, when the handover is
+// Leave hands leadership over before shutdown: first of the partitions, while the active
+// controller is unchanged, and then of the quorum. It calls done once, when the handover is
 // complete or no node can take over. done must not block.
 func (p *Plane) Leave(done func()) {
 	member := p.member.Load()
