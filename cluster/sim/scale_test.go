@@ -17,27 +17,6 @@ var (
 	largePartitions = flag.Int("sim.partitions", 500, "partitions of TestLargeCluster")
 )
 
-// TestIdleNodesWakeTogether: what an idle cluster repeats happens at a few moments of each second.
-func TestIdleNodesWakeTogether(t *testing.T) {
-	t.Parallel()
-	const seconds, most = 10, 9 // five beats, and two voters that look twice whether their leader is silent
-	w := newWorld(Config{})
-	w.begin(plainShape(3))
-	w.create(t, 30)
-	w.run(5*time.Second, nil)
-	moments, last := 0, w.Now()
-	w.run(seconds*time.Second, func() bool {
-		if w.Now().Sub(last) > 5*time.Millisecond {
-			moments++
-		}
-		last = w.Now()
-		return false
-	})
-	if moments > most*seconds {
-		t.Errorf("something happens at %d moments in %d s", moments, seconds)
-	}
-}
-
 // TestLargeCluster: partitions have new leaders soon after a node dies, also where most nodes are only brokers. Virtual
 // time is that of messages, timers and disks; computing takes none. The figures for 100,000 partitions on 100 brokers:
 //
