@@ -4,6 +4,7 @@
 # Each set of build flags and tags compiles the packages again, so a new step should use a set that is already here.
 
 staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
+mypy=mypy==1.18.2
 largest_binary=$((42 * 1024 * 1024))
 
 # The giouring back-end uses internals of the runtime, which the linker forbids by default.
@@ -118,6 +119,13 @@ step_vet() {
 step_lint() {
 	go run "$staticcheck" ./...
 	go run "$staticcheck" -tags invariants $(with_invariants)
+}
+
+# The type check of the Python code outside tests.
+step_python() {
+	python3 -m venv "$work/venv"
+	"$work/venv/bin/pip" install -q --disable-pip-version-check "$mypy"
+	"$work/venv/bin/mypy" --strict --cache-dir "$work/mypy" .ci/*.py
 }
 
 # The type check of the console's JavaScript and of its browser tests.

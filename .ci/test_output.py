@@ -6,6 +6,7 @@ The exit code of "go test" decides whether the tests have passed, so the caller 
 """
 
 import collections
+import io
 import json
 import sys
 
@@ -14,9 +15,10 @@ FRAMING = ("=== RUN", "=== PAUSE", "=== CONT", "=== NAME")
 CRASHES = ("WARNING: DATA RACE", "panic: ", "fatal error: ")
 
 
-def main(step, times_file):
-    output = collections.defaultdict(dict)  # package -> test -> lines; the test "" is the package itself
-    seconds = collections.defaultdict(dict)  # package -> test -> elapsed time
+def main(step: str, times_file: str) -> None:
+    # Both are keyed by package, then by test. The test "" is the package itself.
+    output: dict[str, dict[str, list[str]]] = collections.defaultdict(dict)
+    seconds: dict[str, dict[str, float]] = collections.defaultdict(dict)
     for line in sys.stdin:
         try:
             event = json.loads(line)
@@ -40,7 +42,7 @@ def main(step, times_file):
         show(tests, failed=True)
 
 
-def show(tests, failed):
+def show(tests: dict[str, list[str]], failed: bool) -> None:
     """Prints the result line of a package, after the output of its failed and unfinished tests."""
     own = tests.pop("", [])
     if not failed:
@@ -51,7 +53,7 @@ def show(tests, failed):
     print("".join(own), end="")
 
 
-def record(times_file, step, package, seconds):
+def record(times_file: str, step: str, package: str, seconds: dict[str, float]) -> None:
     """Appends the times of a package's tests. A subtest is listed only if its parent's time does not include it."""
     with open(times_file, "a", encoding="utf-8") as times:
         for test, elapsed in seconds.items():
@@ -60,6 +62,7 @@ def record(times_file, step, package, seconds):
 
 
 if __name__ == "__main__":
+    assert isinstance(sys.stdin, io.TextIOWrapper) and isinstance(sys.stdout, io.TextIOWrapper)
     sys.stdin.reconfigure(encoding="utf-8", errors="replace")
     sys.stdout.reconfigure(encoding="utf-8", errors="replace", line_buffering=True)
     main(*sys.argv[1:])
