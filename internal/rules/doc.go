@@ -1,4 +1,4 @@
-// Package rules holds no code, only tests that keep the house in order: which room may import which, where
-// unsafe and the client library may be used, and that every package says what it is for. The tests look at the
-// whole module with go list, so that a new package falls under the rules without being registered.
+// Package rules has only tests, which check the structure of the module: which package may import which,
+// where unsafe and the Kafka client library may be used, that every package has a package comment, and that
+// ARCHITECTURE.md names it. The tests find the packages with go list, so they also cover new ones.
 package rules

@@ -1,0 +1,169 @@
+package rules
+
+// rule is a row of the import table. A pattern that ends in /... matches a package and all packages under it.
+type rule struct {
+	pattern string
+	imports []string
+}
+
+// allowed lists which of our packages each package may import. The first row that matches a package applies.
+//
+// The rows are ordered from the bottom of the architecture to the top, and no package may import one from a later
+// row, even if a pattern matches it. A commit that loosens a row must give the reason.
+var allowed = []rule{
+	// Leaves.
+	{"protocol/recordbatch", nil},
+	{"protocol/flexible", nil},
+	{"internal/lag", []string{"protocol/recordbatch"}},
+	{"internal/...", []string{"internal/clock"}},
+
+	// Security.
+	{"security/acl", nil},
+	{"security/audit", nil},
+	{"security/providers", nil},
+	{"security/certificates/...", []string{"security/certificates/..."}},
+	{"security/sasl", []string{"security/certificates"}},
+	{"security/clientconfig", []string{"security/certificates", "security/providers", "security/sasl"}},
+
+	// Network, protocol and storage. They know nothing of the cluster.
+	{"sendfile", nil},
+	{"pagecache", nil},
+	{"netio/uring/...", []string{"netio/uring"}},
+	{"netio", []string{"netio/uring", "sendfile"}},
+	{"protocol", []string{"protocol/recordbatch"}},
+	{"engine/vfs", nil},
+	{"engine/internal/...", []string{"engine/vfs", "protocol/recordbatch"}},
+	{"engine/index", []string{"engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
+	{"engine/producer", []string{"engine/index", "engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
+	{"engine/journal", []string{"engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
+	{"engine", []string{
+		"engine/index", "engine/internal/...", "engine/journal", "engine/producer", "engine/vfs", "netio/uring", "pagecache",
+		"protocol/recordbatch",
+	}},
+	{"engine/inspect", []string{"engine/...", "protocol/recordbatch"}},
+
+	// Settings, metadata and connections to other nodes.
+	{"cluster/configs", []string{"engine", "protocol/...", "security/acl", "security/certificates", "security/sasl"}},
+	{"cluster/metadata", []string{"protocol/...", "security/acl"}},
+	{"cluster/peer/...", []string{"cluster/peer", "protocol", "security/sasl"}},
+	{"cluster/transport", []string{
+		"cluster/configs", "cluster/metadata", "cluster/peer", "protocol", "security/certificates", "security/sasl",
+	}},
+	{"cluster/disks", []string{"cluster/configs", "cluster/metadata", "engine/...", "protocol"}},
+
+	// Partitions.
+	{"cluster/replica/purgatory", nil},
+	{"cluster/replica", []string{
+		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/replica/purgatory", "engine/...", "protocol/...",
+	}},
+
+	// Coordinators.
+	{"cluster/coordinator", []string{"protocol/..."}},
+	{"cluster/coordinator/coordinatortest", []string{"cluster/coordinator", "protocol/..."}},
+	{"cluster/coordinator/group/...", []string{
+		"cluster/configs", "cluster/coordinator", "cluster/coordinator/group/...", "protocol/...",
+	}},
+	{"cluster/coordinator/txn", []string{"cluster/coordinator", "engine/...", "protocol/..."}},
+	{"cluster/coordinator/txnlink", []string{
+		"cluster/coordinator", "cluster/coordinator/txn", "cluster/metadata", "cluster/peer", "cluster/replica", "engine/...",
+		"protocol/...",
+	}},
+	{"cluster/coordinator/share/state", []string{"cluster/coordinator", "cluster/peer", "protocol/..."}},
+	{"cluster/coordinator/share", []string{"cluster/coordinator/share/state", "cluster/replica/...", "engine/...", "protocol/..."}},
+	{"cluster/coordinator/backend", []string{
+		"cluster/coordinator/group/...", "cluster/coordinator/share/state", "cluster/metadata", "cluster/peer", "cluster/replica",
+		"engine/...", "protocol/...",
+	}},
+
+	// The control plane.
+	{"cluster/control/loader", []string{"cluster/metadata"}},
+	{"cluster/control/snapshots", []string{"cluster/metadata", "engine/vfs", "protocol/recordbatch"}},
+	{"cluster/control/quorum/...", []string{
+		"cluster/control/loader", "cluster/control/quorum", "cluster/control/snapshots", "cluster/metadata", "engine/...",
+		"protocol/...",
+	}},
+	{"cluster/control/observer", []string{
+		"cluster/control/quorum", "cluster/control/snapshots", "cluster/metadata", "cluster/peer", "engine/vfs", "protocol/...",
+	}},
+	{"cluster/control/controller", []string{
+		"cluster/configs", "cluster/metadata", "engine", "protocol/...", "security/acl", "security/sasl",
+	}},
+	{"cluster/control/membership", []string{"cluster/metadata", "cluster/peer", "cluster/replica", "protocol"}},
+	{"cluster/control", []string{
+		"cluster/configs", "cluster/control/...", "cluster/disks", "cluster/metadata", "cluster/peer", "engine/...", "protocol/...",
+		"security/acl",
+	}},
+	{"cluster/adopt/...", []string{"cluster/configs", "cluster/control/quorum", "cluster/metadata", "engine/...", "protocol/..."}},
+
+	// From the socket to the response.
+	{"cluster/api/quota", nil},
+	{"cluster/api/telemetry", []string{"protocol/..."}},
+	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "security/sasl"}},
+	{"cluster/api/handlers", []string{
+		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller",
+		"cluster/control/quorum", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica/...",
+		"engine/...", "protocol/...", "security/acl", "security/audit", "security/sasl",
+	}},
+	{"cluster/api/front", []string{"cluster/api/...", "cluster/configs", "engine", "netio", "protocol", "security/certificates"}},
+
+	// The node as a whole.
+	{"cluster/publish", []string{
+		"cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller", "cluster/coordinator/...",
+		"cluster/disks", "cluster/metadata", "cluster/replica", "engine",
+	}},
+	{"cluster/metrics", []string{
+		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica",
+		"engine", "netio", "pagecache", "protocol",
+	}},
+	{"cluster", []string{
+		"cluster/adopt", "cluster/api/...", "cluster/configs", "cluster/control/...", "cluster/coordinator/...", "cluster/disks",
+		"cluster/metadata", "cluster/metrics", "cluster/peer", "cluster/publish", "cluster/replica", "cluster/transport",
+		"engine/...", "netio", "pagecache", "protocol", "security/audit",
+	}},
+	{"cluster/sim", []string{"cluster/...", "engine/...", "protocol/..."}},
+
+	// Kafka clients. They import neither cluster nor engine.
+	{"client/recordtext", nil},
+	{"client/command", nil},
+	{"client", []string{"client/recordtext"}},
+	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch"}},
+	{"client/cli", []string{"client", "client/command", "client/recordtext", "security/acl", "security/clientconfig"}},
+	{"web", nil},
+	{"web/console", []string{"client", "client/command", "client/records/...", "client/recordtext", "web"}},
+
+	// Programs.
+	{"cmd/kserver/internal/installed", nil},
+	{"cmd/kserver/internal/images", []string{"cluster/configs", "security/sasl"}},
+	{"cmd/kserver/internal/probe", []string{"cluster/configs", "cluster/metrics"}},
+	{"cmd/kserver/internal/diagnose", []string{
+		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "security/clientconfig",
+	}},
+	{"cmd/kserver/internal/doctor", []string{
+		"cluster/configs", "cluster/control/quorum", "cluster/peer", "cluster/transport", "cmd/kserver/internal/probe",
+		"engine/...", "netio/...", "security/sasl",
+	}},
+	{"cmd/kserver", []string{
+		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cmd/kserver/internal/...", "engine/...",
+		"security/providers", "web/...",
+	}},
+	{"cmd/kbench/...", []string{"cmd/kbench/...", "security/clientconfig"}},
+	{"bench/hostile/odd", []string{"protocol/..."}},
+	{"bench/...", []string{"bench/...", "cmd/kbench/..."}},
+}
+
+// shared are the leaves that every package in a later row may import.
+var shared = []string{
+	"internal/clock", "internal/histogram", "internal/history", "internal/interrupt", "internal/lag", "internal/loglimit",
+	"internal/placement", "internal/planted", "internal/properties", "internal/serial", "internal/throttle",
+}
+
+// clients are the packages that may use clientLibraries outside tests.
+var clients = []string{"client/...", "web/...", "cmd/kserver/internal/...", "cmd/kbench/...", "bench/..."}
+
+// clientLibraries are the packages of the Kafka client library that talk to a broker.
+var clientLibraries = []string{
+	"github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kadm", "github.com/twmb/franz-go/pkg/kfake",
+}
+
+// mayUseUnsafe are the packages that may import unsafe.
+var mayUseUnsafe = []string{"netio/uring/..."}
