@@ -251,10 +251,10 @@ func (j *judge) allow(rights ...string) {
 	done := make(chan struct{})
 	j.Node.control.Controller().DeleteACLs(time.Minute, []acl.Filter{all}, func([]controller.DeletedACLs) { done <- struct{}{} })
 	<-done
-	var rules []acl.Rule
+	var rules []acl.Binding
 	for _, right := range rights {
 		f := strings.Fields(right)
-		r := acl.Rule{Name: f[2], Pattern: acl.Literal, Principal: "User:*", Host: "*", Permission: acl.Allow}
+		r := acl.Binding{Name: f[2], Pattern: acl.Literal, Principal: "User:*", Host: "*", Permission: acl.Allow}
 		for r.Operation.String() != f[0] {
 			r.Operation++
 		}

@@ -102,7 +102,7 @@ func comparePermissions(acls, before, after []aclLine) []command.Change {
 		r := l.rule()
 		kind, name, _ := strings.Cut(r.Principal, ":")
 		host, _ := netip.ParseAddr(l.Host) // the zero address if the ACL is for all hosts
-		who := acl.Asker{Type: kind, Name: name, Host: host}
+		who := acl.Requester{Type: kind, Name: name, Host: host}
 		c := command.Change{What: what, Old: permissions(a.Permitted(&old, &who, r.Resource, r.Name), r.Resource), New: permissions(a.Permitted(&now, &who, r.Resource, r.Name), r.Resource)}
 		if deref(c.Old) == deref(c.New) {
 			c.Note = "unchanged because of other ACLs"
@@ -147,12 +147,12 @@ func ruleSet(lines []aclLine) (set acl.Set) {
 
 // rule converts the ACL for the authorizer. An ACL with values that kserver does not know has no
 // effect.
-func (l aclLine) rule() acl.Rule {
+func (l aclLine) rule() acl.Binding {
 	kind, _ := kmsg.ParseACLResourceType(l.Resource)
 	pattern, _ := kmsg.ParseACLResourcePatternType(l.Pattern)
 	op, _ := kmsg.ParseACLOperation(l.Operation)
 	permission, _ := kmsg.ParseACLPermissionType(l.Permission)
-	return acl.Rule{
+	return acl.Binding{
 		Resource: acl.Resource(kind), Name: l.Name, Pattern: acl.Pattern(pattern), Principal: l.Principal, Host: l.Host,
 		Operation: acl.Operation(op), Permission: acl.Permission(permission),
 	}

@@ -267,7 +267,7 @@ func TestAdoptionRefusesDirectoriesInUse(t *testing.T) {
 // ACLs go along, and back with what became of them. Those that an earlier release left behind stay with Kafka.
 func TestACLsGoAlong(t *testing.T) {
 	rule := func(id byte, name string) *metadata.AccessControlEntryRecord {
-		return &metadata.AccessControlEntryRecord{ID: metadata.UUID{id}, Rule: acl.Rule{
+		return &metadata.AccessControlEntryRecord{ID: metadata.UUID{id}, Rule: acl.Binding{
 			Resource: acl.Topic, Name: name, Pattern: acl.Literal, Principal: "User:ann", Host: "*", Operation: acl.Read, Permission: acl.Allow,
 		}}
 	}

@@ -60,7 +60,7 @@ func randomMetadata(t *testing.T, rnd *rand.Rand, x *Draft, steps int) {
 			}
 		case kind == 9:
 			id := UUID{byte(rnd.IntN(8))}
-			if r = (&AccessControlEntryRecord{ID: id, Rule: acl.Rule{Resource: acl.Topic, Name: *value(), Principal: "User:" + *value(), Host: "*"}}); rnd.IntN(3) == 0 {
+			if r = (&AccessControlEntryRecord{ID: id, Rule: acl.Binding{Resource: acl.Topic, Name: *value(), Principal: "User:" + *value(), Host: "*"}}); rnd.IntN(3) == 0 {
 				if _, there := m.ACLs().Get(id); there {
 					r = &RemoveAccessControlEntryRecord{id}
 				}
@@ -108,7 +108,7 @@ func state(t *testing.T, m *MetadataImage) map[string]any {
 	if len(topics) != m.TopicCount() {
 		t.Fatalf("%d topics, counted %d", len(topics), m.TopicCount())
 	}
-	rules := map[acl.ID]acl.Rule{}
+	rules := map[acl.ID]acl.Binding{}
 	for id, r := range m.ACLs().All() {
 		rules[id] = *r
 	}

@@ -10,7 +10,7 @@ import (
 // AccessControlEntryRecord adds an ACL.
 type AccessControlEntryRecord struct {
 	ID   UUID
-	Rule acl.Rule
+	Rule acl.Binding
 }
 
 func (r *AccessControlEntryRecord) kind() (recordType, int16) { return typeAccessControlEntry, 0 }

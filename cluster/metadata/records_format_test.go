@@ -43,7 +43,7 @@ func allRecords() []Record {
 		&RemoveUserScramCredentialRecord{"u", 1},
 		&DelegationTokenRecord{DelegationToken{"id", "User:a", "User:b", []string{"User:c"}, 1, 2, 3}},
 		&RemoveDelegationTokenRecord{"id"},
-		&AccessControlEntryRecord{UUID{4}, acl.Rule{
+		&AccessControlEntryRecord{UUID{4}, acl.Binding{
 			Resource: acl.Topic, Name: "t", Pattern: acl.Prefixed, Principal: "User:ann", Host: "*", Operation: acl.Read, Permission: acl.Deny,
 		}},
 		&RemoveAccessControlEntryRecord{UUID{4}},

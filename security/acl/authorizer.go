@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Asker identifies the client of a request: its principal and its address.
-type Asker struct {
+// Requester identifies the client of a request: its principal and its address.
+type Requester struct {
 	Type, Name string // of the principal
 	Host       netip.Addr
 }
@@ -45,7 +45,7 @@ type Authorizer struct {
 }
 
 // IsSuperUser reports whether the principal may do everything.
-func (a *Authorizer) IsSuperUser(who *Asker) bool {
+func (a *Authorizer) IsSuperUser(who *Requester) bool {
 	for i := range a.SuperUsers {
 		if s := &a.SuperUsers[i]; s.Name == who.Name && s.Type == who.Type {
 			return true
@@ -56,7 +56,7 @@ func (a *Authorizer) IsSuperUser(who *Asker) bool {
 
 // Permitted returns the operations that the client may perform on a resource. A nil set means that the
 // ACLs are not loaded yet: only super users are allowed, regardless of Open.
-func (a *Authorizer) Permitted(s *Set, who *Asker, kind Resource, name string) Operations {
+func (a *Authorizer) Permitted(s *Set, who *Requester, kind Resource, name string) Operations {
 	if a.IsSuperUser(who) {
 		return everything
 	}
@@ -71,15 +71,15 @@ func (a *Authorizer) Permitted(s *Set, who *Asker, kind Resource, name string) O
 }
 
 // evaluate returns the operations that the ACLs matching the client and the resource allow and deny.
-func (s *Set) evaluate(who *Asker, kind Resource, name string) (allowed, denied Operations) {
+func (s *Set) evaluate(who *Requester, kind Resource, name string) (allowed, denied Operations) {
 	var buf [keyBytes]byte
 	for _, p := range [...]Principal{{who.Type, who.Name}, wildcardPrincipal} {
 		key := appendKey(buf[:0], kind, p.Type, p.Name, name)
-		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledRule]) bool {
+		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledACL]) bool {
 			for h := range list.values {
 				switch {
 				case h.exact && length < len(key), !h.from(who.Host):
-				case h.rule.Permission == Deny:
+				case h.binding.Permission == Deny:
 					denied |= h.ops
 				default:
 					allowed |= h.ops
@@ -92,11 +92,11 @@ func (s *Set) evaluate(who *Asker, kind Resource, name string) (allowed, denied 
 }
 
 // from reports whether the ACL applies to clients with this address.
-func (h *compiledRule) from(host netip.Addr) bool { return h.all || h.host == host && host.IsValid() }
+func (h *compiledACL) from(host netip.Addr) bool { return h.all || h.host == host && host.IsValid() }
 
 // PermittedSomewhere reports whether the client may perform op on at least one resource of a type,
 // including a resource that does not exist yet (Kafka's authorizeByResourceType).
-func (a *Authorizer) PermittedSomewhere(s *Set, who *Asker, op Operation, kind Resource) (found bool) {
+func (a *Authorizer) PermittedSomewhere(s *Set, who *Requester, op Operation, kind Resource) (found bool) {
 	const any = "hardcode" // the resource name that Kafka uses to probe for unrestricted access
 	if a.Permitted(s, who, kind, any).Has(op) {
 		return true
@@ -105,9 +105,9 @@ func (a *Authorizer) PermittedSomewhere(s *Set, who *Asker, op Operation, kind R
 		return false
 	}
 	for _, p := range [...]Principal{{who.Type, who.Name}, wildcardPrincipal} {
-		s.byPrincipal.under(string(appendKey(nil, kind, p.Type, p.Name, "")), func(name string, list *tree[compiledRule]) bool {
+		s.byPrincipal.under(string(appendKey(nil, kind, p.Type, p.Name, "")), func(name string, list *tree[compiledACL]) bool {
 			for h := range list.values {
-				if h.rule.Permission == Allow && h.from(who.Host) && (h.rule.Operation == op || h.rule.Operation == All) && !s.deniedEverywhere(who, op, kind, name, h.exact) {
+				if h.binding.Permission == Allow && h.from(who.Host) && (h.binding.Operation == op || h.binding.Operation == All) && !s.deniedEverywhere(who, op, kind, name, h.exact) {
 					found = true
 				}
 			}
@@ -118,12 +118,12 @@ func (a *Authorizer) PermittedSomewhere(s *Set, who *Asker, op Operation, kind R
 }
 
 // deniedEverywhere reports whether ACLs deny op on every resource that the name or prefix covers.
-func (s *Set) deniedEverywhere(who *Asker, op Operation, kind Resource, name string, exact bool) (denied bool) {
+func (s *Set) deniedEverywhere(who *Requester, op Operation, kind Resource, name string, exact bool) (denied bool) {
 	for _, p := range [...]Principal{{who.Type, who.Name}, wildcardPrincipal} {
 		key := appendKey(nil, kind, p.Type, p.Name, name)
-		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledRule]) bool {
+		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledACL]) bool {
 			for h := range list.values {
-				denied = denied || h.rule.Permission == Deny && h.ops.Has(op) && h.from(who.Host) && (!h.exact || exact && length == len(key))
+				denied = denied || h.binding.Permission == Deny && h.ops.Has(op) && h.from(who.Host) && (!h.exact || exact && length == len(key))
 			}
 			return !denied
 		})

@@ -9,22 +9,22 @@ import (
 	"testing"
 )
 
-func set(rules ...Rule) (s Set) {
+func set(rules ...Binding) (s Set) {
 	for i, r := range rules {
 		s = s.With(ID{byte(i >> 8), byte(i)}, r)
 	}
 	return s
 }
 
-func asker(name, host string) *Asker { return &Asker{"User", name, netip.MustParseAddr(host)} }
+func asker(name, host string) *Requester { return &Requester{"User", name, netip.MustParseAddr(host)} }
 
 // rule reads "ALLOW User:ann READ TOPIC LITERAL orders 10.0.0.1"; without a host it is for all.
-func rule(t testing.TB, text string) Rule {
+func rule(t testing.TB, text string) Binding {
 	f := strings.Fields(text)
 	if len(f) == 6 {
 		f = append(f, Wildcard)
 	}
-	r := Rule{Principal: f[1], Name: f[5], Host: f[6]}
+	r := Binding{Principal: f[1], Name: f[5], Host: f[6]}
 	r.Permission = Permission(slices.Index(permissionNames, f[0]))
 	r.Operation = Operation(slices.Index(operationNames, f[2]))
 	r.Resource = Resource(slices.Index(resourceNames, f[3]))
@@ -39,7 +39,7 @@ func TestPermitted(t *testing.T) {
 	ann, bob := asker("ann", "10.0.0.1"), asker("bob", "10.0.0.2")
 	for _, test := range []struct {
 		rules string // separated by commas
-		who   *Asker
+		who   *Requester
 		op    Operation
 		topic string
 		want  bool
@@ -94,7 +94,7 @@ func TestOpen(t *testing.T) {
 }
 
 // naive decides as Kafka describes it: it looks at every rule.
-func (a *Authorizer) naive(rules map[ID]Rule, who *Asker, op Operation, kind Resource, name string) bool {
+func (a *Authorizer) naive(rules map[ID]Binding, who *Requester, op Operation, kind Resource, name string) bool {
 	if slices.Contains(a.SuperUsers, Principal{who.Type, who.Name}) {
 		return true
 	}
@@ -121,11 +121,11 @@ func (a *Authorizer) naive(rules map[ID]Rule, who *Asker, op Operation, kind Res
 }
 
 // naiveSomewhere is Kafka's authorizeByResourceType.
-func (a *Authorizer) naiveSomewhere(rules map[ID]Rule, who *Asker, op Operation, kind Resource) bool {
+func (a *Authorizer) naiveSomewhere(rules map[ID]Binding, who *Requester, op Operation, kind Resource) bool {
 	if a.naive(rules, who, op, kind, "hardcode") {
 		return true
 	}
-	var allow, deny []Rule
+	var allow, deny []Binding
 	for _, r := range rules {
 		if r.Resource != kind || r.Operation != op && r.Operation != All || r.Host != "*" && r.Host != who.Host.String() ||
 			r.Principal != "User:*" && r.Principal != who.Type+":"+who.Name {
@@ -137,8 +137,8 @@ func (a *Authorizer) naiveSomewhere(rules map[ID]Rule, who *Asker, op Operation,
 			return false
 		}
 	}
-	return slices.ContainsFunc(allow, func(r Rule) bool {
-		return r.Pattern == Literal && r.Name == "*" || !slices.ContainsFunc(deny, func(d Rule) bool {
+	return slices.ContainsFunc(allow, func(r Binding) bool {
+		return r.Pattern == Literal && r.Name == "*" || !slices.ContainsFunc(deny, func(d Binding) bool {
 			return d.Pattern == Prefixed && strings.HasPrefix(r.Name, d.Name) || d.Pattern == Literal && r.Pattern == Literal && d.Name == r.Name
 		})
 	})
@@ -157,7 +157,7 @@ func TestRandom(t *testing.T) {
 			return string(b)
 		}
 		a := Authorizer{Open: seed%2 == 0, SuperUsers: []Principal{{"User", "root"}}}
-		rules := map[ID]Rule{}
+		rules := map[ID]Binding{}
 		var s, before Set
 		kept := 0
 		for step := range 120 {
@@ -172,7 +172,7 @@ func TestRandom(t *testing.T) {
 					t.Fatalf("seed %d step %d: %v is still there, was %v", seed, step, got, old)
 				}
 			} else {
-				r := Rule{
+				r := Binding{
 					Resource: Topic + Resource(random.IntN(2)), Name: name(), Pattern: Literal + Pattern(random.IntN(2)), Principal: pick("User:*", "User:ann", "User:a", "Group:ann"),
 					Host: pick("*", "*", "10.0.0.1", "::1"), Operation: All + Operation(random.IntN(10)), Permission: Deny + Permission(min(1, random.IntN(4))),
 				}
@@ -192,7 +192,7 @@ func TestRandom(t *testing.T) {
 				t.Fatalf("seed %d step %d: %d rules, want %d", seed, step, s.Len(), len(rules))
 			}
 			for range 10 {
-				who := &Asker{pick("User", "User", "Group"), pick("ann", "a", "root"), netip.MustParseAddr(pick("10.0.0.1", "::1"))}
+				who := &Requester{pick("User", "User", "Group"), pick("ann", "a", "root"), netip.MustParseAddr(pick("10.0.0.1", "::1"))}
 				op, kind, name := Read+Operation(random.IntN(9)), Topic+Resource(random.IntN(2)), name()
 				if got, want := a.Permitted(&s, who, kind, name).Has(op), a.naive(rules, who, op, kind, name); got != want {
 					t.Fatalf("seed %d step %d: %v %v %v %q: %v\n%v", seed, step, who, op, kind, name, got, rules)
@@ -236,9 +236,9 @@ func TestFilter(t *testing.T) {
 		var got []string
 		for _, r := range []struct {
 			name string
-			Rule
+			Binding
 		}{{"orders", orders}, {"star", star}, {"prefix", prefix}} {
-			if f.Matches(&r.Rule) {
+			if f.Matches(&r.Binding) {
 				got = append(got, r.name)
 			}
 		}
@@ -252,7 +252,7 @@ func TestFilter(t *testing.T) {
 func many(n int) (s Set) {
 	for i := range n {
 		team := i / 4
-		r := Rule{Topic, fmt.Sprintf("team-%d-", team), Prefixed, fmt.Sprintf("User:member-%d", i), Wildcard, All, Allow}
+		r := Binding{Topic, fmt.Sprintf("team-%d-", team), Prefixed, fmt.Sprintf("User:member-%d", i), Wildcard, All, Allow}
 		switch i % 4 {
 		case 1:
 			r.Name, r.Pattern = r.Name+"orders", Literal
@@ -276,7 +276,7 @@ func TestPermittedAllocatesNothing(t *testing.T) {
 
 func BenchmarkPermitted(b *testing.B) {
 	s, a := many(100_000), Authorizer{SuperUsers: []Principal{{"User", "root"}}}
-	var who []*Asker
+	var who []*Requester
 	var topics []string
 	for i := range 1 << 12 {
 		member := i * 24 % 100_000

@@ -1,5 +1,5 @@
 // Package acl authorizes operations with the semantics of Kafka's StandardAuthorizer. It knows nothing
-// of files, sockets or requests: a Rule is one ACL, a Set is an immutable collection of ACLs, and an
+// of files, sockets or requests: a Binding is one ACL, a Set is an immutable collection of ACLs, and an
 // Authorizer evaluates a Set.
 //
 // # How a decision is made

@@ -14,20 +14,20 @@ type ID = [16]byte
 type Set struct {
 	count int
 	bytes int
-	byID  tree[*Rule]
+	byID  tree[*Binding]
 	// byPrincipal indexes the ACLs by principal and resource (see appendKey). A wildcard name is
-	// stored as the empty prefix. The inner tree is keyed by Rule.entry and the id; it may hold
+	// stored as the empty prefix. The inner tree is keyed by Binding.entry and the id; it may hold
 	// thousands of ACLs, one per host.
-	byPrincipal tree[tree[compiledRule]]
+	byPrincipal tree[tree[compiledACL]]
 	// byName counts the ACLs of each resource, over all principals.
 	byName tree[counts]
 }
 
-// compiledRule is an ACL in the form that authorization needs.
-type compiledRule struct {
-	rule *Rule
-	host netip.Addr // invalid if the host is not an IP address
-	all  bool       // matches all hosts
+// compiledACL is an ACL in the form that authorization needs.
+type compiledACL struct {
+	binding *Binding
+	host    netip.Addr // invalid if the host is not an IP address
+	all     bool       // matches all hosts
 	// exact is true for a literal name and false for a prefix.
 	exact bool
 	ops   Operations
@@ -45,7 +45,7 @@ func appendKey(dst []byte, kind Resource, principalType, principalName, name str
 }
 
 // scope returns the name or prefix that the ACL matches.
-func (r *Rule) scope() (name string, exact bool) {
+func (r *Binding) scope() (name string, exact bool) {
 	if r.Pattern == Literal && r.Name == Wildcard {
 		return "", false
 	}
@@ -53,14 +53,14 @@ func (r *Rule) scope() (name string, exact bool) {
 }
 
 // keys returns the ACL's keys in byPrincipal and byName.
-func (r *Rule) keys() (byPrincipal, byName string) {
+func (r *Binding) keys() (byPrincipal, byName string) {
 	name, _ := r.scope()
 	kind, who, _ := strings.Cut(r.Principal, ":")
 	return string(appendKey(nil, r.Resource, kind, who, name)), string([]byte{byte(r.Resource)}) + name
 }
 
 // entry distinguishes an ACL from others with the same principal and resource.
-func (r *Rule) entry() string {
+func (r *Binding) entry() string {
 	key := binary.AppendUvarint([]byte{byte(r.Pattern), byte(r.Operation), byte(r.Permission)}, uint64(len(r.Host)))
 	return string(key) + r.Host
 }
@@ -68,28 +68,28 @@ func (r *Rule) entry() string {
 // Len returns the number of ACLs.
 func (s Set) Len() int { return s.count }
 
-// Bytes returns the sum of Rule.Bytes over all ACLs.
+// Bytes returns the sum of Binding.Bytes over all ACLs.
 func (s Set) Bytes() int { return s.bytes }
 
 // Bytes returns the total length of the ACL's name, principal and host.
-func (r *Rule) Bytes() int { return len(r.Name) + len(r.Principal) + len(r.Host) }
+func (r *Binding) Bytes() int { return len(r.Name) + len(r.Principal) + len(r.Host) }
 
 // With returns a copy of the set with the ACL added.
-func (s Set) With(id ID, r Rule) Set {
+func (s Set) With(id ID, r Binding) Set {
 	if _, ok := s.byID.get(id[:]); ok {
 		s, _ = s.Without(id)
 	}
 	_, exact := r.scope()
-	h := compiledRule{rule: &r, all: r.Host == Wildcard, exact: exact, ops: r.granted()}
+	h := compiledACL{binding: &r, all: r.Host == Wildcard, exact: exact, ops: r.granted()}
 	if host, err := netip.ParseAddr(r.Host); err == nil {
 		h.host = host.Unmap().WithZone("")
 	}
 	byPrincipal, byName := r.keys()
 	s.count++
 	s.bytes += r.Bytes()
-	s.byID = s.byID.with(string(id[:]), func(*Rule) (*Rule, bool) { return &r, true })
-	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[compiledRule]) (tree[compiledRule], bool) {
-		return list.with(r.entry()+string(id[:]), func(compiledRule) (compiledRule, bool) { return h, true }), true
+	s.byID = s.byID.with(string(id[:]), func(*Binding) (*Binding, bool) { return &r, true })
+	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[compiledACL]) (tree[compiledACL], bool) {
+		return list.with(r.entry()+string(id[:]), func(compiledACL) (compiledACL, bool) { return h, true }), true
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, 1) })
 	return s
@@ -105,9 +105,9 @@ func (s Set) Without(id ID) (Set, bool) {
 	byPrincipal, byName := r.keys()
 	s.count--
 	s.bytes -= r.Bytes()
-	s.byID = s.byID.with(string(id[:]), func(*Rule) (*Rule, bool) { return nil, false })
-	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[compiledRule]) (tree[compiledRule], bool) {
-		rest := list.with(r.entry()+string(id[:]), func(compiledRule) (compiledRule, bool) { return compiledRule{}, false })
+	s.byID = s.byID.with(string(id[:]), func(*Binding) (*Binding, bool) { return nil, false })
+	s.byPrincipal = s.byPrincipal.with(byPrincipal, func(list tree[compiledACL]) (tree[compiledACL], bool) {
+		rest := list.with(r.entry()+string(id[:]), func(compiledACL) (compiledACL, bool) { return compiledACL{}, false })
 		return rest, !rest.empty()
 	})
 	s.byName = s.byName.with(byName, func(n counts) (counts, bool) { return n.plus(exact, -1) })
@@ -124,28 +124,28 @@ func (n counts) plus(exact bool, more int) (counts, bool) {
 }
 
 // Get returns the ACL with this id.
-func (s Set) Get(id ID) (Rule, bool) {
+func (s Set) Get(id ID) (Binding, bool) {
 	if r, ok := s.byID.get(id[:]); ok {
 		return *r, true
 	}
-	return Rule{}, false
+	return Binding{}, false
 }
 
 // Has reports whether the set contains an ACL equal to r.
-func (s Set) Has(r Rule) (found bool) {
+func (s Set) Has(r Binding) (found bool) {
 	key, _ := r.keys()
 	list, _ := s.byPrincipal.get([]byte(key))
-	list.under(r.entry(), func(_ string, h *compiledRule) bool {
-		found = *h.rule == r
+	list.under(r.entry(), func(_ string, h *compiledACL) bool {
+		found = *h.binding == r
 		return !found
 	})
 	return found
 }
 
 // All iterates over the ACLs in id order.
-func (s Set) All() iter.Seq2[ID, *Rule] {
-	return func(yield func(ID, *Rule) bool) {
-		s.byID.under("", func(id string, r **Rule) bool { return yield(ID([]byte(id)), *r) })
+func (s Set) All() iter.Seq2[ID, *Binding] {
+	return func(yield func(ID, *Binding) bool) {
+		s.byID.under("", func(id string, r **Binding) bool { return yield(ID([]byte(id)), *r) })
 	}
 }
 

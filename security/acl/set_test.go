@@ -9,9 +9,9 @@ import (
 // TestManyHosts checks that an ACL costs no more when its principal has thousands for the same resource.
 func TestManyHosts(t *testing.T) {
 	const n, bytesPerChange = 3000, 8000
-	of := func(i int) (ID, Rule) {
+	of := func(i int) (ID, Binding) {
 		host := fmt.Sprint("10.0.", i>>8, ".", i&255)
-		return ID{byte(i), byte(i >> 8)}, Rule{
+		return ID{byte(i), byte(i >> 8)}, Binding{
 			Resource: Topic, Name: "t", Pattern: Literal, Principal: "User:a", Host: host, Operation: Read, Permission: Allow,
 		}
 	}

@@ -31,13 +31,13 @@ func handle29DescribeACLs(b *Broker, r *Request) {
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
 	resp.ErrorMessage = new(string)
-	var rules []acl.Rule
+	var rules []acl.Binding
 	for _, rule := range b.Image().ACLs().All() {
 		if filter.Matches(rule) {
 			rules = append(rules, *rule)
 		}
 	}
-	slices.SortFunc(rules, acl.Rule.Compare)
+	slices.SortFunc(rules, acl.Binding.Compare)
 	for _, rule := range rules {
 		n := len(resp.Resources) - 1
 		if n < 0 || resp.Resources[n].ResourceName != rule.Name || resp.Resources[n].ResourceType != kmsg.ACLResourceType(rule.Resource) ||

@@ -21,10 +21,10 @@ func handle30CreateACLs(b *Broker, r *Request) {
 	if !r.Decode(&req) {
 		return
 	}
-	acls := make([]acl.Rule, len(req.Creations))
+	acls := make([]acl.Binding, len(req.Creations))
 	for i := range req.Creations {
 		c, rule := &req.Creations[i], &acls[i]
-		*rule = acl.Rule{
+		*rule = acl.Binding{
 			Resource: acl.Resource(c.ResourceType), Name: strings.Clone(c.ResourceName), Pattern: acl.Pattern(c.ResourcePatternType),
 			Principal: strings.Clone(c.Principal), Host: strings.Clone(c.Host), Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
 		}

@@ -83,13 +83,13 @@ func (r *Request) permitted(kind acl.Resource, name string) acl.Operations {
 	if b == nil {
 		return kind.Supported()
 	}
-	who := r.asker()
+	who := r.requester()
 	return b.Configs.Authorizer.Permitted(b.ACLs(r.Key), &who, kind, name)
 }
 
-func (r *Request) asker() acl.Asker {
+func (r *Request) requester() acl.Requester {
 	p := &r.Client.Principal
-	return acl.Asker{Type: p.Type, Name: p.Name, Host: r.Client.Addr.Addr().Unmap().WithZone("")}
+	return acl.Requester{Type: p.Type, Name: p.Name, Host: r.Client.Addr.Addr().Unmap().WithZone("")}
 }
 
 // maySee reports whether an operation is allowed, without auditing a denial. Use it for resources

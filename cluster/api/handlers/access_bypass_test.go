@@ -41,9 +41,9 @@ func (following) Ask(_ string, _ kmsg.Request, _ time.Duration, done func(kmsg.R
 func guardedBroker(t *testing.T) (b *Broker, open, secret [16]byte) {
 	b = newAdminBroker(t, nil)
 	open, secret = makeTopic(t, b, "open", 1), makeTopic(t, b, "secret", 1)
-	var rules []acl.Rule
+	var rules []acl.Binding
 	for kind, name := range map[acl.Resource]string{acl.Topic: "open", acl.Group: "g", acl.TransactionalID: "x"} {
-		rules = append(rules, acl.Rule{
+		rules = append(rules, acl.Binding{
 			Resource: kind, Name: name, Pattern: acl.Literal, Principal: "User:*", Host: "*", Operation: acl.All, Permission: acl.Allow,
 		})
 	}
@@ -257,12 +257,12 @@ func TestFollowerListsOffsetsWithClusterAction(t *testing.T) {
 	if passes(2) {
 		t.Error("a replica id is enough")
 	}
-	rule := acl.Rule{
+	rule := acl.Binding{
 		Resource: acl.Cluster, Name: acl.ClusterName, Pattern: acl.Literal, Principal: "User:*", Host: "*",
 		Operation: acl.ClusterAction, Permission: acl.Allow,
 	}
 	done := make(chan []*protocol.Error, 1)
-	b.Controller.CreateACLs(time.Minute, []acl.Rule{rule}, func(errs []*protocol.Error) { done <- errs })
+	b.Controller.CreateACLs(time.Minute, []acl.Binding{rule}, func(errs []*protocol.Error) { done <- errs })
 	<-done
 	if follower, consumer := passes(2), passes(-1); !follower || consumer {
 		t.Errorf("with ClusterAction a follower passes: %v, a consumer: %v", follower, consumer)
@@ -283,7 +283,7 @@ func TestAuditClipsRefusedNames(t *testing.T) {
 // A token logs in as the user with its owner's name, whatever the owner's type.
 func TestTokenOwnerTypeDoesNotEvadeACL(t *testing.T) {
 	b, _, _ := guardedBroker(t)
-	rule := acl.Rule{
+	rule := acl.Binding{
 		Resource: acl.User, Name: "*", Pattern: acl.Literal, Principal: "User:*", Host: "*", Operation: acl.CreateTokens, Permission: acl.Allow,
 	}
 	set := acl.Set{}.With(acl.ID{1}, rule)

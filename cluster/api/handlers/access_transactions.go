@@ -27,7 +27,7 @@ func checkInitProducerID(r *Request, req *kmsg.InitProducerIDRequest) kmsg.Respo
 			return nil
 		}
 	} else {
-		b, who := r.access.broker, r.asker()
+		b, who := r.access.broker, r.requester()
 		if r.maySee(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) ||
 			b.Configs.Authorizer.PermittedSomewhere(b.ACLs(r.Key), &who, acl.Write, acl.Topic) {
 			return nil

@@ -13,7 +13,7 @@ import (
 
 // CreateACLs creates ACLs, each independently of the others. done gets one result per ACL, in request
 // order: nil if the ACL is in effect, even if it already existed.
-func (c *Controller) CreateACLs(timeout time.Duration, rules []acl.Rule, done func([]*protocol.Error)) {
+func (c *Controller) CreateACLs(timeout time.Duration, rules []acl.Binding, done func([]*protocol.Error)) {
 	changeEach(c, timeout, false,
 		func(image *metadata.MetadataImage) ([]*protocol.Error, []metadata.Record) {
 			return c.planACLs(image, rules)
@@ -21,9 +21,9 @@ func (c *Controller) CreateACLs(timeout time.Duration, rules []acl.Rule, done fu
 		allFail(len(rules)), done)
 }
 
-func (c *Controller) planACLs(image *metadata.MetadataImage, rules []acl.Rule) ([]*protocol.Error, []metadata.Record) {
+func (c *Controller) planACLs(image *metadata.MetadataImage, rules []acl.Binding) ([]*protocol.Error, []metadata.Record) {
 	results := make([]*protocol.Error, len(rules))
-	planned := make(map[acl.Rule]bool)
+	planned := make(map[acl.Binding]bool)
 	count, bytes := image.ACLs().Len(), image.ACLs().Bytes()
 	errFull := protocol.Errorf(protocol.PolicyViolation,
 		"A cluster holds at most %d ACLs of %d bytes together. Delete some, or use prefixed ACLs.", c.cfg.MaxACLs, c.cfg.MaxACLBytes)
@@ -48,7 +48,7 @@ func (c *Controller) planACLs(image *metadata.MetadataImage, rules []acl.Rule) (
 }
 
 // checkACL rejects an invalid ACL.
-func checkACL(r *acl.Rule) *protocol.Error {
+func checkACL(r *acl.Binding) *protocol.Error {
 	switch {
 	case r.Resource == acl.Cluster && r.Name != acl.ClusterName:
 		return protocol.Errorf(protocol.InvalidRequest, "The only valid name for the CLUSTER resource is %s", acl.ClusterName)
@@ -70,7 +70,7 @@ func checkACL(r *acl.Rule) *protocol.Error {
 
 // DeletedACLs is the result for one filter: the ACLs that it matched, or an error.
 type DeletedACLs struct {
-	Rules []acl.Rule
+	Rules []acl.Binding
 	Err   *protocol.Error
 }
 
@@ -113,7 +113,7 @@ func (c *Controller) DeleteACLs(timeout time.Duration, filters []acl.Filter, don
 				}
 			}
 			for i := range results {
-				slices.SortFunc(results[i].Rules, acl.Rule.Compare)
+				slices.SortFunc(results[i].Rules, acl.Binding.Compare)
 			}
 			return results, records
 		}, fail, done)

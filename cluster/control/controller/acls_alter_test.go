@@ -13,7 +13,7 @@ import (
 	"kserver/security/acl"
 )
 
-func (n *node) CreateACLs(ctx context.Context, rules []acl.Rule) []*protocol.Error {
+func (n *node) CreateACLs(ctx context.Context, rules []acl.Binding) []*protocol.Error {
 	return wait(ctx, func(t time.Duration, done func([]*protocol.Error)) { n.Controller.CreateACLs(t, rules, done) })
 }
 
@@ -25,29 +25,29 @@ func (n *node) DeleteACLs(ctx context.Context, filters []acl.Filter) []DeletedAC
 func TestACLs(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())
-	good := acl.Rule{Resource: acl.Topic, Name: "t", Pattern: acl.Literal, Principal: "User:ann", Host: "*", Operation: acl.Read, Permission: acl.Allow}
-	changed := func(change func(*acl.Rule)) acl.Rule {
+	good := acl.Binding{Resource: acl.Topic, Name: "t", Pattern: acl.Literal, Principal: "User:ann", Host: "*", Operation: acl.Read, Permission: acl.Allow}
+	changed := func(change func(*acl.Binding)) acl.Binding {
 		r := good
 		change(&r)
 		return r
 	}
 	for _, test := range []struct {
-		rule acl.Rule
+		rule acl.Binding
 		want string
 	}{
 		{good, ""},
 		{good, ""},
-		{changed(func(r *acl.Rule) { r.Operation = acl.Write }), ""},
-		{changed(func(r *acl.Rule) { r.Resource, r.Name = acl.Cluster, acl.ClusterName }), ""},
-		{changed(func(r *acl.Rule) { r.Resource = acl.Cluster }), "The only valid name for the CLUSTER resource is kafka-cluster"},
-		{changed(func(r *acl.Rule) { r.Name = "" }), "Invalid empty resource name"},
-		{changed(func(r *acl.Rule) { r.Resource = acl.AnyResource }), "Invalid resourceType ANY"},
-		{changed(func(r *acl.Rule) { r.Pattern = acl.Match }), "Invalid patternType MATCH"},
-		{changed(func(r *acl.Rule) { r.Operation = acl.AnyOperation }), "Invalid operation ANY"},
-		{changed(func(r *acl.Rule) { r.Permission = acl.AnyPermission }), "Invalid permissionType ANY"},
-		{changed(func(r *acl.Rule) { r.Principal = "ann" }), "no colon is present"},
+		{changed(func(r *acl.Binding) { r.Operation = acl.Write }), ""},
+		{changed(func(r *acl.Binding) { r.Resource, r.Name = acl.Cluster, acl.ClusterName }), ""},
+		{changed(func(r *acl.Binding) { r.Resource = acl.Cluster }), "The only valid name for the CLUSTER resource is kafka-cluster"},
+		{changed(func(r *acl.Binding) { r.Name = "" }), "Invalid empty resource name"},
+		{changed(func(r *acl.Binding) { r.Resource = acl.AnyResource }), "Invalid resourceType ANY"},
+		{changed(func(r *acl.Binding) { r.Pattern = acl.Match }), "Invalid patternType MATCH"},
+		{changed(func(r *acl.Binding) { r.Operation = acl.AnyOperation }), "Invalid operation ANY"},
+		{changed(func(r *acl.Binding) { r.Permission = acl.AnyPermission }), "Invalid permissionType ANY"},
+		{changed(func(r *acl.Binding) { r.Principal = "ann" }), "no colon is present"},
 	} {
-		err := c.CreateACLs(t.Context(), []acl.Rule{test.rule, good})
+		err := c.CreateACLs(t.Context(), []acl.Binding{test.rule, good})
 		if text := ""; err[0] != nil {
 			if text = err[0].Message; test.want == "" || !strings.Contains(text, test.want) || err[0].Code != protocol.InvalidRequest {
 				t.Errorf("%+v: %v", test.rule, err[0])
@@ -75,15 +75,15 @@ func TestACLs(t *testing.T) {
 func TestManyACLs(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())
-	rules := make([]acl.Rule, metadata.MaxRecordsPerBatch)
+	rules := make([]acl.Binding, metadata.MaxRecordsPerBatch)
 	for i := range rules {
-		rules[i] = acl.Rule{Resource: acl.Topic, Name: strings.Repeat("x", 1+i%100), Pattern: acl.Literal, Principal: "User:" + strings.Repeat("y", 1+i/100), Host: "*", Operation: acl.Read, Permission: acl.Allow}
+		rules[i] = acl.Binding{Resource: acl.Topic, Name: strings.Repeat("x", 1+i%100), Pattern: acl.Literal, Principal: "User:" + strings.Repeat("y", 1+i/100), Host: "*", Operation: acl.Read, Permission: acl.Allow}
 	}
-	more := acl.Rule{Resource: acl.Group, Name: "g", Pattern: acl.Literal, Principal: "User:ann", Host: "*", Operation: acl.Read, Permission: acl.Allow}
+	more := acl.Binding{Resource: acl.Group, Name: "g", Pattern: acl.Literal, Principal: "User:ann", Host: "*", Operation: acl.Read, Permission: acl.Allow}
 	if err := c.CreateACLs(t.Context(), append(slices.Clone(rules), more)); err[0] == nil || err[0].Code != protocol.PolicyViolation {
 		t.Fatalf("too many at once: %v", err[0])
 	}
-	for _, some := range [][]acl.Rule{rules, {more}} {
+	for _, some := range [][]acl.Binding{rules, {more}} {
 		if err := c.CreateACLs(t.Context(), some); err[0] != nil {
 			t.Fatal(err[0])
 		}
@@ -102,7 +102,7 @@ func TestACLBounds(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, cfg)
 	long := strings.Repeat("x", 600)
 	refused := func(names ...string) (out []bool) {
-		var rules []acl.Rule
+		var rules []acl.Binding
 		for _, name := range names {
 			rules = append(rules, readACL(name))
 		}

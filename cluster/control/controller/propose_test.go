@@ -82,8 +82,8 @@ func largeTopics(n int) []CreatableTopic {
 	})
 }
 
-func readACL(name string) acl.Rule {
-	return acl.Rule{Resource: acl.Topic, Name: name, Pattern: acl.Literal, Principal: "User:a", Host: "*", Operation: acl.Read, Permission: acl.Allow}
+func readACL(name string) acl.Binding {
+	return acl.Binding{Resource: acl.Topic, Name: name, Pattern: acl.Literal, Principal: "User:a", Host: "*", Operation: acl.Read, Permission: acl.Allow}
 }
 
 // TestTooManyBytes checks that every request whose records exceed a batch is refused and changes nothing.
@@ -107,7 +107,7 @@ func TestTooManyBytes(t *testing.T) {
 			}), false, first)
 		},
 		"ACLs": func() {
-			c.CreateACLs(limit, many(n, func(name string) acl.Rule { return readACL(name + long) }), first)
+			c.CreateACLs(limit, many(n, func(name string) acl.Binding { return readACL(name + long) }), first)
 		},
 		"quotas": func() {
 			c.AlterClientQuotas(limit, many(n, func(name string) QuotaAlteration {
@@ -209,7 +209,7 @@ func TestAnswerRestsOnLostChange(t *testing.T) {
 	s := newStepped(t, testConfig())
 	var answers []*protocol.Error
 	for range 2 {
-		s.CreateACLs(time.Minute, []acl.Rule{readACL("t")}, func(errs []*protocol.Error) { answers = append(answers, errs...) })
+		s.CreateACLs(time.Minute, []acl.Binding{readACL("t")}, func(errs []*protocol.Error) { answers = append(answers, errs...) })
 	}
 	s.decide(errors.New("lost"))
 	if !slices.Equal(answers, []*protocol.Error{errNotController, errNotController}) || s.resigned != 1 {

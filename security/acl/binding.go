@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Rule is one ACL: it allows or denies a principal an operation on resources (Kafka's AclBinding).
-type Rule struct {
+// Binding is one ACL: it allows or denies a principal an operation on resources (Kafka's AclBinding).
+type Binding struct {
 	Resource Resource
 	// Name is the resource name or prefix. "*" with Literal matches all names.
 	Name    string
@@ -21,7 +21,7 @@ type Rule struct {
 }
 
 // Compare orders ACLs so that those of one resource are adjacent.
-func (r Rule) Compare(o Rule) int {
+func (r Binding) Compare(o Binding) int {
 	return cmp.Or(cmp.Compare(r.Resource, o.Resource), strings.Compare(r.Name, o.Name), cmp.Compare(r.Pattern, o.Pattern),
 		strings.Compare(r.Principal, o.Principal), strings.Compare(r.Host, o.Host), cmp.Compare(r.Operation, o.Operation), cmp.Compare(r.Permission, o.Permission))
 }
@@ -44,13 +44,13 @@ type Filter struct {
 }
 
 // Matches reports whether the filter selects the ACL.
-func (f *Filter) Matches(r *Rule) bool {
+func (f *Filter) Matches(r *Binding) bool {
 	return (f.Resource == AnyResource || f.Resource == r.Resource) && f.matchesName(r) &&
 		(f.Principal == nil || *f.Principal == r.Principal) && (f.Host == nil || *f.Host == r.Host) &&
 		(f.Operation == AnyOperation || f.Operation == r.Operation) && (f.Permission == AnyPermission || f.Permission == r.Permission)
 }
 
-func (f *Filter) matchesName(r *Rule) bool {
+func (f *Filter) matchesName(r *Binding) bool {
 	switch {
 	case f.Pattern != AnyPattern && f.Pattern != Match && f.Pattern != r.Pattern:
 		return false
@@ -191,7 +191,7 @@ var supported = [...]Operations{
 }
 
 // granted returns the operations that the ACL allows or denies, including implied operations.
-func (r *Rule) granted() Operations {
+func (r *Binding) granted() Operations {
 	switch {
 	case r.Operation == All:
 		return everything
