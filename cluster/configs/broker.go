@@ -116,7 +116,7 @@ type Network struct {
 	Connections ConnectionLimits
 }
 
-// Storage holds the log settings that are not per topic (for those, see Broker.TopicDefaults).
+// Storage holds the log settings that are not per topic (for those, see ResolveTopic).
 type Storage struct {
 	Dirs                    []string             // log.dirs, or log.dir; at least one
 	MetadataDir             string               // metadata.log.dir, spelled as in Dirs if it is one of them; "" if not set

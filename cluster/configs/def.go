@@ -140,9 +140,6 @@ func TopicDef(name string) (*Def, bool) { d, ok := topicTable.byName[name]; retu
 // the table.
 func BrokerDef(name string) (*Def, bool) { d, ok := brokerTable.byName[name]; return d, ok }
 
-// GroupDef returns the group key of that name.
-func GroupDef(name string) (*Def, bool) { d, ok := groupTable.byName[name]; return d, ok }
-
 // NearestBrokerKey returns the broker key most like a misspelt one, or "" when none is close.
 func NearestBrokerKey(key string) string { return brokerTable.nearest(key) }
 

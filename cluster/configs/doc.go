@@ -22,7 +22,7 @@
 //	server.properties --ParseProperties--+
 //	environment -----ParseEnvironment----+--> []Setting --ParseBroker--> *Broker (typed, checked, immutable)
 //	flags ----------FlagSetting----------+                                  |
-//	                                                                        +-- TopicDefaults, ResolveLogConfig
+//	                                                                        +-- ResolveLogConfig
 //	CreateTopics, AlterConfigs --ValidateTopic--> overrides ----------------+-- DescribeTopic, DescribeBroker
 //
 // Dynamic settings, which administrators make at run time for all brokers or for one, override

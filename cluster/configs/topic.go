@@ -173,18 +173,6 @@ func newTopicValue(d *Def, parsed any) (v topicValue) {
 	return v
 }
 
-// TopicDefaults returns the value each topic key has when the topic does not set it, as text; keys whose default
-// is null are left out. The map is the caller's.
-func (b *Broker) TopicDefaults() map[string]string {
-	out := make(map[string]string)
-	for key, v := range b.topicDefaults() {
-		if v.text != nil {
-			out[key] = *v.text
-		}
-	}
-	return out
-}
-
 // topicValues returns the effective values of a topic, overrides first.
 func (b *Broker) topicValues(overrides map[string]string) (topicValues, error) {
 	parsed, err := parseTopic(overrides)
@@ -199,9 +187,4 @@ func (b *Broker) topicValues(overrides map[string]string) (topicValues, error) {
 		return nil, err
 	}
 	return values, nil
-}
-
-// ErrNullTopicValue returns the error for a topic configuration with a null value for key.
-func ErrNullTopicValue(key string) error {
-	return protocol.Errorf(protocol.InvalidConfig, "Null value not supported for topic configs: %s", key)
 }

@@ -73,7 +73,7 @@ type safeBag struct {
 	} `asn1:"set,optional"`
 }
 
-// ReadStore reads a PKCS #12 file. The empty password also stands for none: as in Java, the
+// ReadStore reads a PKCS #12 file. The empty password also means no password: as in Java, the
 // integrity check may fail then, and a file without encrypted certificates can still be read.
 func ReadStore(data []byte, password string) (*Store, error) {
 	var pfx struct {
