@@ -43,7 +43,7 @@ func notMounted(empty []string, all bool, gone []metadata.UUID, partitions []eng
 		left = fmt.Sprintf("%s, except for %d that are copied from other brokers", left, copied)
 	}
 	return fmt.Errorf(`%s is empty, and %s of this broker are missing from its log directories: %s
-  They were in the directory with id %s. Mount its disk and start again.%s
+  They were in the directory with id %s. Is its disk mounted? Mount it and start again.%s
   If the disk is permanently lost, start with --lost.log.dirs=%s: these partitions %s`,
 		dirs, count(len(partitions)), Names(partitions), id, without, id, left)
 }
@@ -52,7 +52,7 @@ func notMounted(empty []string, all bool, gone []metadata.UUID, partitions []eng
 // broker. An earlier start without the disk left the older directory under the mount point.
 func staleDir(dirs []string, gone []metadata.UUID) error {
 	return fmt.Errorf(`%s has outdated partitions of this broker, and the log directory with id %s, used at the last start, is missing
-  Mount its disk and start again. If the disk is permanently lost, start with --lost.log.dirs=%[2]s`, strings.Join(dirs, ","), list(gone))
+  Is its disk mounted? Mount it and start again. If the disk is permanently lost, start with --lost.log.dirs=%[2]s`, strings.Join(dirs, ","), list(gone))
 }
 
 func list(ids []metadata.UUID) string {
