@@ -38,7 +38,7 @@ func (n *Node) composeCoordinators() error {
 func (n *Node) composeGroups(shares group.ShareStates) (err error) {
 	storage := &backend.Storage{Replicas: n.replicas, Topic: group.TopicName}
 	groups := n.cfg.groupConfig(storage, backend.Topics{Image: n.control.Image}, n.wheel)
-	groups.Clock, groups.Background, groups.Enlist = n.env.Clock, n.env.Disks, n.enlistOffsets
+	groups.Clock, groups.Background, groups.AddToTxn = n.env.Clock, n.env.Disks, n.addOffsetsPartition
 	groups.Times, groups.MaxWaiting = n.groupTimes, n.env.Limits.CoordinatorQueue
 	groups.ShareMaxSize, groups.ShareStates = n.cfg.Broker.Shares.GroupSize, shares
 	groups.Streams.Settings, groups.Streams.CreateTopic = n.streamsSettings, n.createStreamsTopic
@@ -102,10 +102,10 @@ func (n *Node) endOffsets(partition int32, m txnlink.Marker, done func(protocol.
 	n.groups.EndTransaction(partition, group.Ending(m), done)
 }
 
-// enlistOffsets asks the transaction coordinator to add a local partition of __consumer_offsets to
+// addOffsetsPartition asks the transaction coordinator to add a local partition of __consumer_offsets to
 // a transaction, or to verify that it was added.
-func (n *Node) enlistOffsets(e group.Enlistment, done func(protocol.ErrorCode)) {
-	n.txnLink.Enlist(txn.Addition{
+func (n *Node) addOffsetsPartition(e group.TxnPartition, done func(protocol.ErrorCode)) {
+	n.txnLink.AddPartitions(txn.Addition{
 		TransactionalID: e.TransactionalID, ProducerID: e.ProducerID, ProducerEpoch: e.ProducerEpoch, Broker: true,
 		Partitions: []engine.TopicPartition{{Topic: group.TopicName, Partition: e.Partition}},
 	}, e.VerifyOnly, func(codes []protocol.ErrorCode) { done(codes[0]) })

@@ -35,29 +35,29 @@ func PlanAdoption(o Options) (*Plan, error) {
 	from := metadataDir
 	switch owner {
 	case unused:
-		p.find(Refusal, strings.Join(o.Dirs, ", "), "no directory has the metadata of a KRaft cluster (%s): name all of log.dirs, and metadata.log.dir", metadataDir)
+		p.addFinding(Refusal, strings.Join(o.Dirs, ", "), "no directory has the metadata of a KRaft cluster (%s): name all of log.dirs, and metadata.log.dir", metadataDir)
 	case adopted:
-		p.find(Refusal, metaDir, "is adopted already: kserver can start on it")
-	case kservers:
-		p.find(Refusal, metaDir, "is kserver's own: there is nothing to adopt")
+		p.addFinding(Refusal, metaDir, "is adopted already: kserver can start on it")
+	case ownedByKserver:
+		p.addFinding(Refusal, metaDir, "is kserver's own: there is nothing to adopt")
 	case interrupted:
 		from = keptDir
-		p.find(Note, metaDir, "a handover was interrupted: it is undone first")
+		p.addFinding(Note, metaDir, "a handover was interrupted: it is undone first")
 		p.step("rename %s to %s", filepath.Join(metaDir, keptDir), filepath.Join(metaDir, metadataDir))
 	}
 	found, err := p.inspectDirs()
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(p.clean("start Kafka on it and stop it, so that it recovers its logs itself"), p.noJournal(), p.probeLocks()); err != nil {
+	if err := errors.Join(p.requireCleanShutdown("start Kafka on it and stop it, so that it recovers its logs itself"), p.requireNoJournal(), p.probeLocks()); err != nil {
 		return nil, err
 	}
-	if owner != kafkas && owner != interrupted {
+	if owner != ownedByKafka && owner != interrupted {
 		return p, nil
 	}
 	log, err := readKRaftLog(o.FS, filepath.Join(metaDir, from), p.ClusterID)
 	if errors.Is(err, ErrDamaged) {
-		p.find(Refusal, filepath.Join(metaDir, from), "%v", err)
+		p.addFinding(Refusal, filepath.Join(metaDir, from), "%v", err)
 		return p, nil
 	}
 	if err != nil {
@@ -101,7 +101,7 @@ func (p *Plan) probeLocks() error {
 		}
 		held, err := lockDirs(p.o.FS, []string{dir})
 		if errors.Is(err, vfs.ErrLocked) {
-			p.find(Refusal, dir, "is in use by a broker: stop it first")
+			p.addFinding(Refusal, dir, "is in use by a broker: stop it first")
 			continue
 		}
 		if err := errors.Join(err, held.release()); err != nil {
@@ -118,11 +118,11 @@ func (p *Plan) checkMetadata(log *kraftLog) {
 	p.MetadataVersion = level
 	switch {
 	case level == 0:
-		p.find(Refusal, "metadata", "has no %s: this directory was formatted and never used; kserver starts on an empty one", metadata.MetadataVersionFeature)
+		p.addFinding(Refusal, "metadata", "has no %s: this directory was formatted and never used; kserver starts on an empty one", metadata.MetadataVersionFeature)
 	case level < minMetadataVersion:
-		p.find(Refusal, "metadata", "has %s %d, before 3.7-IV2 (%d): raise it with kafka-features.sh upgrade first", metadata.MetadataVersionFeature, level, minMetadataVersion)
+		p.addFinding(Refusal, "metadata", "has %s %d, before 3.7-IV2 (%d): raise it with kafka-features.sh upgrade first", metadata.MetadataVersionFeature, level, minMetadataVersion)
 	case level > maxMetadataVersion:
-		p.find(Refusal, "metadata", "has %s %d; this release knows levels up to %d (Kafka 4.3)", metadata.MetadataVersionFeature, level, maxMetadataVersion)
+		p.addFinding(Refusal, "metadata", "has %s %d; this release knows levels up to %d (Kafka 4.3)", metadata.MetadataVersionFeature, level, maxMetadataVersion)
 	}
 	var others []string
 	for _, name := range slices.Sorted(maps.Keys(image.Features())) {
@@ -131,18 +131,18 @@ func (p *Plan) checkMetadata(log *kraftLog) {
 		}
 	}
 	if len(others) > 0 {
-		p.find(Note, "metadata", "features %s stay with Kafka's metadata and are in force again when the directory goes back", strings.Join(others, ", "))
+		p.addFinding(Note, "metadata", "features %s stay with Kafka's metadata and are in force again when the directory goes back", strings.Join(others, ", "))
 	}
 	for _, b := range image.Brokers() {
 		if b.ID != p.NodeID {
-			p.find(Refusal, "metadata", "broker %d is registered, too: only a cluster of one node can be adopted", b.ID)
+			p.addFinding(Refusal, "metadata", "broker %d is registered, too: only a cluster of one node can be adopted", b.ID)
 		}
 	}
 	if log.voters > 1 {
-		p.find(Refusal, "metadata", "%d controllers vote: only a cluster of one node can be adopted", log.voters)
+		p.addFinding(Refusal, "metadata", "%d controllers vote: only a cluster of one node can be adopted", log.voters)
 	}
 	if n := image.ACLs().Len(); n > 0 {
-		p.find(Warning, "metadata", "has %d ACLs, which are in force where authorizer.class.name and super.users are set as for Kafka: start kserver with Kafka's server.properties", n)
+		p.addFinding(Warning, "metadata", "has %d ACLs, which are in force where authorizer.class.name and super.users are set as for Kafka: start kserver with Kafka's server.properties", n)
 	}
 	for t := range image.Topics() {
 		p.checkPlacement(t)
@@ -154,12 +154,12 @@ func (p *Plan) checkPlacement(t *metadata.Topic) {
 	for i, part := range t.Partitions {
 		subject := fmt.Sprintf("%s-%d", t.Name, i)
 		if len(part.Replicas) != 1 || part.Replicas[0] != p.NodeID {
-			p.find(Refusal, subject, "has replicas on brokers %v: only a cluster of one node can be adopted", part.Replicas)
+			p.addFinding(Refusal, subject, "has replicas on brokers %v: only a cluster of one node can be adopted", part.Replicas)
 			continue
 		}
 		if len(part.Directories) == 1 && !part.Directories[0].Reserved() &&
 			!slices.ContainsFunc(p.Dirs, func(d Dir) bool { return d.DirectoryID == part.Directories[0].String() }) {
-			p.find(Refusal, subject, "lies in the log directory with id %s, which is none of those named", part.Directories[0])
+			p.addFinding(Refusal, subject, "lies in the log directory with id %s, which is none of those named", part.Directories[0])
 		}
 	}
 }
@@ -176,21 +176,21 @@ func (p *Plan) checkSettings(image *metadata.MetadataImage, found map[engine.Top
 		return image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker, Name: name})
 	}
 	for _, err := range live.Update(ofBroker(""), ofBroker(fmt.Sprint(p.NodeID))) {
-		p.find(Warning, "broker", "a setting has no effect: %v", err)
+		p.addFinding(Warning, "broker", "a setting has no effect: %v", err)
 	}
 	for t := range image.Topics() {
 		if strings.EqualFold(t.Configs["remote.storage.enable"], "true") {
-			p.find(Refusal, t.Name, "has segments in tiered storage (remote.storage.enable): bring them back before")
+			p.addFinding(Refusal, t.Name, "has segments in tiered storage (remote.storage.enable): bring them back before")
 		}
 		topic, ignored := configs.ResolveStored(live.Current(), t.Configs)
 		for _, err := range ignored {
-			p.find(Warning, t.Name, "a setting has no effect: %v", err)
+			p.addFinding(Warning, t.Name, "a setting has no effect: %v", err)
 		}
 		if topic.Log.Delete && !topic.Log.Compact && compacted(found, t) {
-			p.find(Warning, t.Name, "was compacted, and has no cleanup.policy that says so: if it is log.cleanup.policy in server.properties, start kserver with that file, or old records are deleted")
+			p.addFinding(Warning, t.Name, "was compacted, and has no cleanup.policy that says so: if it is log.cleanup.policy in server.properties, start kserver with that file, or old records are deleted")
 		}
 	}
-	p.find(Note, "server.properties", "settings of the broker are not in the directory: start kserver with Kafka's file, or log.cleanup.policy and log.retention.* have their defaults, which delete records after 7 days")
+	p.addFinding(Note, "server.properties", "settings of the broker are not in the directory: start kserver with Kafka's file, or log.cleanup.policy and log.retention.* have their defaults, which delete records after 7 days")
 	return nil
 }
 
@@ -214,7 +214,7 @@ func (p *Plan) checkFormats(found map[engine.TopicPartition]foundPartition) erro
 				return err
 			}
 			if ok && magic < 2 {
-				p.find(Refusal, tp.String(), "segment %s has records of format v%d, from before Kafka 0.11, which is not served", offsetName(s.BaseOffset), magic)
+				p.addFinding(Refusal, tp.String(), "segment %s has records of format v%d, from before Kafka 0.11, which is not served", offsetName(s.BaseOffset), magic)
 				break
 			}
 		}
@@ -276,14 +276,14 @@ func (p *Plan) directoryID(dir int) metadata.UUID {
 }
 
 // Adopt builds the plan and executes it unless it is refused. After an error or a crash, run it again.
-func Adopt(o Options) (*Plan, error) { return carryOut(o, PlanAdoption, (*Plan).adopt) }
+func Adopt(o Options) (*Plan, error) { return planAndExecute(o, PlanAdoption, (*Plan).adopt) }
 
 func (p *Plan) adopt() error {
 	fsys, dir := p.o.FS, p.metaDir
 	if owner, _, err := ownerOf(fsys, p.o.Dirs); err != nil {
 		return err
 	} else if owner == interrupted {
-		if err := settle(fsys, dir); err != nil {
+		if err := restoreKafkaDir(fsys, dir); err != nil {
 			return err
 		}
 	}

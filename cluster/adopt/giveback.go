@@ -25,22 +25,22 @@ func PlanReturn(o Options) (*Plan, error) {
 	p.metaDir = metaDir
 	switch owner {
 	case unused:
-		p.find(Refusal, strings.Join(o.Dirs, ", "), "no directory has the metadata of a cluster (%s): name all of log.dirs", metadataDir)
-	case kafkas:
-		p.find(Refusal, metaDir, "is Kafka's already: Kafka can start on it")
+		p.addFinding(Refusal, strings.Join(o.Dirs, ", "), "no directory has the metadata of a cluster (%s): name all of log.dirs", metadataDir)
+	case ownedByKafka:
+		p.addFinding(Refusal, metaDir, "is Kafka's already: Kafka can start on it")
 	case interrupted:
-		p.find(Note, metaDir, "a handover was interrupted: the metadata has all that was to be given back")
+		p.addFinding(Note, metaDir, "a handover was interrupted: the metadata has all that was to be given back")
 		p.step("rename %s to %s", filepath.Join(metaDir, keptDir), filepath.Join(metaDir, metadataDir))
 	}
 	found, err := p.inspectDirs()
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(p.clean("start kserver on it and stop it"), p.noJournal(), p.probeLocks()); err != nil {
+	if err := errors.Join(p.requireCleanShutdown("start kserver on it and stop it"), p.requireNoJournal(), p.probeLocks()); err != nil {
 		return nil, err
 	}
-	if owner == kservers {
-		p.find(Note, metaDir, "never was Kafka's, and nothing has to change: kserver's metadata is a KRaft log that Kafka 4.3 reads as it is, with node.id=%d and this node alone in controller.quorum.voters", p.NodeID)
+	if owner == ownedByKserver {
+		p.addFinding(Note, metaDir, "never was Kafka's, and nothing has to change: kserver's metadata is a KRaft log that Kafka 4.3 reads as it is, with node.id=%d and this node alone in controller.quorum.voters", p.NodeID)
 	}
 	if owner != adopted {
 		return p, nil
@@ -76,21 +76,21 @@ func (p *Plan) read(name string, readLog func(fsys vfs.FS, dir, clusterID string
 	path := filepath.Join(p.metaDir, name)
 	log, err := readLog(p.o.FS, path, p.ClusterID)
 	if errors.Is(err, ErrDamaged) {
-		p.find(Refusal, path, "%v", err)
+		p.addFinding(Refusal, path, "%v", err)
 		return nil, nil
 	}
 	return log, err
 }
 
-// noJournal refuses a directory with a leftover commit journal, which holds records that the segments lack.
-func (p *Plan) noJournal() error {
+// requireNoJournal refuses a directory with a leftover commit journal, which holds records that the segments lack.
+func (p *Plan) requireNoJournal() error {
 	for _, dir := range p.o.Dirs {
 		left, err := exists(p.o.FS, filepath.Join(dir, journalDir))
 		if err != nil {
 			return err
 		}
 		if left {
-			p.find(Refusal, filepath.Join(dir, journalDir), "is left of an unclean stop, and holds records the segments lack: start kserver on it and stop it")
+			p.addFinding(Refusal, filepath.Join(dir, journalDir), "is left of an unclean stop, and holds records the segments lack: start kserver on it and stop it")
 		}
 	}
 	return nil
@@ -122,7 +122,7 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 		case *metadata.FeatureLevelRecord:
 			continue // Kafka keeps its own
 		case *metadata.RemoveAccessControlEntryRecord, *metadata.RemoveUserScramCredentialRecord, *metadata.RemoveDelegationTokenRecord:
-			if leftBehind(r, ours) {
+			if mayNotBeAdopted(r, ours) {
 				kept++
 				continue
 			}
@@ -132,16 +132,16 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 		p.records = append(p.records, r)
 	}
 	if kept > 0 {
-		p.find(Warning, p.metaDir, "Kafka keeps %d ACLs, SCRAM credentials or delegation tokens of a kind of which kserver has none: "+
+		p.addFinding(Warning, p.metaDir, "Kafka keeps %d ACLs, SCRAM credentials or delegation tokens of a kind of which kserver has none: "+
 			"if you deleted them here, delete them in Kafka again", kept)
 	}
 	return nil
 }
 
-// leftBehind reports whether the entry that r removes may never have been adopted. Earlier releases
+// mayNotBeAdopted reports whether the entry that r removes may never have been adopted. Earlier releases
 // did not adopt ACLs, SCRAM credentials or delegation tokens, and Kafka must not lose them. That is
 // assumed if kserver has no entry of the kind, and its log does not show the removal.
-func leftBehind(r metadata.Record, ours *kraftLog) bool {
+func mayNotBeAdopted(r metadata.Record, ours *kraftLog) bool {
 	image := ours.draft.Image()
 	switch r := r.(type) {
 	case *metadata.RemoveAccessControlEntryRecord:
@@ -194,7 +194,7 @@ func (p *Plan) changes(theirs, ours *metadata.MetadataImage) {
 }
 
 // GiveBack builds the plan and executes it unless it is refused. After an error or a crash, run it again.
-func GiveBack(o Options) (*Plan, error) { return carryOut(o, PlanReturn, (*Plan).giveBack) }
+func GiveBack(o Options) (*Plan, error) { return planAndExecute(o, PlanReturn, (*Plan).giveBack) }
 
 func (p *Plan) giveBack() error {
 	fsys, dir := p.o.FS, p.metaDir
@@ -203,10 +203,10 @@ func (p *Plan) giveBack() error {
 		return err
 	}
 	switch owner {
-	case kservers:
+	case ownedByKserver:
 		return nil
 	case adopted:
-		if err := p.appendToKafkas(); err != nil {
+		if err := p.appendToKafkaLog(); err != nil {
 			return fmt.Errorf("adopt: write Kafka's metadata: %w", err)
 		}
 		if err := p.markClean(); err != nil {
@@ -223,16 +223,16 @@ func (p *Plan) giveBack() error {
 			return err
 		}
 	}
-	if err := settle(fsys, dir); err != nil {
+	if err := restoreKafkaDir(fsys, dir); err != nil {
 		return err
 	}
 	place := filepath.Join(dir, metadataDir)
 	return errors.Join(fsys.RemoveAll(filepath.Join(place, scratchDir)), fsys.SyncDir(place))
 }
 
-// appendToKafkas writes the records as a new segment of Kafka's log, in its last epoch, as the only
+// appendToKafkaLog writes the records as a new segment of Kafka's log, in its last epoch, as the only
 // voter would have done.
-func (p *Plan) appendToKafkas() error {
+func (p *Plan) appendToKafkaLog() error {
 	if len(p.records) == 0 {
 		return nil
 	}
@@ -262,7 +262,7 @@ func (p *Plan) appendToKafkas() error {
 // not start with such a directory.
 func (p *Plan) markClean() error {
 	for _, dir := range p.o.Dirs {
-		if err := p.o.FS.RemoveAll(filepath.Join(dir, goneJournalDir)); err != nil {
+		if err := p.o.FS.RemoveAll(filepath.Join(dir, deletedJournalDir)); err != nil {
 			return err
 		}
 		text := fmt.Sprintf(`{"version":0,"brokerEpoch":%d}`, p.brokerEpoch)

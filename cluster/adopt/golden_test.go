@@ -229,7 +229,7 @@ func TestHandoversSurviveCrashes(t *testing.T) {
 				seed := uint64(at) // decides what of the unsynced is lost: four kinds in turn
 				left := mem.Crash(seed)
 				owner, _, err := ownerOf(left, []string{goldenDir})
-				if err != nil || owner == unused || owner == kservers {
+				if err != nil || owner == unused || owner == ownedByKserver {
 					t.Fatalf("operation %d, seed %d: owner %d, %v", at, seed, owner, err)
 				}
 				finish(t, left, name, direction, owner)
@@ -250,7 +250,7 @@ func finish(t *testing.T, fsys *vfs.Mem, name string, direction func(Options) (*
 	t.Helper()
 	want := adopted
 	if name == "give back" {
-		want = kafkas
+		want = ownedByKafka
 	}
 	if owner != want {
 		carry(t, direction, fsys)

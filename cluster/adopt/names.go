@@ -27,10 +27,10 @@ const (
 	quorumStateFile   = "quorum-state"
 	lockFile          = ".lock"
 	cleanShutdownFile = ".kafka_cleanshutdown"
-	// journalDir is kserver's commit journal. A clean shutdown renames it to goneJournalDir, then
+	// journalDir is kserver's commit journal. A clean shutdown renames it to deletedJournalDir, then
 	// removes it.
-	journalDir     = "commit-journal"
-	goneJournalDir = "commit-journal-delete"
+	journalDir        = "commit-journal"
+	deletedJournalDir = "commit-journal-delete"
 )
 
 // guard is the content of quorum-state in an adopted directory. Kafka reads that file before it
@@ -45,11 +45,11 @@ const maxQuorumStateBytes = 1 << 20
 type ownership int
 
 const (
-	unused      ownership = iota // no metadata anywhere
-	kafkas                       // metadataDir holds Kafka's metadata
-	adopted                      // metadataDir holds kserver's metadata, keptDir Kafka's
-	kservers                     // metadataDir holds kserver's metadata; never used by Kafka
-	interrupted                  // only keptDir exists: stopped between the two renames
+	unused         ownership = iota // no metadata anywhere
+	ownedByKafka                    // metadataDir holds Kafka's metadata
+	adopted                         // metadataDir holds kserver's metadata, keptDir Kafka's
+	ownedByKserver                  // metadataDir holds kserver's metadata; never used by Kafka
+	interrupted                     // only keptDir exists: stopped between the two renames
 )
 
 // errAmbiguous means that the owner of the directories cannot be determined.
@@ -70,7 +70,7 @@ func ownerOf(fsys vfs.FS, dirs []string) (owner ownership, metaDir string, err e
 			return unused, "", fmt.Errorf("%w: both %s and %s have metadata of a cluster", errAmbiguous, metaDir, dir)
 		}
 		metaDir = dir
-		guarded, written, err := guarded(fsys, dir)
+		guarded, written, err := readGuard(fsys, dir)
 		switch {
 		case err != nil:
 			return unused, "", err
@@ -81,17 +81,17 @@ func ownerOf(fsys vfs.FS, dirs []string) (owner ownership, metaDir string, err e
 		case kept:
 			return unused, "", fmt.Errorf("%w: %s has Kafka's metadata twice, in %s and %s", errAmbiguous, dir, metadataDir, keptDir)
 		case written || !guarded && kraftFiles(fsys, filepath.Join(dir, metadataDir)):
-			owner = kafkas
+			owner = ownedByKafka
 		default:
-			owner = kservers
+			owner = ownedByKserver
 		}
 	}
 	return owner, metaDir, nil
 }
 
-// guarded reports whether the quorum-state of a directory is the guard or was written by Kafka.
+// readGuard reports whether the quorum-state of a directory is the guard or was written by Kafka.
 // Both results are false if the file does not exist.
-func guarded(fsys vfs.FS, dir string) (guarded, written bool, err error) {
+func readGuard(fsys vfs.FS, dir string) (guarded, written bool, err error) {
 	b, err := vfs.ReadFile(fsys, filepath.Join(dir, metadataDir, quorumStateFile), maxQuorumStateBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, false, nil
@@ -130,7 +130,7 @@ func CheckStart(fsys vfs.FS, dirs []string) error {
 		return nil
 	case err != nil:
 		return err
-	case owner == kafkas:
+	case owner == ownedByKafka:
 		return fmt.Errorf("%s was %w: kserver adopt %s shows what taking it over means", metaDir, ErrKafkas, strings.Join(dirs, " "))
 	case owner == interrupted:
 		return fmt.Errorf("%s was %w, and taking it over or giving it back was interrupted: run kserver adopt again", metaDir, ErrKafkas)
@@ -172,9 +172,9 @@ func (held locks) release() error {
 	return errors.Join(errs...)
 }
 
-// settle renames Kafka's metadata back to its original name. After an interrupted handover, either
+// restoreKafkaDir renames Kafka's metadata back to its original name. After an interrupted handover, either
 // command can continue from that state.
-func settle(fsys vfs.FS, dir string) error {
+func restoreKafkaDir(fsys vfs.FS, dir string) error {
 	if err := fsys.Rename(filepath.Join(dir, keptDir), filepath.Join(dir, metadataDir)); err != nil {
 		return err
 	}

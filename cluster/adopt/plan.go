@@ -107,7 +107,7 @@ func (p *Plan) Refused() bool {
 	return false
 }
 
-func (p *Plan) find(s Severity, subject, format string, args ...any) {
+func (p *Plan) addFinding(s Severity, subject, format string, args ...any) {
 	p.Findings = append(p.Findings, Finding{s, subject, fmt.Sprintf(format, args...)})
 }
 
@@ -135,7 +135,7 @@ func (p *Plan) inspectDirs() (map[engine.TopicPartition]foundPartition, error) {
 			part := &d.Partitions[j]
 			tp := engine.TopicPartition{Topic: part.Topic, Partition: part.Partition}
 			if other, twice := found[tp]; twice {
-				p.find(Refusal, tp.String(), "is in both %s and %s", p.o.Dirs[other.dir], path)
+				p.addFinding(Refusal, tp.String(), "is in both %s and %s", p.o.Dirs[other.dir], path)
 			}
 			found[tp] = foundPartition{i, part}
 		}
@@ -162,34 +162,34 @@ func (p *Plan) dir(i int, d *engine.DirInspection) {
 		if problem.Severity == engine.Damage {
 			s = Refusal
 		}
-		p.find(s, filepath.Join(d.Path, problem.File), "%s", problem.Text)
+		p.addFinding(s, filepath.Join(d.Path, problem.File), "%s", problem.Text)
 	}
 	switch {
 	case d.NodeID < 0:
-		p.find(Refusal, d.Path, "is no log directory of a KRaft node: it has no meta.properties of version 1 (one of version 0 is of a broker with ZooKeeper: migrate it to KRaft with Kafka 3.9 first)")
+		p.addFinding(Refusal, d.Path, "is no log directory of a KRaft node: it has no meta.properties of version 1 (one of version 0 is of a broker with ZooKeeper: migrate it to KRaft with Kafka 3.9 first)")
 	case i == 0:
 		p.NodeID, p.ClusterID = d.NodeID, d.ClusterID
 	case d.NodeID != p.NodeID || d.ClusterID != p.ClusterID:
-		p.find(Refusal, d.Path, "belongs to node %d of cluster %s, %s to node %d of cluster %s", d.NodeID, d.ClusterID, p.o.Dirs[0], p.NodeID, p.ClusterID)
+		p.addFinding(Refusal, d.Path, "belongs to node %d of cluster %s, %s to node %d of cluster %s", d.NodeID, d.ClusterID, p.o.Dirs[0], p.NodeID, p.ClusterID)
 	}
 	for _, name := range d.SetAside {
 		path := filepath.Join(d.Path, name)
 		switch {
-		case name == keptDir, name == journalDir, name == goneJournalDir:
+		case name == keptDir, name == journalDir, name == deletedJournalDir:
 		case strings.HasSuffix(name, "-delete"):
-			p.find(Note, path, "is of a deleted partition; the next start removes it, of either broker")
+			p.addFinding(Note, path, "is of a deleted partition; the next start removes it, of either broker")
 		case strings.HasSuffix(name, "-stray"):
-			p.find(Note, path, "was set aside as stray; it stays as it is")
+			p.addFinding(Note, path, "was set aside as stray; it stays as it is")
 		case strings.HasSuffix(name, "-future"):
-			p.find(Refusal, path, "is a move between log directories that is not done: let its broker end it, or cancel it")
+			p.addFinding(Refusal, path, "is a move between log directories that is not done: let its broker end it, or cancel it")
 		default:
-			p.find(Refusal, path, "is no partition's directory, and Kafka would not start with it: move it away")
+			p.addFinding(Refusal, path, "is no partition's directory, and Kafka would not start with it: move it away")
 		}
 	}
 }
 
-// clean requires that the last shutdown was clean. Kafka writes no marker in a separate metadata.log.dir.
-func (p *Plan) clean(how string) error {
+// requireCleanShutdown requires that the last shutdown was clean. Kafka writes no marker in a separate metadata.log.dir.
+func (p *Plan) requireCleanShutdown(how string) error {
 	for i, path := range p.o.Dirs {
 		if p.Dirs[i].MetadataOnly {
 			continue
@@ -199,7 +199,7 @@ func (p *Plan) clean(how string) error {
 			return err
 		}
 		if !ok {
-			p.find(Refusal, path, "is in use or was not stopped cleanly (%s is missing): %s", cleanShutdownFile, how)
+			p.addFinding(Refusal, path, "is in use or was not stopped cleanly (%s is missing): %s", cleanShutdownFile, how)
 		}
 	}
 	return nil
@@ -214,7 +214,7 @@ func (p *Plan) checkPartitions(image *metadata.MetadataImage, found map[engine.T
 			tp := engine.TopicPartition{Topic: t.Name, Partition: int32(i)}
 			part, ok := found[tp]
 			if !ok {
-				p.find(Refusal, tp.String(), "is in the metadata and in none of the directories: name all of log.dirs")
+				p.addFinding(Refusal, tp.String(), "is in the metadata and in none of the directories: name all of log.dirs")
 				continue
 			}
 			known++
@@ -228,26 +228,26 @@ func (p *Plan) checkPartitions(image *metadata.MetadataImage, found map[engine.T
 	}
 	for _, tp := range sortedPartitions(found) {
 		if t, ok := image.Topic(tp.Topic); !ok || int(tp.Partition) >= len(t.Partitions) {
-			p.find(Refusal, filepath.Join(p.o.Dirs[found[tp].dir], tp.String()), "is of no topic of the metadata: move it away if it is not needed")
+			p.addFinding(Refusal, filepath.Join(p.o.Dirs[found[tp].dir], tp.String()), "is of no topic of the metadata: move it away if it is not needed")
 		}
 	}
 }
 
 func (p *Plan) checkPartition(tp engine.TopicPartition, t *metadata.Topic, part foundPartition) {
 	if part.TopicID != "" && part.TopicID != t.ID.String() {
-		p.find(Refusal, tp.String(), "is of topic id %s on disk, and %s in the metadata", part.TopicID, t.ID)
+		p.addFinding(Refusal, tp.String(), "is of topic id %s on disk, and %s in the metadata", part.TopicID, t.ID)
 	}
 	for _, problem := range part.Problems {
 		if problem.Severity == engine.Damage {
-			p.find(Refusal, tp.String(), "%s: %s", problem.File, problem.Text)
+			p.addFinding(Refusal, tp.String(), "%s: %s", problem.File, problem.Text)
 		} else {
-			p.find(Note, tp.String(), "%s: %s", problem.File, problem.Text)
+			p.addFinding(Note, tp.String(), "%s: %s", problem.File, problem.Text)
 		}
 	}
 }
 
-// carryOut locks the directories, builds a plan and executes it unless it is refused.
-func carryOut(o Options, plan func(Options) (*Plan, error), carry func(*Plan) error) (p *Plan, err error) {
+// planAndExecute locks the directories, builds a plan and executes it unless it is refused.
+func planAndExecute(o Options, plan func(Options) (*Plan, error), carry func(*Plan) error) (p *Plan, err error) {
 	o.ensureDefaults()
 	held, err := lockDirs(o.FS, o.Dirs)
 	if err != nil {

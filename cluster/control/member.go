@@ -47,9 +47,9 @@ func (p *Plane) newMember() (*membership.Member, error) {
 	if p.cfg.Broker.Rack != "" {
 		cfg.Rack = &p.cfg.Broker.Rack
 	}
-	cfg.LogDirs, cfg.MissingDirs, cfg.BeginAnew = plan.Register, plan.MissingDirs, len(plan.Recreate) > 0
+	cfg.LogDirs, cfg.MissingDirs, cfg.StartFenced = plan.Register, plan.MissingDirs, len(plan.Recreate) > 0
 	if _, known := image.Broker(cfg.NodeID); known && len(image.Brokers()) == 1 && p.cfg.Logs.CrashedUnsynced() {
-		cfg.BeginAnew = true // a sole broker is not fenced when it registers, and would lead in its old epochs
+		cfg.StartFenced = true // a sole broker is not fenced when it registers, and would lead in its old epochs
 	}
 	if cfg.PreviousEpoch = -1; len(plan.MissingDirs)+len(plan.Recreate) == 0 {
 		cfg.PreviousEpoch = p.cfg.Logs.PreviousBrokerEpoch()

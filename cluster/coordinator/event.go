@@ -11,10 +11,10 @@ import (
 // Event is one step of a shard's state machine. It is valid only inside the function that receives
 // it, until that function returns.
 type Event struct {
-	sh      *shard
-	now     time.Time
-	entry   *entry // set by the first Write
-	answers []answer
+	sh        *shard
+	now       time.Time
+	entry     *entry // set by the first Write
+	responses []response
 }
 
 // Now is the time at which the event began.
@@ -92,7 +92,7 @@ func (ev *Event) writeAndReplay(producer *recordbatch.Producer, records []Record
 	for i := range records {
 		r.Offset, r.Key, r.Value = first+int64(i), records[i].Key, records[i].Value
 		if err := ev.sh.state.Replay(r); err != nil {
-			return ev.disagree(err)
+			return ev.failOnReplayError(err)
 		}
 	}
 	return nil
@@ -122,14 +122,14 @@ func (ev *Event) EndTransaction(producerID int64, producerEpoch int16, coordinat
 		return err
 	}
 	if err := ev.sh.state.ReplayEndTransaction(producerID, producerEpoch, commit); err != nil {
-		return ev.disagree(err)
+		return ev.failOnReplayError(err)
 	}
 	return nil
 }
 
-// disagree fails the shard because its state rejected a record that is already in the log. The
+// failOnReplayError fails the shard because its state rejected a record that is already in the log. The
 // runtime then reloads the shard.
-func (ev *Event) disagree(err error) error {
+func (ev *Event) failOnReplayError(err error) error {
 	err = fmt.Errorf("coordinator: the state refuses its own record: %w", err)
 	ev.sh.fail(err)
 	return err
@@ -142,18 +142,18 @@ func (ev *Event) append(batch recordbatch.Batch) (firstOffset int64, err error) 
 		return 0, err
 	}
 	if ev.entry == nil {
-		ev.entry = sh.answers.push(ev.now, true)
+		ev.entry = sh.responses.push(ev.now, true)
 	}
 	e := ev.entry
-	sh.answers.hold(e)
+	sh.responses.hold(e)
 	firstOffset, err = sh.storage.Append(sh.partition, sh.epoch.Load(), batch, func(err error) {
 		if err != nil {
 			sh.fail(err)
 		}
-		sh.answers.settle(e)
+		sh.responses.settle(e)
 	})
 	if err != nil {
-		sh.answers.settle(e)
+		sh.responses.settle(e)
 		return 0, err
 	}
 	return firstOffset, nil
@@ -163,7 +163,7 @@ func (ev *Event) append(batch recordbatch.Batch) (firstOffset int64, err error) 
 // NONE, on any goroutine and with no lock held. If a write fails or times out, f gets the error
 // code to respond with.
 func (ev *Event) Answer(f func(code protocol.ErrorCode)) {
-	ev.answers = append(ev.answers, f)
+	ev.responses = append(ev.responses, f)
 }
 
 // After runs f as an event of the same shard after d, unless the timer is stopped or the shard is

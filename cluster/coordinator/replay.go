@@ -14,7 +14,7 @@ const maxReplayBatchBytes = 1 << 30
 // truncate them.
 func (r *Runtime) replay(sh *shard) (n int, err error) {
 	state := r.cfg.NewState(sh.partition)
-	read := sh.answers.push(r.cfg.Clock.Now(), false)
+	read := sh.responses.push(r.cfg.Clock.Now(), false)
 	err = r.cfg.Storage.Replay(sh.partition, func(b recordbatch.Batch) error {
 		if sh.getStatus() != statusLoading {
 			return ErrUnloaded
@@ -26,7 +26,7 @@ func (r *Runtime) replay(sh *shard) (n int, err error) {
 		if err != nil {
 			sh.fail(err)
 		}
-		sh.answers.settle(read)
+		sh.responses.settle(read)
 	})
 	if err != nil {
 		return n, err

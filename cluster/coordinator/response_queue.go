@@ -9,22 +9,22 @@ import (
 	"kserver/protocol"
 )
 
-// answer is a response callback. It gets NONE when the event's writes are durable, or else the error code.
-type answer func(code protocol.ErrorCode)
+// response is a response callback. It gets NONE when the event's writes are durable, or else the error code.
+type response func(code protocol.ErrorCode)
 
 // entry is one event in the queue: its response callbacks and the number of its pending writes. The
 // event itself counts as one more while it runs.
 type entry struct {
-	waits    int
-	running  bool // the event has not ended, so its callbacks are not known yet
-	answers  []answer
-	deadline time.Time
+	waits     int
+	running   bool // the event has not ended, so its callbacks are not known yet
+	responses []response
+	deadline  time.Time
 }
 
-// answers is a shard's queue of deferred responses. It holds each response until the preceding
+// responseQueue is a shard's queue of deferred responses. It holds each response until the preceding
 // writes are durable, and releases responses in event order. Events are queued under the shard's
 // mutex, so their order is the order of the log.
-type answers struct {
+type responseQueue struct {
 	clock   clock.Clock
 	timer   Timer
 	timeout time.Duration
@@ -38,21 +38,21 @@ type answers struct {
 }
 
 // full reports whether the queue is at its limit.
-func (q *answers) full() bool {
+func (q *responseQueue) full() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.entries) >= q.limit
 }
 
 // failure returns the code the queue failed with, or NONE.
-func (q *answers) failure() protocol.ErrorCode {
+func (q *responseQueue) failure() protocol.ErrorCode {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.failed
 }
 
 // push queues an entry with one wait: for an event at its first write (running is true), or for a load.
-func (q *answers) push(now time.Time, running bool) *entry {
+func (q *responseQueue) push(now time.Time, running bool) *entry {
 	e := &entry{waits: 1, running: running, deadline: now.Add(q.timeout)}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -61,14 +61,14 @@ func (q *answers) push(now time.Time, running bool) *entry {
 }
 
 // hold adds one pending write to e.
-func (q *answers) hold(e *entry) {
+func (q *responseQueue) hold(e *entry) {
 	q.mu.Lock()
 	e.waits++
 	q.mu.Unlock()
 }
 
 // settle marks one pending write of e as complete and releases the responses that are now ready.
-func (q *answers) settle(e *entry) {
+func (q *responseQueue) settle(e *entry) {
 	q.mu.Lock()
 	e.waits--
 	q.mu.Unlock()
@@ -77,7 +77,7 @@ func (q *answers) settle(e *entry) {
 
 // finish ends an event and attaches its callbacks to e, which is nil if the event wrote nothing.
 // The caller must call drain after it unlocks the shard.
-func (q *answers) finish(e *entry, list []answer, now time.Time) {
+func (q *responseQueue) finish(e *entry, list []response, now time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if e == nil {
@@ -87,7 +87,7 @@ func (q *answers) finish(e *entry, list []answer, now time.Time) {
 		e = &entry{waits: 1, deadline: now.Add(q.timeout)}
 		q.entries = append(q.entries, e)
 	}
-	e.answers, e.running = list, false
+	e.responses, e.running = list, false
 	e.waits--
 	if e.waits > 0 || q.entries[0] != e {
 		q.arm(q.timeout)
@@ -96,7 +96,7 @@ func (q *answers) finish(e *entry, list []answer, now time.Time) {
 
 // drain runs the callbacks of the ready entries at the front of the queue. Callbacks run without a
 // lock and may start further events.
-func (q *answers) drain() {
+func (q *responseQueue) drain() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.draining {
@@ -108,7 +108,7 @@ func (q *answers) drain() {
 }
 
 // releaseReady is drain's loop; called with mu held and draining set.
-func (q *answers) releaseReady() {
+func (q *responseQueue) releaseReady() {
 	for len(q.entries) > 0 && !q.entries[0].running && (q.entries[0].waits == 0 || q.failed != protocol.None) {
 		e := q.entries[0]
 		q.entries[0] = nil
@@ -121,9 +121,9 @@ func (q *answers) releaseReady() {
 }
 
 // release runs e's callbacks with mu unlocked. mu is held on entry and on return.
-func (q *answers) release(e *entry, code protocol.ErrorCode) {
-	list := e.answers
-	e.answers = nil
+func (q *responseQueue) release(e *entry, code protocol.ErrorCode) {
+	list := e.responses
+	e.responses = nil
 	q.mu.Unlock()
 	defer q.mu.Lock()
 	for _, f := range list {
@@ -132,7 +132,7 @@ func (q *answers) release(e *entry, code protocol.ErrorCode) {
 }
 
 // fail fails all queued and future responses with code. It reports whether this was the first failure.
-func (q *answers) fail(code protocol.ErrorCode) bool {
+func (q *responseQueue) fail(code protocol.ErrorCode) bool {
 	q.mu.Lock()
 	first := q.failed == protocol.None
 	if first {
@@ -143,7 +143,7 @@ func (q *answers) fail(code protocol.ErrorCode) bool {
 }
 
 // arm schedules a timeout check unless one is pending; called with mu held.
-func (q *answers) arm(d time.Duration) {
+func (q *responseQueue) arm(d time.Duration) {
 	if q.armed {
 		return
 	}
@@ -153,7 +153,7 @@ func (q *answers) arm(d time.Duration) {
 
 // expire fails the responses whose writes have timed out. Their entries stay in the queue, because
 // the writes may still succeed and later responses depend on them.
-func (q *answers) expire() {
+func (q *responseQueue) expire() {
 	code := AppendError(&protocol.Error{Code: protocol.RequestTimedOut})
 	q.mu.Lock()
 	defer q.mu.Unlock()

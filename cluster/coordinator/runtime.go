@@ -109,7 +109,7 @@ func (r *Runtime) Load(partition, leaderEpoch int32) {
 		return
 	}
 	old := r.shards[partition]
-	if old != nil && !old.broken() && leaderEpoch <= old.epoch.Load()+1 {
+	if old != nil && !old.hasFailed() && leaderEpoch <= old.epoch.Load()+1 {
 		old.epoch.Store(max(leaderEpoch, old.epoch.Load()))
 		return
 	}
@@ -168,7 +168,7 @@ func (r *Runtime) newShard(partition, epoch int32) *shard {
 		timer:     r.cfg.Timer,
 		clock:     r.cfg.Clock,
 		onFailure: r.failed,
-		answers:   newAnswers(r.cfg.Clock, r.cfg.Timer, r.cfg.WriteTimeout, r.cfg.MaxWaiting),
+		responses: newResponseQueue(r.cfg.Clock, r.cfg.Timer, r.cfg.WriteTimeout, r.cfg.MaxWaiting),
 	}
 	sh.epoch.Store(epoch)
 	r.shards[partition] = sh

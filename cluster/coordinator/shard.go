@@ -31,7 +31,7 @@ type shard struct {
 	// the shard, because it may be called within one of the shard's events.
 	onFailure func(sh *shard, err error)
 
-	answers answers
+	responses responseQueue
 
 	epoch atomic.Int32 // leader epoch of the partition
 
@@ -40,14 +40,14 @@ type shard struct {
 	state  State        // guarded by mu; nil unless active
 }
 
-// refuse returns the error code that rejects events in the current status, or NONE if events may
+// statusError returns the error code that rejects events in the current status, or NONE if events may
 // run; called with mu held.
-func (sh *shard) refuse() protocol.ErrorCode {
+func (sh *shard) statusError() protocol.ErrorCode {
 	switch sh.getStatus() {
 	case statusLoading:
 		return protocol.CoordinatorLoadInProgress
 	case statusActive:
-		if sh.answers.failure() != protocol.None {
+		if sh.responses.failure() != protocol.None {
 			return protocol.CoordinatorLoadInProgress // about to be replaced
 		}
 		return protocol.None
@@ -60,17 +60,17 @@ func (sh *shard) refuse() protocol.ErrorCode {
 // is also rejected while the response queue is full.
 func (sh *shard) do(limited bool, fn func(ev *Event, s State)) protocol.ErrorCode {
 	code := sh.locked(limited, fn)
-	sh.answers.drain()
+	sh.responses.drain()
 	return code
 }
 
 func (sh *shard) locked(limited bool, fn func(ev *Event, s State)) protocol.ErrorCode {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if code := sh.refuse(); code != protocol.None {
+	if code := sh.statusError(); code != protocol.None {
 		return code
 	}
-	if limited && sh.answers.full() {
+	if limited && sh.responses.full() {
 		return protocol.CoordinatorNotAvailable
 	}
 	sh.run(func(ev *Event) { fn(ev, sh.state) })
@@ -80,13 +80,13 @@ func (sh *shard) locked(limited bool, fn func(ev *Event, s State)) protocol.Erro
 // step runs a timer's function as an event. It does nothing unless the shard is active.
 func (sh *shard) step(f func(ev *Event)) {
 	sh.stepLocked(f)
-	sh.answers.drain()
+	sh.responses.drain()
 }
 
 func (sh *shard) stepLocked(f func(ev *Event)) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if sh.refuse() == protocol.None {
+	if sh.statusError() == protocol.None {
 		sh.run(f)
 	}
 }
@@ -95,13 +95,13 @@ func (sh *shard) stepLocked(f func(ev *Event)) {
 func (sh *shard) run(f func(ev *Event)) {
 	ev := Event{sh: sh, now: sh.clock.Now()}
 	f(&ev)
-	sh.answers.finish(ev.entry, ev.answers, ev.now)
+	sh.responses.finish(ev.entry, ev.responses, ev.now)
 }
 
 // fail fails all queued and future responses and reports the failure to the Runtime. It may be
 // called inside an event or from any other goroutine.
 func (sh *shard) fail(err error) {
-	if sh.answers.fail(AppendError(err)) {
+	if sh.responses.fail(AppendError(err)) {
 		sh.onFailure(sh, err)
 	}
 }
@@ -116,8 +116,8 @@ func (sh *shard) close(to status, code protocol.ErrorCode) {
 	sh.status.Store(int32(to))
 	sh.state = nil
 	sh.mu.Unlock()
-	sh.answers.fail(code)
-	sh.answers.drain()
+	sh.responses.fail(code)
+	sh.responses.drain()
 }
 
 // activate installs a replayed state and starts to accept events. It returns false if the shard was
@@ -132,19 +132,19 @@ func (sh *shard) activate(s State) bool {
 	sh.status.Store(int32(statusActive))
 	sh.run(s.Loaded)
 	sh.mu.Unlock()
-	sh.answers.drain()
+	sh.responses.drain()
 	return true
 }
 
-// broken reports whether the shard has failed, or is about to be closed because of a failure.
-func (sh *shard) broken() bool {
-	return sh.getStatus() == statusFailed || sh.answers.failure() != protocol.None
+// hasFailed reports whether the shard has failed, or is about to be closed because of a failure.
+func (sh *shard) hasFailed() bool {
+	return sh.getStatus() == statusFailed || sh.responses.failure() != protocol.None
 }
 
 // getStatus may be called without the lock, but the result may then be stale.
 func (sh *shard) getStatus() status { return status(sh.status.Load()) }
 
-// newAnswers returns an empty response queue.
-func newAnswers(clock clock.Clock, timer Timer, timeout time.Duration, limit int) answers {
-	return answers{clock: clock, timer: timer, timeout: timeout, limit: limit}
+// newResponseQueue returns an empty response queue.
+func newResponseQueue(clock clock.Clock, timer Timer, timeout time.Duration, limit int) responseQueue {
+	return responseQueue{clock: clock, timer: timer, timeout: timeout, limit: limit}
 }

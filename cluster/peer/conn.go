@@ -49,7 +49,7 @@ func (l *link) connect(timeout time.Duration) (net.Conn, versions, error) {
 	conn, err := l.p.cfg.Protect(ctx, bare, l.to)
 	var known versions
 	if err == nil {
-		known, err = l.greet(ctx, conn)
+		known, err = l.handshake(ctx, conn)
 	}
 	if !stop() {
 		err = fmt.Errorf("no answer to ApiVersions in %v: %w", timeout, ctx.Err())
@@ -61,15 +61,15 @@ func (l *link) connect(timeout time.Duration) (net.Conn, versions, error) {
 	return conn, known, nil
 }
 
-// greet exchanges ApiVersions, verifies the node's identity, and authenticates.
-func (l *link) greet(ctx context.Context, conn net.Conn) (versions, error) {
-	ask := l.askDirectly(conn)
-	l.client, l.renewal, l.inquireAgain = l.p.cfg.Login(l.to), time.Time{}, false
+// handshake exchanges ApiVersions, verifies the node's identity, and authenticates.
+func (l *link) handshake(ctx context.Context, conn net.Conn) (versions, error) {
+	ask := l.directRoundTripper(conn)
+	l.client, l.renewal, l.verifyAgain = l.p.cfg.Login(l.to), time.Time{}, false
 	req := l.versionsRequest(apiVersionsVersion)
 	protocol.NodeIdentity{NodeID: l.p.cfg.NodeID, ClusterID: l.p.cfg.ClusterID(), SASL: l.client != nil}.AddTo(&req.UnknownTags)
 	answer, err := ask(req)
 	if err != nil {
-		return nil, closedForProtocol(err)
+		return nil, withProtocolHint(err)
 	}
 	resp := answer.(*kmsg.ApiVersionsResponse)
 	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None {
@@ -92,13 +92,13 @@ func (l *link) greet(ctx context.Context, conn net.Conn) (versions, error) {
 		err = l.login(ctx, known, ask)
 	}
 	if err == nil && !introduced {
-		err = closedForProtocol(l.inquire(known, ask))
+		err = withProtocolHint(l.verifyNode(known, ask))
 	}
 	return known, err
 }
 
-// closedForProtocol adds the likely cause to the error of a connection that closed at its first requests.
-func closedForProtocol(err error) error {
+// withProtocolHint adds the likely cause to the error of a connection that closed at its first requests.
+func withProtocolHint(err error) error {
 	if errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w after the first request: %w", err, ErrSecurityProtocol)
 	}
@@ -111,8 +111,8 @@ func (l *link) versionsRequest(version int16) *kmsg.ApiVersionsRequest {
 	return req
 }
 
-// askDirectly returns an asker for a connection whose reader goroutine has not started.
-func (l *link) askDirectly(conn net.Conn) asker {
+// directRoundTripper returns an asker for a connection whose reader goroutine has not started.
+func (l *link) directRoundTripper(conn net.Conn) roundTripper {
 	correlation := int32(-1)
 	return func(req kmsg.Request) (kmsg.Response, error) {
 		correlation++
@@ -127,8 +127,8 @@ func (l *link) askDirectly(conn net.Conn) asker {
 	}
 }
 
-// askBetween returns an asker for a connection that is in use. Only the writer goroutine may call the asker.
-func (l *link) askBetween(conn net.Conn, correlation *int32, lost <-chan struct{}) asker {
+// sharedRoundTripper returns an asker for a connection that is in use. Only the writer goroutine may call the asker.
+func (l *link) sharedRoundTripper(conn net.Conn, correlation *int32, lost <-chan struct{}) roundTripper {
 	return func(req kmsg.Request) (kmsg.Response, error) {
 		type result struct {
 			resp kmsg.Response

@@ -37,8 +37,8 @@ func (e *WrongNodeError) Error() string {
 	return "a node with another node id or cluster id answers at this address"
 }
 
-// asker sends a request on a connection and returns the response.
-type asker func(kmsg.Request) (kmsg.Response, error)
+// roundTripper sends a request on a connection and returns the response.
+type roundTripper func(kmsg.Request) (kmsg.Response, error)
 
 // checkIdentity compares the identity that a node reports with the expected node.
 func (l *link) checkIdentity(other protocol.NodeIdentity) error {
@@ -54,11 +54,11 @@ func (l *link) checkIdentity(other protocol.NodeIdentity) error {
 	return nil
 }
 
-// inquire verifies a node that sent no protocol.NodeIdentity. It runs after authentication, because
+// verifyNode verifies a node that sent no protocol.NodeIdentity. It runs after authentication, because
 // Kafka allows only one request before that.
-func (l *link) inquire(known versions, ask asker) error {
+func (l *link) verifyNode(known versions, ask roundTripper) error {
 	own := l.p.cfg.ClusterID()
-	l.inquireAgain = own == ""
+	l.verifyAgain = own == ""
 	if l.to.ID >= 0 && known[protocol.KeyApiVersions].Max >= expectingVersion {
 		if own == "" {
 			return nil // the node id cannot be checked without the cluster id
@@ -88,7 +88,7 @@ func (l *link) inquire(known versions, ask asker) error {
 const expectingVersion = 5
 
 // isNodeOf asks the remote end whether it is the expected node of the given cluster.
-func (l *link) isNodeOf(clusterID string, ask asker) (bool, error) {
+func (l *link) isNodeOf(clusterID string, ask roundTripper) (bool, error) {
 	req := l.versionsRequest(expectingVersion)
 	req.ClusterID, req.NodeID = &clusterID, l.to.ID
 	resp, err := ask(req)
@@ -96,7 +96,7 @@ func (l *link) isNodeOf(clusterID string, ask asker) (bool, error) {
 }
 
 // describeCluster returns the cluster id of the remote end, or "" if it does not report one.
-func describeCluster(known versions, ask asker) (string, error) {
+func describeCluster(known versions, ask roundTripper) (string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.Version = 1
 	if _, broker := known[int16(kmsg.Metadata)]; !broker {
@@ -114,7 +114,7 @@ func describeCluster(known versions, ask asker) (string, error) {
 
 // checkByConfigs verifies the node id with DescribeConfigs. A Kafka node describes only its own
 // configs, and returns INVALID_REQUEST for another node id.
-func (l *link) checkByConfigs(known versions, ask asker) error {
+func (l *link) checkByConfigs(known versions, ask roundTripper) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 4
 	req.Resources = []kmsg.DescribeConfigsRequestResource{

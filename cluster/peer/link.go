@@ -22,8 +22,8 @@ type link struct {
 	// Owned by the writer goroutine: the SASL client (nil without SASL), and when to reauthenticate.
 	client  sasl.Client
 	renewal time.Time
-	// inquireAgain means that the remote end must be verified again once this node knows its own cluster id.
-	inquireAgain bool
+	// verifyAgain means that the remote end must be verified again once this node knows its own cluster id.
+	verifyAgain bool
 
 	// Guarded by pool.mu.
 	queue    []*call  // not yet written
@@ -42,7 +42,7 @@ func (l *link) run() {
 			}
 			continue // needed fails the calls
 		}
-		if err = l.p.reached(l.to, err); err != nil {
+		if err = l.p.recordAttempt(l.to, err); err != nil {
 			l.fail(fmt.Errorf("%w: node %d at %s: %w", ErrUnreachable, l.to.ID, l.to.Addr(), err))
 		} else if l.serve(conn, versions) {
 			timeout, backoff = l.p.cfg.ConnectTimeout, l.p.cfg.Backoff
@@ -106,7 +106,7 @@ const keptBufferBytes = 64 << 10
 func (l *link) write(conn net.Conn, versions versions, lost <-chan struct{}) {
 	var buf []byte
 	correlation := int32(1)
-	ask := l.askBetween(conn, &correlation, lost)
+	ask := l.sharedRoundTripper(conn, &correlation, lost)
 	for {
 		if !l.renewal.IsZero() && !time.Now().Before(l.renewal) {
 			if err := l.login(l.p.closing, versions, ask); err != nil {
@@ -114,8 +114,8 @@ func (l *link) write(conn net.Conn, versions versions, lost <-chan struct{}) {
 				return
 			}
 		}
-		if l.inquireAgain && l.p.cfg.ClusterID() != "" {
-			if err := l.inquire(versions, ask); err != nil {
+		if l.verifyAgain && l.p.cfg.ClusterID() != "" {
+			if err := l.verifyNode(versions, ask); err != nil {
 				l.setConn(nil) // the next attempt to connect reports a wrong node
 				return
 			}

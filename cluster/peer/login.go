@@ -19,7 +19,7 @@ var ErrLogin = errors.New("peer: login refused")
 const maxLifetimeMillis = 365 * 24 * 60 * 60 * 1000
 
 // login authenticates with SASL and returns the session lifetime; 0 means unlimited.
-func login(ctx context.Context, client sasl.Client, address string, known versions, ask asker) (lifetime time.Duration, err error) {
+func login(ctx context.Context, client sasl.Client, address string, known versions, ask roundTripper) (lifetime time.Duration, err error) {
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
 	handshake.Version, handshake.Mechanism = 1, client.Name()
 	answer, err := ask(handshake)
@@ -65,7 +65,7 @@ func login(ctx context.Context, client sasl.Client, address string, known versio
 }
 
 // login authenticates, and schedules reauthentication at 80% of the session lifetime (KIP-368).
-func (l *link) login(ctx context.Context, known versions, ask asker) error {
+func (l *link) login(ctx context.Context, known versions, ask roundTripper) error {
 	lifetime, err := login(ctx, l.client, l.to.Addr(), known, ask)
 	if l.renewal = (time.Time{}); lifetime > 0 {
 		l.renewal = time.Now().Add(lifetime * 8 / 10)

@@ -94,9 +94,9 @@ func (p *pool) Close() {
 	p.running.Wait()
 }
 
-// reached records the result of a connection attempt, logs state changes, and returns the error to
+// recordAttempt records the result of a connection attempt, logs state changes, and returns the error to
 // pass to the callers.
-func (p *pool) reached(to Node, err error) error {
+func (p *pool) recordAttempt(to Node, err error) error {
 	_, wrong := errors.AsType[*WrongNodeError](err)
 	handled := err != nil && p.cfg.Failed(to, err)
 	p.mu.Lock()

@@ -107,7 +107,7 @@ func (d *delayedProduce) addPartitionsToTxn(then func()) {
 		}
 		then()
 	default:
-		d.b.TxnLink.Enlist(a, d.req.Version < produceAddsPartitions, record)
+		d.b.TxnLink.AddPartitions(a, d.req.Version < produceAddsPartitions, record)
 	}
 }
 

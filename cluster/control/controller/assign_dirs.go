@@ -86,7 +86,7 @@ func assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, inde
 		if slices.Equal(slices.Concat(p.ISR, p.ELR), []int32{broker}) {
 			return nil, &protocol.Error{Code: protocol.KafkaStorageError} // until an unclean election
 		}
-		if loss := afterLoss(image, t, index, broker, true); loss != nil {
+		if loss := changeAfterLoss(image, t, index, broker, true); loss != nil {
 			change, loss.Directories = loss, dirs
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // controller's goroutine, possibly after the request has timed out. A nil Permit allows everything.
 type Permit func(partitions int) *protocol.Error
 
-func (p Permit) ask(partitions int) *protocol.Error {
+func (p Permit) check(partitions int) *protocol.Error {
 	if p == nil {
 		return nil
 	}

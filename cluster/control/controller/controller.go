@@ -171,8 +171,8 @@ func (c *Controller) execute(timeout time.Duration, plan func(*metadata.Metadata
 	c.submit(op)
 }
 
-// answer converts err to the error that clients get.
-func (c *Controller) answer(err error) error {
+// clientError converts err to the error that clients get.
+func (c *Controller) clientError(err error) error {
 	if err == nil {
 		return nil
 	}

@@ -12,14 +12,14 @@ import (
 // tracks the ELR next to the ISR, the ISR may become empty, and an ELR member is elected if no ISR
 // member can lead.
 
-// keepsEligible reports whether the ELR feature is enabled.
-func keepsEligible(image *metadata.MetadataImage) bool {
+// elrEnabled reports whether the ELR feature is enabled.
+func elrEnabled(image *metadata.MetadataImage) bool {
 	return image.Features()[metadata.EligibleReplicasFeature] > 0
 }
 
-// noteEligible adds the resulting ELR updates to the partition changes in records.
-func (c *Controller) noteEligible(image *metadata.MetadataImage, records []metadata.Record) {
-	keeps := keepsEligible(image)
+// addELRUpdates adds the resulting ELR updates to the partition changes in records.
+func (c *Controller) addELRUpdates(image *metadata.MetadataImage, records []metadata.Record) {
+	keeps := elrEnabled(image)
 	for _, r := range records {
 		change, ok := r.(*metadata.PartitionChangeRecord)
 		if !ok || change.ISR == nil && change.Leader == nil && change.Replicas == nil {
@@ -56,7 +56,7 @@ func setEligible(p *metadata.Partition, change *metadata.PartitionChangeRecord, 
 	if !sameMembers(eligible, p.ELR) {
 		change.ELR = eligible
 	}
-	// The last known ELR holds the last leader of a leaderless partition. afterLoss also adds replicas to it.
+	// The last known ELR holds the last leader of a leaderless partition. changeAfterLoss also adds replicas to it.
 	switch loses := change.Leader != nil && *change.Leader == metadata.NoLeader; {
 	case loses && p.Leader != metadata.NoLeader && !slices.Contains(p.LastKnownELR, p.Leader):
 		change.LastKnownELR = append([]int32{p.Leader}, p.LastKnownELR...)
@@ -65,8 +65,8 @@ func setEligible(p *metadata.Partition, change *metadata.PartitionChangeRecord, 
 	}
 }
 
-// fromEligible returns an ELR member that can lead, or NoLeader. It is used when no ISR member can.
-func fromEligible(image *metadata.MetadataImage, p *metadata.Partition) int32 {
+// leaderFromELR returns an ELR member that can lead, or NoLeader. It is used when no ISR member can.
+func leaderFromELR(image *metadata.MetadataImage, p *metadata.Partition) int32 {
 	for at, id := range p.Replicas {
 		if slices.Contains(p.ELR, id) && eligible(image, p, at) {
 			return id
@@ -84,9 +84,9 @@ func (c *Controller) dropOutdatedELR(image *metadata.MetadataImage, t *metadata.
 	return &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(index), ELR: []int32{}, LastKnownELR: []int32{}}
 }
 
-// forgetEligible clears the ELRs affected by changes to min.insync.replicas: leaders may then commit records
+// clearAffectedELRs clears the ELRs affected by changes to min.insync.replicas: leaders may then commit records
 // that the ELR members do not have. A partition with an empty ISR commits nothing, so it keeps its ELR.
-func forgetEligible(image *metadata.MetadataImage, settings []metadata.Record) (changes []metadata.Record) {
+func clearAffectedELRs(image *metadata.MetadataImage, settings []metadata.Record) (changes []metadata.Record) {
 	all, topics := false, map[string]bool{}
 	for _, r := range settings {
 		if c, ok := r.(*metadata.ConfigRecord); ok && c.Name == minISRKey {

@@ -2,9 +2,9 @@ package controller
 
 import "kserver/cluster/metadata"
 
-// maxBalanced limits the elections of one rebalance (Kafka's
+// maxPreferredElections limits the elections of one rebalance (Kafka's
 // ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE).
-const maxBalanced = 1000
+const maxPreferredElections = 1000
 
 // rebalance runs preferred leader elections once per Config.RebalanceInterval. As in Kafka, it covers
 // all partitions: there is no leader.imbalance.per.broker.percentage threshold.
@@ -16,7 +16,7 @@ func (c *Controller) rebalance() {
 	elected := 0
 	c.start(&operation{
 		plan: func(image *metadata.MetadataImage) []metadata.Record {
-			records := preferredElections(image, maxBalanced)
+			records := preferredElections(image, maxPreferredElections)
 			elected = len(records)
 			return records
 		},
@@ -25,7 +25,7 @@ func (c *Controller) rebalance() {
 	if elected > 0 {
 		c.log.Info("preferred replicas lead again", "partitions", elected)
 	}
-	if c.epoch != 0 && elected < maxBalanced { // otherwise continue at the next session check
+	if c.epoch != 0 && elected < maxPreferredElections { // otherwise continue at the next session check
 		c.sessions.balanced = now
 	}
 }

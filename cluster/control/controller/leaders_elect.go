@@ -137,7 +137,7 @@ func chooseLeader(image *metadata.MetadataImage, kind ElectionType, p *metadata.
 		}
 	}
 	if p.Leader == metadata.NoLeader {
-		if id := fromEligible(image, p); id != metadata.NoLeader {
+		if id := leaderFromELR(image, p); id != metadata.NoLeader {
 			return id, false
 		}
 	}

@@ -21,9 +21,9 @@ func eligible(image *metadata.MetadataImage, p *metadata.Partition, at int) bool
 	return dir.IsZero() || dir == metadata.DirectoryUnassigned || slices.Contains(b.LogDirs, dir)
 }
 
-// sound reports whether a partition needs no repair: it has a leader, and every ISR member may stay in
+// isHealthy reports whether a partition needs no repair: it has a leader, and every ISR member may stay in
 // the ISR. This is the common case when a broker joins or leaves.
-func sound(image *metadata.MetadataImage, p *metadata.Partition) bool {
+func isHealthy(image *metadata.MetadataImage, p *metadata.Partition) bool {
 	if p.Leader == metadata.NoLeader {
 		return false
 	}
@@ -60,10 +60,10 @@ func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean
 		leader = next
 	}
 	if len(isr) == 0 {
-		if !keepsEligible(image) {
+		if !elrEnabled(image) {
 			isr = p.ISR
 		}
-		if id := fromEligible(image, p); id != metadata.NoLeader {
+		if id := leaderFromELR(image, p); id != metadata.NoLeader {
 			leader, isr = id, []int32{id}
 		} else if unclean {
 			if leader = uncleanLeader(image, p); leader != metadata.NoLeader {
@@ -106,9 +106,9 @@ func uncleanLeader(image *metadata.MetadataImage, p *metadata.Partition) int32 {
 	for at, id := range p.Replicas {
 		switch {
 		case !eligible(image, p, at):
-		case slices.Contains(p.LastKnownELR, id) && !emptied(p, id):
+		case slices.Contains(p.LastKnownELR, id) && !lastCandidateEmptied(p, id):
 			return id
-		case leader == metadata.NoLeader || emptied(p, leader):
+		case leader == metadata.NoLeader || lastCandidateEmptied(p, leader):
 			leader = id
 		}
 	}
@@ -143,7 +143,7 @@ func (c *Controller) repairs(image *metadata.MetadataImage) (records []metadata.
 // repairOf returns the change that a partition needs, nil for none.
 func (c *Controller) repairOf(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
 	p := t.Partitions[index]
-	if sound(image, p) {
+	if isHealthy(image, p) {
 		return c.dropOutdatedELR(image, t, index)
 	}
 	change := repair(image, t, index, c.cfg.Unclean(image, t))

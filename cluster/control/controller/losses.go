@@ -28,14 +28,14 @@ func mayHideLosses(old *metadata.Broker, req *kmsg.BrokerRegistrationRequest) bo
 	return !tracked && req.PreviousBrokerEpoch != old.Epoch
 }
 
-// suspectAll treats every replica of a broker as if it may have lost records. done is called when the
+// suspectAllReplicas treats every replica of a broker as if it may have lost records. done is called when the
 // changes are committed.
-func (c *Controller) suspectAll(id int32, done func(error)) {
+func (c *Controller) suspectAllReplicas(id int32, done func(error)) {
 	c.start(&operation{
 		plan: func(image *metadata.MetadataImage) (changes []metadata.Record) {
 			for t := range image.Topics() {
 				for i := range t.Partitions {
-					if change := afterLoss(image, t, int32(i), id, false); change != nil {
+					if change := changeAfterLoss(image, t, int32(i), id, false); change != nil {
 						changes = append(changes, change)
 					}
 				}
@@ -49,9 +49,9 @@ func (c *Controller) suspectAll(id int32, done func(error)) {
 	})
 }
 
-// takeLosses commits the loss report of a heartbeat, and then handles the rest of the heartbeat. So
+// commitLosses commits the loss report of a heartbeat, and then handles the rest of the heartbeat. So
 // after any successful response the broker may discard its evidence of the losses.
-func (c *Controller) takeLosses(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg.BrokerHeartbeatResponse)) {
+func (c *Controller) commitLosses(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg.BrokerHeartbeatResponse)) {
 	report, found := protocol.Tag(&req.UnknownTags, protocol.TagLosses)
 	if !found {
 		c.heartbeat(req, done)
@@ -92,7 +92,7 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 		if !ok || l.Index < 0 || int(l.Index) >= len(t.Partitions) || planned[t.Partitions[l.Index]] {
 			continue
 		}
-		if change := afterLoss(image, t, l.Index, id, l.Empty); change != nil {
+		if change := changeAfterLoss(image, t, l.Index, id, l.Empty); change != nil {
 			planned[t.Partitions[l.Index]] = true
 			changes = append(changes, change)
 			c.log.Warn("a replica may have lost records and leaves the ISR and ELR: without another candidate, the partition "+
@@ -102,14 +102,14 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 	return changes
 }
 
-// afterLoss returns the change to a partition whose replica on broker id is empty or may have lost
+// changeAfterLoss returns the change to a partition whose replica on broker id is empty or may have lost
 // records. It returns nil if no change is needed or the broker is the leader.
 //
 // A replica that may have lost records stays if it is the last leader candidate, because no other
 // replica is known to have more. Otherwise it moves to the last known ELR. An empty replica always
 // leaves the ISR and ELR. If it was the last candidate, the last known ELR becomes the ELR; if that is
 // empty too, the partition needs an unclean election (see emptied).
-func afterLoss(image *metadata.MetadataImage, t *metadata.Topic, index, id int32, empty bool) *metadata.PartitionChangeRecord {
+func changeAfterLoss(image *metadata.MetadataImage, t *metadata.Topic, index, id int32, empty bool) *metadata.PartitionChangeRecord {
 	p := t.Partitions[index]
 	inISR, inELR, wasKnown := slices.Contains(p.ISR, id), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id)
 	if len(p.Replicas) == 1 || p.Leader == id || !inISR && !inELR && !(empty && wasKnown) {
@@ -122,7 +122,7 @@ func afterLoss(image *metadata.MetadataImage, t *metadata.Topic, index, id int32
 		return registered
 	})
 	switch {
-	case last && !empty, emptied(p, id):
+	case last && !empty, lastCandidateEmptied(p, id):
 		return nil
 	case last && len(known) > 0:
 		elr = known
@@ -133,13 +133,13 @@ func afterLoss(image *metadata.MetadataImage, t *metadata.Topic, index, id int32
 	if inISR {
 		change.ISR = isr
 	}
-	if keepsEligible(image) || inELR {
+	if elrEnabled(image) || inELR {
 		change.ELR, change.LastKnownELR = elr, known
 	}
 	return change
 }
 
-// emptied reports whether a replica was the last candidate of p and has lost all its records.
-func emptied(p *metadata.Partition, id int32) bool {
+// lastCandidateEmptied reports whether a replica was the last candidate of p and has lost all its records.
+func lastCandidateEmptied(p *metadata.Partition, id int32) bool {
 	return len(p.ISR)+len(p.ELR) == 0 && slices.Equal(p.LastKnownELR, []int32{id})
 }

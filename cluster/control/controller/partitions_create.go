@@ -61,7 +61,7 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 			results = append(results, PartitionsResult{t.Name, protocol.Errorf(protocol.InvalidRequest, "Duplicate topic name.")})
 			continue
 		}
-		added, err := planMore(image, pl, t, metadata.MaxRecordsPerBatch-len(records), permit)
+		added, err := planAddedPartitions(image, pl, t, metadata.MaxRecordsPerBatch-len(records), permit)
 		if err == errTooLarge {
 			return failNewPartitions(topics, err), nil
 		}
@@ -71,9 +71,9 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 	return results, records
 }
 
-// planMore validates one topic and returns the records of its new partitions. It returns errTooLarge
+// planAddedPartitions validates one topic and returns the records of its new partitions. It returns errTooLarge
 // if there would be more than room records.
-func planMore(image *metadata.MetadataImage, pl *placer, t *NewPartitions, room int, permit Permit) ([]metadata.Record, *protocol.Error) {
+func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartitions, room int, permit Permit) ([]metadata.Record, *protocol.Error) {
 	topic, ok := image.Topic(t.Name)
 	if !ok {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicOrPartition}
@@ -94,10 +94,10 @@ func planMore(image *metadata.MetadataImage, pl *placer, t *NewPartitions, room 
 	if more > room {
 		return nil, errTooLarge
 	}
-	if err := permit.ask(more); err != nil {
+	if err := permit.check(more); err != nil {
 		return nil, err
 	}
-	added, err := placeMore(image, pl, topic, t, more)
+	added, err := placeAddedPartitions(image, pl, topic, t, more)
 	if err != nil {
 		return nil, err
 	}
@@ -108,9 +108,9 @@ func planMore(image *metadata.MetadataImage, pl *placer, t *NewPartitions, room 
 	return records, nil
 }
 
-// placeMore places the new partitions of a topic: as the request says, or with
+// placeAddedPartitions places the new partitions of a topic: as the request says, or with
 // as many replicas as the topic's first partition has.
-func placeMore(image *metadata.MetadataImage, pl *placer, topic *metadata.Topic, t *NewPartitions, more int) ([]*metadata.Partition, *protocol.Error) {
+func placeAddedPartitions(image *metadata.MetadataImage, pl *placer, topic *metadata.Topic, t *NewPartitions, more int) ([]*metadata.Partition, *protocol.Error) {
 	have, factor := len(topic.Partitions), len(topic.Partitions[0].Replicas)
 	if t.Assignments == nil {
 		return pl.add(topic.Partitions, more, factor)

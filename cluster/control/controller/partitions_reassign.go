@@ -159,7 +159,7 @@ func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, ch
 		change.Leader, p.Leader = &leader, leader
 	}
 	if leaves {
-		fence(change, p.Leader)
+		bumpLeaderEpoch(change, p.Leader)
 	}
 	return true
 }
@@ -222,15 +222,15 @@ func cancelReassignment(image *metadata.MetadataImage, t *metadata.Topic, index 
 		change.Leader = &leader
 	}
 	if len(p.Adding) > 0 {
-		fence(change, p.Leader)
+		bumpLeaderEpoch(change, p.Leader)
 	}
 	return change, nil
 }
 
-// fence makes change bump the leader epoch, keeping the same leader unless change sets another.
+// bumpLeaderEpoch makes change bump the leader epoch, keeping the same leader unless change sets another.
 // Changes that remove replicas need this: a broker that has not seen the removal must not keep using
 // its old replica after it has been assigned a new, empty one.
-func fence(change *metadata.PartitionChangeRecord, leader int32) {
+func bumpLeaderEpoch(change *metadata.PartitionChangeRecord, leader int32) {
 	if change.Leader == nil {
 		change.Leader = &leader
 	}

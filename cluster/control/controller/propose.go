@@ -33,13 +33,13 @@ func (c *Controller) start(op *operation) {
 		return
 	}
 	records := op.plan(c.draft)
-	c.noteEligible(c.draft, records)
+	c.addELRUpdates(c.draft, records)
 	if tooLarge(records, op.atomic) {
 		op.done(errTooLarge)
 		return
 	}
 	// ELR changes caused by a request do not count toward its size limit. They go first, in separate batches.
-	batches, next, err := c.encode(forgetEligible(c.draft, records), records)
+	batches, next, err := c.encode(clearAffectedELRs(c.draft, records), records)
 	if err != nil {
 		c.log.Error("a metadata change is refused: its records would not replay", "err", err)
 		op.done(errUnknown)
@@ -48,14 +48,14 @@ func (c *Controller) start(op *operation) {
 	c.draft = next
 	finish := func(err error) {
 		if err != nil || !op.visible {
-			op.done(c.answer(err))
+			op.done(c.clientError(err))
 			return
 		}
 		c.cfg.Await(next.Version, func(err error) {
 			if len(batches) == 0 {
 				err = nil // the error is about the change of another operation
 			}
-			op.done(c.answer(err))
+			op.done(c.clientError(err))
 		})
 	}
 	switch {
@@ -120,14 +120,14 @@ func (c *Controller) propose(op *operation, b recordbatch.Batch, done func(error
 	c.inFlight = p
 	c.metrics.Commits.Add(1)
 	send(b, func(err error) {
-		c.cfg.Executor.Post(func() { c.settle(p, epoch, err) })
+		c.cfg.Executor.Post(func() { c.onProposalDone(p, epoch, err) })
 		done(err)
 	})
 }
 
-// settle handles the outcome of a proposal. If the proposal was lost, the draft of its epoch is
+// onProposalDone handles the outcome of a proposal. If the proposal was lost, the draft of its epoch is
 // invalid and the controller resigns.
-func (c *Controller) settle(p *proposal, epoch int32, err error) {
+func (c *Controller) onProposalDone(p *proposal, epoch int32, err error) {
 	if c.inFlight == p {
 		c.inFlight = nil
 	}

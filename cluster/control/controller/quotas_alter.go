@@ -22,15 +22,15 @@ const (
 type quotaKey struct {
 	ofIP     bool
 	integral string  // Kafka's name of the integer type, with its article; "" if fractions are allowed
-	most     float64 // maximum value, if integral is set
+	max      float64 // maximum value, if integral is set
 }
 
 var quotaKeys = map[string]quotaKey{
-	QuotaProducerBytes:       {integral: "a LONG", most: math.MaxInt64},
-	QuotaConsumerBytes:       {integral: "a LONG", most: math.MaxInt64},
+	QuotaProducerBytes:       {integral: "a LONG", max: math.MaxInt64},
+	QuotaConsumerBytes:       {integral: "a LONG", max: math.MaxInt64},
 	QuotaRequestPercentage:   {},
 	QuotaControllerMutations: {},
-	QuotaConnections:         {ofIP: true, integral: "an INT", most: math.MaxInt32},
+	QuotaConnections:         {ofIP: true, integral: "an INT", max: math.MaxInt32},
 }
 
 // QuotaChange sets or removes one quota.
@@ -146,7 +146,7 @@ func checkQuota(e metadata.QuotaEntity, key string, value float64) *protocol.Err
 		return protocol.Errorf(protocol.InvalidRequest, "Invalid configuration key %s", key)
 	case !(value > 0): // also catches NaN
 		return protocol.Errorf(protocol.InvalidRequest, "Quota %s must be greater than 0", key)
-	case k.integral != "" && value > k.most:
+	case k.integral != "" && value > k.max:
 		return protocol.Errorf(protocol.InvalidRequest, "Proposed value for %s is too large for %s.", key, k.integral)
 	case k.integral != "" && fraction > 1e-6:
 		return protocol.Errorf(protocol.InvalidRequest, "%s cannot be a fractional value.", key)

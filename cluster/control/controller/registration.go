@@ -52,7 +52,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		}
 		c.sessions.replaced[b.ID] = old.Incarnation
 	}
-	b.Fenced = b.ID != c.localBroker() || !alone(c.draft, b.ID) || replicated(c.draft)
+	b.Fenced = b.ID != c.localBroker() || !isOnlyBroker(c.draft, b.ID) || hasReplicatedPartitions(c.draft)
 	var epoch int64
 	answer := func(err error) {
 		if err != nil {
@@ -72,7 +72,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 			return
 		}
 		// Do this before responding: without its epoch the broker stays fenced and cannot be elected.
-		c.cfg.Executor.Post(func() { c.suspectAll(b.ID, answer) })
+		c.cfg.Executor.Post(func() { c.suspectAllReplicas(b.ID, answer) })
 	})
 	if c.epoch == 0 { // the proposal failed and the controller resigned
 		return
@@ -89,8 +89,8 @@ func (c *Controller) restarted(old, b *metadata.Broker) bool {
 	return c.sessions.replaced[b.ID] != b.Incarnation && slices.ContainsFunc(b.LogDirs, func(dir metadata.UUID) bool { return slices.Contains(old.LogDirs, dir) })
 }
 
-// replicated reports whether any partition has several replicas, including replicas on unregistered brokers.
-func replicated(image *metadata.MetadataImage) bool {
+// hasReplicatedPartitions reports whether any partition has several replicas, including replicas on unregistered brokers.
+func hasReplicatedPartitions(image *metadata.MetadataImage) bool {
 	for t := range image.Topics() {
 		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) > 1 }) {
 			return true
@@ -99,8 +99,8 @@ func replicated(image *metadata.MetadataImage) bool {
 	return false
 }
 
-// alone reports whether no other broker is registered.
-func alone(image *metadata.MetadataImage, id int32) bool {
+// isOnlyBroker reports whether no other broker is registered.
+func isOnlyBroker(image *metadata.MetadataImage, id int32) bool {
 	for _, b := range image.Brokers() {
 		if b.ID != id {
 			return false
@@ -133,7 +133,7 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 		case *kmsg.BrokerRegistrationRequest:
 			c.register(req, func(r *kmsg.BrokerRegistrationResponse) { done(r) })
 		case *kmsg.BrokerHeartbeatRequest:
-			c.takeLosses(req, func(r *kmsg.BrokerHeartbeatResponse) { done(r) })
+			c.commitLosses(req, func(r *kmsg.BrokerHeartbeatResponse) { done(r) })
 			c.growInternalTopics()
 		case *kmsg.AlterPartitionRequest:
 			c.alterPartition(req, func(r *kmsg.AlterPartitionResponse) { done(r) })

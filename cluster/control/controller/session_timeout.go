@@ -13,8 +13,8 @@ const kafkaHeartbeat = 2 * time.Second
 // the cause is the broker's heartbeat interval, not a pause.
 const slowHeartbeats = 2
 
-// pace tracks the heartbeat timing of one broker registration.
-type pace struct {
+// heartbeatTiming tracks the heartbeat timing of one broker registration.
+type heartbeatTiming struct {
 	epoch int64
 	last  time.Time     // on Controller.awake
 	late  int           // consecutive heartbeats that arrived after the session expired
@@ -35,7 +35,7 @@ func (c *Controller) sessionTimeout(b *metadata.Broker) time.Duration {
 		if !b.EarlyRelease() {
 			interval = kafkaHeartbeat
 		}
-		if p := c.sessions.paces[b.ID]; p.epoch == b.Epoch {
+		if p := c.sessions.timings[b.ID]; p.epoch == b.Epoch {
 			interval = max(interval, p.interval)
 		}
 	}
@@ -45,12 +45,12 @@ func (c *Controller) sessionTimeout(b *metadata.Broker) time.Duration {
 	return interval * 9 / 2
 }
 
-// notePace records a heartbeat, and warns once if the broker's heartbeat interval exceeds its session timeout.
-func (c *Controller) notePace(b *metadata.Broker) {
+// recordHeartbeat records a heartbeat, and warns once if the broker's heartbeat interval exceeds its session timeout.
+func (c *Controller) recordHeartbeat(b *metadata.Broker) {
 	now, timeout := c.awake.Now(), c.sessionTimeout(b)
-	p, ok := c.sessions.paces[b.ID]
+	p, ok := c.sessions.timings[b.ID]
 	if !ok || p.epoch != b.Epoch {
-		p = pace{epoch: b.Epoch, last: now}
+		p = heartbeatTiming{epoch: b.Epoch, last: now}
 	}
 	if gap := now.Sub(p.last); gap < timeout {
 		p.late = 0
@@ -63,5 +63,5 @@ func (c *Controller) notePace(b *metadata.Broker) {
 			"or raise broker.session.timeout.ms on the controllers",
 			"broker", b.ID, "interval", p.gap.Round(time.Millisecond), "timeout", timeout)
 	}
-	c.sessions.paces[b.ID] = p
+	c.sessions.timings[b.ID] = p
 }

@@ -13,8 +13,8 @@ import (
 // sessions tracks the brokers that send heartbeats to this controller. A broker that sends none for
 // its sessionTimeout is fenced, and its partitions get new leaders.
 type sessions struct {
-	heard map[int32]time.Time // the last heartbeat, by broker, on Controller.awake
-	paces map[int32]pace
+	heard   map[int32]time.Time // the last heartbeat, by broker, on Controller.awake
+	timings map[int32]heartbeatTiming
 	// unanswered counts, by broker, the heartbeats whose responses are waiting for a commit.
 	unanswered map[int32]int
 	// published is the metadata offset visible to each broker's requests, from its last heartbeat.
@@ -37,7 +37,7 @@ type sessions struct {
 func (c *Controller) startSessions() {
 	c.sessions = sessions{
 		balanced: c.cfg.Clock.Now(), changed: c.awake.Now(), heard: map[int32]time.Time{}, unanswered: map[int32]int{},
-		published: map[int32]int64{}, left: map[int32]int64{}, replaced: map[int32]metadata.UUID{}, paces: map[int32]pace{},
+		published: map[int32]int64{}, left: map[int32]int64{}, replaced: map[int32]metadata.UUID{}, timings: map[int32]heartbeatTiming{},
 		stalled: map[int32]bool{},
 	}
 	for _, b := range c.draft.Brokers() {
@@ -85,7 +85,7 @@ func (c *Controller) nextSessionCheck() {
 		c.sessions.stop()
 		c.sessions.stop = nil
 	}
-	if alone(c.draft, c.localBroker()) {
+	if isOnlyBroker(c.draft, c.localBroker()) {
 		return
 	}
 	c.awake.Watch(c.cfg.SessionTimeout / 3)
@@ -99,7 +99,7 @@ func (c *Controller) nextSessionCheck() {
 	c.sessions.stop = c.cfg.Clock.AfterFunc(max(next, time.Millisecond), func() {
 		c.cfg.Executor.Post(func() {
 			if c.epoch == epoch {
-				c.fenceSilent()
+				c.fenceExpired()
 				c.repairInherited()
 				c.retireMisregistered()
 				c.rebalance()
@@ -109,8 +109,8 @@ func (c *Controller) nextSessionCheck() {
 	})
 }
 
-// fenceSilent fences the brokers whose session has expired.
-func (c *Controller) fenceSilent() {
+// fenceExpired fences the brokers whose session has expired.
+func (c *Controller) fenceExpired() {
 	now := c.awake.Now()
 	for _, b := range c.draft.Brokers() {
 		if c.sessions.unanswered[b.ID] > 0 {
@@ -203,7 +203,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		done(resp)
 		return
 	}
-	c.notePace(b)
+	c.recordHeartbeat(b)
 	c.sessions.heard[b.ID], c.sessions.published[b.ID] = c.awake.Now(), req.CurrentMetadataOffset
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= b.Epoch
 	resp.IsFenced = b.Fenced

@@ -102,7 +102,7 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 		}
 		created, err := c.planTopic(image, pl, t)
 		if err == nil {
-			if err = permit.ask(len(created.Partitions)); err != nil {
+			if err = permit.check(len(created.Partitions)); err != nil {
 				created = nil
 			}
 		}

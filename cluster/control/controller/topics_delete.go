@@ -64,7 +64,7 @@ func planDeletes(image *metadata.MetadataImage, refs []TopicRef, permit Permit) 
 		}
 		t, err := findDeletable(image, ref, names, ids)
 		if err == nil {
-			err = permit.ask(len(t.Partitions))
+			err = permit.check(len(t.Partitions))
 		}
 		result := DeleteResult{Name: ref.Name, ID: ref.ID, Err: err}
 		if t != nil {

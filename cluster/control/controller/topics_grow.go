@@ -52,16 +52,16 @@ func (c *Controller) planGrowth(image *metadata.MetadataImage, t *metadata.Topic
 	if before, lowered := notes.values[noteMinISRBefore]; lowered {
 		return c.restoreMinISR(image, t, notes, before)
 	}
-	if records := c.addReplicas(image, t, notes, wanted(image, keys.FactorKey)); len(records) > 0 || keys.MinISRKey == "" {
+	if records := c.addReplicas(image, t, notes, minDeclared(image, keys.FactorKey)); len(records) > 0 || keys.MinISRKey == "" {
 		return records
 	}
-	return c.raiseMinISR(t, notes, wanted(image, keys.MinISRKey))
+	return c.raiseMinISR(t, notes, minDeclared(image, keys.MinISRKey))
 }
 
-// wanted returns the lowest value that any broker has declared for key. Brokers create the internal
+// minDeclared returns the lowest value that any broker has declared for key. Brokers create the internal
 // topics, so, as in Kafka, the configs of a dedicated controller do not count. It returns 0 while a
 // broker of an early release is unfenced, because its undeclared value may be the lowest.
-func wanted(image *metadata.MetadataImage, key string) (lowest int) {
+func minDeclared(image *metadata.MetadataImage, key string) (lowest int) {
 	for _, b := range image.Brokers() {
 		n, ok := b.Declared(key)
 		if !ok && !b.Fenced && b.EarlyRelease() {

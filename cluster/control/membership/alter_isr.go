@@ -19,9 +19,9 @@ type ISRs struct {
 	// BrokerEpoch returns the epoch of this broker's registration.
 	BrokerEpoch func() int64
 
-	mu      sync.Mutex
-	waiting []isrChange
-	asking  bool
+	mu       sync.Mutex
+	waiting  []isrChange
+	inFlight bool
 }
 
 // isrChange is an ISR change that waits for its result.
@@ -42,19 +42,19 @@ func (s *ISRs) AlterISR(c replica.ISRChange, done func(replica.ISRResult)) {
 	s.mu.Lock()
 	s.waiting = append(s.waiting, isrChange{c, done})
 	s.mu.Unlock()
-	s.ask()
+	s.sendQueued()
 }
 
-// ask sends the queued changes, unless a request is in flight.
-func (s *ISRs) ask() {
+// sendQueued sends the queued changes, unless a request is in flight.
+func (s *ISRs) sendQueued() {
 	s.mu.Lock()
-	if s.asking || len(s.waiting) == 0 {
+	if s.inFlight || len(s.waiting) == 0 {
 		s.mu.Unlock()
 		return
 	}
 	n := min(len(s.waiting), maxISRChanges)
 	asked := s.waiting[:n:n]
-	s.waiting, s.asking = s.waiting[n:], true
+	s.waiting, s.inFlight = s.waiting[n:], true
 	s.mu.Unlock()
 
 	req := kmsg.NewPtrAlterPartitionRequest()
@@ -73,11 +73,11 @@ func (s *ISRs) ask() {
 		req.Topics[at].Partitions = append(req.Topics[at].Partitions, alterPartition(c))
 	}
 	s.Controller.Send("isr", req, isrTimeout, func(resp kmsg.Response, err error) {
-		s.answered(asked, resp, err)
+		s.onResponse(asked, resp, err)
 		s.mu.Lock()
-		s.asking = false
+		s.inFlight = false
 		s.mu.Unlock()
-		s.ask()
+		s.sendQueued()
 	})
 }
 
@@ -92,8 +92,8 @@ func alterPartition(c *replica.ISRChange) kmsg.AlterPartitionRequestTopicPartiti
 	return p
 }
 
-// answered passes each partition the result of its change.
-func (s *ISRs) answered(asked []isrChange, resp kmsg.Response, err error) {
+// onResponse passes each partition the result of its change.
+func (s *ISRs) onResponse(asked []isrChange, resp kmsg.Response, err error) {
 	type partition struct {
 		topic [16]byte
 		index int32

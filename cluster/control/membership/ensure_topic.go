@@ -51,10 +51,10 @@ func (m *Member) EnsureTopic(t Topic, done func(error)) {
 		}
 		if err != nil {
 			m.cfg.Logger.Warn("cannot create an internal topic: its next use tries again", "topic", t.Name, "err", err)
-			m.ensureEnded(t.Name, err)
+			m.finishEnsure(t.Name, err)
 			return
 		}
-		m.cfg.AwaitTopic(t.Name, func(err error) { m.ensureEnded(t.Name, err) })
+		m.cfg.AwaitTopic(t.Name, func(err error) { m.finishEnsure(t.Name, err) })
 	})
 }
 
@@ -75,8 +75,8 @@ func createdError(resp *kmsg.CreateTopicsResponse) error {
 	return err
 }
 
-// ensureEnded calls the callbacks that wait for a topic.
-func (m *Member) ensureEnded(name string, err error) {
+// finishEnsure calls the callbacks that wait for a topic.
+func (m *Member) finishEnsure(name string, err error) {
 	m.mu.Lock()
 	waiting := m.ensured[name]
 	delete(m.ensured, name)

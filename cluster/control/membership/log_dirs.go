@@ -23,9 +23,9 @@ type LogDirs struct {
 	BrokerEpoch func() int64
 	Clock       clock.Clock
 
-	mu      sync.Mutex
-	waiting map[assignment][16]byte // the directory id of each replica still to report
-	asking  bool
+	mu       sync.Mutex
+	waiting  map[assignment][16]byte // the directory id of each replica still to report
+	inFlight bool
 }
 
 // assignment identifies a replica on this broker.
@@ -37,9 +37,9 @@ type assignment struct {
 const (
 	// maxAssignments bounds the replicas of one request.
 	maxAssignments = 2000
-	// assignTimeout is the request timeout, and assignPause the backoff after a failed request.
+	// assignTimeout is the request timeout, and assignBackoff the backoff after a failed request.
 	assignTimeout = 10 * time.Second
-	assignPause   = time.Second
+	assignBackoff = time.Second
 )
 
 // Assign queues a report that a replica is in directory dir.
@@ -49,27 +49,27 @@ func (d *LogDirs) Assign(topic [16]byte, index int32, dir [16]byte) {
 		d.waiting = map[assignment][16]byte{}
 	}
 	d.waiting[assignment{topic, index}] = dir
-	if d.asking {
+	if d.inFlight {
 		d.mu.Unlock()
 		return
 	}
-	d.asking = true
+	d.inFlight = true
 	d.mu.Unlock()
-	d.Clock.AfterFunc(0, d.ask) // deferred, to batch the other partitions of the topic
+	d.Clock.AfterFunc(0, d.sendQueued) // deferred, to batch the other partitions of the topic
 }
 
-// ask sends the queued assignments.
-func (d *LogDirs) ask() {
+// sendQueued sends the queued assignments.
+func (d *LogDirs) sendQueued() {
 	epoch := d.BrokerEpoch()
 	d.mu.Lock()
 	if len(d.waiting) == 0 {
-		d.asking = false
+		d.inFlight = false
 		d.mu.Unlock()
 		return
 	}
 	if epoch < 0 {
 		d.mu.Unlock()
-		d.Clock.AfterFunc(assignPause, d.ask)
+		d.Clock.AfterFunc(assignBackoff, d.sendQueued)
 		return
 	}
 	asked := slices.SortedFunc(maps.Keys(d.waiting), func(a, b assignment) int {
@@ -83,11 +83,11 @@ func (d *LogDirs) ask() {
 	d.mu.Unlock()
 	d.Controller.Send("control", assignRequest(d.NodeID, epoch, asked, dirs), assignTimeout, func(resp kmsg.Response, err error) {
 		if r, ok := resp.(*kmsg.AssignReplicasToDirsResponse); err == nil && ok && r.ErrorCode == 0 {
-			d.answered(asked, dirs)
-			d.ask()
+			d.onResponse(asked, dirs)
+			d.sendQueued()
 			return
 		}
-		d.Clock.AfterFunc(assignPause, d.ask)
+		d.Clock.AfterFunc(assignBackoff, d.sendQueued)
 	})
 }
 
@@ -121,9 +121,9 @@ func assignRequest(node int32, epoch int64, asked []assignment, in [][16]byte) *
 	return req
 }
 
-// answered removes the reported assignments from the queue. It ignores partition errors, because the
+// onResponse removes the reported assignments from the queue. It ignores partition errors, because the
 // controller rejects replicas that no longer exist.
-func (d *LogDirs) answered(asked []assignment, dirs [][16]byte) {
+func (d *LogDirs) onResponse(asked []assignment, dirs [][16]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i, a := range asked {

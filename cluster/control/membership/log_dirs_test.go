@@ -34,14 +34,14 @@ func TestLogDirs(t *testing.T) {
 		d.Assign([16]byte{9}, i, [][16]byte{one, two}[i%2])
 	}
 	d.Assign([16]byte{9}, 0, two) // it has moved
-	now.Advance(2 * assignPause)
+	now.Advance(2 * assignBackoff)
 	if len(asked) != 0 {
 		t.Fatal("asked before the registration")
 	}
 	epoch = 77
-	now.Advance(assignPause)
+	now.Advance(assignBackoff)
 	refusal = protocol.None
-	now.Advance(10 * assignPause)
+	now.Advance(10 * assignBackoff)
 	if len(asked) != 2 {
 		t.Fatalf("%d requests", len(asked))
 	}

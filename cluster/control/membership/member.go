@@ -26,11 +26,11 @@ type Config struct {
 	ClusterID   func() string
 	// Declared lists further configs for the registration; see metadata.Declare.
 	Declared []metadata.FeatureRange
-	// MissingDirs lists the LogDirs that are missing. BeginAnew means that some partitions start empty
+	// MissingDirs lists the LogDirs that are missing. StartFenced means that some partitions start empty
 	// or may have lost records. The broker then asks to be fenced in its first heartbeat, so that they
 	// get a new leader epoch.
 	MissingDirs []metadata.UUID
-	BeginAnew   bool
+	StartFenced bool
 	// PreviousEpoch is the broker epoch before this start, or -1 if records may have been lost since
 	// then (KIP-966).
 	PreviousEpoch int64
@@ -75,25 +75,25 @@ type Config struct {
 type Member struct {
 	cfg Config
 
-	mu       sync.Mutex
-	epoch    int64  // -1 before the registration
-	previous int64  // the previous broker epoch
-	tracked  int64  // Config.TrackedEpoch, or the previous broker epoch
-	reported int64  // the last epoch in which the losses were reported, -1 for none
-	refusal  string // the last registration error that was logged
-	fenced   bool
-	heard    time.Time // time of the last successful heartbeat response
-	yields   bool      // WantFence or Stalled returned true for the last heartbeat
-	stalled  bool      // Stalled returned true for the last heartbeat
-	serving  bool      // Serving was called
-	begun    bool      // a heartbeat has succeeded
-	leaving  func()
-	closed   bool
-	asking   bool   // a heartbeat is in flight
-	urgent   bool   // Beat was called while a heartbeat was in flight
-	stop     func() // cancels the heartbeat timer
-	ids      producerIDs
-	ensured  map[string][]func(error)
+	mu                 sync.Mutex
+	epoch              int64  // -1 before the registration
+	previous           int64  // the previous broker epoch
+	tracked            int64  // Config.TrackedEpoch, or the previous broker epoch
+	reported           int64  // the last epoch in which the losses were reported, -1 for none
+	registrationError  string // the last registration error that was logged
+	fenced             bool
+	lastResponse       time.Time // time of the last successful heartbeat response
+	wantsFence         bool      // WantFence or Stalled returned true for the last heartbeat
+	stalled            bool      // Stalled returned true for the last heartbeat
+	serving            bool      // Serving was called
+	heartbeatSucceeded bool      // a heartbeat has succeeded
+	leaving            func()
+	closed             bool
+	inFlight           bool   // a heartbeat is in flight
+	urgent             bool   // Beat was called while a heartbeat was in flight
+	stop               func() // cancels the heartbeat timer
+	ids                producerIDs
+	ensured            map[string][]func(error)
 }
 
 // New returns an unregistered Member; Start registers it.
@@ -117,14 +117,14 @@ func (m *Member) Epoch() int64 {
 func (m *Member) Unready(sessionTimeout time.Duration) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch silence := m.cfg.Clock.Now().Sub(m.heard); {
-	case m.epoch < 0 && m.refusal != "":
-		return "the controller has not registered this broker: " + m.refusal
+	switch silence := m.cfg.Clock.Now().Sub(m.lastResponse); {
+	case m.epoch < 0 && m.registrationError != "":
+		return "the controller has not registered this broker: " + m.registrationError
 	case m.epoch < 0:
 		return "the controller has not registered this broker yet"
 	case m.fenced && m.stalled:
 		return "a disk is stalled, other brokers lead meanwhile"
-	case m.fenced && m.yields:
+	case m.fenced && m.wantsFence:
 		return "no disk has room, other brokers lead meanwhile"
 	case m.fenced && !m.serving:
 		return "this broker catches up with the cluster's metadata"
@@ -139,8 +139,8 @@ func (m *Member) Unready(sessionTimeout time.Duration) string {
 // requestTimeout is the timeout of a request to the controller.
 const requestTimeout = 10 * time.Second
 
-// longestPause caps the backoff after a failed registration or heartbeat, even with a long heartbeat interval.
-const longestPause = time.Second
+// maxBackoff caps the backoff after a failed registration or heartbeat, even with a long heartbeat interval.
+const maxBackoff = time.Second
 
 // Start registers the broker in the background, and retries until it succeeds.
 func (m *Member) Start() {
@@ -183,13 +183,13 @@ func (m *Member) registered(resp kmsg.Response, err error) {
 		return
 	}
 	if err != nil {
-		again := err.Error() == m.refusal
-		m.refusal = err.Error()
+		again := err.Error() == m.registrationError
+		m.registrationError = err.Error()
 		m.mu.Unlock()
 		if !again {
 			m.cfg.Logger.Warn("the controller has not registered this broker yet: trying again", "err", err)
 		}
-		m.cfg.Clock.AfterFunc(min(m.cfg.HeartbeatInterval, longestPause), m.Start)
+		m.cfg.Clock.AfterFunc(min(m.cfg.HeartbeatInterval, maxBackoff), m.Start)
 		return
 	}
 	epoch := resp.(*kmsg.BrokerRegistrationResponse).BrokerEpoch
@@ -202,7 +202,7 @@ func (m *Member) registered(resp kmsg.Response, err error) {
 // controller is waiting for.
 func (m *Member) Beat() {
 	if req := m.heartbeat(); req != nil {
-		m.cfg.Controller.Send("control", req, requestTimeout, func(resp kmsg.Response, err error) { m.beaten(req, resp, err) })
+		m.cfg.Controller.Send("control", req, requestTimeout, func(resp kmsg.Response, err error) { m.onHeartbeatResponse(req, resp, err) })
 	}
 }
 
@@ -210,14 +210,14 @@ func (m *Member) Beat() {
 func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.closed || m.asking || m.epoch < 0 {
-		m.urgent = m.asking
+	if m.closed || m.inFlight || m.epoch < 0 {
+		m.urgent = m.inFlight
 		return nil
 	}
 	if m.stop != nil {
 		m.stop()
 	}
-	m.asking = true
+	m.inFlight = true
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version = 1
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = m.cfg.NodeID, m.epoch, m.cfg.Published()
@@ -232,8 +232,8 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	if m.stalled = m.serving && m.cfg.Stalled != nil && m.cfg.Stalled(); m.stalled {
 		req.UnknownTags.Set(protocol.TagStalled, []byte{})
 	}
-	m.yields = m.stalled || m.serving && m.cfg.WantFence()
-	req.WantFence = m.yields || m.cfg.BeginAnew && !m.begun
+	m.wantsFence = m.stalled || m.serving && m.cfg.WantFence()
+	req.WantFence = m.wantsFence || m.cfg.StartFenced && !m.heartbeatSucceeded
 	if !m.cfg.Alone() { // a single node has no failover, and its next start must still find the directories registered
 		for _, d := range append(m.cfg.OfflineDirs(), m.cfg.MissingDirs...) {
 			req.OfflineLogDirs = append(req.OfflineLogDirs, d)
@@ -242,7 +242,7 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	return req
 }
 
-func (m *Member) beaten(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, err error) {
+func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, err error) {
 	var serving, left func()
 	m.mu.Lock()
 	again := m.cfg.HeartbeatInterval
@@ -250,14 +250,14 @@ func (m *Member) beaten(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, er
 		again = 0
 	}
 	if err != nil || codeOf(resp) != protocol.None {
-		again = min(again, longestPause)
+		again = min(again, maxBackoff)
 	}
-	m.asking, m.urgent = false, false
+	m.inFlight, m.urgent = false, false
 	if err == nil {
 		r := resp.(*kmsg.BrokerHeartbeatResponse)
 		switch protocol.ErrorCode(r.ErrorCode) {
 		case protocol.None:
-			m.begun, m.fenced, m.heard = true, r.IsFenced, m.cfg.Clock.Now()
+			m.heartbeatSucceeded, m.fenced, m.lastResponse = true, r.IsFenced, m.cfg.Clock.Now()
 			if req.CurrentMetadataOffset >= req.BrokerEpoch && m.reported != req.BrokerEpoch && m.cfg.LossesReported != nil {
 				m.reported = req.BrokerEpoch
 				m.cfg.LossesReported(m.reported)
@@ -268,7 +268,7 @@ func (m *Member) beaten(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, er
 			if r.ShouldShutdown && m.leaving != nil {
 				left, m.leaving, m.closed = m.leaving, nil, true
 			}
-			if r.IsFenced && !m.yields || m.leaving != nil {
+			if r.IsFenced && !m.wantsFence || m.leaving != nil {
 				again = min(again, 20*time.Millisecond) // a state change is expected soon
 			}
 		case protocol.StaleBrokerEpoch, protocol.BrokerIDNotRegistered:

@@ -111,14 +111,14 @@ func (a *attempts) next(ended int) {
 	case left <= 0:
 		a.finish(number, nil, ErrNoController)
 	case !found:
-		a.later(number)
+		a.scheduleRetry(number)
 	case here:
-		a.t.Local(copyOf(a.req), func(r kmsg.Response) { a.answered(number, r, nil) })
+		a.t.Local(copyOf(a.req), func(r kmsg.Response) { a.onResponse(number, r, nil) })
 	default:
 		if a.forwarded {
 			left = max(left, minForwardWait) // watch still enforces the request's own deadline
 		}
-		a.t.Peers.Send(node, a.class, copyOf(a.req), left, func(r kmsg.Response, err error) { a.answered(number, r, err) })
+		a.t.Peers.Send(node, a.class, copyOf(a.req), left, func(r kmsg.Response, err error) { a.onResponse(number, r, err) })
 		a.watch(number, node)
 	}
 }
@@ -130,8 +130,8 @@ func copyOf(req kmsg.Request) kmsg.Request {
 	return c.Interface().(kmsg.Request)
 }
 
-// later schedules the next attempt after the backoff, or at the request's deadline if that is sooner.
-func (a *attempts) later(number int) {
+// scheduleRetry schedules the next attempt after the backoff, or at the request's deadline if that is sooner.
+func (a *attempts) scheduleRetry(number int) {
 	a.t.Clock.AfterFunc(min(a.t.RetryPause, a.end.Sub(a.t.Clock.Now())), func() { a.next(number) })
 }
 
@@ -161,14 +161,14 @@ func (a *attempts) watch(number int, asked peer.Node) {
 	})
 }
 
-func (a *attempts) answered(number int, r kmsg.Response, err error) {
+func (a *attempts) onResponse(number int, r kmsg.Response, err error) {
 	switch {
 	case errors.Is(err, peer.ErrClosed), errors.Is(err, peer.ErrUnsupported):
 		a.finish(number, nil, err)
 	case a.forwarded && errors.Is(err, peer.ErrDisconnected) && a.losses.Add(1) >= maxForwardLosses:
 		a.finish(number, nil, err)
 	case err != nil || codeOf(r) == protocol.NotController:
-		a.later(number)
+		a.scheduleRetry(number)
 	default:
 		a.finish(number, r, nil)
 	}

@@ -2,8 +2,8 @@ package observer
 
 import "kserver/protocol/recordbatch"
 
-// below returns the leading batches of b whose records are all below offset.
-func below(b []byte, offset int64) []byte {
+// batchesBelow returns the leading batches of b whose records are all below offset.
+func batchesBelow(b []byte, offset int64) []byte {
 	n := 0
 	for {
 		batch, _, err := recordbatch.Next(b[n:])

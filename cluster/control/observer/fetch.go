@@ -18,12 +18,12 @@ func clusterRequest() kmsg.Request {
 	return req
 }
 
-// described handles the DescribeCluster response with the cluster id.
-func (o *Observer) described(from peer.Node, r kmsg.Response) {
+// onDescribeCluster handles the DescribeCluster response with the cluster id.
+func (o *Observer) onDescribeCluster(from peer.Node, r kmsg.Response) {
 	resp := r.(*kmsg.DescribeClusterResponse)
 	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None || resp.ClusterID == "" {
 		o.cfg.Logger.Debug("a controller does not say which cluster it is of", "node", from.ID, "address", from.Addr(), "err", code)
-		o.lost()
+		o.tryNextController()
 		return
 	}
 	if err := o.cfg.Found(resp.ClusterID); err != nil {
@@ -32,7 +32,7 @@ func (o *Observer) described(from peer.Node, r kmsg.Response) {
 	}
 	o.clusterID = resp.ClusterID
 	o.asked-- // fetch from the same controller: it may be the leader
-	o.ask()
+	o.sendNext()
 }
 
 // maxFetchBytes limits a fetch response; a single batch may exceed it (Kafka's
@@ -63,12 +63,12 @@ func (o *Observer) lastEpoch() int32 {
 	return o.snapshot.Epoch
 }
 
-// fetched handles a fetch response.
-func (o *Observer) fetched(from peer.Node, r kmsg.Response) {
+// onFetch handles a fetch response.
+func (o *Observer) onFetch(from peer.Node, r kmsg.Response) {
 	resp := r.(*kmsg.FetchResponse)
 	if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		o.cfg.Logger.Warn("a controller refused to hand out metadata", "node", from.ID, "address", from.Addr(), "err", protocol.ErrorCode(resp.ErrorCode))
-		o.lost()
+		o.tryNextController()
 		return
 	}
 	data := &resp.Topics[0].Partitions[0]
@@ -88,15 +88,15 @@ func (o *Observer) fetched(from peer.Node, r kmsg.Response) {
 	switch code := protocol.ErrorCode(data.ErrorCode); {
 	case code == protocol.FencedLeaderEpoch, code == protocol.UnknownLeaderEpoch, code == protocol.NotLeaderOrFollower:
 		if from.Addr() == o.leader.Addr() { // it has just become, or ceased to be, the leader
-			o.later()
+			o.scheduleNext()
 			return
 		}
 	case code != protocol.None:
 		o.cfg.Logger.Warn("the active controller refused to hand out metadata", "node", from.ID, "err", code)
-		o.later()
+		o.scheduleNext()
 		return
 	case divergesTooEarly(data):
-		o.later()
+		o.scheduleNext()
 		return
 	case data.DivergingEpoch.Epoch >= 0:
 		err = o.truncate(data.DivergingEpoch.Epoch, data.DivergingEpoch.EndOffset)
@@ -109,7 +109,7 @@ func (o *Observer) fetched(from peer.Node, r kmsg.Response) {
 		o.fail(err)
 		return
 	}
-	o.ask()
+	o.sendNext()
 }
 
 // divergesTooEarly reports whether a diverging epoch comes from a leader that has not yet committed in

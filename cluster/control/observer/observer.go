@@ -80,7 +80,7 @@ func (o *Observer) Start() {
 			o.fail(err)
 			return
 		}
-		o.ask()
+		o.sendNext()
 	})
 }
 
@@ -111,8 +111,8 @@ func (o *Observer) fail(err error) {
 // class is the peer connection class for metadata fetches.
 const class = "metadata"
 
-// ask sends the next request: to the leader, or to a controller that may know it.
-func (o *Observer) ask() {
+// sendNext sends the next request: to the leader, or to a controller that may know it.
+func (o *Observer) sendNext() {
 	if o.closed {
 		return
 	}
@@ -124,15 +124,15 @@ func (o *Observer) ask() {
 	}
 	var req kmsg.Request
 	wait := time.Duration(0)
-	answered := o.fetched
+	answered := o.onFetch
 	switch {
 	case o.clusterID == "":
-		req, answered = clusterRequest(), o.described
+		req, answered = clusterRequest(), o.onDescribeCluster
 	case o.download != nil:
-		req, answered = o.snapshotRequest(), o.downloaded
+		req, answered = o.snapshotRequest(), o.onFetchSnapshot
 	default:
 		req, wait = o.fetchRequest(), o.cfg.Wait
-		o.watch(o.request, to, wait+overduePause)
+		o.watch(o.request, to, wait+overdueBackoff)
 	}
 	request := o.request
 	o.cfg.Peers.Send(to, class, req, wait+o.cfg.Timeout, func(resp kmsg.Response, err error) {
@@ -145,7 +145,7 @@ func (o *Observer) ask() {
 			case o.closed:
 			case err != nil:
 				o.cfg.Logger.Debug("a controller did not answer", "node", to.ID, "address", to.Addr(), "err", err)
-				o.lost()
+				o.tryNextController()
 			default:
 				answered(to, resp)
 			}
@@ -153,29 +153,29 @@ func (o *Observer) ask() {
 	})
 }
 
-// lost forgets the leader and tries the next controller. It backs off after trying all of them.
-func (o *Observer) lost() {
+// tryNextController forgets the leader and tries the next controller. It backs off after trying all of them.
+func (o *Observer) tryNextController() {
 	if o.hasLeader {
 		o.hasLeader = false
 		o.publishStatus()
 	}
 	if o.asked%(len(o.cfg.Voters)+len(o.cfg.Bootstrap)) != 0 {
-		o.ask()
+		o.sendNext()
 		return
 	}
-	o.later()
+	o.scheduleNext()
 }
 
-// later sends the next request after Config.RetryPause.
-func (o *Observer) later() {
-	o.cfg.Clock.AfterFunc(o.cfg.RetryPause, func() { o.cfg.Executor.Post(o.ask) })
+// scheduleNext sends the next request after Config.RetryPause.
+func (o *Observer) scheduleNext() {
+	o.cfg.Clock.AfterFunc(o.cfg.RetryPause, func() { o.cfg.Executor.Post(o.sendNext) })
 }
 
 // follow records the leader that a controller reports, and returns true. If the epoch is stale, or the
 // leader or its address is unknown, it calls lost and returns false.
 func (o *Observer) follow(from peer.Node, leader, epoch int32, endpoint func() (peer.Node, bool)) (leads bool) {
 	if epoch < o.epoch || leader < 0 {
-		o.lost()
+		o.tryNextController()
 		return false
 	}
 	node, ok := endpoint()
@@ -187,7 +187,7 @@ func (o *Observer) follow(from peer.Node, leader, epoch int32, endpoint func() (
 	}
 	if !ok {
 		o.cfg.Logger.Warn("nobody says where the active controller is reached", "node", leader)
-		o.lost()
+		o.tryNextController()
 		return false
 	}
 	if !o.hasLeader || o.leader != node || o.epoch != epoch {

@@ -37,8 +37,8 @@ func (s *Source) Followers() []Follower {
 	return out
 }
 
-// note records the sender and offset of a fetch.
-func (s *Source) note(req *kmsg.FetchRequest) {
+// recordFetch records the sender and offset of a fetch.
+func (s *Source) recordFetch(req *kmsg.FetchRequest) {
 	id := req.ReplicaState.ID
 	if req.Version < 15 {
 		id = req.ReplicaID

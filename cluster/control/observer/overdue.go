@@ -15,8 +15,8 @@ import (
 // current leader. It also keeps waiting for the fetch, which may only be slow.
 
 const (
-	// overduePause is how late a fetch must be before the first leader probe, and the interval between probes.
-	overduePause = 100 * time.Millisecond
+	// overdueBackoff is how late a fetch must be before the first leader probe, and the interval between probes.
+	overdueBackoff = 100 * time.Millisecond
 	// overdueClass is the peer connection class for leader probes.
 	overdueClass = "metadata-leader"
 )
@@ -32,7 +32,7 @@ func (o *Observer) watch(request int, silent peer.Node, d time.Duration) {
 			}
 			o.asked++
 			o.askForLeader(request, others[o.asked%len(others)])
-			o.watch(request, silent, overduePause)
+			o.watch(request, silent, overdueBackoff)
 		})
 	})
 }
@@ -50,7 +50,7 @@ func (o *Observer) askForLeader(request int, to peer.Node) {
 			}
 			if l := resp.Topics[0].Partitions[0].CurrentLeader; l.LeaderID >= 0 && (l.LeaderEpoch > o.epoch || l.LeaderEpoch == o.epoch && !o.hasLeader) {
 				o.endRequest()
-				o.fetched(to, resp)
+				o.onFetch(to, resp)
 			}
 		})
 	})

@@ -21,8 +21,8 @@ import (
 // partSuffix is the file name suffix of a snapshot that is being downloaded.
 const partSuffix = ".part"
 
-// damagedSnapshotPause is the backoff before a snapshot that arrived damaged is fetched again.
-const damagedSnapshotPause = time.Second
+// corruptSnapshotBackoff is the backoff before a snapshot that arrived damaged is fetched again.
+const corruptSnapshotBackoff = time.Second
 
 // openSnapshots finds the newest snapshot, and deletes unfinished snapshot files left by a crash.
 func (o *Observer) openSnapshots() error {
@@ -137,29 +137,29 @@ func (o *Observer) snapshotRequest() kmsg.Request {
 	return req
 }
 
-// downloaded handles a FetchSnapshot response.
-func (o *Observer) downloaded(from peer.Node, r kmsg.Response) {
+// onFetchSnapshot handles a FetchSnapshot response.
+func (o *Observer) onFetchSnapshot(from peer.Node, r kmsg.Response) {
 	resp := r.(*kmsg.FetchSnapshotResponse)
 	if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		o.giveUpDownload("err", protocol.ErrorCode(resp.ErrorCode))
-		o.lost()
+		o.abortDownload("err", protocol.ErrorCode(resp.ErrorCode))
+		o.tryNextController()
 		return
 	}
 	data, d := &resp.Topics[0].Partitions[0], o.download
 	if data.ErrorCode != 0 || data.SnapshotID.EndOffset != d.EndOffset || data.SnapshotID.Epoch != d.Epoch || data.Position != d.at {
 		// The controller has a newer snapshot, or is no longer the leader. The next fetch shows which.
-		o.giveUpDownload("err", protocol.ErrorCode(data.ErrorCode), "position", data.Position)
-		o.later()
+		o.abortDownload("err", protocol.ErrorCode(data.ErrorCode), "position", data.Position)
+		o.scheduleNext()
 		return
 	}
 	switch err := o.saveSnapshot(data.Bytes, data.Size); {
 	case errors.Is(err, errDamagedDownload):
 		o.cfg.Logger.Error("the controller sent a damaged snapshot of the metadata: fetching it again", "controller", from.ID, "err", err)
-		o.cfg.Clock.AfterFunc(damagedSnapshotPause, func() { o.cfg.Executor.Post(o.ask) })
+		o.cfg.Clock.AfterFunc(corruptSnapshotBackoff, func() { o.cfg.Executor.Post(o.sendNext) })
 	case err != nil:
 		o.fail(err)
 	default:
-		o.ask()
+		o.sendNext()
 	}
 }
 
@@ -167,7 +167,7 @@ func (o *Observer) downloaded(from peer.Node, r kmsg.Response) {
 // replaced anything.
 var errDamagedDownload = errors.New("download discarded")
 
-func (o *Observer) giveUpDownload(why ...any) {
+func (o *Observer) abortDownload(why ...any) {
 	o.cfg.Logger.Info("the controller does not go on with its snapshot of the metadata", why...)
 	_ = o.download.file.Close() // the next start deletes the file, or the next download overwrites it
 	o.download = nil

@@ -65,8 +65,8 @@ type waitingFetch struct {
 // Otherwise it waits for new records, a leader change, the request's MaxWaitMillis, or a call to now.
 // done must not block.
 func (s *Source) Fetch(req *kmsg.FetchRequest, done func(*kmsg.FetchResponse)) (now func()) {
-	s.note(req)
-	resp, isNews := s.answer(req)
+	s.recordFetch(req)
+	resp, isNews := s.buildResponse(req)
 	if isNews || req.MaxWaitMillis <= 0 {
 		done(resp)
 		return func() {}
@@ -76,7 +76,7 @@ func (s *Source) Fetch(req *kmsg.FetchRequest, done func(*kmsg.FetchResponse)) (
 	s.waiting = append(s.waiting, w)
 	w.stop = s.Clock.AfterFunc(time.Duration(req.MaxWaitMillis)*time.Millisecond, func() { s.finish(w) })
 	s.mu.Unlock()
-	if _, isNews = s.answer(req); isNews { // something changed before the fetch was in the list
+	if _, isNews = s.buildResponse(req); isNews { // something changed before the fetch was in the list
 		s.finish(w)
 	}
 	return func() { s.finish(w) }
@@ -92,7 +92,7 @@ func (s *Source) finish(w *waitingFetch) {
 	s.mu.Unlock()
 	if at >= 0 {
 		w.stop()
-		resp, _ := s.answer(w.req)
+		resp, _ := s.buildResponse(w.req)
 		w.done(resp)
 	}
 }
@@ -112,8 +112,8 @@ func (s *Source) Changed() {
 	}
 }
 
-// answer builds the response to a fetch. isNews is false if the response has nothing new for the observer.
-func (s *Source) answer(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, isNews bool) {
+// buildResponse builds the response to a fetch. isNews is false if the response has nothing new for the observer.
+func (s *Source) buildResponse(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, isNews bool) {
 	resp = kmsg.NewPtrFetchResponse()
 	known := s.ClusterID()
 	switch {
@@ -194,6 +194,6 @@ func (s *Source) fill(out *kmsg.FetchResponseTopicPartition, p *kmsg.FetchReques
 	if err != nil {
 		return fail(protocol.KafkaStorageError)
 	}
-	out.RecordBatches = below(b, committed)
+	out.RecordBatches = batchesBelow(b, committed)
 	return true
 }

@@ -135,7 +135,7 @@ func (q *Quorum) planChange(c Change) (*pb.ConfChangeV2, error) {
 	default:
 		list[at] = m
 	}
-	if m.Votes != votes && !q.majorityAnswers(list) {
+	if m.Votes != votes && !q.majorityReachable(list) {
 		return nil, ErrNoMajority
 	}
 	return &pb.ConfChangeV2{
@@ -180,14 +180,14 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 		q.transfer(q.cfg.Self.ID) // otherwise the other voters would wait for an election timeout
 	}
 	q.reconfigure(list)
-	before, solitary := q.state.Members, q.solitary()
+	before, solitary := q.state.Members, q.isOnlyMember()
 	q.setMembers(list)
 	q.state.Applied = e.GetIndex()
 	q.logMembers("the controllers have changed")
 	if err := q.state.write(q.cfg.FS, q.cfg.StatePath); err != nil {
 		return err
 	}
-	if solitary && !q.solitary() {
+	if solitary && !q.isOnlyMember() {
 		q.startTiming()
 	}
 	q.publishStatus()

@@ -13,9 +13,9 @@ import (
 // It is long enough for the voters to campaign at different times.
 const leaderGoneDelay = 50 * time.Millisecond
 
-// electionPause caps the backoff before a voter's second election. Random jitter of up to the same
+// electionBackoff caps the backoff before a voter's second election. Random jitter of up to the same
 // length is added.
-const electionPause = 500 * time.Millisecond
+const electionBackoff = 500 * time.Millisecond
 
 // startTiming starts the election timer.
 func (q *Quorum) startTiming() {
@@ -31,7 +31,7 @@ func (q *Quorum) after(d time.Duration) {
 	stop := q.cfg.Clock.AfterFunc(d, func() {
 		q.cfg.Executor.Post(func() {
 			if !over && !q.stopped() {
-				q.turn()
+				q.onTimer()
 			}
 		})
 	})
@@ -48,29 +48,29 @@ func (q *Quorum) stopTiming() {
 	}
 }
 
-// turn runs when the timer fires. A leader sends heartbeats; any other controller checks whether it
+// onTimer runs when the timer fires. A leader sends heartbeats; any other controller checks whether it
 // still has a leader.
-func (q *Quorum) turn() {
+func (q *Quorum) onTimer() {
 	switch {
 	case q.role.leader == q.cfg.Self.ID:
-		if q.solitary() {
+		if q.isOnlyMember() {
 			return
 		}
-		q.remind(slices.Concat(q.voters, q.followers))
+		q.resendMembers(slices.Concat(q.voters, q.followers))
 		q.node.Tick()
 		if q.timing.waited >= q.cfg.LeaderTimeout-q.cfg.heartbeatInterval()/2 {
 			q.timing.waited = 0
 			q.checkMajority()
-			q.forgetSilent()
-			q.sendAgain()
+			q.removeSilentFollower()
+			q.expireSnapshots()
 		}
 		q.work()
-		q.nextBeat()
+		q.scheduleHeartbeat()
 		return
-	case q.alone():
+	case q.isOnlyVoter():
 		q.campaign()
 		return
-	case q.foundAlone():
+	case q.formAlone():
 		return
 	case !q.state.Remembers:
 		q.join()
@@ -80,7 +80,7 @@ func (q *Quorum) turn() {
 	spread := q.cfg.LeaderTimeout / 4 // jitter, so that two voters do not keep campaigning at the same time
 	wait, heard := q.cfg.LeaderTimeout, q.heardFromLeader()
 	if !heard {
-		q.remind(q.voters)
+		q.resendMembers(q.voters)
 	}
 	switch {
 	case heard:
@@ -100,7 +100,7 @@ func (q *Quorum) turn() {
 // electionTime returns the minimum time between two elections. It doubles with each term that has no
 // leader, up to LeaderTimeout, because votes may take longer to arrive than the first election allows.
 func (q *Quorum) electionTime() time.Duration {
-	d := min(q.cfg.LeaderTimeout/4, electionPause)
+	d := min(q.cfg.LeaderTimeout/4, electionBackoff)
 	for term := q.timing.term + 1; term < q.state.Term && d < q.cfg.LeaderTimeout; term++ {
 		d *= 2
 	}
@@ -115,16 +115,16 @@ func (q *Quorum) awaitCandidate() { q.after(q.electionTime() + q.randomUpTo(q.el
 // Config.Leading may call it.
 func (q *Quorum) LastLeader() (id int32, heard time.Time) { return q.timing.leader, q.timing.heard }
 
-// beat starts a new leader's heartbeats.
-func (q *Quorum) beat() {
+// startHeartbeats starts a new leader's heartbeats.
+func (q *Quorum) startHeartbeats() {
 	q.timing.waited, q.timing.term = 0, q.state.Term
-	if !q.solitary() {
-		q.nextBeat()
+	if !q.isOnlyMember() {
+		q.scheduleHeartbeat()
 	}
 }
 
-// nextBeat schedules the leader's next heartbeat.
-func (q *Quorum) nextBeat() {
+// scheduleHeartbeat schedules the leader's next heartbeat.
+func (q *Quorum) scheduleHeartbeat() {
 	wait := q.cfg.heartbeatInterval()
 	q.timing.waited += wait
 	q.after(wait)
@@ -169,9 +169,9 @@ func (q *Quorum) heardFromLeader() bool {
 		q.cfg.Clock.Now().Sub(q.timing.heard) < q.cfg.LeaderTimeout
 }
 
-// stillHeard resets the election timeout if node is the leader. Receiving, writing and applying a
+// resetTimeoutIfLeader resets the election timeout if node is the leader. Receiving, writing and applying a
 // large batch delays the heartbeats queued after it, and that time must not count against the leader.
-func (q *Quorum) stillHeard(node int32) {
+func (q *Quorum) resetTimeoutIfLeader(node int32) {
 	if node == q.role.leader {
 		q.timing.heard = q.cfg.Clock.Now()
 	}
@@ -184,18 +184,18 @@ func (q *Quorum) Disconnected(node int32) {
 		if p := q.progress[node]; p != nil {
 			p.gone, p.holds = true, time.Time{}
 		}
-		if q.stopped() || node != q.role.leader || node == q.cfg.Self.ID || !q.state.Remembers || q.alone() {
+		if q.stopped() || node != q.role.leader || node == q.cfg.Self.ID || !q.state.Remembers || q.isOnlyVoter() {
 			return
 		}
 		q.timing.gone = q.cfg.Clock.Now()
-		q.after(q.ownMoment())
+		q.after(q.electionDelay())
 	})
 }
 
-// ownMoment returns this voter's election delay when all voters learn at the same time that there is
+// electionDelay returns this voter's election delay when all voters learn at the same time that there is
 // no leader. leaderGoneDelay is divided into one slot per voter, in id order, to avoid split votes.
 // The second half of each slot is left free for the messages.
-func (q *Quorum) ownMoment() time.Duration {
+func (q *Quorum) electionDelay() time.Duration {
 	others := slices.DeleteFunc(slices.Clone(q.voters), func(id int32) bool { return id == q.role.leader })
 	place, _ := slices.BinarySearch(others, q.cfg.Self.ID)
 	part := leaderGoneDelay / time.Duration(len(others)+1)

@@ -36,8 +36,8 @@ type Claim struct {
 	Servers, Address string
 }
 
-// founding is the state of an empty controller that has no voter list yet.
-type founding struct {
+// forming is the state of an empty controller that has no voter list yet.
+type forming struct {
 	claimed map[string]int32 // node ids by address
 	// exists is set when a controller with metadata has made contact, so this one must not form a cluster.
 	exists bool
@@ -73,14 +73,14 @@ func (q *Quorum) claim() Claim {
 
 // noteClaim records the claim in m, and completes step 1 when all claims have arrived.
 func (q *Quorum) noteClaim(m Message) {
-	f := &q.founding
-	if f.exists = f.exists || !m.Empty; f.exists || q.takesPart() || !q.empty() {
+	f := &q.forming
+	if f.exists = f.exists || !m.Empty; f.exists || q.isMember() || !q.empty() {
 		return
 	}
 	own := q.claim()
 	listed := slices.ContainsFunc(q.cfg.Addresses, func(a Member) bool { return a.Address() == m.Claim.Address })
 	if own == (Claim{}) || own.Servers != m.Claim.Servers || !listed {
-		q.warnNotFounding(m, own)
+		q.warnCannotForm(m, own)
 		return
 	}
 	if f.claimed == nil {
@@ -111,12 +111,12 @@ func (q *Quorum) noteClaim(m Message) {
 const FormingAdvice = "to form a new cluster, set cluster.initial.controllers=ID@HOST:PORT,... (or controller.quorum.voters) on all " +
 	"controllers, or cluster.initial.controllers=standalone on exactly one"
 
-// warnNotFounding logs, once, why two empty controllers cannot form a cluster.
-func (q *Quorum) warnNotFounding(m Message, own Claim) {
-	if q.founding.warned || len(q.cfg.Voters) > 0 || q.cfg.JoinOnly {
+// warnCannotForm logs, once, why two empty controllers cannot form a cluster.
+func (q *Quorum) warnCannotForm(m Message, own Claim) {
+	if q.forming.warned || len(q.cfg.Voters) > 0 || q.cfg.JoinOnly {
 		return
 	}
-	q.founding.warned = true
+	q.forming.warned = true
 	why := "controller.quorum.bootstrap.servers differs between them, or both take the same entry for their own"
 	switch {
 	case own == (Claim{}):
@@ -133,10 +133,10 @@ func (q *Quorum) agrees(m Message) bool {
 	return !q.isFounder() || sameVoters(m.Members, q.state.Members)
 }
 
-// foundAlone forms a cluster with this controller as the only voter, if the search for an existing
+// formAlone forms a cluster with this controller as the only voter, if the search for an existing
 // cluster has timed out. It reports whether it did.
-func (q *Quorum) foundAlone() bool {
-	f := &q.founding
+func (q *Quorum) formAlone() bool {
+	f := &q.forming
 	if q.isFounder() || f.notBefore.IsZero() || f.exists || !q.empty() || q.cfg.Clock.Now().Before(f.notBefore) {
 		return false
 	}

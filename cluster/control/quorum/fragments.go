@@ -23,8 +23,8 @@ const envelopeBytes = 1 << 10
 // be called from any goroutine.
 func (q *Quorum) SetLimit(node int32, bytes int) { q.limits.Store(node, bytes) }
 
-// room returns how many bytes of Raft messages fit in one Message to node.
-func (q *Quorum) room(node int32) int {
+// payloadLimit returns how many bytes of Raft messages fit in one Message to node.
+func (q *Quorum) payloadLimit(node int32) int {
 	stored, _ := q.limits.Load(node)
 	limit, _ := stored.(int)
 	return max(cmp.Or(limit, q.cfg.MaxMessageBytes)-envelopeBytes, envelopeBytes)
@@ -40,7 +40,7 @@ func wireBytes(raft [][]byte) (n int) {
 
 // transmit sends m, in several parts if it is too large.
 func (q *Quorum) transmit(to Member, m Message) {
-	room := q.room(to.ID)
+	room := q.payloadLimit(to.ID)
 	if wireBytes(m.Raft) <= room {
 		q.cfg.Send(to, m)
 		return

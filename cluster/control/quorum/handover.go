@@ -25,11 +25,11 @@ func (q *Quorum) Resign(epoch int32) {
 // nothing to transfer.
 func (q *Quorum) HandOver(done func()) {
 	q.cfg.Executor.Post(func() {
-		if q.stopped() || q.alone() || q.role.leader != q.cfg.Self.ID || q.handed != nil {
+		if q.stopped() || q.isOnlyVoter() || q.role.leader != q.cfg.Self.ID || q.handOverDone != nil {
 			done()
 			return
 		}
-		q.handed = done
+		q.handOverDone = done
 		q.resign(q.cfg.Self.ID)
 		q.cfg.Clock.AfterFunc(q.cfg.LeaderTimeout, func() { q.cfg.Executor.Post(q.handedOver) })
 	})
@@ -37,8 +37,8 @@ func (q *Quorum) HandOver(done func()) {
 
 // handedOver calls the pending callback of HandOver, if any.
 func (q *Quorum) handedOver() {
-	if done := q.handed; done != nil {
-		q.handed = nil
+	if done := q.handOverDone; done != nil {
+		q.handOverDone = nil
 		done()
 	}
 }
@@ -48,7 +48,7 @@ func (q *Quorum) resign(except int32) {
 	if q.stopped() || q.role.leader != q.cfg.Self.ID {
 		return
 	}
-	if q.alone() { // the only voter is reelected in a new epoch
+	if q.isOnlyVoter() { // the only voter is reelected in a new epoch
 		q.campaignAgain()
 		return
 	}

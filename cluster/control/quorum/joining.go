@@ -19,11 +19,11 @@ type joining struct {
 	forgot uint64         // the term whose leader relies on entries that this log has lost
 }
 
-// hadCompany reports whether a log without a state file may belong to a quorum of several nodes, in
+// wasMultiNode reports whether a log without a state file may belong to a quorum of several nodes, in
 // which case the vote has been lost. A single combined node writes no state file, and stays leader
 // whatever its configuration says now. Its log identifies it: it is the only registered broker, or the
 // only controller in the snapshot.
-func (q *Quorum) hadCompany() (bool, error) {
+func (q *Quorum) wasMultiNode() (bool, error) {
 	if len(q.cfg.Voters)+len(q.cfg.Addresses) == 1 {
 		return false, nil
 	}
@@ -42,18 +42,18 @@ func (q *Quorum) hadCompany() (bool, error) {
 	return others || !self, err
 }
 
-// registersAnother reports whether a batch registers another node as a broker.
-func (q *Quorum) registersAnother(c metadata.Committed) bool {
+// registersOtherBroker reports whether a batch registers another node as a broker.
+func (q *Quorum) registersOtherBroker(c metadata.Committed) bool {
 	return slices.ContainsFunc(c.Records, func(r metadata.Record) bool {
 		b, ok := r.(*metadata.RegisterBrokerRecord)
 		return ok && b.ID != q.cfg.Self.ID
 	})
 }
 
-// noteCompany makes a sole controller write its state file when another broker registers, or at once if it is
-// dedicated. Without the file, hadCompany would conclude that the controller has lost its vote.
-func (q *Quorum) noteCompany(c metadata.Committed) {
-	if q.hasStateFile || !q.solitary() || !q.cfg.Dedicated && !q.registersAnother(c) {
+// recordMultiNode makes a sole controller write its state file when another broker registers, or at once if it is
+// dedicated. Without the file, wasMultiNode would conclude that the controller has lost its vote.
+func (q *Quorum) recordMultiNode(c metadata.Committed) {
+	if q.hasStateFile || !q.isOnlyMember() || !q.cfg.Dedicated && !q.registersOtherBroker(c) {
 		return
 	}
 	err := q.state.write(q.cfg.FS, q.cfg.StatePath)
@@ -91,7 +91,7 @@ func (q *Quorum) forgot(term uint64) {
 // join asks the other controllers for the member list, and sends them this controller's address.
 func (q *Quorum) join() {
 	self := q.self()
-	self.Votes = self.Votes || q.cfg.AutoJoin && q.takesPart() // the desired role
+	self.Votes = self.Votes || q.cfg.AutoJoin && q.isMember() // the desired role
 	m := Message{
 		From: q.cfg.Self.ID, Empty: q.empty(), Ask: true, Sender: self, Claim: q.claim(),
 		Forgot: !q.state.Remembers && (q.store.last() == 0 || q.joining.forgot == q.state.Term),
@@ -99,7 +99,7 @@ func (q *Quorum) join() {
 	for _, id := range q.voters {
 		q.cfg.Send(q.member(id), m)
 	}
-	if q.takesPart() && (q.isFounder() || !q.assumesVoters()) {
+	if q.isMember() && (q.isFounder() || !q.assumesVoters()) {
 		return
 	}
 	for _, to := range slices.Concat(q.cfg.Voters, q.cfg.Addresses) {
@@ -111,26 +111,26 @@ func (q *Quorum) join() {
 
 // assumesVoters reports whether this controller knows the voters only from its configuration, which
 // may be out of date.
-func (q *Quorum) assumesVoters() bool { return q.takesPart() && !q.changed() && !q.state.Remembers }
+func (q *Quorum) assumesVoters() bool { return q.isMember() && !q.changed() && !q.state.Remembers }
 
-// remind sends the member list to those of ids that do not respond. A controller that has lost its
+// resendMembers sends the member list to those of ids that do not respond. A controller that has lost its
 // disk may know none of the current members, or may believe that it is the only one.
-func (q *Quorum) remind(ids []int32) {
-	if !q.changed() || !q.takesPart() {
+func (q *Quorum) resendMembers(ids []int32) {
+	if !q.changed() || !q.isMember() {
 		return
 	}
 	for _, id := range ids {
-		if !q.answers(id) {
+		if !q.isReachable(id) {
 			q.cfg.Send(q.member(id), q.membership())
 		}
 	}
 }
 
-// asked handles a join message. It replies with the member list. A leader also adds a new sender as a
+// handleJoin handles a join message. It replies with the member list. A leader also adds a new sender as a
 // follower, records a changed address, or promotes a follower that wants to vote.
-func (q *Quorum) asked(m Message) {
+func (q *Quorum) handleJoin(m Message) {
 	leads, at := q.role.leading, position(q.state.Members, m.From)
-	if q.isAnother(m) {
+	if q.isDuplicateID(m) {
 		q.impostors.add(m.Sender, q.cfg.Clock.Now(), 2*q.cfg.LeaderTimeout)
 		if leads {
 			return
@@ -141,7 +141,7 @@ func (q *Quorum) asked(m Message) {
 		to = m.Sender
 	}
 	q.cfg.Send(to, q.membership())
-	q.startOver(m)
+	q.resignForLostEntries(m)
 	wantsVote := m.Sender.Votes
 	m.Sender.Votes = at >= 0 && q.state.Members[at].Votes
 	if leads && at >= 0 {
@@ -199,12 +199,12 @@ func (q *Quorum) membership() Message {
 	return m
 }
 
-// learn adopts a leader's member list if this controller has been added to it, or was removed while it was away.
+// adoptMembers adopts a leader's member list if this controller has been added to it, or was removed while it was away.
 // Until this controller is in the list, it uses the list only to know which nodes to contact.
-func (q *Quorum) learn(m Message) {
+func (q *Quorum) adoptMembers(m Message) {
 	in := position(m.Members, q.cfg.Self.ID) >= 0
 	others := slices.DeleteFunc(slices.Clone(m.Members), func(o Member) bool { return o.ID == q.cfg.Self.ID })
-	switch part := q.takesPart(); {
+	switch part := q.isMember(); {
 	case m.Empty: // the sender's list comes only from its configuration
 		return
 	case part && !in && q.empty() && !q.changed():
@@ -234,8 +234,8 @@ func (q *Quorum) learn(m Message) {
 	}
 }
 
-// met records that another voter is empty. If all voters are empty, they form a new cluster.
-func (q *Quorum) met(node int32) {
+// recordEmptyVoter records that another voter is empty. If all voters are empty, they form a new cluster.
+func (q *Quorum) recordEmptyVoter(node int32) {
 	if q.joining.empty == nil {
 		q.joining.empty = map[int32]bool{}
 	}
@@ -247,7 +247,7 @@ func (q *Quorum) met(node int32) {
 	}
 	if q.empty() {
 		q.logMembers("new cluster")
-		q.founding.formed = q.isFounder()
+		q.forming.formed = q.isFounder()
 		q.becomeMember()
 	}
 }
@@ -275,7 +275,7 @@ func (q *Quorum) becomeMember() {
 		q.fail(err)
 		return
 	}
-	q.after(q.ownMoment())
+	q.after(q.electionDelay())
 	if q.store.last() > 0 {
 		q.after(q.cfg.LeaderTimeout)
 	}
@@ -310,9 +310,9 @@ func (q *Quorum) prolongAbstention() time.Duration {
 // up with a leader.
 func (q *Quorum) abstains() bool { return !q.current && q.cfg.Clock.Now().Before(q.abstainsUntil) }
 
-// startOver resigns the leadership if a voter has lost entries that it acknowledged. A Raft leader
+// resignForLostEntries resigns the leadership if a voter has lost entries that it acknowledged. A Raft leader
 // never lowers a follower's match index, so only a new leader can send those entries again.
-func (q *Quorum) startOver(m Message) {
+func (q *Quorum) resignForLostEntries(m Message) {
 	if !m.Forgot || q.role.leader != q.cfg.Self.ID {
 		return
 	}

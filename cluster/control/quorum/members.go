@@ -92,17 +92,17 @@ func (q *Quorum) logMembers(what string) {
 	q.cfg.Logger.Info(what, "voters", voters, "followers", followers)
 }
 
-// takesPart reports whether this controller is in its own member list.
-func (q *Quorum) takesPart() bool { return position(q.state.Members, q.cfg.Self.ID) >= 0 }
+// isMember reports whether this controller is in its own member list.
+func (q *Quorum) isMember() bool { return position(q.state.Members, q.cfg.Self.ID) >= 0 }
 
-// alone reports whether this voter is the only one.
-func (q *Quorum) alone() bool { return q.votes && len(q.voters) == 0 }
+// isOnlyVoter reports whether this voter is the only one.
+func (q *Quorum) isOnlyVoter() bool { return q.votes && len(q.voters) == 0 }
 
-// solitary reports whether this controller is the only member, counting followers too.
-func (q *Quorum) solitary() bool { return q.alone() && len(q.followers) == 0 }
+// isOnlyMember reports whether this controller is the only member, counting followers too.
+func (q *Quorum) isOnlyMember() bool { return q.isOnlyVoter() && len(q.followers) == 0 }
 
 // alwaysAlone reports whether this controller has always been the only member.
-func (q *Quorum) alwaysAlone() bool { return q.solitary() && !q.changed() }
+func (q *Quorum) alwaysAlone() bool { return q.isOnlyMember() && !q.changed() }
 
 // sameVoters reports whether two lists have the same voters.
 func sameVoters(a, b []Member) bool { return slices.Equal(confState(a).Voters, confState(b).Voters) }

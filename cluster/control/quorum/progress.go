@@ -17,7 +17,7 @@ type progress struct {
 	answered time.Time
 	last     uint64
 	caughtUp time.Time
-	// snapshot is the time when a snapshot was sent to the controller. sendAgain resets it to zero.
+	// snapshot is the time when a snapshot was sent to the controller. expireSnapshots resets it to zero.
 	snapshot time.Time
 }
 
@@ -55,18 +55,18 @@ func (q *Quorum) answered(id int32) {
 	one.answered, one.last = one.heard, last
 }
 
-// answers reports whether another controller has sent a message recently and is still connected.
-func (q *Quorum) answers(id int32) bool {
+// isReachable reports whether another controller has sent a message recently and is still connected.
+func (q *Quorum) isReachable(id int32) bool {
 	p := q.progress[id]
 	return p != nil && !p.gone && q.cfg.Clock.Now().Sub(p.heard) < 2*q.cfg.LeaderTimeout
 }
 
-// isAnother reports whether a join message uses the id of a different, running controller. That is so
+// isDuplicateID reports whether a join message uses the id of a different, running controller. That is so
 // if the known controller has metadata, and the sender has another log directory or is empty.
 // Responses without metadata prove nothing: after a disk loss, they come from the sender itself.
-func (q *Quorum) isAnother(m Message) bool {
+func (q *Quorum) isDuplicateID(m Message) bool {
 	p := q.progress[m.From]
-	if p == nil || !q.answers(m.From) {
+	if p == nil || !q.isReachable(m.From) {
 		return false
 	}
 	holds := q.cfg.Clock.Now().Sub(p.holds) < 2*q.cfg.LeaderTimeout
@@ -85,11 +85,11 @@ func (q *Quorum) caughtUpNow(id int32) bool {
 	return p != nil && !p.caughtUp.IsZero() && q.cfg.Clock.Now().Sub(p.caughtUp) < 2*q.cfg.LeaderTimeout
 }
 
-// majorityAnswers reports whether a majority of the voters in list is reachable.
-func (q *Quorum) majorityAnswers(list []Member) bool {
+// majorityReachable reports whether a majority of the voters in list is reachable.
+func (q *Quorum) majorityReachable(list []Member) bool {
 	there := 0
 	for _, m := range list {
-		if m.Votes && (m.ID == q.cfg.Self.ID || q.answers(m.ID)) {
+		if m.Votes && (m.ID == q.cfg.Self.ID || q.isReachable(m.ID)) {
 			there++
 		}
 	}
@@ -99,8 +99,8 @@ func (q *Quorum) majorityAnswers(list []Member) bool {
 // snapshotTimeout is how long the leader waits for a snapshot to arrive before it sends it again.
 const snapshotTimeout = 20 * time.Second
 
-// sendAgain reports timed-out snapshots to Raft as failed, so that Raft probes those controllers again.
-func (q *Quorum) sendAgain() {
+// expireSnapshots reports timed-out snapshots to Raft as failed, so that Raft probes those controllers again.
+func (q *Quorum) expireSnapshots() {
 	for id, p := range q.progress {
 		if !p.snapshot.IsZero() && q.cfg.Clock.Now().Sub(p.snapshot) > snapshotTimeout {
 			p.snapshot = time.Time{}
@@ -109,8 +109,8 @@ func (q *Quorum) sendAgain() {
 	}
 }
 
-// forgetSilent suggests removing a follower that has been silent for followerTimeout.
-func (q *Quorum) forgetSilent() {
+// removeSilentFollower suggests removing a follower that has been silent for followerTimeout.
+func (q *Quorum) removeSilentFollower() {
 	for _, id := range q.followers {
 		if p := q.progress[id]; p == nil {
 			q.heardFrom(id) // start its timeout now

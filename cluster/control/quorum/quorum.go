@@ -69,12 +69,12 @@ type Quorum struct {
 	role              role
 	timing            timing
 	joining           joining
-	founding          founding
+	forming           forming
 	// matchedIn is the latest term whose leader sent an append that matched this log; see mayCommit.
 	matchedIn     uint64
 	abstainsUntil time.Time // zero unless recovery truncated the log
 	current       bool      // Current was called
-	handed        func()    // the pending callback of HandOver
+	handOverDone  func()    // the pending callback of HandOver
 	// changing is the index of the last membership change that this leader proposed. suggested is the
 	// time of the last call to Config.Suggest.
 	changing  uint64
@@ -82,7 +82,7 @@ type Quorum struct {
 	progress  map[int32]*progress // of the other controllers, by id
 	saved     saved
 	arriving  assembly
-	// hasStateFile is true if the state file existed at startup, or noteCompany has written it.
+	// hasStateFile is true if the state file existed at startup, or recordMultiNode has written it.
 	hasStateFile bool
 	// answering is the controller whose request is being handled, if it waits for a response;
 	// otherwise NoLeader. answer collects the Raft messages for that response.
@@ -121,7 +121,7 @@ func Open(cfg Config) (*Quorum, error) {
 	if err := q.newNode(max(q.state.Applied, q.store.base)); err != nil {
 		return nil, err
 	}
-	if cfg.TailCut && !q.alone() && !planted.Is(planted.CutLogVotes) {
+	if cfg.TailCut && !q.isOnlyVoter() && !planted.Is(planted.CutLogVotes) {
 		q.abstain()
 	}
 	q.publishStatus()
@@ -162,15 +162,15 @@ func (q *Quorum) openLog() error {
 	if q.store, err = openStorage(q.cfg.Log, q.saved.newest); err != nil {
 		return err
 	}
-	q.store.snapshot = q.snapshotForOther
-	return q.takeState(s, found)
+	q.store.snapshot = q.snapshotForFollower
+	return q.initState(s, found)
 }
 
-// takeState initializes q.state from s, or derives an initial state if no state file was found.
-func (q *Quorum) takeState(s state, found bool) error {
+// initState initializes q.state from s, or derives an initial state if no state file was found.
+func (q *Quorum) initState(s state, found bool) error {
 	last := q.store.last()
 	if !found {
-		others, err := q.hadCompany()
+		others, err := q.wasMultiNode()
 		if err != nil {
 			return err
 		}
@@ -180,10 +180,10 @@ func (q *Quorum) takeState(s state, found bool) error {
 			s.Members = q.cfg.Voters
 		}
 		if last == 0 && (q.isFounder() || len(q.cfg.Voters) == 1 && len(q.cfg.Addresses) > 0) { // it may have lost its disk
-			s.Members, q.founding.notBefore = nil, q.cfg.Clock.Now().Add(askTimeouts*q.cfg.LeaderTimeout)
+			s.Members, q.forming.notBefore = nil, q.cfg.Clock.Now().Add(askTimeouts*q.cfg.LeaderTimeout)
 		}
 		s.Remembers = len(s.Members) == 1 && s.Members[0].ID == q.cfg.Self.ID
-		q.founding.formed = s.Remembers && last == 0
+		q.forming.formed = s.Remembers && last == 0
 	} else if len(s.Members) == 0 {
 		s.Members = q.cfg.Voters
 	} else if len(s.Members) == 1 && s.Members[0].ID == q.cfg.Self.ID && max(s.Applied, s.Since) == 0 {
@@ -231,7 +231,7 @@ func (q *Quorum) Start() {
 			return
 		}
 		q.applied = max(q.state.Applied, q.store.base)
-		if q.alone() {
+		if q.isOnlyVoter() {
 			q.campaign()
 			return
 		}
@@ -313,16 +313,16 @@ func (q *Quorum) receive(m Message) {
 	}
 	q.noteClaim(m)
 	if m.Ask {
-		q.asked(m)
+		q.handleJoin(m)
 	}
 	if len(m.Members) > 0 {
-		q.learn(m)
+		q.adoptMembers(m)
 	}
-	if !q.takesPart() {
+	if !q.isMember() {
 		return // Raft cannot run without the voter list
 	}
 	if !q.state.Remembers && m.Empty && q.agrees(m) {
-		q.met(m.From)
+		q.recordEmptyVoter(m.From)
 	}
 	if len(m.Raft) > 0 && position(q.state.Members, m.From) >= 0 {
 		if p := q.heardFrom(m.From); m.Holds {
@@ -332,7 +332,7 @@ func (q *Quorum) receive(m Message) {
 	for _, b := range m.Raft {
 		b, whole := q.arriving.add(b)
 		if !whole {
-			q.stillHeard(m.From)
+			q.resetTimeoutIfLeader(m.From)
 			continue
 		}
 		var r pb.Message
@@ -384,7 +384,7 @@ func (q *Quorum) step(m *pb.Message) {
 	}
 	q.work()
 	if t := m.GetType(); (t == pb.MsgApp || t == pb.MsgHeartbeat || t == pb.MsgSnap) && m.GetTerm() == q.state.Term {
-		q.stillHeard(nodeID(m.GetFrom()))
+		q.resetTimeoutIfLeader(nodeID(m.GetFrom()))
 	}
 	if m.GetType() == pb.MsgVote && m.GetTerm() == q.state.Term && m.GetFrom() == q.state.Vote {
 		q.awaitCandidate()
@@ -486,7 +486,7 @@ func (q *Quorum) persist(rd *raft.Ready) error {
 // writeState writes the state file. The only member of a quorum skips this: no other node relies on
 // its vote, and its log gives the term.
 func (q *Quorum) writeState() error {
-	if q.solitary() {
+	if q.isOnlyMember() {
 		return nil
 	}
 	return q.state.write(q.cfg.FS, q.cfg.StatePath)
@@ -511,7 +511,7 @@ func (q *Quorum) send(messages []*pb.Message) {
 			}
 			m.Raft = append(m.Raft, b)
 		}
-		if nodeID(to) == q.answering && !m.Empty && wireBytes(q.answer)+wireBytes(m.Raft) <= q.room(nodeID(to)) {
+		if nodeID(to) == q.answering && !m.Empty && wireBytes(q.answer)+wireBytes(m.Raft) <= q.payloadLimit(nodeID(to)) {
 			q.answer = append(q.answer, m.Raft...)
 		} else {
 			q.transmit(q.member(nodeID(to)), m)
@@ -529,7 +529,7 @@ func (q *Quorum) apply(e *pb.Entry) error {
 		}
 	}
 	err := q.store.batches(index, index, func(c metadata.Committed) {
-		q.noteCompany(c)
+		q.recordMultiNode(c)
 		q.cfg.Committed(c)
 	})
 	if err != nil {
@@ -563,7 +563,7 @@ func (q *Quorum) changeRole() {
 			for _, p := range q.progress {
 				p.caughtUp, p.last = time.Time{}, 0
 			}
-			q.beat()
+			q.startHeartbeats()
 		} else {
 			q.cfg.Following(leader, epoch)
 			if leader != NoLeader {
@@ -609,11 +609,11 @@ func (q *Quorum) fail(err error) {
 		return
 	}
 	q.cfg.Logger.Error("no room for metadata: this controller does not lead until there is", "err", err)
-	q.after(fullDiskPause)
+	q.after(fullDiskBackoff)
 }
 
-// fullDiskPause is the time between two attempts to write to a full disk.
-const fullDiskPause = 200 * time.Millisecond
+// fullDiskBackoff is the time between two attempts to write to a full disk.
+const fullDiskBackoff = 200 * time.Millisecond
 
 func (q *Quorum) stopped() bool {
 	q.mu.Lock()

@@ -148,9 +148,9 @@ func (q *Quorum) clean() error {
 	})
 }
 
-// snapshotForOther returns the snapshot for a controller that needs deleted entries. If the members have changed
+// snapshotForFollower returns the snapshot for a controller that needs deleted entries. If the members have changed
 // since the newest snapshot, it takes a new one first, because the snapshot must list its receiver.
-func (q *Quorum) snapshotForOther() (*pb.Snapshot, error) {
+func (q *Quorum) snapshotForFollower() (*pb.Snapshot, error) {
 	s := q.saved.newest
 	if s == nil || len(s.Members) == 0 || s.Index < max(q.state.Applied, q.state.Since) {
 		q.takeSnapshot()
@@ -186,7 +186,7 @@ func (q *Quorum) replaceSnapshot(damage error) {
 	q.takeSnapshot()
 }
 
-// unpackSnapshot returns the id and the file of a snapshot that snapshotForOther made.
+// unpackSnapshot returns the id and the file of a snapshot that snapshotForFollower made.
 func unpackSnapshot(from *pb.Snapshot) (metadata.SnapshotID, []byte, error) {
 	data := from.GetData()
 	if len(data) < 8 {

@@ -40,7 +40,7 @@ func (q *Quorum) Status() Status { return *q.status.Load() }
 
 func (q *Quorum) publishStatus() {
 	s := &Status{Leader: q.role.leader, Epoch: q.role.epoch, LogEnd: q.store.log.End(), Voting: q.state.Remembers && q.votes && !q.abstains()}
-	s.Active, s.AlwaysAlone, s.Formed = q.role.leading, q.alwaysAlone(), q.founding.formed
+	s.Active, s.AlwaysAlone, s.Formed = q.role.leading, q.alwaysAlone(), q.forming.formed
 	if q.applied > 0 {
 		s.Committed = q.store.end(q.applied)
 	}

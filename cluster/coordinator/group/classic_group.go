@@ -300,9 +300,9 @@ func (g *classicGroup) checkMember(memberID string, instanceID *string) protocol
 	return protocol.None
 }
 
-// knows reports whether generation is valid for the member: the group's generation, or the member's
+// validGeneration reports whether generation is valid for the member: the group's generation, or the member's
 // epoch from before a downgrade.
-func (g *classicGroup) knows(memberID string, generation int32) bool {
+func (g *classicGroup) validGeneration(memberID string, generation int32) bool {
 	return generation == g.generation || generation != 0 && generation == g.members[memberID].epoch
 }
 

@@ -53,7 +53,7 @@ func (g *classicGroup) checkCommit(ev *coordinator.Event, s *shard, c *committer
 	if code := g.checkMember(c.memberID, c.instanceID); code != protocol.None {
 		return nil, code
 	}
-	if !g.knows(c.memberID, c.epoch) {
+	if !g.validGeneration(c.memberID, c.epoch) {
 		return nil, protocol.IllegalGeneration
 	}
 	if g.state == stateCompletingRebalance && !c.transactional {

@@ -44,24 +44,24 @@ func (s *shard) joinGroup(ev *coordinator.Event, r joinRequest) {
 	unknown := r.MemberID == ""
 	g := s.classic(r.Group)
 	if g == nil {
-		if other := s.groups[r.Group]; other != nil && !s.makeRoom(ev, other, r) {
+		if other := s.groups[r.Group]; other != nil && !s.joinOtherGroupType(ev, other, r) {
 			return
 		}
 		switch {
 		case !unknown:
-			answerJoin(ev, r.reply, joinError(r.MemberID, protocol.UnknownMemberID))
+			respondToJoin(ev, r.reply, joinError(r.MemberID, protocol.UnknownMemberID))
 			return
 		}
 		g = s.newClassic(ev, r.Group)
 	}
-	defer s.dropIfVacant(g)
+	defer s.dropIfUnused(g)
 	if !g.accepts(r.MemberID, s.cfg.MaxSize) {
 		s.evict(ev, g, r.MemberID)
-		answerJoin(ev, r.reply, joinError("", protocol.GroupMaxSizeReached))
+		respondToJoin(ev, r.reply, joinError("", protocol.GroupMaxSizeReached))
 		return
 	}
 	if !g.supports(r.ProtocolType, r.Protocols) {
-		answerJoin(ev, r.reply, joinError(r.MemberID, protocol.InconsistentGroupProtocol))
+		respondToJoin(ev, r.reply, joinError(r.MemberID, protocol.InconsistentGroupProtocol))
 		return
 	}
 	if unknown {
@@ -71,10 +71,10 @@ func (s *shard) joinGroup(ev *coordinator.Event, r joinRequest) {
 	}
 }
 
-// makeRoom handles a JoinGroup for a group of another type. It deletes an empty consumer or streams
+// joinOtherGroupType handles a JoinGroup for a group of another type. It deletes an empty consumer or streams
 // group, so that a classic group can take the id, and returns true. Otherwise it handles the
 // request itself and returns false.
-func (s *shard) makeRoom(ev *coordinator.Event, other group, r joinRequest) bool {
+func (s *shard) joinOtherGroupType(ev *coordinator.Event, other group, r joinRequest) bool {
 	if g, ok := other.(*consumerGroup); ok && !g.isEmpty() {
 		s.joinConsumer(ev, g, r)
 		return false
@@ -91,7 +91,7 @@ func (s *shard) makeRoom(ev *coordinator.Event, other group, r joinRequest) bool
 		}
 		code = coordinator.AppendError(err)
 	}
-	answerJoin(ev, r.reply, joinError(r.MemberID, code))
+	respondToJoin(ev, r.reply, joinError(r.MemberID, code))
 	return false
 }
 
@@ -107,8 +107,8 @@ func (s *shard) joinNew(ev *coordinator.Event, g *classicGroup, r joinRequest) {
 		s.addMember(ev, g, id, r)
 	case r.Version >= joinMemberIDRequired:
 		id := s.newMemberID(r.client.ID)
-		s.expect(ev, g, id, time.Duration(r.SessionTimeoutMillis)*time.Millisecond)
-		answerJoin(ev, r.reply, joinError(id, protocol.MemberIDRequired))
+		s.addPendingMember(ev, g, id, time.Duration(r.SessionTimeoutMillis)*time.Millisecond)
+		respondToJoin(ev, r.reply, joinError(id, protocol.MemberIDRequired))
 	default:
 		s.addMember(ev, g, s.newMemberID(r.client.ID), r)
 	}
@@ -121,7 +121,7 @@ func (s *shard) joinKnown(ev *coordinator.Event, g *classicGroup, r joinRequest)
 		return
 	}
 	if code := g.checkMember(r.MemberID, r.InstanceID); code != protocol.None {
-		answerJoin(ev, r.reply, joinError(r.MemberID, code))
+		respondToJoin(ev, r.reply, joinError(r.MemberID, code))
 		return
 	}
 	m := g.members[r.MemberID]
@@ -130,7 +130,7 @@ func (s *shard) joinKnown(ev *coordinator.Event, g *classicGroup, r joinRequest)
 		s.rejoin(ev, g, m, r, "a member joins while the group prepares")
 	case stateCompletingRebalance:
 		if m.offers(r.Protocols) { // the first response was lost
-			answerJoin(ev, r.reply, joinAnswer(g, m))
+			respondToJoin(ev, r.reply, joinResponse(g, m))
 			return
 		}
 		s.rejoin(ev, g, m, r, "a member changed before the generation was complete")
@@ -141,10 +141,10 @@ func (s *shard) joinKnown(ev *coordinator.Event, g *classicGroup, r joinRequest)
 		case !m.offers(r.Protocols):
 			s.rejoin(ev, g, m, r, "a member changed")
 		default:
-			answerJoin(ev, r.reply, joinAnswer(g, m))
+			respondToJoin(ev, r.reply, joinResponse(g, m))
 		}
 	default:
-		answerJoin(ev, r.reply, joinError(r.MemberID, protocol.UnknownMemberID))
+		respondToJoin(ev, r.reply, joinError(r.MemberID, protocol.UnknownMemberID))
 	}
 }
 
@@ -187,12 +187,12 @@ func (s *shard) rejoin(ev *coordinator.Event, g *classicGroup, m *member, r join
 // blocked forever.
 func (s *shard) supersede(ev *coordinator.Event, m *member) {
 	if m.join != nil {
-		answerJoin(ev, m.join, joinError(m.id, protocol.RebalanceInProgress))
+		respondToJoin(ev, m.join, joinError(m.id, protocol.RebalanceInProgress))
 	}
 }
 
-// expect registers a pending member id, which expires after timeout.
-func (s *shard) expect(ev *coordinator.Event, g *classicGroup, id string, timeout time.Duration) {
+// addPendingMember registers a pending member id, which expires after timeout.
+func (s *shard) addPendingMember(ev *coordinator.Event, g *classicGroup, id string, timeout time.Duration) {
 	g.pending[id] = ev.After(timeout, func(ev *coordinator.Event) {
 		if _, ok := g.pending[id]; !ok || !s.isCurrent(g) {
 			return
@@ -202,7 +202,7 @@ func (s *shard) expect(ev *coordinator.Event, g *classicGroup, id string, timeou
 		if g.state == statePreparingRebalance && g.allJoined() {
 			s.completeJoin(ev, g)
 		}
-		s.dropIfVacant(g)
+		s.dropIfUnused(g)
 	})
 }
 
@@ -252,20 +252,20 @@ func (s *shard) storeReplacement(ev *coordinator.Event, g *classicGroup, old, m 
 		back := g.replaceStatic(m, old.id)
 		g.update(back, old.protocols, old.rebalanceTimeoutMs, old.sessionTimeoutMs)
 		s.extendSession(ev, g, back)
-		resp := joinAnswer(g, back)
+		resp := joinResponse(g, back)
 		resp.MemberID, resp.LeaderID, resp.Members = "", oldLeader, nil
 		resp.ErrorCode = int16(coordinator.AppendError(err))
-		answerJoin(ev, r.reply, resp)
+		respondToJoin(ev, r.reply, resp)
 		return
 	}
-	resp := joinAnswer(g, m)
+	resp := joinResponse(g, m)
 	if r.Version >= joinSkipAssignment {
 		resp.SkipAssignment = g.leader == m.id
 	} else {
 		// Return the old leader id, so that a replaced leader does not compute a new assignment.
 		resp.LeaderID, resp.Members = oldLeader, nil
 	}
-	answerJoin(ev, r.reply, resp)
+	respondToJoin(ev, r.reply, resp)
 }
 
 // newMemberID makes a member id from a client or instance id.
@@ -273,8 +273,8 @@ func (s *shard) newMemberID(prefix string) string {
 	return prefix[:min(len(prefix), maxMemberIDPrefixBytes)] + "-" + s.cfg.NewID()
 }
 
-// joinAnswer builds m's JoinGroup response for the current generation.
-func joinAnswer(g *classicGroup, m *member) *kmsg.JoinGroupResponse {
+// joinResponse builds m's JoinGroup response for the current generation.
+func joinResponse(g *classicGroup, m *member) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.Generation = g.generation
 	resp.ProtocolType = nilIfEmpty(g.protocolType)
@@ -295,8 +295,8 @@ func joinError(memberID string, code protocol.ErrorCode) *kmsg.JoinGroupResponse
 	return resp
 }
 
-// answerJoin sends resp once the preceding writes are durable.
-func answerJoin(ev *coordinator.Event, reply joinReply, resp *kmsg.JoinGroupResponse) {
+// respondToJoin sends resp once the preceding writes are durable.
+func respondToJoin(ev *coordinator.Event, reply joinReply, resp *kmsg.JoinGroupResponse) {
 	ev.Answer(func(code protocol.ErrorCode) {
 		if code != protocol.None {
 			resp = joinError("", code)
@@ -308,6 +308,6 @@ func answerJoin(ev *coordinator.Event, reply joinReply, resp *kmsg.JoinGroupResp
 // failJoin fails m's parked JoinGroup, if any, with code.
 func (s *shard) failJoin(ev *coordinator.Event, g *classicGroup, m *member, memberID string, code protocol.ErrorCode) {
 	if reply := g.unpark(m); reply != nil {
-		answerJoin(ev, reply, joinError(memberID, code))
+		respondToJoin(ev, reply, joinError(memberID, code))
 	}
 }

@@ -38,7 +38,7 @@ func (s *shard) leaveGroup(ev *coordinator.Event, group string, leaving []kmsg.L
 	case statePreparingRebalance:
 		s.maybeCompleteJoin(ev, g)
 	}
-	s.dropIfVacant(g)
+	s.dropIfUnused(g)
 	return out
 }
 

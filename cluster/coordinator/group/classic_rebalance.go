@@ -121,7 +121,7 @@ func (s *shard) completeJoin(ev *coordinator.Event, g *classicGroup) {
 		"members", len(g.members), "leader", g.leader, "protocol", g.protocol)
 	for _, m := range g.order {
 		if reply := g.unpark(m); reply != nil {
-			answerJoin(ev, reply, joinAnswer(g, m))
+			respondToJoin(ev, reply, joinResponse(g, m))
 		}
 		s.extendSession(ev, g, m)
 		m.isNew = false

@@ -15,22 +15,22 @@ const syncNamesProtocol = 5
 // syncGroup handles SyncGroup (Kafka's classicGroupSyncToClassicGroup).
 func (s *shard) syncGroup(ev *coordinator.Event, req *kmsg.SyncGroupRequest, reply syncReply) {
 	if c, ok := s.groups[req.Group].(*consumerGroup); ok {
-		answerSync(ev, reply, s.syncConsumer(ev, c, req))
+		respondToSync(ev, reply, s.syncConsumer(ev, c, req))
 		return
 	}
 	g := s.classic(req.Group)
 	if g == nil || g.state == stateEmpty {
-		answerSync(ev, reply, syncError(protocol.UnknownMemberID))
+		respondToSync(ev, reply, syncError(protocol.UnknownMemberID))
 		return
 	}
 	if code := checkSync(g, req); code != protocol.None {
-		answerSync(ev, reply, syncError(code))
+		respondToSync(ev, reply, syncError(code))
 		return
 	}
 	m := g.members[req.MemberID]
 	switch g.state {
 	case statePreparingRebalance:
-		answerSync(ev, reply, syncError(protocol.RebalanceInProgress))
+		respondToSync(ev, reply, syncError(protocol.RebalanceInProgress))
 	case stateCompletingRebalance:
 		s.failSync(ev, m, protocol.RebalanceInProgress) // superseded
 		m.sync = reply
@@ -40,7 +40,7 @@ func (s *shard) syncGroup(ev *coordinator.Event, req *kmsg.SyncGroupRequest, rep
 		}
 	default:
 		g.synced(m.id)
-		answerSync(ev, reply, syncAnswer(g, m))
+		respondToSync(ev, reply, syncResponse(g, m))
 	}
 }
 
@@ -51,7 +51,7 @@ func checkSync(g *classicGroup, req *kmsg.SyncGroupRequest) protocol.ErrorCode {
 	}
 	differs := func(said *string, is string) bool { return said != nil && is != "" && *said != is }
 	switch {
-	case !g.knows(req.MemberID, req.Generation):
+	case !g.validGeneration(req.MemberID, req.Generation):
 		return protocol.IllegalGeneration
 	case differs(req.ProtocolType, g.protocolType), differs(req.Protocol, g.protocol):
 		return protocol.InconsistentGroupProtocol
@@ -91,9 +91,9 @@ func (s *shard) propagate(ev *coordinator.Event, g *classicGroup, code protocol.
 		m.sync = nil
 		resp := syncError(code)
 		if code == protocol.None {
-			resp = syncAnswer(g, m)
+			resp = syncResponse(g, m)
 		}
-		answerSync(ev, reply, resp)
+		respondToSync(ev, reply, resp)
 		s.extendSession(ev, g, m)
 	}
 }
@@ -110,7 +110,7 @@ func (s *shard) heartbeat(ev *coordinator.Event, req *kmsg.HeartbeatRequest) pro
 	if code := g.checkMember(req.MemberID, req.InstanceID); code != protocol.None {
 		return code
 	}
-	if !g.knows(req.MemberID, req.Generation) {
+	if !g.validGeneration(req.MemberID, req.Generation) {
 		return protocol.IllegalGeneration
 	}
 	s.extendSession(ev, g, g.members[req.MemberID])
@@ -120,7 +120,7 @@ func (s *shard) heartbeat(ev *coordinator.Event, req *kmsg.HeartbeatRequest) pro
 	return protocol.None
 }
 
-func syncAnswer(g *classicGroup, m *member) *kmsg.SyncGroupResponse {
+func syncResponse(g *classicGroup, m *member) *kmsg.SyncGroupResponse {
 	resp := kmsg.NewPtrSyncGroupResponse()
 	resp.ProtocolType = nilIfEmpty(g.protocolType)
 	resp.Protocol = nilIfEmpty(g.protocol)
@@ -134,8 +134,8 @@ func syncError(code protocol.ErrorCode) *kmsg.SyncGroupResponse {
 	return resp
 }
 
-// answerSync sends resp once the preceding writes are durable.
-func answerSync(ev *coordinator.Event, reply syncReply, resp *kmsg.SyncGroupResponse) {
+// respondToSync sends resp once the preceding writes are durable.
+func respondToSync(ev *coordinator.Event, reply syncReply, resp *kmsg.SyncGroupResponse) {
 	ev.Answer(func(code protocol.ErrorCode) {
 		if code != protocol.None {
 			resp = syncError(code)
@@ -148,6 +148,6 @@ func answerSync(ev *coordinator.Event, reply syncReply, resp *kmsg.SyncGroupResp
 func (s *shard) failSync(ev *coordinator.Event, m *member, code protocol.ErrorCode) {
 	if reply := m.sync; reply != nil {
 		m.sync = nil
-		answerSync(ev, reply, syncError(code))
+		respondToSync(ev, reply, syncError(code))
 	}
 }

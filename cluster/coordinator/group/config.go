@@ -90,13 +90,13 @@ type Config struct {
 	Storage coordinator.Storage
 	// Topics resolves topic names and ids. Required.
 	Topics Topics
-	// Enlist asks the transaction coordinator, on any broker, to add a partition to a transaction or
+	// AddToTxn asks the transaction coordinator, on any broker, to add a partition to a transaction or
 	// to verify it. It calls done once, possibly before it returns. If nil, transactional offset
 	// commits fail.
-	Enlist func(e Enlistment, done func(protocol.ErrorCode))
-	Timer  coordinator.Timer // required
-	Clock  clock.Clock       // nil: the system clock
-	Logger *slog.Logger
+	AddToTxn func(e TxnPartition, done func(protocol.ErrorCode))
+	Timer    coordinator.Timer // required
+	Clock    clock.Clock       // nil: the system clock
+	Logger   *slog.Logger
 	// NewID generates the unique part of member ids; nil: random UUIDs.
 	NewID func() string
 }
@@ -171,8 +171,8 @@ func (c *Config) EnsureDefaults() {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	if c.Enlist == nil {
-		c.Enlist = func(_ Enlistment, done func(protocol.ErrorCode)) { done(protocol.CoordinatorNotAvailable) }
+	if c.AddToTxn == nil {
+		c.AddToTxn = func(_ TxnPartition, done func(protocol.ErrorCode)) { done(protocol.CoordinatorNotAvailable) }
 	}
 	if c.NewID == nil {
 		c.NewID = randomUUID

@@ -22,7 +22,7 @@ func (s *shard) joinConsumer(ev *coordinator.Event, g *consumerGroup, r joinRequ
 		resp = joinError(r.MemberID, coordinator.AppendError(err))
 	}
 	if resp != nil { // nil: the group was downgraded and handles the request as a classic group
-		answerJoin(ev, r.reply, resp)
+		respondToJoin(ev, r.reply, resp)
 	}
 }
 

@@ -31,9 +31,9 @@ type consumerGroup struct {
 	search          *patternSearch // nil unless a search is in progress
 	searchedMs      int64
 	searchedVersion int64
-	// origin holds the records that replace a classic group with this group, while the log still
+	// migrationRecords holds the records that replace a classic group with this group, while the log still
 	// contains the classic group. The next write must start with them.
-	origin []coordinator.Record
+	migrationRecords []coordinator.Record
 	// oldTopics is set if the log contains a typeConsumerTopics record, which topicsHash supersedes.
 	oldTopics bool
 }
@@ -247,12 +247,12 @@ func (g *consumerGroup) checkCommit(_ *coordinator.Event, _ *shard, c *committer
 	}
 	m := g.members[c.memberID]
 	if m == nil || m.classic == nil {
-		return g.admit(c, find)
+		return g.validateCommit(c, find)
 	}
 	// Classic members may use older request versions, and send the member epoch as their generation.
 	classic := *c
 	classic.version = commitMemberEpoch
-	check, code := g.admit(&classic, find)
+	check, code := g.validateCommit(&classic, find)
 	if check == nil {
 		return nil, illegalIfStale(code)
 	}

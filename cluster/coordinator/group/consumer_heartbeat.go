@@ -85,7 +85,7 @@ func (s *shard) findConsumer(req *kmsg.ConsumerGroupHeartbeatRequest) (*consumer
 	default:
 		return g, m, nil // the new member replaces m
 	}
-	if err := m.checkEpoch(KindConsumer, req.MemberEpoch, func() bool { return m.hasAll(req.Topics) }); err != nil {
+	if err := m.checkEpoch(KindConsumer, req.MemberEpoch, func() bool { return m.ownsOnlyAssigned(req.Topics) }); err != nil {
 		return nil, nil, err
 	}
 	return g, m, nil
@@ -109,7 +109,7 @@ func (s *shard) consumerGroup(id string, joins bool) (*consumerGroup, error) {
 	case *classicGroup:
 		if joins && g.isEmpty() {
 			next := newConsumerGroup(id)
-			next.origin = g.tombstones()
+			next.migrationRecords = g.tombstones()
 			return next, nil
 		}
 		if joins {
@@ -119,8 +119,8 @@ func (s *shard) consumerGroup(id string, joins bool) (*consumerGroup, error) {
 	return nil, protocol.Errorf(protocol.GroupIDNotFound, "Group %s is not a consumer group.", id)
 }
 
-// knownConsumers looks up an existing consumer group, for requests other than a join.
-func (s *shard) knownConsumers(id string) (*consumerGroup, error) {
+// existingConsumerGroup looks up an existing consumer group, for requests other than a join.
+func (s *shard) existingConsumerGroup(id string) (*consumerGroup, error) {
 	if s.groups[id] == nil {
 		return nil, protocol.Errorf(protocol.GroupIDNotFound, "Group %s not found.", id)
 	}
@@ -156,7 +156,7 @@ func (s *shard) updateConsumer(ev *coordinator.Event, g *consumerGroup, old *con
 		}
 	}
 
-	records := slices.Clone(g.origin)
+	records := slices.Clone(g.migrationRecords)
 	if old != nil && old.id != m.id {
 		records = append(records, consumerTypes.memberTombstones(g.id, old.id)...)
 	}
@@ -164,7 +164,7 @@ func (s *shard) updateConsumer(ev *coordinator.Event, g *consumerGroup, old *con
 		records = append(records, g.memberRecord(&m, &said))
 	}
 	if old != nil && old.id != m.id {
-		records = append(records, g.targetMemberRecord(m.id, old.target), g.currentRecord(m.id, holding{assigned: old.assigned, revoking: old.revoking}))
+		records = append(records, g.targetMemberRecord(m.id, old.target), g.currentRecord(m.id, currentAssignment{assigned: old.assigned, revoking: old.revoking}))
 	}
 	subscribers := g.subscriptions.after(subscribed, said.subscription)
 	hash := hashTopics(s.cfg.Topics, subscribers, g.patterns)
@@ -260,7 +260,7 @@ func (s *shard) reconcile(ev *coordinator.Event, g *consumerGroup, m *consumerMe
 			subscribed[t.ID] = true
 		}
 	}
-	now := holding{m.progress, m.assigned, m.revoking}
+	now := currentAssignment{m.progress, m.assigned, m.revoking}
 	next := now.step(owned, consumerTarget{
 		epoch:      g.assignmentEpoch,
 		partitions: slices.DeleteFunc(slices.Clone(m.target), func(p assign.Partition) bool { return !subscribed[p.Topic] }),
@@ -282,8 +282,8 @@ func (s *shard) reconcile(ev *coordinator.Event, g *consumerGroup, m *consumerMe
 	return nil
 }
 
-// hasAll reports whether the request lists the member's owned partitions and all of them are assigned to m.
-func (m *consumerMember) hasAll(owned []kmsg.ConsumerGroupHeartbeatRequestTopic) bool {
+// ownsOnlyAssigned reports whether the request lists the member's owned partitions and all of them are assigned to m.
+func (m *consumerMember) ownsOnlyAssigned(owned []kmsg.ConsumerGroupHeartbeatRequestTopic) bool {
 	set := ownedPartitions(owned)
 	return set != nil && !slices.ContainsFunc(*set, func(p assign.Partition) bool {
 		_, has := findHeld(m.assigned, p)

@@ -13,7 +13,7 @@ import (
 // leaveConsumer handles the heartbeat of a leaving member. A static member that leaves temporarily
 // keeps its partitions until its session expires.
 func (s *shard) leaveConsumer(ev *coordinator.Event, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
-	g, err := s.knownConsumers(req.Group)
+	g, err := s.existingConsumerGroup(req.Group)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (s *shard) leaveConsumer(ev *coordinator.Event, req *kmsg.ConsumerGroupHear
 // assignment epochs are reset to 0, so the returning instance can commit at any epoch.
 func (s *shard) parkConsumer(ev *coordinator.Event, g *consumerGroup, m *consumerMember) error {
 	s.log.Info("static member leaves the consumer group for a while", "group", g.id, "member", m.id, "instance", deref(m.instanceID))
-	parked := holding{progress: progress{epoch: epochLeaveStatic, previousEpoch: m.epoch}}
+	parked := currentAssignment{progress: progress{epoch: epochLeaveStatic, previousEpoch: m.epoch}}
 	for _, p := range m.assigned {
 		parked.assigned = append(parked.assigned, heldPartition{Partition: p.Partition})
 	}

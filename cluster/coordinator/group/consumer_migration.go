@@ -64,7 +64,7 @@ func (s *shard) upgrade(g *classicGroup) (*consumerGroup, error) {
 		if custom && !slices.Contains(knownAssignors, name) {
 			return refuse("an unsupported custom assignor is in use. Please refer to the documentation or switch to a default assignor before re-attempting the upgrade")
 		}
-		has := holding{progress: progress{epoch: g.generation, previousEpoch: g.generation}}
+		has := currentAssignment{progress: progress{epoch: g.generation, previousEpoch: g.generation}}
 		for _, p := range assigned {
 			if !taken[p] { // some assignors give a partition to two members
 				taken[p] = true
@@ -79,14 +79,14 @@ func (s *shard) upgrade(g *classicGroup) (*consumerGroup, error) {
 			}))
 		holdings = append(holdings, next.targetMemberRecord(m.id, partitionsOf(has.assigned)), next.currentRecord(m.id, has))
 	}
-	next.origin = g.tombstones()
+	next.migrationRecords = g.tombstones()
 	store := func(records ...coordinator.Record) {
 		for _, r := range records {
 			if err := next.replay(r.Key, r.Value); err != nil {
 				panic(fmt.Sprintf("group %q: the upgraded group refuses its own record: %v", g.id, err))
 			}
 		}
-		next.origin = append(next.origin, records...)
+		next.migrationRecords = append(next.migrationRecords, records...)
 	}
 	store(members...)
 	store(holdings...)

@@ -6,8 +6,8 @@ import (
 	"kserver/cluster/coordinator/group/assign"
 )
 
-// holding is the current assignment of a consumer group member, with its epochs and reconciliation state.
-type holding struct {
+// currentAssignment is the current assignment of a consumer group member, with its epochs and reconciliation state.
+type currentAssignment struct {
 	progress
 	assigned, revoking []heldPartition // sorted
 }
@@ -36,8 +36,8 @@ type consumerTarget struct {
 //	  +-------------- all assigned ------------ Unreleased, while others still own some partitions
 //
 // It returns h unchanged if there is nothing to do.
-func (h holding) step(owned *assign.Partitions, t consumerTarget) holding {
-	waits := h.state == memberUnrevoked && stillHas(owned, h.revoking)
+func (h currentAssignment) step(owned *assign.Partitions, t consumerTarget) currentAssignment {
+	waits := h.state == memberUnrevoked && ownsAny(owned, h.revoking)
 	if !t.resubscribed && (waits || h.state == memberStable && h.epoch == t.epoch) {
 		return h
 	}
@@ -55,8 +55,8 @@ func (h holding) step(owned *assign.Partitions, t consumerTarget) holding {
 		}
 		revoke = mergeHeld(revoke, h.revoking)
 	}
-	if stillHas(owned, revoke) {
-		return holding{progress{epoch: h.epoch, previousEpoch: h.epoch, state: memberUnrevoked}, keep, revoke}
+	if ownsAny(owned, revoke) {
+		return currentAssignment{progress{epoch: h.epoch, previousEpoch: h.epoch, state: memberUnrevoked}, keep, revoke}
 	}
 	state := memberStable
 	var add []heldPartition
@@ -70,7 +70,7 @@ func (h holding) step(owned *assign.Partitions, t consumerTarget) holding {
 			state = memberUnreleased
 		}
 	}
-	next := holding{progress{epoch: t.epoch, previousEpoch: h.epoch, state: state}, mergeHeld(keep, add), nil}
+	next := currentAssignment{progress{epoch: t.epoch, previousEpoch: h.epoch, state: state}, mergeHeld(keep, add), nil}
 	if h.epoch == next.epoch && h.state == next.state && len(add) == 0 && len(revoke) == 0 && len(h.revoking) == 0 {
 		return h // still waiting
 	}
@@ -78,13 +78,13 @@ func (h holding) step(owned *assign.Partitions, t consumerTarget) holding {
 }
 
 // equal reports whether h and o are the same in every respect.
-func (h *holding) equal(o *holding) bool {
+func (h *currentAssignment) equal(o *currentAssignment) bool {
 	return h.progress == o.progress && slices.Equal(h.assigned, o.assigned) && slices.Equal(h.revoking, o.revoking)
 }
 
-// stillHas reports whether the member owns any partition in list. If owned is nil, the member is
+// ownsAny reports whether the member owns any partition in list. If owned is nil, the member is
 // assumed to own them all.
-func stillHas(owned *assign.Partitions, list []heldPartition) bool {
+func ownsAny(owned *assign.Partitions, list []heldPartition) bool {
 	if owned == nil {
 		return len(list) > 0
 	}

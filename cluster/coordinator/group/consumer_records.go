@@ -51,7 +51,7 @@ func (g *consumerGroup) targetMemberRecord(member string, target assign.Partitio
 }
 
 // currentRecord returns the record of a member's epochs, state and current assignment.
-func (g *consumerGroup) currentRecord(member string, h holding) coordinator.Record {
+func (g *consumerGroup) currentRecord(member string, h currentAssignment) coordinator.Record {
 	v := flexible.AppendInt32(newValue(), h.epoch)
 	v = flexible.AppendInt32(v, h.previousEpoch)
 	v = append(v, byte(h.state))

@@ -22,7 +22,7 @@ const heartbeatClientID = 1
 func (c *Coordinator) ConsumerGroupHeartbeat(client Client, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) {
 	fail := func(err error) {
 		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-		resp.ErrorCode, resp.ErrorMessage = answerError(err)
+		resp.ErrorCode, resp.ErrorMessage = responseError(err)
 		reply(resp)
 	}
 	if err := c.checkHeartbeat(req); err != nil {
@@ -34,13 +34,13 @@ func (c *Coordinator) ConsumerGroupHeartbeat(client Client, req *kmsg.ConsumerGr
 	}
 	c.do(c.PartitionFor(req.Group), func(ev *coordinator.Event, s *shard) {
 		resp, err := s.consumerHeartbeat(ev, client, req)
-		answerModern(ev, err, fail, func() { reply(resp) })
+		respondWhenDurable(ev, err, fail, func() { reply(resp) })
 	}, func(code protocol.ErrorCode) { fail(&protocol.Error{Code: code}) })
 }
 
-// answerModern completes a request to a modern group once the preceding writes are durable. It
+// respondWhenDurable completes a request to a modern group once the preceding writes are durable. It
 // calls failed if a write fails or err is not nil, and done otherwise.
-func answerModern(ev *coordinator.Event, err error, failed func(error), done func()) {
+func respondWhenDurable(ev *coordinator.Event, err error, failed func(error), done func()) {
 	ev.Answer(func(code protocol.ErrorCode) {
 		switch {
 		case code != protocol.None:
@@ -53,9 +53,9 @@ func answerModern(ev *coordinator.Event, err error, failed func(error), done fun
 	})
 }
 
-// answerError converts err to the error code and message of a response. The message is nil unless
+// responseError converts err to the error code and message of a response. The message is nil unless
 // err has its own message and AppendError leaves its code unchanged.
-func answerError(err error) (code int16, message *string) {
+func responseError(err error) (code int16, message *string) {
 	code = int16(coordinator.AppendError(err))
 	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Message != "" && int16(e.Code) == code {
 		message = &e.Message
@@ -103,7 +103,7 @@ func (c *Coordinator) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) er
 func (c *Coordinator) ConsumerGroupDescribe(req *kmsg.ConsumerGroupDescribeRequest, reply func(*kmsg.ConsumerGroupDescribeResponse)) {
 	type entry = kmsg.ConsumerGroupDescribeResponseGroup
 	d := describer[entry]{
-		describe: (*shard).describeConsumers,
+		describe: (*shard).describeConsumerGroup,
 		newEntry: kmsg.NewConsumerGroupDescribeResponseGroup,
 		fields: func(g *entry) entryFields {
 			return entryFields{&g.Group, &g.ErrorCode, &g.ErrorMessage, &g.AuthorizedOperations}
@@ -112,10 +112,10 @@ func (c *Coordinator) ConsumerGroupDescribe(req *kmsg.ConsumerGroupDescribeReque
 	d.run(c, req.Groups, req.IncludeAuthorizedOperations, func(groups []entry) { reply(&kmsg.ConsumerGroupDescribeResponse{Groups: groups}) })
 }
 
-// describeConsumers builds the ConsumerGroupDescribe result for one group, with members sorted by id.
-func (s *shard) describeConsumers(id string) (kmsg.ConsumerGroupDescribeResponseGroup, error) {
+// describeConsumerGroup builds the ConsumerGroupDescribe result for one group, with members sorted by id.
+func (s *shard) describeConsumerGroup(id string) (kmsg.ConsumerGroupDescribeResponseGroup, error) {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
-	g, err := s.knownConsumers(id)
+	g, err := s.existingConsumerGroup(id)
 	if err != nil {
 		return out, err
 	}

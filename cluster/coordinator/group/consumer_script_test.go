@@ -68,7 +68,7 @@ func (s *script) partitions(topics []kmsg.ConsumerGroupHeartbeatResponseAssignme
 	return fmt.Sprint(out)
 }
 
-// describeConsumers sends a ConsumerGroupDescribe.
+// describeConsumerGroup sends a ConsumerGroupDescribe.
 func (s *script) describeConsumers(a args) {
 	req := kmsg.NewPtrConsumerGroupDescribeRequest()
 	req.Version, req.Groups = 1, a.list("groups", "g")

@@ -27,7 +27,7 @@ func (c *Coordinator) DeleteGroups(req *kmsg.DeleteGroupsRequest, reply func(*km
 			result.ErrorCode = int16(code)
 			all.done()
 		}
-		c.endShareGroup(result.Group, func(code protocol.ErrorCode) {
+		c.deleteShareGroupStates(result.Group, func(code protocol.ErrorCode) {
 			if code != protocol.None {
 				fail(code)
 				return

@@ -110,7 +110,7 @@ func (d describer[G]) run(c *Coordinator, ids []string, includeOperations bool, 
 		fail := func(err error) {
 			groups[i] = d.newEntry()
 			*entry.id = id
-			*entry.errorCode, *entry.errorMessage = answerError(err)
+			*entry.errorCode, *entry.errorMessage = responseError(err)
 			all.done()
 		}
 		if id == "" && !d.allowEmptyID {
@@ -119,7 +119,7 @@ func (d describer[G]) run(c *Coordinator, ids []string, includeOperations bool, 
 		}
 		c.do(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 			described, err := d.describe(s, id)
-			answerModern(ev, err, fail, func() {
+			respondWhenDurable(ev, err, fail, func() {
 				groups[i] = described
 				if includeOperations && *entry.errorCode == 0 {
 					*entry.operations = groupOperations

@@ -102,7 +102,7 @@ func (s *shard) deleteOffsets(ev *coordinator.Event, group string, keys []offset
 func (s *shard) topicsDeleted(ev *coordinator.Event, deleted []TopicInfo) {
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		if g, ok := s.groups[id].(*shareGroup); ok {
-			if err := g.forgetTopics(ev, s.cfg.Topics, deleted); err != nil {
+			if err := g.removeTopics(ev, s.cfg.Topics, deleted); err != nil {
 				s.log.Error("deleted topics not removed from a share group", "group", id, "err", err)
 			}
 			continue

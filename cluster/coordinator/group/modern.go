@@ -146,9 +146,9 @@ func (g *modernGroup[M]) mayAssign(nowMs int64, interval time.Duration) bool {
 
 // Changes to a large group come in series, as in a rolling restart of its members.
 const (
-	largeGroup      = 20               // members
-	seriesPause     = 30 * time.Second // a series ends after this long without a change
-	heartbeatsShare = time.Millisecond // interval per member, which limits a series to 1,000 heartbeats a second
+	largeGroup        = 20               // members
+	seriesPause       = 30 * time.Second // a series ends after this long without a change
+	intervalPerMember = time.Millisecond // interval per member, which limits a series to 1,000 heartbeats a second
 )
 
 // heartbeatInterval returns the interval until a member's next heartbeat. Members learn of changes
@@ -158,7 +158,7 @@ func (g *modernGroup[M]) heartbeatInterval(nowMs int64, times configs.GroupTimes
 	if times.Series == 0 || len(g.members) < largeGroup || since < 0 || since >= seriesPause {
 		return times.Heartbeat
 	}
-	return min(times.Heartbeat, max(times.Series, time.Duration(len(g.members))*heartbeatsShare))
+	return min(times.Heartbeat, max(times.Series, time.Duration(len(g.members))*intervalPerMember))
 }
 
 // checkEpoch returns FENCED_MEMBER_EPOCH if a heartbeat's epoch is invalid for m. A response may
@@ -176,10 +176,10 @@ func (m *modernMember) checkEpoch(k Kind, epoch int32, keeps func() bool) *proto
 		"the group coordinator (%d). The member must abandon all its partitions and rejoin.", k, relation, epoch, m.epoch)
 }
 
-// admit validates an offset commit by c in a group whose members own partitions. find returns the
+// validateCommit validates an offset commit by c in a group whose members own partitions. find returns the
 // epoch at which a partition was assigned to m, or false if m does not own it. A member that missed
 // the latest epoch may still commit the partitions that it already owned.
-func (g *modernGroup[M]) admit(c *committer, find func(m M, topic [16]byte, partition int32) (since int32, ok bool)) (commitCheck, protocol.ErrorCode) {
+func (g *modernGroup[M]) validateCommit(c *committer, find func(m M, topic [16]byte, partition int32) (since int32, ok bool)) (commitCheck, protocol.ErrorCode) {
 	if c.epoch < 0 && len(g.members) == 0 || c.transactional && c.anonymous() {
 		return nil, protocol.None
 	}

@@ -9,13 +9,13 @@ import (
 
 // Versions of TxnOffsetCommit at which its behaviour changes.
 const (
-	txnCommitAbortable = 4 // the client understands TRANSACTION_ABORTABLE
-	txnCommitEnlists   = 5 // the broker, not the client, adds the partition to the transaction (KIP-890)
+	txnCommitAbortable     = 4 // the client understands TRANSACTION_ABORTABLE
+	txnCommitAddsPartition = 5 // the broker, not the client, adds the partition to the transaction (KIP-890)
 )
 
-// Enlistment is a request to the transaction coordinator to add a partition of __consumer_offsets
+// TxnPartition is a request to the transaction coordinator to add a partition of __consumer_offsets
 // to a transaction, or to verify that it was added.
-type Enlistment struct {
+type TxnPartition struct {
 	TransactionalID string
 	ProducerID      int64
 	ProducerEpoch   int16
@@ -24,39 +24,39 @@ type Enlistment struct {
 	VerifyOnly bool
 }
 
-// enlisting tracks a producer's in-flight Enlistment requests. If the producer's epoch is not
+// pendingVerification tracks a producer's in-flight Config.AddToTxn calls. If the producer's epoch is not
 // bumped per transaction, a marker that arrives in the meantime invalidates the verification: a
 // write after the marker would start a hanging transaction.
-type enlisting struct {
+type pendingVerification struct {
 	users int
 	ended bool
 }
 
-// enlist registers an in-flight Enlistment for the producer. enlisted unregisters it.
-func (s *shard) enlist(producerID int64) *enlisting {
-	e := s.enlisting[producerID]
+// beginVerification registers an AddToTxn call for the producer. endVerification unregisters it.
+func (s *shard) beginVerification(producerID int64) *pendingVerification {
+	e := s.verifications[producerID]
 	if e == nil {
-		if s.enlisting == nil {
-			s.enlisting = make(map[int64]*enlisting)
+		if s.verifications == nil {
+			s.verifications = make(map[int64]*pendingVerification)
 		}
-		e = new(enlisting)
-		s.enlisting[producerID] = e
+		e = new(pendingVerification)
+		s.verifications[producerID] = e
 	}
 	e.users++
 	return e
 }
 
-func (s *shard) enlisted(producerID int64, e *enlisting) {
-	if e.users--; e.users == 0 && s.enlisting[producerID] == e {
-		delete(s.enlisting, producerID)
+func (s *shard) endVerification(producerID int64, e *pendingVerification) {
+	if e.users--; e.users == 0 && s.verifications[producerID] == e {
+		delete(s.verifications, producerID)
 	}
 }
 
-// endEnlisting marks the producer's in-flight Enlistments as outdated by a transaction marker.
-func (s *shard) endEnlisting(producerID int64) {
-	if e := s.enlisting[producerID]; e != nil {
+// invalidateVerifications marks the producer's in-flight verifications as outdated by a transaction marker.
+func (s *shard) invalidateVerifications(producerID int64) {
+	if e := s.verifications[producerID]; e != nil {
 		e.ended = true
-		delete(s.enlisting, producerID)
+		delete(s.verifications, producerID)
 	}
 }
 
@@ -87,38 +87,38 @@ func (c *Coordinator) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, reply fu
 			reply(resp)
 		})
 	}
-	var asked *enlisting
+	var asked *pendingVerification
 	c.do(partition, func(ev *coordinator.Event, s *shard) {
 		if s.pending.open(req.ProducerID, req.ProducerEpoch) {
 			commit(ev, s)
 			return
 		}
-		asked = s.enlist(req.ProducerID)
+		asked = s.beginVerification(req.ProducerID)
 	}, fail)
 	if asked == nil {
 		return
 	}
-	c.cfg.Enlist(Enlistment{
+	c.cfg.AddToTxn(TxnPartition{
 		TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch,
-		Partition: partition, VerifyOnly: req.Version < txnCommitEnlists,
+		Partition: partition, VerifyOnly: req.Version < txnCommitAddsPartition,
 	}, func(code protocol.ErrorCode) {
 		c.resume(partition, func(ev *coordinator.Event, s *shard) {
-			s.enlisted(req.ProducerID, asked)
-			if code == protocol.None && asked.ended && req.Version < txnCommitEnlists {
+			s.endVerification(req.ProducerID, asked)
+			if code == protocol.None && asked.ended && req.Version < txnCommitAddsPartition {
 				code = protocol.TransactionAbortable
 			}
 			if code == protocol.None {
 				commit(ev, s)
 				return
 			}
-			ev.Answer(func(protocol.ErrorCode) { fail(enlistCode(code, req.Version)) })
+			ev.Answer(func(protocol.ErrorCode) { fail(txnCommitErrorCode(code, req.Version)) })
 		}, fail)
 	})
 }
 
-// enlistCode maps a transaction coordinator's error to a code that clients of this TxnOffsetCommit
+// txnCommitErrorCode maps a transaction coordinator's error to a code that clients of this TxnOffsetCommit
 // version understand.
-func enlistCode(code protocol.ErrorCode, version int16) protocol.ErrorCode {
+func txnCommitErrorCode(code protocol.ErrorCode, version int16) protocol.ErrorCode {
 	switch code {
 	case protocol.ProducerFenced:
 		return protocol.InvalidProducerEpoch
@@ -223,16 +223,16 @@ func (c *Coordinator) EndTransaction(partition int32, e Ending, done func(protoc
 	c.do(partition, func(ev *coordinator.Event, s *shard) {
 		if e.Version >= bumpingTransactions && s.pending.open(e.ProducerID, e.ProducerEpoch) {
 			// This is a late marker of the previous transaction (KIP-1228).
-			ev.Answer(func(code protocol.ErrorCode) { done(either(code, protocol.InvalidProducerEpoch)) })
+			ev.Answer(func(code protocol.ErrorCode) { done(firstError(code, protocol.InvalidProducerEpoch)) })
 			return
 		}
 		err := ev.EndTransaction(e.ProducerID, e.ProducerEpoch, e.CoordinatorEpoch, e.Commit)
-		ev.Answer(func(code protocol.ErrorCode) { done(either(code, coordinator.AppendError(err))) })
+		ev.Answer(func(code protocol.ErrorCode) { done(firstError(code, coordinator.AppendError(err))) })
 	}, done)
 }
 
-// either returns a if it is an error, and b otherwise.
-func either(a, b protocol.ErrorCode) protocol.ErrorCode {
+// firstError returns a if it is an error, and b otherwise.
+func firstError(a, b protocol.ErrorCode) protocol.ErrorCode {
 	if a != protocol.None {
 		return a
 	}

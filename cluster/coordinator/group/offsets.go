@@ -157,7 +157,7 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 // offsets. A pending offset does not overwrite a commit that is later in the log, so the result is
 // the same after compaction.
 func (s *shard) ReplayEndTransaction(producerID int64, _ int16, commit bool) error {
-	s.endEnlisting(producerID)
+	s.invalidateVerifications(producerID)
 	for group, topics := range s.pending.end(producerID) {
 		for topic, partitions := range topics {
 			for partition, o := range partitions {

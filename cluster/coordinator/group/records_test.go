@@ -169,7 +169,7 @@ func TestRepeatedEntriesAllocateLittle(t *testing.T) {
 		}
 	})
 	scripted(t, func(s *script) {
-		s.cfg.Enlist = func(_ group.Enlistment, done func(protocol.ErrorCode)) { done(protocol.None) }
+		s.cfg.AddToTxn = func(_ group.TxnPartition, done func(protocol.ErrorCode)) { done(protocol.None) }
 		s.expect("config", "")
 		req := kmsg.NewPtrTxnOffsetCommitRequest()
 		req.Group, req.Generation = id, -1

@@ -55,14 +55,14 @@ func TestScripts(t *testing.T) {
 
 // script is the state of one scenario.
 type script struct {
-	t           *testing.T
-	time        *coordinatortest.Time
-	storage     *coordinatortest.Storage
-	topics      *topics
-	cfg         group.Config
-	coordinator *group.Coordinator
-	epoch       int32
-	enlisting   enlisting
+	t              *testing.T
+	time           *coordinatortest.Time
+	storage        *coordinatortest.Storage
+	topics         *topics
+	cfg            group.Config
+	coordinator    *group.Coordinator
+	epoch          int32
+	txnCoordinator txnCoordinator
 
 	mu  sync.Mutex
 	out strings.Builder
@@ -80,7 +80,7 @@ func newScript(t *testing.T) *script {
 	s.cfg.OffsetsTopicPartitions = 1
 	s.cfg.Storage, s.cfg.Topics, s.cfg.Timer, s.cfg.Clock = s.storage, s.topics, s.time, s.time
 	s.cfg.NewID = func() string { ids++; return strconv.Itoa(ids) }
-	s.cfg.Enlist = s.enlist
+	s.cfg.AddToTxn = s.addToTxn
 	s.start()
 	return s
 }

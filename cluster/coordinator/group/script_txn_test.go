@@ -10,25 +10,25 @@ import (
 	"kserver/protocol"
 )
 
-// enlisting is the coordinator of transactions in a scenario.
-type enlisting struct {
+// txnCoordinator is the coordinator of transactions in a scenario.
+type txnCoordinator struct {
 	hold bool
 	code protocol.ErrorCode
 	held []func(protocol.ErrorCode)
 }
 
-// enlist is group.Config.Enlist.
-func (s *script) enlist(e group.Enlistment, done func(protocol.ErrorCode)) {
+// addToTxn is group.Config.AddToTxn.
+func (s *script) addToTxn(e group.TxnPartition, done func(protocol.ErrorCode)) {
 	verb := "add to"
 	if e.VerifyOnly {
 		verb = "verify in"
 	}
 	s.printf("%s transaction %s: producer=%d epoch=%d partition %d", verb, e.TransactionalID, e.ProducerID, e.ProducerEpoch, e.Partition)
-	if s.enlisting.hold {
-		s.enlisting.held = append(s.enlisting.held, done)
+	if s.txnCoordinator.hold {
+		s.txnCoordinator.held = append(s.txnCoordinator.held, done)
 		return
 	}
-	done(s.enlisting.code)
+	done(s.txnCoordinator.code)
 }
 
 // runTxn runs the directives of transactions:
@@ -47,17 +47,17 @@ func (s *script) runTxn(a args) {
 		}
 		s.coordinator.EndTransaction(0, e, func(code protocol.ErrorCode) { s.printf("%s: %v", a.name(), code) })
 	case "enlist":
-		s.enlisting.hold, s.enlisting.code = a.d.HasArg("hold"), protocol.None
-		if !s.enlisting.hold && len(a.d.CmdArgs) > 0 {
-			s.enlisting.code = codeOf(a.name())
+		s.txnCoordinator.hold, s.txnCoordinator.code = a.d.HasArg("hold"), protocol.None
+		if !s.txnCoordinator.hold && len(a.d.CmdArgs) > 0 {
+			s.txnCoordinator.code = codeOf(a.name())
 		}
 	case "enlisted":
 		code := protocol.None
 		if len(a.d.CmdArgs) > 0 {
 			code = codeOf(a.name())
 		}
-		held := s.enlisting.held
-		s.enlisting.held = nil
+		held := s.txnCoordinator.held
+		s.txnCoordinator.held = nil
 		for _, done := range held {
 			done(code)
 		}

@@ -27,9 +27,9 @@ type shard struct {
 	groups  map[string]group
 	offsets map[string]topicOffsets // by group
 	pending pendingOffsets
-	// enlisting holds the producers with in-flight requests to their transaction coordinator, by
+	// verifications holds the producers with in-flight requests to their transaction coordinator, by
 	// producer id.
-	enlisting map[int64]*enlisting
+	verifications map[int64]*pendingVerification
 
 	offsetCount int64 // committed offsets held
 	loaded      bool  // between Loaded and Unloaded
@@ -223,8 +223,8 @@ func (s *shard) newClassic(ev *coordinator.Event, id string) *classicGroup {
 	return g
 }
 
-// dropIfVacant removes a group that has no members, pending member ids, offsets or record in the log.
-func (s *shard) dropIfVacant(g *classicGroup) {
+// dropIfUnused removes a group that has no members, pending member ids, offsets or record in the log.
+func (s *shard) dropIfUnused(g *classicGroup) {
 	if g.state == stateEmpty && !g.stored && len(g.pending) == 0 &&
 		!s.hasOffsets(g.id) && s.groups[g.id] == g {
 		g.state = stateDead

@@ -9,7 +9,7 @@ import (
 
 func (g *shareGroup) dump(b *strings.Builder, _ *shard, inMemory bool) {
 	fmt.Fprintf(b, "share group %s %s epoch=%d assignment=%d states %v %v %v\n",
-		g.id, g.state(), g.epoch, g.assignmentEpoch, g.states.beginning, g.states.begun, g.states.deleting)
+		g.id, g.state(), g.epoch, g.assignmentEpoch, g.states.initializing, g.states.initialized, g.states.deleting)
 	if inMemory && g.initializing {
 		b.WriteString("  states begin\n")
 	}
@@ -29,7 +29,7 @@ func (g *shareGroup) check() error {
 	}
 	for _, m := range g.members {
 		for _, p := range m.assigned {
-			if !g.states.begun.Has(p) {
+			if !g.states.initialized.Has(p) {
 				return fmt.Errorf("member %s has %v, whose state has not begun", m.id, p)
 			}
 		}

@@ -36,8 +36,8 @@ type shareMember struct {
 // shareStates lists the partitions whose share state is initializing (beginning) or initialized
 // (begun), and the topics whose share state is being deleted.
 type shareStates struct {
-	beginning, begun assign.Partitions
-	deleting         []assign.TopicID
+	initializing, initialized assign.Partitions
+	deleting                  []assign.TopicID
 }
 
 func newShareGroup(id string) *shareGroup {
@@ -88,7 +88,7 @@ func (g *shareGroup) assignable(topics Topics) *assign.Group {
 				continue
 			}
 			n := int32(0)
-			for n < t.Partitions && g.states.begun.Has(assign.Partition{Topic: t.ID, Index: n}) {
+			for n < t.Partitions && g.states.initialized.Has(assign.Partition{Topic: t.ID, Index: n}) {
 				n++
 			}
 			if n > 0 {

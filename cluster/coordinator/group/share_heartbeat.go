@@ -19,7 +19,7 @@ func (s *shard) shareHeartbeat(ev *coordinator.Event, client Client, req *kmsg.S
 	joins := req.MemberEpoch == epochJoin
 	find := s.shareGroup
 	if req.MemberEpoch == epochLeave {
-		find = s.knownShares
+		find = s.existingShareGroup
 	}
 	g, err := find(req.GroupID, joins)
 	if err != nil {
@@ -63,8 +63,8 @@ func (s *shard) shareHeartbeat(ev *coordinator.Event, client Client, req *kmsg.S
 	return resp, nil
 }
 
-// knownShares is like shareGroup, but with the error message that Kafka uses for admin and leave requests.
-func (s *shard) knownShares(id string, create bool) (*shareGroup, error) {
+// existingShareGroup is like shareGroup, but with the error message that Kafka uses for admin and leave requests.
+func (s *shard) existingShareGroup(id string, create bool) (*shareGroup, error) {
 	if s.groups[id] == nil && !create {
 		return nil, protocol.Errorf(protocol.GroupIDNotFound, "Group %s not found.", id)
 	}

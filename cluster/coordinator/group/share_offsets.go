@@ -36,7 +36,7 @@ func (c *Coordinator) DescribeShareGroupOffsets(req *kmsg.DescribeShareGroupOffs
 		asked, out := &req.Groups[i], &resp.Groups[i]
 		out.GroupID = asked.GroupID
 		if asked.GroupID == "" {
-			out.ErrorCode, out.ErrorMessage = answerError(errNoGroupID)
+			out.ErrorCode, out.ErrorMessage = responseError(errNoGroupID)
 			all.done()
 			continue
 		}
@@ -49,14 +49,14 @@ func (c *Coordinator) DescribeShareGroupOffsets(req *kmsg.DescribeShareGroupOffs
 		}
 		c.onShare(asked.GroupID, func(_ *coordinator.Event, s *shard) error {
 			if g, ok := s.groups[asked.GroupID].(*shareGroup); ok {
-				for _, t := range s.describePartitions(g.states.begun).TopicPartitions {
+				for _, t := range s.describePartitions(g.states.initialized).TopicPartitions {
 					out.Topics = append(out.Topics, c.offsetsToDescribe(t.Topic, t.Partitions))
 				}
 			}
 			return nil
 		}, func(err error) {
 			if err != nil {
-				out.ErrorCode, out.ErrorMessage = answerError(err)
+				out.ErrorCode, out.ErrorMessage = responseError(err)
 				all.done()
 				return
 			}
@@ -110,14 +110,14 @@ func (s *shard) emptyShareGroup(id string, create bool) (*shareGroup, error) {
 	if id == "" {
 		return nil, errNoGroupID
 	}
-	g, err := s.knownShares(id, create)
+	g, err := s.existingShareGroup(id, create)
 	if err == nil && !g.isEmpty() {
 		return nil, protocol.Errorf(protocol.NonEmptyGroup, "%s", protocol.NonEmptyGroup.Message())
 	}
 	return g, err
 }
 
-// topicError converts a topic or partition error for a response. Unlike answerError, it does not
+// topicError converts a topic or partition error for a response. Unlike responseError, it does not
 // map the code to a coordinator error.
 func topicError(err *protocol.Error) (code int16, message *string) {
 	text := err.Text()
@@ -149,7 +149,7 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 	// member would initialize them again, at other offsets.
 	fail := func(err error) {
 		resp.Topics = nil
-		resp.ErrorCode, resp.ErrorMessage = answerError(err)
+		resp.ErrorCode, resp.ErrorMessage = responseError(err)
 		reply(resp)
 	}
 	c.onShare(req.GroupID, func(ev *coordinator.Event, s *shard) error {
@@ -158,7 +158,7 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 			return err
 		}
 		next := g.states
-		next.beginning = union(next.beginning, altered)
+		next.initializing = union(next.initializing, altered)
 		epoch = g.epoch + 1
 		if err := ev.Write(g.epochRecord(epoch, g.topicsHash), g.statesRecord(s.cfg.Topics, next)); err != nil {
 			return err
@@ -175,8 +175,8 @@ func (c *Coordinator) AlterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsReq
 		}
 		c.alterOffsets(req, resp, epoch, func(begun assign.Partitions) {
 			c.resume(c.PartitionFor(req.GroupID), func(ev *coordinator.Event, s *shard) {
-				err := s.statesBegun(ev, req.GroupID, begun)
-				answerModern(ev, err, fail, func() { reply(resp) })
+				err := s.statesInitialized(ev, req.GroupID, begun)
+				respondWhenDurable(ev, err, fail, func() { reply(resp) })
 			}, func(code protocol.ErrorCode) { fail(&protocol.Error{Code: code}) })
 		})
 	})
@@ -199,7 +199,7 @@ func (c *Coordinator) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp
 			p := assign.Partition{Topic: t.TopicID, Index: out.Partition}
 			c.cfg.ShareStates.Initialize(req.GroupID, p, epoch, req.Topics[i].Partitions[j].StartOffset, func(err *protocol.Error) {
 				if err != nil {
-					out.ErrorCode, out.ErrorMessage = answerError(err)
+					out.ErrorCode, out.ErrorMessage = responseError(err)
 				} else {
 					mu.Lock()
 					begun = append(begun, p)
@@ -237,18 +237,18 @@ func (c *Coordinator) DeleteShareGroupOffsets(req *kmsg.DeleteShareGroupOffsetsR
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
-		return s.endStates(ev, g, ending)
+		return s.markStatesDeleting(ev, g, ending)
 	}, func(err error) {
 		if err != nil {
 			resp.Topics = nil
-			resp.ErrorCode, resp.ErrorMessage = answerError(err)
+			resp.ErrorCode, resp.ErrorMessage = responseError(err)
 			reply(resp)
 			return
 		}
 		c.deleteStates(req.GroupID, ending, func(failed map[assign.TopicID]*protocol.Error) {
 			for i := range resp.Topics {
 				if err := failed[resp.Topics[i].TopicID]; err != nil {
-					resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = answerError(err)
+					resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = responseError(err)
 				}
 			}
 			reply(resp)
@@ -259,7 +259,7 @@ func (c *Coordinator) DeleteShareGroupOffsets(req *kmsg.DeleteShareGroupOffsetsR
 // stored returns, by topic, the partitions that have a state or may have one.
 func (st *shareStates) stored(topics Topics) map[assign.TopicID]assign.Partitions {
 	stored := make(map[assign.TopicID]assign.Partitions)
-	for _, t := range byTopic(union(st.beginning, st.begun)) {
+	for _, t := range byTopic(union(st.initializing, st.initialized)) {
 		stored[t[0].Topic] = t
 	}
 	for _, id := range st.deleting {
@@ -279,9 +279,9 @@ func topicIDs(set map[assign.TopicID]assign.Partitions) []assign.TopicID {
 	return slices.SortedFunc(maps.Keys(set), func(a, b assign.TopicID) int { return bytes.Compare(a[:], b[:]) })
 }
 
-// endStates persists that the topics' share states are being deleted, so that an interrupted
+// markStatesDeleting persists that the topics' share states are being deleted, so that an interrupted
 // deletion can be repeated.
-func (s *shard) endStates(ev *coordinator.Event, g *shareGroup, ending map[assign.TopicID]assign.Partitions) error {
+func (s *shard) markStatesDeleting(ev *coordinator.Event, g *shareGroup, ending map[assign.TopicID]assign.Partitions) error {
 	if len(ending) == 0 {
 		return nil
 	}
@@ -294,11 +294,11 @@ func (s *shard) endStates(ev *coordinator.Event, g *shareGroup, ending map[assig
 	kept := func(set assign.Partitions) assign.Partitions {
 		return slices.DeleteFunc(slices.Clone(set), func(p assign.Partition) bool { return ending[p.Topic] != nil })
 	}
-	next.beginning, next.begun = kept(g.states.beginning), kept(g.states.begun)
+	next.initializing, next.initialized = kept(g.states.initializing), kept(g.states.initialized)
 	return ev.Write(g.statesRecord(s.cfg.Topics, next))
 }
 
-// deleteStates deletes the share states that endStates has marked. done gets the errors by topic.
+// deleteStates deletes the share states that markStatesDeleting has marked. done gets the errors by topic.
 func (c *Coordinator) deleteStates(id string, ending map[assign.TopicID]assign.Partitions, done func(map[assign.TopicID]*protocol.Error)) {
 	var mu sync.Mutex
 	failed := make(map[assign.TopicID]*protocol.Error)
@@ -334,10 +334,10 @@ func (c *Coordinator) deleteStates(id string, ending map[assign.TopicID]assign.P
 	all.done()
 }
 
-// endShareGroup deletes the share states of a group that is about to be deleted. It calls next
+// deleteShareGroupStates deletes the share states of a group that is about to be deleted. It calls next
 // once, with NONE or the error that prevents the deletion. It does nothing unless the group is an
 // empty share group.
-func (c *Coordinator) endShareGroup(id string, next func(protocol.ErrorCode)) {
+func (c *Coordinator) deleteShareGroupStates(id string, next func(protocol.ErrorCode)) {
 	var ending map[assign.TopicID]assign.Partitions
 	c.onShare(id, func(ev *coordinator.Event, s *shard) error {
 		g, ok := s.groups[id].(*shareGroup)
@@ -345,7 +345,7 @@ func (c *Coordinator) endShareGroup(id string, next func(protocol.ErrorCode)) {
 			return nil
 		}
 		ending = g.states.stored(s.cfg.Topics)
-		return s.endStates(ev, g, ending)
+		return s.markStatesDeleting(ev, g, ending)
 	}, func(err error) {
 		if err != nil {
 			next(coordinator.AppendError(err))
@@ -367,16 +367,16 @@ func (c *Coordinator) endShareGroup(id string, next func(protocol.ErrorCode)) {
 	})
 }
 
-// forgetTopics removes deleted topics from g.states. Their share states are deleted with the topics.
-func (g *shareGroup) forgetTopics(ev *coordinator.Event, topics Topics, deleted []TopicInfo) error {
+// removeTopics removes deleted topics from g.states. Their share states are deleted with the topics.
+func (g *shareGroup) removeTopics(ev *coordinator.Event, topics Topics, deleted []TopicInfo) error {
 	gone := func(id assign.TopicID) bool {
 		return slices.ContainsFunc(deleted, func(t TopicInfo) bool { return t.ID == id })
 	}
 	kept := func(set assign.Partitions) assign.Partitions {
 		return slices.DeleteFunc(slices.Clone(set), func(p assign.Partition) bool { return gone(p.Topic) })
 	}
-	next := shareStates{kept(g.states.beginning), kept(g.states.begun), slices.DeleteFunc(slices.Clone(g.states.deleting), gone)}
-	if len(next.beginning) == len(g.states.beginning) && len(next.begun) == len(g.states.begun) && len(next.deleting) == len(g.states.deleting) {
+	next := shareStates{kept(g.states.initializing), kept(g.states.initialized), slices.DeleteFunc(slices.Clone(g.states.deleting), gone)}
+	if len(next.initializing) == len(g.states.initializing) && len(next.initialized) == len(g.states.initialized) && len(next.deleting) == len(g.states.deleting) {
 		return nil
 	}
 	return ev.Write(g.statesRecord(topics, next))

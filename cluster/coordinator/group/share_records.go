@@ -49,7 +49,7 @@ func (g *shareGroup) statesRecord(topics Topics, states shareStates) coordinator
 		return "<UNKNOWN>" // Kafka's placeholder
 	}
 	v := newValue()
-	for _, set := range []assign.Partitions{states.beginning, states.begun} {
+	for _, set := range []assign.Partitions{states.initializing, states.initialized} {
 		list := byTopic(set)
 		v = flexible.AppendLength(v, len(list))
 		for _, t := range list {
@@ -70,7 +70,7 @@ func (g *shareGroup) statesRecord(topics Topics, states shareStates) coordinator
 
 // readStates reads what statesRecord wrote.
 func readStates(r *flexible.Reader) (out shareStates) {
-	for _, set := range []*assign.Partitions{&out.beginning, &out.begun} {
+	for _, set := range []*assign.Partitions{&out.initializing, &out.initialized} {
 		var list []assign.Partition
 		for range r.Length(19) {
 			topic := r.UUID()

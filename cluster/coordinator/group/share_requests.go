@@ -17,7 +17,7 @@ import (
 func (c *Coordinator) ShareGroupHeartbeat(client Client, req *kmsg.ShareGroupHeartbeatRequest, reply func(*kmsg.ShareGroupHeartbeatResponse)) {
 	fail := func(err error) {
 		resp := kmsg.NewPtrShareGroupHeartbeatResponse()
-		resp.ErrorCode, resp.ErrorMessage = answerError(err)
+		resp.ErrorCode, resp.ErrorMessage = responseError(err)
 		reply(resp)
 	}
 	if err := checkShareHeartbeat(req); err != nil {
@@ -29,24 +29,24 @@ func (c *Coordinator) ShareGroupHeartbeat(client Client, req *kmsg.ShareGroupHea
 		var missing assign.Partitions
 		epoch := int32(0)
 		if g, ok := s.groups[req.GroupID].(*shareGroup); ok && err == nil {
-			missing, err = s.statesToBegin(ev, g)
+			missing, err = s.statesToInitialize(ev, g)
 			epoch = g.epoch
 		}
 		id := cloneString(req.GroupID)
-		answerModern(ev, err, func(err error) {
+		respondWhenDurable(ev, err, func(err error) {
 			if len(missing) > 0 { // a write timeout does not reload the group, so clear the flag
 				c.endInitializing(id, nil)
 			}
 			fail(err)
 		}, func() {
 			reply(resp)
-			c.beginStates(id, epoch, missing)
+			c.initializeStates(id, epoch, missing)
 		})
 	}, func(code protocol.ErrorCode) { fail(&protocol.Error{Code: code}) })
 }
 
-// mostMemberIDBytes is the maximum length of a member id: a UUID in text form, as in ShareFetch.
-const mostMemberIDBytes = 36
+// maxMemberIDBytes is the maximum length of a member id: a UUID in text form, as in ShareFetch.
+const maxMemberIDBytes = 36
 
 // checkShareHeartbeat runs the request checks that need no group state.
 func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) error {
@@ -54,7 +54,7 @@ func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) error {
 	switch {
 	case strings.TrimSpace(req.MemberID) == "":
 		return invalid("MemberId can't be empty.")
-	case len(req.MemberID) > mostMemberIDBytes:
+	case len(req.MemberID) > maxMemberIDBytes:
 		return invalid("MemberId can't be longer than 36 bytes.")
 	case strings.TrimSpace(req.GroupID) == "":
 		return invalid("GroupId can't be empty.")
@@ -74,7 +74,7 @@ func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) error {
 func (c *Coordinator) ShareGroupDescribe(req *kmsg.ShareGroupDescribeRequest, reply func(*kmsg.ShareGroupDescribeResponse)) {
 	type entry = kmsg.ShareGroupDescribeResponseGroup
 	d := describer[entry]{
-		describe: (*shard).describeShares,
+		describe: (*shard).describeShareGroup,
 		newEntry: kmsg.NewShareGroupDescribeResponseGroup,
 		fields: func(g *entry) entryFields {
 			return entryFields{&g.GroupID, &g.ErrorCode, &g.ErrorMessage, &g.AuthorizedOperations}
@@ -83,10 +83,10 @@ func (c *Coordinator) ShareGroupDescribe(req *kmsg.ShareGroupDescribeRequest, re
 	d.run(c, req.GroupIDs, req.IncludeAuthorizedOperations, func(groups []entry) { reply(&kmsg.ShareGroupDescribeResponse{Groups: groups}) })
 }
 
-// describeShares builds the ShareGroupDescribe result for one group, with members sorted by id.
-func (s *shard) describeShares(id string) (kmsg.ShareGroupDescribeResponseGroup, error) {
+// describeShareGroup builds the ShareGroupDescribe result for one group, with members sorted by id.
+func (s *shard) describeShareGroup(id string) (kmsg.ShareGroupDescribeResponseGroup, error) {
 	out := kmsg.NewShareGroupDescribeResponseGroup()
-	g, err := s.knownShares(id, false)
+	g, err := s.existingShareGroup(id, false)
 	if err != nil {
 		return out, err
 	}

@@ -27,18 +27,18 @@ type ShareProgress struct {
 	End         int64 // end offset of the partition; -1 if unknown
 }
 
-// statesToBegin marks the subscribed partitions without an initialized state as initializing, and
+// statesToInitialize marks the subscribed partitions without an initialized state as initializing, and
 // returns them. If it returns any, the caller must ensure that endInitializing is called.
-func (s *shard) statesToBegin(ev *coordinator.Event, g *shareGroup) (assign.Partitions, error) {
+func (s *shard) statesToInitialize(ev *coordinator.Event, g *shareGroup) (assign.Partitions, error) {
 	if g.initializing {
 		return nil, nil
 	}
-	missing := without(g.subscribed(s.cfg.Topics), g.states.begun)
+	missing := without(g.subscribed(s.cfg.Topics), g.states.initialized)
 	if len(missing) == 0 {
 		return nil, nil
 	}
 	next := g.states
-	next.beginning = union(next.beginning, missing) // keep earlier attempts: they may have succeeded
+	next.initializing = union(next.initializing, missing) // keep earlier attempts: they may have succeeded
 	if err := ev.Write(g.statesRecord(s.cfg.Topics, next)); err != nil {
 		return nil, err
 	}
@@ -46,8 +46,8 @@ func (s *shard) statesToBegin(ev *coordinator.Event, g *shareGroup) (assign.Part
 	return missing, nil
 }
 
-// beginStates initializes the share states of the partitions at the given group epoch.
-func (c *Coordinator) beginStates(id string, epoch int32, missing assign.Partitions) {
+// initializeStates initializes the share states of the partitions at the given group epoch.
+func (c *Coordinator) initializeStates(id string, epoch int32, missing assign.Partitions) {
 	if len(missing) == 0 {
 		return
 	}
@@ -68,19 +68,19 @@ func (c *Coordinator) beginStates(id string, epoch int32, missing assign.Partiti
 	}
 }
 
-// endInitializing ends the attempt that statesToBegin started. The next heartbeat retries the
+// endInitializing ends the attempt that statesToInitialize started. The next heartbeat retries the
 // partitions that failed.
 func (c *Coordinator) endInitializing(id string, begun assign.Partitions) {
 	c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
-		if err := s.statesBegun(ev, id, begun); err != nil {
+		if err := s.statesInitialized(ev, id, begun); err != nil {
 			s.log.Warn("partitions of a share group not noted, the next heartbeat tries again", "group", id, "err", err)
 		}
 	}, func(protocol.ErrorCode) {}) // the next coordinator makes its own attempt
 }
 
-// statesBegun ends an initialization attempt. It persists the partitions in begun as initialized
+// statesInitialized ends an initialization attempt. It persists the partitions in begun as initialized
 // and bumps the group epoch, so that they get assigned.
-func (s *shard) statesBegun(ev *coordinator.Event, id string, begun assign.Partitions) error {
+func (s *shard) statesInitialized(ev *coordinator.Event, id string, begun assign.Partitions) error {
 	g, ok := s.groups[id].(*shareGroup)
 	if !ok {
 		return nil
@@ -90,6 +90,6 @@ func (s *shard) statesBegun(ev *coordinator.Event, id string, begun assign.Parti
 		return nil
 	}
 	next := g.states
-	next.beginning, next.begun = without(next.beginning, begun), union(next.begun, begun)
+	next.initializing, next.initialized = without(next.initializing, begun), union(next.initialized, begun)
 	return ev.Write(g.statesRecord(s.cfg.Topics, next), g.epochRecord(g.epoch+1, g.topicsHash))
 }

@@ -148,7 +148,7 @@ func (g *streamsGroup) unusedSince(topic string, commitMs int64) (int64, bool) {
 
 // checkCommit implements group. The offsets of a source topic belong to the tasks of the subtopology that reads it.
 func (g *streamsGroup) checkCommit(_ *coordinator.Event, s *shard, c *committer) (commitCheck, protocol.ErrorCode) {
-	return g.admit(c, func(m *streamsMember, id [16]byte, partition int32) (int32, bool) {
+	return g.validateCommit(c, func(m *streamsMember, id [16]byte, partition int32) (int32, bool) {
 		topic, ok := s.cfg.Topics.TopicByID(id)
 		if !ok || g.topology == nil {
 			return 0, false

@@ -341,7 +341,7 @@ func (g *streamsGroup) statuses(m *streamsMember, delayed *streams.Status) []kms
 		tell(*delayed)
 	}
 	if problem := g.plan.Problem; problem != nil {
-		tell(streams.Status{Code: problem.Code, Detail: problem.Detail + g.refusals()})
+		tell(streams.Status{Code: problem.Code, Detail: problem.Detail + g.creationErrors()})
 	}
 	if g.shutdownBy != "" {
 		tell(streams.Status{Code: streams.ShutdownApplication, Detail: fmt.Sprintf(

@@ -18,7 +18,7 @@ func (c *Coordinator) StreamsGroupHeartbeat(client Client, req *kmsg.StreamsGrou
 	fail := func(err error) {
 		resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
 		resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
-		resp.ErrorCode, resp.ErrorMessage = answerError(err)
+		resp.ErrorCode, resp.ErrorMessage = responseError(err)
 		reply(resp)
 	}
 	if err := checkStreamsHeartbeat(req); err != nil {
@@ -30,7 +30,7 @@ func (c *Coordinator) StreamsGroupHeartbeat(client Client, req *kmsg.StreamsGrou
 	c.do(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 		resp, topics, err := s.streamsHeartbeat(ev, client, req)
 		create = topics
-		answerModern(ev, err, fail, func() { reply(resp) })
+		respondWhenDurable(ev, err, fail, func() { reply(resp) })
 	}, func(code protocol.ErrorCode) { fail(&protocol.Error{Code: code}) })
 	if len(create) > 0 {
 		c.createTopics(id, create, client)
@@ -94,7 +94,7 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) error {
 func (c *Coordinator) StreamsGroupDescribe(req *kmsg.StreamsGroupDescribeRequest, reply func(*kmsg.StreamsGroupDescribeResponse)) {
 	type entry = kmsg.StreamsGroupDescribeResponseGroup
 	d := describer[entry]{
-		describe: (*shard).describeStreams,
+		describe: (*shard).describeStreamsGroup,
 		newEntry: kmsg.NewStreamsGroupDescribeResponseGroup,
 		fields: func(g *entry) entryFields {
 			return entryFields{&g.Group, &g.ErrorCode, &g.ErrorMessage, &g.AuthorizedOperations}
@@ -103,8 +103,8 @@ func (c *Coordinator) StreamsGroupDescribe(req *kmsg.StreamsGroupDescribeRequest
 	d.run(c, req.Groups, req.IncludeAuthorizedOperations, func(groups []entry) { reply(&kmsg.StreamsGroupDescribeResponse{Groups: groups}) })
 }
 
-// describeStreams builds the StreamsGroupDescribe result for one group, with members sorted by id.
-func (s *shard) describeStreams(id string) (kmsg.StreamsGroupDescribeResponseGroup, error) {
+// describeStreamsGroup builds the StreamsGroupDescribe result for one group, with members sorted by id.
+func (s *shard) describeStreamsGroup(id string) (kmsg.StreamsGroupDescribeResponseGroup, error) {
 	out := kmsg.NewStreamsGroupDescribeResponseGroup()
 	if s.groups[id] == nil {
 		return out, protocol.Errorf(protocol.GroupIDNotFound, "Group %s not found.", id)

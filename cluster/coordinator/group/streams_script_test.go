@@ -133,7 +133,7 @@ func (s *script) configureStreams(a args) {
 	s.start()
 }
 
-// describeStreams sends a StreamsGroupDescribe.
+// describeStreamsGroup sends a StreamsGroupDescribe.
 func (s *script) describeStreams(a args) {
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups = a.list("groups", "g")

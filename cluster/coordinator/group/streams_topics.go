@@ -69,13 +69,13 @@ func (s *shard) topicsCreated(ev *coordinator.Event, id string, topics []streams
 	}
 	if n := len(g.internal.refused); n > 0 {
 		g.internal.retryMs = ev.NowMs() + 2*s.cfg.Times(KindStreams, id).Heartbeat.Milliseconds()
-		s.log.Warn("internal topics of a streams group not created", "group", id, "topics", n, "why", g.refusals())
+		s.log.Warn("internal topics of a streams group not created", "group", id, "topics", n, "why", g.creationErrors())
 	}
 }
 
-// refusals returns the suffix of the status about missing topics: the creation errors of the first
+// creationErrors returns the suffix of the status about missing topics: the creation errors of the first
 // few topics.
-func (g *streamsGroup) refusals() string {
+func (g *streamsGroup) creationErrors() string {
 	const shown = 3
 	var why []string
 	for _, name := range slices.Sorted(maps.Keys(g.internal.refused)) {

@@ -16,8 +16,8 @@ const (
 	ackRenew   int8 = 4 // the member needs more time (KIP-1222)
 )
 
-// runs calls f for each run of records with the same type.
-func (a *AckBatch) runs(f func(first, last int64, kind int8)) {
+// forEachRun calls f for each run of records with the same type.
+func (a *AckBatch) forEachRun(f func(first, last int64, kind int8)) {
 	if len(a.Types) == 1 {
 		f(a.First, a.Last, a.Types[0])
 		return
@@ -58,7 +58,7 @@ func (f *inFlight) acknowledge(member string, acks []AckBatch, now time.Time, l 
 		last = a.Last
 	}
 	for i := range acks {
-		acks[i].runs(func(first, last int64, kind int8) {
+		acks[i].forEachRun(func(first, last int64, kind int8) {
 			if last < f.start {
 				return
 			}
@@ -126,20 +126,20 @@ func freed(deliveries int16, l *limits) state.Delivery {
 
 // release releases a member's unacknowledged records, and reports whether there were any.
 func (f *inFlight) release(member string, l *limits) bool {
-	return f.letGo(func(s *span) bool { return s.member == member }, l)
+	return f.releaseIf(func(s *span) bool { return s.member == member }, l)
 }
 
 // expire releases the records whose locks have expired, and reports whether there were any.
 func (f *inFlight) expire(now time.Time, l *limits) bool {
-	return f.letGo(func(s *span) bool { return !s.until.After(now) }, l)
+	return f.releaseIf(func(s *span) bool { return !s.until.After(now) }, l)
 }
 
-// letGo releases the held records that due selects. Other members may acquire them before the release
+// releaseIf releases the held records that due selects. Other members may acquire them before the release
 // is stored. That is safe, because a new leader would redeliver them anyway.
-func (f *inFlight) letGo(due func(*span) bool, l *limits) (any bool) {
+func (f *inFlight) releaseIf(due func(*span) bool, l *limits) (any bool) {
 	for i := range f.spans {
 		if s := &f.spans[i]; s.held() && due(s) {
-			*s = s.letGo(l)
+			*s = s.released(l)
 			any = true
 		}
 	}
@@ -149,8 +149,8 @@ func (f *inFlight) letGo(due func(*span) bool, l *limits) (any bool) {
 	return any
 }
 
-// letGo returns the span in its released state.
-func (s *span) letGo(l *limits) span {
+// released returns the span in its released state.
+func (s *span) released(l *limits) span {
 	return span{first: s.first, last: s.last, state: freed(s.deliveries, l), deliveries: s.deliveries, unsaved: true}
 }
 

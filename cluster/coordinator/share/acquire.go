@@ -26,9 +26,9 @@ type acquisition struct {
 	// batch is the preferred number of records to acknowledge together.
 	batch int64
 
-	got   int64
-	out   []Acquired
-	apart bool // the next records begin a new run
+	got       int64
+	out       []Acquired
+	startsRun bool // the next records begin a new run
 }
 
 // acquire acquires available records for a member, in offset order. It archives offsets that have no
@@ -48,7 +48,7 @@ func (f *inFlight) acquire(a *acquisition, l *limits) []Acquired {
 			continue
 		}
 		n := len(a.out)
-		a.apart = n > 0 && !a.exact && a.out[n-1].Last-a.out[n-1].First+1 >= a.batch
+		a.startsRun = n > 0 && !a.exact && a.out[n-1].Last-a.out[n-1].First+1 >= a.batch
 		if !f.take(a, l, first, b.last) {
 			break
 		}
@@ -96,13 +96,13 @@ func (f *inFlight) take(a *acquisition, l *limits, first, last int64) (more bool
 		if !s.free() {
 			continue
 		}
-		suspect := l.suspects(s.deliveries)
+		suspect := l.isSuspect(s.deliveries)
 		if suspect && a.got > 0 {
 			return false
 		}
 		n := min(s.last, reach) - s.first + 1
 		if suspect {
-			n = min(n, l.atOnce(s))
+			n = min(n, l.suspectBatchSize(s))
 		}
 		if a.exact {
 			n = min(n, a.records-a.got)
@@ -116,16 +116,16 @@ func (f *inFlight) take(a *acquisition, l *limits, first, last int64) (more bool
 	return reach == last
 }
 
-// suspects reports whether records with this delivery count may be making consumers fail. Such records
+// isSuspect reports whether records with this delivery count may be making consumers fail. Such records
 // are delivered in smaller and smaller batches, so that a bad record does not get its neighbours
 // archived too.
-func (l *limits) suspects(deliveries int16) bool {
+func (l *limits) isSuspect(deliveries int16) bool {
 	return int(deliveries) >= max(2, (l.deliveries+1)/2)
 }
 
-// atOnce returns how many records of a suspect span to deliver together: half of them, or a single
+// suspectBatchSize returns how many records of a suspect span to deliver together: half of them, or a single
 // record on the last attempt.
-func (l *limits) atOnce(s *span) int64 {
+func (l *limits) suspectBatchSize(s *span) int64 {
 	if int(s.deliveries) >= l.deliveries-1 {
 		return 1
 	}
@@ -138,12 +138,12 @@ func (a *acquisition) give(s *span) {
 		first: s.first, last: s.last, state: state.Acquired, deliveries: s.deliveries + 1, member: a.member, until: a.until,
 	}
 	a.got += s.len()
-	if n := len(a.out); n > 0 && !a.apart && a.out[n-1].Last+1 == s.first && a.out[n-1].Deliveries == s.deliveries {
+	if n := len(a.out); n > 0 && !a.startsRun && a.out[n-1].Last+1 == s.first && a.out[n-1].Deliveries == s.deliveries {
 		a.out[n-1].Last = s.last
 		return
 	}
 	a.out = append(a.out, Acquired{First: s.first, Last: s.last, Deliveries: s.deliveries})
-	a.apart = false
+	a.startsRun = false
 }
 
 // giveBack makes records available again that never reached the member, and restores their delivery

@@ -45,8 +45,8 @@ func (f *Fetched) Count() (n int64) {
 	return n
 }
 
-// mostTries limits the attempts of a fetch that competes with other members for available records.
-const mostTries = 10
+// maxFetchAttempts limits the attempts of a fetch that competes with other members for available records.
+const maxFetchAttempts = 10
 
 // Fetch acquires available records for a member. The result is empty if there are none. It may block
 // on the disk.
@@ -54,11 +54,11 @@ func (p *Partition) Fetch(req *Fetch) Fetched {
 	s := p.m.cfg.Settings(p.key.Group)
 	l := p.limits()
 	isolation := isolationOf(s)
-	for range mostTries {
+	for range maxFetchAttempts {
 		p.mu.Lock()
-		if p.gone != nil {
+		if p.closeErr != nil {
 			defer p.mu.Unlock()
-			return Fetched{Err: forFetch(p.gone)}
+			return Fetched{Err: forFetch(p.closeErr)}
 		}
 		if p.records == nil || p.records.full(l) {
 			p.mu.Unlock()
@@ -73,7 +73,7 @@ func (p *Partition) Fetch(req *Fetch) Fetched {
 		case read.Err != nil && read.Err.Code == protocol.OffsetOutOfRange && p.follow(from):
 			continue
 		case read.Err != nil:
-			p.leave(read.Err)
+			p.close(read.Err)
 			return Fetched{Err: read.Err}
 		case read.Range == nil:
 			return Fetched{}
@@ -105,7 +105,7 @@ func (p *Partition) acquire(req *Fetch, l *limits, from int64, read *replica.Fet
 		return Fetched{Err: replica.KafkaError(err)}, false
 	}
 	p.mu.Lock()
-	if p.gone != nil {
+	if p.closeErr != nil {
 		p.mu.Unlock()
 		read.Range.Release()
 		return Fetched{}, true

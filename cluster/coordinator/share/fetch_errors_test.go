@@ -21,7 +21,7 @@ func TestMissingCoordinatorIsRetriable(t *testing.T) {
 func TestAcknowledgeOnFencedPartition(t *testing.T) {
 	m := &Manager{cfg: Config{Clock: clock.System, Settings: func(string) (s Settings) { return s }}}
 	for _, code := range []protocol.ErrorCode{protocol.FencedStateEpoch, protocol.FencedLeaderEpoch} {
-		p := &Partition{m: m, gone: &protocol.Error{Code: code}}
+		p := &Partition{m: m, closeErr: &protocol.Error{Code: code}}
 		var got protocol.ErrorCode
 		p.Acknowledge("member", nil, func(err *protocol.Error) { got = err.Code })
 		if got != protocol.NotLeaderOrFollower {

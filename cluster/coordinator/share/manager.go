@@ -57,7 +57,7 @@ func (m *Manager) Partition(k state.Key) (*Partition, *protocol.Error) {
 	m.partitions[k] = p
 	m.mu.Unlock()
 	if before != nil {
-		before.leave(errMoved)
+		before.close(errMoved)
 	}
 	p.load()
 	return p, nil

@@ -26,7 +26,7 @@ type Partition struct {
 
 	mu         sync.Mutex
 	records    *inFlight       // nil while loading
-	gone       *protocol.Error // why this Partition was closed; nil while it is open
+	closeErr   *protocol.Error // why this Partition was closed; nil while it is open
 	stateEpoch int32
 	writing    bool     // a write is in flight
 	waiting    []waiter // acknowledgements that wait for a write
@@ -46,7 +46,7 @@ type waiter struct {
 func (p *Partition) load() {
 	p.m.cfg.States.Read(p.key, p.epoch, func(s state.State, err *protocol.Error) {
 		if err != nil {
-			p.leave(err)
+			p.close(err)
 			return
 		}
 		if s.Start >= 0 {
@@ -54,14 +54,14 @@ func (p *Partition) load() {
 			return
 		}
 		p.m.cfg.Do(func() {
-			if s.Start, err = p.begin(); err != nil {
-				p.leave(err)
+			if s.Start, err = p.resetOffset(); err != nil {
+				p.close(err)
 				return
 			}
 			change := state.Change{StateEpoch: s.Epoch, LeaderEpoch: p.epoch, Start: s.Start}
 			p.m.cfg.States.Write(p.key, change, func(err *protocol.Error) {
 				if err != nil {
-					p.leave(err)
+					p.close(err)
 					return
 				}
 				p.serve(s)
@@ -70,8 +70,8 @@ func (p *Partition) load() {
 	})
 }
 
-// begin returns the offset that share.auto.offset.reset selects. It may block on the disk.
-func (p *Partition) begin() (int64, *protocol.Error) {
+// resetOffset returns the offset that share.auto.offset.reset selects. It may block on the disk.
+func (p *Partition) resetOffset() (int64, *protocol.Error) {
 	at, err := p.log.ListOffset(p.m.cfg.Settings(p.key.Group).Begin(p.m.cfg.Clock.Now()), p.epoch, replica.ReadUncommitted)
 	if err == nil && at.Offset < 0 { // no record is that recent
 		at, err = p.log.ListOffset(replica.LatestTimestamp, p.epoch, replica.ReadUncommitted)
@@ -85,14 +85,14 @@ func (p *Partition) serve(s state.State) {
 	p.records, p.stateEpoch = newInFlight(s.Start, s.Batches), s.Epoch
 	p.mu.Unlock()
 	p.watchers.Signal()
-	p.rest()
+	p.closeIfUnused()
 }
 
-// leave closes the Partition; the next request creates a new one. A write in flight still completes.
-func (p *Partition) leave(err *protocol.Error) {
+// close closes the Partition; the next request creates a new one. A write in flight still completes.
+func (p *Partition) close(err *protocol.Error) {
 	p.mu.Lock()
-	if p.gone == nil {
-		p.gone = err
+	if p.closeErr == nil {
+		p.closeErr = err
 	}
 	p.setTimer(time.Time{})
 	var storing uint32
@@ -120,9 +120,9 @@ func (p *Partition) take(which func(waiter) bool) (taken []waiter) {
 	return taken
 }
 
-// rest closes the Partition if its group has no sessions on this broker. If a load or a write is in
+// closeIfUnused closes the Partition if its group has no sessions on this broker. If a load or a write is in
 // progress, it does nothing, and is called again afterwards.
-func (p *Partition) rest() {
+func (p *Partition) closeIfUnused() {
 	if p.m.hasMembers(p.key.Group) {
 		return
 	}
@@ -130,7 +130,7 @@ func (p *Partition) rest() {
 	busy := p.records == nil || p.writing
 	p.mu.Unlock()
 	if !busy {
-		p.leave(errMoved)
+		p.close(errMoved)
 	}
 }
 
@@ -153,8 +153,8 @@ type AckBatch struct {
 func (p *Partition) Acknowledge(member string, acks []AckBatch, done func(*protocol.Error)) {
 	l, now := p.limits(), p.m.cfg.Clock.Now()
 	p.mu.Lock()
-	if p.records == nil || p.gone != nil {
-		err := p.gone
+	if p.records == nil || p.closeErr != nil {
+		err := p.closeErr
 		p.mu.Unlock()
 		if err == nil {
 			err = errNotAcquired
@@ -199,7 +199,7 @@ func (p *Partition) expire() {
 // change applies f to the records. If f returns true, it wakes the waiting fetches and stores the change.
 func (p *Partition) change(f func(*inFlight) bool) {
 	p.mu.Lock()
-	if p.records == nil || p.gone != nil {
+	if p.records == nil || p.closeErr != nil {
 		p.mu.Unlock()
 		return
 	}
@@ -220,7 +220,7 @@ func (p *Partition) setTimer(at time.Time) {
 		p.stopTimer()
 		p.stopTimer = nil
 	}
-	if p.stopTimer == nil && !at.IsZero() && p.gone == nil {
+	if p.stopTimer == nil && !at.IsZero() && p.closeErr == nil {
 		p.timerAt = at
 		p.stopTimer = p.m.cfg.Clock.AfterFunc(at.Sub(p.m.cfg.Clock.Now()), p.expire)
 	}
@@ -229,7 +229,7 @@ func (p *Partition) setTimer(at time.Time) {
 // store writes the pending changes. If a write is in flight, they are written after it completes.
 func (p *Partition) store() {
 	p.mu.Lock()
-	if p.writing || p.gone != nil {
+	if p.writing || p.closeErr != nil {
 		p.mu.Unlock()
 		return
 	}
@@ -256,11 +256,11 @@ func (p *Partition) stored(err *protocol.Error) {
 		w.done(forClient(err))
 	}
 	if err != nil && err.Code != protocol.CoordinatorNotAvailable {
-		p.leave(err)
+		p.close(err)
 	}
 	p.watchers.Signal()
 	p.store()
-	p.rest()
+	p.closeIfUnused()
 }
 
 // forClient maps a share coordinator error to the error for the member. A fenced leader reports

@@ -238,6 +238,6 @@ func (m *Manager) close(s *session) {
 		p.Release(s.member)
 	}
 	for _, p := range idle {
-		p.rest()
+		p.closeIfUnused()
 	}
 }

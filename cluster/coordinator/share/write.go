@@ -58,7 +58,7 @@ func (f *inFlight) endWrite(stored bool, now time.Time, l *limits) {
 			*s = span{first: s.first, last: s.last, state: s.next, deliveries: s.deliveries}
 		default:
 			if s.next, s.write = 0, 0; !s.until.After(now) {
-				*s = s.letGo(l)
+				*s = s.released(l)
 			}
 		}
 	}

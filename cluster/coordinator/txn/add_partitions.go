@@ -20,7 +20,7 @@ func (t *transaction) checkProducer(p producer) protocol.ErrorCode {
 // addPartitions applies AddPartitionsToTxn and AddOffsetsToTxn. Adding the first partition begins the
 // transaction.
 func addPartitions(t *transaction, p producer, partitions []engine.TopicPartition, version int16, nowMs int64) decision {
-	if t.becomes(p.id) {
+	if t.isNextProducerID(p.id) {
 		return refused(protocol.ConcurrentTransactions)
 	}
 	if code := t.checkProducer(p); code != protocol.None {

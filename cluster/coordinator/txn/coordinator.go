@@ -88,21 +88,21 @@ func (c *Coordinator) decide(id string, freshID int64, r rule, reply func(protoc
 			return
 		}
 		s.answer(ev, id, d, reply)
-	}, func(code protocol.ErrorCode) { reply(code, nobody) })
+	}, func(code protocol.ErrorCode) { reply(code, noProducer) })
 	if !needsID {
 		return
 	}
 	c.cfg.Cluster.NewProducerID(func(fresh int64, err error) {
 		if err != nil {
-			reply(coordinator.AppendError(err), nobody)
+			reply(coordinator.AppendError(err), noProducer)
 			return
 		}
 		c.decide(id, fresh, r, reply)
 	})
 }
 
-// nobody is the producer in an error response.
-var nobody = producer{noProducerID, noEpoch}
+// noProducer is the producer in an error response.
+var noProducer = producer{noProducerID, noEpoch}
 
 // answer applies a decision, and replies once the decision and the state it depends on are durable.
 func (s *shard) answer(ev *coordinator.Event, id string, d decision, reply func(protocol.ErrorCode, producer)) {
@@ -114,7 +114,7 @@ func (s *shard) answer(ev *coordinator.Event, id string, d decision, reply func(
 		failed = s.confirm(ev, id)
 	}
 	if failed != protocol.None {
-		d.code, d.producer = failed, nobody
+		d.code, d.producer = failed, noProducer
 	}
 	if planted.Is(planted.AnsweredTooSoon) {
 		reply(d.code, d.producer)
@@ -122,15 +122,15 @@ func (s *shard) answer(ev *coordinator.Event, id string, d decision, reply func(
 	}
 	ev.Answer(func(code protocol.ErrorCode) {
 		if code != protocol.None {
-			reply(code, nobody)
+			reply(code, noProducer)
 			return
 		}
 		reply(d.code, d.producer)
 	})
 }
 
-// either returns failed if it is an error, and decided otherwise.
-func either(failed, decided protocol.ErrorCode) protocol.ErrorCode {
+// firstError returns failed if it is an error, and decided otherwise.
+func firstError(failed, decided protocol.ErrorCode) protocol.ErrorCode {
 	if failed != protocol.None {
 		return failed
 	}
@@ -166,10 +166,10 @@ func (c *Coordinator) InitProducerID(req *kmsg.InitProducerIDRequest, reply func
 	timeout := int64(req.TransactionTimeoutMillis)
 	switch {
 	case !validID(*req.TransactionalID):
-		answer(protocol.InvalidRequest, nobody)
+		answer(protocol.InvalidRequest, noProducer)
 		return
 	case timeout <= 0 || timeout > c.cfg.MaxTimeout.Milliseconds():
-		answer(protocol.InvalidTransactionTimeout, nobody)
+		answer(protocol.InvalidTransactionTimeout, noProducer)
 		return
 	}
 	var known *producer
@@ -193,7 +193,7 @@ func (c *Coordinator) EndTxn(req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnRes
 		reply(resp)
 	}
 	if !validID(req.TransactionalID) {
-		answer(protocol.InvalidRequest, nobody)
+		answer(protocol.InvalidRequest, noProducer)
 		return
 	}
 	version := int16(0)
@@ -233,8 +233,8 @@ func (c *Coordinator) Add(a Addition, reply func(protocol.ErrorCode)) {
 	c.do(c.partitionFor(a.TransactionalID), func(ev *coordinator.Event, s *shard) {
 		d := add(ev, s)
 		if d.code == protocol.ConcurrentTransactions && s.wait(ev, s.ids[a.TransactionalID], &waiting{
-			reply: reply,
-			goOn:  func(ev *coordinator.Event) { s.answer(ev, a.TransactionalID, add(ev, s), answer) },
+			reply:  reply,
+			resume: func(ev *coordinator.Event) { s.answer(ev, a.TransactionalID, add(ev, s), answer) },
 		}) {
 			return
 		}
@@ -265,7 +265,7 @@ func (c *Coordinator) Verify(a Addition, reply func([]protocol.ErrorCode)) {
 			failed = s.confirm(ev, a.TransactionalID)
 		}
 		ev.Answer(func(code protocol.ErrorCode) {
-			if code = either(code, failed); code != protocol.None {
+			if code = firstError(code, failed); code != protocol.None {
 				all(code)
 				return
 			}

@@ -56,7 +56,7 @@ func (s *shard) scheduleExpiry(ev *coordinator.Event) {
 	ev.After(s.c.cfg.ExpiryInterval, func(ev *coordinator.Event) {
 		s.expiring = false
 		before := ev.NowMs() - s.c.cfg.IDExpiration.Milliseconds()
-		s.forget(ev, s.idle(func(e *entry) bool { return e.updateMs <= before }))
+		s.removeIDs(ev, s.idle(func(e *entry) bool { return e.updateMs <= before }))
 		s.scheduleExpiry(ev)
 	})
 }
@@ -72,8 +72,8 @@ func (s *shard) idle(wanted func(*entry) bool) (out []*entry) {
 	return out
 }
 
-// forget removes transactional ids from the log and the state.
-func (s *shard) forget(ev *coordinator.Event, idle []*entry) {
+// removeIDs removes transactional ids from the log and the state.
+func (s *shard) removeIDs(ev *coordinator.Event, idle []*entry) {
 	records := make([]coordinator.Record, len(idle))
 	for i, e := range idle {
 		records[i] = tombstone(e.id)
@@ -85,10 +85,10 @@ func (s *shard) forget(ev *coordinator.Event, idle []*entry) {
 	s.c.metrics.Expired.Add(int64(before - len(s.ids)))
 }
 
-// makeRoom makes space for one more transactional id. At the broker's limit it removes a sixteenth of
+// reserveID makes space for one more transactional id. At the broker's limit it removes a sixteenth of
 // this shard's idle ids. It returns false if it cannot remove any, unless there are no idle ids and
 // the shard holds less than its share of the limit.
-func (s *shard) makeRoom(ev *coordinator.Event) bool {
+func (s *shard) reserveID(ev *coordinator.Event) bool {
 	if s.c.metrics.IDs.Load() < int64(s.c.cfg.MaxIDs) {
 		return true
 	}
@@ -103,6 +103,6 @@ func (s *shard) makeRoom(ev *coordinator.Event) bool {
 	n := (len(idle) + 15) / 16
 	s.log.Warn("idle transactional ids are forgotten early, there are too many", "limit", s.c.cfg.MaxIDs, "forgotten", n)
 	before := len(s.ids)
-	s.forget(ev, idle[:n])
+	s.removeIDs(ev, idle[:n])
 	return len(s.ids) < before
 }

@@ -38,7 +38,7 @@ func initProducerID(t *transaction, known *producer, timeoutMs int32, freshID in
 			timeoutMs: timeoutMs, startMs: noTime, updateMs: nowMs,
 		})
 	}
-	if known != nil && !t.mayReturn(*known) {
+	if known != nil && !t.isCurrentProducer(*known) {
 		return refused(protocol.ProducerFenced)
 	}
 	switch {
@@ -75,8 +75,8 @@ func initialized(t *transaction) decision {
 	return decision{next: t, producer: producer{t.producerID, t.epoch}}
 }
 
-// mayReturn reports whether p is the current producer, with its current or its previous id and epoch.
-func (t *transaction) mayReturn(p producer) bool {
+// isCurrentProducer reports whether p is the current producer, with its current or its previous id and epoch.
+func (t *transaction) isCurrentProducer(p producer) bool {
 	switch {
 	case p.id == t.producerID:
 		return p.epoch == t.epoch || p.epoch == t.lastEpoch

@@ -19,20 +19,20 @@ const (
 	markerBackoffMax = time.Second
 )
 
-// ending holds the markers of one transaction that are to be sent to some of its partitions.
-type ending struct {
+// markerBatch holds the markers of one transaction that are to be sent to some of its partitions.
+type markerBatch struct {
 	entry            *entry
 	producer         producer
 	commit           bool
 	version          int16
 	coordinatorEpoch int32
 	partitions       []engine.TopicPartition
-	pause            time.Duration // backoff before the next attempt
+	backoff          time.Duration // backoff before the next attempt
 }
 
 // awaited reports whether the transaction still waits for these markers. It is false after the shard
 // was reloaded: the new shard has its own entries and sends its own markers.
-func (m *ending) awaited(s *shard) bool {
+func (m *markerBatch) awaited(s *shard) bool {
 	e := m.entry
 	return s.ids[e.id] == e && e.state.preparing() && e.producerID == m.producer.id && e.epoch == m.producer.epoch
 }
@@ -43,15 +43,15 @@ func (s *shard) finish(ev *coordinator.Event, e *entry) {
 		s.complete(ev, e)
 		return
 	}
-	s.mark(ev, &ending{
+	s.mark(ev, &markerBatch{
 		entry: e, producer: producer{e.producerID, e.epoch}, commit: e.state == PrepareCommit, version: e.version,
-		partitions: e.unmarked, pause: markerBackoff,
+		partitions: e.unmarked, backoff: markerBackoff,
 	})
 }
 
 // mark sends the markers once all earlier records are durable. If that wait fails it retries, because
 // the decision remains valid. If this shard is unloaded, the next coordinator takes over.
-func (s *shard) mark(ev *coordinator.Event, m *ending) {
+func (s *shard) mark(ev *coordinator.Event, m *markerBatch) {
 	m.coordinatorEpoch = ev.LeaderEpoch()
 	ev.Answer(func(code protocol.ErrorCode) {
 		if code != protocol.None {
@@ -63,14 +63,14 @@ func (s *shard) mark(ev *coordinator.Event, m *ending) {
 }
 
 // backOff returns the backoff before the next attempt, and doubles it for the attempt after that.
-func (m *ending) backOff() time.Duration {
-	d := m.pause
-	m.pause = min(2*m.pause, markerBackoffMax)
+func (m *markerBatch) backOff() time.Duration {
+	d := m.backoff
+	m.backoff = min(2*m.backoff, markerBackoffMax)
 	return d
 }
 
 // sendMarkers sends markers to the leaders of their partitions, one request to each broker.
-func (c *Coordinator) sendMarkers(partition int32, m *ending) {
+func (c *Coordinator) sendMarkers(partition int32, m *markerBatch) {
 	var gone, leaderless []engine.TopicPartition
 	led := make(map[int32][]engine.TopicPartition)
 	for _, tp := range m.partitions {
@@ -100,7 +100,7 @@ func (c *Coordinator) sendMarkers(partition int32, m *ending) {
 }
 
 // request builds the WriteTxnMarkers request for one leader's partitions, which must be sorted.
-func (m *ending) request(partitions []engine.TopicPartition) *kmsg.WriteTxnMarkersRequest {
+func (m *markerBatch) request(partitions []engine.TopicPartition) *kmsg.WriteTxnMarkersRequest {
 	marker := kmsg.WriteTxnMarkersRequestMarker{
 		ProducerID: m.producer.id, ProducerEpoch: m.producer.epoch, Committed: m.commit,
 		CoordinatorEpoch: m.coordinatorEpoch, TransactionVersion: int8(m.version),
@@ -119,7 +119,7 @@ func (m *ending) request(partitions []engine.TopicPartition) *kmsg.WriteTxnMarke
 }
 
 // outcome splits the partitions into those that no longer need a marker and those that need a retry.
-func (c *Coordinator) outcome(m *ending, asked []engine.TopicPartition, resp *kmsg.WriteTxnMarkersResponse) (done, again []engine.TopicPartition) {
+func (c *Coordinator) outcome(m *markerBatch, asked []engine.TopicPartition, resp *kmsg.WriteTxnMarkersResponse) (done, again []engine.TopicPartition) {
 	for i := range resp.Markers {
 		if resp.Markers[i].ProducerID != m.producer.id {
 			continue
@@ -151,7 +151,7 @@ func (c *Coordinator) outcome(m *ending, asked []engine.TopicPartition, resp *km
 
 // marked records that the partitions in done need no more markers, and schedules a retry for those in
 // again.
-func (c *Coordinator) marked(partition int32, m *ending, done, again []engine.TopicPartition) {
+func (c *Coordinator) marked(partition int32, m *markerBatch, done, again []engine.TopicPartition) {
 	c.runtime.Continue(partition, func(ev *coordinator.Event, state coordinator.State) {
 		s := state.(*shard)
 		if !m.awaited(s) {
@@ -197,7 +197,7 @@ func (s *shard) complete(ev *coordinator.Event, e *entry) {
 	}
 	s.scheduleExpiry(ev)
 	for _, w := range e.take() {
-		w.goOn(ev)
+		w.resume(ev)
 	}
 }
 
@@ -206,9 +206,9 @@ const maxWaiting = 16
 
 // waiting is a request that resumes when the markers of a transaction are written.
 type waiting struct {
-	goOn  func(ev *coordinator.Event)
-	reply func(protocol.ErrorCode)
-	timer coordinator.Handle
+	resume func(ev *coordinator.Event)
+	reply  func(protocol.ErrorCode)
+	timer  coordinator.Handle
 }
 
 // wait parks a request until the markers are written. After AddWait the request fails with
@@ -223,7 +223,7 @@ func (s *shard) wait(ev *coordinator.Event, e *entry, w *waiting) bool {
 		for i := range e.waiting {
 			if e.waiting[i] == w {
 				e.waiting = append(e.waiting[:i:i], e.waiting[i+1:]...)
-				ev.Answer(func(code protocol.ErrorCode) { w.reply(either(code, protocol.ConcurrentTransactions)) })
+				ev.Answer(func(code protocol.ErrorCode) { w.reply(firstError(code, protocol.ConcurrentTransactions)) })
 				return
 			}
 		}

@@ -28,7 +28,7 @@ type filter struct {
 	cost      int64 // cost of matching the id pattern so far
 }
 
-func (f *filter) wants(e *entry, nowMs int64) bool {
+func (f *filter) matches(e *entry, nowMs int64) bool {
 	_, named := slices.BinarySearch(f.producers, e.producerID)
 	return (len(f.states) == 0 || slices.Contains(f.states, e.state.String())) &&
 		(len(f.producers) == 0 || named) &&
@@ -36,8 +36,8 @@ func (f *filter) wants(e *entry, nowMs int64) bool {
 		(f.id == nil || f.id.MatchString(e.id))
 }
 
-// affords adds the cost of matching a shard's ids, and reports whether the total is within maxMatchCost.
-func (f *filter) affords(s *shard) bool {
+// chargeCost adds the cost of matching a shard's ids, and reports whether the total is within maxMatchCost.
+func (f *filter) chargeCost(s *shard) bool {
 	if f.id != nil {
 		for id := range s.ids {
 			f.cost += int64(f.id.Size * len(id))
@@ -91,7 +91,7 @@ func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply 
 	}
 	for _, p := range partitions {
 		c.do(p, func(ev *coordinator.Event, s *shard) {
-			if !f.affords(s) {
+			if !f.chargeCost(s) {
 				ev.Answer(func(protocol.ErrorCode) { failed(protocol.InvalidRegularExpression) })
 				return
 			}
@@ -116,7 +116,7 @@ func (c *Coordinator) ListTransactions(req *kmsg.ListTransactionsRequest, reply 
 // of their transactions.
 func (s *shard) list(f *filter, nowMs int64, withOpen bool) (out []kmsg.ListTransactionsResponseTransactionState, open []OpenPartition) {
 	for _, e := range s.ids {
-		if !f.wants(e, nowMs) {
+		if !f.matches(e, nowMs) {
 			continue
 		}
 		out = append(out, kmsg.ListTransactionsResponseTransactionState{

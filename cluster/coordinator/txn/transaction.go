@@ -91,9 +91,9 @@ func (t *transaction) to(state State, nowMs int64) *transaction {
 	return &next
 }
 
-// becomes reports whether id is the next producer id: the producer already has it, but markers are
+// isNextProducerID reports whether id is the next producer id: the producer already has it, but markers are
 // still being written with the old id.
-func (t *transaction) becomes(id int64) bool {
+func (t *transaction) isNextProducerID(id int64) bool {
 	return t != nil && t.state.preparing() && t.nextProducerID != noProducerID && id == t.nextProducerID
 }
 

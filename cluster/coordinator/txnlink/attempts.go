@@ -28,27 +28,27 @@ const (
 
 // attempt orders the requests of one broker to another.
 type attempt struct {
-	sender int32
-	life   int64 // the sender's incarnation; changes at each restart
-	number int64 // requests to this broker that got no response in that incarnation
+	sender      int32
+	incarnation int64 // the sender's incarnation; changes at each restart
+	number      int64 // requests to this broker that got no response in that incarnation
 }
 
 const attemptBytes = 4 + 8 + 8
 
 // attempts tracks this broker's current attempt to each broker.
 type attempts struct {
-	mu   sync.Mutex
-	life int64
-	lost map[int32]int64 // requests without a response, by broker
+	mu          sync.Mutex
+	incarnation int64
+	lost        map[int32]int64 // requests without a response, by broker
 }
 
 // stamp adds the current attempt to a request.
 func (a *attempts) stamp(req *kmsg.WriteTxnMarkersRequest, sender, to int32, now time.Time) {
 	a.mu.Lock()
-	if a.life == 0 {
-		a.life = now.UnixNano()
+	if a.incarnation == 0 {
+		a.incarnation = now.UnixNano()
 	}
-	life, number := a.life, a.lost[to]
+	life, number := a.incarnation, a.lost[to]
 	a.mu.Unlock()
 	b := binary.BigEndian.AppendUint32(make([]byte, 0, attemptBytes), uint32(sender))
 	b = binary.BigEndian.AppendUint64(b, uint64(life))
@@ -96,11 +96,11 @@ func (l *latest) begin(a attempt) bool {
 			return true
 		}
 		l.mu.RUnlock()
-		if known.life == a.life && known.number > a.number {
+		if known.incarnation == a.incarnation && known.number > a.number {
 			return false
 		}
 		l.mu.Lock()
-		if known = l.attempts[a.sender]; known.life != a.life || known.number < a.number {
+		if known = l.attempts[a.sender]; known.incarnation != a.incarnation || known.number < a.number {
 			if l.attempts == nil || len(l.attempts) >= maxSenders {
 				l.attempts = make(map[int32]attempt)
 			}

@@ -3,7 +3,7 @@
 // coordinator asks partition leaders to write transaction markers.
 //
 //	leader of the data                         leader of __transaction_state
-//	  Produce, TxnOffsetCommit -- Enlist --------> txn.Coordinator
+//	  Produce, TxnOffsetCommit -- AddPartitions -> txn.Coordinator
 //	  Markers.Serve <------- Link.WriteMarkers ------+
 //
 // A broker rejects late markers from a request that the coordinator has abandoned and sent again

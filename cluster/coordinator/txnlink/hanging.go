@@ -39,8 +39,8 @@ const (
 	// hangingRounds is the number of consecutive rounds that must find a transaction hanging before it
 	// is aborted.
 	hangingRounds = 2
-	// maxAsked bounds the transactions that one round asks about.
-	maxAsked = 1000
+	// maxCheckedPerRound bounds the transactions that one round asks about.
+	maxCheckedPerRound = 1000
 	// roundBytes is about the memory that a round takes.
 	roundBytes = 1 << 20
 )
@@ -56,7 +56,7 @@ func (h *Hanging) round() {
 	var producerIDs []int64
 	for _, o := range h.Replicas.OpenTxns() {
 		n, old := h.unknown[o]
-		if now[o] = n; old && len(asked) < maxAsked {
+		if now[o] = n; old && len(asked) < maxCheckedPerRound {
 			asked, producerIDs = append(asked, o), append(producerIDs, o.ProducerID)
 		}
 	}
@@ -68,14 +68,14 @@ func (h *Hanging) round() {
 	slices.Sort(producerIDs)
 	h.Link.inquire(slices.Compact(producerIDs), func(q *inquiry) {
 		h.Do(roundBytes, func() {
-			h.judge(asked, q)
+			h.abortOverdue(asked, q)
 			h.Start()
 		})
 	})
 }
 
-// judge aborts the transactions that have hung for enough rounds.
-func (h *Hanging) judge(asked []replica.OpenTxn, q *inquiry) {
+// abortOverdue aborts the transactions that have hung for enough rounds.
+func (h *Hanging) abortOverdue(asked []replica.OpenTxn, q *inquiry) {
 	for _, o := range asked {
 		if !q.hangs(txn.OpenPartition{ProducerID: o.ProducerID, Partition: o.Partition}) {
 			h.unknown[o] = 0

@@ -64,7 +64,7 @@ func (l *Link) listTransactions(broker int32, req *kmsg.ListTransactionsRequest,
 		l.Coordinator.ListTransactions(req, done)
 		return
 	}
-	l.send(broker, enlistClass, req, func(resp kmsg.Response, err error) {
+	l.send(broker, addPartitionsClass, req, func(resp kmsg.Response, err error) {
 		if err != nil {
 			done(nil)
 			return

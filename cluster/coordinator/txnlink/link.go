@@ -16,8 +16,8 @@ import (
 // Connection classes for requests to other brokers. They are separate so that markers that wait for
 // followers do not delay producers.
 const (
-	enlistClass = "transactions"
-	markerClass = "transaction-markers"
+	addPartitionsClass = "transactions"
+	markerClass        = "transaction-markers"
 )
 
 // Link connects this broker's transaction coordinator and partition leaders to the rest of the
@@ -113,16 +113,16 @@ func (l *Link) send(broker int32, class string, req kmsg.Request, done func(kmsg
 	l.Peers.Send(node, class, req, l.Timeout, done)
 }
 
-// Enlist asks the transaction coordinator to add partitions of this broker to the producer's
+// AddPartitions asks the transaction coordinator to add partitions of this broker to the producer's
 // transaction, or, with verifyOnly, to verify that they are part of it. done is called once, possibly
-// before Enlist returns, with a code for each partition.
-func (l *Link) Enlist(a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
+// before AddPartitions returns, with a code for each partition.
+func (l *Link) AddPartitions(a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
 	coordinator, code := l.coordinatorOf(a.TransactionalID)
 	switch {
 	case code != protocol.None:
 		done(each(a.Partitions, code))
 	case coordinator != l.NodeID:
-		l.enlistAt(coordinator, a, verifyOnly, done)
+		l.addPartitionsAt(coordinator, a, verifyOnly, done)
 	case verifyOnly:
 		l.Coordinator.Verify(a, done)
 	default:
@@ -151,8 +151,8 @@ func each(partitions []engine.TopicPartition, code protocol.ErrorCode) []protoco
 	return codes
 }
 
-// enlistAt is Enlist for a coordinator on another broker.
-func (l *Link) enlistAt(coordinator int32, a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
+// addPartitionsAt is AddPartitions for a coordinator on another broker.
+func (l *Link) addPartitionsAt(coordinator int32, a txn.Addition, verifyOnly bool, done func([]protocol.ErrorCode)) {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.Version = req.MaxVersion()
 	t := kmsg.AddPartitionsToTxnRequestTransaction{
@@ -166,17 +166,17 @@ func (l *Link) enlistAt(coordinator int32, a txn.Addition, verifyOnly bool, done
 		last.Partitions = append(last.Partitions, tp.Partition)
 	}
 	req.Transactions = append(req.Transactions, t)
-	l.send(coordinator, enlistClass, req, func(resp kmsg.Response, err error) {
+	l.send(coordinator, addPartitionsClass, req, func(resp kmsg.Response, err error) {
 		if err != nil {
 			done(each(a.Partitions, protocol.NetworkException))
 			return
 		}
-		done(enlisted(a.Partitions, resp.(*kmsg.AddPartitionsToTxnResponse)))
+		done(addPartitionsCodes(a.Partitions, resp.(*kmsg.AddPartitionsToTxnResponse)))
 	})
 }
 
-// enlisted returns the code of each partition in a response. A missing partition gets a retriable error.
-func enlisted(partitions []engine.TopicPartition, resp *kmsg.AddPartitionsToTxnResponse) []protocol.ErrorCode {
+// addPartitionsCodes returns the code of each partition in a response. A missing partition gets a retriable error.
+func addPartitionsCodes(partitions []engine.TopicPartition, resp *kmsg.AddPartitionsToTxnResponse) []protocol.ErrorCode {
 	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None {
 		return each(partitions, code)
 	}

@@ -30,20 +30,20 @@ const peerClass = "share-state"
 
 // The total retry timeout, the timeout of one request, and the initial and maximum backoff.
 const (
-	patience       = 15 * time.Second
+	retryTimeout   = 15 * time.Second
 	requestTimeout = 10 * time.Second
-	firstPause     = 50 * time.Millisecond
-	longestPause   = time.Second
+	initialBackoff = 50 * time.Millisecond
+	maxBackoff     = time.Second
 )
 
-// answer is the error code and message of one partition in a response.
-type answer struct {
+// result is the error code and message of one partition in a response.
+type result struct {
 	code    int16
 	message *string
 }
 
 // err is nil for a success.
-func (a answer) err() *protocol.Error {
+func (a result) err() *protocol.Error {
 	if a.code == 0 {
 		return nil
 	}
@@ -59,8 +59,8 @@ var errNoCoordinator = protocol.Errorf(protocol.CoordinatorNotAvailable, "%s", p
 
 // call sends a request about one key, and retries until a coordinator handles it or the retry timeout
 // expires. read extracts the result from the response.
-func (c *Client) call(k Key, req kmsg.Request, read func(kmsg.Response) answer, done func(*protocol.Error)) {
-	deadline, pause := c.Clock.Now().Add(patience), firstPause
+func (c *Client) call(k Key, req kmsg.Request, read func(kmsg.Response) result, done func(*protocol.Error)) {
+	deadline, pause := c.Clock.Now().Add(retryTimeout), initialBackoff
 	var try func()
 	again := func(last *protocol.Error) {
 		if c.Clock.Now().Add(pause).After(deadline) {
@@ -68,7 +68,7 @@ func (c *Client) call(k Key, req kmsg.Request, read func(kmsg.Response) answer, 
 			return
 		}
 		wait := pause
-		pause = min(2*pause, longestPause) // before the next try is scheduled, because it may run immediately
+		pause = min(2*pause, maxBackoff) // before the next try is scheduled, because it may run immediately
 		c.Clock.AfterFunc(wait, try)
 	}
 	answered := func(resp kmsg.Response) {
@@ -119,7 +119,7 @@ func (c *Client) Read(k Key, leaderEpoch int32, done func(State, *protocol.Error
 		TopicID: k.Topic, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{{Partition: k.Partition, LeaderEpoch: leaderEpoch}},
 	}}
 	var s State
-	c.call(k, req, func(resp kmsg.Response) answer {
+	c.call(k, req, func(resp kmsg.Response) result {
 		for _, t := range resp.(*kmsg.ReadShareGroupStateResponse).Topics {
 			if len(t.Partitions) > 0 {
 				p := &t.Partitions[0]
@@ -127,15 +127,15 @@ func (c *Client) Read(k Key, leaderEpoch int32, done func(State, *protocol.Error
 				for _, b := range p.StateBatches {
 					s.Batches = append(s.Batches, Batch{b.FirstOffset, b.LastOffset, Delivery(b.DeliveryState), b.DeliveryCount})
 				}
-				return answer{p.ErrorCode, p.ErrorMessage}
+				return result{p.ErrorCode, p.ErrorMessage}
 			}
 		}
-		return noAnswer
+		return noResult
 	}, func(err *protocol.Error) { done(s, err) })
 }
 
-// noAnswer is the result when a response lacks the requested partition.
-var noAnswer = answer{code: int16(protocol.UnknownServerError)}
+// noResult is the result when a response lacks the requested partition.
+var noResult = result{code: int16(protocol.UnknownServerError)}
 
 // Change is a state update from the partition leader.
 type Change struct {
@@ -164,14 +164,14 @@ func (c *Client) Write(k Key, change Change, done func(*protocol.Error)) {
 	req.Version = 1
 	req.GroupID = k.Group
 	req.Topics = []kmsg.WriteShareGroupStateRequestTopic{{TopicID: k.Topic, Partitions: []kmsg.WriteShareGroupStateRequestTopicPartition{p}}}
-	c.call(k, req, func(resp kmsg.Response) answer {
+	c.call(k, req, func(resp kmsg.Response) result {
 		for _, t := range resp.(*kmsg.WriteShareGroupStateResponse).Topics {
 			if len(t.Partitions) > 0 {
 				p := &t.Partitions[0]
-				return answer{p.ErrorCode, p.ErrorMessage}
+				return result{p.ErrorCode, p.ErrorMessage}
 			}
 		}
-		return noAnswer
+		return noResult
 	}, done)
 }
 
@@ -183,14 +183,14 @@ func (c *Client) Initialize(k Key, epoch int32, start int64, done func(*protocol
 	req.Topics = []kmsg.InitializeShareGroupStateRequestTopic{{
 		TopicID: k.Topic, Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{{Partition: k.Partition, StateEpoch: epoch, StartOffset: start}},
 	}}
-	c.call(k, req, func(resp kmsg.Response) answer {
+	c.call(k, req, func(resp kmsg.Response) result {
 		for _, t := range resp.(*kmsg.InitializeShareGroupStateResponse).Topics {
 			if len(t.Partitions) > 0 {
 				p := &t.Partitions[0]
-				return answer{p.ErrorCode, p.ErrorMessage}
+				return result{p.ErrorCode, p.ErrorMessage}
 			}
 		}
-		return noAnswer
+		return noResult
 	}, done)
 }
 
@@ -201,14 +201,14 @@ func (c *Client) Delete(k Key, done func(*protocol.Error)) {
 	req.Topics = []kmsg.DeleteShareGroupStateRequestTopic{{
 		TopicID: k.Topic, Partitions: []kmsg.DeleteShareGroupStateRequestTopicPartition{{Partition: k.Partition}},
 	}}
-	c.call(k, req, func(resp kmsg.Response) answer {
+	c.call(k, req, func(resp kmsg.Response) result {
 		for _, t := range resp.(*kmsg.DeleteShareGroupStateResponse).Topics {
 			if len(t.Partitions) > 0 {
 				p := &t.Partitions[0]
-				return answer{p.ErrorCode, p.ErrorMessage}
+				return result{p.ErrorCode, p.ErrorMessage}
 			}
 		}
-		return noAnswer
+		return noResult
 	}, done)
 }
 
@@ -228,14 +228,14 @@ func (c *Client) ReadSummary(k Key, done func(Summary, *protocol.Error)) {
 		TopicID: k.Topic, Partitions: []kmsg.ReadShareGroupStateSummaryRequestTopicPartition{{Partition: k.Partition, LeaderEpoch: -1}},
 	}}
 	var s Summary
-	c.call(k, req, func(resp kmsg.Response) answer {
+	c.call(k, req, func(resp kmsg.Response) result {
 		for _, t := range resp.(*kmsg.ReadShareGroupStateSummaryResponse).Topics {
 			if len(t.Partitions) > 0 {
 				p := &t.Partitions[0]
 				s = Summary{p.StateEpoch, p.LeaderEpoch, p.StartOffset, p.DeliveryCompleteCount}
-				return answer{p.ErrorCode, p.ErrorMessage}
+				return result{p.ErrorCode, p.ErrorMessage}
 			}
 		}
-		return noAnswer
+		return noResult
 	}, func(err *protocol.Error) { done(s, err) })
 }
