@@ -447,7 +447,7 @@ func (r *fuzzRound) checkHealth() {
 	r.alarms.mu.Unlock()
 	// The operator has to know of a broker that cannot join, so these errors are expected.
 	lines = slices.DeleteFunc(lines, func(line string) bool {
-		return strings.Contains(line, "wants to register") || strings.Contains(line, "another broker lacks this broker's inter-broker listener")
+		return strings.Contains(line, "registration rejected") || strings.Contains(line, "another broker lacks this broker's inter-broker listener")
 	})
 	if len(lines) > 0 {
 		r.failf("an error in the log", "%.3000s", lines[0])

@@ -99,7 +99,7 @@ func TestReadyWhileServing(t *testing.T) {
 	}
 	waitFor(t, "the end of the session", func() bool {
 		code, text := get(t, address, metrics.ReadyPath)
-		return code == http.StatusServiceUnavailable && strings.Contains(text, "[-]cluster failed: no controller has answered for ")
+		return code == http.StatusServiceUnavailable && strings.Contains(text, "[-]cluster failed: no controller has responded for ")
 	})
 	nodes[0].readiness.phase.Store(stopping)
 	if code, text := get(t, address, metrics.ReadyPath); code != http.StatusServiceUnavailable || !strings.Contains(text, "[-]listeners failed: this broker is shutting down\n") {

@@ -268,8 +268,8 @@ func TestWrongProtocol(t *testing.T) {
 	}
 	for _, c := range []struct{ at, as, want string }{
 		{"SSL", "SSL", ""}, {"PLAINTEXT", "PLAINTEXT", ""},
-		{"PLAINTEXT", "SSL", "may have another protocol"},
-		{"SSL", "PLAINTEXT", "may have another protocol"},
+		{"PLAINTEXT", "SSL", "may map the listener to different protocols"},
+		{"SSL", "PLAINTEXT", "may map the listener to different protocols"},
 		{"SSL", "OTHER", "no security protocol is configured for listener"},
 	} {
 		err := ask(peer.Config{ClientID: "test", Protect: b.security.Handshake}, c.at, c.as)

@@ -35,21 +35,21 @@ func PlanAdoption(o Options) (*Plan, error) {
 	from := metadataDir
 	switch owner {
 	case unused:
-		p.addFinding(Refusal, strings.Join(o.Dirs, ", "), "no directory has the metadata of a KRaft cluster (%s): name all of log.dirs, and metadata.log.dir", metadataDir)
+		p.addFinding(Refusal, strings.Join(o.Dirs, ", "), "no directory contains KRaft metadata (%s): list all directories of log.dirs and metadata.log.dir", metadataDir)
 	case adopted:
-		p.addFinding(Refusal, metaDir, "is adopted already: kserver can start on it")
+		p.addFinding(Refusal, metaDir, "is already adopted: kserver can start on it")
 	case ownedByKserver:
-		p.addFinding(Refusal, metaDir, "is kserver's own: there is nothing to adopt")
+		p.addFinding(Refusal, metaDir, "was created by kserver: there is nothing to adopt")
 	case interrupted:
 		from = keptDir
-		p.addFinding(Note, metaDir, "a handover was interrupted: it is undone first")
+		p.addFinding(Note, metaDir, "an earlier migration was interrupted and will be rolled back first")
 		p.step("rename %s to %s", filepath.Join(metaDir, keptDir), filepath.Join(metaDir, metadataDir))
 	}
 	found, err := p.inspectDirs()
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(p.requireCleanShutdown("start Kafka on it and stop it, so that it recovers its logs itself"), p.requireNoJournal(), p.probeLocks()); err != nil {
+	if err := errors.Join(p.requireCleanShutdown("start Kafka on it and stop it cleanly, so that Kafka recovers its logs"), p.requireNoJournal(), p.probeLocks()); err != nil {
 		return nil, err
 	}
 	if owner != ownedByKafka && owner != interrupted {
@@ -76,8 +76,8 @@ func PlanAdoption(o Options) (*Plan, error) {
 	}
 	p.records = p.adoptedRecords(log.draft.Image(), found)
 	p.Records = len(p.records)
-	p.step("write a metadata log of %d records that lead to the topics, settings, quotas and producer ids above", p.Records)
-	p.step("rename %s to %s, where it stays as it is", filepath.Join(metaDir, metadataDir), filepath.Join(metaDir, keptDir))
+	p.step("write a metadata log of %d records with the topics, settings, quotas and producer ids above", p.Records)
+	p.step("rename %s to %s, without changing its contents", filepath.Join(metaDir, metadataDir), filepath.Join(metaDir, keptDir))
 	p.step("put kserver's metadata log in its place, with a %s that keeps Kafka from starting", quorumStateFile)
 	return p, nil
 }
@@ -118,11 +118,11 @@ func (p *Plan) checkMetadata(log *kraftLog) {
 	p.MetadataVersion = level
 	switch {
 	case level == 0:
-		p.addFinding(Refusal, "metadata", "has no %s: this directory was formatted and never used; kserver starts on an empty one", metadata.MetadataVersionFeature)
+		p.addFinding(Refusal, "metadata", "has no %s: this directory was formatted but never used; start kserver on an empty directory instead", metadata.MetadataVersionFeature)
 	case level < minMetadataVersion:
-		p.addFinding(Refusal, "metadata", "has %s %d, before 3.7-IV2 (%d): raise it with kafka-features.sh upgrade first", metadata.MetadataVersionFeature, level, minMetadataVersion)
+		p.addFinding(Refusal, "metadata", "has %s %d, which is older than 3.7-IV2 (%d): raise it with kafka-features.sh upgrade first", metadata.MetadataVersionFeature, level, minMetadataVersion)
 	case level > maxMetadataVersion:
-		p.addFinding(Refusal, "metadata", "has %s %d; this release knows levels up to %d (Kafka 4.3)", metadata.MetadataVersionFeature, level, maxMetadataVersion)
+		p.addFinding(Refusal, "metadata", "has %s %d; this release supports levels up to %d (Kafka 4.3)", metadata.MetadataVersionFeature, level, maxMetadataVersion)
 	}
 	var others []string
 	for _, name := range slices.Sorted(maps.Keys(image.Features())) {
@@ -131,18 +131,18 @@ func (p *Plan) checkMetadata(log *kraftLog) {
 		}
 	}
 	if len(others) > 0 {
-		p.addFinding(Note, "metadata", "features %s stay with Kafka's metadata and are in force again when the directory goes back", strings.Join(others, ", "))
+		p.addFinding(Note, "metadata", "features %s stay in Kafka's metadata and apply again if you return the directory to Kafka", strings.Join(others, ", "))
 	}
 	for _, b := range image.Brokers() {
 		if b.ID != p.NodeID {
-			p.addFinding(Refusal, "metadata", "broker %d is registered, too: only a cluster of one node can be adopted", b.ID)
+			p.addFinding(Refusal, "metadata", "broker %d is also registered: only a single-node cluster can be adopted", b.ID)
 		}
 	}
 	if log.voters > 1 {
-		p.addFinding(Refusal, "metadata", "%d controllers vote: only a cluster of one node can be adopted", log.voters)
+		p.addFinding(Refusal, "metadata", "the quorum has %d voters: only a single-node cluster can be adopted", log.voters)
 	}
 	if n := image.ACLs().Len(); n > 0 {
-		p.addFinding(Warning, "metadata", "has %d ACLs, which are in force where authorizer.class.name and super.users are set as for Kafka: start kserver with Kafka's server.properties", n)
+		p.addFinding(Warning, "metadata", "has %d ACLs, which are enforced only if authorizer.class.name and super.users are set as in Kafka: start kserver with Kafka's server.properties", n)
 	}
 	for t := range image.Topics() {
 		p.checkPlacement(t)
@@ -154,12 +154,12 @@ func (p *Plan) checkPlacement(t *metadata.Topic) {
 	for i, part := range t.Partitions {
 		subject := fmt.Sprintf("%s-%d", t.Name, i)
 		if len(part.Replicas) != 1 || part.Replicas[0] != p.NodeID {
-			p.addFinding(Refusal, subject, "has replicas on brokers %v: only a cluster of one node can be adopted", part.Replicas)
+			p.addFinding(Refusal, subject, "has replicas on brokers %v: only a single-node cluster can be adopted", part.Replicas)
 			continue
 		}
 		if len(part.Directories) == 1 && !part.Directories[0].Reserved() &&
 			!slices.ContainsFunc(p.Dirs, func(d Dir) bool { return d.DirectoryID == part.Directories[0].String() }) {
-			p.addFinding(Refusal, subject, "lies in the log directory with id %s, which is none of those named", part.Directories[0])
+			p.addFinding(Refusal, subject, "is in the log directory with id %s, which is not among the given directories", part.Directories[0])
 		}
 	}
 }
@@ -180,17 +180,17 @@ func (p *Plan) checkSettings(image *metadata.MetadataImage, found map[engine.Top
 	}
 	for t := range image.Topics() {
 		if strings.EqualFold(t.Configs["remote.storage.enable"], "true") {
-			p.addFinding(Refusal, t.Name, "has segments in tiered storage (remote.storage.enable): bring them back before")
+			p.addFinding(Refusal, t.Name, "has segments in tiered storage (remote.storage.enable): move them to local storage first")
 		}
 		topic, ignored := configs.ResolveStored(live.Current(), t.Configs)
 		for _, err := range ignored {
 			p.addFinding(Warning, t.Name, "a setting has no effect: %v", err)
 		}
 		if topic.Log.Delete && !topic.Log.Compact && compacted(found, t) {
-			p.addFinding(Warning, t.Name, "was compacted, and has no cleanup.policy that says so: if it is log.cleanup.policy in server.properties, start kserver with that file, or old records are deleted")
+			p.addFinding(Warning, t.Name, "was compacted, but its cleanup.policy is not compact: if server.properties sets log.cleanup.policy, start kserver with that file, or old records will be deleted")
 		}
 	}
-	p.addFinding(Note, "server.properties", "settings of the broker are not in the directory: start kserver with Kafka's file, or log.cleanup.policy and log.retention.* have their defaults, which delete records after 7 days")
+	p.addFinding(Note, "server.properties", "broker settings are not stored in the directory: start kserver with Kafka's file. Otherwise the defaults of log.cleanup.policy and log.retention.* delete records after 7 days")
 	return nil
 }
 
@@ -214,7 +214,7 @@ func (p *Plan) checkFormats(found map[engine.TopicPartition]foundPartition) erro
 				return err
 			}
 			if ok && magic < 2 {
-				p.addFinding(Refusal, tp.String(), "segment %s has records of format v%d, from before Kafka 0.11, which is not served", offsetName(s.BaseOffset), magic)
+				p.addFinding(Refusal, tp.String(), "segment %s has records of format v%d, from before Kafka 0.11, which is not supported", offsetName(s.BaseOffset), magic)
 				break
 			}
 		}

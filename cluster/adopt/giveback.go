@@ -25,11 +25,11 @@ func PlanReturn(o Options) (*Plan, error) {
 	p.metaDir = metaDir
 	switch owner {
 	case unused:
-		p.addFinding(Refusal, strings.Join(o.Dirs, ", "), "no directory has the metadata of a cluster (%s): name all of log.dirs", metadataDir)
+		p.addFinding(Refusal, strings.Join(o.Dirs, ", "), "no directory contains cluster metadata (%s): list all directories of log.dirs", metadataDir)
 	case ownedByKafka:
-		p.addFinding(Refusal, metaDir, "is Kafka's already: Kafka can start on it")
+		p.addFinding(Refusal, metaDir, "already belongs to Kafka: Kafka can start on it")
 	case interrupted:
-		p.addFinding(Note, metaDir, "a handover was interrupted: the metadata has all that was to be given back")
+		p.addFinding(Note, metaDir, "an earlier migration was interrupted: Kafka's metadata is already up to date")
 		p.step("rename %s to %s", filepath.Join(metaDir, keptDir), filepath.Join(metaDir, metadataDir))
 	}
 	found, err := p.inspectDirs()
@@ -40,7 +40,7 @@ func PlanReturn(o Options) (*Plan, error) {
 		return nil, err
 	}
 	if owner == ownedByKserver {
-		p.addFinding(Note, metaDir, "never was Kafka's, and nothing has to change: kserver's metadata is a KRaft log that Kafka 4.3 reads as it is, with node.id=%d and this node alone in controller.quorum.voters", p.NodeID)
+		p.addFinding(Note, metaDir, "was created by kserver and needs no changes: Kafka 4.3 reads its metadata log directly, with node.id=%d and only this node in controller.quorum.voters", p.NodeID)
 	}
 	if owner != adopted {
 		return p, nil
@@ -66,8 +66,8 @@ func PlanReturn(o Options) (*Plan, error) {
 	if p.Records > 0 {
 		p.step("append %d records to Kafka's metadata, as segment %s of %s", p.Records, offsetName(theirs.end), filepath.Join(metaDir, keptDir))
 	}
-	p.step("write broker epoch %d, of Kafka's registration, into %s", p.brokerEpoch, cleanShutdownFile)
-	p.step("take kserver's metadata log away and rename %s to %s", filepath.Join(metaDir, keptDir), filepath.Join(metaDir, metadataDir))
+	p.step("write broker epoch %d, from Kafka's last registration, to %s", p.brokerEpoch, cleanShutdownFile)
+	p.step("remove kserver's metadata log and rename %s to %s", filepath.Join(metaDir, keptDir), filepath.Join(metaDir, metadataDir))
 	return p, nil
 }
 
@@ -90,7 +90,7 @@ func (p *Plan) requireNoJournal() error {
 			return err
 		}
 		if left {
-			p.addFinding(Refusal, filepath.Join(dir, journalDir), "is left of an unclean stop, and holds records the segments lack: start kserver on it and stop it")
+			p.addFinding(Refusal, filepath.Join(dir, journalDir), "remains from an unclean shutdown and holds records that are not in the segments yet: start kserver on it and stop it")
 		}
 	}
 	return nil
@@ -132,7 +132,7 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 		p.records = append(p.records, r)
 	}
 	if kept > 0 {
-		p.addFinding(Warning, p.metaDir, "Kafka keeps %d ACLs, SCRAM credentials or delegation tokens of a kind of which kserver has none: "+
+		p.addFinding(Warning, p.metaDir, "Kafka keeps %d ACLs, SCRAM credentials or delegation tokens that kserver does not have: "+
 			"if you deleted them here, delete them in Kafka again", kept)
 	}
 	return nil
@@ -251,7 +251,7 @@ func (p *Plan) appendToKafkaLog() error {
 		return err
 	}
 	if err == nil && info.Size > 0 {
-		return fmt.Errorf("%w: %s is there already", ErrDamaged, path)
+		return fmt.Errorf("%w: %s already exists", ErrDamaged, path)
 	}
 	return vfs.ReplaceFileDurably(fsys, dir, path, batches)
 }

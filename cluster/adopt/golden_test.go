@@ -337,7 +337,7 @@ func TestAdoptsSeveralDirectories(t *testing.T) {
 	must(t, fsys.Rename(goldenDir+"/txns-0", second+"/txns-0"))
 	must(t, vfs.WriteFile(fsys, filepath.Join(second, cleanShutdownFile), nil))
 	must(t, vfs.WriteFile(fsys, filepath.Join(second, "meta.properties"), []byte("version=1\nnode.id=1\ncluster.id=Nk8nQm1YTEqXv0PZ0c6J3g\ndirectory.id="+id.String()+"\n")))
-	refused(t, PlanAdoption, fsys, "name all of log.dirs")
+	refused(t, PlanAdoption, fsys, "list all directories of log.dirs")
 
 	o := Options{FS: fsys, Dirs: []string{second, goldenDir}}
 	p, err := Adopt(o)

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrDamaged means that a metadata log or snapshot fails validation. No part of it is adopted.
-var ErrDamaged = errors.New("adopt: metadata is damaged")
+var ErrDamaged = errors.New("adopt: metadata is corrupt")
 
 // Names and bounds of Kafka's metadata log (KafkaRaftLog, Snapshots, KafkaRaftClient).
 const (
@@ -82,7 +82,7 @@ func replayLog(fsys vfs.FS, dir string, draft *metadata.Draft) (*kraftLog, error
 		return nil, fmt.Errorf("%w: %s has neither a log nor a snapshot", ErrDamaged, dir)
 	}
 	if len(segments) > 0 && segments[0] > l.end {
-		return nil, fmt.Errorf("%w: %s begins at offset %d, and no snapshot tells what was before", ErrDamaged, dir, segments[0])
+		return nil, fmt.Errorf("%w: %s begins at offset %d, and no snapshot covers the earlier offsets", ErrDamaged, dir, segments[0])
 	}
 	for i, base := range segments {
 		next := int64(-1) // where the segment must end
@@ -104,7 +104,7 @@ func (l *kraftLog) readSegment(fsys vfs.FS, path string, base, next int64) error
 	at := base
 	err := eachBatch(fsys, path, func(b recordbatch.Batch) error {
 		if b.BaseOffset() != at || b.LastOffset() < at || b.PartitionLeaderEpoch() < 0 {
-			return fmt.Errorf("batch of offsets %d to %d, epoch %d, where %d follows", b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch(), at)
+			return fmt.Errorf("batch of offsets %d to %d, epoch %d: expected offset %d", b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch(), at)
 		}
 		at = b.NextOffset()
 		switch {
@@ -131,7 +131,7 @@ func (l *kraftLog) readSnapshot(fsys vfs.FS, path string, id metadata.SnapshotID
 	at := int64(0)
 	err := eachBatch(fsys, path, func(b recordbatch.Batch) error {
 		if b.BaseOffset() != at {
-			return fmt.Errorf("batch at %d where %d follows", b.BaseOffset(), at)
+			return fmt.Errorf("batch at offset %d: expected offset %d", b.BaseOffset(), at)
 		}
 		at = b.NextOffset()
 		last = -1
@@ -220,7 +220,7 @@ func eachBatch(fsys vfs.FS, path string, visit func(recordbatch.Batch) error) er
 		if b != nil {
 			err = b.CheckCRC()
 		} else {
-			err = fmt.Errorf("%d bytes that are no batch", size-pos)
+			err = fmt.Errorf("%d bytes are not a valid batch", size-pos)
 		}
 		if err == nil {
 			err = visit(b)

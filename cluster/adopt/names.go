@@ -67,7 +67,7 @@ func ownerOf(fsys vfs.FS, dirs []string) (owner ownership, metaDir string, err e
 			continue
 		}
 		if metaDir != "" {
-			return unused, "", fmt.Errorf("%w: both %s and %s have metadata of a cluster", errAmbiguous, metaDir, dir)
+			return unused, "", fmt.Errorf("%w: both %s and %s contain cluster metadata", errAmbiguous, metaDir, dir)
 		}
 		metaDir = dir
 		guarded, written, err := readGuard(fsys, dir)
@@ -131,9 +131,9 @@ func CheckStart(fsys vfs.FS, dirs []string) error {
 	case err != nil:
 		return err
 	case owner == ownedByKafka:
-		return fmt.Errorf("%s was %w: kserver adopt %s shows what taking it over means", metaDir, ErrKafkas, strings.Join(dirs, " "))
+		return fmt.Errorf("%s was %w: run kserver adopt %s to see the migration plan", metaDir, ErrKafkas, strings.Join(dirs, " "))
 	case owner == interrupted:
-		return fmt.Errorf("%s was %w, and taking it over or giving it back was interrupted: run kserver adopt again", metaDir, ErrKafkas)
+		return fmt.Errorf("%s was %w, and a migration was interrupted: run kserver adopt again", metaDir, ErrKafkas)
 	}
 	return nil
 }

@@ -166,24 +166,24 @@ func (p *Plan) dir(i int, d *engine.DirInspection) {
 	}
 	switch {
 	case d.NodeID < 0:
-		p.addFinding(Refusal, d.Path, "is no log directory of a KRaft node: it has no meta.properties of version 1 (one of version 0 is of a broker with ZooKeeper: migrate it to KRaft with Kafka 3.9 first)")
+		p.addFinding(Refusal, d.Path, "is not a KRaft log directory: it has no meta.properties of version 1 (version 0 means a ZooKeeper broker: migrate it to KRaft with Kafka 3.9 first)")
 	case i == 0:
 		p.NodeID, p.ClusterID = d.NodeID, d.ClusterID
 	case d.NodeID != p.NodeID || d.ClusterID != p.ClusterID:
-		p.addFinding(Refusal, d.Path, "belongs to node %d of cluster %s, %s to node %d of cluster %s", d.NodeID, d.ClusterID, p.o.Dirs[0], p.NodeID, p.ClusterID)
+		p.addFinding(Refusal, d.Path, "belongs to node %d of cluster %s, but %s belongs to node %d of cluster %s", d.NodeID, d.ClusterID, p.o.Dirs[0], p.NodeID, p.ClusterID)
 	}
 	for _, name := range d.SetAside {
 		path := filepath.Join(d.Path, name)
 		switch {
 		case name == keptDir, name == journalDir, name == deletedJournalDir:
 		case strings.HasSuffix(name, "-delete"):
-			p.addFinding(Note, path, "is of a deleted partition; the next start removes it, of either broker")
+			p.addFinding(Note, path, "belongs to a deleted partition; kserver or Kafka removes it at the next start")
 		case strings.HasSuffix(name, "-stray"):
-			p.addFinding(Note, path, "was set aside as stray; it stays as it is")
+			p.addFinding(Note, path, "is a stray partition and is left unchanged")
 		case strings.HasSuffix(name, "-future"):
-			p.addFinding(Refusal, path, "is a move between log directories that is not done: let its broker end it, or cancel it")
+			p.addFinding(Refusal, path, "is an unfinished move between log directories: let the broker finish the move, or cancel it")
 		default:
-			p.addFinding(Refusal, path, "is no partition's directory, and Kafka would not start with it: move it away")
+			p.addFinding(Refusal, path, "is not a partition directory, and would keep Kafka from starting: move it elsewhere")
 		}
 	}
 }
@@ -214,7 +214,7 @@ func (p *Plan) checkPartitions(image *metadata.MetadataImage, found map[engine.T
 			tp := engine.TopicPartition{Topic: t.Name, Partition: int32(i)}
 			part, ok := found[tp]
 			if !ok {
-				p.addFinding(Refusal, tp.String(), "is in the metadata and in none of the directories: name all of log.dirs")
+				p.addFinding(Refusal, tp.String(), "is in the metadata but in none of the directories: list all directories of log.dirs")
 				continue
 			}
 			known++
@@ -228,14 +228,14 @@ func (p *Plan) checkPartitions(image *metadata.MetadataImage, found map[engine.T
 	}
 	for _, tp := range sortedPartitions(found) {
 		if t, ok := image.Topic(tp.Topic); !ok || int(tp.Partition) >= len(t.Partitions) {
-			p.addFinding(Refusal, filepath.Join(p.o.Dirs[found[tp].dir], tp.String()), "is of no topic of the metadata: move it away if it is not needed")
+			p.addFinding(Refusal, filepath.Join(p.o.Dirs[found[tp].dir], tp.String()), "belongs to no topic in the metadata: move it elsewhere if it is not needed")
 		}
 	}
 }
 
 func (p *Plan) checkPartition(tp engine.TopicPartition, t *metadata.Topic, part foundPartition) {
 	if part.TopicID != "" && part.TopicID != t.ID.String() {
-		p.addFinding(Refusal, tp.String(), "is of topic id %s on disk, and %s in the metadata", part.TopicID, t.ID)
+		p.addFinding(Refusal, tp.String(), "has topic id %s on disk, but %s in the metadata", part.TopicID, t.ID)
 	}
 	for _, problem := range part.Problems {
 		if problem.Severity == engine.Damage {

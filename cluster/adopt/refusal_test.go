@@ -83,25 +83,25 @@ func TestAdoptionRefuses(t *testing.T) {
 		want   string
 	}{
 		"unclean stop": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.Remove(in(cleanShutdownFile))) }, "was not stopped cleanly"},
-		"no directory": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.RemoveAll(in(metadataDir))) }, "no directory has the metadata"},
+		"no directory": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.RemoveAll(in(metadataDir))) }, "no directory contains KRaft metadata"},
 		"ZooKeeper era": {func(t *testing.T, fsys *vfs.Mem) {
 			replace(t, fsys, in("meta.properties"), func([]byte) []byte { return []byte("version=0\nbroker.id=1\ncluster.id=x\n") })
 		}, "only version 1 (KRaft)"},
 		"torn metadata": {func(t *testing.T, fsys *vfs.Mem) {
 			replace(t, fsys, in(metadataDir, lastSegment(t, fsys)), func(b []byte) []byte { return b[:len(b)-7] })
-		}, "metadata is damaged"},
+		}, "metadata is corrupt"},
 		"flipped bit": {func(t *testing.T, fsys *vfs.Mem) {
 			replace(t, fsys, in(metadataDir, lastSegment(t, fsys)), func(b []byte) []byte { b[len(b)/2] ^= 4; return b })
-		}, "metadata is damaged"},
+		}, "metadata is corrupt"},
 		"move under way": {func(t *testing.T, fsys *vfs.Mem) {
 			must(t, fsys.MkdirAll(in("txns-0.0123456789abcdef0123456789abcdef-future")))
 		}, "move between log directories"},
-		"strange name":      {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.MkdirAll(in("some-backup"))) }, "no partition's directory"},
-		"unknown partition": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.MkdirAll(in("lost-0"))) }, "of no topic of the metadata"},
+		"strange name":      {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.MkdirAll(in("some-backup"))) }, "not a partition directory"},
+		"unknown partition": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.MkdirAll(in("lost-0"))) }, "no topic in the metadata"},
 		"missing partition": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.RemoveAll(in("txns-0"))) }, "in none of the directories"},
 		"other topic id": {func(t *testing.T, fsys *vfs.Mem) {
 			must(t, vfs.WriteFile(fsys, in("txns-0", "partition.metadata"), []byte("version: 0\ntopic_id: "+id.String()+"\n")))
-		}, "is of topic id"},
+		}, "has topic id"},
 		"second broker": {func(t *testing.T, fsys *vfs.Mem) {
 			appendKafka(t, fsys, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2, Incarnation: id}})
 		}, "broker 2 is registered"},
@@ -113,11 +113,11 @@ func TestAdoptionRefuses(t *testing.T) {
 			appendKafka(t, fsys, &metadata.TopicRecord{Name: "r", ID: id}, &metadata.PartitionRecord{TopicID: id, Partition: metadata.Partition{
 				Leader: 1, Replicas: []int32{1}, ISR: []int32{1}, Directories: []metadata.UUID{id},
 			}})
-		}, "none of those named"},
+		}, "not among the given directories"},
 		"several voters": {func(t *testing.T, fsys *vfs.Mem) {
 			key, value := leaderChange(3)
 			appendKafkaBatch(t, fsys, recordbatch.BuilderConfig{Control: true}, key, value)
-		}, "3 controllers vote"},
+		}, "the quorum has 3 voters"},
 		"newer metadata.version": {func(t *testing.T, fsys *vfs.Mem) {
 			appendKafka(t, fsys, &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: 31})
 		}, "has metadata.version 31"},
@@ -131,7 +131,7 @@ func TestAdoptionRefuses(t *testing.T) {
 		"old record format": {func(t *testing.T, fsys *vfs.Mem) {
 			replace(t, fsys, in("deleted-0", firstSegment(t, fsys, "deleted-0")), func(b []byte) []byte { b[16] = 1; return b })
 		}, "format v1"},
-		"adopted already": {func(t *testing.T, fsys *vfs.Mem) { carry(t, Adopt, fsys) }, "is adopted already"},
+		"adopted already": {func(t *testing.T, fsys *vfs.Mem) { carry(t, Adopt, fsys) }, "is already adopted"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fsys := goldenFS(t)
@@ -315,7 +315,7 @@ func TestGivingBackRefuses(t *testing.T) {
 		"unclean stop": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.Remove(filepath.Join(goldenDir, cleanShutdownFile))) }, "was not stopped cleanly"},
 		"journal left": {func(t *testing.T, fsys *vfs.Mem) {
 			must(t, fsys.MkdirAll(filepath.Join(goldenDir, journalDir)))
-		}, "holds records the segments lack"},
+		}, "records that are not in the segments"},
 		"Kafka's log damaged": {func(t *testing.T, fsys *vfs.Mem) {
 			l, err := fsys.List(filepath.Join(goldenDir, keptDir))
 			must(t, err)
@@ -324,7 +324,7 @@ func TestGivingBackRefuses(t *testing.T) {
 					replace(t, fsys, filepath.Join(goldenDir, keptDir, e.Name), func(b []byte) []byte { return append(b, 0) })
 				}
 			}
-		}, "metadata is damaged"},
+		}, "metadata is corrupt"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fsys := goldenFS(t)
@@ -334,5 +334,5 @@ func TestGivingBackRefuses(t *testing.T) {
 			refused(t, GiveBack, fsys, test.want)
 		})
 	}
-	refused(t, GiveBack, goldenFS(t), "is Kafka's already")
+	refused(t, GiveBack, goldenFS(t), "already belongs to Kafka")
 }

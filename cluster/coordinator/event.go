@@ -42,7 +42,7 @@ const (
 func (ev *Event) CheckSize(bytes int) error {
 	sh := ev.sh
 	if limit := sh.storage.MaxBatchBytes(sh.partition); bytes > limit {
-		return protocol.Errorf(protocol.MessageTooLarge, "batch of %d bytes, the limit of %s-%d is %d", bytes, sh.topic, sh.partition, limit)
+		return protocol.Errorf(protocol.MessageTooLarge, "batch of %d bytes exceeds the limit of %s-%d, which is %d", bytes, sh.topic, sh.partition, limit)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (ev *Event) EndTransaction(producerID int64, producerEpoch int16, coordinat
 // failOnReplayError fails the shard because its state rejected a record that is already in the log. The
 // runtime then reloads the shard.
 func (ev *Event) failOnReplayError(err error) error {
-	err = fmt.Errorf("coordinator: the state refuses its own record: %w", err)
+	err = fmt.Errorf("coordinator: cannot replay a record that was just written: %w", err)
 	ev.sh.fail(err)
 	return err
 }

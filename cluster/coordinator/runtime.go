@@ -214,11 +214,11 @@ func (r *Runtime) loadAll() {
 func (r *Runtime) failed(old *shard, err error) {
 	code := AppendError(err)
 	if code == protocol.NotCoordinator { // leadership was lost, or the log directory failed and has logged the error
-		r.cfg.Logger.Info("this broker no longer coordinates a partition: another one leads its log, or the log directory has failed",
+		r.cfg.Logger.Info("this broker no longer coordinates a partition: it has lost leadership, or the log directory has failed",
 			"topic", old.topic, "partition", old.partition, "err", err)
 	} else {
 		r.metrics.Failures.Add(1)
-		r.cfg.Logger.Error("a coordinator could not write: it reads its partition again, and clients try again meanwhile",
+		r.cfg.Logger.Error("coordinator write failed: reloading the partition; clients will retry",
 			"topic", old.topic, "partition", old.partition, "err", err)
 	}
 	r.mu.Lock()
@@ -244,13 +244,13 @@ func (r *Runtime) load(sh *shard) {
 	log := r.cfg.Logger.With("topic", sh.topic, "partition", sh.partition)
 	switch {
 	case errors.Is(err, ErrUnloaded):
-		log.Info("another broker coordinates the partition now: reading it ends")
+		log.Info("stopped loading a coordinator partition: it has moved to another broker")
 	case err != nil:
 		r.metrics.LoadFailures.Add(1)
-		log.Error("cannot read a partition of a coordinator: its groups, transactions or share groups are refused", "err", err)
+		log.Error("cannot load a coordinator partition: its groups, transactions or share groups are unavailable", "err", err)
 		sh.close(statusFailed, protocol.NotCoordinator)
 	default:
 		r.metrics.Loads.Add(1)
-		log.Debug("coordinator shard loaded", "records", n, "took", r.cfg.Clock.Now().Sub(start))
+		log.Debug("coordinator partition loaded", "records", n, "took", r.cfg.Clock.Now().Sub(start))
 	}
 }

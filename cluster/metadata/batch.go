@@ -72,7 +72,7 @@ func EncodeBatch(records []Record, nowMs int64) (recordbatch.Batch, error) {
 	}
 	b, err := builder.Build()
 	if err == nil && len(b) > MaxBatchBytes {
-		err = fmt.Errorf("batch of %d bytes, the most is %d", len(b), MaxBatchBytes)
+		err = fmt.Errorf("batch of %d bytes exceeds the limit of %d", len(b), MaxBatchBytes)
 	}
 	return b, err
 }

@@ -256,7 +256,7 @@ func withSetting(settings map[string]string, name string, value *string) map[str
 
 func (d *Delta) begin() error {
 	if d.Next.transaction {
-		return fmt.Errorf("%w: transaction begun twice", ErrInconsistent)
+		return fmt.Errorf("%w: a transaction is already open", ErrInconsistent)
 	}
 	d.Next.transaction = true
 	return nil
@@ -264,7 +264,7 @@ func (d *Delta) begin() error {
 
 func (d *Delta) end() error {
 	if !d.Next.transaction {
-		return fmt.Errorf("%w: end of no transaction", ErrInconsistent)
+		return fmt.Errorf("%w: no open transaction to end", ErrInconsistent)
 	}
 	pending := d.Next.pending
 	d.Next.transaction, d.Next.pending = false, nil
@@ -278,7 +278,7 @@ func (d *Delta) end() error {
 
 func (d *Delta) abort() error {
 	if !d.Next.transaction {
-		return fmt.Errorf("%w: abort of no transaction", ErrInconsistent)
+		return fmt.Errorf("%w: no open transaction to abort", ErrInconsistent)
 	}
 	d.Next.transaction, d.Next.pending = false, nil
 	return nil

@@ -33,7 +33,7 @@ func EncodeLosses(losses []Loss) []byte {
 // DecodeLosses is the reverse of EncodeLosses.
 func DecodeLosses(b []byte) ([]Loss, error) {
 	if len(b)%lossBytes != 0 {
-		return nil, fmt.Errorf("metadata: a list of losses has %d bytes", len(b))
+		return nil, fmt.Errorf("metadata: loss report has an invalid size of %d bytes", len(b))
 	}
 	losses := make([]Loss, 0, len(b)/lossBytes)
 	for ; len(b) > 0; b = b[lossBytes:] {

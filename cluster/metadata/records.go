@@ -132,7 +132,7 @@ func decodeRecord(b []byte) (Record, error) {
 		return nil, fmt.Errorf("type %d version %d: %w", t, version, r.Err())
 	}
 	if r.Len() > 0 {
-		return nil, fmt.Errorf("type %d version %d: %w: %d bytes too many", t, version, ErrRecord, r.Len())
+		return nil, fmt.Errorf("type %d version %d: %w: %d trailing bytes", t, version, ErrRecord, r.Len())
 	}
 	return rec, nil
 }
@@ -143,8 +143,12 @@ const maxRecordVersion = 1 << 14
 // SkippedRecord is a placeholder for a Kafka record that kserver ignores. It cannot be encoded.
 type SkippedRecord struct{ Name string }
 
-func (r *SkippedRecord) kind() (recordType, int16) { panic("metadata: write of skipped " + r.Name) }
+func (r *SkippedRecord) kind() (recordType, int16) {
+	panic("metadata: cannot write skipped record " + r.Name)
+}
 
-func (r *SkippedRecord) appendFields([]byte) []byte { panic("metadata: write of skipped " + r.Name) }
+func (r *SkippedRecord) appendFields([]byte) []byte {
+	panic("metadata: cannot write skipped record " + r.Name)
+}
 
 func (r *SkippedRecord) apply(*Delta, int64) error { return nil }

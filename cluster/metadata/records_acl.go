@@ -56,7 +56,7 @@ func readRemoveAccessControlEntry(r *flexible.Reader, _ int16) Record {
 func (r *RemoveAccessControlEntryRecord) apply(d *Delta, _ int64) (err error) {
 	var ok bool
 	if d.Next.acls, ok = d.Next.acls.Without(r.ID); !ok {
-		return fmt.Errorf("%w: no rule %s to remove", ErrInconsistent, r.ID)
+		return fmt.Errorf("%w: no ACL %s to remove", ErrInconsistent, r.ID)
 	}
 	return nil
 }

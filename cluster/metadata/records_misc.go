@@ -106,7 +106,7 @@ func readNoOp(r *flexible.Reader, _ int16) Record {
 		case tagMembership:
 			q.Membership = bytes.Clone(f.Take(uint64(f.Len()), "membership"))
 		case tagSnapshot:
-			q.Snapshot = bytes.Clone(f.Take(uint64(f.Len()), "state of the quorum"))
+			q.Snapshot = bytes.Clone(f.Take(uint64(f.Len()), "quorum state"))
 		default:
 			return false
 		}

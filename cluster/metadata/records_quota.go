@@ -49,7 +49,7 @@ func readClientQuota(r *flexible.Reader, _ int16) Record {
 
 func (r *ClientQuotaRecord) apply(d *Delta, _ int64) error {
 	if r.Entity == (QuotaEntity{}) {
-		return fmt.Errorf("%w: quota %s of nobody", ErrInconsistent, r.Key)
+		return fmt.Errorf("%w: quota %s has no entity", ErrInconsistent, r.Key)
 	}
 	d.setQuota(r)
 	return nil

@@ -44,7 +44,7 @@ func ParseSnapshotName(name string) (id SnapshotID, ok bool) {
 }
 
 // ErrSnapshot says that a snapshot is damaged or was not finished.
-var ErrSnapshot = errors.New("metadata: snapshot is damaged")
+var ErrSnapshot = errors.New("metadata: snapshot is corrupt")
 
 // The control records that begin and end a snapshot (KIP-630).
 const (
@@ -123,7 +123,7 @@ func NewSnapshotDecoder(id SnapshotID, clusterID string) *SnapshotDecoder {
 func (d *SnapshotDecoder) Add(b recordbatch.Batch) error {
 	err := b.CheckCRC()
 	if err == nil && b.BaseOffset() != d.next {
-		err = fmt.Errorf("batch at %d where %d follows", b.BaseOffset(), d.next)
+		err = fmt.Errorf("batch at offset %d: expected offset %d", b.BaseOffset(), d.next)
 	}
 	if err == nil {
 		d.next = b.NextOffset()

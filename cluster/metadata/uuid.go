@@ -17,7 +17,7 @@ func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]
 func ParseUUID(text string) (UUID, error) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(b) != len(UUID{}) {
-		return UUID{}, fmt.Errorf("%q is no uuid of 22 characters", text)
+		return UUID{}, fmt.Errorf("%q is not a UUID of 22 characters", text)
 	}
 	return UUID(b), nil
 }

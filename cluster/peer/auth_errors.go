@@ -13,7 +13,7 @@ import (
 // WrongNodeError and the errors of Config.Protect.
 var (
 	// ErrSecurityProtocol means that only one of the two ends uses TLS, or only one uses SASL.
-	ErrSecurityProtocol = errors.New("the listener may have another protocol in listener.security.protocol.map of that node than of this one")
+	ErrSecurityProtocol = errors.New("the two nodes may map the listener to different protocols in listener.security.protocol.map")
 	// ErrMechanism means that the other node has not enabled this node's SASL mechanism. It is wrapped
 	// together with ErrLogin.
 	ErrMechanism = errors.New("SASL mechanism not enabled")

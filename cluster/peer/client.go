@@ -42,14 +42,14 @@ var (
 	ErrUnreachable = errors.New("peer: cannot reach the node")
 	// ErrDisconnected means that the connection closed before the response arrived. The node may have
 	// executed the request.
-	ErrDisconnected = errors.New("peer: the connection closed before the answer")
+	ErrDisconnected = errors.New("peer: the connection closed before the response")
 	// ErrTimeout means that no response arrived in time. The node may have executed the request, or
 	// may still do so.
-	ErrTimeout = errors.New("peer: no answer in time")
+	ErrTimeout = errors.New("peer: request timed out")
 	// ErrUnsupported means that the node supports no version of the request that the caller can use.
-	ErrUnsupported = errors.New("peer: the node does not know the request")
+	ErrUnsupported = errors.New("peer: the node does not support the request")
 	// ErrBusy means that too many requests of this class are pending for the node. The request was not sent.
-	ErrBusy = errors.New("peer: too many requests wait for the node")
+	ErrBusy = errors.New("peer: too many pending requests for the node")
 	// ErrClosed means that the client was closed.
 	ErrClosed = errors.New("peer: closed")
 )

@@ -253,7 +253,7 @@ func TestCrash(t *testing.T) {
 		}
 		n.crash(false)
 		wantErr(t, <-send(c, "control", beat(3), time.Hour), nil)
-		for _, line := range []string{"cannot connect to a node", "connected to the node again"} {
+		for _, line := range []string{"cannot connect to a node", "reconnected to the node"} {
 			if strings.Count(log.String(), line) != 1 {
 				t.Errorf("want %q once in:\n%s", line, &log)
 			}
@@ -297,7 +297,7 @@ func TestBounds(t *testing.T) {
 		})
 		got := <-send(c, "b", kmsg.NewPtrListGroupsRequest(), time.Minute)
 		wantErr(t, got, ErrDisconnected)
-		if !strings.Contains(fmt.Sprint(got.err), "200 are allowed") {
+		if !strings.Contains(fmt.Sprint(got.err), "exceeds the limit of 200") {
 			t.Error(got.err)
 		}
 	})

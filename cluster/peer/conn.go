@@ -52,7 +52,7 @@ func (l *link) connect(timeout time.Duration) (net.Conn, versions, error) {
 		known, err = l.handshake(ctx, conn)
 	}
 	if !stop() {
-		err = fmt.Errorf("no answer to ApiVersions in %v: %w", timeout, ctx.Err())
+		err = fmt.Errorf("no response to ApiVersions in %v: %w", timeout, ctx.Err())
 	}
 	if err != nil {
 		_ = bare.Close()
@@ -73,7 +73,7 @@ func (l *link) handshake(ctx context.Context, conn net.Conn) (versions, error) {
 	}
 	resp := answer.(*kmsg.ApiVersionsResponse)
 	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None {
-		return nil, fmt.Errorf("the answer to ApiVersions is %s", code)
+		return nil, fmt.Errorf("ApiVersions failed with %s", code)
 	}
 	known := versions{}
 	for _, k := range resp.ApiKeys {
@@ -167,7 +167,7 @@ func (l *link) read(conn net.Conn) (answered bool, err error) {
 		}
 		c := l.next()
 		if c == nil {
-			return answered, errors.New("an answer came that nobody asked for")
+			return answered, errors.New("received a response without a pending request")
 		}
 		resp, err := parse(frame, c.req, c.correlation)
 		if err != nil {
@@ -175,7 +175,7 @@ func (l *link) read(conn net.Conn) (answered bool, err error) {
 		}
 		code := firstError(resp)
 		if !c.own && (code == protocol.ClusterAuthorizationFailed || code == protocol.TopicAuthorizationFailed) {
-			l.p.cfg.Failed(l.to, fmt.Errorf("%w: the answer to %s is %s", ErrNotAuthorized, protocol.APIName(c.req.Key()), code))
+			l.p.cfg.Failed(l.to, fmt.Errorf("%w: %s failed with %s", ErrNotAuthorized, protocol.APIName(c.req.Key()), code))
 		}
 		if code == protocol.InconsistentClusterID {
 			l.setConn(nil) // closed by this side, so Disconnected must not report the expected node
@@ -207,11 +207,11 @@ func readFrame(r io.Reader, most int) ([]byte, error) {
 		return nil, err
 	}
 	if length[0] == tlsAlert && length[1] == tlsMajor {
-		return nil, fmt.Errorf("the answer is one of TLS: %w", ErrSecurityProtocol)
+		return nil, fmt.Errorf("the node responded with TLS: %w", ErrSecurityProtocol)
 	}
 	n := binary.BigEndian.Uint32(length[:])
 	if int64(n) > int64(most) {
-		return nil, fmt.Errorf("an answer has %d bytes, and %d are allowed: is this a Kafka listener?", n, most)
+		return nil, fmt.Errorf("response of %d bytes exceeds the limit of %d: is this a Kafka listener?", n, most)
 	}
 	frame := make([]byte, n)
 	_, err := io.ReadFull(r, frame)
@@ -222,7 +222,7 @@ func readFrame(r io.Reader, most int) ([]byte, error) {
 func parse(frame []byte, req kmsg.Request, correlation int32) (kmsg.Response, error) {
 	b := kbin.Reader{Src: frame}
 	if got := b.Int32(); b.Ok() && got != correlation {
-		return nil, fmt.Errorf("an answer has the correlation id %d, want %d", got, correlation)
+		return nil, fmt.Errorf("response has correlation id %d, expected %d", got, correlation)
 	}
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
@@ -230,10 +230,10 @@ func parse(frame []byte, req kmsg.Request, correlation int32) (kmsg.Response, er
 		kmsg.SkipTags(&b)
 	}
 	if err := b.Complete(); err != nil {
-		return nil, fmt.Errorf("header of an answer: %w", err)
+		return nil, fmt.Errorf("response header: %w", err)
 	}
 	if err := resp.ReadFrom(b.Src); err != nil {
-		return nil, fmt.Errorf("answer to %s version %d: %w", protocol.APIName(req.Key()), req.GetVersion(), err)
+		return nil, fmt.Errorf("response to %s version %d: %w", protocol.APIName(req.Key()), req.GetVersion(), err)
 	}
 	return resp, nil
 }

@@ -30,11 +30,11 @@ type WrongNodeError struct {
 func (e *WrongNodeError) Error() string {
 	switch {
 	case e.OtherCluster != "":
-		return fmt.Sprintf("a node of another cluster (%s) answers at this address", e.OtherCluster)
+		return fmt.Sprintf("the node at this address belongs to another cluster (%s)", e.OtherCluster)
 	case e.NodeID >= 0:
-		return fmt.Sprintf("node %d answers at this address", e.NodeID)
+		return fmt.Sprintf("the node at this address has node id %d", e.NodeID)
 	}
-	return "a node with another node id or cluster id answers at this address"
+	return "the node at this address has a different node id or cluster id"
 }
 
 // roundTripper sends a request on a connection and returns the response.

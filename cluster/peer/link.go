@@ -110,7 +110,7 @@ func (l *link) write(conn net.Conn, versions versions, lost <-chan struct{}) {
 	for {
 		if !l.renewal.IsZero() && !time.Now().Before(l.renewal) {
 			if err := l.login(l.p.closing, versions, ask); err != nil {
-				l.p.cfg.Logger.Warn("cannot renew the login at a node", "node", l.to.ID, "address", l.to.Addr(), "err", err)
+				l.p.cfg.Logger.Warn("cannot reauthenticate to a node", "node", l.to.ID, "address", l.to.Addr(), "err", err)
 				return
 			}
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrLogin means that the other node rejected this node's SASL authentication.
-var ErrLogin = errors.New("peer: login refused")
+var ErrLogin = errors.New("peer: authentication failed")
 
 // maxLifetimeMillis caps the session lifetime at one year.
 const maxLifetimeMillis = 365 * 24 * 60 * 60 * 1000
@@ -32,7 +32,7 @@ func login(ctx context.Context, client sasl.Client, address string, known versio
 		if code == protocol.IllegalSASLState { // a listener without SASL
 			cause = ErrSecurityProtocol
 		}
-		return 0, fmt.Errorf("%w: %w: the answer to mechanism %s is %s; the node has %q",
+		return 0, fmt.Errorf("%w: %w: the handshake for mechanism %s failed with %s; the node supports %q",
 			ErrLogin, cause, client.Name(), code, chosen.SupportedMechanisms)
 	}
 	session, message, err := client.Authenticate(ctx, address)

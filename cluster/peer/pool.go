@@ -109,13 +109,13 @@ func (p *pool) recordAttempt(to Node, err error) error {
 	p.mu.Unlock()
 	switch {
 	case err != nil && !handled && !before.logged:
-		p.cfg.Logger.Warn("cannot connect to a node: trying again until it answers", "node", to.ID, "address", to.Addr(), "err", err)
+		p.cfg.Logger.Warn("cannot connect to a node: retrying", "node", to.ID, "address", to.Addr(), "err", err)
 	case err == nil && failed:
-		p.cfg.Logger.Info("connected to the node again", "node", to.ID, "address", to.Addr())
+		p.cfg.Logger.Info("reconnected to the node", "node", to.ID, "address", to.Addr())
 	}
 	if before.misdirected && errors.Is(err, syscall.ECONNREFUSED) {
 		// Callers take a closed port as proof that the node is gone, so the cause is not wrapped.
-		return errors.New(err.Error() + ", where another node answered before")
+		return errors.New(err.Error() + "; a different node was at this address before")
 	}
 	return err
 }

@@ -32,7 +32,7 @@ func TestAdoptCommand(t *testing.T) {
 		{nil, exitUsage, "give the log directories"},
 		{[]string{dir, "-o", "xml"}, exitUsage, "give table or json"},
 		{[]string{filepath.Join(dir, "nowhere")}, exitFailed, "no such file or directory"},
-		{[]string{dir, "--back"}, exitFailed, "is Kafka's already"},
+		{[]string{dir, "--back"}, exitFailed, "already belongs to Kafka"},
 		{[]string{dir}, exitOK, "Nothing was changed; add --yes to execute the plan."},
 		{[]string{dir, "--verify"}, exitOK, "compacted"},
 		{[]string{dir, "--yes"}, exitOK, "Done. Start kserver with log.dirs=" + dir + " and node.id=1"},

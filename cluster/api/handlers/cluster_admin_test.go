@@ -155,7 +155,7 @@ func TestUnregisterBroker(t *testing.T) {
 		id   int32
 		want string
 	}{
-		{1, "42 Broker ID 1 is the broker that runs here: without it the cluster would have none."},
+		{1, "42 Broker ID 1 runs on the controller's node and cannot be unregistered: the cluster would have no broker."},
 		{2, "0 null"},
 		{2, "102 Broker ID 2 is not currently registered"},
 	} {

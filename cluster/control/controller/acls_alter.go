@@ -26,7 +26,7 @@ func (c *Controller) planACLs(image *metadata.MetadataImage, rules []acl.Binding
 	planned := make(map[acl.Binding]bool)
 	count, bytes := image.ACLs().Len(), image.ACLs().Bytes()
 	errFull := protocol.Errorf(protocol.PolicyViolation,
-		"A cluster holds at most %d ACLs of %d bytes together. Delete some, or use prefixed ACLs.", c.cfg.MaxACLs, c.cfg.MaxACLBytes)
+		"A cluster holds at most %d ACLs, with a total size of %d bytes. Delete some, or use prefixed ACLs.", c.cfg.MaxACLs, c.cfg.MaxACLBytes)
 	var records []metadata.Record
 	for i, r := range rules {
 		if results[i] = checkACL(&r); results[i] != nil || planned[r] || image.ACLs().Has(r) {

@@ -18,7 +18,7 @@ func (c *Controller) UnregisterBroker(timeout time.Duration, id int32, done func
 			refused = protocol.Errorf(protocol.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
 			return nil
 		case id == c.localBroker():
-			refused = protocol.Errorf(protocol.InvalidRequest, "Broker ID %d is the broker that runs here: without it the cluster would have none.", id)
+			refused = protocol.Errorf(protocol.InvalidRequest, "Broker ID %d runs on the controller's node and cannot be unregistered: the cluster would have no broker.", id)
 			return nil
 		}
 		return append(forgetDeclined(image, id), &metadata.UnregisterBrokerRecord{ID: id, Epoch: b.Epoch})

@@ -136,14 +136,14 @@ func (c *Config) Validate() error {
 			errs = append(errs, fmt.Errorf("controller: "+format, args...))
 		}
 	}
-	check(c.Propose != nil && c.Await != nil && c.Resign != nil && c.ClusterID != nil, "no quorum")
-	check(c.Clock != nil && c.Executor != nil, "no clock or executor")
-	check(c.ValidateTopic != nil, "no check of topic settings")
-	check(c.Settings != nil, "no rules of settings")
+	check(c.Propose != nil && c.Await != nil && c.Resign != nil && c.ClusterID != nil, "Propose, Await, Resign and ClusterID are required")
+	check(c.Clock != nil && c.Executor != nil, "Clock and Executor are required")
+	check(c.ValidateTopic != nil, "ValidateTopic is required")
+	check(c.Settings != nil, "Settings is required")
 	check(c.NodeID >= 0, "node.id %d is negative", c.NodeID)
 	check(c.NumPartitions >= 1, "num.partitions %d is below 1", c.NumPartitions)
 	check(c.ReplicationFactor >= 1, "default.replication.factor %d is below 1", c.ReplicationFactor)
-	check(c.MaxPending >= 1 && c.MaxPending <= 1<<16, "%d pending changes is not in 1..65536", c.MaxPending)
+	check(c.MaxPending >= 1 && c.MaxPending <= 1<<16, "MaxPending %d is not in 1..65536", c.MaxPending)
 	return errors.Join(errs...)
 }
 
@@ -153,7 +153,7 @@ var (
 	// errNotController makes clients retry, on this broker or another.
 	errNotController = &protocol.Error{Code: protocol.NotController}
 	errStorage       = &protocol.Error{Code: protocol.KafkaStorageError}
-	errNoSpace       = protocol.Errorf(protocol.KafkaStorageError, "The disk of the cluster's metadata is full.")
+	errNoSpace       = protocol.Errorf(protocol.KafkaStorageError, "The disk of the metadata log is full.")
 	errUnknown       = &protocol.Error{Code: protocol.UnknownServerError}
 	errBusy          = protocol.Errorf(protocol.UnknownServerError, "Too many metadata changes are waiting.")
 )

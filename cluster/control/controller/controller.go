@@ -67,7 +67,7 @@ func New(cfg Config) (*Controller, error) {
 func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 	c.cfg.Executor.Post(func() {
 		if level, ok := image.Features()[metadata.MetadataVersionFeature]; ok && level != metadata.MetadataVersion {
-			c.log.Error("the metadata log is of another release: this controller changes nothing",
+			c.log.Error("unsupported metadata.version in the metadata log: this controller accepts no changes",
 				"feature", metadata.MetadataVersionFeature, "log", level, "release", metadata.MetadataVersion)
 			return
 		}
@@ -75,7 +75,7 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 		c.log.Info("this node is the active controller", "epoch", epoch, "offset", image.Version)
 		c.startSessions()
 		if records := c.firstRecords(image); len(records) > 0 {
-			c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: c.logFailure("begin the metadata")})
+			c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: c.logFailure("write its initial metadata records")})
 		}
 	})
 }
@@ -84,7 +84,7 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 // transaction that Kafka's controller left open, and the id, features and users of a new cluster.
 func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []metadata.Record) {
 	if image.OpenTransaction() {
-		records = append(records, &metadata.AbortTransactionRecord{Reason: new("The controller that began it has gone")})
+		records = append(records, &metadata.AbortTransactionRecord{Reason: new("The controller that began the transaction is no longer active")})
 	}
 	if image.ClusterID == "" {
 		records = append(records, &metadata.QuorumRecord{ClusterID: c.cfg.ClusterID()})

@@ -50,11 +50,11 @@ func (c *Controller) retireMisregistered() {
 			r.placer = c.newPlacer(image)
 			moves, unregistered := r.plan(image)
 			if len(moves)+len(unregistered) > 0 {
-				c.log.Info("removing dedicated controllers from the brokers", "nodes", r.retired, "partitions", len(moves), "unregistered", len(unregistered))
+				c.log.Info("unregistering dedicated controllers as brokers", "nodes", r.retired, "partitions", len(moves), "unregistered", len(unregistered))
 			}
 			return append(moves, unregistered...)
 		},
-		done: c.logFailure("remove dedicated controllers from the brokers"),
+		done: c.logFailure("unregister dedicated controllers as brokers"),
 	})
 }
 

@@ -23,7 +23,7 @@ func (c *Controller) rebalance() {
 		done: c.logFailure("elect preferred leaders"),
 	})
 	if elected > 0 {
-		c.log.Info("preferred replicas lead again", "partitions", elected)
+		c.log.Info("elected preferred leaders", "partitions", elected)
 	}
 	if c.epoch != 0 && elected < maxPreferredElections { // otherwise continue at the next session check
 		c.sessions.balanced = now

@@ -41,7 +41,7 @@ func (c *Controller) suspectAllReplicas(id int32, done func(error)) {
 				}
 			}
 			if len(changes) > 0 {
-				c.log.Warn("a broker cannot tell which records it has lost: its replicas leave the ELR", "broker", id, "partitions", len(changes))
+				c.log.Warn("broker may have lost records of any partition: removing its replicas from the ELR", "broker", id, "partitions", len(changes))
 			}
 			return changes
 		},
@@ -95,7 +95,7 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 		if change := changeAfterLoss(image, t, l.Index, id, l.Empty); change != nil {
 			planned[t.Partitions[l.Index]] = true
 			changes = append(changes, change)
-			c.log.Warn("a replica may have lost records and leaves the ISR and ELR: without another candidate, the partition "+
+			c.log.Warn("replica may have lost records and is removed from the ISR and ELR: without another candidate, the partition "+
 				"needs an unclean election", "broker", id, "topic", t.Name, "partition", l.Index, "empty", l.Empty)
 		}
 	}

@@ -41,7 +41,7 @@ func (c *Controller) start(op *operation) {
 	// ELR changes caused by a request do not count toward its size limit. They go first, in separate batches.
 	batches, next, err := c.encode(clearAffectedELRs(c.draft, records), records)
 	if err != nil {
-		c.log.Error("a metadata change is refused: its records would not replay", "err", err)
+		c.log.Error("metadata change rejected: its records could not be replayed", "err", err)
 		op.done(errUnknown)
 		return
 	}
@@ -132,7 +132,7 @@ func (c *Controller) onProposalDone(p *proposal, epoch int32, err error) {
 		c.inFlight = nil
 	}
 	if err != nil && c.epoch == epoch {
-		c.log.Warn("a change of the metadata was lost: this node gives up being the active controller, and clients ask the next one", "err", err)
+		c.log.Warn("metadata change not committed: resigning as active controller; clients will retry with the next controller", "err", err)
 		c.resign()
 		c.cfg.Resign(epoch)
 	}

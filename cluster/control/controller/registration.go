@@ -26,19 +26,19 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		return
 	}
 	if id := c.draft.ClusterID; req.ClusterID != "" && id != "" && req.ClusterID != id {
-		c.log.Error("a broker of another cluster wants to register; its log directories or its controllers' addresses are wrong",
+		c.log.Error("registration rejected: the broker has a different cluster id; check its log directories and controller addresses",
 			"broker", req.BrokerID, "cluster", req.ClusterID, "own", id)
 		refuse(protocol.InconsistentClusterID)
 		return
 	}
 	if req.IsMigratingZkBroker {
-		c.log.Error("a broker in ZooKeeper mode wants to register, which is not supported", "broker", req.BrokerID)
+		c.log.Error("registration rejected: brokers in ZooKeeper mode are not supported", "broker", req.BrokerID)
 		refuse(protocol.BrokerIDNotRegistered)
 		return
 	}
 	b := brokerOf(req)
 	if missing := c.draft.Unsupported(b.Features); len(missing) > 0 && b.ID != c.localBroker() {
-		c.log.Error("a broker that wants to register is older than the features of this cluster: update it", "broker", b.ID, "missing", strings.Join(missing, ", "))
+		c.log.Error("registration rejected: the broker does not support the cluster's feature levels; upgrade the broker", "broker", b.ID, "missing", strings.Join(missing, ", "))
 		refuse(protocol.UnsupportedVersion)
 		return
 	}
@@ -46,7 +46,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	if known && !old.Fenced && !old.InControlledShutdown && old.Incarnation != b.Incarnation {
 		heard, ok := c.sessions.heard[b.ID]
 		if ok && b.ID != c.localBroker() && c.awake.Now().Sub(heard) < c.sessionTimeout(old)/2 && !c.restarted(old, &b) {
-			c.log.Warn("another node with the id of this broker wants to register: it may when this one is silent", "broker", b.ID)
+			c.log.Warn("registration rejected: duplicate broker id; the new node can register once the current session expires", "broker", b.ID)
 			refuse(protocol.DuplicateBrokerRegistration)
 			return
 		}
@@ -144,7 +144,7 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 		case *kmsg.CreateTopicsRequest:
 			c.ensureTopics(req, func(r *kmsg.CreateTopicsResponse) { done(r) })
 		default:
-			panic("controller: no request of a broker")
+			panic("controller: unexpected request type")
 		}
 	})
 }

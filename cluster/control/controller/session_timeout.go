@@ -59,7 +59,7 @@ func (c *Controller) recordHeartbeat(b *metadata.Broker) {
 	}
 	if p.last = now; p.late == slowHeartbeats && p.interval == 0 {
 		p.interval = p.gap
-		c.log.Warn("a broker is fenced between its heartbeats: lower broker.heartbeat.interval.ms on the broker, "+
+		c.log.Warn("broker's heartbeat interval exceeds its session timeout: lower broker.heartbeat.interval.ms on the broker, "+
 			"or raise broker.session.timeout.ms on the controllers",
 			"broker", b.ID, "interval", p.gap.Round(time.Millisecond), "timeout", timeout)
 	}

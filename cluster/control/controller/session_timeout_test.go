@@ -44,7 +44,7 @@ func TestSessionFitsHeartbeat(t *testing.T) {
 				s.Serve(&kmsg.BrokerHeartbeatRequest{BrokerID: 2}, func(kmsg.Response) {})
 				s.decide(nil)
 			}
-			if n := strings.Count(log.String(), "a broker is silent"); n != test.fencings {
+			if n := strings.Count(log.String(), "its session has expired"); n != test.fencings {
 				t.Errorf("fenced %d times, want %d", n, test.fencings)
 			}
 			if n := strings.Count(log.String(), "broker.heartbeat.interval.ms"); n != min(test.fencings, 1) {

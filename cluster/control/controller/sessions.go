@@ -122,7 +122,7 @@ func (c *Controller) fenceExpired() {
 				c.cfg.HandOver()
 				continue
 			}
-			c.log.Warn("a broker is silent: others take over its partitions", "broker", b.ID, "for", now.Sub(heard))
+			c.log.Warn("fencing broker: its session has expired", "broker", b.ID, "for", now.Sub(heard))
 			c.fence(b.ID, b.Epoch, c.logFailure("fence a broker"))
 		}
 	}
@@ -165,7 +165,7 @@ func (c *Controller) Unreachable(id int32, epoch int64) {
 			return
 		}
 		if b, ok := c.draft.Broker(id); ok && b.Epoch == epoch && !b.Fenced {
-			c.log.Warn("a broker is gone: others take over its partitions", "broker", id)
+			c.log.Warn("fencing broker: it is unreachable", "broker", id)
 			c.fence(id, b.Epoch, c.logFailure("fence a broker"))
 		}
 	})
@@ -233,7 +233,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		c.fence(b.ID, b.Epoch, after(true))
 		return
 	case req.WantShutdown && !b.InControlledShutdown:
-		c.log.Info("a broker stops: others take over its partitions", "broker", b.ID)
+		c.log.Info("broker in controlled shutdown: moving its leaders to other brokers", "broker", b.ID)
 		c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
 			if now, ok := image.Broker(b.ID); !ok || now.Epoch != b.Epoch || now.InControlledShutdown {
 				return nil
@@ -245,11 +245,11 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		}
 		return
 	case req.WantFence && !b.Fenced && !demoted:
-		c.log.Warn("a broker asks others to take over its partitions for a while", "broker", b.ID)
+		c.log.Warn("fencing broker at its own request", "broker", b.ID)
 		c.fence(b.ID, b.Epoch, after(true))
 		return
 	case len(dirs) < len(b.LogDirs):
-		c.log.Warn("log directories of a broker are offline: others take over what is in them", "broker", b.ID, "online", len(dirs))
+		c.log.Warn("broker has offline log directories: moving their leaders to other brokers", "broker", b.ID, "online", len(dirs))
 		c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
 			if now, ok := image.Broker(b.ID); !ok || now.Epoch != b.Epoch {
 				return nil
@@ -270,7 +270,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		}, after(b.Fenced))
 		return
 	case b.Fenced && !req.WantFence && resp.IsCaughtUp:
-		c.log.Info("a broker serves", "broker", b.ID)
+		c.log.Info("broker unfenced", "broker", b.ID)
 		c.changeFence(b.ID, b.Epoch, false, after(false))
 		return
 	}

@@ -27,7 +27,7 @@ func (c *Controller) demoteStalled(b *metadata.Broker, req *kmsg.BrokerHeartbeat
 		return false
 	}
 	if !known {
-		c.log.Warn("the disk of a broker is stalled: it keeps only the partitions that have no other in-sync replica", "broker", b.ID, "kept", kept)
+		c.log.Warn("broker has a stalled disk: it keeps only the partitions that have no other in-sync replica", "broker", b.ID, "kept", kept)
 	}
 	if len(changes) > 0 {
 		c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return changes }, done: c.logFailure("demote a broker")})

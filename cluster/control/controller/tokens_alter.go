@@ -59,7 +59,7 @@ func (c *Controller) CreateToken(timeout time.Duration, t NewToken, done func(me
 	c.changeToken(timeout, func(image *metadata.MetadataImage, now int64) (token metadata.DelegationToken, records []metadata.Record, err *protocol.Error) {
 		id, randomErr := metadata.NewUUID(c.cfg.Random)
 		if randomErr != nil {
-			c.log.Error("cannot create a delegation token: the system gives no random numbers for its id", "err", randomErr)
+			c.log.Error("cannot create a delegation token: failed to generate a random id", "err", randomErr)
 			return token, nil, errUnknown
 		}
 		most := c.cfg.Tokens.MaxLifetime

@@ -159,7 +159,7 @@ func (c *Controller) planTopic(image *metadata.MetadataImage, pl *placer, t *Cre
 	}
 	id, randomErr := metadata.NewUUID(c.cfg.Random)
 	if randomErr != nil {
-		c.log.Error("cannot create a topic: the system gives no random numbers for its id", "topic", t.Name, "err", randomErr)
+		c.log.Error("cannot create a topic: failed to generate a random id", "topic", t.Name, "err", randomErr)
 		return nil, &protocol.Error{Code: protocol.UnknownServerError}
 	}
 	for _, p := range partitions {

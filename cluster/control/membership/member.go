@@ -123,15 +123,15 @@ func (m *Member) Unready(sessionTimeout time.Duration) string {
 	case m.epoch < 0:
 		return "the controller has not registered this broker yet"
 	case m.fenced && m.stalled:
-		return "a disk is stalled, other brokers lead meanwhile"
+		return "a disk is stalled, so other brokers lead this broker's partitions"
 	case m.fenced && m.wantsFence:
-		return "no disk has room, other brokers lead meanwhile"
+		return "all disks are full, so other brokers lead this broker's partitions"
 	case m.fenced && !m.serving:
-		return "this broker catches up with the cluster's metadata"
+		return "this broker is catching up with the cluster metadata"
 	case m.fenced:
 		return "the controller has fenced this broker"
 	case silence > sessionTimeout && !m.cfg.Alone():
-		return fmt.Sprintf("no controller has answered for %v", silence.Round(100*time.Millisecond))
+		return fmt.Sprintf("no controller has responded for %v", silence.Round(100*time.Millisecond))
 	}
 	return ""
 }
@@ -173,7 +173,7 @@ func (m *Member) registered(resp kmsg.Response, err error) {
 		if code := protocol.ErrorCode(resp.(*kmsg.BrokerRegistrationResponse).ErrorCode); code != protocol.None {
 			err = fmt.Errorf("%s: %s", code, code.Message())
 			if code == protocol.UnsupportedVersion {
-				err = fmt.Errorf("%w (the cluster has features that this release does not know: install the release of the other nodes here)", err)
+				err = fmt.Errorf("%w (the cluster uses features that this release does not support: install the same release as on the other nodes)", err)
 			}
 		}
 	}
@@ -187,7 +187,7 @@ func (m *Member) registered(resp kmsg.Response, err error) {
 		m.registrationError = err.Error()
 		m.mu.Unlock()
 		if !again {
-			m.cfg.Logger.Warn("the controller has not registered this broker yet: trying again", "err", err)
+			m.cfg.Logger.Warn("the controller has not registered this broker yet: retrying", "err", err)
 		}
 		m.cfg.Clock.AfterFunc(min(m.cfg.HeartbeatInterval, maxBackoff), m.Start)
 		return
@@ -272,13 +272,13 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 				again = min(again, 20*time.Millisecond) // a state change is expected soon
 			}
 		case protocol.StaleBrokerEpoch, protocol.BrokerIDNotRegistered:
-			m.cfg.Logger.Warn("the controller took this broker for gone: it registers anew", "epoch", m.epoch)
+			m.cfg.Logger.Warn("the controller no longer accepts this broker's registration: registering again", "epoch", m.epoch)
 			m.previous, m.tracked, m.epoch = m.epoch, m.epoch, -1
 			m.mu.Unlock()
 			m.Start()
 			return
 		default:
-			m.cfg.Logger.Warn("the controller refused the heartbeat of this broker: trying again", "err", protocol.ErrorCode(r.ErrorCode))
+			m.cfg.Logger.Warn("the controller rejected this broker's heartbeat: retrying", "err", protocol.ErrorCode(r.ErrorCode))
 		}
 	}
 	if steady := m.serving && err == nil && m.leaving == nil; !m.closed && !(steady && m.cfg.Alone()) {

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrNoController means that no active controller responded before the timeout.
-var ErrNoController = errors.New("membership: no active controller answered in time")
+var ErrNoController = errors.New("membership: timed out waiting for the active controller")
 
 // ToController sends requests to the active controller, wherever it is.
 type ToController struct {

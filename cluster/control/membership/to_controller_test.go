@@ -30,7 +30,7 @@ func TestToController(t *testing.T) {
 		{"crash", func(n *peertest.Network, active *int32) { n.Crash(1); *active = 2 }, "3.12s 2"},
 		{"cut off", func(n *peertest.Network, active *int32) { n.Isolate(1); *active = 2 }, "3.5s 2"},
 		{"here", func(n *peertest.Network, active *int32) { n.Crash(1); *active = 3 }, "120ms 3"},
-		{"no other", func(n *peertest.Network, active *int32) { n.Crash(1); *active = -1 }, "10s no active controller"},
+		{"no other", func(n *peertest.Network, active *int32) { n.Crash(1); *active = -1 }, "10s timed out waiting for the active controller"},
 	} {
 		start := time.Unix(1_000_000, 0)
 		now := clock.NewManual(start)
@@ -53,7 +53,7 @@ func TestToController(t *testing.T) {
 			if err == nil {
 				what = fmt.Sprint(resp.(*kmsg.BrokerHeartbeatResponse).ThrottleMillis)
 			}
-			got = append(got, fmt.Sprint(now.Now().Sub(start), " ", strings.TrimSuffix(what, " answered in time")))
+			got = append(got, fmt.Sprint(now.Now().Sub(start), " ", what))
 		})
 		now.Advance(100 * time.Millisecond)
 		c.during(network, &active)

@@ -94,13 +94,13 @@ func (c *Config) check() error {
 	}
 	switch {
 	case len(c.Voters)+len(c.Bootstrap) == 0:
-		return errors.New("observer: no controllers")
+		return errors.New("observer: no controllers are configured")
 	case c.Log == nil || c.FS == nil || c.Dir == "":
-		return errors.New("observer: no log")
+		return errors.New("observer: the log is required")
 	case c.Found == nil || c.Committed == nil || c.Restored == nil || c.Image == nil || c.Current == nil || c.Failed == nil:
-		return errors.New("observer: no callbacks")
+		return errors.New("observer: all callbacks are required")
 	case c.Peers == nil || c.Clock == nil || c.Executor == nil || c.Background == nil:
-		return errors.New("observer: no network, clock or executor")
+		return errors.New("observer: network, clock and executor are required")
 	}
 	return nil
 }

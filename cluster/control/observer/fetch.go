@@ -22,7 +22,7 @@ func clusterRequest() kmsg.Request {
 func (o *Observer) onDescribeCluster(from peer.Node, r kmsg.Response) {
 	resp := r.(*kmsg.DescribeClusterResponse)
 	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None || resp.ClusterID == "" {
-		o.cfg.Logger.Debug("a controller does not say which cluster it is of", "node", from.ID, "address", from.Addr(), "err", code)
+		o.cfg.Logger.Debug("controller did not return a cluster id", "node", from.ID, "address", from.Addr(), "err", code)
 		o.tryNextController()
 		return
 	}
@@ -67,7 +67,7 @@ func (o *Observer) lastEpoch() int32 {
 func (o *Observer) onFetch(from peer.Node, r kmsg.Response) {
 	resp := r.(*kmsg.FetchResponse)
 	if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		o.cfg.Logger.Warn("a controller refused to hand out metadata", "node", from.ID, "address", from.Addr(), "err", protocol.ErrorCode(resp.ErrorCode))
+		o.cfg.Logger.Warn("controller rejected the metadata fetch", "node", from.ID, "address", from.Addr(), "err", protocol.ErrorCode(resp.ErrorCode))
 		o.tryNextController()
 		return
 	}
@@ -92,7 +92,7 @@ func (o *Observer) onFetch(from peer.Node, r kmsg.Response) {
 			return
 		}
 	case code != protocol.None:
-		o.cfg.Logger.Warn("the active controller refused to hand out metadata", "node", from.ID, "err", code)
+		o.cfg.Logger.Warn("active controller rejected the metadata fetch", "node", from.ID, "err", code)
 		o.scheduleNext()
 		return
 	case divergesTooEarly(data):
@@ -137,7 +137,7 @@ func (o *Observer) append(data *kmsg.FetchResponseTopicPartition) error {
 }
 
 // ErrOtherLog means that the active controller lacks records that this node knows to be committed.
-var ErrOtherLog = errors.New("the active controller does not have committed metadata of this node: it is of another cluster, or has lost its disk")
+var ErrOtherLog = errors.New("the active controller lacks metadata that this node knows to be committed: the controller belongs to another cluster, or has lost its disk")
 
 // truncate removes the records that diverge from the leader: everything after the last epoch that both
 // logs share.
@@ -145,10 +145,10 @@ func (o *Observer) truncate(epoch int32, end int64) error {
 	if found, own := o.cfg.Log.EndOffsetForEpoch(epoch); found == epoch || own >= 0 && own < end {
 		end = min(end, own)
 	}
-	o.cfg.Logger.Info("truncating the metadata log to what the active controller has", "from", o.cfg.Log.End(), "to", end, "epoch", epoch)
+	o.cfg.Logger.Info("truncating the metadata log to match the active controller", "from", o.cfg.Log.End(), "to", end, "epoch", epoch)
 	if committed := max(o.applied, o.cfg.KnownCommitted); end < committed {
-		return fmt.Errorf("%w: its log ends at offset %d, %d are committed. Restore the controllers' disks. To join their "+
-			"cluster as it is, add -delete to the name of %s: partitions that it does not know are then set aside", ErrOtherLog, end, committed, o.cfg.Dir)
+		return fmt.Errorf("%w: its log ends at offset %d, but the committed offset is %d. Restore the controllers' disks. To join their "+
+			"cluster anyway, add -delete to the name of %s: partitions unknown to that cluster are then set aside as stray", ErrOtherLog, end, committed, o.cfg.Dir)
 	}
 	return o.cfg.Log.Truncate(end)
 }

@@ -105,7 +105,7 @@ func (o *Observer) fail(err error) {
 		return
 	}
 	o.closed = true
-	o.cfg.Failed(fmt.Errorf("this node cannot follow the cluster's metadata: %w", err))
+	o.cfg.Failed(fmt.Errorf("this node cannot replicate the cluster metadata: %w", err))
 }
 
 // class is the peer connection class for metadata fetches.
@@ -144,7 +144,7 @@ func (o *Observer) sendNext() {
 			switch {
 			case o.closed:
 			case err != nil:
-				o.cfg.Logger.Debug("a controller did not answer", "node", to.ID, "address", to.Addr(), "err", err)
+				o.cfg.Logger.Debug("controller did not respond", "node", to.ID, "address", to.Addr(), "err", err)
 				o.tryNextController()
 			default:
 				answered(to, resp)
@@ -186,12 +186,12 @@ func (o *Observer) follow(from peer.Node, leader, epoch int32, endpoint func() (
 		node, ok = peer.Node{ID: leader, Host: from.Host, Port: from.Port, Listener: from.Listener}, true
 	}
 	if !ok {
-		o.cfg.Logger.Warn("nobody says where the active controller is reached", "node", leader)
+		o.cfg.Logger.Warn("the address of the active controller is unknown", "node", leader)
 		o.tryNextController()
 		return false
 	}
 	if !o.hasLeader || o.leader != node || o.epoch != epoch {
-		o.cfg.Logger.Info("following the metadata of the active controller", "node", leader, "address", node.Addr(), "epoch", epoch)
+		o.cfg.Logger.Info("fetching metadata from the active controller", "node", leader, "address", node.Addr(), "epoch", epoch)
 		o.leader, o.hasLeader, o.epoch = node, true, epoch
 		o.publishStatus()
 	}

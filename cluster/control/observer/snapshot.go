@@ -63,7 +63,7 @@ func (o *Observer) restoreAtStart() error {
 		if !errors.Is(err, metadata.ErrSnapshot) {
 			return err
 		}
-		o.cfg.Logger.Error("a snapshot of the metadata is damaged: it is removed, and the controllers supply what is missing", "err", err)
+		o.cfg.Logger.Error("deleting a corrupt metadata snapshot: the missing metadata will be fetched from the controllers", "err", err)
 		if err := o.cfg.FS.Remove(o.dir.File(o.snapshot)); err != nil {
 			return err
 		}
@@ -111,9 +111,9 @@ type download struct {
 // beginDownload switches from fetching the log to fetching a snapshot.
 func (o *Observer) beginDownload(id metadata.SnapshotID) error {
 	if id.EndOffset < o.applied {
-		return fmt.Errorf("%w: its snapshot ends at offset %d, %d are committed", ErrOtherLog, id.EndOffset, o.applied)
+		return fmt.Errorf("%w: its snapshot ends at offset %d, but the committed offset is %d", ErrOtherLog, id.EndOffset, o.applied)
 	}
-	o.cfg.Logger.Info("fetching a snapshot of the metadata from the active controller", "end", id.EndOffset, "epoch", id.Epoch)
+	o.cfg.Logger.Info("fetching a metadata snapshot from the active controller", "end", id.EndOffset, "epoch", id.Epoch)
 	f, err := o.cfg.FS.Create(o.dir.File(id) + partSuffix)
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func (o *Observer) onFetchSnapshot(from peer.Node, r kmsg.Response) {
 	}
 	switch err := o.saveSnapshot(data.Bytes, data.Size); {
 	case errors.Is(err, errDamagedDownload):
-		o.cfg.Logger.Error("the controller sent a damaged snapshot of the metadata: fetching it again", "controller", from.ID, "err", err)
+		o.cfg.Logger.Error("the controller sent a corrupt metadata snapshot: fetching it again", "controller", from.ID, "err", err)
 		o.cfg.Clock.AfterFunc(corruptSnapshotBackoff, func() { o.cfg.Executor.Post(o.sendNext) })
 	case err != nil:
 		o.fail(err)
@@ -168,7 +168,7 @@ func (o *Observer) onFetchSnapshot(from peer.Node, r kmsg.Response) {
 var errDamagedDownload = errors.New("download discarded")
 
 func (o *Observer) abortDownload(why ...any) {
-	o.cfg.Logger.Info("the controller does not go on with its snapshot of the metadata", why...)
+	o.cfg.Logger.Info("download of the metadata snapshot aborted", why...)
 	_ = o.download.file.Close() // the next start deletes the file, or the next download overwrites it
 	o.download = nil
 }
@@ -182,7 +182,7 @@ func (o *Observer) saveSnapshot(piece []byte, size int64) error {
 	}
 	if d.at += int64(len(piece)); d.at < size {
 		if len(piece) == 0 {
-			return fmt.Errorf("the controller's snapshot of %d bytes ends after %d", size, d.at)
+			return fmt.Errorf("the controller's snapshot of %d bytes ends after %d bytes", size, d.at)
 		}
 		return nil
 	}

@@ -30,7 +30,7 @@ func (s *Source) snapshots(asked metadata.SnapshotID) (newest metadata.SnapshotI
 }
 
 // errNoSnapshot means that the start of the log is missing and no snapshot covers it.
-var errNoSnapshot = errors.New("observer: no snapshot of the metadata reaches to the log")
+var errNoSnapshot = errors.New("observer: no metadata snapshot reaches the log start offset")
 
 // FetchSnapshot returns one chunk of a snapshot to an observer. It blocks on disk reads.
 func (s *Source) FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapshotResponse {
@@ -80,7 +80,7 @@ func (s *Source) FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapsh
 }
 
 // errPosition means that the requested position is outside the snapshot.
-var errPosition = errors.New("observer: the snapshot ends before")
+var errPosition = errors.New("observer: position is past the end of the snapshot")
 
 // checkSnapshot verifies the file of a snapshot, and reports one that is damaged or unreadable.
 func (s *Source) checkSnapshot(id metadata.SnapshotID) error {

@@ -33,11 +33,11 @@ func (o *Observer) considerSnapshot() {
 		o.cfg.Executor.Post(func() {
 			s.writing = false
 			if err == nil {
-				o.cfg.Logger.Info("snapshot of the metadata taken", "offset", id.EndOffset, "bytes", size)
+				o.cfg.Logger.Info("metadata snapshot written", "offset", id.EndOffset, "bytes", size)
 				err = o.trim(id)
 			}
 			if err != nil { // not fatal: the log still has the records, and the next snapshot may succeed
-				o.cfg.Logger.Error("snapshot of the metadata not taken", "offset", id.EndOffset, "err", err)
+				o.cfg.Logger.Error("cannot write a metadata snapshot", "offset", id.EndOffset, "err", err)
 			}
 		})
 	})

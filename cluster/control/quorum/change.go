@@ -40,17 +40,17 @@ const (
 // Reasons for rejecting a Change.
 var (
 	// ErrChanging means that another change is in progress.
-	ErrChanging = errors.New("another change of the controllers is under way")
+	ErrChanging = errors.New("another quorum change is in progress")
 	// ErrLagging means that the new voter is not a follower yet, or has not caught up.
-	ErrLagging = errors.New("the controller does not run, or has not caught up with the metadata")
+	ErrLagging = errors.New("the controller is not running, or has not caught up with the metadata log")
 	// ErrNoMajority means that no majority of the voters would be reachable after the change.
-	ErrNoMajority = errors.New("less than a majority of the controllers would be left that answer")
+	ErrNoMajority = errors.New("a majority of the voters would not be reachable after the change")
 	// ErrIsVoter means that a voter with this id already exists.
-	ErrIsVoter = errors.New("a controller with this id votes already")
+	ErrIsVoter = errors.New("a controller with this id is already a voter")
 	// ErrNoVoter means that there is no such voter.
-	ErrNoVoter = errors.New("no controller with this id and directory votes")
+	ErrNoVoter = errors.New("no voter has this id and directory id")
 	// ErrLastVoter means that the change would remove the only voter.
-	ErrLastVoter = errors.New("it is the only controller that votes")
+	ErrLastVoter = errors.New("the controller is the only voter")
 	// ErrTooMany means that the cluster already has maxMembers controllers.
 	ErrTooMany = fmt.Errorf("a cluster has at most %d controllers", maxMembers)
 )
@@ -161,7 +161,7 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 		return nil
 	}
 	fail := func(err error) error {
-		return fmt.Errorf("quorum: change of the controllers in entry %d: %w", e.GetIndex(), err)
+		return fmt.Errorf("quorum: membership change in entry %d: %w", e.GetIndex(), err)
 	}
 	var change pb.ConfChangeV2
 	if err := proto.Unmarshal(e.Data, &change); err != nil {
@@ -183,7 +183,7 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 	before, solitary := q.state.Members, q.isOnlyMember()
 	q.setMembers(list)
 	q.state.Applied = e.GetIndex()
-	q.logMembers("the controllers have changed")
+	q.logMembers("quorum membership changed")
 	if err := q.state.write(q.cfg.FS, q.cfg.StatePath); err != nil {
 		return err
 	}

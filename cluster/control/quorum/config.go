@@ -145,7 +145,7 @@ func (c *Config) check() error {
 	var errs []error
 	need := func(ok bool, what string) {
 		if !ok {
-			errs = append(errs, fmt.Errorf("quorum: no %s", what))
+			errs = append(errs, fmt.Errorf("quorum: the configuration lacks %s", what))
 		}
 	}
 	need(c.Self.ID >= 0, "node id")

@@ -141,7 +141,7 @@ func (q *Quorum) checkMajority() {
 // campaign starts an election.
 func (q *Quorum) campaign() {
 	if err := q.node.Campaign(); err != nil {
-		q.cfg.Logger.Debug("no election", "err", err)
+		q.cfg.Logger.Debug("cannot start an election", "err", err)
 	}
 	q.work()
 }

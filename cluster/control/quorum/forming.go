@@ -117,12 +117,12 @@ func (q *Quorum) warnCannotForm(m Message, own Claim) {
 		return
 	}
 	q.forming.warned = true
-	why := "controller.quorum.bootstrap.servers differs between them, or both take the same entry for their own"
+	why := "their controller.quorum.bootstrap.servers differ, or both identify themselves with the same entry"
 	switch {
 	case own == (Claim{}):
 		why = "controller.quorum.bootstrap.servers does not have exactly one address of this node (see advertised.listeners)"
 	case m.Claim == (Claim{}):
-		why = "the other is not set up to form one from controller.quorum.bootstrap.servers"
+		why = "the other controller is not configured to form a cluster from controller.quorum.bootstrap.servers"
 	}
 	q.cfg.Logger.Warn("this controller and another are both empty and cannot form a cluster: "+why+"; "+FormingAdvice,
 		"node", m.From, "here", own.Servers, "there", m.Claim.Servers)
@@ -142,7 +142,7 @@ func (q *Quorum) formAlone() bool {
 	}
 	f.notBefore, f.formed, q.state.Remembers = time.Time{}, true, true
 	q.setMembers(slices.Clone(q.cfg.Voters))
-	q.logMembers("new cluster")
+	q.logMembers("forming a new cluster")
 	if err := q.newNode(q.applied); err != nil {
 		q.fail(err)
 		return true

@@ -12,7 +12,7 @@ func (q *Quorum) Resign(epoch int32) {
 		q.cfg.Clock.AfterFunc(q.cfg.LeaderTimeout, func() {
 			q.cfg.Executor.Post(func() {
 				if leads() {
-					q.cfg.Logger.Warn("no voter took over from this controller: it steps down and calls an election", "epoch", epoch)
+					q.cfg.Logger.Warn("leadership transfer failed: stepping down to start an election", "epoch", epoch)
 					q.campaignAgain()
 				}
 			})

@@ -58,7 +58,7 @@ func (q *Quorum) recordMultiNode(c metadata.Committed) {
 	}
 	err := q.state.write(q.cfg.FS, q.cfg.StatePath)
 	if q.hasStateFile = err == nil; err != nil { // the next start tries again
-		q.cfg.Logger.Warn("cannot record that this controller is the only one", "err", err)
+		q.cfg.Logger.Warn("cannot write the quorum state file of the only controller", "err", err)
 	}
 }
 
@@ -79,7 +79,7 @@ func (q *Quorum) forgot(term uint64) {
 	if !q.state.Remembers {
 		return
 	}
-	q.cfg.Logger.Warn("the metadata here is older than what this controller has confirmed: it does not vote until it has caught up")
+	q.cfg.Logger.Warn("the metadata log lacks entries that this controller has acknowledged: not voting until it has caught up")
 	q.state.Remembers, q.joining = false, joining{forgot: term}
 	if err := q.writeState(); err != nil {
 		q.fail(err)
@@ -208,7 +208,7 @@ func (q *Quorum) adoptMembers(m Message) {
 	case m.Empty: // the sender's list comes only from its configuration
 		return
 	case part && !in && q.empty() && !q.changed():
-		q.cfg.Logger.Warn("the cluster has other controllers than this node's configuration names: this one follows them without a vote", "told_by", m.From)
+		q.cfg.Logger.Warn("the cluster's voters differ from this node's configuration: joining as a non-voter", "told_by", m.From)
 		q.setMembers(others)
 		return
 	case !part && (!in || m.Index == 0), q.assumesVoters() && m.Index == 0 && !sameVoters(m.Members, q.state.Members):
@@ -219,7 +219,7 @@ func (q *Quorum) adoptMembers(m Message) {
 	case !part, q.assumesVoters() && in && m.Index > 0:
 		q.cfg.Logger.Info("found the other controllers", "leader", m.From, "controllers", len(m.Members))
 	case part && !in && m.Index > max(q.state.Applied, q.state.Since):
-		q.cfg.Logger.Info("the other controllers have forgotten this one: it asks them anew")
+		q.cfg.Logger.Info("this controller was removed from the quorum: asking to join again")
 	default:
 		return
 	}
@@ -246,7 +246,7 @@ func (q *Quorum) recordEmptyVoter(node int32) {
 		}
 	}
 	if q.empty() {
-		q.logMembers("new cluster")
+		q.logMembers("forming a new cluster")
 		q.forming.formed = q.isFounder()
 		q.becomeMember()
 	}
@@ -263,7 +263,7 @@ func (q *Quorum) caughtUp(m *pb.Message) {
 		q.joining.target = max(m.GetCommit(), 1)
 	}
 	if q.joining.target > 0 && q.applied >= q.joining.target && q.appliedInTerm() {
-		q.cfg.Logger.Info("controller has caught up and votes from now on", "leader", nodeID(m.GetFrom()))
+		q.cfg.Logger.Info("controller has caught up and can vote", "leader", nodeID(m.GetFrom()))
 		q.becomeMember()
 	}
 }
@@ -296,7 +296,7 @@ const abstainTimeouts = 5
 // could elect a leader that lacks a committed entry which this voter has lost.
 func (q *Quorum) abstain() {
 	wait := q.prolongAbstention()
-	q.cfg.Logger.Warn("the end of the metadata log was cut off: this controller votes when it has caught up, or after a wait", "wait", wait)
+	q.cfg.Logger.Warn("recovery truncated the metadata log: not voting until this controller has caught up or a timeout expires", "wait", wait)
 }
 
 // prolongAbstention restarts the abstention period and returns its length.
@@ -317,7 +317,7 @@ func (q *Quorum) resignForLostEntries(m Message) {
 		return
 	}
 	if p, ok := q.node.Status().Progress[raftID(m.From)]; ok && p.Match > 0 {
-		q.cfg.Logger.Warn("a controller has lost its disk: another one leads while it catches up", "node", m.From)
+		q.cfg.Logger.Warn("a voter has lost its disk: starting a new leader epoch so that it can catch up", "node", m.From)
 		q.resign(m.From)
 	}
 }

@@ -28,7 +28,7 @@ const maxMembers = 32
 // decodeMembers reads the list that encodeMembers wrote.
 func decodeMembers(b []byte) (list []Member, err error) {
 	if err := json.Unmarshal(b, &list); err != nil {
-		return nil, fmt.Errorf("quorum: list of the controllers: %w", err)
+		return nil, fmt.Errorf("quorum: member list: %w", err)
 	}
 	return list, nil
 }

@@ -40,7 +40,7 @@ func (p *Position) Advance(c metadata.Committed) error {
 				p.state.Members, err = decodeMembers(change.Context)
 			}
 			if err != nil {
-				return fmt.Errorf("quorum: change of the controllers at offset %d: %w", c.BaseOffset, err)
+				return fmt.Errorf("quorum: membership change at offset %d: %w", c.BaseOffset, err)
 			}
 		}
 	}

@@ -22,7 +22,7 @@ import (
 // lost the leadership, or cannot write. The records may still be committed later.
 var ErrNotCommitted = errors.New("quorum: metadata not committed")
 
-var errNotLeader = errors.New("this voter does not lead")
+var errNotLeader = errors.New("this voter is not the leader")
 
 // Message is what controllers send each other.
 type Message struct {
@@ -201,7 +201,7 @@ func (q *Quorum) initState(s state, found bool) error {
 		}
 	}
 	if s.Applied > last {
-		return fmt.Errorf("%w: the log has %d entries, %d were committed", ErrState, last, s.Applied)
+		return fmt.Errorf("%w: the log has %d entries, but %d were committed", ErrState, last, s.Applied)
 	}
 	if n := q.saved.newest; n != nil && found && len(n.Members) > 0 && n.Index > max(s.Applied, s.Since) {
 		s.Members, s.Since = n.Members, n.Index
@@ -337,11 +337,11 @@ func (q *Quorum) receive(m Message) {
 		}
 		var r pb.Message
 		if err := proto.Unmarshal(b, &r); err != nil {
-			q.cfg.Logger.Warn("message between controllers cannot be read", "from", m.From, "err", err)
+			q.cfg.Logger.Warn("cannot decode a Raft message", "from", m.From, "err", err)
 			return
 		}
 		if r.GetFrom() != raftID(m.From) {
-			q.cfg.Logger.Warn("another controller answers at the address of a controller", "node", m.From, "answered", nodeID(r.GetFrom()))
+			q.cfg.Logger.Warn("a different controller responded at the address of a quorum member", "node", m.From, "answered", nodeID(r.GetFrom()))
 			return
 		}
 		q.step(&r)
@@ -380,7 +380,7 @@ func (q *Quorum) step(m *pb.Message) {
 	}
 	// An unexpected message, for example from a removed node, is harmless.
 	if err := q.node.Step(m); err != nil {
-		q.cfg.Logger.Debug("message between controllers ignored", "from", nodeID(m.GetFrom()), "type", m.GetType().String(), "err", err)
+		q.cfg.Logger.Debug("ignoring a Raft message", "from", nodeID(m.GetFrom()), "type", m.GetType().String(), "err", err)
 	}
 	q.work()
 	if t := m.GetType(); (t == pb.MsgApp || t == pb.MsgHeartbeat || t == pb.MsgSnap) && m.GetTerm() == q.state.Term {
@@ -608,7 +608,7 @@ func (q *Quorum) fail(err error) {
 		q.fail(err)
 		return
 	}
-	q.cfg.Logger.Error("no room for metadata: this controller does not lead until there is", "err", err)
+	q.cfg.Logger.Error("the metadata disk is full: this controller cannot lead until space is freed", "err", err)
 	q.after(fullDiskBackoff)
 }
 

@@ -39,7 +39,7 @@ type saved struct {
 }
 
 // errNoSnapshot means that the start of the metadata log is missing and no snapshot covers it.
-var errNoSnapshot = errors.New("quorum: the metadata log does not begin at its start, and no snapshot reaches to it")
+var errNoSnapshot = errors.New("quorum: the beginning of the metadata log was deleted, and no snapshot covers it")
 
 // openSnapshots returns the newest usable snapshot, or nil if the log is complete without one.
 // replaces means that this snapshot was about to replace the log when the process stopped.
@@ -54,7 +54,7 @@ func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
 		s, err := q.readSnapshot(id)
 		switch {
 		case errors.Is(err, metadata.ErrSnapshot):
-			q.cfg.Logger.Error("a snapshot of the metadata is damaged: an older one is used", "err", err)
+			q.cfg.Logger.Error("metadata snapshot is corrupt: using an older snapshot", "err", err)
 			continue
 		case err != nil:
 			return nil, err
@@ -124,11 +124,11 @@ func (q *Quorum) takeSnapshot() {
 			q.saved.writing = false
 			if err == nil {
 				q.saved.newest = s
-				q.cfg.Logger.Info("snapshot of the metadata taken", "offset", s.id.EndOffset, "bytes", size)
+				q.cfg.Logger.Info("metadata snapshot written", "offset", s.id.EndOffset, "bytes", size)
 				err = q.clean()
 			}
 			if err != nil { // not fatal: the log still has the records, and the next snapshot may succeed
-				q.cfg.Logger.Error("snapshot of the metadata not taken", "offset", s.id.EndOffset, "err", err)
+				q.cfg.Logger.Error("cannot write a metadata snapshot", "offset", s.id.EndOffset, "err", err)
 			}
 		})
 	})
@@ -164,7 +164,7 @@ func (q *Quorum) snapshotForFollower() (*pb.Snapshot, error) {
 		q.replaceSnapshot(err)
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	q.cfg.Logger.Info("sending a snapshot of the metadata to a controller that is far behind", "offset", s.id.EndOffset, "bytes", len(b))
+	q.cfg.Logger.Info("sending a metadata snapshot to a lagging controller", "offset", s.id.EndOffset, "bytes", len(b))
 	return &pb.Snapshot{Data: append(binary.BigEndian.AppendUint64(nil, uint64(s.id.EndOffset)), b...), Metadata: &pb.SnapshotMetadata{
 		ConfState: confState(s.Members), Index: new(s.Index), Term: new(uint64(s.id.Epoch)),
 	}}, nil
@@ -181,7 +181,7 @@ func (q *Quorum) ReplaceSnapshot(id metadata.SnapshotID, damage error) {
 }
 
 func (q *Quorum) replaceSnapshot(damage error) {
-	q.cfg.Logger.Error("snapshot of the metadata cannot be read: taking a new one", "err", damage)
+	q.cfg.Logger.Error("cannot read the metadata snapshot: writing a new snapshot", "err", damage)
 	q.saved.newest = nil
 	q.takeSnapshot()
 }
@@ -203,7 +203,7 @@ func (q *Quorum) intact(m *pb.Message) bool {
 		err = snapshots.Check(id, file)
 	}
 	if err != nil {
-		q.cfg.Logger.Error("ignoring a damaged snapshot of the metadata from the leader", "leader", nodeID(m.GetFrom()), "err", err)
+		q.cfg.Logger.Error("ignoring a corrupt metadata snapshot from the leader", "leader", nodeID(m.GetFrom()), "err", err)
 	}
 	return err == nil
 }
@@ -243,7 +243,7 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 	image := s.image
 	s.image = nil
 	q.saved.newest, q.saved.at, q.saved.appended = s, q.cfg.Clock.Now(), q.store.appended
-	q.cfg.Logger.Info("the metadata begins with a snapshot of the leader", "offset", id.EndOffset)
+	q.cfg.Logger.Info("installed a metadata snapshot from the leader", "offset", id.EndOffset)
 	q.cfg.Restored(image)
 	q.cfg.Changed()
 	return q.clearReplaced()

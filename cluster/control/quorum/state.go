@@ -41,7 +41,7 @@ const StateFile = "kserver-quorum"
 const maxStateBytes = 64 << 10
 
 // ErrState means that the state file is damaged. Without its stored vote, the voter could vote twice in a term.
-var ErrState = errors.New("quorum: the file with this voter's vote is damaged")
+var ErrState = errors.New("quorum: the quorum state file is corrupt")
 
 // readState reads the state; found is false when there is no file.
 func readState(fsys vfs.FS, path string) (s state, found bool, err error) {

@@ -171,7 +171,7 @@ func membershipOf(b recordbatch.Batch) []byte {
 func (s *storage) append(entries []*pb.Entry) error {
 	first := entries[0].GetIndex()
 	if first <= s.base || first > s.last()+1 {
-		return fmt.Errorf("quorum: entry %d behind %d", first, s.last())
+		return fmt.Errorf("quorum: entry %d cannot follow entry %d", first, s.last())
 	}
 	if first <= s.last() {
 		if err := s.log.Truncate(s.at(first).base); err != nil {

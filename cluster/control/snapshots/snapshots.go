@@ -102,7 +102,7 @@ func Check(id metadata.SnapshotID, file []byte) error {
 			err = batch.CheckCRC()
 		}
 		if err == nil && batch.BaseOffset() != next {
-			err = fmt.Errorf("batch at %d where %d follows", batch.BaseOffset(), next)
+			err = fmt.Errorf("batch at offset %d: expected offset %d", batch.BaseOffset(), next)
 		}
 		if err != nil {
 			return fmt.Errorf("%w: %s: %w", metadata.ErrSnapshot, id.FileName(), err)

@@ -79,7 +79,7 @@ func (g *classicGroup) loaded(ev *coordinator.Event, s *shard) {
 	switch {
 	case g.downgraded:
 		g.downgraded = false
-		s.prepareRebalance(ev, g, "the last member of the consumer protocol has left")
+		s.prepareRebalance(ev, g, "the last member that used the consumer protocol has left")
 	case len(g.members) > s.cfg.MaxSize:
 		s.prepareRebalance(ev, g, "the loaded group is larger than group.max.size")
 	}

@@ -127,19 +127,19 @@ func (s *shard) joinKnown(ev *coordinator.Event, g *classicGroup, r joinRequest)
 	m := g.members[r.MemberID]
 	switch g.state {
 	case statePreparingRebalance:
-		s.rejoin(ev, g, m, r, "a member joins while the group prepares")
+		s.rejoin(ev, g, m, r, "a member joined during PreparingRebalance")
 	case stateCompletingRebalance:
 		if m.offers(r.Protocols) { // the first response was lost
 			respondToJoin(ev, r.reply, joinResponse(g, m))
 			return
 		}
-		s.rejoin(ev, g, m, r, "a member changed before the generation was complete")
+		s.rejoin(ev, g, m, r, "a member's metadata changed during CompletingRebalance")
 	case stateStable:
 		switch {
 		case g.leader == m.id: // how a leader asks for a new assignment
-			s.rejoin(ev, g, m, r, "the leader joins again")
+			s.rejoin(ev, g, m, r, "the leader rejoined")
 		case !m.offers(r.Protocols):
-			s.rejoin(ev, g, m, r, "a member changed")
+			s.rejoin(ev, g, m, r, "a member's metadata changed")
 		default:
 			respondToJoin(ev, r.reply, joinResponse(g, m))
 		}
@@ -234,7 +234,7 @@ func (s *shard) replaceStaticMember(ev *coordinator.Event, g *classicGroup, old 
 		s.storeReplacement(ev, g, old, m, oldLeader, r)
 	case g.state == stateStable:
 		g.park(m, r.reply)
-		s.rebalanceOrComplete(ev, g, "a static member changes the group's protocol")
+		s.rebalanceOrComplete(ev, g, "a static member changed the group's protocol")
 	case g.state == stateCompletingRebalance:
 		// The leader may be assigning to the old id right now.
 		g.park(m, r.reply)

@@ -117,7 +117,7 @@ func (s *shard) completeJoin(ev *coordinator.Event, g *classicGroup) {
 		}
 		return
 	}
-	s.log.Info("generation begins", "group", g.id, "generation", g.generation,
+	s.log.Info("new generation started", "group", g.id, "generation", g.generation,
 		"members", len(g.members), "leader", g.leader, "protocol", g.protocol)
 	for _, m := range g.order {
 		if reply := g.unpark(m); reply != nil {

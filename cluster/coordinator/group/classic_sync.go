@@ -69,7 +69,7 @@ func (s *shard) assign(ev *coordinator.Event, g *classicGroup, list []kmsg.SyncG
 	assignment := func(m *member) []byte { return byMember[m.id] }
 	if err := s.writeGroup(ev, g, assignment); err != nil {
 		code := coordinator.AppendError(err)
-		s.log.Warn("the assignment of a group could not be stored: its members join again", "group", g.id, "generation", g.generation, "err", err)
+		s.log.Warn("cannot store the assignment of a group: its members will rejoin", "group", g.id, "generation", g.generation, "err", err)
 		s.propagate(ev, g, code, func(*member) []byte { return nil })
 		s.prepareRebalance(ev, g, "the assignment could not be stored")
 		return

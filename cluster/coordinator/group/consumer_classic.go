@@ -181,7 +181,7 @@ func (s *shard) heartbeatConsumer(ev *coordinator.Event, g *consumerGroup, req *
 	}
 	g.awaitHeartbeat(ev, m, s.sessionTimeout(g, m), s.consumerFence(g))
 	if err := s.assignClassicOnly(ev, g); err != nil {
-		s.log.Warn("target assignment not stored, the next heartbeat tries again", "group", g.id, "err", err)
+		s.log.Warn("cannot store the target assignment: will retry at the next heartbeat", "group", g.id, "err", err)
 	}
 	if m.epoch < g.assignmentEpoch || m.state == memberUnrevoked || m.state == memberUnreleased && !g.awaitsOthers(m) {
 		s.awaitRejoin(ev, g, m)

@@ -45,7 +45,7 @@ func (s *shard) leaveConsumer(ev *coordinator.Event, req *kmsg.ConsumerGroupHear
 // parkConsumer reserves the partitions of a static member that has left temporarily. Their
 // assignment epochs are reset to 0, so the returning instance can commit at any epoch.
 func (s *shard) parkConsumer(ev *coordinator.Event, g *consumerGroup, m *consumerMember) error {
-	s.log.Info("static member leaves the consumer group for a while", "group", g.id, "member", m.id, "instance", deref(m.instanceID))
+	s.log.Info("static member temporarily leaves the consumer group", "group", g.id, "member", m.id, "instance", deref(m.instanceID))
 	parked := currentAssignment{progress: progress{epoch: epochLeaveStatic, previousEpoch: m.epoch}}
 	for _, p := range m.assigned {
 		parked.assigned = append(parked.assigned, heldPartition{Partition: p.Partition})
@@ -74,7 +74,7 @@ func (s *shard) consumerFence(g *consumerGroup) fence[*consumerMember] {
 	return func(ev *coordinator.Event, m *consumerMember, why string) {
 		s.log.Info("member fenced from the consumer group", "group", g.id, "member", m.id, "reason", why)
 		if err := s.removeConsumer(ev, g, m); err != nil {
-			s.log.Warn("fenced member not removed, it gets another session", "group", g.id, "member", m.id, "err", err)
+			s.log.Warn("cannot remove a fenced member: will retry", "group", g.id, "member", m.id, "err", err)
 			g.awaitHeartbeat(ev, m, s.sessionTimeout(g, m), s.consumerFence(g))
 			return
 		}

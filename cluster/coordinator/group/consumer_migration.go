@@ -34,7 +34,7 @@ func (m Migration) down() bool { return m == MigrateBoth || m == MigrateDown }
 // write. Every member keeps the partitions that the leader assigned to it.
 func (s *shard) upgrade(g *classicGroup) (*consumerGroup, error) {
 	refuse := func(why string) (*consumerGroup, error) {
-		s.log.Info("classic group not upgraded to a consumer group", "group", g.id, "reason", why)
+		s.log.Info("cannot upgrade a classic group to a consumer group", "group", g.id, "reason", why)
 		return nil, protocol.Errorf(protocol.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", g.id, why)
 	}
 	switch {
@@ -83,7 +83,7 @@ func (s *shard) upgrade(g *classicGroup) (*consumerGroup, error) {
 	store := func(records ...coordinator.Record) {
 		for _, r := range records {
 			if err := next.replay(r.Key, r.Value); err != nil {
-				panic(fmt.Sprintf("group %q: the upgraded group refuses its own record: %v", g.id, err))
+				panic(fmt.Sprintf("group %q: cannot replay a record of the upgraded group: %v", g.id, err))
 			}
 		}
 		next.migrationRecords = append(next.migrationRecords, records...)
@@ -125,7 +125,7 @@ func (s *shard) mayDowngrade(g *consumerGroup, without *consumerMember) bool {
 		return false
 	}
 	if !s.cfg.Consumer.Migration.down() || left > s.cfg.MaxSize {
-		s.log.Debug("consumer group with classic members only not downgraded", "group", g.id, "policy", s.cfg.Consumer.Migration, "members", left)
+		s.log.Debug("not downgrading a consumer group that has only classic members", "group", g.id, "policy", s.cfg.Consumer.Migration, "members", left)
 		return false
 	}
 	return true
@@ -160,7 +160,7 @@ func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *cons
 	next.leader = ""
 	records := append(g.tombstones(), groupRecord(next, func(m *member) []byte { return assigned[m.id] }))
 	if err := ev.Write(records...); err != nil {
-		s.log.Warn("consumer group not downgraded to a classic group", "group", g.id, "err", err)
+		s.log.Warn("cannot downgrade a consumer group to a classic group", "group", g.id, "err", err)
 		return false
 	}
 	g.unloaded(ev, s, protocol.None)

@@ -91,7 +91,7 @@ func (s *shard) refreshPatterns(ev *coordinator.Event, g *consumerGroup, client 
 	for _, text := range slices.Compact(missing) {
 		p, err := compilePattern(text)
 		if err != nil { // accepted by another release or by Kafka; it matches nothing here
-			s.log.Warn("pattern of a consumer group not used", "group", g.id, "err", err)
+			s.log.Warn("ignoring an invalid subscription regex of a consumer group", "group", g.id, "err", err)
 			p.text = text
 		}
 		search.cost += p.Size
@@ -124,7 +124,7 @@ func (s *shard) searchTopics(ev *coordinator.Event, g *consumerGroup) {
 	}
 	g.search = nil
 	if err := s.storePatterns(ev, g, search); err != nil {
-		s.log.Warn("topics of patterns not stored", "group", g.id, "err", err)
+		s.log.Warn("cannot store the topics that match subscription regexes", "group", g.id, "err", err)
 		return // the next heartbeat tries again
 	}
 	if !search.partial {
@@ -158,7 +158,7 @@ func (g *consumerGroup) checkPattern(text string) *protocol.Error {
 		return nil
 	}
 	if len(g.patterns) >= maxGroupPatterns {
-		return protocol.Errorf(protocol.InvalidRegularExpression, "The group subscribes to %d regular expressions already, which is as many as it may.", maxGroupPatterns)
+		return protocol.Errorf(protocol.InvalidRegularExpression, "The group has reached its limit of %d subscribed regular expressions.", maxGroupPatterns)
 	}
 	_, err := compilePattern(text)
 	return err

@@ -95,7 +95,7 @@ func (c *Coordinator) TopicsDeleted(deleted []TopicInfo) {
 		c.resume(p, func(ev *coordinator.Event, s *shard) {
 			s.topicsDeleted(ev, deleted)
 		}, func(code protocol.ErrorCode) {
-			c.cfg.Logger.Warn("offsets of deleted topics not removed", "partition", p, "err", code.String())
+			c.cfg.Logger.Warn("cannot remove the offsets of deleted topics", "partition", p, "err", code.String())
 		})
 	}
 }

@@ -23,7 +23,7 @@ func (s *shard) expire(ev *coordinator.Event, ids []string) {
 	for _, id := range ids[:n] {
 		if g := s.groups[id]; g != nil {
 			if err := s.expireGroup(ev, id, g); err != nil {
-				s.log.Warn("expired offsets not removed: trying again later", "group", id, "err", err)
+				s.log.Warn("cannot remove expired offsets: will retry", "group", id, "err", err)
 			}
 		}
 	}
@@ -103,7 +103,7 @@ func (s *shard) topicsDeleted(ev *coordinator.Event, deleted []TopicInfo) {
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		if g, ok := s.groups[id].(*shareGroup); ok {
 			if err := g.removeTopics(ev, s.cfg.Topics, deleted); err != nil {
-				s.log.Error("deleted topics not removed from a share group", "group", id, "err", err)
+				s.log.Error("cannot remove deleted topics from a share group", "group", id, "err", err)
 			}
 			continue
 		}
@@ -116,7 +116,7 @@ func (s *shard) topicsDeleted(ev *coordinator.Event, deleted []TopicInfo) {
 		}
 		slices.SortFunc(gone, compareOffsetKeys)
 		if err := s.deleteOffsets(ev, id, slices.Compact(gone)); err != nil {
-			s.log.Error("offsets of deleted topics not removed", "group", id, "err", err)
+			s.log.Error("cannot remove the offsets of deleted topics", "group", id, "err", err)
 		}
 	}
 }

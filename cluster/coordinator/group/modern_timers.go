@@ -36,7 +36,7 @@ func (g *modernGroup[M]) awaitRevocation(ev *coordinator.Event, m M, timeout tim
 	epoch := c.epoch
 	c.revocation = ev.After(timeout, func(ev *coordinator.Event) {
 		if g.members[c.id] == m && c.state == memberUnrevoked && c.epoch == epoch {
-			f(ev, m, "the member did not give up its partitions within its rebalance timeout")
+			f(ev, m, "the member did not revoke its partitions within its rebalance timeout")
 			if g.members[c.id] == m { // the write failed, and heartbeats keep the session alive
 				g.awaitRevocation(ev, m, fenceBackoff, f)
 			}

@@ -150,7 +150,7 @@ func (s *shard) shareFence(g *shareGroup) fence[*shareMember] {
 	return func(ev *coordinator.Event, m *shareMember, why string) {
 		s.log.Info("member fenced from the share group", "group", g.id, "member", m.id, "reason", why)
 		if err := s.removeShare(ev, g, m); err != nil {
-			s.log.Warn("fenced member not removed, it gets another session", "group", g.id, "member", m.id, "err", err)
+			s.log.Warn("cannot remove a fenced member: will retry", "group", g.id, "member", m.id, "err", err)
 			g.awaitHeartbeat(ev, m, s.cfg.Times(KindShare, g.id).Session, s.shareFence(g))
 			return
 		}

@@ -312,7 +312,7 @@ func (c *Coordinator) deleteStates(id string, ending map[assign.TopicID]assign.P
 					return ending[t] != nil && failed[t] == nil
 				})
 				if err := ev.Write(g.statesRecord(s.cfg.Topics, next)); err != nil {
-					s.log.Warn("deleted states of a share group not noted", "group", id, "err", err)
+					s.log.Warn("cannot record the deletion of share group state", "group", id, "err", err)
 				}
 			}
 			ev.Answer(end)

@@ -57,7 +57,7 @@ func (c *Coordinator) initializeStates(id string, epoch int32, missing assign.Pa
 	for _, p := range missing {
 		c.cfg.ShareStates.Initialize(id, p, epoch, -1, func(err *protocol.Error) {
 			if err != nil {
-				c.cfg.Logger.Warn("the state of a share group does not begin, the next heartbeat tries again", "group", id, "partition", p.Index, "err", err)
+				c.cfg.Logger.Warn("cannot initialize share group state: will retry at the next heartbeat", "group", id, "partition", p.Index, "err", err)
 			} else {
 				mu.Lock()
 				begun = append(begun, p)
@@ -73,7 +73,7 @@ func (c *Coordinator) initializeStates(id string, epoch int32, missing assign.Pa
 func (c *Coordinator) endInitializing(id string, begun assign.Partitions) {
 	c.resume(c.PartitionFor(id), func(ev *coordinator.Event, s *shard) {
 		if err := s.statesInitialized(ev, id, begun); err != nil {
-			s.log.Warn("partitions of a share group not noted, the next heartbeat tries again", "group", id, "err", err)
+			s.log.Warn("cannot record the initialized partitions of a share group: will retry at the next heartbeat", "group", id, "err", err)
 		}
 	}, func(protocol.ErrorCode) {}) // the next coordinator makes its own attempt
 }

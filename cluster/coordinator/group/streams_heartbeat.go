@@ -170,7 +170,7 @@ func (s *shard) updateStreams(ev *coordinator.Event, g *streamsGroup, old *strea
 	}
 	g = s.groups[g.id].(*streamsGroup)
 	if problem := plan.Problem; problem != nil && (g.plan == nil || g.plan.Problem == nil || *g.plan.Problem != *problem) {
-		s.log.Info("the topics of a streams group are not as its topology needs them", "group", g.id, "topology", topology.Epoch, "why", problem.Detail)
+		s.log.Info("the topics of a streams group do not match its topology", "group", g.id, "topology", topology.Epoch, "why", problem.Detail)
 	}
 	if g.plan != plan {
 		g.plan, g.topicsVersion = plan, version
@@ -264,7 +264,7 @@ func (s *shard) delayFirstAssignment(ev *coordinator.Event, g *streamsGroup) {
 			return
 		}
 		if _, err := s.assignStreams(ev, g); err != nil {
-			s.log.Warn("first assignment of a streams group failed, the next heartbeat tries again", "group", g.id, "err", err)
+			s.log.Warn("first assignment of a streams group failed: will retry at the next heartbeat", "group", g.id, "err", err)
 		}
 	})
 }

@@ -41,7 +41,7 @@ func (s *shard) streamsFence(g *streamsGroup) fence[*streamsMember] {
 	return func(ev *coordinator.Event, m *streamsMember, why string) {
 		s.log.Info("member fenced from the streams group", "group", g.id, "member", m.id, "reason", why)
 		if err := s.removeStreams(ev, g, m); err != nil {
-			s.log.Warn("fenced member not removed, it gets another session", "group", g.id, "member", m.id, "err", err)
+			s.log.Warn("cannot remove a fenced member: will retry", "group", g.id, "member", m.id, "err", err)
 			g.awaitHeartbeat(ev, m, s.cfg.Times(KindStreams, g.id).Session, s.streamsFence(g))
 			return
 		}

@@ -69,7 +69,7 @@ func (s *shard) topicsCreated(ev *coordinator.Event, id string, topics []streams
 	}
 	if n := len(g.internal.refused); n > 0 {
 		g.internal.retryMs = ev.NowMs() + 2*s.cfg.Times(KindStreams, id).Heartbeat.Milliseconds()
-		s.log.Warn("internal topics of a streams group not created", "group", id, "topics", n, "why", g.creationErrors())
+		s.log.Warn("cannot create the internal topics of a streams group", "group", id, "topics", n, "why", g.creationErrors())
 	}
 }
 

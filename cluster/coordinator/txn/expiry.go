@@ -36,9 +36,9 @@ func (s *shard) abortTimedOut(ev *coordinator.Event) (open bool) {
 	}
 	slices.SortFunc(late, func(a, b *entry) int { return strings.Compare(a.id, b.id) })
 	for _, e := range late {
-		s.log.Info("transaction aborted, its time is up", "transactionalId", e.id, "producerId", e.producerID, "epoch", e.epoch, "timeoutMs", e.timeoutMs)
+		s.log.Info("aborting a transaction that has timed out", "transactionalId", e.id, "producerId", e.producerID, "epoch", e.epoch, "timeoutMs", e.timeoutMs)
 		if code := s.apply(ev, e.id, e.fence(version, now)); code != protocol.None {
-			s.log.Warn("transaction not aborted yet", "transactionalId", e.id, "err", code.String())
+			s.log.Warn("cannot abort the transaction: will retry", "transactionalId", e.id, "err", code.String())
 			open = true
 			continue
 		}
@@ -80,7 +80,7 @@ func (s *shard) removeIDs(ev *coordinator.Event, idle []*entry) {
 	}
 	before := len(s.ids)
 	if err := ev.WriteInParts(records); err != nil {
-		s.log.Warn("idle transactional ids not removed", "err", err)
+		s.log.Warn("cannot remove idle transactional ids", "err", err)
 	}
 	s.c.metrics.Expired.Add(int64(before - len(s.ids)))
 }
@@ -97,11 +97,11 @@ func (s *shard) reserveID(ev *coordinator.Event) bool {
 		return true
 	}
 	if len(idle) == 0 {
-		s.log.Warn("no transactional id can be added: there are too many with open transactions", "limit", s.c.cfg.MaxIDs)
+		s.log.Warn("cannot add a transactional id: too many ids have open transactions", "limit", s.c.cfg.MaxIDs)
 		return false
 	}
 	n := (len(idle) + 15) / 16
-	s.log.Warn("idle transactional ids are forgotten early, there are too many", "limit", s.c.cfg.MaxIDs, "forgotten", n)
+	s.log.Warn("too many transactional ids: expiring idle ids early", "limit", s.c.cfg.MaxIDs, "forgotten", n)
 	before := len(s.ids)
 	s.removeIDs(ev, idle[:n])
 	return len(s.ids) < before

@@ -134,7 +134,7 @@ func (c *Coordinator) outcome(m *markerBatch, asked []engine.TopicPartition, res
 					// The transaction may still be open on that partition. Once it is complete here,
 					// the search for hanging transactions would abort it there, so a commit must stay
 					// incomplete.
-					c.cfg.Logger.Warn("a partition knows a later epoch of the producer than its transaction has", "commit", m.commit,
+					c.cfg.Logger.Warn("transaction marker rejected: the partition has a newer producer epoch", "commit", m.commit,
 						"transactionalId", m.entry.id, "producerId", m.producer.id, "epoch", m.producer.epoch, "topic", tp.Topic, "partition", tp.Partition)
 					if !m.commit {
 						done = append(done, tp)
@@ -182,7 +182,7 @@ func (c *Coordinator) marked(partition int32, m *markerBatch, done, again []engi
 func (s *shard) complete(ev *coordinator.Event, e *entry) {
 	next := e.complete(ev.NowMs())
 	if err := ev.Write(record(e.id, next, s.c.cfg.Cluster.FeatureLevel())); err != nil {
-		s.log.Warn("the end of a transaction is not written yet", "transactionalId", e.id, "err", err)
+		s.log.Warn("cannot write the completion of a transaction: will retry", "transactionalId", e.id, "err", err)
 		ev.After(markerBackoffMax, func(ev *coordinator.Event) {
 			if e == s.ids[e.id] && e.state.preparing() && len(e.unmarked) == 0 {
 				s.complete(ev, e)

@@ -96,10 +96,10 @@ func (h *Hanging) unchanged(o replica.OpenTxn) bool {
 // abort writes the marker. If that fails, the next round tries again.
 func (h *Hanging) abort(o replica.OpenTxn) {
 	log := h.Logger.With("topic", o.Partition.Topic, "partition", o.Partition.Partition, "producerId", o.ProducerID)
-	log.Warn("a transaction is aborted that no coordinator knows", "epoch", o.ProducerEpoch, "firstOffset", o.CurrentTxnStartOffset)
+	log.Warn("aborting a hanging transaction that is unknown to all coordinators", "epoch", o.ProducerEpoch, "firstOffset", o.CurrentTxnStartOffset)
 	h.Link.Markers.serve(abortMarker(&o), func(resp *kmsg.WriteTxnMarkersResponse) {
 		if code := protocol.ErrorCode(resp.Markers[0].Topics[0].Partitions[0].ErrorCode); code != protocol.None {
-			log.Warn("the transaction is not aborted yet", "err", code.String())
+			log.Warn("cannot abort the hanging transaction: will retry", "err", code.String())
 			return
 		}
 		h.Link.Coordinator.Metrics().Hanging.Add(1)

@@ -233,7 +233,7 @@ func (c *conn) answer(x *call, resp kmsg.Response) {
 			return
 		}
 		if err := x.kind.ReadFrom(body); err != nil {
-			panic(fmt.Sprintf("peertest: answer to %s: %v", protocol.APIName(x.req.Key()), err))
+			panic(fmt.Sprintf("peertest: response to %s: %v", protocol.APIName(x.req.Key()), err))
 		}
 		x.end(c, x.kind, nil)
 	})
@@ -245,7 +245,7 @@ func (c *conn) answer(x *call, resp kmsg.Response) {
 func copyRequest(req kmsg.Request) kmsg.Request {
 	out := protocol.NewRequest(req.Key(), req.GetVersion())
 	if out == nil {
-		panic(fmt.Sprintf("peertest: nobody knows version %d of %s", req.GetVersion(), protocol.APIName(req.Key())))
+		panic(fmt.Sprintf("peertest: unknown version %d of %s", req.GetVersion(), protocol.APIName(req.Key())))
 	}
 	if err := protocol.Decode(out, req.AppendTo(nil)); err != nil {
 		panic(fmt.Sprintf("peertest: %v", err))

@@ -82,7 +82,7 @@ func (n *Network) Add(id int32, m Machine) peer.Client {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.nodes[id] != nil {
-		panic("peertest: the node is there already")
+		panic("peertest: the node already exists")
 	}
 	n.nodes[id] = &node{id, m}
 	return &client{n: n, node: n.nodes[id]}

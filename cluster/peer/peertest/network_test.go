@@ -92,7 +92,7 @@ func TestCut(t *testing.T) {
 	c.send(1, 2, 100, time.Second)
 	c.send(1, 3, 101, time.Second)
 	c.clock.Advance(2 * time.Second)
-	c.want(t, "0s 3 got 101", "0s 101: answer of 3", "1s 100: no answer in time")
+	c.want(t, "0s 3 got 101", "0s 101: answer of 3", "1s 100: request timed out")
 	c.Heal()
 	c.send(1, 2, 102, time.Second)
 	c.clock.Advance(time.Second)
@@ -101,7 +101,7 @@ func TestCut(t *testing.T) {
 	c.send(1, 2, 103, time.Second)
 	c.send(1, 2, 104, 2*time.Second)
 	c.clock.Advance(time.Second)
-	c.want(t, "3s 2 got 103", "3s 2 got 104", "4s 103: no answer in time", "4s 104: the connection closed before the answer")
+	c.want(t, "3s 2 got 103", "3s 2 got 104", "4s 103: request timed out", "4s 104: the connection closed before the response")
 }
 
 // TestCrash: the others notice at once, and the node that crashed notices nothing.
@@ -117,7 +117,7 @@ func TestCrash(t *testing.T) {
 	c.clock.Advance(time.Second)
 	// The answer to 100 was on its way, and the connection closed behind it.
 	c.want(t, "10ms 2 got 100", "20ms 100: answer of 2", "20ms 3 got 102",
-		"20ms 101: the connection closed before the answer")
+		"20ms 101: the connection closed before the response")
 	c.send(1, 2, 104, time.Second)
 	c.clock.Advance(20 * time.Millisecond)
 	c.join(2)

@@ -68,7 +68,7 @@ func (l *Log) Append(b []byte) error {
 			return err
 		}
 		if batch.BaseOffset() != l.End() {
-			return fmt.Errorf("batch at %d behind %d", batch.BaseOffset(), l.End())
+			return fmt.Errorf("batch at offset %d: expected offset %d", batch.BaseOffset(), l.End())
 		}
 		l.Batches, b = append(l.Batches, batch), rest
 	}

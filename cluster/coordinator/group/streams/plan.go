@@ -72,10 +72,10 @@ func (t *Topology) Plan(existing Partitions) (*Plan, error) {
 		}
 	}
 	if tasks > MaxTasks {
-		return nil, invalid("The topology has %d tasks, and a group can have %d.", tasks, MaxTasks)
+		return nil, invalid("The topology has %d tasks, but a group can have at most %d.", tasks, MaxTasks)
 	}
 	if inputs > maxInputs {
-		return nil, invalid("The topology reads %d partitions, and a group can read %d.", inputs, maxInputs)
+		return nil, invalid("The topology reads %d partitions, but a group can read at most %d.", inputs, maxInputs)
 	}
 	return plan, nil
 }

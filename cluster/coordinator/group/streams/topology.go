@@ -108,7 +108,7 @@ func (t *Topology) validate() error {
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
 		if i > 0 && t.Subtopologies[i-1].ID == s.ID {
-			return invalid("Subtopology %s is there twice.", s.ID)
+			return invalid("Subtopology %s is defined twice.", s.ID)
 		}
 		if len(s.SourceTopics)+len(s.RepartitionSources) == 0 {
 			return invalid("No source topics found for subtopology %s", s.ID)
@@ -126,7 +126,7 @@ func (t *Topology) validate() error {
 		}
 		for _, g := range s.Copartitioned {
 			if !within(g.SourceTopics, len(s.SourceTopics)) || !within(g.RepartitionSources, len(s.RepartitionSources)) {
-				return invalid("A copartition group of subtopology %s names a source topic that is not there.", s.ID)
+				return invalid("A copartition group of subtopology %s refers to an unknown source topic.", s.ID)
 			}
 		}
 	}

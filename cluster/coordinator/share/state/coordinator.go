@@ -64,10 +64,10 @@ func (c *Coordinator) TopicsDeleted(gone func(topic [16]byte) bool) {
 	for _, p := range c.runtime.Partitions() {
 		c.runtime.Continue(p, func(ev *coordinator.Event, s coordinator.State) {
 			if err := s.(*shard).topicsDeleted(ev, gone); err != nil {
-				c.cfg.Logger.Warn("share state of deleted topics not removed", "partition", p, "err", err)
+				c.cfg.Logger.Warn("cannot remove the share state of deleted topics", "partition", p, "err", err)
 			}
 		}, func(code protocol.ErrorCode) {
-			c.cfg.Logger.Warn("share state of deleted topics not removed", "partition", p, "err", code.String())
+			c.cfg.Logger.Warn("cannot remove the share state of deleted topics", "partition", p, "err", code.String())
 		})
 	}
 }
@@ -86,7 +86,7 @@ func (c *Coordinator) Serve(req kmsg.Request, reply func(kmsg.Response)) {
 	case *kmsg.ReadShareGroupStateSummaryRequest:
 		c.ReadSummary(req, func(resp *kmsg.ReadShareGroupStateSummaryResponse) { reply(resp) })
 	default:
-		panic(fmt.Sprintf("share state: %T is not for the share coordinator", req))
+		panic(fmt.Sprintf("share state: unexpected request type %T", req))
 	}
 }
 

@@ -80,7 +80,7 @@ func (s *shard) write(ev *coordinator.Event, k *Key, p *kmsg.WriteShareGroupStat
 		one := &p.StateBatches[i]
 		b := Batch{one.FirstOffset, one.LastOffset, Delivery(one.DeliveryState), one.DeliveryCount}
 		if !b.valid() {
-			return protocol.Errorf(protocol.InvalidRequest, "There is no state batch from offset %d to %d.", b.First, b.Last)
+			return protocol.Errorf(protocol.InvalidRequest, "The state batch from offset %d to %d is invalid.", b.First, b.Last)
 		}
 		u.batches = append(u.batches, b)
 	}

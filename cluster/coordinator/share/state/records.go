@@ -87,7 +87,7 @@ func record(kind int16, k *Key, s *snapshot) coordinator.Record {
 func readRecord(kind int16, value []byte) (*snapshot, error) {
 	r := flexible.NewReader(value)
 	if version := r.Int16(); version != 0 {
-		r.Fail("value of version %d", version)
+		r.Fail("unknown value version %d", version)
 	}
 	s := &snapshot{epoch: r.Int32(), done: -1}
 	if kind == typeSnapshot {
@@ -101,7 +101,7 @@ func readRecord(kind int16, value []byte) (*snapshot, error) {
 	for range r.Length(batchBytes) {
 		b := Batch{First: r.Int64(), Last: r.Int64(), State: Delivery(r.Int8()), Deliveries: r.Int16()}
 		if r.Tags(nil); !b.valid() {
-			r.Fail("batch from offset %d to %d", b.First, b.Last)
+			r.Fail("invalid batch from offset %d to %d", b.First, b.Last)
 		}
 		s.batches = append(s.batches, b)
 	}

@@ -143,7 +143,7 @@ func (s *shard) prune(ev *coordinator.Event) {
 // renew rewrites cold snapshots, which would otherwise keep prune from deleting the records after them.
 func (s *shard) renew(ev *coordinator.Event) {
 	if err := s.sweep(ev); err != nil {
-		s.log.Warn("share state of deleted topics not removed", "err", err)
+		s.log.Warn("cannot remove the share state of deleted topics", "err", err)
 	}
 	now := ev.NowMs()
 	var old []coordinator.Record
@@ -154,7 +154,7 @@ func (s *shard) renew(ev *coordinator.Event) {
 		}
 	}
 	if err := ev.WriteInParts(old); err != nil {
-		s.log.Warn("old snapshots of share groups not renewed", "err", err)
+		s.log.Warn("cannot rewrite old share group snapshots", "err", err)
 	}
 	if len(old) < maxRenewed {
 		s.written = 0
