@@ -60,7 +60,8 @@ func (p *Partition) deleteBelow(offset int64) (int64, *protocol.Error) {
 		return -1, protocol.Errorf(protocol.InvalidTopicException, "Cannot delete records of internal topic %s", p.TopicPartition().Topic)
 	}
 	if c := p.log.Config(); c.Compact && !c.Delete {
-		return -1, protocol.Errorf(protocol.PolicyViolation, "Records of partition %s can not be deleted due to the configured policy", p.TopicPartition())
+		return -1, protocol.Errorf(protocol.PolicyViolation,
+			"Records of partition %s can not be deleted due to the configured policy", p.TopicPartition())
 	}
 	if offset == ToHighWatermark {
 		offset = p.log.HighWatermark()
@@ -91,7 +92,8 @@ func (p *Partition) lowWatermark() int64 {
 	return low
 }
 
-// takeCompletedDeletions removes and returns the deletions that all live replicas have applied. Called with mu held.
+// takeCompletedDeletions removes and returns the deletions that all live replicas have applied.
+// Called with mu held.
 func (p *Partition) takeCompletedDeletions() *purgatory.Waiters {
 	if p.state.asLeader == nil || p.state.asLeader.deletions.Len() == 0 {
 		return nil

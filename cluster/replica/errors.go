@@ -10,20 +10,27 @@ import (
 
 // Data plane errors with a fixed message.
 var (
-	errUnknownTopic         = protocol.Errorf(protocol.UnknownTopicOrPartition, "This server does not host this topic-partition.")
-	errUnknownPartition     = errUnknownTopic
-	errUnknownTopicID       = protocol.Errorf(protocol.UnknownTopicID, "This server does not host this topic ID.")
-	errNotLeader            = protocol.Errorf(protocol.NotLeaderOrFollower, "For requests intended only for the leader, this error indicates that the broker is not the current leader.")
-	errFencedEpoch          = protocol.Errorf(protocol.FencedLeaderEpoch, "The leader epoch in the request is older than the epoch on the broker.")
-	errUnknownEpoch         = protocol.Errorf(protocol.UnknownLeaderEpoch, "The leader epoch in the request is newer than the epoch on the broker.")
-	errNotEnoughAfterAppend = protocol.Errorf(protocol.NotEnoughReplicasAfterAppend, "The records are in the leader's log, but fewer replicas than min.insync.replicas are in sync.")
-	errOffsetNotAvailable   = protocol.Errorf(protocol.OffsetNotAvailable, "The leader high watermark has not caught up from a recent leader election so the offsets cannot be guaranteed to be monotonically increasing.")
-	errOffsetOutOfRange     = protocol.Errorf(protocol.OffsetOutOfRange, "The requested offset is not within the range of offsets maintained by the server.")
+	errUnknownTopic     = protocol.Errorf(protocol.UnknownTopicOrPartition, "This server does not host this topic-partition.")
+	errUnknownPartition = errUnknownTopic
+	errUnknownTopicID   = protocol.Errorf(protocol.UnknownTopicID, "This server does not host this topic ID.")
+	errNotLeader        = protocol.Errorf(protocol.NotLeaderOrFollower,
+		"For requests intended only for the leader, this error indicates that the broker is not the current leader.")
+	errFencedEpoch = protocol.Errorf(protocol.FencedLeaderEpoch,
+		"The leader epoch in the request is older than the epoch on the broker.")
+	errUnknownEpoch = protocol.Errorf(protocol.UnknownLeaderEpoch,
+		"The leader epoch in the request is newer than the epoch on the broker.")
+	errNotEnoughAfterAppend = protocol.Errorf(protocol.NotEnoughReplicasAfterAppend,
+		"The records are in the leader's log, but fewer replicas than min.insync.replicas are in sync.")
+	errOffsetNotAvailable = protocol.Errorf(protocol.OffsetNotAvailable,
+		"The leader high watermark has not caught up from a recent leader election so the offsets cannot be guaranteed to be monotonically increasing.")
+	errOffsetOutOfRange = protocol.Errorf(protocol.OffsetOutOfRange,
+		"The requested offset is not within the range of offsets maintained by the server.")
 )
 
 // ErrUnsupportedTimestamp is returned when ListOffsets names a special timestamp that is unknown, or
 // not valid in the request's version.
-var ErrUnsupportedTimestamp = protocol.Errorf(protocol.UnsupportedVersion, "This version of the request does not support the special timestamp value.")
+var ErrUnsupportedTimestamp = protocol.Errorf(protocol.UnsupportedVersion,
+	"This version of the request does not support the special timestamp value.")
 
 // KafkaError maps an engine error, or an error that already has a code, to the code and message for
 // the client. It is the only place where data plane errors become Kafka errors.

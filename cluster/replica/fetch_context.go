@@ -126,7 +126,8 @@ func (s *FetchSession) begin(h *FetchHead, x *FetchContext) *protocol.Error {
 func (s *FetchSession) checkRequest(h *FetchHead) *protocol.Error {
 	switch {
 	case s.epoch != h.SessionEpoch:
-		return protocol.Errorf(protocol.InvalidFetchSessionEpoch, "fetch session %d expects epoch %d, not %d", h.SessionID, s.epoch, h.SessionEpoch)
+		return protocol.Errorf(protocol.InvalidFetchSessionEpoch, "fetch session %d expects epoch %d, not %d",
+			h.SessionID, s.epoch, h.SessionEpoch)
 	case s.follower() != (h.Isolation == ReadLogEnd):
 		return protocol.Errorf(protocol.FetchSessionIDNotFound, "fetch session %d cannot switch between a follower and a consumer", h.SessionID)
 	case s.usesTopicID != h.UsesTopicID:

@@ -302,7 +302,8 @@ func (s *FetchSession) count(p *sessionPartition, on *Partition) (done bool) {
 	bytes, older, err := on.Available(&p.FetchRequest)
 	more := bytes - p.counted
 	p.counted = bytes
-	notify := s.follower() && (on.log.LogStartOffset() > p.logStartOffset || on.m.cfg.Replication.RackAware && on.HighWatermark() > p.highWatermark)
+	notify := s.follower() &&
+		(on.log.LogStartOffset() > p.logStartOffset || on.m.cfg.Replication.RackAware && on.HighWatermark() > p.highWatermark)
 	if done = s.waiting.Counted(more, older || err != nil || notify); done {
 		s.waiting = nil
 	}

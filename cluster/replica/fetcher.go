@@ -401,7 +401,8 @@ func (f *fetcher) processPartitions(number int, resp *kmsg.FetchResponse) {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			data := &t.Partitions[j]
-			if part := f.parts[partitionKey{t.TopicID, data.Partition}]; part != nil && part.state == fetching && part.requestedIn > 0 && number >= part.requestedIn {
+			part := f.parts[partitionKey{t.TopicID, data.Partition}]
+			if part != nil && part.state == fetching && part.requestedIn > 0 && number >= part.requestedIn {
 				f.processPartition(part, data)
 			}
 		}

@@ -21,9 +21,9 @@ type fetcherPartition struct {
 	lastEpoch int32
 	start     int64 // the log start offset last sent to the leader
 	state     fetchState
-	// requestedIn is the number of the first fetch that requested the offset next, or 0 if none has yet. Two
-	// fetches can be in flight. The response to an earlier fetch is about another offset, so its
-	// records and its diverging epoch are stale.
+	// requestedIn is the number of the first fetch that requested the offset next, or 0 if none has
+	// yet. Two fetches can be in flight. The response to an earlier fetch is about another offset, so
+	// its records and its diverging epoch are stale.
 	requestedIn  int
 	listed       bool // in fetcher.changed
 	failing      bool // the records fetched last could not be written
@@ -95,9 +95,9 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 	}
 }
 
-// scheduleNext schedules a partition's next fetch after an append of the given size. behind is true if the log
-// ends below the leader's high watermark. scheduleNext returns the fetcher that now has the partition, and the
-// partition's state in that fetcher.
+// scheduleNext schedules a partition's next fetch after an append of the given size. behind is true
+// if the log ends below the leader's high watermark. scheduleNext returns the fetcher that now has
+// the partition, and the partition's state in that fetcher.
 //
 // A partition moves to the other fetcher of the pair only while this one has no fetch in flight. The
 // next fetch removes the partition from this session, so the leader never receives an old offset from
@@ -175,7 +175,8 @@ func (f *fetcher) truncate() {
 	f.truncations = nil
 }
 
-// fetchLogStartOffsets asks the leader for the log start offsets of the partitions that got OFFSET_OUT_OF_RANGE.
+// fetchLogStartOffsets asks the leader for the log start offsets of the partitions that got
+// OFFSET_OUT_OF_RANGE.
 func (f *fetcher) fetchLogStartOffsets() {
 	if len(f.outOfRange) == 0 {
 		return

@@ -52,7 +52,8 @@ func hasGap(batches []byte, from int64) bool {
 	}
 }
 
-// mayBeShort reports whether a log may have lost records before this startup. Call it before the log is reopened.
+// mayBeShort reports whether a log may have lost records before this startup. Call it before the log
+// is reopened.
 func (m *Manager) mayBeShort(tp engine.TopicPartition) bool {
 	logs := m.cfg.Logs
 	return logs.MayBeShort(tp) || logs.PreviousBrokerEpoch() < 0 && logs.TrackedBrokerEpoch() < 0

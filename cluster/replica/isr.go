@@ -97,7 +97,8 @@ func (r *replication) nextISR(end, now, maxLag int64, eligible eligibility) (isr
 		keepsUp := f.end >= end || now-f.caughtUp <= maxLag
 		stays := f.inSync && keepsUp
 		joins := !f.inSync && eligible(f.id, f.epoch) &&
-			(keepsUp && f.end >= r.highWatermark && r.asLeader.epochStart >= 0 && f.end >= r.asLeader.epochStart || planted.Is(planted.AnyoneJoins))
+			(keepsUp && f.end >= r.highWatermark && r.asLeader.epochStart >= 0 && f.end >= r.asLeader.epochStart ||
+				planted.Is(planted.AnyoneJoins))
 		changes = changes || stays != f.inSync || joins
 		if stays || joins {
 			isr = append(isr, BrokerState{f.id, f.epoch})

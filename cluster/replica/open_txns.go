@@ -8,7 +8,8 @@ type OpenTxn struct {
 	engine.ProducerInfo
 }
 
-// OpenTxns lists the open transactions by partition. Partitions that nobody has used since the start are left out.
+// OpenTxns lists the open transactions by partition. Partitions that nobody has used since the start
+// are left out.
 func (m *Manager) OpenTxns() (out []OpenTxn) {
 	topics, _ := m.snapshot()
 	for _, t := range topics {

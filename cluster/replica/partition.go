@@ -128,8 +128,8 @@ func (p *Partition) advance() (acked *purgatory.Waiters, rose bool) {
 	return p.acked.Take(p.state.highWatermark), true
 }
 
-// notifyWaiters wakes consumers before it acknowledges producers. So a fetch that follows an acknowledgement
-// finds the records, even in a session whose partitions were all quiet.
+// notifyWaiters wakes consumers before it acknowledges producers. So a fetch that follows an
+// acknowledgement finds the records, even in a session whose partitions were all quiet.
 func (p *Partition) notifyWaiters(acked *purgatory.Waiters, rose bool) {
 	if rose {
 		p.signal()
@@ -368,7 +368,8 @@ func (p *Partition) WaitCommitted(offset int64, w purgatory.Reached, token int32
 	return false, nil
 }
 
-// highWatermarkStale reports whether the high watermark may still be lower than one that a previous leader exposed.
+// highWatermarkStale reports whether the high watermark may still be lower than one that a previous
+// leader exposed.
 func (p *Partition) highWatermarkStale() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -393,8 +394,8 @@ func (p *Partition) waitSynced(offset int64, w purgatory.Reached) (already bool,
 	return false, nil
 }
 
-// setLeaderHighWatermark records the high watermark from the leader of epoch, and whether that leader reported the
-// partition as under-replicated.
+// setLeaderHighWatermark records the high watermark from the leader of epoch, and whether that leader
+// reported the partition as under-replicated.
 func (p *Partition) setLeaderHighWatermark(epoch int32, highWatermark int64, underReplicated bool) {
 	p.mu.Lock()
 	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {

@@ -152,7 +152,8 @@ func (r *replication) truncated(durable, highWatermark int64) {
 	r.leaderHighWatermark = min(r.leaderHighWatermark, highWatermark)
 }
 
-// epochStartOffset returns the log end offset at the start of the leader epoch, or 0 if there are no followers.
+// epochStartOffset returns the log end offset at the start of the leader epoch, or 0 if there are no
+// followers.
 func (r *replication) epochStartOffset() int64 {
 	if r.asLeader == nil {
 		return 0

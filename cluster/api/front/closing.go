@@ -118,7 +118,8 @@ func (f *connHandler) logNodeLogin(k *conn, err error) {
 	fix := "add the mechanism to sasl.enabled.mechanisms on this node, or change sasl.mechanism.inter.broker.protocol or " +
 		"sasl.mechanism.controller.protocol on the other node"
 	if mechanism := c.Login.Mechanism(); mechanism != "" {
-		fix = "correct the credentials in listener.name." + strings.ToLower(c.Listener+"."+mechanism) + ".sasl.jaas.config on the other node, or the user on this node"
+		fix = "correct the credentials in listener.name." + strings.ToLower(c.Listener+"."+mechanism) +
+			".sasl.jaas.config on the other node, or the user on this node"
 	}
 	f.logger.Warn("another node failed to authenticate", "peer", c.Addr, "listener", c.Listener, "node", c.NodeID, "reason", "failed_login",
 		"err", err, "fix", fix)
@@ -132,7 +133,8 @@ func (x *requestContext) recover() {
 		return
 	}
 	x.f.logger.Error("handler panicked", "peer", x.conn.client.Addr, "api", protocol.APIName(x.req.Key), "api_version", x.req.Version,
-		"correlation_id", x.req.CorrelationID, "client_id", x.req.ClientIDString(), "body_bytes", len(x.req.Body), "panic", v, "stack", string(debug.Stack()))
+		"correlation_id", x.req.CorrelationID, "client_id", x.req.ClientIDString(), "body_bytes", len(x.req.Body),
+		"panic", v, "stack", string(debug.Stack()))
 	if invariants {
 		panic(v)
 	}

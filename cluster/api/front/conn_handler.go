@@ -170,7 +170,8 @@ func (f *connHandler) Request(nr *netio.Request) {
 // frame can hold thousands of elements, and decoding them would delay the loop's other connections.
 const loopFrameBytes = 16 << 10
 
-// lookupAPI returns the API table entry for a frame, or an error if the request is not allowed on this connection.
+// lookupAPI returns the API table entry for a frame, or an error if the request is not allowed on
+// this connection.
 func (k *conn) lookupAPI(frame []byte) (*handlers.API, error) {
 	if k.login != nil {
 		if k.login.requests++; k.login.requests > maxLoginRequests {

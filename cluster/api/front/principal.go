@@ -11,8 +11,8 @@ import (
 
 var errNoUser = errors.New("no rule in ssl.principal.mapping.rules matches the client's certificate")
 
-// certificatePrincipal returns the principal of the client's TLS certificate. It returns Anonymous if there is
-// no certificate or the listener uses SASL.
+// certificatePrincipal returns the principal of the client's TLS certificate. It returns Anonymous if
+// there is no certificate or the listener uses SASL.
 func (f *connHandler) certificatePrincipal(c *netio.Conn) (protocol.Principal, error) {
 	l := f.broker.Configs.Network.Security[c.Listener()]
 	state := c.TLS()

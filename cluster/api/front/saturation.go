@@ -64,10 +64,30 @@ var resources = [...]struct {
 	// why describes the evidence of saturation between two samples, or returns "" if there is none.
 	why func(was, is *load, d time.Duration) string
 }{
-	{"disk", "records arrive faster than they can be synced: use faster disks, add directories to log.dirs, or set producer quotas", diskBusy},
-	{"request_memory", "reading is paused on connections with unfinished requests or unread responses: raise queued.max.request.bytes, or set client quotas", memoryExhausted},
-	{"workers", "requests wait for an I/O thread, and large requests wait for each other: raise num.io.threads if CPUs are idle, or set client quotas", workersBusy},
-	{"event_loops", "connections wait for a network thread: raise num.network.threads if CPUs are idle, or set client quotas", loopsBusy},
+	{
+		"disk",
+		"records arrive faster than they can be synced: " +
+			"use faster disks, add directories to log.dirs, or set producer quotas",
+		diskBusy,
+	},
+	{
+		"request_memory",
+		"reading is paused on connections with unfinished requests or unread responses: " +
+			"raise queued.max.request.bytes, or set client quotas",
+		memoryExhausted,
+	},
+	{
+		"workers",
+		"requests wait for an I/O thread, and large requests wait for each other: " +
+			"raise num.io.threads if CPUs are idle, or set client quotas",
+		workersBusy,
+	},
+	{
+		"event_loops",
+		"connections wait for a network thread: " +
+			"raise num.network.threads if CPUs are idle, or set client quotas",
+		loopsBusy,
+	},
 }
 
 func diskBusy(was, is *load, d time.Duration) string {
@@ -121,7 +141,8 @@ type saturation struct {
 	on    bool
 }
 
-// saturationMonitor detects saturation by comparing samples while the node is active. It is safe for concurrent use.
+// saturationMonitor detects saturation by comparing samples while the node is active. It is safe for
+// concurrent use.
 type saturationMonitor struct {
 	logger *slog.Logger
 	read   func() *load
@@ -184,7 +205,8 @@ func (w *saturationMonitor) sample(now time.Time, is *load) bool {
 		why := resources[i].why(was, is, d)
 		s := &w.states[i]
 		if s.record(now, d, why != ""); why != "" && s.on && w.lines.Allow(resources[i].name, now) {
-			w.logger.Warn("saturated", "resource", resources[i].name, "since", s.since.UTC().Format(time.RFC3339), "for", now.Sub(s.since).Round(time.Second), "seen", why, "advice", resources[i].advice)
+			w.logger.Warn("saturated", "resource", resources[i].name, "since", s.since.UTC().Format(time.RFC3339),
+				"for", now.Sub(s.since).Round(time.Second), "seen", why, "advice", resources[i].advice)
 		}
 		more = more || s.on || s.busy > 0
 	}

@@ -92,7 +92,8 @@ type delayedProduce struct {
 	// still decompress.
 	stage  produceStage
 	budget int64
-	// txnStarts holds the coordinator's result for each partition on which the request starts a transaction.
+	// txnStarts holds the coordinator's result for each partition on which the request starts a
+	// transaction.
 	txnStarts map[position]*txnStart
 	// appended lists the partitions that wait for acknowledgement.
 	appended []appended
@@ -353,8 +354,8 @@ func (d *delayedProduce) allow(records []byte) (limit int64, ok bool) {
 	return limit, true
 }
 
-// maxCompressionRatio returns the approximate maximum compression ratio of a codec, for light tasks. It returns 0
-// for a codec that may need megabytes of memory to decompress a few bytes.
+// maxCompressionRatio returns the approximate maximum compression ratio of a codec, for light tasks.
+// It returns 0 for a codec that may need megabytes of memory to decompress a few bytes.
 func maxCompressionRatio(codec recordbatch.Codec) int64 {
 	switch codec {
 	case recordbatch.CodecGzip:
@@ -386,7 +387,9 @@ var (
 
 // appendBatch appends one partition's records, unless they decompress to more than limit bytes. perr
 // is the error from looking up p, if any.
-func (d *delayedProduce) appendBatch(p *replica.Partition, perr *protocol.Error, where position, records []byte, limit int64) (engine.AppendInfo, error) {
+func (d *delayedProduce) appendBatch(
+	p *replica.Partition, perr *protocol.Error, where position, records []byte, limit int64,
+) (engine.AppendInfo, error) {
 	req := &d.req
 	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit}
 	switch {
@@ -450,7 +453,8 @@ func firstProduceError(resp *kmsg.ProduceResponse) error {
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
 			if c := resp.Topics[i].Partitions[j].ErrorCode; c != 0 {
-				return protocol.Errorf(protocol.ErrorCode(c), "produce with acks=0 to %s-%d failed", resp.Topics[i].Topic, resp.Topics[i].Partitions[j].Partition)
+				return protocol.Errorf(protocol.ErrorCode(c), "produce with acks=0 to %s-%d failed",
+					resp.Topics[i].Topic, resp.Topics[i].Partitions[j].Partition)
 			}
 		}
 	}
@@ -493,7 +497,8 @@ func (d *delayedProduce) Reached(token int32, err error) {
 	d.reached()
 }
 
-// reached decrements pending. The last call schedules the response and must not touch the request afterwards.
+// reached decrements pending. The last call schedules the response and must not touch the request
+// afterwards.
 func (d *delayedProduce) reached() {
 	if d.pending.Add(-1) == 0 && d.delayed.Complete() {
 		d.r.Due()

@@ -52,8 +52,8 @@ func (d *delayedProduce) release(where position) {
 	}
 }
 
-// addPartitionsToTxn asks the coordinator to add or verify all remaining partitions on which the request starts a
-// transaction. It calls then afterwards, on any goroutine. It may block on the disk.
+// addPartitionsToTxn asks the coordinator to add or verify all remaining partitions on which the
+// request starts a transaction. It calls then afterwards, on any goroutine. It may block on the disk.
 func (d *delayedProduce) addPartitionsToTxn(then func()) {
 	a := txn.Addition{TransactionalID: string(d.req.TransactionID), ProducerID: recordbatch.NoProducerID, Broker: true}
 	var places []position
@@ -115,7 +115,8 @@ var (
 	errSeveralProducers = protocol.Errorf(protocol.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
 	errNotInTransaction = protocol.Errorf(protocol.InvalidTxnState, "Partition was not added to the transaction")
 	// errNoTransactionalID is for transactional records in a request that names no transactional id.
-	errNoTransactionalID = protocol.Errorf(protocol.TransactionalIDAuthorizationFailed, "%s", protocol.TransactionalIDAuthorizationFailed.Message())
+	errNoTransactionalID = protocol.Errorf(protocol.TransactionalIDAuthorizationFailed,
+		"%s", protocol.TransactionalIDAuthorizationFailed.Message())
 )
 
 // addPartitionsError maps a coordinator's error code to one that producers of the given version understand,
@@ -145,7 +146,8 @@ func addPartitionsError(code protocol.ErrorCode, version int16) *protocol.Error 
 
 // errUnverified returns an error that makes a producer retry without refreshing its metadata.
 func errUnverified(code protocol.ErrorCode) *protocol.Error {
-	return protocol.Errorf(protocol.NotEnoughReplicas, "Unable to verify the partition has been added to the transaction. Underlying error: %s", code)
+	return protocol.Errorf(protocol.NotEnoughReplicas,
+		"Unable to verify the partition has been added to the transaction. Underlying error: %s", code)
 }
 
 // transactional reports whether the records of a partition belong to a transaction.

@@ -89,7 +89,8 @@ func newFetch(b *Broker, r *Request) *delayedFetch {
 // markReusable marks the request as reusable. The next call to its Responder must end the request, and only
 // the caller may still refer to it.
 func (f *delayedFetch) markReusable() {
-	if cap(f.parts) > keptFetchParts || cap(f.head.Partitions) > keptFetchParts || cap(f.head.Forgotten) > keptFetchParts || f.req.Elements > keptFetchParts {
+	if cap(f.parts) > keptFetchParts || cap(f.head.Partitions) > keptFetchParts ||
+		cap(f.head.Forgotten) > keptFetchParts || f.req.Elements > keptFetchParts {
 		f.r.fetch = nil
 	}
 	clear(f.parts) // do not pin deleted partitions

@@ -81,7 +81,9 @@ const (
 	debuggingReplicaID = -2
 )
 
-func listOffset(b *Broker, req *kmsg.ListOffsetsRequest, topic string, rp *kmsg.ListOffsetsRequestTopicPartition) (replica.OffsetAndTimestamp, *protocol.Error) {
+func listOffset(
+	b *Broker, req *kmsg.ListOffsetsRequest, topic string, rp *kmsg.ListOffsetsRequestTopicPartition,
+) (replica.OffsetAndTimestamp, *protocol.Error) {
 	if rp.Timestamp < 0 {
 		if first, ok := minVersionOf[rp.Timestamp]; !ok || req.Version < first {
 			return replica.OffsetAndTimestamp{}, replica.ErrUnsupportedTimestamp

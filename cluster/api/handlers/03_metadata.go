@@ -143,7 +143,9 @@ func metadataTopic(name *string, code protocol.ErrorCode) kmsg.MetadataResponseT
 
 // metadataResponse builds the response and lists the missing topics that could be created. It may run
 // on the loop or on a worker.
-func metadataResponse(b *Broker, r *Request, image *metadata.MetadataImage, req *kmsg.MetadataRequest, all, create bool) (resp *kmsg.MetadataResponse, missing []string) {
+func metadataResponse(
+	b *Broker, r *Request, image *metadata.MetadataImage, req *kmsg.MetadataRequest, all, create bool,
+) (resp *kmsg.MetadataResponse, missing []string) {
 	resp = kmsg.NewPtrMetadataResponse()
 	resp.ClusterID = &image.ClusterID
 	alive := aliveBrokers(image, r.Client.Listener)

@@ -26,7 +26,8 @@ func handle30CreateACLs(b *Broker, r *Request) {
 		c, rule := &req.Creations[i], &acls[i]
 		*rule = acl.Binding{
 			Resource: acl.Resource(c.ResourceType), Name: strings.Clone(c.ResourceName), Pattern: acl.Pattern(c.ResourcePatternType),
-			Principal: strings.Clone(c.Principal), Host: strings.Clone(c.Host), Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
+			Principal: strings.Clone(c.Principal), Host: strings.Clone(c.Host),
+			Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
 		}
 	}
 	respond := func(results []*protocol.Error) {

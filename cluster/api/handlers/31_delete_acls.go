@@ -22,7 +22,8 @@ func handle31DeleteACLs(b *Broker, r *Request) {
 		f := &req.Filters[i]
 		filters[i] = acl.Filter{
 			Resource: acl.Resource(f.ResourceType), Name: cloneOf(f.ResourceName), Pattern: acl.Pattern(f.ResourcePatternType),
-			Principal: cloneOf(f.Principal), Host: cloneOf(f.Host), Operation: acl.Operation(f.Operation), Permission: acl.Permission(f.PermissionType),
+			Principal: cloneOf(f.Principal), Host: cloneOf(f.Host),
+			Operation: acl.Operation(f.Operation), Permission: acl.Permission(f.PermissionType),
 		}
 	}
 	respond := func(results []controller.DeletedACLs) {

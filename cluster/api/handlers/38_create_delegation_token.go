@@ -67,7 +67,9 @@ func noToken(r *Request, owner protocol.Principal, code protocol.ErrorCode) *kms
 }
 
 // respondWithToken is respondOnWorker for a change of a token.
-func respondWithToken(b *Broker, r *Request, respond func(metadata.DelegationToken, *protocol.Error)) func(metadata.DelegationToken, *protocol.Error) {
+func respondWithToken(
+	b *Broker, r *Request, respond func(metadata.DelegationToken, *protocol.Error),
+) func(metadata.DelegationToken, *protocol.Error) {
 	r.Async()
 	return func(t metadata.DelegationToken, err *protocol.Error) {
 		b.Workers(responseBytes, func() { respond(t, err) })

@@ -89,7 +89,8 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *p
 		}
 	}
 	if seen[metadata.QuotaIP] && (seen[metadata.QuotaUser] || seen[metadata.QuotaClientID]) {
-		return protocol.Errorf(protocol.InvalidRequest, "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
+		return protocol.Errorf(protocol.InvalidRequest,
+			"Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
 	}
 	return nil
 }
@@ -100,9 +101,10 @@ func matchingEntities(image *metadata.MetadataImage, req *kmsg.DescribeClientQuo
 		return nil
 	}
 	for e := range image.QuotaEntities() {
-		if (!req.Strict || len(e.Parts()) == len(req.Components)) && !slices.ContainsFunc(req.Components, func(c kmsg.DescribeClientQuotasRequestComponent) bool {
-			return !quotaPartMatches(e.Part(c.EntityType), &c)
-		}) {
+		if (!req.Strict || len(e.Parts()) == len(req.Components)) &&
+			!slices.ContainsFunc(req.Components, func(c kmsg.DescribeClientQuotasRequestComponent) bool {
+				return !quotaPartMatches(e.Part(c.EntityType), &c)
+			}) {
 			out = append(out, e)
 		}
 	}

@@ -73,7 +73,9 @@ func checkEndpointType(req *kmsg.DescribeClusterRequest, own int8) *protocol.Err
 	case names[asked] == "":
 		return protocol.Errorf(protocol.UnsupportedEndpointType, "Unsupported endpoint type %d", asked)
 	case req.Version == 0:
-		return protocol.Errorf(protocol.InvalidRequest, "The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s", names[own], names[asked])
+		return protocol.Errorf(protocol.InvalidRequest,
+			"The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s", names[own], names[asked])
 	}
-	return protocol.Errorf(protocol.MismatchedEndpointType, "The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s", names[own], names[asked])
+	return protocol.Errorf(protocol.MismatchedEndpointType,
+		"The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s", names[own], names[asked])
 }

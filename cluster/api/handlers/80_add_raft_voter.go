@@ -77,7 +77,8 @@ func (b *Broker) setAddress(m *quorum.Member, listeners []raftListener) *protoco
 		given = append(given, fmt.Sprintf("ListenerName(%s)=%s:%d", l.Name, l.Host, l.Port))
 	}
 	return protocol.Errorf(protocol.InvalidRequest,
-		"Add voter request didn't include the endpoint (Endpoints(endpoints={%s})) for the default listener ListenerName(%s)", strings.Join(given, ", "), first)
+		"Add voter request didn't include the endpoint (Endpoints(endpoints={%s})) for the default listener ListenerName(%s)",
+		strings.Join(given, ", "), first)
 }
 
 // controllerListener is the name of the listener that controllers use among themselves.
@@ -100,7 +101,8 @@ func (b *Broker) changeVoters(r *Request, c quorum.Change, refused *protocol.Err
 		case err != nil:
 			r.Reply(response(&protocol.Error{Code: protocol.CodeOf(err)}))
 		case refused != nil:
-			r.Reply(response(protocol.Errorf(refusedChanges[refused], "Controller %d (directory %s): %v", c.Member.ID, metadata.UUID(c.Member.Directory), refused)))
+			r.Reply(response(protocol.Errorf(refusedChanges[refused], "Controller %d (directory %s): %v",
+				c.Member.ID, metadata.UUID(c.Member.Directory), refused)))
 		default:
 			r.Reply(response(nil))
 		}

@@ -34,7 +34,8 @@ func handle82UpdateRaftVoter(b *Broker, r *Request) {
 	})
 }
 
-// checkVoterUpdate refuses a request that is meant for another leader, or whose range of kraft.version is empty.
+// checkVoterUpdate refuses a request that is meant for another leader, or whose range of
+// kraft.version is empty.
 func checkVoterUpdate(req *kmsg.UpdateRaftVoterRequest, epoch int32) *protocol.Error {
 	switch supported := req.KRaftVersionFeature; {
 	case req.CurrentLeaderEpoch < epoch:

@@ -133,9 +133,10 @@ func removeDenied[T any](r *Request, req kmsg.Request, list *[]T, code protocol.
 	return len(kept) > 0
 }
 
-// filterEntries is removeDenied for entries whose errors differ. refusal returns the result of an entry that is
-// refused, and nil for one that passes. results finds the list of results in a response. If the handler
-// gives one result for each entry, the response is in the order of the request.
+// filterEntries is removeDenied for entries whose errors differ. refusal returns the result of an
+// entry that is refused, and nil for one that passes. results finds the list of results in a
+// response. If the handler gives one result for each entry, the response is in the order of the
+// request.
 func filterEntries[T, A any, R kmsg.Response](r *Request, list *[]T, results func(R) *[]A, refusal func(*T) *A) (left bool) {
 	var kept []T
 	var refusals []A

@@ -79,7 +79,8 @@ func (f *delayedFetch) mayReadAny() bool {
 	})
 }
 
-// mayTransact reports whether the client may write the transactional records of the request, if there are any.
+// mayTransact reports whether the client may write the transactional records of the request, if there
+// are any.
 func (d *delayedProduce) mayTransact() bool {
 	id := d.req.TransactionID
 	if id == nil || d.r.access.broker == nil || d.r.may(acl.Write, acl.TransactionalID, string(id)) {

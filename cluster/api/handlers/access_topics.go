@@ -9,7 +9,8 @@ import (
 	"kserver/security/acl"
 )
 
-// Topic authorization. A topic that the client may not describe gets the same error whether or not it exists.
+// Topic authorization. A topic that the client may not describe gets the same error whether or not it
+// exists.
 
 const refusedTopic = protocol.TopicAuthorizationFailed
 

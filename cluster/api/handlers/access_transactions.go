@@ -98,7 +98,8 @@ func checkTxnOffsetCommit(r *Request, req *kmsg.TxnOffsetCommitRequest) kmsg.Res
 	case !r.may(acl.Read, acl.Group, req.Group):
 		return refused(req, protocol.GroupAuthorizationFailed)
 	}
-	return responseIfEmpty(req, removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.TxnOffsetCommitRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) }))
+	mayRead := func(t *kmsg.TxnOffsetCommitRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) }
+	return responseIfEmpty(req, removeDenied(r, req, &req.Topics, refusedTopic, mayRead))
 }
 
 // checkDescribeTransactions hides the topics that the client may not see.

@@ -161,7 +161,8 @@ func endpoints(b *Broker, listener string, nodes []int32) []protocol.NodeEndpoin
 	return out
 }
 
-// advertised lists the APIs that an audience may use now: those whose feature is finalized, or that need none.
+// advertised lists the APIs that an audience may use now: those whose feature is finalized, or that
+// need none.
 func (b *Broker) advertised(to Audience) []protocol.VersionRange {
 	return slices.DeleteFunc(Advertised(to), func(v protocol.VersionRange) bool { return !b.enabled(v.Key) })
 }
@@ -169,7 +170,8 @@ func (b *Broker) advertised(to Audience) []protocol.VersionRange {
 // rebalanceProtocols maps features to the protocols that group.coordinator.rebalance.protocols can disable.
 var rebalanceProtocols = map[string]string{metadata.GroupFeature: "consumer", metadata.StreamsFeature: "streams"}
 
-// enabled reports whether the API is served now: its feature is finalized, and this broker offers its protocol.
+// enabled reports whether the API is served now: its feature is finalized, and this broker offers its
+// protocol.
 func (b *Broker) enabled(key int16) bool {
 	feature := byKey[key].Feature
 	if feature == "" {

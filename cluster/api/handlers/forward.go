@@ -36,7 +36,8 @@ func forward(b *Broker, r *Request) {
 		e := response.(*kmsg.EnvelopeResponse)
 		resp, err := unwrap(req, e)
 		if err != nil {
-			r.Logger.Warn("the controller rejected a forwarded client request", "api", protocol.APIName(r.Key), "client", r.Client.Principal, "err", err)
+			r.Logger.Warn("the controller rejected a forwarded client request",
+				"api", protocol.APIName(r.Key), "client", r.Client.Principal, "err", err)
 			r.Reply(Refusal(req, protocol.UnknownServerError))
 			return
 		}

@@ -41,7 +41,8 @@ func (n repeats[K]) excess(key K) bool {
 	return n[key] > maxRepeats
 }
 
-// limitRepeats removes excess entries from an authorized request. A response means that the request is refused.
+// limitRepeats removes excess entries from an authorized request. A response means that the request
+// is refused.
 func (r *Request) limitRepeats(req kmsg.Request) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.OffsetFetchRequest:

@@ -112,7 +112,8 @@ type Request struct {
 	async bool
 	// enclosed receives the response to an enveloped or in-process request. It is nil for other requests.
 	enclosed func(kmsg.Response)
-	// forwarder is the forwarding broker of an enveloped request, or anyBroker if the envelope does not name it.
+	// forwarder is the forwarding broker of an enveloped request, or anyBroker if the envelope does
+	// not name it.
 	forwarder int32
 	// checked is the result of Check, if isChecked is set.
 	checked   protocol.Checked

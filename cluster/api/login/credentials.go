@@ -33,7 +33,8 @@ func HashOnce(users []configs.ScramUser) func() []metadata.ScramCredential {
 				panic("login: " + err.Error()) // only for an invalid key length
 			}
 			out = append(out, metadata.ScramCredential{
-				User: u.Name, Mechanism: int8(u.Mechanism), Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int32(c.Iterations),
+				User: u.Name, Mechanism: int8(u.Mechanism),
+				Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int32(c.Iterations),
 			})
 		}
 		return out

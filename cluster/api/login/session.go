@@ -98,7 +98,8 @@ func (s *Session) Begin(name string, bare bool) protocol.ErrorCode {
 		return protocol.UnsupportedSASLMechanism
 	}
 	if s.bare = bare; s.done && m != s.mechanism {
-		s.exchange = failing(fmt.Sprintf("SASL mechanism '%s' requested by client is not supported for re-authentication of mechanism '%s'", m.name, s.mechanism.name))
+		s.exchange = failing(fmt.Sprintf("SASL mechanism '%s' requested by client is not supported for re-authentication of mechanism '%s'",
+			m.name, s.mechanism.name))
 		return protocol.None
 	}
 	s.mechanism, s.exchange = m, m.begin()
@@ -139,7 +140,8 @@ func (s *Session) Next(message []byte) (challenge []byte, lifetime time.Duration
 	}
 	principal := protocol.Principal{Type: protocol.UserType, Name: who.User, TokenAuthenticated: who.Token}
 	if s.done && (principal.Type != s.principal.Type || principal.Name != s.principal.Name) {
-		text := fmt.Sprintf("Cannot change principals during re-authentication from %s.%s: %s.%s", s.principal.Type, s.principal.Name, principal.Type, principal.Name)
+		text := fmt.Sprintf("Cannot change principals during re-authentication from %s.%s: %s.%s",
+			s.principal.Type, s.principal.Name, principal.Type, principal.Name)
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, text, text)
 	}
 	if s.done {
@@ -168,7 +170,8 @@ func (s *Session) fail(err error) {
 	}
 }
 
-// public returns the client-facing message for a mechanism's error. It does not reveal whether a user exists.
+// public returns the client-facing message for a mechanism's error. It does not reveal whether a user
+// exists.
 func (s *Session) public(err error) string {
 	if refusal, ok := errors.AsType[*sasl.Refusal](err); ok && refusal.Public != "" {
 		return refusal.Public

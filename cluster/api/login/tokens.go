@@ -24,7 +24,9 @@ type tokenKey struct {
 }
 
 // find returns the credential of a token that is valid at now.
-func (t *tokens) find(image *metadata.MetadataImage, m sasl.ScramMechanism, id string, now time.Time) (c sasl.ScramCredential, owner string, expires time.Time, ok bool) {
+func (t *tokens) find(
+	image *metadata.MetadataImage, m sasl.ScramMechanism, id string, now time.Time,
+) (c sasl.ScramCredential, owner string, expires time.Time, ok bool) {
 	token, exists := image.DelegationToken(id)
 	if !exists || t.secret == "" || token.Expires <= now.UnixMilli() {
 		return c, "", expires, false

@@ -74,7 +74,8 @@ func (b *bucket) refill(now time.Time, t bucketConfig) (full bool) {
 	return b.tokens == size
 }
 
-// spend removes n tokens. Debt is capped at the maximum throttle time or the burst size, whichever is larger.
+// spend removes n tokens. Debt is capped at the maximum throttle time or the burst size, whichever is
+// larger.
 func (b *bucket) spend(n float64) {
 	b.tokens = max(b.tokens-n, -b.config.rate*max(b.config.maxPause, b.config.burst).Seconds())
 }

@@ -71,8 +71,8 @@ type instance struct {
 	connection        any // the connection on which the instance was created
 }
 
-// NewManager makes a manager without subscriptions. maxBytes (telemetry.max.bytes) bounds a push, before and after
-// decompression.
+// NewManager makes a manager without subscriptions. maxBytes (telemetry.max.bytes) bounds a push,
+// before and after decompression.
 func NewManager(maxBytes int, now func() time.Time) *Manager {
 	m := &Manager{maxBytes: maxBytes, now: now, instances: make(map[ID]*list.Element), connections: make(map[any]ID)}
 	m.store = newStore(&m.metrics)
@@ -187,8 +187,8 @@ func (m *Manager) check(in *instance, p *Push, now time.Time) protocol.ErrorCode
 	return protocol.None
 }
 
-// storePayload decompresses, decodes and stores a payload. It stores nothing if the client's subscription has
-// no metrics.
+// storePayload decompresses, decodes and stores a payload. It stores nothing if the client's
+// subscription has no metrics.
 func (m *Manager) storePayload(c *Client, p *Push, w mergedSubscription) error {
 	data, err := recordbatch.Decompress(recordbatch.Codec(p.Compression), p.Payload, int64(m.maxBytes))
 	if err != nil {

@@ -13,7 +13,8 @@ const (
 	MaxSeries = 50_000
 	// MaxInstanceSeries bounds those of one instance.
 	MaxInstanceSeries = 2_000
-	// maxStoreBytes and maxInstanceBytes are the corresponding limits in bytes, as estimated by seriesBytes.
+	// maxStoreBytes and maxInstanceBytes are the corresponding limits in bytes, as estimated by
+	// seriesBytes.
 	maxStoreBytes    = 32 << 20
 	maxInstanceBytes = 2 << 20
 )
