@@ -35,7 +35,6 @@ type BrokerState struct {
 // ISRResult is the partition's state on the controller after an ISR change, or the error.
 type ISRResult struct {
 	Err                 *protocol.Error
-	Leader, LeaderEpoch int32
 	ISR                 []int32
 	PartitionEpoch      int32
 	LeaderRecoveryState int8

@@ -24,7 +24,6 @@ type SessionCache struct {
 	consumers     int // number of consumer sessions
 	parts         int // partitions in all consumer sessions
 	followerParts int // partitions in all follower sessions
-	evicted       int64
 }
 
 // NewSessionCache creates a cache with the given number of slots. With 0, consumers get no sessions.
@@ -199,7 +198,6 @@ func (c *SessionCache) addAndEvict(parts []FetchPartition, usesTopicID bool) (s,
 			return nil, nil
 		}
 		c.drop(victim)
-		c.evicted++
 	}
 	c.parts += len(parts)
 	c.consumers++

@@ -247,7 +247,7 @@ func (s *simulation) alter(from int32, c ISRChange) ISRResult {
 	}
 	s.change(change)
 	state = s.state(int(c.Partition))
-	return ISRResult{Leader: state.Leader, LeaderEpoch: state.LeaderEpoch, ISR: state.ISR, PartitionEpoch: state.PartitionEpoch}
+	return ISRResult{ISR: state.ISR, PartitionEpoch: state.PartitionEpoch}
 }
 
 // crash ends a broker, whose disk loses what was not synced, and elects others.

@@ -108,9 +108,7 @@ func (s *ISRs) onResponse(asked []isrChange, resp kmsg.Response, err error) {
 		for i := range r.Topics {
 			for j := range r.Topics[i].Partitions {
 				p := &r.Topics[i].Partitions[j]
-				result := replica.ISRResult{
-					Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch, ISR: p.ISR, PartitionEpoch: p.PartitionEpoch, LeaderRecoveryState: p.LeaderRecoveryState,
-				}
+				result := replica.ISRResult{ISR: p.ISR, PartitionEpoch: p.PartitionEpoch, LeaderRecoveryState: p.LeaderRecoveryState}
 				if c := protocol.ErrorCode(p.ErrorCode); c != protocol.None {
 					result.Err = &protocol.Error{Code: c}
 				}
