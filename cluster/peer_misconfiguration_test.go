@@ -76,7 +76,7 @@ func TestMistakesBetweenNodes(t *testing.T) {
 		"SASL to plaintext": {plain("a"), nil, []string{"node=2", "User:node", protocols}, []string{"node=1", "sasl_here=false", protocols}},
 		"plaintext to SASL": {nil, plain("a"), []string{"node=2", "ANONYMOUS", protocols}, []string{"node=1", "sasl_here=true", protocols}},
 		"TLS to plaintext":  {tls(ours, "127.0.0.1"), nil, []string{"node=2", "principal=", protocols}, []string{"uses TLS", protocols}},
-		"plaintext to TLS":  {nil, tls(ours, "127.0.0.1"), []string{"node=2", "principal=", protocols}, []string{"without TLS", protocols}},
+		"plaintext to TLS":  {nil, tls(ours, "127.0.0.1"), []string{"node=2", "principal=", protocols}, []string{"a plaintext client connected", protocols}},
 		"host": {tls(ours, "127.0.0.1"), tls(ours, "elsewhere"),
 			[]string{"does not match its host name", "node=2", "User:CN=node", "ssl.keystore.location"}, []string{"refused the TLS", "ssl.keystore.location"}},
 		"CA": {tls(ours, "127.0.0.1"), tls(other, "127.0.0.1"),
