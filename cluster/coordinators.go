@@ -134,7 +134,7 @@ func (n *Node) composeShares(shares *backend.Shares) error {
 		Replicas: n.replicas, States: n.shareClient, Settings: n.shareSettings,
 		MaxSessions: func() int { return n.live.Current().Shares.Sessions },
 		Do:          func(f func()) { n.env.Do(0, f) },
-		Clock:       n.env.Clock, Logger: n.logger,
+		Clock:       n.env.Clock,
 	})
 	return nil
 }

@@ -24,11 +24,10 @@ type Delta struct {
 	touched []UUID
 	seen    map[UUID]struct{} // touched, as a set
 
-	brokersChanged  bool
-	featuresChanged bool
-	configsChanged  []ConfigResource
-	quotasChanged   bool
-	seenConfigs     map[ConfigResource]bool // configsChanged, as a set
+	brokersChanged bool
+	configsChanged []ConfigResource
+	quotasChanged  bool
+	seenConfigs    map[ConfigResource]bool // configsChanged, as a set
 	// owns says what this delta has copied and may change in place. Copying for each record instead would
 	// make a large batch take quadratic time, during which the quorum sends no heartbeats.
 	owns ownership
@@ -131,9 +130,6 @@ func (d *Delta) Topics() []TopicChange {
 // BrokersChanged reports whether a broker was registered, changed or removed.
 func (d *Delta) BrokersChanged() bool { return d.brokersChanged }
 
-// FeaturesChanged reports whether a finalized feature level changed.
-func (d *Delta) FeaturesChanged() bool { return d.featuresChanged }
-
 // Configs returns the resources, other than topics, whose settings changed.
 func (d *Delta) Configs() []ConfigResource { return d.configsChanged }
 
@@ -194,7 +190,6 @@ func (d *Delta) removeBroker(id int32) {
 }
 
 func (d *Delta) setFeature(name string, level int16) {
-	d.featuresChanged = true
 	features := maps.Clone(d.Next.features)
 	if features == nil {
 		features = make(map[string]int16)

@@ -161,9 +161,6 @@ func (r *Ring) register(op uintptr, arg unsafe.Pointer, n uintptr) (int, error) 
 	return int(v), nil
 }
 
-// SetupFlags are the flags the kernel accepted (Setup*).
-func (r *Ring) SetupFlags() uint32 { return r.flags }
-
 // Pending is the number of entries filled and not submitted.
 func (r *Ring) Pending() int { return int(r.next - atomic.LoadUint32(r.sqHead)) }
 

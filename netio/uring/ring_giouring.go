@@ -70,9 +70,6 @@ func (r *Ring) Close() error {
 	return err
 }
 
-// SetupFlags are the flags the kernel accepted (Setup*).
-func (r *Ring) SetupFlags() uint32 { return r.flags }
-
 // Pending is the number of entries filled and not submitted.
 func (r *Ring) Pending() int { return int(r.g.SQReady()) }
 

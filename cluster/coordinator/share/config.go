@@ -1,7 +1,6 @@
 package share
 
 import (
-	"log/slog"
 	"time"
 
 	"kserver/cluster/coordinator/share/state"
@@ -28,7 +27,7 @@ type States interface {
 	Write(k state.Key, change state.Change, done func(*protocol.Error))
 }
 
-// Config configures a Manager. All fields but Logger are required.
+// Config configures a Manager. All fields are required.
 type Config struct {
 	Replicas *replica.Manager
 	States   States
@@ -37,7 +36,6 @@ type Config struct {
 	// MaxSessions is group.share.max.share.sessions.
 	MaxSessions func() int
 	// Do schedules a function that may block.
-	Do     func(func())
-	Clock  clock.Clock
-	Logger *slog.Logger
+	Do    func(func())
+	Clock clock.Clock
 }

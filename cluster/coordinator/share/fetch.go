@@ -171,11 +171,6 @@ func (p *Partition) Watch(w purgatory.Watcher, token int32) {
 	p.log.Watch(replica.ReadUncommitted, w, token)
 }
 
-// Signals returns the number of signals sent to watchers.
-func (p *Partition) Signals() uint64 {
-	return p.watchers.Signals() + p.log.Signals(replica.ReadUncommitted)
-}
-
 // Forget removes a watcher.
 func (p *Partition) Forget(w purgatory.Watcher, token int32) {
 	p.watchers.Forget(w, token)

@@ -61,9 +61,6 @@ func (c *Coordinator) Close() { c.runtime.Close() }
 // Metrics returns the coordinator's counters.
 func (c *Coordinator) Metrics() *Metrics { return &c.metrics }
 
-// RuntimeMetrics returns the counters of the coordinator runtime.
-func (c *Coordinator) RuntimeMetrics() *coordinator.Metrics { return c.runtime.Metrics() }
-
 // do runs fn on a partition's shard.
 func (c *Coordinator) do(partition int32, fn func(*coordinator.Event, *shard), refused func(protocol.ErrorCode)) {
 	c.runtime.Do(partition, func(ev *coordinator.Event, s coordinator.State) { fn(ev, s.(*shard)) }, refused)
