@@ -104,7 +104,7 @@ func TestAdoptionRefuses(t *testing.T) {
 		}, "has topic id"},
 		"second broker": {func(t *testing.T, fsys *vfs.Mem) {
 			appendKafka(t, fsys, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2, Incarnation: id}})
-		}, "broker 2 is registered"},
+		}, "broker 2 is also registered"},
 		"replicas elsewhere": {func(t *testing.T, fsys *vfs.Mem) {
 			appendKafka(t, fsys, &metadata.TopicRecord{Name: "r", ID: id}, &metadata.PartitionRecord{TopicID: id, Partition: metadata.Partition{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}}})
 			must(t, fsys.MkdirAll(in("r-0")))
