@@ -82,7 +82,8 @@ func TestRollingRestart(t *testing.T) {
 	nodes := startNodes(t, 3, "broker.session.timeout.ms", "3600000", "broker.heartbeat.interval.ms", "200")
 	ctx := testContext(t)
 	cl := client(t, nodes[0], kgo.SeedBrokers(nodes[0].address(), nodes[1].address(), nodes[2].address()),
-		kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(0))
+		kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(0),
+		kgo.AlwaysRetryEOF()) // a node may stop just after the client has connected to it
 	createOnNodes(t, nodes, cl, "t", 6, 3, minInSync(2))
 	writing, stop := context.WithCancel(ctx)
 	written := make(chan int, 1)
