@@ -106,7 +106,7 @@ func TestSwappedControllers(t *testing.T) {
 	c.set(1, "controller.quorum.voters", strings.Join(voters, ","))
 	log := c.startLogged(1)
 	c.startLogged(2)
-	waitFor(t, "the wrong node in the log", func() bool { return log.hasLine("the wrong node responds", "node=3", "node 2 answers") })
+	waitFor(t, "the wrong node in the log", func() bool { return log.hasLine("the wrong node responds", "node=3", "has node id 2") })
 }
 
 // TestBrokerOfAnotherCluster: a broker that finds only another cluster does not wait for the end of its registration timeout.
