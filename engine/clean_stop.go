@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -22,7 +23,7 @@ const maxCleanStopBytes = 1 << 10
 // readCleanStop reads a directory's clean shutdown file. found is false if the file is missing or
 // unreadable.
 func readCleanStop(fsys vfs.FS, dir string) (epoch int64, found bool) {
-	b, err := vfs.ReadFile(fsys, filepath.Join(dir, cleanShutdownFile), maxCleanStopBytes)
+	b, err := vfs.ReadFile(fsys, filepath.Join(dir, ondisk.CleanShutdownFile), maxCleanStopBytes)
 	if err != nil && !errors.Is(err, vfs.ErrTooLarge) {
 		return -1, false
 	}
@@ -39,7 +40,7 @@ func writeCleanStop(fsys vfs.FS, dir string, epoch int64) error {
 	if err != nil {
 		return err
 	}
-	return vfs.ReplaceFileDurably(fsys, dir, filepath.Join(dir, cleanShutdownFile), b)
+	return vfs.ReplaceFileDurably(fsys, dir, filepath.Join(dir, ondisk.CleanShutdownFile), b)
 }
 
 // SetBrokerEpoch records the epoch of this broker's registration for the next startup. Call it only

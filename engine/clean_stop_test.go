@@ -3,6 +3,7 @@ package engine
 import (
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -35,7 +36,7 @@ func TestPreviousBrokerEpoch(t *testing.T) {
 	stop(m)
 	stop(start(-1, "/a", "/b", "/c"))
 	for _, text := range []string{"", "{", `{"version":1,"brokerEpoch":5}`} {
-		if err := vfs.WriteFile(fs, "/a/"+cleanShutdownFile, []byte(text)); err != nil {
+		if err := vfs.WriteFile(fs, "/a/"+ondisk.CleanShutdownFile, []byte(text)); err != nil {
 			t.Fatal(err)
 		}
 		stop(start(-1, "/a"))

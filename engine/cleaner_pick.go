@@ -4,9 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 
-	"kserver/engine/vfs"
+	"kserver/engine/internal/ondisk"
 )
 
 // logToClean is a log and its cleanable range, like Kafka's LogToClean.
@@ -148,23 +147,10 @@ func (l *Log) firstBatchTimestamp(s *LogSegment) (int64, error) {
 	return s.firstTimestamp, err
 }
 
-// cleanerCheckpointFile holds the offset up to which each log has been compacted.
-const cleanerCheckpointFile = "cleaner-offset-checkpoint"
-
-// readCleanedOffsets reads the cleaner checkpoint. An empty file is valid: Kafka leaves one until its
-// first cleaning.
-func readCleanedOffsets(fsys vfs.FS, dir string) (map[TopicPartition]int64, error) {
-	path := filepath.Join(dir, cleanerCheckpointFile)
-	if info, err := fsys.Stat(path); err == nil && info.Size == 0 {
-		return map[TopicPartition]int64{}, nil
-	}
-	return readOffsetCheckpoint(fsys, path)
-}
-
 // readCleanerCheckpoint loads the directory's cleaner checkpoint. A damaged file counts as empty, so
 // the logs are compacted from their start. checkpointMu is held.
 func (d *logDir) readCleanerCheckpoint() error {
-	offsets, err := readCleanedOffsets(d.m.cfg.FS, d.path)
+	offsets, err := ondisk.ReadCleanedOffsets(d.m.cfg.FS, d.path)
 	if errIsFinal(err) {
 		return err
 	}
@@ -222,8 +208,8 @@ func (d *logDir) writeCleaned(change func(map[TopicPartition]int64)) error {
 	if maps.Equal(cleaned, d.cleaned) {
 		return nil
 	}
-	if err := writeOffsetCheckpoint(d.m.cfg.FS, d.path, cleanerCheckpointFile, cleaned); err != nil {
-		return d.checkpointFailed(fmt.Errorf("write of %s: %w", cleanerCheckpointFile, err))
+	if err := ondisk.WriteOffsetCheckpoint(d.m.cfg.FS, d.path, ondisk.CleanerCheckpointFile, cleaned); err != nil {
+		return d.checkpointFailed(fmt.Errorf("write of %s: %w", ondisk.CleanerCheckpointFile, err))
 	}
 	d.cleaned = cleaned
 	return nil

@@ -6,6 +6,10 @@ import (
 	"io"
 	"math"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
+	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
 
@@ -38,19 +42,12 @@ type cleaning struct {
 	end      int64 // the map knows all keys from firstDirty up to here
 	// lastOf is the last batch of each producer, whose header outlives its records so that sequences and
 	// fencing survive.
-	lastOf map[int64]lastOfProducer
+	lastOf map[int64]producer.LastBatch
 	txns   cleanedTxns
 	// held counts the expired tombstones and markers that stay because a replica may not have them.
 	held int
 
 	bytesWritten, recordsRead, recordsKept, invalid uint64
-}
-
-// lastOfProducer identifies a producer's last batch by its last offset, or by the epoch if the
-// producer is known only from a marker.
-type lastOfProducer struct {
-	offset int64 // -1 none
-	epoch  int16
 }
 
 // clean compacts a log returned by grab. Errors: errCleaningAborted, ErrCorrupt, ErrStorage and other
@@ -137,7 +134,7 @@ func (g *cleaning) mapSegment(s *LogSegment) (full bool, err error) {
 		if err != nil || !found {
 			return false, err
 		}
-		pos = b.position
+		pos = b.Position
 	}
 	g.reader.open(s, f, pos)
 	defer g.reader.close()
@@ -214,7 +211,7 @@ func groupSegments(segments []*LogSegment, upTo int64, cfg *LogConfig) (groups [
 		bytes, offsetBytes, timeBytes = bytes+size, offsetBytes+offsets, timeBytes+times
 		n := len(groups)
 		if n > 0 && bytes <= int64(cfg.SegmentBytes) && max(offsetBytes, timeBytes) <= int64(cfg.SegmentIndexBytes) &&
-			(size == 0 || end-1-groups[n-1][0].base <= maxRelativeOffset) {
+			(size == 0 || end-1-groups[n-1][0].base <= ondisk.MaxRelativeOffset) {
 			groups[n-1] = append(groups[n-1], s)
 			continue
 		}
@@ -232,22 +229,7 @@ func (s *LogSegment) indexBytes() (offsets, times int64, err error) {
 	}
 	defer s.release()
 	err = s.ensureIndexes(f)
-	return int64(s.offsets.count()) * offsetEntryBytes, int64(s.times.count()) * timeEntryBytes, err
-}
-
-// lastOfProducers lists the last batch of every producer the log knows.
-func (l *Log) lastOfProducers() map[int64]lastOfProducer {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	last := make(map[int64]lastOfProducer, l.producers.entries.len())
-	for id, e := range l.producers.entries.all() {
-		at := lastOfProducer{offset: -1, epoch: e.epoch}
-		if e.n > 0 {
-			at.offset = e.newest.lastOffset
-		}
-		last[id] = at
-	}
-	return last
+	return int64(s.offsets.Count()) * index.OffsetEntryBytes, int64(s.times.Count()) * index.TimeEntryBytes, err
 }
 
 // rewriteGroup compacts neighbouring segments into one.
@@ -315,7 +297,7 @@ func (g *cleaning) rewriteSegment(s *LogSegment, out *cleanedSegment) error {
 // retain returns what remains of a batch after compaction, or nil. aborted is the transaction that a
 // retained abort marker ends. It follows Kafka's LogCleanerFilter, and KIP-534 for tombstones and
 // markers.
-func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted *AbortedTxn, err error) {
+func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted *index.AbortedTxn, err error) {
 	g.recordsRead += uint64(b.Count())
 	o := recordbatch.RetainOptions{DeleteHorizon: g.horizon()}
 	var discard bool
@@ -356,10 +338,10 @@ func (g *cleaning) isLastOfProducer(b recordbatch.Batch) bool {
 		return false
 	}
 	last, ok := g.lastOf[b.ProducerID()]
-	if last.offset >= 0 {
-		return ok && last.offset == b.LastOffset()
+	if last.Offset >= 0 {
+		return ok && last.Offset == b.LastOffset()
 	}
-	return ok && b.IsControl() && last.epoch == b.ProducerEpoch()
+	return ok && b.IsControl() && last.Epoch == b.ProducerEpoch()
 }
 
 // keep reports whether compaction retains a record.
@@ -393,7 +375,7 @@ func (l *Log) cleanedWriteError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, errCleaningAborted), errors.Is(err, ErrStorage):
 		return err
-	case isDiskFull(err):
+	case vfs.IsDiskFull(err):
 		return fmt.Errorf("%w: %w: compaction of %s: %w", ErrStorage, ErrDiskFull, l.tp, err)
 	}
 	return l.dir.fail(fmt.Errorf("compaction of %s: %w", l.tp, err))

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -108,7 +110,7 @@ func readCommitted(l *Log) (state map[string]string, all []storedRecord, err err
 	if err != nil {
 		return nil, nil, err
 	}
-	slices.SortFunc(txns, func(a, b AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	slices.SortFunc(txns, func(a, b index.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	state = map[string]string{}
 	running := map[int64]bool{}
 	next := int64(-1)
@@ -422,7 +424,7 @@ func (w *compactionWorld) verifyConsumer(from, end int64) {
 		w.fail("read of the records at %d: %v", from, err)
 	}
 	for _, b := range batches(w.t, readAll(w.t, w.l, from)) {
-		if b.NextOffset() < end && withoutRecords(b) {
+		if b.NextOffset() < end && ondisk.WithoutRecords(b) {
 			continue
 		}
 		if got.BaseOffset() != b.BaseOffset() {

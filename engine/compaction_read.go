@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
@@ -68,8 +69,8 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 	}
 	size, err := recordbatch.PeekSize(head)
 	switch {
-	case head[magicOffset] != recordbatch.Magic:
-		return nil, r.corrupt(fmt.Errorf("magic %d", head[magicOffset]))
+	case head[ondisk.MagicOffset] != recordbatch.Magic:
+		return nil, r.corrupt(fmt.Errorf("magic %d", head[ondisk.MagicOffset]))
 	case err != nil:
 		return nil, r.corrupt(err)
 	case int64(size) > left:
@@ -83,7 +84,7 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 	switch err := b.CheckCRC(); {
 	case err != nil:
 		return nil, r.corrupt(err)
-	case b.BaseOffset() < r.expect || b.LastOffsetDelta() < 0 || b.LastOffset()-r.s.base > maxRelativeOffset:
+	case b.BaseOffset() < r.expect || b.LastOffsetDelta() < 0 || b.LastOffset()-r.s.base > ondisk.MaxRelativeOffset:
 		return nil, r.corrupt(fmt.Errorf("offsets %d to %d behind %d", b.BaseOffset(), b.LastOffset(), r.expect-1))
 	}
 	r.expect = b.NextOffset()
@@ -126,7 +127,7 @@ func (r *batchReader) fill(n int64) error {
 	if r.cold {
 		r.coldBytes += want
 	}
-	err := readFull(r.f, r.chunk, r.pos, false)
+	err := ondisk.ReadFull(r.f, r.chunk, r.pos, false)
 	if err != nil {
 		r.chunk = nil
 	}

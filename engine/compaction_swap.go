@@ -8,15 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
-// swapSuffix marks the files of a compacted segment that is replacing other segments. Once the log
-// file durably has this suffix, recovery completes the swap.
-const swapSuffix = ".swap"
-
 // cleanedFiles are the files a compacted segment may have, its log last: it is renamed last.
-var cleanedFiles = []string{".index", ".timeindex", txnIndexSuffix, ".log"}
+var cleanedFiles = []string{".index", ".timeindex", ondisk.TxnIndexSuffix, ".log"}
 
 // swapIn durably replaces the consecutive segments in old with a compacted segment, which must be
 // durable under its temporary names. Existing Ranges keep reading the old segments; new reads find the
@@ -86,7 +83,7 @@ func (l *Log) decideSwap(out *cleanedSegment) error {
 	var renamed []string
 	for _, suffix := range cleanedFiles {
 		path := out.prefix() + suffix
-		if err = fsys.Rename(path+cleanedSuffix, path+swapSuffix); isNotExist(err) && suffix == txnIndexSuffix {
+		if err = fsys.Rename(path+ondisk.CleanedSuffix, path+ondisk.SwapSuffix); vfs.IsNotExist(err) && suffix == ondisk.TxnIndexSuffix {
 			err = nil
 			continue
 		}
@@ -98,10 +95,10 @@ func (l *Log) decideSwap(out *cleanedSegment) error {
 	if err == nil {
 		err = fsys.SyncDir(l.path)
 	}
-	if isDiskFull(err) {
+	if vfs.IsDiskFull(err) {
 		var undo error
 		for _, path := range slices.Backward(renamed) {
-			undo = errors.Join(undo, fsys.Remove(path+swapSuffix))
+			undo = errors.Join(undo, fsys.Remove(path+ondisk.SwapSuffix))
 		}
 		if undo = errors.Join(undo, fsys.SyncDir(l.path)); undo != nil {
 			err = undo
@@ -117,14 +114,14 @@ func (l *Log) renameSwapped(s *LogSegment, old []*LogSegment) (gone []string, er
 	for _, o := range old {
 		for _, suffix := range cleanedFiles {
 			path := o.prefix() + suffix
-			err := fsys.Rename(path, path+deletedFileSuffix)
-			if isDiskFull(err) { // no space for the longer name: remove the file now
+			err := fsys.Rename(path, path+ondisk.DeletedFileSuffix)
+			if vfs.IsDiskFull(err) { // no space for the longer name: remove the file now
 				err = fsys.Remove(path)
 			}
-			if err != nil && !isNotExist(err) {
+			if err != nil && !vfs.IsNotExist(err) {
 				return nil, err
 			}
-			gone = append(gone, path+deletedFileSuffix)
+			gone = append(gone, path+ondisk.DeletedFileSuffix)
 		}
 	}
 	if len(old) > 1 {
@@ -139,7 +136,7 @@ func (l *Log) renameSwapped(s *LogSegment, old []*LogSegment) (gone []string, er
 func finishSwap(fsys vfs.FS, dir, prefix string) error {
 	for _, suffix := range cleanedFiles {
 		path := prefix + suffix
-		if err := fsys.Rename(path+swapSuffix, path); err != nil && !isNotExist(err) {
+		if err := fsys.Rename(path+ondisk.SwapSuffix, path); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
 	}
@@ -158,10 +155,10 @@ func (l *Log) completeSwaps(names []string) (changed bool, err error) {
 	fsys := l.m.cfg.FS
 	found := make(map[int64]map[string]bool) // by base offset, the temporary files
 	for _, name := range names {
-		if !strings.HasSuffix(name, swapSuffix) && !strings.HasSuffix(name, cleanedSuffix) || len(name) < 20 {
+		if !strings.HasSuffix(name, ondisk.SwapSuffix) && !strings.HasSuffix(name, ondisk.CleanedSuffix) || len(name) < 20 {
 			continue
 		}
-		base, ok := parseOffsetFileName(name[:20], "")
+		base, ok := ondisk.ParseOffsetFileName(name[:20], "")
 		if !ok {
 			continue
 		}
@@ -172,10 +169,10 @@ func (l *Log) completeSwaps(names []string) (changed bool, err error) {
 	}
 	for _, base := range slices.Sorted(maps.Keys(found)) {
 		files := found[base]
-		prefix := filepath.Join(l.path, offsetFileName(base))
-		if files[".log"+cleanedSuffix] || !anySwap(files) {
+		prefix := filepath.Join(l.path, ondisk.OffsetFileName(base))
+		if files[".log"+ondisk.CleanedSuffix] || !anySwap(files) {
 			for suffix := range files {
-				if err := fsys.Remove(prefix + suffix); err != nil && !isNotExist(err) {
+				if err := fsys.Remove(prefix + suffix); err != nil && !vfs.IsNotExist(err) {
 					return true, err
 				}
 			}
@@ -190,7 +187,7 @@ func (l *Log) completeSwaps(names []string) (changed bool, err error) {
 
 func anySwap(files map[string]bool) bool {
 	for suffix := range files {
-		if strings.HasSuffix(suffix, swapSuffix) {
+		if strings.HasSuffix(suffix, ondisk.SwapSuffix) {
 			return true
 		}
 	}
@@ -202,16 +199,16 @@ func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) err
 	fsys := l.m.cfg.FS
 	l.m.logger.Info("completing an interrupted compaction", "topic", l.tp.Topic, "partition", l.tp.Partition, "baseOffset", base)
 	for _, suffix := range cleanedFiles {
-		if files[suffix+cleanedSuffix] {
-			if err := fsys.Rename(prefix+suffix+cleanedSuffix, prefix+suffix+swapSuffix); err != nil {
+		if files[suffix+ondisk.CleanedSuffix] {
+			if err := fsys.Rename(prefix+suffix+ondisk.CleanedSuffix, prefix+suffix+ondisk.SwapSuffix); err != nil {
 				return err
 			}
 		}
 	}
-	if !files[".log"+swapSuffix] { // the log file, which is renamed last, has its final name
+	if !files[".log"+ondisk.SwapSuffix] { // the log file, which is renamed last, has its final name
 		return finishSwap(fsys, l.path, prefix)
 	}
-	end, err := endOfBatches(fsys, prefix+".log"+swapSuffix, base)
+	end, err := endOfBatches(fsys, prefix+".log"+ondisk.SwapSuffix, base)
 	if err != nil {
 		return err
 	}
@@ -223,7 +220,7 @@ func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) err
 		if len(e.Name) < 20 || !slices.Contains(cleanedFiles, e.Name[20:]) {
 			continue
 		}
-		if at, ok := parseOffsetFileName(e.Name[:20], ""); ok && at >= base && at < max(end, base+1) {
+		if at, ok := ondisk.ParseOffsetFileName(e.Name[:20], ""); ok && at >= base && at < max(end, base+1) {
 			if err := fsys.Remove(filepath.Join(l.path, e.Name)); err != nil {
 				return err
 			}
@@ -244,7 +241,7 @@ func endOfBatches(fsys vfs.FS, path string, base int64) (int64, error) {
 	size, err := f.Size()
 	end := base
 	if err == nil {
-		err = eachHeader(f, 0, size, func(b batchAt) { end = b.last + 1 })
+		err = ondisk.EachHeader(f, 0, size, func(b ondisk.BatchInfo) { end = b.LastOffset + 1 })
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return 0, fmt.Errorf("%s: %w", path, err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -350,7 +351,7 @@ func TestCompactionUncleanable(t *testing.T) {
 	if err != nil || string(after) != string(before) {
 		t.Fatalf("the log changed: %d bytes were %d, %v", len(after), len(before), err)
 	}
-	if names, err := mem.List("/data/t-0"); err != nil || strings.Contains(fmt.Sprint(names), cleanedSuffix) {
+	if names, err := mem.List("/data/t-0"); err != nil || strings.Contains(fmt.Sprint(names), ondisk.CleanedSuffix) {
 		t.Fatalf("left %v, %v", names, err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"kserver/engine/index"
 	"kserver/protocol/recordbatch"
 )
 
@@ -11,7 +12,7 @@ import (
 // CleanedTransactionMetadata. All these transactions are complete, because compaction stops at the
 // last stable offset.
 type cleanedTxns struct {
-	aborted []AbortedTxn // not begun yet, by first offset
+	aborted []index.AbortedTxn // not begun yet, by first offset
 	// running holds the aborted transactions that have begun, by producer id.
 	running map[int64]*runningAbort
 	// committed holds the producers that have batches of a committed transaction since their last
@@ -20,13 +21,13 @@ type cleanedTxns struct {
 }
 
 type runningAbort struct {
-	AbortedTxn
+	index.AbortedTxn
 	seen bool
 }
 
 // begin starts over. aborted are all aborted transactions of the batches to come.
-func (c *cleanedTxns) begin(aborted []AbortedTxn) {
-	slices.SortFunc(aborted, func(a, b AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+func (c *cleanedTxns) begin(aborted []index.AbortedTxn) {
+	slices.SortFunc(aborted, func(a, b index.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	*c = cleanedTxns{aborted: aborted, running: map[int64]*runningAbort{}, committed: map[int64]bool{}}
 }
 
@@ -58,7 +59,7 @@ func (c *cleanedTxns) batchRead(b recordbatch.Batch) (aborted bool) {
 // markerRead processes a control batch. alone means that no batch of its transaction remains, so the
 // marker may expire. Otherwise, for an abort marker, txn is the transaction that must stay in the
 // transaction index.
-func (c *cleanedTxns) markerRead(b recordbatch.Batch) (txn *AbortedTxn, alone bool) {
+func (c *cleanedTxns) markerRead(b recordbatch.Batch) (txn *index.AbortedTxn, alone bool) {
 	c.advance(b.LastOffset())
 	if b.Count() == 0 {
 		return nil, true // an earlier cleaning removed the marker record

@@ -5,15 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
-
-// cleanedSuffix marks the files of a segment that compaction is still writing. If a crash leaves them
-// behind before the swap is committed, the next load removes them.
-const cleanedSuffix = ".cleaned"
 
 // cleanedSegment is a segment that compaction is writing under temporary names. It is private to the
 // cleaning until swapIn.
@@ -22,8 +20,8 @@ type cleanedSegment struct {
 	g       *cleaning
 	f       vfs.File
 	ix      indexer
-	pos     int64        // position of the next batch; earlier ones are in the file or in g.out
-	aborted []AbortedTxn // entries of the transaction index
+	pos     int64              // position of the next batch; earlier ones are in the file or in g.out
+	aborted []index.AbortedTxn // entries of the transaction index
 	// tail is the header of the last batch read, if that batch was dropped. It is written last as an
 	// empty batch, so that the new segment ends at the same offset as the old ones.
 	tail []byte
@@ -38,7 +36,7 @@ func (g *cleaning) newCleanedSegment(base int64) (*cleanedSegment, error) {
 	out := &cleanedSegment{LogSegment: newSegment(g.log.m.pool, g.log.path, base), g: g, same: true}
 	var files [segmentFileCount]vfs.File
 	for i, suffix := range segmentSuffix {
-		f, err := fsys.Create(out.prefix() + suffix + cleanedSuffix)
+		f, err := fsys.Create(out.prefix() + suffix + ondisk.CleanedSuffix)
 		if err != nil {
 			for _, f := range files[:i] {
 				_ = f.Close() // nothing was written
@@ -72,14 +70,14 @@ func (s *LogSegment) adoptPinned(files [segmentFileCount]vfs.File) {
 
 // add appends a batch. The bytes are copied.
 func (out *cleanedSegment) add(b recordbatch.Batch) error {
-	if out.pos+int64(len(b)) > maxRelativeOffset {
+	if out.pos+int64(len(b)) > ondisk.MaxRelativeOffset {
 		return fmt.Errorf("%w: %s.log: compacted batches do not fit a segment", ErrCorrupt, out.prefix())
 	}
-	at := placeOf(b, out.pos, int64(len(b)))
+	at := ondisk.BatchInfoOf(b, out.pos, int64(len(b)))
 	if err := out.ix.add(out.LogSegment, at); err != nil {
 		return out.g.log.cleanedWriteError(err)
 	}
-	out.pos = at.end()
+	out.pos = at.End()
 	out.g.out = append(out.g.out, b...)
 	if len(out.g.out) < out.g.settings.bufferBytes() {
 		return nil
@@ -137,7 +135,7 @@ func (out *cleanedSegment) makeDurable(written time.Time, cold bool) error {
 	if err := errors.Join(out.ix.seal(out.LogSegment), out.flushIndexes()); err != nil {
 		return err
 	}
-	if err := fsys.SetModTime(out.prefix()+segmentSuffix[logFile]+cleanedSuffix, written); err != nil {
+	if err := fsys.SetModTime(out.prefix()+segmentSuffix[logFile]+ondisk.CleanedSuffix, written); err != nil {
 		return err
 	}
 	for i := range segmentFileCount {
@@ -175,8 +173,8 @@ func (out *cleanedSegment) discard() {
 func (out *cleanedSegment) removeFiles() {
 	fsys := out.g.log.m.cfg.FS
 	for _, suffix := range cleanedFiles {
-		path := out.prefix() + suffix + cleanedSuffix
-		if err := fsys.Remove(path); err != nil && !isNotExist(err) {
+		path := out.prefix() + suffix + ondisk.CleanedSuffix
+		if err := fsys.Remove(path); err != nil && !vfs.IsNotExist(err) {
 			out.g.log.m.logger.Warn("could not remove a file of a compaction", "path", path, "err", err)
 		}
 	}

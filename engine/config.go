@@ -9,6 +9,8 @@ import (
 	"math"
 	"time"
 
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
@@ -108,8 +110,8 @@ type Config struct {
 	// journalAfter is how many commit rounds must benefit from a journal before one is created;
 	// default 64.
 	journalAfter int
-	// maxProducers limits the producers tracked per partition; the default is the constant
-	// maxProducers.
+	// producer.DefaultLimit limits the producers tracked per partition; the default is the constant
+	// producer.DefaultLimit.
 	maxProducers int
 	// SyncThreads is how many files the goroutine committer syncs at a time; default 4, range 1..64.
 	SyncThreads int
@@ -125,7 +127,7 @@ func (c *Config) EnsureDefaults() {
 	setDefault(&c.ProducerIDExpirationCheckInterval, 10*time.Minute)
 	setDefault(&c.JournalBytes, 256<<20)
 	setDefault(&c.journalAfter, 64)
-	setDefault(&c.maxProducers, maxProducers)
+	setDefault(&c.maxProducers, producer.DefaultLimit)
 	setDefault(&c.MaxOpenFiles, 4096)
 	setDefault(&c.SyncThreads, 4)
 	setDefault(&c.ScrubInterval, 7*24*time.Hour)
@@ -240,4 +242,17 @@ func foundLogConfig() LogConfig {
 	cfg := DefaultLogConfig()
 	cfg.Delete = false
 	return cfg
+}
+
+// newUUID makes a random (version 4) id that Kafka does not reserve and whose text begins with no dash.
+func (c *Config) newUUID() [16]byte {
+	for {
+		var id [16]byte
+		_, _ = io.ReadFull(c.Random, id[:]) // never fails
+		id[6] = id[6]&0x0f | 0x40
+		id[8] = id[8]&0x3f | 0x80
+		if ondisk.UUIDText(id)[0] != '-' {
+			return id
+		}
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -95,7 +96,7 @@ const (
 func (w *world) config(fsys vfs.FS) Config {
 	cfg := Config{FS: fsys, Clock: w.clock, CheckpointBytes: 6000, SyncThreads: 1, Stepped: true, JournalBytes: -1}
 	if w.journal == journalAlways || w.journal == journalByTurns && w.starts%2 == 0 {
-		cfg.JournalBytes, cfg.journalAfter = journalFiles*4*journalBlock, 1
+		cfg.JournalBytes, cfg.journalAfter = journal.MaxFiles*4*journal.BlockBytes, 1
 	}
 	w.starts++
 	return cfg
@@ -179,7 +180,7 @@ func (w *world) idempotent(i int, seq int32) batchSpec {
 
 // workload is the script: it touches everything that writes.
 func (w *world) workload() error {
-	a, b := TopicPartition{"a", 0}, TopicPartition{"b-x", 3}
+	a, b := TopicPartition{Topic: "a", Partition: 0}, TopicPartition{Topic: "b-x", Partition: 3}
 	seq := int32(0)
 	steps := []func() error{w.open, func() error { return w.create(a) }, func() error { return w.create(b) }}
 	for i := range 24 {

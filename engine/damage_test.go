@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -31,7 +32,7 @@ func damages(size int) []hurtFile {
 		{"zero page", func(b []byte) ([]byte, bool) {
 			at := len(b) / 2 / page * page
 			n := min(page, len(b)-at)
-			changed := !allZero(b[at : at+n])
+			changed := !ondisk.AllZero(b[at : at+n])
 			clear(b[at : at+n])
 			return b, changed
 		}},
@@ -257,13 +258,13 @@ func (panicking) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
 func (how *hurtFile) damage(mem *vfs.Mem, path string) error {
 	if how.hurt == nil {
 		err := mem.Remove(path)
-		if isNotExist(err) { // the start has taken it away
+		if vfs.IsNotExist(err) { // the start has taken it away
 			err = nil
 		}
 		return err
 	}
 	b, err := vfs.ReadFile(mem, path, 1<<20)
-	if isNotExist(err) {
+	if vfs.IsNotExist(err) {
 		return nil
 	}
 	if err != nil {
@@ -289,7 +290,7 @@ func damageCase(mem *vfs.Mem, truth *logState, path string, how hurtFile, open b
 	}
 	if err == nil {
 		err = got.compare(truth, filepath.Base(path), recoveryPoint)
-	} else if filepath.Base(path) == metaPropertiesFile {
+	} else if filepath.Base(path) == ondisk.MetaPropertiesFile {
 		err = nil // nobody else knows whose directory it is
 	}
 	if err != nil {
@@ -325,7 +326,7 @@ func (s *logState) compare(truth *logState, file string, recoveryPoint int64) er
 		return fmt.Errorf("a file that can be made anew: %w", s.readErr)
 	}
 	// Without log-start-offset-checkpoint deleted records come back, as in Kafka: better than the other way round.
-	startKnown := file != logStartFile
+	startKnown := file != ondisk.LogStartFile
 	if startKnown && s.start != truth.start || s.start > truth.start || s.end != truth.end {
 		return fmt.Errorf("offsets [%d, %d), not [%d, %d)", s.start, s.end, truth.start, truth.end)
 	}
@@ -358,7 +359,7 @@ func damageMatrix(t testing.TB, first bool) (cases int, err error) {
 		if err != nil {
 			return cases, err
 		}
-		points, err := readOffsetCheckpoint(mem, "/data/"+recoveryPointFile)
+		points, err := ondisk.ReadOffsetCheckpoint(mem, "/data/"+ondisk.RecoveryPointFile)
 		if err != nil {
 			return cases, err
 		}
@@ -369,7 +370,7 @@ func damageMatrix(t testing.TB, first bool) (cases int, err error) {
 				return cases, err
 			}
 			for _, e := range entries {
-				if e.Dir || e.Name == lockFile {
+				if e.Dir || e.Name == ondisk.LockFile {
 					continue
 				}
 				files++
@@ -379,7 +380,7 @@ func damageMatrix(t testing.TB, first bool) (cases int, err error) {
 					return cases, err
 				}
 				list := damages(int(info.Size))
-				if everyBit := strings.HasSuffix(e.Name, txnIndexSuffix) || e.Name == txnSumsFile; everyBit {
+				if everyBit := strings.HasSuffix(e.Name, ondisk.TxnIndexSuffix) || e.Name == ondisk.TxnChecksumsFile; everyBit {
 					list = append(list, flips(int(info.Size))...)
 				}
 				if b, err := vfs.ReadFile(old, path, 1<<20); err == nil {

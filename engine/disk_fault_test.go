@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -22,7 +23,7 @@ func dieOnce(t testing.TB, n int, seed uint64, forGood bool) (fired bool, err er
 	var failed []vfs.Op
 	rule := vfs.Rule{Nth: n + 1, Count: 1, Err: syscall.EIO, Fired: func(op vfs.Op, name string) {
 		failed = append(failed, op)
-		w.startsLost = w.startsLost || filepath.Base(name) == logStartFile
+		w.startsLost = w.startsLost || filepath.Base(name) == ondisk.LogStartFile
 	}}
 	if forGood {
 		rule.Count = 0

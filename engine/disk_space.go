@@ -1,10 +1,8 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"kserver/internal/loglimit"
@@ -68,8 +66,4 @@ func (d *logDir) refuse(tp TopicPartition, cause error) error {
 			"refused", suppressed+1, "err", cause)
 	}
 	return fmt.Errorf("%w: %w: %s: %w", ErrStorage, ErrDiskFull, tp, cause)
-}
-
-func isDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

@@ -3,6 +3,9 @@ package engine
 import (
 	"errors"
 	"fmt"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
 )
 
 // Errors of this package. Test for them with errors.Is: they are usually wrapped with the partition,
@@ -12,21 +15,21 @@ var (
 	ErrOffsetOutOfRange = errors.New("offset out of range")
 
 	// ErrOutOfOrderSequence: the batch does not continue its producer's sequence. Kafka code 45.
-	ErrOutOfOrderSequence = errors.New("out of order sequence number")
+	ErrOutOfOrderSequence = producer.ErrOutOfOrderSequence
 
 	// ErrInvalidProducerEpoch: the producer's epoch is older than the one known here. Kafka code 47.
-	ErrInvalidProducerEpoch = errors.New("producer epoch is fenced")
+	ErrInvalidProducerEpoch = producer.ErrInvalidProducerEpoch
 
 	// ErrInvalidTxnState: a producer with an open transaction sent a non-transactional batch. Kafka
 	// code 48.
-	ErrInvalidTxnState = errors.New("invalid transaction state")
+	ErrInvalidTxnState = producer.ErrInvalidTxnState
 
 	// ErrTxnNotVerified: the batch would begin a transaction, but the partition was not verified with
-	// the transaction coordinator, or a marker was written after the verification (see TxnGuard).
-	ErrTxnNotVerified = errors.New("the partition is not known to belong to the transaction")
+	// the transaction coordinator, or a marker was written after the verification (see producer.TxnGuard).
+	ErrTxnNotVerified = producer.ErrTxnNotVerified
 
 	// ErrTransactionCoordinatorFenced: the marker has an outdated coordinator epoch. Kafka code 52.
-	ErrTransactionCoordinatorFenced = errors.New("transaction coordinator is fenced")
+	ErrTransactionCoordinatorFenced = producer.ErrTransactionCoordinatorFenced
 
 	// ErrStorage: the log directory is offline or the disk is full. Kafka code 56, which clients
 	// retry. If the disk was full (errors.Is(err, ErrDiskFull)), the failed append is not in the log;
@@ -49,7 +52,7 @@ var (
 
 	// ErrCorrupt: data below the durable end offset is invalid; the message gives the location. Kafka
 	// code 2.
-	ErrCorrupt = errors.New("corrupt log")
+	ErrCorrupt = ondisk.ErrCorrupt
 
 	// ErrFencedEpoch: the append is not for the current leader epoch, or it is a leader append while
 	// this broker is a follower. Nothing was appended. Kafka code 6.
@@ -63,7 +66,7 @@ var (
 	ErrCostly = errors.New("batch takes long to validate")
 
 	// ErrWouldBlock: ReadNoWait needs index or header bytes that are not in the page cache.
-	ErrWouldBlock = errors.New("read would wait for the disk")
+	ErrWouldBlock = ondisk.ErrWouldBlock
 )
 
 // storageError wraps err as the ErrStorage of the log directory at path.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -58,7 +59,7 @@ func TestF1FailedSyncIsFinal(t *testing.T) {
 	if m.Dirs()[0].Err == nil {
 		t.Fatal("directory is not offline")
 	}
-	other := TopicPartition{"other", 0}
+	other := TopicPartition{Topic: "other", Partition: 0}
 	if _, err := m.Create(other, testTID, testLogConfig()); !errors.Is(err, ErrStorage) {
 		t.Fatalf("create got %v", err)
 	}
@@ -70,7 +71,7 @@ func TestF1FailedSyncIsFinal(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := mem.Stat("/data/" + cleanShutdownFile); err == nil {
+	if _, err := mem.Stat("/data/" + ondisk.CleanShutdownFile); err == nil {
 		t.Fatal("an offline directory was marked as cleanly closed")
 	}
 }
@@ -94,8 +95,8 @@ func TestF1OtherDirectoriesGoOn(t *testing.T) {
 	mem := vfs.NewMem()
 	fault := vfs.NewFault(mem)
 	m := openManager(t, Config{FS: fault, Dirs: []string{"/one", "/two"}})
-	a := create(t, m, TopicPartition{"a", 0}, testLogConfig())
-	b := create(t, m, TopicPartition{"b", 0}, testLogConfig())
+	a := create(t, m, TopicPartition{Topic: "a", Partition: 0}, testLogConfig())
+	b := create(t, m, TopicPartition{Topic: "b", Partition: 0}, testLogConfig())
 	if a.Dir() == b.Dir() {
 		t.Fatal("both in one directory")
 	}
@@ -105,7 +106,7 @@ func TestF1OtherDirectoriesGoOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitDurable(t, b, appendBatch(t, b, batchSpec{}).LastOffset+1)
-	if c := create(t, m, TopicPartition{"c", 0}, testLogConfig()); c.Dir() != b.Dir() {
+	if c := create(t, m, TopicPartition{Topic: "c", Partition: 0}, testLogConfig()); c.Dir() != b.Dir() {
 		t.Fatal("created in an offline directory")
 	}
 	if err := m.Close(); err != nil {
@@ -114,7 +115,7 @@ func TestF1OtherDirectoriesGoOn(t *testing.T) {
 	// It starts again without the bad directory.
 	fault.AddRule(vfs.Rule{Glob: "/one/*", Err: syscall.EIO})
 	m = openManager(t, Config{FS: fault, Dirs: []string{"/one", "/two"}})
-	if b, ok := m.Log(TopicPartition{"b", 0}); !ok || b.LogEndOffset() != 1 {
+	if b, ok := m.Log(TopicPartition{Topic: "b", Partition: 0}); !ok || b.LogEndOffset() != 1 {
 		t.Fatal("the good directory is not served")
 	}
 	if err := m.Close(); err != nil {
@@ -264,7 +265,7 @@ func TestF4DamagedSideFilesAreRebuilt(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, e := range entries {
-				if !e.Dir && !strings.HasSuffix(e.Name, ".log") && e.Name != metaPropertiesFile && e.Name != cleanShutdownFile {
+				if !e.Dir && !strings.HasSuffix(e.Name, ".log") && e.Name != ondisk.MetaPropertiesFile && e.Name != ondisk.CleanShutdownFile {
 					files = append(files, filepath.Join(dir, e.Name))
 				}
 			}
@@ -337,7 +338,7 @@ func checkDamaged(t *testing.T, original *vfs.Mem, path, name string, want []byt
 func TestF3DamageBelowTheDurableEndIsNotSkipped(t *testing.T) {
 	mem, want := filledLog(t, false)
 	// A flipped bit in the last segment, below the recovery point of the checkpoint.
-	f, err := mem.OpenReadWrite("/data/t-0/"+offsetFileName(lastBase(t, mem))+".log", false)
+	f, err := mem.OpenReadWrite("/data/t-0/"+ondisk.OffsetFileName(lastBase(t, mem))+".log", false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -358,16 +359,16 @@ func TestF3DamageBelowTheDurableEndIsNotSkipped(t *testing.T) {
 
 func lastBase(t *testing.T, mem *vfs.Mem) int64 {
 	t.Helper()
-	files, err := listLogFiles(mem, "/data/t-0")
+	files, err := ondisk.ListLogFiles(mem, "/data/t-0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return files.bases[len(files.bases)-1]
+	return files.Bases[len(files.Bases)-1]
 }
 
 func TestF3TornTailIsCutAndKeptAside(t *testing.T) {
 	mem, want := filledLog(t, false)
-	f, err := mem.OpenReadWrite("/data/t-0/"+offsetFileName(lastBase(t, mem))+".log", false)
+	f, err := mem.OpenReadWrite("/data/t-0/"+ondisk.OffsetFileName(lastBase(t, mem))+".log", false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,12 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
-
-// firstCopyFile marks a log that a follower began empty and has not finished copying. It holds the leader
-// epoch in which the copy began, or UnknownCopyEpoch for a log that may have lost records in a crash.
-const firstCopyFile = "first-copy"
 
 // noFirstCopy is Log.firstCopy of a log without a mark.
 const noFirstCopy = -2
@@ -61,7 +58,7 @@ func (l *Log) EndFirstCopy() error {
 		if err := l.syncUncommitted(); err != nil {
 			return err
 		}
-		if err := fsys.Remove(path); err != nil && !isNotExist(err) {
+		if err := fsys.Remove(path); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
 		return fsys.SyncDir(l.path)
@@ -95,11 +92,11 @@ func (l *Log) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) err
 	if err := l.usableLocked(); err != nil {
 		return err
 	}
-	switch err := write(l.m.cfg.FS, filepath.Join(l.path, firstCopyFile)); {
-	case errIsFinal(err), isDiskFull(err):
+	switch err := write(l.m.cfg.FS, filepath.Join(l.path, ondisk.FirstCopyFile)); {
+	case errIsFinal(err), vfs.IsDiskFull(err):
 		return l.writeFailed(nil, 0, err)
 	case err != nil:
-		return fmt.Errorf("%w: %s of %s: %w", ErrStorage, firstCopyFile, l.tp, err)
+		return fmt.Errorf("%w: %s of %s: %w", ErrStorage, ondisk.FirstCopyFile, l.tp, err)
 	}
 	l.firstCopy.Store(epoch)
 	return nil
@@ -107,7 +104,7 @@ func (l *Log) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) err
 
 // readFirstCopy reads the epoch of a mark that exists, UnknownCopyEpoch if it cannot be read. appendMu is held.
 func (l *Log) readFirstCopy() int32 {
-	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, firstCopyFile), maxPropertiesBytes)
+	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, ondisk.FirstCopyFile), ondisk.MaxPropertiesBytes)
 	if err != nil {
 		return UnknownCopyEpoch
 	}

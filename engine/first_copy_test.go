@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -26,7 +27,7 @@ func TestFirstCopyMark(t *testing.T) {
 	}
 	check(l.BeginFirstCopy(7), 7, true)
 	check(l.BeginFirstCopy(8), 8, true)
-	check(vfs.ReplaceFileDurably(mem, l.path, l.path+"/"+firstCopyFile, []byte("x")), -1, true)
+	check(vfs.ReplaceFileDurably(mem, l.path, l.path+"/"+ondisk.FirstCopyFile, []byte("x")), -1, true)
 	check(l.EndFirstCopy(), -1, false)
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -62,7 +63,7 @@ var intactDisk = sync.OnceValue(func() *damagedDisk {
 			panic(err)
 		}
 		for _, e := range entries {
-			if !e.Dir && e.Name != lockFile {
+			if !e.Dir && e.Name != ondisk.LockFile {
 				d.files = append(d.files, filepath.Join(dir, e.Name))
 			}
 		}
@@ -124,7 +125,7 @@ func FuzzRecovery(f *testing.F) {
 			fsys = d.clean.Crash(1)
 		}
 		b, err := vfs.ReadFile(fsys, name, math.MaxInt32)
-		if isNotExist(err) {
+		if vfs.IsNotExist(err) {
 			return // only in the other one
 		}
 		if err != nil {
@@ -135,7 +136,7 @@ func FuzzRecovery(f *testing.F) {
 		}
 		m, err := tryOpen(Config{FS: fsys})
 		if err != nil {
-			if filepath.Base(name) != metaPropertiesFile {
+			if filepath.Base(name) != ondisk.MetaPropertiesFile {
 				t.Fatalf("%s: the start failed: %v", name, err)
 			}
 			return
@@ -168,12 +169,12 @@ func useDamaged(t *testing.T, m *LogManager, name string, clean bool, d *damaged
 	segment := strings.HasSuffix(name, ".log")
 	l, found := m.Log(testTP)
 	if !found {
-		if filepath.Base(name) != partitionMetadataFile {
+		if filepath.Base(name) != ondisk.PartitionMetadataFile {
 			t.Fatalf("%s: the log is gone", name)
 		}
 		return 0, false
 	}
-	base, _ := parseOffsetFileName(filepath.Base(name), ".log")
+	base, _ := ondisk.ParseOffsetFileName(filepath.Base(name), ".log")
 	trusted := segment && (clean || base < d.recoveryPoint) // nothing checks it at a start
 	got, err := tryReadAll(l, l.LogStartOffset())
 	if err != nil {

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -10,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/journal"
 	"kserver/protocol/recordbatch"
 )
 
@@ -36,7 +37,7 @@ func (c *manualClock) Advance(d time.Duration) {
 func (c *manualClock) AfterFunc(time.Duration, func()) func() { return func() {} }
 
 var (
-	testTP  = TopicPartition{"t", 0}
+	testTP  = TopicPartition{Topic: "t", Partition: 0}
 	testTID = [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
 )
 
@@ -197,18 +198,13 @@ func batches(t testing.TB, b []byte) []recordbatch.Batch {
 
 // sealJournalHeader gives a frame at the begin of b the checksum of its header and table.
 func sealJournalHeader(b []byte) {
-	if len(b) < journalHeaderBytes {
+	if len(b) < journal.HeaderBytes {
 		return
 	}
 	table := int64(binary.BigEndian.Uint32(b[44:]))
-	if journalHeaderBytes+table > int64(len(b)) {
+	if journal.HeaderBytes+table > int64(len(b)) {
 		return
 	}
-	crc := crc32.Update(0, castagnoli, b[:56])
-	binary.BigEndian.PutUint32(b[56:], crc32.Update(crc, castagnoli, b[journalHeaderBytes:journalHeaderBytes+table]))
-}
-
-// decodeSnapshot reads a producer snapshot that ends at end.
-func decodeSnapshot(p *producerState, b []byte, end int64) error {
-	return p.decode(bytes.NewReader(b), int64(len(b)), end)
+	crc := crc32.Update(0, ondisk.Castagnoli, b[:56])
+	binary.BigEndian.PutUint32(b[56:], crc32.Update(crc, ondisk.Castagnoli, b[journal.HeaderBytes:journal.HeaderBytes+table]))
 }

@@ -1,15 +1,11 @@
 package engine
 
 import (
-	"errors"
-	"fmt"
-	"hash/crc32"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 
+	"kserver/engine/journal"
 	"kserver/engine/vfs"
-	"kserver/internal/planted"
 )
 
 // commitJournal is a log directory's write-ahead log, used for commit rounds with many dirty files or
@@ -33,12 +29,9 @@ type commitJournal struct {
 	ready atomic.Bool
 
 	// Owned by the committer.
-	worth   int    // rounds so far that would have benefited from a journal
-	current int    // the file that is written
-	buffer  []byte // of whole blocks: the frame that is written
-	table   []journalEntry
-	sources []vfs.File // of the entries of table
-	pending journalFrame
+	worth   int // rounds so far that would have benefited from a journal
+	current int // the file that is written
+	next    journal.Writer
 
 	mu          sync.Mutex // a leaf
 	files       []*journalFile
@@ -68,19 +61,15 @@ type journalFile struct {
 // cheaper than syncing the segments.
 const maxJournalFrame = 4 << 20
 
-// journalZeros is the write size used to zero a new file. A concurrent round waits for at most one
-// such write.
-const journalZeros = 256 << 10
-
 func newCommitJournal(d *logDir) *commitJournal {
-	size := d.m.cfg.JournalBytes / journalFiles / journalBlock * journalBlock
+	size := d.m.cfg.JournalBytes / journal.MaxFiles / journal.BlockBytes * journal.BlockBytes
 	return &commitJournal{
 		d: d, id: d.m.cfg.newUUID(), fileBytes: size, tail: 1, durableTail: 1, deleted: make(map[TopicPartition]uint64),
 	}
 }
 
 // enabled reports whether the configuration allows a journal.
-func (j *commitJournal) enabled() bool { return j.fileBytes >= 4*journalBlock }
+func (j *commitJournal) enabled() bool { return j.fileBytes >= 4*journal.BlockBytes }
 
 // room finds space for a frame of n bytes, in the current file or at the start of the next. ok is
 // false if there is none until the next flush. The last block of each file is reserved for moveTail.
@@ -89,10 +78,10 @@ func (j *commitJournal) room(n int64) (file *journalFile, off int64, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	file = j.files[j.current]
-	if file.used+n+journalBlock <= j.fileBytes {
+	if file.used+n+journal.BlockBytes <= j.fileBytes {
 		return file, file.used, true
 	}
-	if n+journalBlock > j.fileBytes {
+	if n+journal.BlockBytes > j.fileBytes {
 		return nil, 0, false
 	}
 	at := (j.current + 1) % len(j.files)
@@ -103,89 +92,47 @@ func (j *commitJournal) room(n int64) (file *journalFile, off int64, ok bool) {
 	}
 	j.full = true
 	if j.wanted == len(j.files) {
-		j.wanted = min(j.wanted+1, journalFiles)
+		j.wanted = min(j.wanted+1, journal.MaxFiles)
 	}
 	j.d.keeper.poke()
 	return nil, 0, false
 }
 
-// begin empties the table of the frame that is to be appended next. Committer only.
-func (j *commitJournal) begin() { j.table, j.sources = j.table[:0], j.sources[:0] }
-
-// add adds a segment's bytes in [from, to) to the next frame. The segment must stay pinned until the
-// frame is written.
-func (j *commitJournal) add(name string, topicID [16]byte, base int64, f vfs.File, from, to int64) {
-	j.table = append(j.table, journalEntry{kind: journalWrite, name: name, topicID: topicID, base: base, position: from, length: to - from})
-	j.sources = append(j.sources, f)
-}
-
-// forget adds an entry to the next frame that invalidates the partition's earlier entries.
-func (j *commitJournal) forget(name string) {
-	j.table = append(j.table, journalEntry{kind: journalForget, name: name})
-	j.sources = append(j.sources, nil)
-}
-
-// frame makes the frame of the entries added since begin; ok is false if it would be too large.
-func (j *commitJournal) frame() (frame *journalFrame, ok bool) {
-	frame = &j.pending
-	*frame = journalFrame{entries: j.table}
-	for i := range j.table {
-		frame.table += j.table[i].bytes()
-		frame.payload += j.table[i].length
-	}
-	return frame, frame.table <= maxJournalTable && frame.size() <= min(maxJournalFrame, j.fileBytes-journalBlock)
+// frame returns the frame that was built in j.next; ok is false if it is too large. Committer only.
+func (j *commitJournal) frame() (frame *journal.Frame, ok bool) {
+	return j.next.Frame(min(maxJournalFrame, j.fileBytes-journal.BlockBytes))
 }
 
 // write assigns the frame's sequence number and stores the frame with one durable write. The caller
 // must then call written.
-func (j *commitJournal) write(frame *journalFrame, file *journalFile, off int64) error {
+func (j *commitJournal) write(frame *journal.Frame, file *journalFile, off int64) error {
 	j.mu.Lock()
-	frame.id, frame.seq, frame.tail = j.id, j.seq+1, j.tail
+	frame.Id, frame.Seq, frame.Tail = j.id, j.seq+1, j.tail
 	j.mu.Unlock()
-	size := int(frame.size())
-	if len(j.buffer) < size {
-		j.buffer = vfs.BlockBuffer(max(2*len(j.buffer), size))
-	}
-	at := journalHeaderBytes + frame.table
-	for i := range frame.entries {
-		e := &frame.entries[i]
-		if e.length == 0 {
-			continue
-		}
-		b := j.buffer[at : at+int(e.length)]
-		if err := readFull(j.sources[i], b, e.position, false); err != nil {
-			return fmt.Errorf("read of %s-%d: %w", e.name, e.base, err)
-		}
-		e.crc = crc32.Checksum(b, castagnoli)
-		at += len(b)
-	}
-	clear(j.buffer[at:size])
-	frame.encode(j.buffer)
-	_, err := file.f.WriteAt(j.buffer[:size], off)
-	return err
+	return j.next.Write(frame, file.f, off)
 }
 
 // written updates the journal's state after a frame became durable. Committer only.
-func (j *commitJournal) written(frame *journalFrame, file *journalFile) {
+func (j *commitJournal) written(frame *journal.Frame, file *journalFile) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.seq, j.durableTail = frame.seq, frame.tail
-	file.used += frame.size()
-	file.newest = frame.seq
-	if len(frame.entries) == 0 {
+	j.seq, j.durableTail = frame.Seq, frame.Tail
+	file.used += frame.Size()
+	file.newest = frame.Seq
+	if len(frame.Entries) == 0 {
 		return
 	}
 	j.rounds.Add(1)
-	j.bytes.Add(uint64(frame.size()))
+	j.bytes.Add(uint64(frame.Size()))
 }
 
 // moveTail persists the tail in an empty frame, using the file's reserved block, so that the next file
 // can be reused. It does nothing if that would free no space. Committer only.
 func (j *commitJournal) moveTail() error {
-	var frame journalFrame
+	var frame journal.Frame
 	j.mu.Lock()
 	file, next := j.files[j.current], j.files[(j.current+1)%len(j.files)]
-	off, gains := file.used, next.newest < j.tail && file.used+journalBlock <= j.fileBytes
+	off, gains := file.used, next.newest < j.tail && file.used+journal.BlockBytes <= j.fileBytes
 	j.mu.Unlock()
 	if !gains {
 		return nil
@@ -251,31 +198,14 @@ func (j *commitJournal) used() (used, size int64) {
 	return used, int64(len(j.files)) * j.fileBytes
 }
 
-// makeFile preallocates file i by writing durable zeros. Otherwise the first write to each block would
-// also have to sync the block allocation.
-func (j *commitJournal) makeFile(i int) (err error) {
-	fsys := j.d.m.cfg.FS
-	dir := filepath.Join(j.d.path, journalDirName)
+// makeFile adds file i to the ring.
+func (j *commitJournal) makeFile(i int) error {
 	j.mu.Lock()
 	j.dirMade = true
 	j.mu.Unlock()
-	if err := fsys.MkdirAll(dir); err != nil {
-		return err
-	}
-	path := filepath.Join(dir, journalFileName(i))
-	f, err := fsys.CreateDurable(path)
+	f, err := journal.CreateFile(j.d.m.cfg.FS, j.d.path, i, j.fileBytes)
 	if err != nil {
 		return err
-	}
-	zeros := vfs.BlockBuffer(int(min(journalZeros, j.fileBytes)))
-	for off := int64(0); off < j.fileBytes && err == nil; off += int64(len(zeros)) {
-		_, err = f.WriteAt(zeros[:min(int64(len(zeros)), j.fileBytes-off)], off)
-	}
-	if err == nil && !planted.Is(planted.JournalDirNotSynced) {
-		err = errors.Join(fsys.SyncDir(dir), fsys.SyncDir(j.d.path))
-	}
-	if err != nil {
-		return errors.Join(err, f.Close(), fsys.Remove(path))
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -310,7 +240,7 @@ func (j *commitJournal) release() error {
 	for _, file := range files {
 		_ = file.f.Close() // what had to be durable was synced
 	}
-	return removeJournal(j.d.m.cfg.FS, j.d.path)
+	return journal.Remove(j.d.m.cfg.FS, j.d.path)
 }
 
 // abandon closes the files and leaves them for the next startup to replay.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"kserver/engine/journal"
+	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
 
@@ -112,7 +114,7 @@ func (c *committer) writeJournal(commits []commit) (files int, err error) {
 	if file == nil {
 		return 0, nil
 	}
-	if err := j.write(frame, file, off); isDiskFull(err) { // possible on copy-on-write file systems
+	if err := j.write(frame, file, off); vfs.IsDiskFull(err) { // possible on copy-on-write file systems
 		for i := range commits {
 			commits[i].journaled = false // the next frame overwrites the partial write
 		}
@@ -123,7 +125,7 @@ func (c *committer) writeJournal(commits []commit) (files int, err error) {
 	// Do this before j.written: a flush that sees the frame must also see these logs.
 	for i := range commits {
 		if commits[i].journaled {
-			commits[i].noteJournaled(frame.seq)
+			commits[i].noteJournaled(frame.Seq)
 		}
 	}
 	j.written(frame, file)
@@ -151,7 +153,7 @@ func (c *committer) sync(targets []syncTarget, names int) error {
 // syncsSaved returns how many syncs the round saves by journaling the commit, and the commit's size in
 // bytes. It returns zeros if the commit should not be journaled.
 func (c *commit) syncsSaved() (syncs int, bytes int64) {
-	if c.err != nil || len(c.ranges) == 0 || c.log.outside.Load() > 0 || len(filepath.Base(c.dir)) > maxJournalName {
+	if c.err != nil || len(c.ranges) == 0 || c.log.outside.Load() > 0 || len(filepath.Base(c.dir)) > journal.MaxNameBytes {
 		return 0, 0
 	}
 	syncs, bytes = len(c.ranges), c.bytes()
@@ -170,7 +172,7 @@ func (c *commit) syncsSaved() (syncs int, bytes int64) {
 // chooseJournal selects the commits of a round that go to the journal and prepares their frame. file
 // is nil if it selects none: no sync would be saved, the journal is full, or it does not exist yet. In
 // the last case the round counts toward Config.journalAfter.
-func (c *committer) chooseJournal(commits []commit) (frame *journalFrame, file *journalFile, off int64) {
+func (c *committer) chooseJournal(commits []commit) (frame *journal.Frame, file *journalFile, off int64) {
 	j := c.dir.journal
 	if !j.enabled() {
 		return nil, nil, 0
@@ -192,7 +194,7 @@ func (c *committer) chooseJournal(commits []commit) (frame *journalFrame, file *
 		}
 		return nil, nil, 0
 	}
-	j.begin()
+	j.next.Begin()
 	for i := range commits {
 		if m := &commits[i]; m.saves > 0 && !m.addTo(j) {
 			return nil, nil, 0 // a file could not be opened: makeDurable reports it
@@ -200,7 +202,7 @@ func (c *committer) chooseJournal(commits []commit) (frame *journalFrame, file *
 	}
 	frame, ok := j.frame()
 	if ok {
-		file, off, ok = c.placeInJournal(frame.size())
+		file, off, ok = c.placeInJournal(frame.Size())
 	}
 	if !ok {
 		j.refused.Add(1)
@@ -219,7 +221,7 @@ func (c *committer) placeInJournal(n int64) (file *journalFile, off int64, ok bo
 		return file, off, ok
 	}
 	if err := j.moveTail(); err != nil {
-		if !isDiskFull(err) {
+		if !vfs.IsDiskFull(err) {
 			c.dir.fail(fmt.Errorf("commit journal: %w", err))
 		}
 		return nil, 0, false
@@ -239,7 +241,7 @@ func (c *commit) addTo(j *commitJournal) bool {
 		if err != nil {
 			return false
 		}
-		j.add(filepath.Base(c.dir), id, r.s.base, f, r.from, r.to)
+		j.next.Add(filepath.Base(c.dir), id, r.s.base, f, r.from, r.to)
 	}
 	return true
 }
@@ -251,20 +253,20 @@ func (c *committer) forget(leaving []departure) error {
 	if len(leaving) == 0 || !j.ready.Load() {
 		return nil
 	}
-	j.begin()
+	j.next.Begin()
 	for _, d := range leaving {
-		if name := d.tp.String(); len(name) <= maxJournalName && j.mayHold(d) {
-			j.forget(name)
+		if name := d.tp.String(); len(name) <= journal.MaxNameBytes && j.mayHold(d) {
+			j.next.Invalidate(name)
 		}
 	}
-	if len(j.table) == 0 {
+	if j.next.Empty() {
 		return nil
 	}
 	frame, ok := j.frame()
 	var file *journalFile
 	var off int64
 	if ok {
-		file, off, ok = c.placeInJournal(frame.size())
+		file, off, ok = c.placeInJournal(frame.Size())
 	}
 	if !ok { // it is full: empty it
 		if err := c.dir.flushJournal(true); err != nil {
@@ -282,7 +284,7 @@ func (c *committer) forget(leaving []departure) error {
 // orWithout handles a journal error. On a full disk it flushes and removes the journal, which would
 // otherwise block the retention that frees space.
 func (c *committer) orWithout(err error) error {
-	if isDiskFull(err) {
+	if vfs.IsDiskFull(err) {
 		if err = c.dir.flushJournal(true); err == nil {
 			err = c.dir.journal.remove()
 		}

@@ -22,7 +22,7 @@ func newJournalWorld(t testing.TB, seed uint64) *world {
 // journalWorkload commits several logs in most rounds, so that the journal is written, filled, flushed and used anew,
 // between everything that makes a log leave it.
 func (w *world) journalWorkload() error {
-	tps := []TopicPartition{{"a", 0}, {"b-x", 3}, {"c", 1}}
+	tps := []TopicPartition{{Topic: "a", Partition: 0}, {Topic: "b-x", Partition: 3}, {Topic: "c", Partition: 1}}
 	steps := []func() error{w.open}
 	for _, tp := range tps {
 		steps = append(steps, func() error { return w.create(tp) })

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kserver/engine/journal"
+	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
 
@@ -94,11 +96,11 @@ func (k *journalKeeper) makeFile(i int) {
 	}
 	err = j.makeFile(i)
 	switch {
-	case isDiskFull(err):
+	case vfs.IsDiskFull(err):
 		j.wantNoMore()
 	case err != nil:
 		j.wantNoMore()
-		d.fail(fmt.Errorf("make %s: %w", journalFileName(i), err))
+		d.fail(fmt.Errorf("make %s: %w", journal.FileName(i), err))
 	case i > 0: // the tail can advance only with at least two files
 		j.ready.Store(true)
 	}

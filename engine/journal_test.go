@@ -7,13 +7,15 @@ import (
 	"path/filepath"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
 
 // journalConfig has a journal from the first round on that gains by one.
 func journalConfig(fsys vfs.FS) Config {
-	return Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: journalFiles * 8 * journalBlock, SyncThreads: 1}
+	return Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: journal.MaxFiles * 8 * journal.BlockBytes, SyncThreads: 1}
 }
 
 // journaledLogs opens a manager with n logs, and appends rounds batches to each, one round of commits after the other.
@@ -30,7 +32,7 @@ func journaledLogsOf(t testing.TB, cfg Config, n, rounds int) (*LogManager, []*L
 	}
 	logs := make([]*Log, n)
 	for i := range logs {
-		logs[i] = create(t, m, TopicPartition{"j", int32(i)}, testLogConfig())
+		logs[i] = create(t, m, TopicPartition{Topic: "j", Partition: int32(i)}, testLogConfig())
 	}
 	for r := range rounds {
 		for i, l := range logs {
@@ -61,7 +63,7 @@ func TestJournalIsReplayed(t *testing.T) {
 	disk, each := unflushed(t, 5, 6)
 	short := 0
 	for i := range 5 {
-		if info, err := disk.Stat(fmt.Sprintf("/data/j-%d/%s.log", i, offsetFileName(0))); err != nil || info.Size < 300 {
+		if info, err := disk.Stat(fmt.Sprintf("/data/j-%d/%s.log", i, ondisk.OffsetFileName(0))); err != nil || info.Size < 300 {
 			short++
 		}
 	}
@@ -71,7 +73,7 @@ func TestJournalIsReplayed(t *testing.T) {
 	for range 2 { // the second start has nothing to replay
 		m := openManager(t, Config{FS: disk, Stepped: true})
 		for i := range 5 {
-			l, ok := m.Log(TopicPartition{"j", int32(i)})
+			l, ok := m.Log(TopicPartition{Topic: "j", Partition: int32(i)})
 			if !ok {
 				t.Fatalf("log %d is gone", i)
 			}
@@ -82,7 +84,7 @@ func TestJournalIsReplayed(t *testing.T) {
 				t.Errorf("log %d has %d batches, not %d", i, len(got), each)
 			}
 		}
-		if _, err := disk.Stat("/data/" + journalDirName); !isNotExist(err) {
+		if _, err := disk.Stat("/data/" + journal.DirName); !vfs.IsNotExist(err) {
 			t.Error("the journal is still there", err)
 		}
 		if err := m.Close(); err != nil {
@@ -109,7 +111,7 @@ func TestF3JournalVouchesForWhatItContinues(t *testing.T) {
 		"zero": func(b []byte) []byte { clear(b[flushed/2 : flushed]); return b },
 	} {
 		disk := mem.Crash(0)
-		path := filepath.Join("/data", logs[1].tp.String(), offsetFileName(0)+".log")
+		path := filepath.Join("/data", logs[1].tp.String(), ondisk.OffsetFileName(0)+".log")
 		b, err := vfs.ReadFile(disk, path, 1<<20)
 		if err == nil {
 			err = vfs.WriteFile(disk, path, hurt(b))
@@ -137,7 +139,7 @@ func TestF3JournalVouchesForWhatItContinues(t *testing.T) {
 // Large batches go straight to their segments, and those of one log already when they are of medium size.
 func TestJournalIsForSmallWrites(t *testing.T) {
 	small := journalConfig(vfs.NewMem())
-	small.JournalBytes = journalFiles << 20
+	small.JournalBytes = journal.MaxFiles << 20
 	m, logs := journaledLogsOf(t, small, 4, 4)
 	defer m.Close()
 	rounds := func() uint64 { return m.Dirs()[0].Commits.Journal.Rounds }
@@ -173,15 +175,15 @@ func TestJournalIsForSmallWrites(t *testing.T) {
 func TestJournalGoesWithACleanStop(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 5)
-	if _, err := mem.Stat("/data/" + journalDirName); err != nil {
+	if _, err := mem.Stat("/data/" + journal.DirName); err != nil {
 		t.Fatal(err)
 	}
 	end := logs[0].LogEndOffset()
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{journalDirName, journalGoneName} {
-		if _, err := mem.Stat("/data/" + name); !isNotExist(err) {
+	for _, name := range []string{journal.DirName, journal.DeletedDirName} {
+		if _, err := mem.Stat("/data/" + name); !vfs.IsNotExist(err) {
 			t.Error(name, err)
 		}
 	}
@@ -198,13 +200,13 @@ func TestJournalGoesWithACleanStop(t *testing.T) {
 // A directory that was cleanly stopped by somebody else after our crash must not be written over by our journal.
 func TestJournalOfAnotherTimeIsRefused(t *testing.T) {
 	disk, _ := unflushed(t, 4, 4)
-	if err := vfs.WriteFile(disk, "/data/"+cleanShutdownFile, nil); err != nil {
+	if err := vfs.WriteFile(disk, "/data/"+ondisk.CleanShutdownFile, nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := tryOpen(Config{FS: disk, Stepped: true}); err == nil || !errors.Is(err, ErrStorage) {
 		t.Fatal(err)
 	}
-	if _, err := disk.Stat("/data/" + journalDirName + "/" + journalFileName(0)); err != nil {
+	if _, err := disk.Stat("/data/" + journal.DirName + "/" + journal.FileName(0)); err != nil {
 		t.Error("the journal went", err)
 	}
 }
@@ -221,7 +223,7 @@ func TestJournalIsFlushed(t *testing.T) {
 	if err := m.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
-	points, err := readOffsetCheckpoint(mem, "/data/"+recoveryPointFile)
+	points, err := ondisk.ReadOffsetCheckpoint(mem, "/data/"+ondisk.RecoveryPointFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +248,7 @@ func TestJournalTakesNothingFromTheReserve(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	a, b := create(t, m, TopicPartition{"j", 0}, testLogConfig()), create(t, m, TopicPartition{"j", 1}, testLogConfig())
+	a, b := create(t, m, TopicPartition{Topic: "j", Partition: 0}, testLogConfig()), create(t, m, TopicPartition{Topic: "j", Partition: 1}, testLogConfig())
 	for range 5 {
 		appendBatch(t, a, batchSpec{})
 		appendBatch(t, b, batchSpec{})
@@ -271,24 +273,24 @@ func TestJournalDamageAtEveryByte(t *testing.T) {
 func journalDamageFinding(t testing.TB) error {
 	const logs, rounds = 3, 5
 	disk, each := unflushed(t, logs, rounds)
-	dir := "/data/" + journalDirName
-	j, err := readJournal(disk, "/data")
-	if err != nil || len(j.frames) < 3 {
-		return fmt.Errorf("%d frames, %w", len(j.frames), err)
+	dir := "/data/" + journal.DirName
+	j, err := journal.Read(disk, "/data")
+	if err != nil || len(j.Frames) < 3 {
+		return fmt.Errorf("%d frames, %w", len(j.Frames), err)
 	}
-	newest := j.frames[len(j.frames)-1]
+	newest := j.Frames[len(j.Frames)-1]
 	want := logBytes(t, disk.Kill(), logs)
-	for i := range j.frames {
-		frame := &j.frames[i]
-		end := frame.where() + frame.payload
-		for at := frame.off; at < end; at++ {
+	for i := range j.Frames {
+		frame := &j.Frames[i]
+		end := frame.PayloadPosition() + frame.PayloadBytes
+		for at := frame.Position; at < end; at++ {
 			for _, flip := range []byte{0x01, 0xff} {
 				damaged := disk.Kill()
-				if err := flipByte(damaged, filepath.Join(dir, frame.file), at, flip); err != nil {
+				if err := flipByte(damaged, filepath.Join(dir, frame.File), at, flip); err != nil {
 					return err
 				}
-				if err := journalDamageHarmless(damaged, want, each, frame.seq == newest.seq); err != nil {
-					return fmt.Errorf("byte %d of frame %d: %w", at-frame.off, frame.seq, err)
+				if err := journalDamageHarmless(damaged, want, each, frame.Seq == newest.Seq); err != nil {
+					return fmt.Errorf("byte %d of frame %d: %w", at-frame.Position, frame.Seq, err)
 				}
 			}
 		}
@@ -296,13 +298,13 @@ func journalDamageFinding(t testing.TB) error {
 	return nil
 }
 
-// logBytes are the contents of all logs after a replay.
+// LogBytes are the contents of all logs after a replay.
 func logBytes(t testing.TB, disk *vfs.Mem, logs int) (all [][]byte) {
 	t.Helper()
 	m := openManager(t, Config{FS: disk, Stepped: true})
 	defer m.Close()
 	for i := range logs {
-		l, _ := m.Log(TopicPartition{"j", int32(i)})
+		l, _ := m.Log(TopicPartition{Topic: "j", Partition: int32(i)})
 		all = append(all, readAll(t, l, 0))
 	}
 	return all
@@ -336,7 +338,7 @@ func journalDamageHarmless(disk *vfs.Mem, want [][]byte, each int, newest bool) 
 		return errors.New("not detected")
 	}
 	for i := range want {
-		l, ok := m.Log(TopicPartition{"j", int32(i)})
+		l, ok := m.Log(TopicPartition{Topic: "j", Partition: int32(i)})
 		if !ok {
 			return fmt.Errorf("log %d is gone", i)
 		}
@@ -404,19 +406,19 @@ func allThere(disk *vfs.Mem, logs, each int) error {
 	return nil
 }
 
-// FuzzJournalFrame reads frames out of anything.
+// FuzzJournalFrame: a startup with any journal succeeds or returns an error.
 func FuzzJournalFrame(f *testing.F) {
 	disk, _ := unflushed(f, 3, 4)
-	j, err := readJournal(disk, "/data")
+	j, err := journal.Read(disk, "/data")
 	if err != nil {
 		f.Fatal(err)
 	}
-	for i := range j.frames {
-		b, err := vfs.ReadFile(disk, filepath.Join(j.dir, j.frames[i].file), 1<<20)
+	for i := range j.Frames {
+		b, err := vfs.ReadFile(disk, filepath.Join(j.Dir, j.Frames[i].File), 1<<20)
 		if err != nil {
 			f.Fatal(err)
 		}
-		f.Add(b[j.frames[i].off:][:j.frames[i].size()], true)
+		f.Add(b[j.Frames[i].Position:][:j.Frames[i].Size()], true)
 	}
 	f.Fuzz(func(t *testing.T, b []byte, sealed bool) {
 		if len(b) > 1<<16 {
@@ -426,19 +428,8 @@ func FuzzJournalFrame(f *testing.F) {
 			sealJournalHeader(b)
 		}
 		mem := vfs.NewMem()
-		if err := errors.Join(mem.MkdirAll("/data/"+journalDirName), vfs.WriteFile(mem, "/data/"+journalDirName+"/"+journalFileName(0), b)); err != nil {
+		if err := errors.Join(mem.MkdirAll("/data/"+journal.DirName), vfs.WriteFile(mem, "/data/"+journal.DirName+"/"+journal.FileName(0), b)); err != nil {
 			t.Fatal(err)
-		}
-		j, err := readJournal(mem, "/data")
-		if err != nil && !errors.Is(err, ErrCorrupt) {
-			t.Fatal(err)
-		}
-		for i := range j.frames {
-			again := make([]byte, journalHeaderBytes+j.frames[i].table)
-			j.frames[i].encode(again)
-			if !bytes.Equal(again, b[j.frames[i].off:][:len(again)]) {
-				t.Fatalf("%x was read as %+v", again, j.frames[i])
-			}
 		}
 		m, err := tryOpen(Config{FS: mem, Stepped: true})
 		if err != nil {
@@ -459,7 +450,7 @@ func TestJournaledSegmentsAreWrittenBack(t *testing.T) {
 // testWriteback appends one batch a round, and expects writeback when about enough bytes have come.
 func testWriteback(t *testing.T, batch, enough int64) {
 	cfg := journalConfig(vfs.NewMem())
-	cfg.JournalBytes = journalFiles << 20
+	cfg.JournalBytes = journal.MaxFiles << 20
 	m, logs := journaledLogsOf(t, cfg, 2, 2)
 	defer m.Close()
 	for _, l := range logs {
@@ -493,7 +484,7 @@ func testWriteback(t *testing.T, batch, enough int64) {
 func TestRoundWithoutNewBytesSyncsNothing(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 3, 2)
-	fresh := create(t, m, TopicPartition{"j", 3}, testLogConfig()) // not even its name is synced
+	fresh := create(t, m, TopicPartition{Topic: "j", Partition: 3}, testLogConfig()) // not even its name is synced
 	appendBatch(t, fresh, batchSpec{value: "first"})
 	m.Step()
 	before := m.Dirs()[0].Commits

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -42,7 +43,7 @@ func (w *world) liveOn(disk *vfs.Mem, rng *rand.Rand) (*vfs.Mem, error) {
 		return nil, err
 	}
 	tps := slices.SortedFunc(maps.Keys(w.model), func(a, b TopicPartition) int {
-		if a.compare(b) < 0 {
+		if a.Compare(b) < 0 {
 			return -1
 		}
 		return 1
@@ -66,7 +67,7 @@ func (w *world) liveOn(disk *vfs.Mem, rng *rand.Rand) (*vfs.Mem, error) {
 	if err := m.Close(); err != nil {
 		return nil, err
 	}
-	_, err = disk.Stat("/data/" + cleanShutdownFile)
+	_, err = disk.Stat("/data/" + ondisk.CleanShutdownFile)
 	if clean := err == nil; clean != (left == 0) {
 		return nil, fmt.Errorf("clean shutdown marked %v with %d logs not recovered", clean, left)
 	}
@@ -136,7 +137,7 @@ func killedLogs(t testing.TB, n int) *vfs.Mem {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem, Stepped: true})
 	for i := range n {
-		l := create(t, m, TopicPartition{"k", int32(i)}, testLogConfig())
+		l := create(t, m, TopicPartition{Topic: "k", Partition: int32(i)}, testLogConfig())
 		for range 5 {
 			appendBatch(t, l, batchSpec{value: fmt.Sprint(i), padBytes: 300})
 		}
@@ -144,11 +145,11 @@ func killedLogs(t testing.TB, n int) *vfs.Mem {
 	m.Step()
 	for i := range n {
 		dir := fmt.Sprintf("/data/k-%d", i)
-		files, err := listLogFiles(mem, dir)
+		files, err := ondisk.ListLogFiles(mem, dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := mem.OpenReadWrite(dir+"/"+offsetFileName(files.bases[len(files.bases)-1])+".log", false)
+		f, err := mem.OpenReadWrite(dir+"/"+ondisk.OffsetFileName(files.Bases[len(files.Bases)-1])+".log", false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -189,14 +190,14 @@ func TestFirstUseWaitsForNoOther(t *testing.T) {
 	gate := &listGate{FS: killedLogs(t, logs), dir: "/data/k-0", entered: make(chan struct{}), open: make(chan struct{})}
 	m := openManager(t, Config{FS: gate, RecoveryThreads: 1})
 	<-gate.entered
-	l, _ := m.Log(TopicPartition{"k", logs - 1})
+	l, _ := m.Log(TopicPartition{Topic: "k", Partition: logs - 1})
 	if got := batches(t, readAll(t, l, 0)); len(got) != 5 || l.DurableEndOffset() != 5 {
 		t.Fatalf("%d batches, durable to %d", len(got), l.DurableEndOffset())
 	}
 	if d := m.Dirs()[0]; d.RecoveredLogs != 1 || d.UnrecoveredLogs != logs-1 {
 		t.Fatalf("%+v", d)
 	}
-	other, _ := m.Log(TopicPartition{"k", 1})
+	other, _ := m.Log(TopicPartition{Topic: "k", Partition: 1})
 	if other.Loaded() || other.Size() == 0 || other.Loaded() {
 		t.Fatal("the size of a log is known without a load")
 	}
@@ -216,7 +217,7 @@ func TestFirstUseWaitsForNoOther(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := gate.Stat("/data/" + cleanShutdownFile); err != nil {
+	if _, err := gate.Stat("/data/" + ondisk.CleanShutdownFile); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -226,9 +227,9 @@ func TestFirstUseWaitsForNoOther(t *testing.T) {
 func TestRecoveryLeavesUnchangedLogsAlone(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem, Stepped: true})
-	used := TopicPartition{"k", 0}
+	used := TopicPartition{Topic: "k", Partition: 0}
 	for i := range 8 {
-		l := create(t, m, TopicPartition{"k", int32(i)}, testLogConfig())
+		l := create(t, m, TopicPartition{Topic: "k", Partition: int32(i)}, testLogConfig())
 		for n := range 20 {
 			appendBatch(t, l, batchSpec{value: fmt.Sprint(i), padBytes: 300, ts: 1_700_000_000_000 + int64(n)})
 		}
@@ -290,7 +291,7 @@ func TestRecoveryRaces(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(round), uint64(i)))
 			wg.Go(func() {
 				for range logs {
-					if err := raceOnce(m, TopicPartition{"k", int32(rng.IntN(logs))}, rng.IntN(12)); err != nil {
+					if err := raceOnce(m, TopicPartition{Topic: "k", Partition: int32(rng.IntN(logs))}, rng.IntN(12)); err != nil {
 						t.Error(err)
 					}
 				}
@@ -358,13 +359,13 @@ func raceOnce(m *LogManager, tp TopicPartition, what int) error {
 // count as cleanly stopped for it.
 func TestUnrecoverableLogSaysSo(t *testing.T) {
 	mem := killedLogs(t, 2)
-	points := map[TopicPartition]int64{{"k", 0}: 9}
-	if err := writeOffsetCheckpoint(mem, "/data", recoveryPointFile, points); err != nil {
+	points := map[TopicPartition]int64{{Topic: "k", Partition: 0}: 9}
+	if err := ondisk.WriteOffsetCheckpoint(mem, "/data", ondisk.RecoveryPointFile, points); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
 		m := openManager(t, Config{FS: mem, Stepped: true})
-		bad, _ := m.Log(TopicPartition{"k", 0})
+		bad, _ := m.Log(TopicPartition{Topic: "k", Partition: 0})
 		if bad.Loaded() {
 			t.Fatal("loaded before its first use")
 		}
@@ -443,7 +444,7 @@ type firstUseGate struct {
 }
 
 func (g *firstUseGate) OpenReadWrite(path string, create bool) (vfs.File, error) {
-	if strings.HasSuffix(path, txnSumsFile+tmpSuffix) && !create && g.begun.CompareAndSwap(false, true) {
+	if strings.HasSuffix(path, ondisk.TxnChecksumsFile+ondisk.TmpSuffix) && !create && g.begun.CompareAndSwap(false, true) {
 		go g.use()
 		<-g.held
 	}
@@ -452,7 +453,7 @@ func (g *firstUseGate) OpenReadWrite(path string, create bool) (vfs.File, error)
 
 func (g *firstUseGate) Remove(path string) error {
 	err := g.FS.Remove(path)
-	if strings.HasSuffix(path, txnIndexSuffix) && g.begun.Load() {
+	if strings.HasSuffix(path, ondisk.TxnIndexSuffix) && g.begun.Load() {
 		g.closeHeld.Do(func() { close(g.held) })
 		<-g.open
 	}

@@ -2,22 +2,13 @@ package engine
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"sync"
+
+	"kserver/engine/internal/ondisk"
 )
-
-// leaderEpochFile is Kafka's name of the leader epoch cache of a partition.
-const leaderEpochFile = "leader-epoch-checkpoint"
-
-// epochEntry: batches of epoch begin at start.
-type epochEntry struct {
-	epoch int32
-	start int64
-}
 
 // leaderEpochs remembers where each leader epoch of a log began; both fields strictly increase from entry to
 // entry. Kafka's LeaderEpochFileCache. Safe for concurrent use.
@@ -26,7 +17,7 @@ type epochEntry struct {
 // checkpoints, not by appends.
 type leaderEpochs struct {
 	mu      sync.Mutex
-	entries []epochEntry
+	entries []ondisk.EpochEntry
 	changed bool // since it was last written
 }
 
@@ -37,19 +28,19 @@ func (c *leaderEpochs) assign(epoch int32, start int64) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := len(c.entries); n > 0 && c.entries[n-1].epoch >= epoch {
+	if n := len(c.entries); n > 0 && c.entries[n-1].Epoch >= epoch {
 		return
 	}
 	// Epochs assigned without an append since then hold nothing.
-	for n := len(c.entries); n > 0 && c.entries[n-1].start >= start; n-- {
+	for n := len(c.entries); n > 0 && c.entries[n-1].Start >= start; n-- {
 		c.entries = c.entries[:n-1]
 	}
-	c.entries = append(c.entries, epochEntry{epoch, start})
+	c.entries = append(c.entries, ondisk.EpochEntry{Epoch: epoch, Start: start})
 	c.changed = true
 }
 
 // list returns the epochs, oldest first.
-func (c *leaderEpochs) list() []epochEntry {
+func (c *leaderEpochs) list() []ondisk.EpochEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.entries)
@@ -74,7 +65,7 @@ func (c *leaderEpochs) latest() int32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if n := len(c.entries); n > 0 {
-		return c.entries[n-1].epoch
+		return c.entries[n-1].Epoch
 	}
 	return -1
 }
@@ -89,7 +80,7 @@ func (c *leaderEpochs) endOffset(epoch, leading int32, logEnd int64) (found int3
 	n := len(c.entries)
 	newest := leading
 	if n > 0 {
-		newest = max(newest, c.entries[n-1].epoch)
+		newest = max(newest, c.entries[n-1].Epoch)
 	}
 	if epoch < 0 || epoch > newest {
 		return -1, -1
@@ -97,12 +88,12 @@ func (c *leaderEpochs) endOffset(epoch, leading int32, logEnd int64) (found int3
 	if epoch == newest {
 		return epoch, logEnd
 	}
-	i := sort.Search(n, func(i int) bool { return c.entries[i].epoch > epoch }) // first newer one
+	i := sort.Search(n, func(i int) bool { return c.entries[i].Epoch > epoch }) // first newer one
 	if found, end = epoch, logEnd; i < n {
-		end = c.entries[i].start
+		end = c.entries[i].Start
 	}
 	if i > 0 {
-		found = c.entries[i-1].epoch
+		found = c.entries[i-1].Epoch
 	}
 	return found, end
 }
@@ -111,18 +102,18 @@ func (c *leaderEpochs) endOffset(epoch, leading int32, logEnd int64) (found int3
 func (c *leaderEpochs) at(offset int64) int32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	i := sort.Search(len(c.entries), func(i int) bool { return c.entries[i].start > offset }) // first later one
+	i := sort.Search(len(c.entries), func(i int) bool { return c.entries[i].Start > offset }) // first later one
 	if i == 0 {
 		return -1
 	}
-	return c.entries[i-1].epoch
+	return c.entries[i-1].Epoch
 }
 
 // truncateFromEnd drops the epochs that start at or after end.
 func (c *leaderEpochs) truncateFromEnd(end int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := sort.Search(len(c.entries), func(i int) bool { return c.entries[i].start >= end })
+	n := sort.Search(len(c.entries), func(i int) bool { return c.entries[i].Start >= end })
 	if n < len(c.entries) {
 		c.entries, c.changed = c.entries[:n], true
 	}
@@ -132,12 +123,12 @@ func (c *leaderEpochs) truncateFromEnd(end int64) {
 func (c *leaderEpochs) truncateFromStart(start int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := sort.Search(len(c.entries), func(i int) bool { return c.entries[i].start > start })
-	if n == 0 || c.entries[n-1].start == start && n == 1 {
+	n := sort.Search(len(c.entries), func(i int) bool { return c.entries[i].Start > start })
+	if n == 0 || c.entries[n-1].Start == start && n == 1 {
 		return
 	}
-	c.entries = append([]epochEntry(nil), c.entries[n-1:]...)
-	c.entries[0].start, c.changed = start, true
+	c.entries = append([]ondisk.EpochEntry(nil), c.entries[n-1:]...)
+	c.entries[0].Start, c.changed = start, true
 }
 
 // take returns the file's contents if the epochs changed since the last call, otherwise nil. If
@@ -152,7 +143,7 @@ func (c *leaderEpochs) take() []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "0\n%d\n", len(c.entries))
 	for _, e := range c.entries {
-		fmt.Fprintf(&b, "%d %d\n", e.epoch, e.start)
+		fmt.Fprintf(&b, "%d %d\n", e.Epoch, e.Start)
 	}
 	return []byte(b.String())
 }
@@ -165,27 +156,9 @@ func (c *leaderEpochs) failed() {
 
 // parse replaces the cache by a file's contents.
 func (c *leaderEpochs) parse(b []byte) error {
-	lines, err := checkpointLines(b)
+	entries, err := ondisk.ParseLeaderEpochs(b)
 	if err != nil {
 		return err
-	}
-	entries := make([]epochEntry, 0, len(lines))
-	for _, line := range lines {
-		first, second, _ := strings.Cut(line, " ")
-		epoch, err1 := strconv.ParseInt(first, 10, 32)
-		start, err2 := strconv.ParseInt(second, 10, 64)
-		if err1 != nil || err2 != nil {
-			return fmt.Errorf("%w: leader epoch line %q", ErrCorrupt, line)
-		}
-		e := epochEntry{int32(epoch), start}
-		last := epochEntry{-1, math.MinInt64}
-		if n := len(entries); n > 0 {
-			last = entries[n-1]
-		}
-		if e.epoch <= last.epoch || e.start <= last.start || e.start < 0 {
-			return fmt.Errorf("%w: leader epoch line %q is out of order", ErrCorrupt, line)
-		}
-		entries = append(entries, e)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,8 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
 	"kserver/protocol/recordbatch"
 )
+
+// TopicPartition names one partition of one topic, and so one Log. It is defined with the file formats
+// because checkpoint files and directory names use it.
+type TopicPartition = ondisk.TopicPartition
 
 // Log is one partition's sequence of batches. All methods are safe for concurrent use.
 //
@@ -48,7 +54,7 @@ type Log struct {
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
 	appendMu       sync.Mutex
 	path           string // guarded by appendMu after the log was published; changes when the log is deleted
-	producers      *producerState
+	producers      *producer.State
 	closed         bool    // no more appends
 	deleted        bool    // the directory is being renamed, or has been
 	flushScheduled bool    // a relaxed log has a flush.ms timer running
@@ -65,14 +71,14 @@ type Log struct {
 	viewMu     sync.Mutex
 	segments   []*LogSegment // by base offset, never empty once loaded; replaced, not changed, on delete
 	recent     recentBatches
-	openTxn    int64         // first offset of the oldest open transaction, MaxInt64 none
-	endedTxns  []endedTxn    // transactions whose marker is not yet below the high watermark
-	dirty      []*LogSegment // with bytes written since they were last captured by a commit round
-	dirtyNames bool          // segments were created since the partition's directory was last synced
-	freshDir   bool          // the directory's entry and partition.metadata are not durable yet
-	committed  int64         // end offset that commit rounds have made durable: the recovery point
-	behind     behindJournal // the committed data that is durable only in the commit journal
-	roundFloor int64         // lowest truncation offset since the current commit round began
+	openTxn    int64               // first offset of the oldest open transaction, MaxInt64 none
+	endedTxns  []producer.EndedTxn // transactions whose marker is not yet below the high watermark
+	dirty      []*LogSegment       // with bytes written since they were last captured by a commit round
+	dirtyNames bool                // segments were created since the partition's directory was last synced
+	freshDir   bool                // the directory's entry and partition.metadata are not durable yet
+	committed  int64               // end offset that commit rounds have made durable: the recovery point
+	behind     behindJournal       // the committed data that is durable only in the commit journal
+	roundFloor int64               // lowest truncation offset since the current commit round began
 	listener   DurableListener
 	failure    error
 	waiters    []durableWaiter
@@ -91,7 +97,7 @@ type Log struct {
 	topicIDRead atomic.Bool
 	// unborn is set until the log's directory is created, which a full disk can delay.
 	unborn atomic.Bool
-	// firstCopy is the leader epoch in firstCopyFile, or noFirstCopy, once loaded. Changed under appendMu.
+	// FirstCopy is the leader epoch in ondisk.FirstCopyFile, or noFirstCopy, once loaded. Changed under appendMu.
 	firstCopy atomic.Int32
 	// unrecovered is set after an unclean shutdown until the log is recovered. Cleared under loadMu.
 	unrecovered atomic.Bool
@@ -119,7 +125,7 @@ type recentBatch struct {
 
 func newRecentBatch(b recordbatch.Batch, position int64) recentBatch {
 	r := recentBatch{b.BaseOffset(), int32(position), b.LastOffsetDelta()}
-	if withoutRecords(b) {
+	if ondisk.WithoutRecords(b) {
 		r.delta = ^r.delta
 	}
 	return r
@@ -178,11 +184,11 @@ func (l *Log) TopicID() (id [16]byte, ok bool) {
 	return id, false
 }
 
-// readTopicID reads partition.metadata. The file counts as missing if it is unreadable or the log was
+// ondisk.ReadTopicID reads partition.metadata. The file counts as missing if it is unreadable or the log was
 // deleted. It takes no lock, because startup reads all topic ids while recovery runs in the
 // background.
 func (l *Log) readTopicID() {
-	id, ok, err := readTopicID(l.m.cfg.FS, filepath.Join(l.dir.path, l.tp.String()))
+	id, ok, err := ondisk.ReadTopicID(l.m.cfg.FS, filepath.Join(l.dir.path, l.tp.String()))
 	if err != nil {
 		l.m.logger.Warn("partition.metadata cannot be read", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
 	}
@@ -446,47 +452,11 @@ func (l *Log) segmentList() []*LogSegment {
 // activeLocked is the segment appends go to. appendMu or viewMu is held.
 func (l *Log) activeLocked() *LogSegment { return l.segments[len(l.segments)-1] }
 
-// ProducerInfo is one producer's state, as DescribeProducers shows it.
-type ProducerInfo struct {
-	ProducerID            int64
-	ProducerEpoch         int16
-	LastSequence          int32 // -1 none
-	LastTimestamp         int64 // ms
-	CoordinatorEpoch      int32 // -1 unknown
-	CurrentTxnStartOffset int64 // -1 none
-}
-
-// Producers lists the producers known to the log, in no order.
-func (l *Log) Producers() []ProducerInfo {
-	if l.ensureLoaded() != nil {
-		return nil
-	}
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	infos := make([]ProducerInfo, 0, l.producers.entries.len())
-	for id, e := range l.producers.entries.all() {
-		infos = append(infos, e.info(id))
-	}
-	return infos
-}
-
-func (e *producerEntry) info(id int64) ProducerInfo {
-	return ProducerInfo{id, e.epoch, e.lastSeq(), e.lastTimestamp, e.coordinatorEpoch, e.txnFirstOffset}
-}
-
-// expireProducers drops the producers idle since before (ms).
-func (l *Log) expireProducers(before int64) {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	l.producers.expire(before)
-}
-
 // noteTransactions copies the open and newly ended transactions from the producer state. appendMu and
 // viewMu are held; the caller then calls publishOffsets.
 func (l *Log) noteTransactions() {
-	l.endedTxns = append(l.endedTxns, l.producers.ended...)
-	l.producers.ended = l.producers.ended[:0]
-	l.openTxn = l.producers.firstOpen()
+	l.endedTxns = append(l.endedTxns, l.producers.TakeEnded()...)
+	l.openTxn = l.producers.FirstOpenOffset()
 }
 
 // firstUnstable is the first offset of the oldest transaction that is open, or whose marker is not below the
@@ -498,9 +468,9 @@ func (l *Log) firstUnstable(highWatermark int64) int64 {
 	}
 	kept := l.endedTxns[:0]
 	for _, t := range l.endedTxns {
-		if t.marker >= highWatermark {
+		if t.Marker >= highWatermark {
 			kept = append(kept, t)
-			first = min(first, t.first)
+			first = min(first, t.First)
 		}
 	}
 	l.endedTxns = kept

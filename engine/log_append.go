@@ -6,6 +6,9 @@ import (
 	"math"
 	"sync"
 
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
+	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
 
@@ -29,10 +32,10 @@ type AppendOptions struct {
 	// MaxDecompressed, if not 0, rejects a client batch with ErrCostly if its records decompress to
 	// more than this many bytes or need recompression. It is for callers that must return quickly.
 	MaxDecompressed int64
-	// CheckTxn rejects a batch that would begin a transaction with ErrTxnNotVerified, unless TxnGuard
+	// CheckTxn rejects a batch that would begin a transaction with ErrTxnNotVerified, unless producer.TxnGuard
 	// is still valid.
 	CheckTxn bool
-	TxnGuard *TxnGuard
+	TxnGuard *producer.TxnGuard
 	// MarkerVersion is the transaction version under which a marker's commit or abort was decided.
 	MarkerVersion int16
 }
@@ -176,7 +179,7 @@ func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (
 	}
 	if found {
 		return AppendInfo{
-			FirstOffset: dup.firstOffset(), LastOffset: dup.lastOffset, LogAppendTime: dup.timestamp,
+			FirstOffset: dup.FirstOffset(), LastOffset: dup.LastOffset, LogAppendTime: dup.Timestamp,
 			LogStartOffset: l.logStart.Load(), LeaderEpoch: o.LeaderEpoch, Duplicate: true,
 		}, -1, nil
 	}
@@ -198,23 +201,23 @@ func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (
 
 // checkProducers checks the producer epochs, sequences and transaction state of the batches. If a
 // client batch is a duplicate, it returns the original's offsets.
-func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producerBatch, found bool, err error) {
+func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producer.Batch, found bool, err error) {
 	for _, batch := range b.all() {
 		switch {
 		case !batch.HasProducerID():
 		case batch.IsControl():
-			if err = l.producers.checkMarker(batch); err == nil {
-				err = l.producers.checkMarkerEpoch(batch, o.MarkerVersion)
+			if err = l.producers.CheckMarker(batch); err == nil {
+				err = l.producers.CheckMarkerEpoch(batch, o.MarkerVersion)
 			}
 		case o.Origin == OriginClient:
-			if dup, found = l.producers.duplicate(batch); found {
+			if dup, found = l.producers.Duplicate(batch); found {
 				return dup, true, nil
 			}
-			if err = l.producers.check(batch, o.ProduceVersion); err == nil {
-				err = l.producers.checkBegin(batch, o)
+			if err = l.producers.Check(batch, o.ProduceVersion); err == nil && o.CheckTxn {
+				err = l.producers.CheckBegin(batch, o.TxnGuard)
 			}
 		default:
-			err = l.producers.checkEpoch(batch)
+			err = l.producers.CheckEpoch(batch)
 		}
 		if err != nil {
 			return dup, false, err
@@ -325,20 +328,19 @@ func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *
 	}
 	var firstErr error
 	for from, batch := range b.all() {
-		at := placeOf(batch, position+from, int64(len(batch)))
+		at := ondisk.BatchInfoOf(batch, position+from, int64(len(batch)))
 		if err := ix.add(s, at); err != nil && firstErr == nil {
 			firstErr = err
 		}
-		l.epochs.assign(batch.PartitionLeaderEpoch(), at.base)
-		l.producers.apply(batch)
+		l.epochs.assign(batch.PartitionLeaderEpoch(), at.BaseOffset)
+		l.producers.Apply(batch)
 	}
-	for _, t := range l.producers.aborted {
+	for _, t := range l.producers.TakeAborted() {
 		if err := s.txns.append(l.m.cfg.FS, t); err != nil && firstErr == nil {
 			firstErr = err
 		}
 		l.noteAborted(t.LastOffset)
 	}
-	l.producers.aborted = l.producers.aborted[:0]
 	l.reportForgotten()
 	s.bytesSinceIndex = ix.sinceEntry
 	s.maxTimestamp.Store(ix.maxTimestamp)
@@ -363,7 +365,7 @@ func (l *Log) publishAppend(s *LogSegment, b checkedBatches, position int64, sum
 // position good (s is nil if nothing was written). Any other error takes the directory offline.
 // appendMu is held.
 func (l *Log) writeFailed(s *LogSegment, good int64, err error) error {
-	if isDiskFull(err) {
+	if vfs.IsDiskFull(err) {
 		if s == nil || l.cutBack(s, good) == nil {
 			return l.dir.refuse(l.tp, err)
 		}

@@ -3,7 +3,8 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
+
+	"kserver/engine/vfs"
 )
 
 // BeginAnew durably removes all records and restarts the log at offset. A follower calls it when the
@@ -41,7 +42,7 @@ func (l *Log) beginAnewLocked(offset int64) error {
 	// Same order as in a truncation: create the new file, hide the old segments from readers, then
 	// delete them, newest first.
 	next, tmp, err := l.prepareSegment(offset)
-	if isDiskFull(err) {
+	if vfs.IsDiskFull(err) {
 		return l.dir.refuse(l.tp, err)
 	}
 	if err != nil {
@@ -69,18 +70,4 @@ func (l *Log) beginAnewLocked(offset int64) error {
 	l.committed = offset
 	l.viewMu.Unlock()
 	return l.m.cfg.FS.SyncDir(l.path)
-}
-
-// forgetProducers deletes the producer snapshots and resets the producer state to offset. appendMu is
-// held.
-func (l *Log) forgetProducers(offset int64) error {
-	for _, at := range l.snapshots {
-		if err := l.m.cfg.FS.Remove(filepath.Join(l.path, offsetFileName(at)+snapshotSuffix)); err != nil && !isNotExist(err) {
-			return err
-		}
-	}
-	l.snapshots = nil
-	l.producers.clear(offset)
-	l.producers.snapshotAt = -1
-	return nil
 }

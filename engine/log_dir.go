@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kserver/engine/internal/ondisk"
 )
 
 // logDir is one log directory: its lock, its committer, its checkpoints, and whether it still works.
@@ -16,7 +18,7 @@ type logDir struct {
 	m         *LogManager
 	path      string
 	lock      io.Closer
-	meta      metaProperties
+	meta      ondisk.MetaProperties
 	committer *committer
 	journal   *commitJournal
 	keeper    *journalKeeper
@@ -24,7 +26,7 @@ type logDir struct {
 	// previousEpoch is the broker epoch at the last shutdown, or -1 if the shutdown was unclean.
 	previousEpoch int64
 	fresh         bool // meta.properties did not exist at startup
-	retired       retiredNames
+	retired       ondisk.RetiredNames
 	losses        lossEvidence
 
 	failure atomic.Pointer[error]
@@ -126,7 +128,7 @@ func (d *logDir) logs() []*Log {
 
 // sortedLogs sorts logs by name in place, so that work on all logs runs in a deterministic order.
 func sortedLogs(logs []*Log) []*Log {
-	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.compare(b.tp) })
+	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
 	return logs
 }
 
@@ -146,7 +148,7 @@ func (d *logDir) appended(n int) {
 // recovered.
 func (d *logDir) readCheckpoints() error {
 	read := func(name string) (map[TopicPartition]int64, error) {
-		offsets, err := readOffsetCheckpoint(d.m.cfg.FS, filepath.Join(d.path, name))
+		offsets, err := ondisk.ReadOffsetCheckpoint(d.m.cfg.FS, filepath.Join(d.path, name))
 		if err != nil && errIsFinal(err) {
 			return nil, err
 		}
@@ -160,13 +162,13 @@ func (d *logDir) readCheckpoints() error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	var err error
-	if d.recovery, err = read(recoveryPointFile); err != nil {
+	if d.recovery, err = read(ondisk.RecoveryPointFile); err != nil {
 		return err
 	}
-	if d.starts, err = read(logStartFile); err != nil {
+	if d.starts, err = read(ondisk.LogStartFile); err != nil {
 		return err
 	}
-	if d.watermarks, err = read(highWatermarkFile); err != nil {
+	if d.watermarks, err = read(ondisk.HighWatermarkFile); err != nil {
 		return err
 	}
 	return d.readCleanerCheckpoint()

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"path/filepath"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
@@ -54,7 +56,7 @@ func (d *logDir) checkpoint(final bool) error {
 // checkpointFailed handles a checkpoint error. After a full disk the checkpoint is retried later; any
 // other error takes the directory offline.
 func (d *logDir) checkpointFailed(err error) error {
-	if isDiskFull(err) {
+	if vfs.IsDiskFull(err) {
 		return fmt.Errorf("%w: %w: %w", ErrStorage, ErrDiskFull, err)
 	}
 	return d.fail(err)
@@ -78,9 +80,9 @@ type tempFile struct {
 	failed func() // called if the rename fails: the file must be rewritten
 }
 
-// replace notes that the file at path+tmpSuffix is to replace the one at path.
+// replace notes that the file at path+ondisk.TmpSuffix is to replace the one at path.
 func (w *checkpointWork) replace(path, dir string, failed func()) {
-	w.files = append(w.files, syncTarget{path: path + tmpSuffix, optional: true})
+	w.files = append(w.files, syncTarget{path: path + ondisk.TmpSuffix, optional: true})
 	w.renames = append(w.renames, tempFile{path, dir, failed})
 }
 
@@ -103,7 +105,7 @@ func (w *checkpointWork) finish(d *logDir) error {
 // checkpointMu is held.
 func (w *checkpointWork) rename(d *logDir) error {
 	for _, t := range w.renames {
-		if err := d.m.cfg.FS.Rename(t.path+tmpSuffix, t.path); err != nil && !isNotExist(err) {
+		if err := d.m.cfg.FS.Rename(t.path+ondisk.TmpSuffix, t.path); err != nil && !vfs.IsNotExist(err) {
 			t.failed()
 			return err
 		}
@@ -175,8 +177,8 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffse
 			if err := s.flushPinned(); err != nil {
 				return c, err
 			}
-			work.files = append(work.files, syncTarget{path: s.prefix() + offsetCodec.suffix, optional: true},
-				syncTarget{path: s.prefix() + timeCodec.suffix, optional: true})
+			work.files = append(work.files, syncTarget{path: s.prefix() + index.OffsetCodec.Suffix, optional: true},
+				syncTarget{path: s.prefix() + index.TimeCodec.Suffix, optional: true})
 			s.indexUnsynced = false
 		}
 		unsynced, err := s.txns.toSync(l.m.cfg.FS)
@@ -196,8 +198,8 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffse
 		l.txnSumsLost = false
 	}
 	if b := l.epochs.take(); b != nil {
-		path := filepath.Join(l.path, leaderEpochFile)
-		if err := vfs.WriteFile(l.m.cfg.FS, path+tmpSuffix, b); err != nil {
+		path := filepath.Join(l.path, ondisk.LeaderEpochFile)
+		if err := vfs.WriteFile(l.m.cfg.FS, path+ondisk.TmpSuffix, b); err != nil {
 			l.epochs.failed()
 			return c, err
 		}
@@ -215,8 +217,8 @@ func (l *Log) trim() {
 	}
 	l.viewMu.Unlock()
 	for _, s := range l.segments {
-		s.offsets.trim()
-		s.times.trim()
+		s.offsets.Trim()
+		s.times.Trim()
 	}
 }
 
@@ -227,11 +229,11 @@ func (l *Log) writeForCleanStart(work *checkpointWork) error {
 			return err
 		}
 	}
-	if p := l.producers; p.snapshotAt != p.end && p.entries.len() > 0 {
+	if p := l.producers; p.SnapshotAt != p.End && p.Len() > 0 {
 		if err := l.snapshot(); err != nil {
 			return err
 		}
-		work.files = append(work.files, syncTarget{path: filepath.Join(l.path, offsetFileName(p.end)+snapshotSuffix)})
+		work.files = append(work.files, syncTarget{path: filepath.Join(l.path, ondisk.OffsetFileName(p.End)+ondisk.SnapshotSuffix)})
 	}
 	l.unsnapshotted = 0
 	work.files = append(work.files, syncTarget{dir: l.path})
@@ -245,15 +247,15 @@ func (d *logDir) writeCheckpointsLocked(recovery, starts, watermarks map[TopicPa
 		old  *map[TopicPartition]int64
 		new  map[TopicPartition]int64
 	}{
-		{logStartFile, &d.starts, starts},
-		{highWatermarkFile, &d.watermarks, watermarks},
-		{recoveryPointFile, &d.recovery, recovery},
+		{ondisk.LogStartFile, &d.starts, starts},
+		{ondisk.HighWatermarkFile, &d.watermarks, watermarks},
+		{ondisk.RecoveryPointFile, &d.recovery, recovery},
 	} {
 		if maps.Equal(*file.old, file.new) {
 			continue
 		}
-		if err := writeOffsetCheckpoint(d.m.cfg.FS, d.path, file.name, file.new); err != nil {
-			if isDiskFull(err) {
+		if err := ondisk.WriteOffsetCheckpoint(d.m.cfg.FS, d.path, file.name, file.new); err != nil {
+			if vfs.IsDiskFull(err) {
 				return fmt.Errorf("%w: %w: %s: %w", ErrStorage, ErrDiskFull, file.name, err)
 			}
 			return d.fail(fmt.Errorf("write of %s: %w", file.name, err))

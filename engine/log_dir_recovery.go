@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/internal/planted"
 )
 
@@ -265,23 +266,23 @@ func (d *logDir) stillUnrecovered() int {
 // settle syncs what the previous process wrote after the recovery point: the segments that may have
 // such bytes and, if they may be new, their directory entries. Without a recovery point it also syncs
 // partition.metadata, which the log's first commit round otherwise covers. loadMu is held.
-func (l *Log) settle(files *logFiles, recoveryPoint int64) error {
+func (l *Log) settle(files *ondisk.LogFiles, recoveryPoint int64) error {
 	if planted.Is(planted.RecoveryNotSynced) {
 		return nil
 	}
 	var targets []syncTarget
-	for i, base := range files.bases {
-		if i+1 == len(files.bases) || files.bases[i+1] > recoveryPoint {
-			targets = append(targets, syncTarget{path: filepath.Join(l.path, offsetFileName(base)+segmentSuffix[logFile])})
+	for i, base := range files.Bases {
+		if i+1 == len(files.Bases) || files.Bases[i+1] > recoveryPoint {
+			targets = append(targets, syncTarget{path: filepath.Join(l.path, ondisk.OffsetFileName(base)+segmentSuffix[logFile])})
 		}
 	}
 	if recoveryPoint == 0 {
 		if err := l.dir.recoverer.settleNames(); err != nil {
 			return err
 		}
-		targets = append(targets, syncTarget{path: filepath.Join(l.path, partitionMetadataFile), optional: true})
+		targets = append(targets, syncTarget{path: filepath.Join(l.path, ondisk.PartitionMetadataFile), optional: true})
 	}
-	if !files.quiet() || files.bases[len(files.bases)-1] >= recoveryPoint {
+	if !files.Tidy() || files.Bases[len(files.Bases)-1] >= recoveryPoint {
 		targets = append(targets, syncTarget{dir: l.path})
 	}
 	for _, t := range targets {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/internal/planted"
 )
 
@@ -57,7 +58,7 @@ func namesTargets(t []syncTarget, dir string, names, parent bool) []syncTarget {
 		t = append(t, syncTarget{dir: dir, optional: true}) // a delete may have renamed it
 	}
 	if parent {
-		t = append(t, syncTarget{path: filepath.Join(dir, partitionMetadataFile), optional: true})
+		t = append(t, syncTarget{path: filepath.Join(dir, ondisk.PartitionMetadataFile), optional: true})
 	}
 	return t
 }

@@ -6,11 +6,12 @@ import (
 	"io"
 	"math"
 	"path/filepath"
-	"slices"
-	"sort"
 	"strings"
 	"syscall"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
@@ -37,44 +38,6 @@ func (l *Log) ensureLoaded() error {
 	return l.load()
 }
 
-// logFiles are the names found in a partition's directory.
-type logFiles struct {
-	bases     []int64 // of segments, sorted
-	snapshots []int64 // sorted
-	txnBases  []int64 // of segments with a transaction index
-	txnSums   bool    // txnSumsFile exists
-	firstCopy bool    // firstCopyFile exists
-	leftovers []string
-	swaps     []string // of compactions that were interrupted
-}
-
-func listLogFiles(fsys vfs.FS, dir string) (files logFiles, err error) {
-	entries, err := fsys.List(dir)
-	if err != nil {
-		return files, err
-	}
-	for _, e := range entries {
-		if base, ok := parseOffsetFileName(e.Name, ".log"); ok {
-			files.bases = append(files.bases, base)
-		} else if at, ok := parseOffsetFileName(e.Name, snapshotSuffix); ok {
-			files.snapshots = append(files.snapshots, at)
-		} else if base, ok := parseOffsetFileName(e.Name, txnIndexSuffix); ok {
-			files.txnBases = append(files.txnBases, base)
-		} else if e.Name == txnSumsFile {
-			files.txnSums = true
-		} else if e.Name == firstCopyFile {
-			files.firstCopy = true
-		} else if strings.HasSuffix(e.Name, deletedFileSuffix) || strings.HasSuffix(e.Name, tmpSuffix) {
-			files.leftovers = append(files.leftovers, e.Name)
-		} else if strings.HasSuffix(e.Name, cleanedSuffix) || strings.HasSuffix(e.Name, swapSuffix) {
-			files.swaps = append(files.swaps, e.Name)
-		}
-	}
-	sort.Slice(files.bases, func(i, j int) bool { return files.bases[i] < files.bases[j] })
-	sort.Slice(files.snapshots, func(i, j int) bool { return files.snapshots[i] < files.snapshots[j] })
-	return files, nil
-}
-
 // sizeOnDisk returns the total size of the log's segment files and caches the result.
 func (l *Log) sizeOnDisk() (n int64) {
 	if known := l.unread.Load(); known > 0 {
@@ -83,33 +46,17 @@ func (l *Log) sizeOnDisk() (n int64) {
 	l.appendMu.Lock()
 	dir := l.path
 	l.appendMu.Unlock()
-	files, err := listLogFiles(l.m.cfg.FS, dir)
+	files, err := ondisk.ListLogFiles(l.m.cfg.FS, dir)
 	if err != nil {
 		return 0
 	}
-	for _, base := range files.bases {
-		if info, err := l.m.cfg.FS.Stat(filepath.Join(dir, offsetFileName(base)+segmentSuffix[logFile])); err == nil {
+	for _, base := range files.Bases {
+		if info, err := l.m.cfg.FS.Stat(filepath.Join(dir, ondisk.OffsetFileName(base)+segmentSuffix[logFile])); err == nil {
 			n += info.Size
 		}
 	}
 	l.unread.Store(n + 1)
 	return n
-}
-
-// quiet reports whether a segment exists and no compaction, deletion or truncation was interrupted.
-func (files *logFiles) quiet() bool {
-	return len(files.bases) > 0 && len(files.leftovers) == 0 && len(files.swaps) == 0
-}
-
-// checkPresent returns ErrCorrupt if a log that had durable records has no segment. A crash during a
-// full truncation may also leave no segment, but then the renamed files remain.
-func (files *logFiles) checkPresent(dir string, recoveryPoint int64) error {
-	if len(files.bases) > 0 || recoveryPoint == 0 || slices.ContainsFunc(files.leftovers, func(name string) bool {
-		return strings.HasSuffix(name, segmentSuffix[logFile]+deletedFileSuffix)
-	}) {
-		return nil
-	}
-	return fmt.Errorf("%w: %s has no segment, and offsets below %d were durable", ErrCorrupt, dir, recoveryPoint)
 }
 
 // load reads the log's directory. After an unclean shutdown it validates everything after the recovery
@@ -145,7 +92,7 @@ func (l *Log) readFiles() error {
 	l.segments = nil
 	err := l.loadLocked(l.unrecovered.Load())
 	switch {
-	case isDiskFull(err):
+	case vfs.IsDiskFull(err):
 		return l.dir.refuse(l.tp, err)
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE): // too many files are open at the moment
 		return fmt.Errorf("%w: load of %s: %w", ErrStorage, l.tp, err)
@@ -172,41 +119,41 @@ func (l *Log) recoveredLocked() {
 
 func (l *Log) loadLocked(unclean bool) error {
 	fsys := l.m.cfg.FS
-	var files logFiles
+	var files ondisk.LogFiles
 	var checkpointed checkpointedOffsets // for an unborn log, any entries belong to an earlier log of that name
 	if !l.unborn.Load() {
 		var err error
-		if files, err = listLogFiles(fsys, l.path); err != nil {
+		if files, err = ondisk.ListLogFiles(fsys, l.path); err != nil {
 			return err
 		}
 		checkpointed = l.dir.checkpointed(l.tp)
 	}
 	settled := !unclean
-	if !settled && !files.quiet() {
+	if !settled && !files.Tidy() {
 		if err := l.settle(&files, checkpointed.recoveryPoint); err != nil {
 			return err
 		}
 		settled = true
 	}
-	if changed, err := l.completeSwaps(files.swaps); err != nil {
+	if changed, err := l.completeSwaps(files.Swaps); err != nil {
 		return err
 	} else if changed {
-		if files, err = listLogFiles(fsys, l.path); err != nil {
+		if files, err = ondisk.ListLogFiles(fsys, l.path); err != nil {
 			return err
 		}
 	}
-	if err := files.checkPresent(l.path, checkpointed.recoveryPoint); err != nil {
+	if err := files.CheckPresent(l.path, checkpointed.recoveryPoint); err != nil {
 		return err
 	}
-	for _, name := range files.leftovers {
-		if len(files.bases) == 0 {
-			break // they explain why there is no segment; see checkPresent
+	for _, name := range files.Leftovers {
+		if len(files.Bases) == 0 {
+			break // they explain why there is no segment; see CheckPresent
 		}
-		if err := l.removeLeftover(filepath.Join(l.path, name)); err != nil && !isNotExist(err) {
+		if err := l.removeLeftover(filepath.Join(l.path, name)); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
 	}
-	segments, err := l.openSegments(files.bases, checkpointed)
+	segments, err := l.openSegments(files.Bases, checkpointed)
 	if err != nil {
 		return err
 	}
@@ -227,16 +174,16 @@ func (l *Log) loadLocked(unclean bool) error {
 		return err
 	}
 	l.lastAborted.Store(-1)
-	l.noteTxnIndexes(files.txnBases, end)
-	if files.txnSums {
+	l.noteTxnIndexes(files.TxnBases, end)
+	if files.TxnChecksums {
 		l.loadTxnSums(end)
 	}
 	l.firstCopy.Store(noFirstCopy)
-	if files.firstCopy {
+	if files.FirstCopy {
 		l.firstCopy.Store(l.readFirstCopy())
 	}
-	l.producers = newProducerState(l.m.cfg.maxProducers)
-	if err := l.rebuildProducersFrom(files.snapshots, start, end); err != nil {
+	l.producers = producer.NewState(l.m.cfg.maxProducers)
+	if err := l.rebuildProducersFrom(files.Snapshots, start, end); err != nil {
 		return err
 	}
 	if unclean {
@@ -292,7 +239,7 @@ func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment,
 // remover, so that the load does not wait while its blocks are freed. Temporary files are removed at
 // once, because their names may be reused.
 func (l *Log) removeLeftover(path string) error {
-	if info, err := l.m.cfg.FS.Stat(path); err == nil && info.Size >= shrinkStep && strings.HasSuffix(path, deletedFileSuffix) {
+	if info, err := l.m.cfg.FS.Stat(path); err == nil && info.Size >= shrinkStep && strings.HasSuffix(path, ondisk.DeletedFileSuffix) {
 		l.m.remover.after(l.dir, 0, path)
 		return nil
 	}
@@ -331,7 +278,7 @@ func (l *Log) loadActive(unclean bool, recoveryPoint int64, settle func() error)
 
 // wantsRecovery reports whether an error from opening a log means invalid data, not a failing disk.
 func wantsRecovery(err error) bool {
-	return errors.Is(err, ErrCorrupt) || errors.Is(err, errBadIndex) || isNotExist(err)
+	return errors.Is(err, ErrCorrupt) || errors.Is(err, index.ErrDamaged) || vfs.IsNotExist(err)
 }
 
 // openUnchanged opens a log that had no appends since the last checkpoint as if the shutdown had been
@@ -354,7 +301,7 @@ func (l *Log) openUnchanged(active *LogSegment, recoveryPoint int64) (bool, erro
 }
 
 // openActive prepares the last segment of a cleanly closed log for appends, reading the batch headers
-// from the last index entry on. With all set it validates the whole indexes (see indexFile.load).
+// from the last index entry on. With all set it validates the whole indexes (see index.File.Load).
 // complete means that the indexes are as a clean shutdown leaves them: no entry is missing at the end,
 // and the time index has the largest timestamp.
 func (l *Log) openActive(s *LogSegment, all bool) (end int64, complete bool, err error) {
@@ -365,7 +312,7 @@ func (l *Log) openActive(s *LogSegment, all bool) (end int64, complete bool, err
 	defer s.release()
 	size := s.size.Load()
 	if size > 0 {
-		if err := errors.Join(s.offsets.load(all), s.times.load(all)); err != nil {
+		if err := errors.Join(s.offsets.Load(all), s.times.Load(all)); err != nil {
 			return 0, false, err
 		}
 	}
@@ -378,27 +325,27 @@ func (l *Log) openActive(s *LogSegment, all bool) (end int64, complete bool, err
 		return 0, false, err
 	}
 	var pos, last int64
-	entry, indexed := s.offsets.lastEntry()
+	entry, indexed := s.offsets.LastEntry()
 	if indexed {
-		pos = int64(entry.position)
+		pos = int64(entry.Position)
 	}
 	end = s.base
 	s.bytesSinceIndex = 0
 	first := true
-	err = eachHeader(f, pos, size, func(b batchAt) {
-		if first && indexed && b.last != s.base+int64(entry.relOffset) {
-			err = errBadIndex
+	err = ondisk.EachHeader(f, pos, size, func(b ondisk.BatchInfo) {
+		if first && indexed && b.LastOffset != s.base+int64(entry.RelOffset) {
+			err = index.ErrDamaged
 		}
 		first = false
-		end, last = b.last+1, b.size
-		s.bytesSinceIndex += int(b.size)
-		if b.maxTimestamp > s.maxTimestamp.Load() {
-			s.maxTimestamp.Store(b.maxTimestamp)
-			s.offsetOfMaxTimestamp.Store(b.last)
+		end, last = b.LastOffset+1, b.Size
+		s.bytesSinceIndex += int(b.Size)
+		if b.MaxTimestamp > s.maxTimestamp.Load() {
+			s.maxTimestamp.Store(b.MaxTimestamp)
+			s.offsetOfMaxTimestamp.Store(b.LastOffset)
 		}
 	})
 	if err == nil && indexed && first {
-		err = errBadIndex
+		err = index.ErrDamaged
 	}
 	s.indexLoaded.Store(err == nil)
 	return end, timesComplete && s.bytesSinceIndex-int(last) <= l.cfg.Load().IndexIntervalBytes, err
@@ -408,77 +355,59 @@ func (l *Log) openActive(s *LogSegment, all bool) (end int64, complete bool, err
 const maxLateBatches = 64
 
 // checkLastTime sets an active segment's largest timestamp from its time index, which covers the first
-// size bytes. It returns errBadIndex if a batch contradicts the index, which may have lost its last
+// size bytes. It returns index.ErrDamaged if a batch contradicts the index, which may have lost its last
 // entries. whole reports whether all later batches were checked; if timestamps do not increase, there
 // may be too many.
 func (s *LogSegment) checkLastTime(f vfs.File, size int64) (whole bool, err error) {
 	s.maxTimestamp.Store(-1)
 	var pos int64
-	if e, ok := s.times.lastEntry(); ok {
-		offset := s.base + int64(e.relOffset)
+	if e, ok := s.times.LastEntry(); ok {
+		offset := s.base + int64(e.RelOffset)
 		at, found, err := s.walkTo(f, offset, size, true, false)
 		if err != nil {
 			return false, err
 		}
-		if !found || at.base > offset || at.maxTimestamp != e.timestamp {
-			return false, errBadIndex
+		if !found || at.BaseOffset > offset || at.MaxTimestamp != e.Timestamp {
+			return false, index.ErrDamaged
 		}
-		s.maxTimestamp.Store(e.timestamp)
+		s.maxTimestamp.Store(e.Timestamp)
 		s.offsetOfMaxTimestamp.Store(offset)
-		pos = at.position
+		pos = at.Position
 	}
-	var w headerWalk
-	w.open(f, size, false)
-	defer w.close()
+	var w ondisk.HeaderWalk
+	w.Open(f, size, false)
+	defer w.Close()
 	for range maxLateBatches {
-		b, _, err := w.at(pos)
+		b, _, err := w.At(pos)
 		if err == io.EOF {
 			return true, nil
 		}
 		if err != nil {
 			return false, err
 		}
-		if b.maxTimestamp > s.maxTimestamp.Load() {
-			return false, errBadIndex
+		if b.MaxTimestamp > s.maxTimestamp.Load() {
+			return false, index.ErrDamaged
 		}
-		pos = b.end()
+		pos = b.End()
 	}
 	return false, nil
 }
 
 // firstTimestamp is the largest timestamp of a segment's first batch, for segment.ms.
 func firstTimestamp(f vfs.File, size int64) (int64, error) {
-	var w headerWalk
-	w.open(f, size, false)
-	defer w.close()
-	b, _, err := w.at(0)
+	var w ondisk.HeaderWalk
+	w.Open(f, size, false)
+	defer w.Close()
+	b, _, err := w.At(0)
 	if err == io.EOF {
 		return -1, nil
 	}
-	return b.maxTimestamp, err
-}
-
-// eachHeader calls visit for every batch between two positions.
-func eachHeader(f vfs.File, pos, end int64, visit func(b batchAt)) error {
-	var w headerWalk
-	w.open(f, end, false)
-	defer w.close()
-	for {
-		b, _, err := w.at(pos)
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		visit(b)
-		pos = b.end()
-	}
+	return b.MaxTimestamp, err
 }
 
 // loadEpochs reads the leader epoch file; false means that it is missing or damaged.
 func (l *Log) loadEpochs() bool {
-	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, leaderEpochFile), maxCheckpointBytes)
+	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
 	if err != nil {
 		return false
 	}
@@ -499,8 +428,8 @@ func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 	}
 	if !known {
 		l.epochs.clear()
-		err := l.eachBatch(start, end, func(f vfs.File, b batchAt, h recordbatch.Batch) error {
-			l.epochs.assign(h.PartitionLeaderEpoch(), b.base)
+		err := l.eachBatch(start, end, func(f vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error {
+			l.epochs.assign(h.PartitionLeaderEpoch(), b.BaseOffset)
 			return nil
 		})
 		if err != nil {
@@ -516,18 +445,18 @@ func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 // against the last batch. The file has no checksum, so a flipped bit can yield another valid number.
 func (l *Log) epochsHold(start, end int64) (bool, error) {
 	for _, e := range l.epochs.list() {
-		if e.start >= end {
+		if e.Start >= end {
 			continue // nothing is appended in it yet
 		}
-		at, err := l.epochOfBatch(e.start, end)
-		if err != nil || at.epoch >= 0 && (at.epoch < e.epoch || at.base <= e.start && at.epoch != e.epoch) {
+		at, err := l.epochOfBatch(e.Start, end)
+		if err != nil || at.epoch >= 0 && (at.epoch < e.Epoch || at.base <= e.Start && at.epoch != e.Epoch) {
 			return false, err
 		}
-		if e.start == start {
+		if e.Start == start {
 			continue
 		}
-		before, err := l.epochOfBatch(e.start-1, end)
-		if err != nil || before.epoch >= 0 && before.base < e.start && before.epoch >= e.epoch {
+		before, err := l.epochOfBatch(e.Start-1, end)
+		if err != nil || before.epoch >= 0 && before.base < e.Start && before.epoch >= e.Epoch {
 			return false, err
 		}
 	}
@@ -548,8 +477,8 @@ type epochAt struct {
 // epoch is -1 if that part of the log is corrupt.
 func (l *Log) epochOfBatch(offset, end int64) (found epochAt, err error) {
 	found.epoch = -1
-	err = l.eachBatch(offset, end, func(_ vfs.File, b batchAt, h recordbatch.Batch) error {
-		found = epochAt{b.base, h.PartitionLeaderEpoch()}
+	err = l.eachBatch(offset, end, func(_ vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error {
+		found = epochAt{b.BaseOffset, h.PartitionLeaderEpoch()}
 		return io.EOF
 	})
 	if err == io.EOF || errors.Is(err, ErrCorrupt) {
@@ -560,7 +489,7 @@ func (l *Log) epochOfBatch(offset, end int64) (found epochAt, err error) {
 
 // eachBatch visits the batch headers in order, starting with the batch that contains or follows offset
 // from. appendMu is held, or the log is being loaded.
-func (l *Log) eachBatch(from, end int64, visit func(f vfs.File, b batchAt, h recordbatch.Batch) error) error {
+func (l *Log) eachBatch(from, end int64, visit func(f vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error) error {
 	if from >= end {
 		return nil
 	}
@@ -572,7 +501,7 @@ func (l *Log) eachBatch(from, end int64, visit func(f vfs.File, b batchAt, h rec
 	return nil
 }
 
-func (s *LogSegment) eachBatch(from int64, visit func(f vfs.File, b batchAt, h recordbatch.Batch) error) error {
+func (s *LogSegment) eachBatch(from int64, visit func(f vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error) error {
 	size := s.size.Load()
 	if size == 0 {
 		return nil
@@ -586,11 +515,11 @@ func (s *LogSegment) eachBatch(from int64, visit func(f vfs.File, b batchAt, h r
 	if err != nil || !found {
 		return err
 	}
-	var w headerWalk
-	w.open(f, size, false)
-	defer w.close()
-	for pos := first.position; ; {
-		b, h, err := w.at(pos)
+	var w ondisk.HeaderWalk
+	w.Open(f, size, false)
+	defer w.Close()
+	for pos := first.Position; ; {
+		b, h, err := w.At(pos)
 		if err == io.EOF {
 			return nil
 		}
@@ -600,55 +529,6 @@ func (s *LogSegment) eachBatch(from int64, visit func(f vfs.File, b batchAt, h r
 		if err := visit(f, b, h); err != nil {
 			return err
 		}
-		pos = b.end()
+		pos = b.End()
 	}
-}
-
-// rebuildProducers rebuilds the producer state for a log that ends at end. appendMu is held.
-func (l *Log) rebuildProducers(end int64) error {
-	files, err := listLogFiles(l.m.cfg.FS, l.path)
-	if err != nil {
-		return err
-	}
-	return l.rebuildProducersFrom(files.snapshots, l.logStart.Load(), end)
-}
-
-// rebuildProducersFrom loads the newest valid snapshot and replays the batches after it.
-func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
-	p := l.producers
-	left, err := p.loadSnapshot(l.m.cfg.FS, l.path, snapshots, start, end)
-	if err != nil {
-		return err
-	}
-	l.snapshots = left
-	from := p.end
-	err = l.eachBatch(from, end, func(f vfs.File, at batchAt, h recordbatch.Batch) error {
-		if at.base < from && p.snapshotAt >= 0 {
-			return nil // already in the snapshot
-		}
-		if h.IsControl() && h.HasProducerID() { // the marker type is in the record, not the header
-			b, err := readBatch(f, at)
-			if err != nil {
-				return err
-			}
-			h = b
-		}
-		p.apply(h)
-		return nil
-	})
-	p.end, p.aborted = end, nil // the transaction indexes already list the aborted ones
-	l.reportForgotten()
-	return err
-}
-
-// reportForgotten logs a warning if unexpired producers were evicted because of the limit. appendMu is
-// held.
-func (l *Log) reportForgotten() {
-	p := l.producers
-	if p.forgotten == 0 {
-		return
-	}
-	l.m.logger.Warn("partition has more producer ids than are remembered, the longest idle are forgotten: what they send again is stored again",
-		"topic", l.tp.Topic, "partition", l.tp.Partition, "remembered", p.entries.len(), "forgotten", p.forgotten)
-	p.forgotten = 0
 }

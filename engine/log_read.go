@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/pagecache"
 )
 
@@ -118,7 +120,7 @@ var errNextSegment = errors.New("offset is in a later segment")
 // at offset. If the log is not compacted and shows no sign of earlier compaction, it returns
 // ErrCorrupt.
 func (l *Log) checkGap(s, next *LogSegment, offset int64, noWait bool) error {
-	if l.cfg.Load().Compact || s.gapKnown.Load() || next.base-s.base > maxRelativeOffset {
+	if l.cfg.Load().Compact || s.gapKnown.Load() || next.base-s.base > ondisk.MaxRelativeOffset {
 		return nil
 	}
 	if noWait {
@@ -131,10 +133,10 @@ func (l *Log) checkGap(s, next *LogSegment, offset int64, noWait bool) error {
 	defer s.release()
 	end, whole := s.base, true
 	var disorder error
-	err = eachHeader(f, 0, s.size.Load(), func(b batchAt) {
+	err = ondisk.EachHeader(f, 0, s.size.Load(), func(b ondisk.BatchInfo) {
 		disorder = cmp.Or(disorder, s.checkOrder(b, end))
-		whole = whole && b.base == end
-		end = b.last + 1
+		whole = whole && b.BaseOffset == end
+		end = b.LastOffset + 1
 	})
 	if err = errors.Join(err, disorder); err != nil {
 		return fmt.Errorf("%s.log: %w", s.prefix(), err)
@@ -153,7 +155,7 @@ func (l *Log) readFailed(err error) error {
 	switch {
 	case err == nil, errors.Is(err, errSegmentGone), errors.Is(err, ErrWouldBlock):
 		return err
-	case errors.Is(err, ErrCorrupt), errors.Is(err, errBadIndex):
+	case errors.Is(err, ErrCorrupt), errors.Is(err, index.ErrDamaged):
 		return fmt.Errorf("%s: %w", l.tp, err)
 	case errors.Is(err, io.ErrUnexpectedEOF): // a file has lost bytes since it was opened
 		return fmt.Errorf("%w: %s: %w", ErrCorrupt, l.tp, err)
@@ -251,7 +253,7 @@ func (l *Log) readPinned(p place, a readArgs) (ReadInfo, error) {
 			}
 			return ReadInfo{}, errNextSegment
 		}
-		p.start, p.startBase, p.firstBatch, p.empty = b.position, b.base, b.size, b.empty
+		p.start, p.startBase, p.firstBatch, p.empty = b.Position, b.BaseOffset, b.Size, b.Empty
 	}
 	if p.end < 0 {
 		b, found, err := s.locate(f, a.upTo, p.size, a.noWait)
@@ -260,7 +262,7 @@ func (l *Log) readPinned(p place, a readArgs) (ReadInfo, error) {
 		}
 		p.end = p.size
 		if found {
-			p.end = b.position
+			p.end = b.Position
 		}
 	}
 	if p.end, err = s.intact(p.start, p.end); err != nil {
@@ -296,11 +298,11 @@ func (l *Log) cutAt(p place, n int64) int64 {
 		return p.cut
 	}
 	limit := p.start + n
-	e, ok := p.segment.offsets.findCached(func(e offsetEntry) bool { return int64(e.position) <= limit })
+	e, ok := p.segment.offsets.FindCached(func(e index.OffsetEntry) bool { return int64(e.Position) <= limit })
 	if !ok {
 		return 0
 	}
-	return int64(e.position)
+	return int64(e.Position)
 }
 
 // BytesAvailable estimates, for fetch.min.bytes, how many bytes a Read from offset to upTo could
@@ -329,11 +331,11 @@ func (l *Log) BytesAvailable(offset, upTo int64) (bytes int64, olderSegment bool
 
 // positionHint is the position of an index entry at or below offset that memory knows, else 0.
 func (s *LogSegment) positionHint(offset int64) int64 {
-	e, ok := s.offsets.findCached(func(e offsetEntry) bool { return s.base+int64(e.relOffset) <= offset })
+	e, ok := s.offsets.FindCached(func(e index.OffsetEntry) bool { return s.base+int64(e.RelOffset) <= offset })
 	if !ok {
 		return 0
 	}
-	return int64(e.position)
+	return int64(e.Position)
 }
 
 // Range is a byte range of a segment file. It stays readable until Release, even after a roll,

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"math"
+
+	"kserver/engine/internal/ondisk"
 )
 
 // ReadRecords is Read for consumers: it skips leading batches that have no records for them (batches
@@ -81,17 +83,17 @@ func (q *recordSearch) searchSegment(s *LogSegment) (done bool, err error) {
 	if err != nil || !found {
 		return false, err
 	}
-	var w headerWalk
-	w.open(f, size, q.noWait)
-	defer w.close()
-	for b.last < q.upTo {
-		if q.at = b.base; !b.empty {
+	var w ondisk.HeaderWalk
+	w.Open(f, size, q.noWait)
+	defer w.Close()
+	for b.LastOffset < q.upTo {
+		if q.at = b.BaseOffset; !b.Empty {
 			return true, nil
 		}
 		if q.most--; q.most < 0 {
 			return false, ErrWouldBlock
 		}
-		if b, _, err = w.at(b.end()); err == io.EOF {
+		if b, _, err = w.At(b.End()); err == io.EOF {
 			return false, nil
 		}
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -22,7 +23,7 @@ func readFirst(l *Log, offset, upTo int64, noWait bool) (recordbatch.Batch, erro
 		return nil, err
 	}
 	first, _, err := recordbatch.Next(b)
-	if err == nil && (first.BaseOffset() != info.StartOffset || withoutRecords(first) != info.Empty) {
+	if err == nil && (first.BaseOffset() != info.StartOffset || ondisk.WithoutRecords(first) != info.Empty) {
 		err = fmt.Errorf("%+v tells nothing of the batch of %d to %d", info, first.BaseOffset(), first.LastOffset())
 	}
 	return first, err

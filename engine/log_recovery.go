@@ -6,6 +6,8 @@ import (
 	"io"
 	"sync"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 	"kserver/pagecache"
@@ -25,7 +27,7 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 		if i > first && end < recoveryPoint {
 			return 0, l.endsEarly(end, recoveryPoint)
 		}
-		if i > first && s.base != end && s.base-l.segments[i-1].base <= maxRelativeOffset {
+		if i > first && s.base != end && s.base-l.segments[i-1].base <= ondisk.MaxRelativeOffset {
 			// A gap: the end of the previous segment never reached the disk, so this segment was never
 			// durable. (A gap is legal only if the previous segment's relative offsets cannot span it;
 			// see maybeRoll.)
@@ -153,11 +155,11 @@ func (l *Log) trustedStart(s *LogSegment, f vfs.File, recoveryPoint int64) (ix i
 			return ix, 0, 0, err
 		}
 		if ok {
-			if e, found := s.times.lastEntry(); found {
-				ix.maxTimestamp, ix.offsetOfMax = e.timestamp, s.base+int64(e.relOffset)
+			if e, found := s.times.LastEntry(); found {
+				ix.maxTimestamp, ix.offsetOfMax = e.Timestamp, s.base+int64(e.RelOffset)
 			}
 			// The entry's own batch is checked once more and counts as indexed.
-			return ix, at.position, at.base, nil
+			return ix, at.Position, at.BaseOffset, nil
 		}
 	}
 	return ix, 0, end, s.dropIndexes()
@@ -165,37 +167,37 @@ func (l *Log) trustedStart(s *LogSegment, f vfs.File, recoveryPoint int64) (ix i
 
 // trustedEntry loads the indexes and cuts them back to the last entry below the recovery point, whose batch is
 // returned. ok is false when they cannot be used.
-func (l *Log) trustedEntry(s *LogSegment, f vfs.File, recoveryPoint int64) (at batchAt, ok bool, err error) {
-	err = errors.Join(s.offsets.load(true), s.times.load(true))
-	if errors.Is(err, errBadIndex) || isNotExist(err) {
+func (l *Log) trustedEntry(s *LogSegment, f vfs.File, recoveryPoint int64) (at ondisk.BatchInfo, ok bool, err error) {
+	err = errors.Join(s.offsets.Load(true), s.times.Load(true))
+	if errors.Is(err, index.ErrDamaged) || vfs.IsNotExist(err) {
 		return at, false, nil
 	}
 	if err != nil {
 		return at, false, err
 	}
-	below := func(e offsetEntry) bool { return s.base+int64(e.relOffset) < recoveryPoint }
-	if err := s.offsets.truncate(below); err != nil {
+	below := func(e index.OffsetEntry) bool { return s.base+int64(e.RelOffset) < recoveryPoint }
+	if err := s.offsets.Truncate(below); err != nil {
 		return at, false, err
 	}
-	e, found := s.offsets.lastEntry()
+	e, found := s.offsets.LastEntry()
 	if !found {
 		return at, false, nil
 	}
-	if err := s.times.truncate(func(t timeEntry) bool { return t.relOffset <= e.relOffset }); err != nil {
+	if err := s.times.Truncate(func(t index.TimeEntry) bool { return t.RelOffset <= e.RelOffset }); err != nil {
 		return at, false, err
 	}
-	var w headerWalk
-	w.open(f, s.size.Load(), false)
-	defer w.close()
-	at, _, err = w.at(int64(e.position))
-	if err == io.EOF || errors.Is(err, ErrCorrupt) || err == nil && at.last != s.base+int64(e.relOffset) {
+	var w ondisk.HeaderWalk
+	w.Open(f, s.size.Load(), false)
+	defer w.Close()
+	at, _, err = w.At(int64(e.Position))
+	if err == io.EOF || errors.Is(err, ErrCorrupt) || err == nil && at.LastOffset != s.base+int64(e.RelOffset) {
 		return at, false, nil
 	}
 	if err != nil {
 		return at, false, err
 	}
-	_, err = s.checkLastTime(f, at.end())
-	if errors.Is(err, errBadIndex) {
+	_, err = s.checkLastTime(f, at.End())
+	if errors.Is(err, index.ErrDamaged) {
 		return at, false, nil
 	}
 	if errors.Is(err, ErrCorrupt) { // the log itself is corrupt; reads will report it
@@ -208,7 +210,7 @@ func (l *Log) trustedEntry(s *LogSegment, f vfs.File, recoveryPoint int64) (at b
 func (s *LogSegment) dropIndexes() error {
 	for _, which := range []segmentFile{offsetIndexFile, timeIndexFile} {
 		f, err := s.file(which, false)
-		if isNotExist(err) {
+		if vfs.IsNotExist(err) {
 			continue
 		}
 		if err == nil {
@@ -218,8 +220,8 @@ func (s *LogSegment) dropIndexes() error {
 			return err
 		}
 	}
-	s.offsets.clear()
-	s.times.clear()
+	s.offsets.Clear()
+	s.times.Clear()
 	return nil
 }
 
@@ -231,30 +233,30 @@ var batchBuffers = sync.Pool{New: func() any { return new([]byte) }}
 // offsets from end. It returns the position and offset after the last valid batch. Only I/O errors are
 // returned.
 func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64) (int64, int64, error) {
-	var w headerWalk
-	w.open(f, s.size.Load(), false)
-	defer w.close()
+	var w ondisk.HeaderWalk
+	w.Open(f, s.size.Load(), false)
+	defer w.Close()
 	scratch := batchBuffers.Get().(*[]byte)
 	defer batchBuffers.Put(scratch)
 	buf := *scratch
 	for {
-		at, h, err := w.at(pos)
+		at, h, err := w.At(pos)
 		if err == io.EOF || errors.Is(err, ErrCorrupt) {
 			return pos, end, nil
 		}
 		if err != nil {
 			return 0, 0, err
 		}
-		if at.base < end || at.last-s.base > maxRelativeOffset {
+		if at.BaseOffset < end || at.LastOffset-s.base > ondisk.MaxRelativeOffset {
 			return pos, end, nil
 		}
 		epoch := h.PartitionLeaderEpoch()
-		if int64(cap(buf)) < at.size {
-			buf = make([]byte, at.size)
+		if int64(cap(buf)) < at.Size {
+			buf = make([]byte, at.Size)
 			*scratch = buf
 		}
-		batch := recordbatch.Batch(buf[:at.size])
-		if err := readFull(f, batch, pos, false); err != nil {
+		batch := recordbatch.Batch(buf[:at.Size])
+		if err := ondisk.ReadFull(f, batch, pos, false); err != nil {
 			return 0, 0, err
 		}
 		if batch.CheckCRC() != nil {
@@ -263,8 +265,8 @@ func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64
 		if err := ix.add(s, at); err != nil {
 			return 0, 0, err
 		}
-		l.epochs.assign(epoch, at.base)
-		pos, end = at.end(), at.last+1
+		l.epochs.assign(epoch, at.BaseOffset)
+		pos, end = at.End(), at.LastOffset+1
 	}
 }
 
@@ -279,12 +281,12 @@ func (l *Log) cutTorn(s *LogSegment, f vfs.File, pos, end int64) error {
 	l.m.logger.Warn("cutting off a torn tail", "topic", l.tp.Topic, "partition", l.tp.Partition,
 		"logEndOffset", end, "position", pos, "bytes", size-pos)
 	tail := make([]byte, min(size-pos, maxTornBytes))
-	if err := readFull(f, tail, pos, false); err != nil {
+	if err := ondisk.ReadFull(f, tail, pos, false); err != nil {
 		return err
 	}
-	if !allZero(tail) {
+	if !ondisk.AllZero(tail) {
 		path := fmt.Sprintf("%s.%d.torn", s.prefix(), pos)
-		if err := vfs.WriteFile(l.m.cfg.FS, path, tail); err != nil && !isDiskFull(err) {
+		if err := vfs.WriteFile(l.m.cfg.FS, path, tail); err != nil && !vfs.IsDiskFull(err) {
 			return err
 		}
 	}
@@ -296,13 +298,4 @@ func (l *Log) cutTorn(s *LogSegment, f vfs.File, pos, end int64) error {
 	}
 	s.size.Store(pos)
 	return f.Sync()
-}
-
-func allZero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
-	}
-	return true
 }

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"syscall"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
 // segmentSuffixes are all files a segment may have.
-var segmentSuffixes = []string{".log", ".index", ".timeindex", txnIndexSuffix, snapshotSuffix}
+var segmentSuffixes = []string{".log", ".index", ".timeindex", ondisk.TxnIndexSuffix, ondisk.SnapshotSuffix}
 
 // applyRetention deletes the oldest segments according to retention.ms, retention.bytes and the log
 // start offset. Like Kafka's UnifiedLog.deleteOldSegments, it deletes only whole segments below the
@@ -32,7 +33,7 @@ func (l *Log) applyRetention() error {
 		return err
 	}
 	if err := l.deleteOldest(n); err != nil {
-		if isDiskFull(err) { // no space for a new active segment; retry at the next check
+		if vfs.IsDiskFull(err) { // no space for a new active segment; retry at the next check
 			return fmt.Errorf("%w: %w: %s: %w", ErrStorage, ErrDiskFull, l.tp, err)
 		}
 		return l.dir.fail(fmt.Errorf("retention of %s: %w", l.tp, err))
@@ -121,14 +122,14 @@ func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
 	var renamed []string
 	for _, suffix := range segmentSuffixes {
 		path := s.prefix() + suffix
-		err := fsys.Rename(path, path+deletedFileSuffix)
-		if isNotExist(err) {
+		err := fsys.Rename(path, path+ondisk.DeletedFileSuffix)
+		if vfs.IsNotExist(err) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		renamed = append(renamed, path+deletedFileSuffix)
+		renamed = append(renamed, path+ondisk.DeletedFileSuffix)
 	}
 	if sync {
 		if err := fsys.SyncDir(l.path); err != nil {
@@ -143,7 +144,7 @@ func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
 // cannot be opened or read affects only its log, unless the file system has become read-only.
 func errIsFinal(err error) bool {
 	switch {
-	case err == nil, errors.Is(err, ErrCorrupt), errors.Is(err, ErrStorage), errors.Is(err, ErrLogClosed), isDiskFull(err):
+	case err == nil, errors.Is(err, ErrCorrupt), errors.Is(err, ErrStorage), errors.Is(err, ErrLogClosed), vfs.IsDiskFull(err):
 		return false
 	}
 	return errors.Is(err, syscall.EROFS) || !vfs.ChangedNothing(err)

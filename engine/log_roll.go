@@ -2,6 +2,10 @@ package engine
 
 import (
 	"hash/fnv"
+
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
 )
 
 // maybeRoll rolls a new segment if an append of n bytes must not go to the active one. It corresponds
@@ -9,13 +13,13 @@ import (
 func (l *Log) maybeRoll(cfg *LogConfig, sum batchSummary, n int64) error {
 	s := l.activeLocked()
 	size := s.size.Load()
-	if size == 0 && sum.last-s.base <= maxRelativeOffset {
+	if size == 0 && sum.last-s.base <= ondisk.MaxRelativeOffset {
 		return nil
 	}
 	full := size > int64(cfg.SegmentBytes)-n ||
-		s.offsets.count() >= cfg.SegmentIndexBytes/offsetEntryBytes ||
-		s.times.count() >= cfg.SegmentIndexBytes/timeEntryBytes-1 ||
-		sum.last-s.base > maxRelativeOffset
+		s.offsets.Count() >= cfg.SegmentIndexBytes/index.OffsetEntryBytes ||
+		s.times.Count() >= cfg.SegmentIndexBytes/index.TimeEntryBytes-1 ||
+		sum.last-s.base > ondisk.MaxRelativeOffset
 	if !full && !l.tooOld(s, cfg, sum.maxTimestamp) {
 		return nil
 	}
@@ -23,7 +27,7 @@ func (l *Log) maybeRoll(cfg *LogConfig, sum batchSummary, n int64) error {
 	// contiguous segments to detect loss. The exception is a gap too wide for a relative offset, which
 	// recovery recognizes by its width.
 	base := l.logEnd.Load()
-	if sum.last-base > maxRelativeOffset {
+	if sum.last-base > ondisk.MaxRelativeOffset {
 		base = sum.first
 		if err := s.syncLog(); err != nil {
 			return err
@@ -55,7 +59,7 @@ func (l *Log) jitter(bound, base int64) int64 {
 	}
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(l.tp.String()))
-	_, _ = h.Write([]byte(offsetFileName(base)))
+	_, _ = h.Write([]byte(ondisk.OffsetFileName(base)))
 	return int64(h.Sum64() % uint64(bound))
 }
 
@@ -76,9 +80,9 @@ func (l *Log) roll(base int64) error {
 		return err
 	}
 	l.addSegment(next)
-	if l.producers.entries.len() > 0 || l.producers.snapshotAt >= 0 {
+	if l.producers.Len() > 0 || l.producers.SnapshotAt >= 0 {
 		// A missing snapshot only makes recovery read more, so a full disk does not fail the roll.
-		if err := l.snapshot(); err != nil && !isDiskFull(err) {
+		if err := l.snapshot(); err != nil && !vfs.IsDiskFull(err) {
 			return err
 		}
 	}
@@ -114,7 +118,7 @@ func (l *Log) createSegment(base int64) (*LogSegment, error) {
 // prepareSegment creates a segment whose log file has the temporary path tmp.
 func (l *Log) prepareSegment(base int64) (s *LogSegment, tmp string, err error) {
 	s = newSegment(l.m.pool, l.path, base)
-	tmp = s.prefix() + segmentSuffix[logFile] + tmpSuffix
+	tmp = s.prefix() + segmentSuffix[logFile] + ondisk.TmpSuffix
 	f, err := l.m.cfg.FS.Create(tmp)
 	if err != nil {
 		return nil, "", err
@@ -145,7 +149,7 @@ func (l *Log) sealActive(s *LogSegment) error {
 	if err := ix.seal(s); err != nil {
 		return err
 	}
-	if err := s.flushIndexes(); err != nil && !isDiskFull(err) { // on a full disk they stay in memory until the checkpoint
+	if err := s.flushIndexes(); err != nil && !vfs.IsDiskFull(err) { // on a full disk they stay in memory until the checkpoint
 		return err
 	}
 	s.indexUnsynced = true

@@ -3,6 +3,7 @@ package engine
 import (
 	"path/filepath"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -30,7 +31,7 @@ func (l *Log) cleanTail() (end int64, epoch int32, ok bool) {
 	if end = l.dir.checkpointed(l.tp).recoveryPoint; end == 0 {
 		return 0, -1, false
 	}
-	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.dir.path, l.tp.String(), leaderEpochFile), maxCheckpointBytes)
+	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.dir.path, l.tp.String(), ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
 	var epochs leaderEpochs
 	if err != nil || epochs.parse(b) != nil {
 		return 0, -1, false

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -43,7 +44,7 @@ func TestTailLoadsOnlyWhatItMust(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := mem.Remove(filepath.Join("/data", testTP.String(), leaderEpochFile)); err != nil {
+	if err := mem.Remove(filepath.Join("/data", testTP.String(), ondisk.LeaderEpochFile)); err != nil {
 		t.Fatal(err)
 	}
 	m, l = open()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -93,8 +95,8 @@ func (l *Log) searchSegment(s *LogSegment, ts int64) (foundRecord, error) {
 	l.viewMu.Unlock()
 	// Everything up to the entry's offset is older than ts.
 	from := max(start, s.base)
-	entry, indexed, err := s.times.find(func(e timeEntry) bool { return e.timestamp < ts }, false)
-	if err != nil && !errors.Is(err, errBadIndex) {
+	entry, indexed, err := s.times.Find(func(e index.TimeEntry) bool { return e.Timestamp < ts }, false)
+	if err != nil && !errors.Is(err, index.ErrDamaged) {
 		return notFound, err
 	}
 	if indexed && err == nil {
@@ -104,44 +106,44 @@ func (l *Log) searchSegment(s *LogSegment, ts int64) (foundRecord, error) {
 			return notFound, err
 		}
 		if ok {
-			from = max(from, s.base+int64(entry.relOffset)+1)
+			from = max(from, s.base+int64(entry.RelOffset)+1)
 		}
 	}
 	b, found, err := s.locate(f, from, size, false)
 	if err != nil || !found {
 		return notFound, err
 	}
-	var w headerWalk
-	w.open(f, size, false)
-	defer w.close()
-	for pos := b.position; ; {
-		at, _, err := w.at(pos)
+	var w ondisk.HeaderWalk
+	w.Open(f, size, false)
+	defer w.Close()
+	for pos := b.Position; ; {
+		at, _, err := w.At(pos)
 		if err == io.EOF {
 			return notFound, nil
 		}
 		if err != nil {
 			return notFound, fmt.Errorf("%s.log: %w", s.prefix(), err)
 		}
-		if at.maxTimestamp >= ts {
+		if at.MaxTimestamp >= ts {
 			if r, err := searchBatch(f, at, ts, start); err != nil || r.ok {
 				return r, err
 			}
 		}
-		pos = at.end()
+		pos = at.End()
 	}
 }
 
 // searchBatch looks inside one batch.
-func searchBatch(f vfs.File, at batchAt, ts, start int64) (foundRecord, error) {
-	b, err := readBatch(f, at)
+func searchBatch(f vfs.File, at ondisk.BatchInfo, ts, start int64) (foundRecord, error) {
+	b, err := ondisk.ReadBatch(f, at)
 	if err != nil {
 		return notFound, err
 	}
 	for r, err := range b.Records(0) {
 		if err != nil {
-			return notFound, fmt.Errorf("%w: batch at offset %d: %w", ErrCorrupt, at.base, err)
+			return notFound, fmt.Errorf("%w: batch at offset %d: %w", ErrCorrupt, at.BaseOffset, err)
 		}
-		offset := at.base + int64(r.OffsetDelta)
+		offset := at.BaseOffset + int64(r.OffsetDelta)
 		time := b.BaseTimestamp() + r.TimestampDelta
 		if b.TimestampType() == recordbatch.LogAppendTime {
 			time = b.MaxTimestamp()
@@ -151,16 +153,4 @@ func searchBatch(f vfs.File, at batchAt, ts, start int64) (foundRecord, error) {
 		}
 	}
 	return notFound, nil
-}
-
-// readBatch reads a whole batch and checks its checksum.
-func readBatch(f vfs.File, at batchAt) (recordbatch.Batch, error) {
-	b := make(recordbatch.Batch, at.size)
-	if err := readFull(f, b, at.position, false); err != nil {
-		return nil, err
-	}
-	if err := b.CheckCRC(); err != nil {
-		return nil, fmt.Errorf("%w: batch at offset %d, position %d: %w", ErrCorrupt, at.base, at.position, err)
-	}
-	return b, nil
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
@@ -101,7 +103,7 @@ func (l *Log) findCut(offset int64) (at logCut, err error) {
 			return at, err
 		}
 		if found {
-			at.position, at.end = b.position, min(offset, b.base)
+			at.position, at.end = b.Position, min(offset, b.BaseOffset)
 		}
 	}
 	if at.position == 0 {
@@ -154,7 +156,7 @@ func (l *Log) truncateLocked(offset int64) error {
 	// Create the new active segment first. Only this step needs disk space, so a full disk leaves the
 	// log unchanged.
 	next, tmp, err := l.prepareSegment(end)
-	if isDiskFull(err) {
+	if vfs.IsDiskFull(err) {
 		return l.dir.refuse(l.tp, err)
 	}
 	if err != nil {
@@ -228,8 +230,8 @@ func (s *LogSegment) cut(size, end int64) error {
 		return err
 	}
 	err = errors.Join(
-		s.offsets.truncate(func(e offsetEntry) bool { return int64(e.position) < size }),
-		s.times.truncate(func(e timeEntry) bool { return s.base+int64(e.relOffset) < end }))
+		s.offsets.Truncate(func(e index.OffsetEntry) bool { return int64(e.Position) < size }),
+		s.times.Truncate(func(e index.TimeEntry) bool { return s.base+int64(e.RelOffset) < end }))
 	if err != nil {
 		return err
 	}
@@ -241,7 +243,7 @@ func (s *LogSegment) cut(size, end int64) error {
 	if err := ix.seal(s); err != nil {
 		return err
 	}
-	if err := s.flushIndexes(); err != nil && !isDiskFull(err) { // as when a segment is sealed
+	if err := s.flushIndexes(); err != nil && !vfs.IsDiskFull(err) { // as when a segment is sealed
 		return err
 	}
 	s.indexUnsynced = true
@@ -253,8 +255,8 @@ func (s *LogSegment) cut(size, end int64) error {
 func (s *LogSegment) rescanTimestamps(f vfs.File) error {
 	largest, at := int64(-1), int64(-1)
 	from := s.base
-	if e, ok := s.times.lastEntry(); ok {
-		largest, at = e.timestamp, s.base+int64(e.relOffset)
+	if e, ok := s.times.LastEntry(); ok {
+		largest, at = e.Timestamp, s.base+int64(e.RelOffset)
 		from = at + 1
 	}
 	b, found, err := s.locate(f, from, s.size.Load(), false)
@@ -262,9 +264,9 @@ func (s *LogSegment) rescanTimestamps(f vfs.File) error {
 		return err
 	}
 	if found {
-		err = eachHeader(f, b.position, s.size.Load(), func(b batchAt) {
-			if b.maxTimestamp > largest {
-				largest, at = b.maxTimestamp, b.last
+		err = ondisk.EachHeader(f, b.Position, s.size.Load(), func(b ondisk.BatchInfo) {
+			if b.MaxTimestamp > largest {
+				largest, at = b.MaxTimestamp, b.LastOffset
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -49,7 +50,7 @@ type lossEvidence struct {
 // readUnsynced reads what the previous run has left. A file that cannot be used counts as absent.
 func (d *logDir) readUnsynced() {
 	b, err := vfs.ReadFile(d.m.cfg.FS, filepath.Join(d.path, unsyncedFile), maxUnsyncedBytes)
-	d.losses.onDisk = !isNotExist(err)
+	d.losses.onDisk = !vfs.IsNotExist(err)
 	list := unsyncedList{BrokerEpoch: -1}
 	if err == nil && json.Unmarshal(b, &list) == nil && list.Version == 0 {
 		d.losses.previous = list
@@ -98,7 +99,7 @@ func (d *logDir) removeUnsyncedLocked() error {
 	if !d.losses.onDisk {
 		return nil
 	}
-	if err := d.m.cfg.FS.Remove(filepath.Join(d.path, unsyncedFile)); err != nil && !isNotExist(err) {
+	if err := d.m.cfg.FS.Remove(filepath.Join(d.path, unsyncedFile)); err != nil && !vfs.IsNotExist(err) {
 		return err
 	}
 	if err := d.m.cfg.FS.SyncDir(d.path); err != nil {
@@ -139,14 +140,14 @@ func (d *logDir) lossesReported() {
 // retireGivenUpLocked gives the operator's -delete directories the names of deleted logs, durably.
 func (d *logDir) retireGivenUpLocked() error {
 	for _, tp := range d.losses.givenUp {
-		path := filepath.Join(d.path, retiredDirName(tp, d.m.cfg.newUUID(), deleteDirSuffix))
-		err := d.m.cfg.FS.Rename(filepath.Join(d.path, tp.String()+deleteDirSuffix), path)
+		path := filepath.Join(d.path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
+		err := d.m.cfg.FS.Rename(filepath.Join(d.path, tp.String()+ondisk.DeleteDirSuffix), path)
 		if err == nil {
 			err = d.m.cfg.FS.SyncDir(d.path)
 			d.m.remover.after(d, 0, path)
 		}
-		if err != nil && !isNotExist(err) {
-			return d.checkpointFailed(fmt.Errorf("rename %s%s: %w", tp, deleteDirSuffix, err))
+		if err != nil && !vfs.IsNotExist(err) {
+			return d.checkpointFailed(fmt.Errorf("rename %s%s: %w", tp, ondisk.DeleteDirSuffix, err))
 		}
 	}
 	return nil

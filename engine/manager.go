@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -173,7 +174,7 @@ func (d *logDir) open() error {
 	if err := makeDirDurably(fsys, d.path); err != nil {
 		return err
 	}
-	lock, err := fsys.Lock(filepath.Join(d.path, lockFile))
+	lock, err := fsys.Lock(filepath.Join(d.path, ondisk.LockFile))
 	if errors.Is(err, vfs.ErrLocked) {
 		return fmt.Errorf("%w: %s", ErrLocked, d.path)
 	}
@@ -181,19 +182,19 @@ func (d *logDir) open() error {
 		return err
 	}
 	d.lock = lock
-	meta, found, err := readMetaProperties(fsys, d.path)
+	meta, found, err := ondisk.ReadMetaProperties(fsys, d.path)
 	if err != nil {
 		return err
 	}
 	if found {
-		if meta.nodeID != d.m.cfg.NodeID {
-			return fmt.Errorf("%w: %s has node.id %d, not %d", errWrongOwner, d.path, meta.nodeID, d.m.cfg.NodeID)
+		if meta.NodeID != d.m.cfg.NodeID {
+			return fmt.Errorf("%w: %s has node.id %d, not %d", errWrongOwner, d.path, meta.NodeID, d.m.cfg.NodeID)
 		}
 		if d.m.cfg.ClusterID == "" {
-			d.m.cfg.ClusterID = meta.clusterID
+			d.m.cfg.ClusterID = meta.ClusterID
 		}
-		if meta.clusterID != d.m.cfg.ClusterID && meta.clusterID != "" {
-			return fmt.Errorf("%w: %s has cluster.id %s, not %s", errWrongOwner, d.path, meta.clusterID, d.m.cfg.ClusterID)
+		if meta.ClusterID != d.m.cfg.ClusterID && meta.ClusterID != "" {
+			return fmt.Errorf("%w: %s has cluster.id %s, not %s", errWrongOwner, d.path, meta.ClusterID, d.m.cfg.ClusterID)
 		}
 	}
 	d.meta, d.fresh = meta, !found
@@ -210,7 +211,7 @@ func (d *logDir) open() error {
 // makeDirDurably makes a directory with its missing parents, and their names durable.
 func makeDirDurably(fsys vfs.FS, path string) error {
 	_, err := fsys.Stat(path)
-	if !isNotExist(err) {
+	if !vfs.IsNotExist(err) {
 		return err
 	}
 	parent := filepath.Dir(path)
@@ -231,31 +232,31 @@ func makeDirDurably(fsys vfs.FS, path string) error {
 func (m *LogManager) settleClusterID() error {
 	known := m.cfg.ClusterID != ""
 	if !known && !m.cfg.JoinsCluster {
-		m.cfg.ClusterID = uuidText(m.cfg.newUUID())
+		m.cfg.ClusterID = ondisk.UUIDText(m.cfg.newUUID())
 	}
 	for _, d := range m.dirs {
 		switch {
 		case d.offline() != nil || !d.fresh || !d.holdsPartitions():
 		case !known:
-			unknown := "If nobody knows it, take a new one, such as " + uuidText(m.cfg.newUUID())
+			unknown := "If nobody knows it, take a new one, such as " + ondisk.UUIDText(m.cfg.newUUID())
 			if m.cfg.JoinsCluster {
 				unknown = "The other nodes know it: kserver cluster shows it"
 			}
 			return fmt.Errorf("%s holds partitions and has no %s, which says what cluster they belong to: put the file back, or start "+
-				"with cluster.id set to the id of the cluster. %s", d.path, metaPropertiesFile, unknown)
+				"with cluster.id set to the id of the cluster. %s", d.path, ondisk.MetaPropertiesFile, unknown)
 		default:
-			m.logger.Warn("a log directory with partitions gets a new "+metaPropertiesFile+": its own is missing", "dir", d.path)
+			m.logger.Warn("a log directory with partitions gets a new "+ondisk.MetaPropertiesFile+": its own is missing", "dir", d.path)
 		}
 	}
 	for _, d := range m.dirs {
-		if d.offline() != nil || !d.fresh && d.meta.directoryID != [16]byte{} && d.meta.clusterID == m.cfg.ClusterID {
+		if d.offline() != nil || !d.fresh && d.meta.DirectoryID != [16]byte{} && d.meta.ClusterID == m.cfg.ClusterID {
 			continue
 		}
-		d.meta.nodeID, d.meta.clusterID = m.cfg.NodeID, m.cfg.ClusterID
-		if d.meta.directoryID == [16]byte{} {
-			d.meta.directoryID = m.cfg.newUUID()
+		d.meta.NodeID, d.meta.ClusterID = m.cfg.NodeID, m.cfg.ClusterID
+		if d.meta.DirectoryID == [16]byte{} {
+			d.meta.DirectoryID = m.cfg.newUUID()
 		}
-		if err := d.meta.write(m.cfg.FS, d.path); err != nil {
+		if err := d.meta.Write(m.cfg.FS, d.path); err != nil {
 			return d.fail(err)
 		}
 	}
@@ -276,8 +277,8 @@ func (m *LogManager) SetClusterID(id string) error {
 		if d.offline() != nil {
 			continue
 		}
-		d.meta.clusterID = id
-		if err := d.meta.write(m.cfg.FS, d.path); err != nil {
+		d.meta.ClusterID = id
+		if err := d.meta.Write(m.cfg.FS, d.path); err != nil {
 			return d.fail(err)
 		}
 	}
@@ -290,7 +291,7 @@ func (m *LogManager) SetClusterID(id string) error {
 func (d *logDir) holdsPartitions() bool {
 	entries, err := d.m.cfg.FS.List(d.path)
 	return err == nil && slices.ContainsFunc(entries, func(e vfs.Entry) bool {
-		_, ok := parsePartitionDir(e.Name)
+		_, ok := ondisk.ParsePartitionDir(e.Name)
 		return e.Dir && ok
 	})
 }
@@ -307,17 +308,17 @@ func (d *logDir) openLogs() error {
 	for _, e := range entries {
 		path := filepath.Join(d.path, e.Name)
 		if e.Dir {
-			d.retired.note(e.Name)
+			d.retired.Note(e.Name)
 		}
-		if name, deleted := strings.CutSuffix(e.Name, deleteDirSuffix); e.Dir && deleted {
-			if tp, ok := parsePartitionDir(name); ok { // renamed by an operator: our own names include an id
+		if name, deleted := strings.CutSuffix(e.Name, ondisk.DeleteDirSuffix); e.Dir && deleted {
+			if tp, ok := ondisk.ParsePartitionDir(name); ok { // renamed by an operator: our own names include an id
 				d.losses.givenUp = append(d.losses.givenUp, tp)
 			} else {
 				d.m.remover.after(d, 0, path)
 			}
 			continue
 		}
-		tp, ok := parsePartitionDir(e.Name)
+		tp, ok := ondisk.ParsePartitionDir(e.Name)
 		if !e.Dir || !ok {
 			continue
 		}
@@ -334,7 +335,7 @@ func (d *logDir) openLogs() error {
 		return nil
 	}
 	// Remove the clean shutdown marker, so that a crash from now on is detected.
-	if err := d.m.cfg.FS.Remove(filepath.Join(d.path, cleanShutdownFile)); err != nil {
+	if err := d.m.cfg.FS.Remove(filepath.Join(d.path, ondisk.CleanShutdownFile)); err != nil {
 		return d.fail(err)
 	}
 	if err := d.m.cfg.FS.SyncDir(d.path); err != nil {
@@ -418,7 +419,7 @@ func (m *LogManager) Dirs() []DirInfo {
 	infos := make([]DirInfo, len(m.dirs))
 	for i, d := range m.dirs {
 		infos[i] = DirInfo{
-			Path: d.path, ID: d.meta.directoryID, New: d.fresh, Err: d.offline(), FailedAt: d.failureTime(), Commits: d.committer.stats(),
+			Path: d.path, ID: d.meta.DirectoryID, New: d.fresh, Err: d.offline(), FailedAt: d.failureTime(), Commits: d.committer.stats(),
 			AppendedBytes: d.written.Load(), RecoveredLogs: int(d.recovered.Load()),
 			UnrecoveredLogs: d.stillUnrecovered(), RecoveryTime: d.recoverer.recoveryTime(),
 			Full: d.space.full.Load(), RefusedAppends: d.space.refused.Load(), Stalled: d.watch.stalled.Load(),
@@ -438,7 +439,7 @@ func (m *LogManager) OpenFiles() int { return m.pool.openFiles() }
 //
 // Errors: ErrLogClosed if there is no such log or the manager is being closed, ErrStorage.
 func (m *LogManager) Delete(tp TopicPartition) error {
-	l, dir, err := m.retire(tp, deleteDirSuffix)
+	l, dir, err := m.retire(tp, ondisk.DeleteDirSuffix)
 	if err == nil && dir != "" {
 		m.janitor.after(msDuration(l.cfg.Load().FileDeleteDelayMs), func() {
 			m.logCheckpointError(l.dir.checkpointDeletion(tp)) // continue on error: on a full disk, the removal frees space
@@ -454,7 +455,7 @@ func (m *LogManager) Delete(tp TopicPartition) error {
 //
 // Errors: as Delete's.
 func (m *LogManager) SetAside(tp TopicPartition) (dir string, err error) {
-	_, dir, err = m.retire(tp, strayDirSuffix)
+	_, dir, err = m.retire(tp, ondisk.StrayDirSuffix)
 	return dir, err
 }
 
@@ -489,7 +490,7 @@ func (m *LogManager) retire(tp TopicPartition, suffix string) (l *Log, gone stri
 		return l, "", nil // the directory does not exist or is inaccessible
 	}
 	l.dir.journal.noteDeleted(tp)
-	gone = filepath.Join(l.dir.path, retiredDirName(tp, l.m.cfg.newUUID(), suffix))
+	gone = filepath.Join(l.dir.path, ondisk.RetiredDirName(tp, l.m.cfg.newUUID(), suffix))
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	for _, s := range l.segments {
@@ -505,19 +506,6 @@ func (m *LogManager) retire(tp TopicPartition, suffix string) (l *Log, gone stri
 		}
 	}
 	return l, gone, nil
-}
-
-const (
-	maxDirName     = 255      // bytes of a name in a directory
-	retiredIDBytes = 1 + 2*16 // a dot and the id of a retired directory's name
-)
-
-// retiredDirName is Kafka's name for the directory of a deleted or stray partition, at most
-// maxDirName bytes long.
-func retiredDirName(tp TopicPartition, id [16]byte, suffix string) string {
-	tail := fmt.Sprintf(".%x%s", id, suffix)
-	name := tp.String()
-	return name[:min(len(name), maxDirName-len(tail))] + tail
 }
 
 // Checkpoint writes the recovery points, log start offsets and high watermarks of all directories.

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
 
@@ -126,7 +128,7 @@ func (m *LogManager) CreateFirst(tp TopicPartition, topicID [16]byte, cfg LogCon
 }
 
 func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, place func() *logDir) (*Log, error) {
-	if err := tp.validate(); err != nil {
+	if err := tp.Validate(); err != nil {
 		return nil, err
 	}
 	m.createMu.Lock()
@@ -195,10 +197,10 @@ func (l *Log) makeDirLocked() error {
 	}
 	err := l.m.cfg.FS.MkdirAll(l.path)
 	if err == nil {
-		err = writeTopicID(l.m.cfg.FS, l.path, *l.topicID.Load())
+		err = ondisk.WriteTopicID(l.m.cfg.FS, l.path, *l.topicID.Load())
 	}
 	switch {
-	case isDiskFull(err):
+	case vfs.IsDiskFull(err):
 		return l.dir.refuse(l.tp, err)
 	case err != nil:
 		return l.dir.fail(fmt.Errorf("create %s: %w", l.tp, err))
@@ -233,14 +235,14 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 	}
 	id, ok := l.TopicID()
 	if ok && id != topicID {
-		return fmt.Errorf("%w: %s is of topic %s, not %s", ErrTopicIDMismatch, l.tp, uuidText(id), uuidText(topicID))
+		return fmt.Errorf("%w: %s is of topic %s, not %s", ErrTopicIDMismatch, l.tp, ondisk.UUIDText(id), ondisk.UUIDText(topicID))
 	}
 	if !ok {
 		l.appendMu.Lock()
 		defer l.appendMu.Unlock()
 		// If space or permission is lacking, the next startup writes the file: the cluster metadata
 		// has the id.
-		err := writeTopicID(l.m.cfg.FS, l.path, topicID)
+		err := ondisk.WriteTopicID(l.m.cfg.FS, l.path, topicID)
 		if errIsFinal(err) {
 			return l.writeFailed(nil, 0, err)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/protocol/recordbatch"
@@ -66,18 +67,18 @@ func TestCreateIsIdempotentPerTopicID(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, topic := range []string{"", ".", "..", "a/b", "a\x00", strings.Repeat("x", 250), "ä"} {
-		if _, err := m.Create(TopicPartition{topic, 0}, testTID, testLogConfig()); err == nil {
+		if _, err := m.Create(TopicPartition{Topic: topic, Partition: 0}, testTID, testLogConfig()); err == nil {
 			t.Errorf("topic %q was created", topic)
 		}
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.Create(TopicPartition{"late", 0}, testTID, testLogConfig()); !errors.Is(err, ErrLogClosed) {
+	if _, err := m.Create(TopicPartition{Topic: "late", Partition: 0}, testTID, testLogConfig()); !errors.Is(err, ErrLogClosed) {
 		t.Fatal(err)
 	}
 	// A short partition.metadata is completed, a good one is kept.
-	if err := vfs.WriteFile(mem, "/data/t-0/"+partitionMetadataFile, []byte("version: 0\n")); err != nil {
+	if err := vfs.WriteFile(mem, "/data/t-0/"+ondisk.PartitionMetadataFile, []byte("version: 0\n")); err != nil {
 		t.Fatal(err)
 	}
 	m = openManager(t, Config{FS: mem})
@@ -87,7 +88,7 @@ func TestCreateIsIdempotentPerTopicID(t *testing.T) {
 		t.Fatal("a short file has an id")
 	}
 	create(t, m, testTP, testLogConfig())
-	if id, ok, err := readTopicID(mem, "/data/t-0"); !ok || id != testTID || err != nil {
+	if id, ok, err := ondisk.ReadTopicID(mem, "/data/t-0"); !ok || id != testTID || err != nil {
 		t.Fatal(id, ok, err)
 	}
 }
@@ -96,7 +97,7 @@ func TestCreateIsIdempotentPerTopicID(t *testing.T) {
 func TestReopenServesTheOthers(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem})
-	other := TopicPartition{"other", 0}
+	other := TopicPartition{Topic: "other", Partition: 0}
 	for _, tp := range []TopicPartition{testTP, other} {
 		appendBatch(t, create(t, m, tp, testLogConfig()), batchSpec{value: "kept"})
 	}
@@ -216,7 +217,7 @@ func TestRecreatedLogIsNotTrustedByOldCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	create(t, m, testTP, testLogConfig())
-	points, err := readOffsetCheckpoint(mem, "/data/"+recoveryPointFile)
+	points, err := ondisk.ReadOffsetCheckpoint(mem, "/data/"+ondisk.RecoveryPointFile)
 	if err != nil || points[testTP] != 0 {
 		t.Fatal(points, err)
 	}
@@ -229,7 +230,7 @@ func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
 	m := openManager(t, Config{Dirs: []string{t.TempDir()}, MaxOpenFiles: 16})
 	const logs = 60
 	for i := range logs {
-		l := create(t, m, TopicPartition{"many", int32(i)}, testLogConfig())
+		l := create(t, m, TopicPartition{Topic: "many", Partition: int32(i)}, testLogConfig())
 		waitDurable(t, l, appendBatch(t, l, batchSpec{value: fmt.Sprint(i)}).LastOffset+1)
 	}
 	// What only the commit journal has made durable keeps its descriptor until the next flush, and others are closed when
@@ -239,7 +240,7 @@ func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
 		if err := m.dirs[0].flushJournal(false); err != nil {
 			t.Fatal(err)
 		}
-		l := create(t, m, TopicPartition{"more", step}, testLogConfig())
+		l := create(t, m, TopicPartition{Topic: "more", Partition: step}, testLogConfig())
 		waitDurable(t, l, appendBatch(t, l, batchSpec{}).LastOffset+1)
 		if n := m.OpenFiles(); n > 20 {
 			t.Fatalf("%d files open", n)
@@ -248,7 +249,7 @@ func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
 	check(0)
 	for round := range 2 {
 		for i := range logs {
-			l, _ := m.Log(TopicPartition{"many", int32(i)})
+			l, _ := m.Log(TopicPartition{Topic: "many", Partition: int32(i)})
 			got := batches(t, readAll(t, l, 0))
 			if len(got) != round+1 {
 				t.Fatalf("log %d has %d batches", i, len(got))
@@ -271,7 +272,7 @@ func TestUncleanRestartOnDisk(t *testing.T) {
 	m := openManager(t, Config{Dirs: []string{dir}})
 	want := map[TopicPartition][]byte{}
 	for i := range 20 {
-		l := create(t, m, TopicPartition{"u", int32(i)}, testLogConfig())
+		l := create(t, m, TopicPartition{Topic: "u", Partition: int32(i)}, testLogConfig())
 		for j := range 1 + i*3 {
 			appendBatch(t, l, batchSpec{value: fmt.Sprint(i, j), padBytes: 50})
 		}
@@ -552,7 +553,7 @@ func appendsFromManyGoroutines(t *testing.T, threads bool) {
 	cfg.SegmentBytes = 5000
 	logs := make([]*Log, 8)
 	for i := range logs {
-		logs[i] = create(t, m, TopicPartition{"g", int32(i)}, cfg)
+		logs[i] = create(t, m, TopicPartition{Topic: "g", Partition: int32(i)}, cfg)
 	}
 	var wg sync.WaitGroup
 	for range 4 {
@@ -646,7 +647,7 @@ func TestNothingIsDeletedWhileTheManagerCloses(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := hook.Stat("/data/" + cleanShutdownFile); !asked || err != nil {
+	if _, err := hook.Stat("/data/" + ondisk.CleanShutdownFile); !asked || err != nil {
 		t.Errorf("deletion was tried %v, clean shutdown: %v", asked, err)
 	}
 	if _, err := m.SetAside(testTP); !errors.Is(err, ErrLogClosed) {

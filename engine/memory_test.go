@@ -24,7 +24,7 @@ func TestMemoryPerLog(t *testing.T) {
 	cfg.FlushMessages = 1 << 40 // no sync for each
 	cfg.SegmentBytes = 1500
 	for i := range logs {
-		l := create(t, m, TopicPartition{"m", int32(i)}, cfg)
+		l := create(t, m, TopicPartition{Topic: "m", Partition: int32(i)}, cfg)
 		for n := range int32(6) {
 			appendBatch(t, l, batchSpec{pid: 4, seq: n, padBytes: 500})
 		}

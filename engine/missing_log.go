@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+
+	"kserver/engine/internal/ondisk"
 )
 
 // findMissing creates a placeholder log for each partition whose directory is gone although the
@@ -20,7 +22,7 @@ func (d *logDir) findMissing() error {
 		if d.m.logs[tp] != nil || end == 0 {
 			continue
 		}
-		if d.retired.of(tp) != nil {
+		if d.retired.Of(tp) != nil {
 			deleted = append(deleted, tp)
 			continue
 		}
@@ -35,7 +37,7 @@ func (d *logDir) findMissing() error {
 	}
 	if len(missing) > 0 {
 		d.m.logger.Error("partitions are offline: their directories are missing. Put them back and start again. To begin a partition "+
-			"anew, without its records, make an empty directory of its name with "+deleteDirSuffix+" at the end and start again",
+			"anew, without its records, make an empty directory of its name with "+ondisk.DeleteDirSuffix+" at the end and start again",
 			"dir", d.path, "partitions", len(missing), "first", missing[0].tp.String())
 	}
 	// Do this before the renamed directories, which prove the deletion, are removed.
@@ -63,12 +65,12 @@ func (m *LogManager) takeBack(tp TopicPartition, topicID [16]byte) error {
 		if d.offline() != nil {
 			continue
 		}
-		for _, name := range d.retired.of(tp) {
-			if !strings.HasPrefix(name, tp.String()+".") || !strings.HasSuffix(name, strayDirSuffix) {
+		for _, name := range d.retired.Of(tp) {
+			if !strings.HasPrefix(name, tp.String()+".") || !strings.HasSuffix(name, ondisk.StrayDirSuffix) {
 				continue
 			}
 			stray := filepath.Join(d.path, name)
-			if id, ok, err := readTopicID(m.cfg.FS, stray); err != nil || !ok || id != topicID {
+			if id, ok, err := ondisk.ReadTopicID(m.cfg.FS, stray); err != nil || !ok || id != topicID {
 				continue
 			}
 			l := d.newLog(tp, filepath.Join(d.path, tp.String()), foundLogConfig())
@@ -83,39 +85,6 @@ func (m *LogManager) takeBack(tp TopicPartition, topicID [16]byte) error {
 			d.allRecovered.Store(false)
 			m.logger.Info("took a log back that was set aside: its topic is there again", "topic", tp.Topic, "partition", tp.Partition, "dir", d.path)
 			return nil
-		}
-	}
-	return nil
-}
-
-// retiredNames lists the directories of deleted and stray partitions found at startup, keyed by the
-// partition part of their names. See retiredDirName.
-type retiredNames map[string][]string
-
-// note adds a directory if its name is that of a retired one.
-func (r *retiredNames) note(dir string) {
-	name, ok := strings.CutSuffix(dir, deleteDirSuffix)
-	if !ok {
-		if name, ok = strings.CutSuffix(dir, strayDirSuffix); !ok {
-			return
-		}
-	}
-	if *r == nil {
-		*r = retiredNames{}
-	}
-	if i := len(name) - retiredIDBytes; i > 0 && name[i] == '.' {
-		name = name[:i]
-	}
-	(*r)[name] = append((*r)[name], dir)
-}
-
-// of lists the retired directories of a partition. A long partition name is truncated in their names.
-func (r retiredNames) of(tp TopicPartition) []string {
-	name := tp.String()
-	const deleted, stray = maxDirName - retiredIDBytes - len(deleteDirSuffix), maxDirName - retiredIDBytes - len(strayDirSuffix)
-	for _, most := range []int{len(name), deleted, stray} {
-		if dirs := r[name[:min(len(name), most)]]; dirs != nil {
-			return dirs
 		}
 	}
 	return nil

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 
+	"kserver/engine/inspect"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -28,7 +30,7 @@ func TestMissingDirectoryOfAPartition(t *testing.T) {
 	if err := mem.Rename("/data/t-0", "/saved"); err != nil {
 		t.Fatal(err)
 	}
-	d, err := InspectDir(mem, "/data", InspectOptions{})
+	d, err := inspect.LogDir(mem, "/data", inspect.Options{})
 	if err != nil || !slices.Equal(d.Missing, []string{"t-0"}) {
 		t.Errorf("an inspection misses %v, %v", d.Missing, err)
 	}
@@ -91,7 +93,7 @@ func TestMissingDirectoryIsGivenUp(t *testing.T) {
 
 // A deleted partition is not missing, although a crash has kept its lines in the checkpoints.
 func TestDeletedPartitionIsNotMissing(t *testing.T) {
-	for _, tp := range []TopicPartition{testTP, {strings.Repeat("long", 60), 7}} {
+	for _, tp := range []TopicPartition{testTP, {Topic: strings.Repeat("long", 60), Partition: 7}} {
 		for _, aside := range []bool{false, true} {
 			mem := vfs.NewMem()
 			oneRecord(t, mem, tp)
@@ -147,7 +149,7 @@ func TestMissingPartitionIsDeleted(t *testing.T) {
 	if dir, err := m.SetAside(testTP); err != nil || dir != "" {
 		t.Fatalf("set aside %q: %v", dir, err)
 	}
-	create(t, m, TopicPartition{"other", 0}, testLogConfig())
+	create(t, m, TopicPartition{Topic: "other", Partition: 0}, testLogConfig())
 	if l := create(t, m, testTP, testLogConfig()); l.Dir() != "/more" {
 		t.Fatalf("made in %s", l.Dir())
 	}
@@ -186,7 +188,7 @@ func TestDeleteOfAnUnbornLog(t *testing.T) {
 func TestMissingMetaProperties(t *testing.T) {
 	mem := vfs.NewMem()
 	oneRecord(t, mem, testTP)
-	if err := mem.Remove("/data/" + metaPropertiesFile); err != nil {
+	if err := mem.Remove("/data/" + ondisk.MetaPropertiesFile); err != nil {
 		t.Fatal(err)
 	}
 	cfg := Config{FS: mem, Dirs: []string{"/new", "/data"}, Clock: newManualClock(), DiskReserveBytes: -1, Stepped: true}

@@ -115,8 +115,8 @@ func deadDirectory(t testing.TB) error {
 	if err != nil {
 		return err
 	}
-	create(t, m, TopicPartition{"a", 0}, testLogConfig())
-	b := TopicPartition{"b", 0}
+	create(t, m, TopicPartition{Topic: "a", Partition: 0}, testLogConfig())
+	b := TopicPartition{Topic: "b", Partition: 0}
 	appendBatch(t, create(t, m, b, testLogConfig()), batchSpec{})
 	m.Step()
 	if err := m.Close(); err != nil {

@@ -1,8 +1,12 @@
 package engine
 
 import (
+	"encoding/binary"
 	"testing"
 
+	"kserver/engine/inspect"
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
 	"kserver/engine/vfs"
 )
 
@@ -17,21 +21,19 @@ func TestSnapshotOfMoreProducersThanRemembered(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	p := newProducerState(most)
-	for id := range int64(most + more) {
-		last := producerBatch{timestamp: 1_700_000_000_000 - id}
-		e := &producerEntry{lastTimestamp: last.timestamp, coordinatorEpoch: -1, txnFirstOffset: -1}
-		e.addBatch(last)
-		p.entries.add(id, e)
-	}
 	const open = most + more - 1 // the longest idle
-	p.entries.get(open).txnFirstOffset = 0
-	if err := vfs.WriteFile(mem, "/data/t-0/"+offsetFileName(1)+snapshotSuffix, p.encode()); err != nil {
+	p := producer.NewState(most + more)
+	for id := range int64(most + more) {
+		b := batchSpec{pid: 1, ts: 1_700_000_000_000 - id, txn: id == open}.build(t)
+		binary.BigEndian.PutUint64(b[43:], uint64(id)) // the producer id; a batchSpec cannot have id 0
+		p.Apply(b)
+	}
+	if err := vfs.WriteFile(mem, "/data/t-0/"+ondisk.OffsetFileName(1)+ondisk.SnapshotSuffix, p.EncodeSnapshot()); err != nil {
 		t.Fatal(err)
 	}
 
-	d, err := InspectDir(mem, "/data", InspectOptions{})
-	if err != nil || d.Damaged() || d.Partitions[0].Snapshots[0] != (SnapshotInspection{1, most + more, 1}) {
+	d, err := inspect.LogDir(mem, "/data", inspect.Options{})
+	if err != nil || d.Damaged() || d.Partitions[0].Snapshots[0] != (inspect.Snapshot{Offset: 1, Producers: most + more, OpenTransactions: 1}) {
 		t.Errorf("%v, %+v", err, d)
 	}
 	m = openManager(t, Config{FS: mem, Stepped: true, maxProducers: most})

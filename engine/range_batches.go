@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/protocol/recordbatch"
 )
 
@@ -16,21 +17,21 @@ func (r *Range) Batches(f func(header recordbatch.Batch, bytes int) (more bool))
 	if err != nil {
 		return err
 	}
-	var w headerWalk
-	w.open(file, r.segment.size.Load(), false)
-	defer w.close()
+	var w ondisk.HeaderWalk
+	w.Open(file, r.segment.size.Load(), false)
+	defer w.Close()
 	for pos, end := r.offset, r.offset+int64(r.size); pos < end; {
-		b, header, err := w.at(pos)
+		b, header, err := w.At(pos)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if b.end() > end || !f(header, int(b.size)) {
+		if b.End() > end || !f(header, int(b.Size)) {
 			return nil
 		}
-		pos = b.end()
+		pos = b.End()
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -144,7 +145,7 @@ func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
 	m := openManager(t, cfg)
 	l := create(t, m, tp, testLogConfig())
 	appendBatch(t, l, batchSpec{})
-	left := filepath.Join(l.path, offsetFileName(0)+".log"+deletedFileSuffix)
+	left := filepath.Join(l.path, ondisk.OffsetFileName(0)+".log"+ondisk.DeletedFileSuffix)
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/throttle"
@@ -106,10 +108,10 @@ func (s *scrubber) stop() {
 // due is how long until the next pass of a directory begins.
 func (s *scrubber) due(d *logDir) time.Duration {
 	path := filepath.Join(d.path, scrubCheckpointFile)
-	at, err := readOffsetCheckpoint(s.m.cfg.FS, path)
+	at, err := ondisk.ReadOffsetCheckpoint(s.m.cfg.FS, path)
 	info, statErr := s.m.cfg.FS.Stat(path)
 	switch {
-	case isNotExist(statErr): // a new directory: nothing is old enough to have decayed
+	case vfs.IsNotExist(statErr): // a new directory: nothing is old enough to have decayed
 		if early := s.began.Add(scrubCheckpointInterval).Sub(s.m.cfg.Clock.Now()); early > 0 {
 			return early // leave the first syncs after startup to clients
 		}
@@ -124,14 +126,14 @@ func (s *scrubber) due(d *logDir) time.Duration {
 // note checkpoints the progress of a pass; nil means that the pass is complete. A failure is only
 // logged.
 func (s *scrubber) note(d *logDir, at map[TopicPartition]int64) {
-	if err := writeOffsetCheckpoint(s.m.cfg.FS, d.path, scrubCheckpointFile, at); err != nil && d.offline() == nil {
+	if err := ondisk.WriteOffsetCheckpoint(s.m.cfg.FS, d.path, scrubCheckpointFile, at); err != nil && d.offline() == nil {
 		s.m.logger.Warn("progress of the scrub not written", "dir", d.path, "err", err)
 	}
 }
 
 // pass reads the logs of a directory, from where the last pass was interrupted.
 func (s *scrubber) pass(d *logDir) {
-	from, err := readOffsetCheckpoint(s.m.cfg.FS, filepath.Join(d.path, scrubCheckpointFile))
+	from, err := ondisk.ReadOffsetCheckpoint(s.m.cfg.FS, filepath.Join(d.path, scrubCheckpointFile))
 	if err != nil {
 		from = nil // from the beginning
 	}
@@ -141,7 +143,7 @@ func (s *scrubber) pass(d *logDir) {
 	}
 	noted := s.m.cfg.Clock.Now()
 	for _, l := range sortedLogs(d.logs()) {
-		if l.tp.compare(first) < 0 {
+		if l.tp.Compare(first) < 0 {
 			continue
 		}
 		if s.stopped() {
@@ -184,18 +186,18 @@ func (s *scrubber) segment(l *Log, seg *LogSegment) {
 	}
 	defer seg.release()
 	size := seg.size.Load()
-	var w headerWalk
-	w.open(f, size, false)
-	defer w.close()
+	var w ondisk.HeaderWalk
+	w.Open(f, size, false)
+	defer w.Close()
 	expect := seg.base
 	for pos := int64(0); pos < size && !s.stopped(); {
 		b, err := s.batch(f, seg, &w, pos, expect)
 		if err == nil {
-			pos, expect = b.end(), b.last+1
+			pos, expect = b.End(), b.LastOffset+1
 			continue
 		}
-		next := b.end()
-		if b.size == 0 || next > size { // not even its end is known
+		next := b.End()
+		if b.Size == 0 || next > size { // not even its end is known
 			next = seg.nextIndexed(pos, size)
 		}
 		if gone := seg.size.Load(); gone < next { // truncated meanwhile
@@ -203,37 +205,37 @@ func (s *scrubber) segment(l *Log, seg *LogSegment) {
 		}
 		s.found(l, seg, damagedRange{pos, next}, err)
 		pos = next
-		expect = max(expect, b.base)
+		expect = max(expect, b.BaseOffset)
 	}
 }
 
 // batch reads and validates the batch at pos. On error, b still describes the batch if its header
 // could be parsed.
-func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *headerWalk, pos, expect int64) (b batchAt, err error) {
-	b, _, err = w.at(pos)
+func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *ondisk.HeaderWalk, pos, expect int64) (b ondisk.BatchInfo, err error) {
+	b, _, err = w.At(pos)
 	if err != nil {
-		return batchAt{}, err
+		return ondisk.BatchInfo{}, err
 	}
 	if err := seg.checkOrder(b, expect); err != nil {
-		return batchAt{position: b.position, size: b.size, base: expect}, err
+		return ondisk.BatchInfo{Position: b.Position, Size: b.Size, BaseOffset: expect}, err
 	}
-	if int64(cap(s.buf)) < b.size {
-		s.buf = make([]byte, b.size)
+	if int64(cap(s.buf)) < b.Size {
+		s.buf = make([]byte, b.Size)
 	}
-	s.throttle.Wait(s.m.cfg.Clock, int(b.size), s.stopping)
-	s.bytes.Add(uint64(b.size))
+	s.throttle.Wait(s.m.cfg.Clock, int(b.Size), s.stopping)
+	s.bytes.Add(uint64(b.Size))
 	for range 2 { // on failure, drop the cached pages and read again from disk
 		cold := false
 		if fd := f.Fd(); fd >= 0 {
-			resident, rerr := pagecache.Resident(fd, pos, int(b.size))
+			resident, rerr := pagecache.Resident(fd, pos, int(b.Size))
 			cold = rerr == nil && !resident
 		}
-		batch := recordbatch.Batch(s.buf[:b.size])
-		if err = readFull(f, batch, pos, false); err == nil {
+		batch := recordbatch.Batch(s.buf[:b.Size])
+		if err = ondisk.ReadFull(f, batch, pos, false); err == nil {
 			err = batch.CheckCRC()
 		}
 		if fd := f.Fd(); fd >= 0 && (cold || err != nil) { // do not pollute the page cache
-			_ = pagecache.Drop(fd, pos, b.size) // a hint
+			_ = pagecache.Drop(fd, pos, b.Size) // a hint
 		}
 		if err == nil {
 			return b, nil
@@ -306,17 +308,17 @@ func (s *LogSegment) nextIndexed(pos, size int64) int64 {
 	if err != nil {
 		return size
 	}
-	for i := 0; ; i += indexBlockEntries {
-		n := min(indexBlockEntries, s.offsets.count()-i)
+	for i := 0; ; i += index.BlockEntries {
+		n := min(index.BlockEntries, s.offsets.Count()-i)
 		if n <= 0 {
 			return size
 		}
-		entries, err := s.offsets.readEntries(f, i, n, false)
+		entries, err := s.offsets.ReadEntries(f, i, n, false)
 		if err != nil {
 			return size
 		}
 		for _, e := range entries {
-			if at := int64(e.position); at > pos && at < size {
+			if at := int64(e.Position); at > pos && at < size {
 				return at
 			}
 		}

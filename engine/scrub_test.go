@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -14,7 +15,7 @@ import (
 // flipLog flips a byte of a log file.
 func flipLog(t *testing.T, mem *vfs.Mem, base, at int64) {
 	t.Helper()
-	f, err := mem.OpenReadWrite("/data/t-0/"+offsetFileName(base)+".log", false)
+	f, err := mem.OpenReadWrite("/data/t-0/"+ondisk.OffsetFileName(base)+".log", false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +51,7 @@ func TestF3ScrubFindsDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	flipLog(t, mem, base, at.position+70)
+	flipLog(t, mem, base, at.Position+70)
 	for range 2 { // a second pass finds nothing new
 		m.scrub.pass(m.dirs[0])
 		if s := m.ScrubStats(); s.Damaged != 1 {
@@ -58,8 +59,8 @@ func TestF3ScrubFindsDamage(t *testing.T) {
 		}
 	}
 	info, err := l.Read(base, 1<<20, l.LogEndOffset(), true)
-	if err != nil || int64(info.Size) != at.position {
-		t.Fatalf("read up to the damage: %+v, %v, want %d bytes", info, err, at.position)
+	if err != nil || int64(info.Size) != at.Position {
+		t.Fatalf("read up to the damage: %+v, %v, want %d bytes", info, err, at.Position)
 	}
 	info.Range.Release()
 	if _, err := l.Read(bad.BaseOffset(), 1<<20, l.LogEndOffset(), true); !errors.Is(err, ErrCorrupt) || errors.Is(err, ErrStorage) {
@@ -166,7 +167,7 @@ func TestScrubInterruptedWithinASegment(t *testing.T) {
 			defer m.Close()
 			var size int64
 			for partition := range int32(2) {
-				l := create(t, m, TopicPartition{"t", partition}, testLogConfig())
+				l := create(t, m, TopicPartition{Topic: "t", Partition: partition}, testLogConfig())
 				for range batchesEach {
 					appendBatch(t, l, batchSpec{})
 				}

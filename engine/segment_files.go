@@ -5,6 +5,7 @@ import (
 	"sync"
 	"syscall"
 
+	"kserver/engine/index"
 	"kserver/engine/vfs"
 )
 
@@ -149,6 +150,17 @@ func (s *LogSegment) file(which segmentFile, create bool) (vfs.File, error) {
 	return s.fileLocked(which, create)
 }
 
+// indexedSegment is a segment as the owner of its index files.
+type indexedSegment LogSegment
+
+// OpenIndex implements index.Owner. The segment must be pinned.
+func (s *indexedSegment) OpenIndex(kind index.Kind, create bool) (vfs.File, error) {
+	if kind == index.Offset {
+		return (*LogSegment)(s).file(offsetIndexFile, create)
+	}
+	return (*LogSegment)(s).file(timeIndexFile, create)
+}
+
 func (s *LogSegment) fileLocked(which segmentFile, create bool) (vfs.File, error) {
 	if f := s.files[which]; f != nil {
 		return f, nil
@@ -195,8 +207,8 @@ func (s *LogSegment) closeAndForgetLocked() {
 // closeFilesLocked closes the open files and drops the cached index blocks. It ignores close errors,
 // because all data that must be durable was synced.
 func (s *LogSegment) closeFilesLocked() (n int) {
-	s.offsets.forget()
-	s.times.forget()
+	s.offsets.DropCache()
+	s.times.DropCache()
 	for i, f := range s.files {
 		if f != nil {
 			_ = f.Close()

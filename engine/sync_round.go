@@ -33,7 +33,7 @@ func (t *syncTarget) sync(fsys vfs.FS) error {
 }
 
 func (t *syncTarget) unlessMissing(err error) error {
-	if t.optional && isNotExist(err) {
+	if t.optional && vfs.IsNotExist(err) {
 		return nil
 	}
 	return err

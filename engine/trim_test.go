@@ -12,8 +12,9 @@ func TestTrimmedLogGoesOn(t *testing.T) {
 	cfg := testLogConfig()
 	cfg.FlushMessages = 1 << 40
 	cfg.SegmentBytes, cfg.SegmentIndexBytes, cfg.IndexIntervalBytes = 1<<20, 1<<20, 100
-	l := create(t, m, TopicPartition{"t", 0}, cfg)
-	const batchesEach = indexTailEntries + 10 // some entries are in the file, some are not
+	l := create(t, m, TopicPartition{Topic: "t", Partition: 0}, cfg)
+	const buffered = 64               // index entries are written in groups of this size
+	const batchesEach = buffered + 10 // some entries are in the file, some are not
 	check := func(n int) {
 		t.Helper()
 		if got := batches(t, readAll(t, l, 0)); len(got) != n {
@@ -31,7 +32,7 @@ func TestTrimmedLogGoesOn(t *testing.T) {
 		for range batchesEach {
 			appendBatch(t, l, batchSpec{padBytes: 200})
 		}
-		entries := l.segments[0].offsets.count()
+		entries := l.segments[0].offsets.Count()
 		for checkpoint := range 3 {
 			if err := m.Checkpoint(); err != nil {
 				t.Fatal(err)
@@ -41,7 +42,7 @@ func TestTrimmedLogGoesOn(t *testing.T) {
 			}
 			check(round * batchesEach)
 		}
-		if n := l.segments[0].offsets.count(); n != entries || n <= indexTailEntries {
+		if n := l.segments[0].offsets.Count(); n != entries || n <= buffered {
 			t.Errorf("%d entries, were %d", n, entries)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -36,7 +37,7 @@ func TestTruncateTogether(t *testing.T) {
 	}
 	points := 0
 	for _, op := range fault.Log() {
-		if strings.HasPrefix(op, "rename") && strings.Contains(op, recoveryPointFile) {
+		if strings.HasPrefix(op, "rename") && strings.Contains(op, ondisk.RecoveryPointFile) {
 			points++
 		}
 	}

@@ -1,66 +1,18 @@
 package engine
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
 	"path/filepath"
 	"sync"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
-
-// Kafka's transaction index: 34 bytes for each aborted transaction whose marker is in the segment, in order of
-// the markers: int16 version 0, int64 producer id, first offset, last offset, last stable offset.
-const (
-	txnIndexSuffix  = ".txnindex"
-	txnEntryBytes   = 2 + 4*8
-	txnEntryVersion = 0
-)
-
-// maxTxnIndexSize returns an upper bound for the transaction index of a segment of the given size.
-// Each entry belongs to a marker, which is a batch.
-func maxTxnIndexSize(segmentBytes int64) int64 {
-	return max(1<<20, segmentBytes/recordbatch.HeaderSize*txnEntryBytes)
-}
-
-// AbortedTxn is an aborted transaction of a partition.
-type AbortedTxn struct {
-	ProducerID       int64
-	FirstOffset      int64 // of its first record in the partition
-	LastOffset       int64 // of its marker
-	LastStableOffset int64 // when the marker was appended
-}
-
-func (t AbortedTxn) append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint16(b, txnEntryVersion)
-	for _, v := range [4]int64{t.ProducerID, t.FirstOffset, t.LastOffset, t.LastStableOffset} {
-		b = binary.BigEndian.AppendUint64(b, uint64(v))
-	}
-	return b
-}
-
-// parseTxnIndex parses the transaction index of the segment with the given base offset. It returns
-// errBadIndex if the index is damaged.
-func parseTxnIndex(b []byte, base int64) ([]AbortedTxn, error) {
-	if len(b)%txnEntryBytes != 0 {
-		return nil, fmt.Errorf("%w: transaction index of %d bytes", errBadIndex, len(b))
-	}
-	txns := make([]AbortedTxn, 0, len(b)/txnEntryBytes)
-	last := base - 1
-	for ; len(b) > 0; b = b[txnEntryBytes:] {
-		at := func(i int) int64 { return int64(binary.BigEndian.Uint64(b[2+8*i:])) }
-		t := AbortedTxn{at(0), at(1), at(2), at(3)}
-		if binary.BigEndian.Uint16(b) != txnEntryVersion || t.LastOffset <= last || t.FirstOffset > t.LastOffset ||
-			t.FirstOffset < 0 || t.ProducerID < 0 || t.LastStableOffset < 0 || t.LastStableOffset > t.LastOffset+1 {
-			return nil, fmt.Errorf("%w: entry %d of a transaction index", errBadIndex, len(txns))
-		}
-		txns, last = append(txns, t), t.LastOffset
-	}
-	return txns, nil
-}
 
 // TransactionIndex is the file of one segment's aborted transactions. It is small and rarely needed,
 // so it is neither kept open nor cached. On a full disk, new entries stay in memory until a later
@@ -69,27 +21,27 @@ type TransactionIndex struct {
 	segment *LogSegment
 
 	mu       sync.Mutex
-	pending  []AbortedTxn // not in the file yet
-	sum      txnSum       // checksum of the file's known prefix
-	cleaned  bool         // the file has the temporary name of a compaction
-	unsynced bool         // the file has changed and is not durable
+	pending  []index.AbortedTxn // not in the file yet
+	sum      index.TxnChecksum  // checksum of the file's known prefix
+	cleaned  bool               // the file has the temporary name of a compaction
+	unsynced bool               // the file has changed and is not durable
 }
 
 // path returns the file's path. mu or the log's appendMu is held, or the segment is not in use yet.
 func (x *TransactionIndex) path() string {
-	path := x.segment.prefix() + txnIndexSuffix
+	path := x.segment.prefix() + ondisk.TxnIndexSuffix
 	if x.cleaned {
-		path += cleanedSuffix
+		path += ondisk.CleanedSuffix
 	}
 	return path
 }
 
 // append adds an entry. A full disk is no error.
-func (x *TransactionIndex) append(fsys vfs.FS, t AbortedTxn) error {
+func (x *TransactionIndex) append(fsys vfs.FS, t index.AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.pending = append(x.pending, t)
-	if err := x.flushLocked(fsys); err != nil && !isDiskFull(err) {
+	if err := x.flushLocked(fsys); err != nil && !vfs.IsDiskFull(err) {
 		return err
 	}
 	return nil
@@ -105,20 +57,20 @@ func (x *TransactionIndex) flushLocked(fsys vfs.FS) error {
 	}
 	size, err := f.Size()
 	if err == nil {
-		size -= size % txnEntryBytes // overwrite a partial entry left by a full disk
-		if x.sum.known {
-			size = min(size, x.sum.bytes) // and any whole entries of that failed write
+		size -= size % index.TxnEntryBytes // overwrite a partial entry left by a full disk
+		if x.sum.Known {
+			size = min(size, x.sum.Bytes) // and any whole entries of that failed write
 		}
 		var b []byte
 		for _, t := range x.pending {
-			b = t.append(b)
+			b = t.AppendTo(b)
 		}
 		if _, err = f.WriteAt(b, size); err == nil {
-			if size == 0 && !x.sum.known {
-				x.sum.known = true
+			if size == 0 && !x.sum.Known {
+				x.sum.Known = true
 			}
-			if x.sum.known && size == x.sum.bytes { // else the next reader finds out what is wrong
-				x.sum.add(b)
+			if x.sum.Known && size == x.sum.Bytes { // else the next reader finds out what is wrong
+				x.sum.Add(b)
 			}
 		}
 	}
@@ -129,24 +81,24 @@ func (x *TransactionIndex) flushLocked(fsys vfs.FS) error {
 	return nil
 }
 
-// read returns what the file holds, and its entries; errBadIndex if it is damaged. mu is held.
-func (x *TransactionIndex) read(fsys vfs.FS) (b []byte, txns []AbortedTxn, err error) {
-	b, err = vfs.ReadFile(fsys, x.path(), maxTxnIndexSize(x.segment.size.Load()))
+// read returns what the file holds, and its entries; index.ErrDamaged if it is damaged. mu is held.
+func (x *TransactionIndex) read(fsys vfs.FS) (b []byte, txns []index.AbortedTxn, err error) {
+	b, err = vfs.ReadFile(fsys, x.path(), index.MaxTxnFileBytes(x.segment.size.Load()))
 	switch {
 	case errors.Is(err, vfs.ErrTooLarge):
-		return nil, nil, fmt.Errorf("%w: %w", errBadIndex, err)
-	case err != nil && !isNotExist(err):
+		return nil, nil, fmt.Errorf("%w: %w", index.ErrDamaged, err)
+	case err != nil && !vfs.IsNotExist(err):
 		return nil, nil, err
 	}
-	if err := x.sum.check(b); err != nil {
+	if err := x.sum.Check(b); err != nil {
 		return b, nil, err
 	}
-	txns, err = parseTxnIndex(b, x.segment.base)
+	txns, err = index.ParseTxns(b, x.segment.base)
 	return b, txns, err
 }
 
-// entries returns all entries, including pending ones, or errBadIndex if the file is damaged.
-func (x *TransactionIndex) entries(fsys vfs.FS) ([]AbortedTxn, error) {
+// entries returns all entries, including pending ones, or index.ErrDamaged if the file is damaged.
+func (x *TransactionIndex) entries(fsys vfs.FS) ([]index.AbortedTxn, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	_, txns, err := x.read(fsys)
@@ -158,28 +110,28 @@ func (x *TransactionIndex) entries(fsys vfs.FS) ([]AbortedTxn, error) {
 func (x *TransactionIndex) vouchedEntries() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.sum.known {
+	if !x.sum.Known {
 		return math.MaxInt
 	}
-	return int(x.sum.bytes / txnEntryBytes)
+	return int(x.sum.Bytes / index.TxnEntryBytes)
 }
 
 // replace rewrites the file with txns, or removes it if txns is empty. The next checkpoint makes the
 // change durable.
-func (x *TransactionIndex) replace(fsys vfs.FS, txns []AbortedTxn) error {
+func (x *TransactionIndex) replace(fsys vfs.FS, txns []index.AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if err := fsys.Remove(x.path()); err != nil && !isNotExist(err) {
+	if err := fsys.Remove(x.path()); err != nil && !vfs.IsNotExist(err) {
 		return err
 	}
-	x.pending, x.sum, x.unsynced = txns, txnSum{known: true}, true
+	x.pending, x.sum, x.unsynced = txns, index.TxnChecksum{Known: true}, true
 	return x.flushLocked(fsys)
 }
 
 // truncate drops the transactions whose marker is at or after end.
 func (x *TransactionIndex) truncate(fsys vfs.FS, end int64) error {
 	txns, err := x.entries(fsys)
-	if errors.Is(err, errBadIndex) {
+	if errors.Is(err, index.ErrDamaged) {
 		return nil // the next read detects this and rebuilds the index
 	}
 	if err != nil {
@@ -200,14 +152,14 @@ func (x *TransactionIndex) toSync(fsys vfs.FS) (bool, error) {
 	if err := x.flushLocked(fsys); err != nil || !x.unsynced {
 		return false, err
 	}
-	if !x.sum.known { // a file written by Kafka, with an entry of ours
+	if !x.sum.Known { // a file written by Kafka, with an entry of ours
 		b, _, err := x.read(fsys)
-		if err != nil && !errors.Is(err, errBadIndex) {
+		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return false, err
 		}
 		if err == nil {
-			x.sum.known = true
-			x.sum.add(b)
+			x.sum.Known = true
+			x.sum.Add(b)
 		}
 	}
 	x.unsynced = false
@@ -221,7 +173,7 @@ func (l *Log) recoverTxnIndexes(recoveryPoint int64) error {
 	suspect, from := false, recoveryPoint
 	for _, s := range l.segments[segmentFor(l.segments, recoveryPoint):] {
 		txns, err := s.txns.entries(l.m.cfg.FS)
-		if err != nil && !errors.Is(err, errBadIndex) {
+		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return err
 		}
 		if err != nil { // a torn write: also rebuild the entries below the recovery point
@@ -237,7 +189,7 @@ func (l *Log) recoverTxnIndexes(recoveryPoint int64) error {
 		suspect = suspect || err != nil || n < len(txns) || len(txns) > 0 && txns[len(txns)-1].LastOffset >= recoveryPoint
 	}
 	if !suspect {
-		err := l.eachBatch(recoveryPoint, noOffset, func(_ vfs.File, _ batchAt, h recordbatch.Batch) error {
+		err := l.eachBatch(recoveryPoint, noOffset, func(_ vfs.File, _ ondisk.BatchInfo, h recordbatch.Batch) error {
 			suspect = suspect || h.IsControl()
 			return nil
 		})
@@ -263,27 +215,26 @@ func (l *Log) repairTxnIndexes(offset int64) error {
 // batches. appendMu is held, or the log is being loaded.
 func (l *Log) rebuildTxnIndexes(from int64) error {
 	p := l.producersBefore(from)
-	begin := p.end
-	var found []AbortedTxn
-	err := l.eachBatch(begin, noOffset, func(f vfs.File, at batchAt, h recordbatch.Batch) error {
-		if at.base < begin || !h.HasProducerID() {
+	begin := p.End
+	var found []index.AbortedTxn
+	err := l.eachBatch(begin, noOffset, func(f vfs.File, at ondisk.BatchInfo, h recordbatch.Batch) error {
+		if at.BaseOffset < begin || !h.HasProducerID() {
 			return nil
 		}
 		if h.IsControl() {
-			b, err := readBatch(f, at)
+			b, err := ondisk.ReadBatch(f, at)
 			if err != nil {
 				return err
 			}
 			h = b
 		}
-		p.apply(h)
-		for _, t := range p.aborted {
+		p.Apply(h)
+		for _, t := range p.TakeAborted() {
 			if t.LastOffset >= from {
 				found = append(found, t)
 				l.noteAborted(t.LastOffset)
 			}
 		}
-		p.aborted = p.aborted[:0]
 		return nil
 	})
 	if err != nil {
@@ -296,10 +247,10 @@ func (l *Log) rebuildTxnIndexes(from int64) error {
 			next = l.segments[i+1].base
 		}
 		old, err := s.txns.entries(l.m.cfg.FS)
-		if err != nil && !errors.Is(err, errBadIndex) {
+		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return err
 		}
-		var txns []AbortedTxn
+		var txns []index.AbortedTxn
 		for _, t := range old {
 			if t.LastOffset < from {
 				txns = append(txns, t)
@@ -319,17 +270,17 @@ func (l *Log) rebuildTxnIndexes(from int64) error {
 }
 
 // producersBefore is the producer state of the newest snapshot at or below offset, or of the empty log.
-func (l *Log) producersBefore(offset int64) *producerState {
-	p := newProducerState(l.m.cfg.maxProducers)
+func (l *Log) producersBefore(offset int64) *producer.State {
+	p := producer.NewState(l.m.cfg.maxProducers)
 	for n := len(l.snapshots); n > 0; n-- {
 		at := l.snapshots[n-1]
 		if at > offset {
 			continue
 		}
-		if p.readSnapshot(l.m.cfg.FS, filepath.Join(l.path, offsetFileName(at)+snapshotSuffix), at) == nil {
+		if p.ReadSnapshot(l.m.cfg.FS, filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix), at) == nil {
 			return p
 		}
 	}
-	p.clear(l.segments[0].base)
+	p.Clear(l.segments[0].base)
 	return p
 }

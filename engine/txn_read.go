@@ -3,6 +3,9 @@ package engine
 import (
 	"errors"
 	"io"
+
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 )
 
 // MayHaveAborted reports whether the log may have an abort marker at or after offset. It does no I/O.
@@ -36,7 +39,7 @@ func (l *Log) noteTxnIndexes(bases []int64, end int64) {
 // transactions. The call may block on disk I/O, and the range must not be released meanwhile.
 //
 // Errors: those of Log.AbortedTxns.
-func (r *Range) AbortedTxns(offset, upTo int64) ([]AbortedTxn, error) {
+func (r *Range) AbortedTxns(offset, upTo int64) ([]index.AbortedTxn, error) {
 	if !r.log.MayHaveAborted(offset) {
 		return nil, nil
 	}
@@ -49,9 +52,9 @@ func (r *Range) AbortedTxns(offset, upTo int64) ([]AbortedTxn, error) {
 // endOffset returns the offset after the last batch that the range contains, whole or in part.
 func (r *Range) endOffset() (int64, error) {
 	s, end := r.segment, r.offset+int64(r.size)
-	e, found, err := s.offsets.find(func(e offsetEntry) bool { return int64(e.position) < end }, false)
-	if err == nil && found && int64(e.position) > r.offset {
-		next, err := r.endFrom(int64(e.position), s.base+int64(e.relOffset)+1)
+	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) < end }, false)
+	if err == nil && found && int64(e.Position) > r.offset {
+		next, err := r.endFrom(int64(e.Position), s.base+int64(e.RelOffset)+1)
 		if err == nil {
 			return next, nil
 		}
@@ -66,21 +69,21 @@ func (r *Range) endFrom(pos, first int64) (next int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	var w headerWalk
-	w.open(f, r.segment.size.Load(), false)
-	defer w.close()
+	var w ondisk.HeaderWalk
+	w.Open(f, r.segment.size.Load(), false)
+	defer w.Close()
 	for end := r.offset + int64(r.size); pos < end; {
-		b, _, err := w.at(pos)
+		b, _, err := w.At(pos)
 		if err == io.EOF {
 			break
 		}
 		if err != nil {
 			return 0, err
 		}
-		if next = b.last + 1; first != noOffset && next != first {
-			return 0, errBadIndex
+		if next = b.LastOffset + 1; first != noOffset && next != first {
+			return 0, index.ErrDamaged
 		}
-		pos, first = b.end(), noOffset
+		pos, first = b.End(), noOffset
 	}
 	return next, nil
 }
@@ -90,12 +93,12 @@ func (r *Range) endFrom(pos, first int64) (next int64, err error) {
 // block on disk I/O.
 //
 // Errors: ErrCorrupt, ErrStorage, ErrLogClosed.
-func (l *Log) AbortedTxns(from, upTo int64) ([]AbortedTxn, error) {
+func (l *Log) AbortedTxns(from, upTo int64) ([]index.AbortedTxn, error) {
 	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
 	txns, err := l.abortedTxns(from, upTo)
-	if errors.Is(err, errBadIndex) {
+	if errors.Is(err, index.ErrDamaged) {
 		if err = l.repairTxnIndexes(from); err == nil {
 			txns, err = l.abortedTxns(from, upTo)
 		}
@@ -105,7 +108,7 @@ func (l *Log) AbortedTxns(from, upTo int64) ([]AbortedTxn, error) {
 
 // abortedTxns reads the indexes, and retries if the segment list changed meanwhile, as in a compaction
 // or deletion.
-func (l *Log) abortedTxns(from, upTo int64) (found []AbortedTxn, err error) {
+func (l *Log) abortedTxns(from, upTo int64) (found []index.AbortedTxn, err error) {
 	for {
 		segments := l.segmentList()
 		found, err = l.abortedTxnsIn(segments, from, upTo)
@@ -115,7 +118,7 @@ func (l *Log) abortedTxns(from, upTo int64) (found []AbortedTxn, err error) {
 	}
 }
 
-func (l *Log) abortedTxnsIn(segments []*LogSegment, from, upTo int64) (found []AbortedTxn, err error) {
+func (l *Log) abortedTxnsIn(segments []*LogSegment, from, upTo int64) (found []index.AbortedTxn, err error) {
 	for _, s := range segments[segmentFor(segments, from):] {
 		txns, err := s.txns.entries(l.m.cfg.FS)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"kserver/engine/index"
 	"kserver/engine/vfs"
 )
 
@@ -112,10 +113,10 @@ func checkAborted(t *testing.T, l *Log, txns []heldTxn) {
 			}
 			list := batches(t, b)
 			end := list[len(list)-1].LastOffset() + 1
-			var want []AbortedTxn
+			var want []index.AbortedTxn
 			for _, x := range txns {
 				if x.aborted && x.marker >= offset && x.first < end {
-					want = append(want, AbortedTxn{ProducerID: x.pid, FirstOffset: x.first, LastOffset: x.marker})
+					want = append(want, index.AbortedTxn{ProducerID: x.pid, FirstOffset: x.first, LastOffset: x.marker})
 				}
 			}
 			for i := range got {

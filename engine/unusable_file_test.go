@@ -7,18 +7,19 @@ import (
 	"syscall"
 	"testing"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
 // ofSegment tells a segment and its indexes from files a log can do without.
 func ofSegment(name string) bool {
-	return slices.Contains([]string{".log", ".index", ".timeindex", txnIndexSuffix}, filepath.Ext(name))
+	return slices.Contains([]string{".log", ".index", ".timeindex", ondisk.TxnIndexSuffix}, filepath.Ext(name))
 }
 
 // A file that cannot be opened or read makes its own log unusable at most: the directory stays online, the other logs
 // serve, and with the file back nothing is missing.
 func TestUnusableFileStopsOneLogAtMost(t *testing.T) {
-	other := TopicPartition{"other", 0}
+	other := TopicPartition{Topic: "other", Partition: 0}
 	for _, clean := range []bool{true, false} {
 		disk, _ := damageDisk(t, clean)
 		truth, err := inspectLog(disk.Kill(), nil)
@@ -32,7 +33,7 @@ func TestUnusableFileStopsOneLogAtMost(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, e := range entries {
-				if e.Dir || e.Name == lockFile || e.Name == metaPropertiesFile {
+				if e.Dir || e.Name == ondisk.LockFile || e.Name == ondisk.MetaPropertiesFile {
 					continue
 				}
 				files++

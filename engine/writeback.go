@@ -46,7 +46,7 @@ func (k *journalKeeper) startWriteback() bool {
 	for _, s := range segments {
 		// The kernel may report a write error only once, so act on it now. Other errors mean that the
 		// call is not supported here.
-		if err := s.startWriteback(); errors.Is(err, syscall.EIO) || isDiskFull(err) {
+		if err := s.startWriteback(); errors.Is(err, syscall.EIO) || vfs.IsDiskFull(err) {
 			k.d.fail(fmt.Errorf("writeback of %s.log: %w", s.prefix(), err))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
+	"kserver/engine/inspect"
 	"kserver/engine/vfs"
 )
 
@@ -123,7 +124,7 @@ func newPlan(action string, o Options) *Plan {
 func (p *Plan) inspectDirs() (map[engine.TopicPartition]foundPartition, error) {
 	found := make(map[engine.TopicPartition]foundPartition)
 	for i, path := range p.o.Dirs {
-		d, err := engine.InspectDir(p.o.FS, path, engine.InspectOptions{
+		d, err := inspect.LogDir(p.o.FS, path, inspect.Options{
 			Verify: p.o.Verify, Threads: p.o.Threads,
 			Wants: func(tp engine.TopicPartition) bool { return tp.String() != metadataDir },
 		})
@@ -146,11 +147,11 @@ func (p *Plan) inspectDirs() (map[engine.TopicPartition]foundPartition, error) {
 // foundPartition is a partition on disk.
 type foundPartition struct {
 	dir int // index into Options.Dirs
-	*engine.PartitionInspection
+	*inspect.Partition
 }
 
 // dir adds a directory and its findings to the plan.
-func (p *Plan) dir(i int, d *engine.DirInspection) {
+func (p *Plan) dir(i int, d *inspect.Dir) {
 	out := Dir{Path: d.Path, DirectoryID: d.DirectoryID, Partitions: len(d.Partitions)}
 	out.MetadataOnly = p.o.Dirs[i] == p.metaDir && len(d.Partitions) == 0 && len(p.o.Dirs) > 1
 	for j := range d.Partitions {
@@ -159,7 +160,7 @@ func (p *Plan) dir(i int, d *engine.DirInspection) {
 	p.Dirs = append(p.Dirs, out)
 	for _, problem := range d.Problems {
 		s := Warning
-		if problem.Severity == engine.Damage {
+		if problem.Severity == inspect.Damage {
 			s = Refusal
 		}
 		p.addFinding(s, filepath.Join(d.Path, problem.File), "%s", problem.Text)
@@ -238,7 +239,7 @@ func (p *Plan) checkPartition(tp engine.TopicPartition, t *metadata.Topic, part 
 		p.addFinding(Refusal, tp.String(), "has topic id %s on disk, but %s in the metadata", part.TopicID, t.ID)
 	}
 	for _, problem := range part.Problems {
-		if problem.Severity == engine.Damage {
+		if problem.Severity == inspect.Damage {
 			p.addFinding(Refusal, tp.String(), "%s: %s", problem.File, problem.Text)
 		} else {
 			p.addFinding(Note, tp.String(), "%s: %s", problem.File, problem.Text)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"kserver/cluster/replica/purgatory"
-	"kserver/engine"
+	"kserver/engine/producer"
 	"kserver/protocol"
 )
 
@@ -133,7 +133,7 @@ func (d *deletion) Reached(_ int32, err error) {
 }
 
 // Producers lists the producers whose sequence numbers the partition tracks, in no particular order.
-func (p *Partition) Producers() ([]engine.ProducerInfo, *protocol.Error) {
+func (p *Partition) Producers() ([]producer.Info, *protocol.Error) {
 	if _, err := p.checkLeader(AnyEpoch); err != nil {
 		return nil, err
 	}

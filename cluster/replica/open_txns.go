@@ -1,11 +1,14 @@
 package replica
 
-import "kserver/engine"
+import (
+	"kserver/engine"
+	"kserver/engine/producer"
+)
 
 // OpenTxn is a transaction that is open on a partition which this broker leads.
 type OpenTxn struct {
 	Partition engine.TopicPartition
-	engine.ProducerInfo
+	producer.Info
 }
 
 // OpenTxns lists the open transactions by partition. Partitions that nobody has used since the start
@@ -17,8 +20,8 @@ func (m *Manager) OpenTxns() (out []OpenTxn) {
 			if p == nil || !p.leadership.Load().IsLeader {
 				continue
 			}
-			for _, producer := range p.log.OpenTxns() {
-				out = append(out, OpenTxn{p.TopicPartition(), producer})
+			for _, info := range p.log.OpenTxns() {
+				out = append(out, OpenTxn{p.TopicPartition(), info})
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"kserver/cluster/replica/purgatory"
 	"kserver/engine"
+	"kserver/engine/index"
 	"kserver/internal/planted"
 	"kserver/protocol"
 )
@@ -98,7 +99,7 @@ type FetchResult struct {
 	Redirected bool
 	Preferred  int32
 	// Aborted lists the aborted transactions that overlap the range. It is set only for ReadCommitted.
-	Aborted []engine.AbortedTxn
+	Aborted []index.AbortedTxn
 }
 
 // Read reads up to maxBytes from the partition, starting at the first batch that has records (see

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"kserver/engine"
+	"kserver/engine/index"
 	"kserver/protocol/recordbatch"
 )
 
@@ -21,10 +21,10 @@ type entry struct {
 }
 
 // tableOf builds the table that a consumer gets from batches, given the aborted transactions.
-func (c *checks) tableOf(batches []recordbatch.Batch, aborted []engine.AbortedTxn) table {
+func (c *checks) tableOf(batches []recordbatch.Batch, aborted []index.AbortedTxn) table {
 	t := table{}
 	for _, b := range batches {
-		covers := func(a engine.AbortedTxn) bool {
+		covers := func(a index.AbortedTxn) bool {
 			return a.ProducerID == b.ProducerID() && a.FirstOffset <= b.BaseOffset() && b.BaseOffset() <= a.LastOffset
 		}
 		if b.IsControl() || b.IsTransactional() && slices.ContainsFunc(aborted, covers) {
@@ -45,13 +45,13 @@ func (c *checks) tableOf(batches []recordbatch.Batch, aborted []engine.AbortedTx
 }
 
 // abortedIn lists the aborted transactions of a log that was never compacted, by its markers.
-func abortedIn(batches []recordbatch.Batch) (aborted []engine.AbortedTxn) {
+func abortedIn(batches []recordbatch.Batch) (aborted []index.AbortedTxn) {
 	open := map[int64]int64{} // first offsets, by producer
 	for _, b := range batches {
 		first, isOpen := open[b.ProducerID()]
 		if marker, ok := b.TxnMarker(); ok {
 			if isOpen && !marker.Commit {
-				aborted = append(aborted, engine.AbortedTxn{ProducerID: b.ProducerID(), FirstOffset: first, LastOffset: b.BaseOffset()})
+				aborted = append(aborted, index.AbortedTxn{ProducerID: b.ProducerID(), FirstOffset: first, LastOffset: b.BaseOffset()})
 			}
 			delete(open, b.ProducerID())
 		} else if b.IsTransactional() && !isOpen {

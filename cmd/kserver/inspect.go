@@ -17,6 +17,7 @@ import (
 
 	"kserver/client/cli"
 	"kserver/engine"
+	"kserver/engine/inspect"
 	"kserver/engine/vfs"
 )
 
@@ -51,21 +52,21 @@ func newInspectCommand(stdout io.Writer) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: func(_ *cobra.Command, args []string) error { return inspect(stdout, args[0], args[1:], o) },
+		RunE: func(_ *cobra.Command, args []string) error { return inspectLogDir(stdout, args[0], args[1:], o) },
 	}
 	cmd.Flags().BoolVar(&o.verify, "verify", false, "read all batches, and check their checksums and indexes")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "table", "output format: table or json")
 	return cmd
 }
 
-func inspect(w io.Writer, dir string, names []string, o inspectOptions) error {
+func inspectLogDir(w io.Writer, dir string, names []string, o inspectOptions) error {
 	if o.output != "table" && o.output != "json" {
 		return usageError{fmt.Errorf("--output %s: give table or json", o.output)}
 	}
 	if path, err := filepath.Abs(dir); err == nil && len(names) == 0 && isPartitionDir(path) {
 		dir, names = filepath.Dir(path), []string{filepath.Base(path)}
 	}
-	d, err := engine.InspectDir(vfs.OS, dir, engine.InspectOptions{
+	d, err := inspect.LogDir(vfs.OS, dir, inspect.Options{
 		Verify:  o.verify,
 		Threads: runtime.GOMAXPROCS(0),
 		Wants: func(tp engine.TopicPartition) bool {
@@ -81,7 +82,7 @@ func inspect(w io.Writer, dir string, names []string, o inspectOptions) error {
 	if len(names) > 0 && len(d.Partitions) == 0 {
 		return fmt.Errorf("inspect: %s holds no partition %s", dir, strings.Join(names, ", "))
 	}
-	slices.SortFunc(d.Partitions, func(a, b engine.PartitionInspection) int {
+	slices.SortFunc(d.Partitions, func(a, b inspect.Partition) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	if o.output == "json" {
@@ -98,9 +99,9 @@ func inspect(w io.Writer, dir string, names []string, o inspectOptions) error {
 }
 
 // isLogDir reports whether a broker has used the directory.
-func isLogDir(d *engine.DirInspection) bool {
+func isLogDir(d *inspect.Dir) bool {
 	return hasMetaProperties(d.Path) || len(d.Missing) > 0 ||
-		slices.ContainsFunc(d.Partitions, func(p engine.PartitionInspection) bool { return len(p.Segments) > 0 })
+		slices.ContainsFunc(d.Partitions, func(p inspect.Partition) bool { return len(p.Segments) > 0 })
 }
 
 func isPartitionDir(path string) bool {
@@ -126,7 +127,7 @@ func nearbyLogDir(dir string) string {
 
 // printInspection prints the directory and its partitions: one line each, or with details their
 // segments.
-func printInspection(w io.Writer, d *engine.DirInspection, details bool) error {
+func printInspection(w io.Writer, d *inspect.Dir, details bool) error {
 	state := "shut down cleanly"
 	if !d.Clean {
 		state = "in use, or not shut down cleanly: the next start recovers it"
@@ -154,7 +155,7 @@ func printInspection(w io.Writer, d *engine.DirInspection, details bool) error {
 	return printProblems(w, d)
 }
 
-func printPartitions(w io.Writer, partitions []engine.PartitionInspection) error {
+func printPartitions(w io.Writer, partitions []inspect.Partition) error {
 	rows := make([][]string, len(partitions))
 	for i := range partitions {
 		p := &partitions[i]
@@ -165,7 +166,7 @@ func printPartitions(w io.Writer, partitions []engine.PartitionInspection) error
 	return cli.Table(w, "TOPIC PARTITION SEGMENTS SIZE START END RECOVERY-POINT HIGH-WATERMARK RECOVERY HEALTH", rows)
 }
 
-func printPartition(w io.Writer, p *engine.PartitionInspection) error {
+func printPartition(w io.Writer, p *inspect.Partition) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(out, "\npartition\t%s-%d\ntopic id\t%s\noffsets\t%d to %d\nrecovery point\t%d\nhigh watermark\t%d\nrecovery\t%s\nhealth\t%s\n",
 		p.Topic, p.Partition, p.TopicID, p.LogStartOffset, p.LogEndOffset, p.RecoveryPoint, p.HighWatermark, recovery(p.Recovery), health(p.Problems))
@@ -187,9 +188,9 @@ func printPartition(w io.Writer, p *engine.PartitionInspection) error {
 	return cli.Table(w, "SEGMENT SIZE BATCHES-READ RECORDS LAST-OFFSET MAX-TIMESTAMP INDEX TIMEINDEX ABORTED", rows)
 }
 
-func printProblems(w io.Writer, d *engine.DirInspection) error {
+func printProblems(w io.Writer, d *inspect.Dir) error {
 	var rows [][]string
-	add := func(where string, problems []engine.Problem) {
+	add := func(where string, problems []inspect.Problem) {
 		for _, p := range problems {
 			rows = append(rows, []string{string(p.Severity), where, p.File, unlessNone(p.Position, -1), p.Text})
 		}
@@ -216,7 +217,7 @@ func unlessNone(v, none int64) string {
 	return fmt.Sprint(v)
 }
 
-func recovery(r *engine.RecoveryPlan) string {
+func recovery(r *inspect.RecoveryPlan) string {
 	if r == nil {
 		return "none"
 	}
@@ -230,10 +231,10 @@ func recovery(r *engine.RecoveryPlan) string {
 	return text
 }
 
-func health(problems []engine.Problem) string {
+func health(problems []inspect.Problem) string {
 	worst := "ok"
 	for _, p := range problems {
-		if p.Severity == engine.Damage {
+		if p.Severity == inspect.Damage {
 			return "damaged"
 		}
 		worst = "repairable"

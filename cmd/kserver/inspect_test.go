@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kserver/engine"
+	"kserver/engine/inspect"
 	"kserver/protocol/recordbatch"
 )
 
@@ -81,11 +82,11 @@ func TestInspectCommandFindsDamage(t *testing.T) {
 	if code := run([]string{"inspect", dir, "--verify", "-o", "json"}, nil, &out, &errs); code != exitFailed {
 		t.Errorf("exit code %d: %s", code, &errs)
 	}
-	var d engine.DirInspection
+	var d inspect.Dir
 	if err := json.Unmarshal(out.Bytes(), &d); err != nil {
 		t.Fatal(err)
 	}
-	if !d.Damaged() || len(d.Partitions) != 1 || d.Partitions[0].Problems[0].Severity != engine.Damage {
+	if !d.Damaged() || len(d.Partitions) != 1 || d.Partitions[0].Problems[0].Severity != inspect.Damage {
 		t.Errorf("%+v", d)
 	}
 	out.Reset()

@@ -15,6 +15,7 @@ import (
 	"io/fs"
 	"reflect"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -179,3 +180,11 @@ func ReplaceFileDurably(fsys FS, dir, path string, b []byte) error {
 	}
 	return fsys.SyncDir(dir)
 }
+
+// IsDiskFull reports whether err means that the disk or the quota is full.
+func IsDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// IsNotExist reports whether err means that a file or directory does not exist.
+func IsNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

@@ -3,6 +3,7 @@ package handlers
 import (
 	"kserver/cluster/coordinator/txn"
 	"kserver/engine"
+	"kserver/engine/producer"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -24,7 +25,7 @@ type position struct{ topic, partition int }
 // txnStart is a partition on which the request starts a transaction.
 type txnStart struct {
 	log   *engine.Log
-	guard *engine.TxnGuard
+	guard *producer.TxnGuard
 	err   *protocol.Error // from the coordinator; nil if the partition belongs to the transaction
 }
 

@@ -6,7 +6,7 @@ import (
 	"kserver/cluster/api/quota"
 	"kserver/cluster/replica"
 	"kserver/cluster/replica/purgatory"
-	"kserver/engine"
+	"kserver/engine/index"
 	"kserver/protocol"
 )
 
@@ -414,7 +414,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 
 // abortedTxns converts txns for the response. The result is never nil, as read_committed requires,
 // and is valid until the next call.
-func (f *delayedFetch) abortedTxns(txns []engine.AbortedTxn) []protocol.AbortedTxn {
+func (f *delayedFetch) abortedTxns(txns []index.AbortedTxn) []protocol.AbortedTxn {
 	if f.aborted == nil {
 		f.aborted = []protocol.AbortedTxn{}
 	}

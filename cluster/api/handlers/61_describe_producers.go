@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/replica"
 	"kserver/engine"
+	"kserver/engine/producer"
 	"kserver/protocol"
 )
 
@@ -29,7 +30,7 @@ func handle61DescribeProducers(b *Broker, r *Request) {
 		for _, index := range req.Topics[i].Partitions {
 			result := kmsg.NewDescribeProducersResponseTopicPartition()
 			result.Partition = index
-			var producers []engine.ProducerInfo
+			var producers []producer.Info
 			err := topicErr
 			switch {
 			case err != nil && len(out.Topic) > protocol.MaxTopicNameLength:
@@ -67,7 +68,7 @@ func producersTopic(b *Broker, topic string) (*replica.Topic, *protocol.Error) {
 }
 
 // partitionProducers are the producers of one partition. Its errors have no message, as in Kafka.
-func partitionProducers(t *replica.Topic, index int32) ([]engine.ProducerInfo, *protocol.Error) {
+func partitionProducers(t *replica.Topic, index int32) ([]producer.Info, *protocol.Error) {
 	p, err := t.Partition(index)
 	if err != nil {
 		return nil, &protocol.Error{Code: err.Code}
@@ -76,6 +77,6 @@ func partitionProducers(t *replica.Topic, index int32) ([]engine.ProducerInfo, *
 	if err != nil {
 		return nil, &protocol.Error{Code: err.Code}
 	}
-	slices.SortFunc(producers, func(a, b engine.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+	slices.SortFunc(producers, func(a, b producer.Info) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	return producers, nil
 }

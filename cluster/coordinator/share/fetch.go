@@ -6,6 +6,7 @@ import (
 	"kserver/cluster/replica"
 	"kserver/cluster/replica/purgatory"
 	"kserver/engine"
+	"kserver/engine/index"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -127,10 +128,10 @@ func (p *Partition) acquire(req *Fetch, l *limits, from int64, read *replica.Fet
 
 // scan reads the batch headers of a range until it has seen the given number of records at or after
 // the offset from.
-func scan(r *engine.Range, from, records int64, aborted []engine.AbortedTxn) (log []logBatch, err error) {
+func scan(r *engine.Range, from, records int64, aborted []index.AbortedTxn) (log []logBatch, err error) {
 	err = r.Batches(func(h recordbatch.Batch, bytes int) bool {
 		b := logBatch{first: h.BaseOffset(), last: h.LastOffset(), bytes: bytes}
-		b.hidden = h.IsControl() || h.Count() == 0 || h.IsTransactional() && slices.ContainsFunc(aborted, func(t engine.AbortedTxn) bool {
+		b.hidden = h.IsControl() || h.Count() == 0 || h.IsTransactional() && slices.ContainsFunc(aborted, func(t index.AbortedTxn) bool {
 			return t.ProducerID == h.ProducerID() && t.FirstOffset <= b.first && b.last < t.LastOffset
 		})
 		log = append(log, b)

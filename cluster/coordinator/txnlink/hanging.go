@@ -90,7 +90,7 @@ func (h *Hanging) abortOverdue(asked []replica.OpenTxn, q *inquiry) {
 // unchanged reports whether a transaction is still as it was before the coordinators were asked.
 func (h *Hanging) unchanged(o replica.OpenTxn) bool {
 	p, err := h.Replicas.Partition(o.Partition.Topic, o.Partition.Partition)
-	return err == nil && slices.Contains(p.Log().OpenTxns(), o.ProducerInfo)
+	return err == nil && slices.Contains(p.Log().OpenTxns(), o.Info)
 }
 
 // abort writes the marker. If that fails, the next round tries again.

@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/coordinator"
 	"kserver/cluster/replica"
 	"kserver/engine"
+	"kserver/engine/producer"
 	"kserver/internal/clock"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -185,7 +186,7 @@ func (w *writing) refused(token int32, code protocol.ErrorCode, p *replica.Parti
 // know the later transaction, which Hanging aborts once the marker's transaction is complete.
 func (m Marker) obsolete(log *engine.Log) bool {
 	open := log.OpenTxns()
-	i := slices.IndexFunc(open, func(o engine.ProducerInfo) bool { return o.ProducerID == m.ProducerID })
+	i := slices.IndexFunc(open, func(o producer.Info) bool { return o.ProducerID == m.ProducerID })
 	if i < 0 {
 		return true
 	}

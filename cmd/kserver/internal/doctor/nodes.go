@@ -15,7 +15,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
-	"kserver/engine"
+	"kserver/engine/inspect"
 	"kserver/engine/vfs"
 	"kserver/security/sasl"
 )
@@ -64,7 +64,7 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 // storedClusterID is the cluster id of the log directories, "" if they have none.
 func storedClusterID(b *configs.Broker) string {
 	for _, dir := range b.Storage.AllDirs() {
-		if id := engine.ClusterIDOf(vfs.OS, dir); id != "" {
+		if id := inspect.ClusterID(vfs.OS, dir); id != "" {
 			return id
 		}
 	}

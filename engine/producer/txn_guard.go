@@ -1,4 +1,4 @@
-package engine
+package producer
 
 import (
 	"fmt"
@@ -16,20 +16,11 @@ type TxnGuard struct {
 	ended      bool
 }
 
-// GuardTxn returns the guard for a producer that is about to begin a transaction; release it with
-// UnguardTxn. The guard is nil if the producer has an open transaction in this epoch, which needs no
-// verification.
-//
-// Errors: those of loading the log.
-func (l *Log) GuardTxn(producerID int64, epoch int16) (*TxnGuard, error) {
-	if err := l.ensureLoaded(); err != nil {
-		return nil, err
-	}
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	p := l.producers
+// Guard returns the producer's guard, which the caller releases with Unguard. It returns nil if the
+// producer has an open transaction in this epoch.
+func (p *State) Guard(producerID int64, epoch int16) *TxnGuard {
 	if p.inTxn(producerID, epoch) {
-		return nil, nil
+		return nil
 	}
 	g := p.guards[producerID]
 	if g == nil {
@@ -40,23 +31,18 @@ func (l *Log) GuardTxn(producerID int64, epoch int16) (*TxnGuard, error) {
 		p.guards[producerID] = g
 	}
 	g.users++
-	return g, nil
+	return g
 }
 
-// UnguardTxn releases a guard returned by GuardTxn. g may be nil.
-func (l *Log) UnguardTxn(g *TxnGuard) {
-	if g == nil {
-		return
-	}
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
+// Unguard releases a guard returned by Guard.
+func (p *State) Unguard(g *TxnGuard) {
 	if g.users--; g.users == 0 && !g.ended {
-		delete(l.producers.guards, g.producerID)
+		delete(p.guards, g.producerID)
 	}
 }
 
 // endGuard invalidates the producer's guard when its marker is applied.
-func (p *producerState) endGuard(producerID int64) {
+func (p *State) endGuard(producerID int64) {
 	if g := p.guards[producerID]; g != nil {
 		g.ended = true
 		delete(p.guards, producerID)
@@ -64,30 +50,30 @@ func (p *producerState) endGuard(producerID int64) {
 }
 
 // inTxn reports whether the producer has an open transaction in this epoch.
-func (p *producerState) inTxn(producerID int64, epoch int16) bool {
+func (p *State) inTxn(producerID int64, epoch int16) bool {
 	e := p.entries.get(producerID)
 	return e != nil && e.txnFirstOffset >= 0 && e.epoch == epoch
 }
 
-// checkBegin rejects a batch that would begin an unverified transaction.
-func (p *producerState) checkBegin(b recordbatch.Batch, o *AppendOptions) error {
-	if !o.CheckTxn || !b.IsTransactional() || p.inTxn(b.ProducerID(), b.ProducerEpoch()) {
+// CheckBegin rejects a batch that would begin a transaction without a valid guard. g may be nil.
+func (p *State) CheckBegin(b recordbatch.Batch, g *TxnGuard) error {
+	if !b.IsTransactional() || p.inTxn(b.ProducerID(), b.ProducerEpoch()) {
 		return nil
 	}
-	if o.TxnGuard == nil || o.TxnGuard.ended {
+	if g == nil || g.ended {
 		return fmt.Errorf("%w: producer %d epoch %d", ErrTxnNotVerified, b.ProducerID(), b.ProducerEpoch())
 	}
 	return nil
 }
 
-// bumpingTransactions is the first transaction version that bumps the producer epoch with each marker.
-const bumpingTransactions = 2
+// epochBumpVersion is the first transaction version that bumps the producer epoch with each marker.
+const epochBumpVersion = 2
 
-// checkMarkerEpoch rejects a late marker of an earlier transaction (KIP-1228). Since transaction
+// CheckMarkerEpoch rejects a late marker of an earlier transaction (KIP-1228). Since transaction
 // version 2, a marker has a higher epoch than its transaction's records. A marker with the current
 // epoch is a retry of the previous marker, and is harmless only if no transaction is open.
-func (p *producerState) checkMarkerEpoch(b recordbatch.Batch, version int16) error {
-	if version < bumpingTransactions || !p.inTxn(b.ProducerID(), b.ProducerEpoch()) {
+func (p *State) CheckMarkerEpoch(b recordbatch.Batch, version int16) error {
+	if version < epochBumpVersion || !p.inTxn(b.ProducerID(), b.ProducerEpoch()) {
 		return nil
 	}
 	return fmt.Errorf("%w: marker of producer %d epoch %d belongs to the transaction before the open one",

@@ -1,4 +1,4 @@
-package engine
+package producer
 
 import (
 	"maps"
@@ -9,14 +9,14 @@ import (
 // A table is what a map would be, whatever the number of its producers has been.
 func TestProducerTable(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	var table producerTable
-	model := map[int64]*producerEntry{}
+	var table table
+	model := map[int64]*entry{}
 	alone := 0
 	for range 10_000 {
 		id := random.Int64N(4)
 		switch {
 		case model[id] == nil:
-			model[id] = &producerEntry{lastTimestamp: id}
+			model[id] = &entry{lastTimestamp: id}
 			table.add(id, model[id])
 		case random.IntN(3) > 0:
 			delete(model, id)

@@ -1,14 +1,17 @@
-package engine
+package inspect
 
 import (
 	"fmt"
 	"path/filepath"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
 	"kserver/engine/vfs"
 )
 
-// PartitionInspection describes the on-disk state of one partition.
-type PartitionInspection struct {
+// Partition describes the on-disk state of one partition.
+type Partition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	TopicID   string `json:"topic_id"` // empty if partition.metadata does not say
@@ -22,9 +25,9 @@ type PartitionInspection struct {
 	CompactedTo int64 `json:"compacted_to"`
 	Size        int64 `json:"size"` // bytes of the segments, indexes not counted
 
-	Segments  []SegmentInspection  `json:"segments"`
-	Epochs    []LeaderEpochStart   `json:"leader_epochs"`
-	Snapshots []SnapshotInspection `json:"producer_snapshots"`
+	Segments  []Segment          `json:"segments"`
+	Epochs    []LeaderEpochStart `json:"leader_epochs"`
+	Snapshots []Snapshot         `json:"producer_snapshots"`
 	// Recovery is what the next start does to this log, nil if nothing.
 	Recovery *RecoveryPlan `json:"recovery"`
 	Problems []Problem     `json:"problems"`
@@ -36,8 +39,8 @@ type LeaderEpochStart struct {
 	StartOffset int64 `json:"start_offset"`
 }
 
-// SnapshotInspection describes a producer snapshot.
-type SnapshotInspection struct {
+// Snapshot describes a producer snapshot.
+type Snapshot struct {
 	Offset           int64 `json:"offset"` // the snapshot covers all lower offsets
 	Producers        int   `json:"producers"`
 	OpenTransactions int   `json:"open_transactions"`
@@ -60,45 +63,45 @@ type inspector struct {
 	fsys          vfs.FS
 	dir           string
 	verify, clean bool
-	p             *PartitionInspection
+	p             *Partition
 }
 
 func (in inspector) problem(file string, position int64, s Severity, format string, args ...any) {
 	in.p.Problems = append(in.p.Problems, Problem{file, position, s, fmt.Sprintf(format, args...)})
 }
 
-func (in inspector) inspect(p *PartitionInspection, c checkpointedOffsets) {
+// inspect completes p, which has its name and the offsets of the checkpoint files.
+func (in inspector) inspect(p *Partition) {
 	in.p = p
-	p.RecoveryPoint, p.HighWatermark = c.recoveryPoint, c.highWatermark
-	p.Segments, p.Epochs, p.Snapshots, p.Problems = []SegmentInspection{}, []LeaderEpochStart{}, []SnapshotInspection{}, []Problem{}
-	files, err := listLogFiles(in.fsys, in.dir)
+	p.Segments, p.Epochs, p.Snapshots, p.Problems = []Segment{}, []LeaderEpochStart{}, []Snapshot{}, []Problem{}
+	files, err := ondisk.ListLogFiles(in.fsys, in.dir)
 	if err != nil {
+		p.LogStartOffset = 0
 		in.problem("", -1, Damage, "cannot be listed: %v", err)
 		return
 	}
 	in.topicID()
-	in.segments(files.bases)
-	p.LogStartOffset = c.logStart
+	in.segments(files.Bases)
 	if len(p.Segments) > 0 {
-		p.LogStartOffset = min(max(c.logStart, p.Segments[0].BaseOffset), p.LogEndOffset)
+		p.LogStartOffset = min(max(p.LogStartOffset, p.Segments[0].BaseOffset), p.LogEndOffset)
 	}
 	if p.LogEndOffset < p.RecoveryPoint {
 		in.problem("", -1, Damage, "the log ends at %d, below its recovery point %d: durable records are missing",
 			p.LogEndOffset, p.RecoveryPoint)
 	}
 	in.epochs()
-	in.snapshots(files.snapshots)
+	in.snapshots(files.Snapshots)
 }
 
 func (in inspector) topicID() {
-	id, ok, err := readTopicID(in.fsys, in.dir)
+	id, ok, err := ondisk.ReadTopicID(in.fsys, in.dir)
 	switch {
 	case err != nil:
-		in.problem(partitionMetadataFile, -1, Damage, "cannot be read: %v", err)
+		in.problem(ondisk.PartitionMetadataFile, -1, Damage, "cannot be read: %v", err)
 	case !ok:
-		in.problem(partitionMetadataFile, -1, Repairable, "missing or damaged: written again at the next start")
+		in.problem(ondisk.PartitionMetadataFile, -1, Repairable, "missing or damaged: written again at the next start")
 	default:
-		in.p.TopicID = uuidText(id)
+		in.p.TopicID = ondisk.UUIDText(id)
 	}
 }
 
@@ -123,16 +126,16 @@ func (in inspector) segments(bases []int64) {
 	end := bases[0]
 	torn := false
 	for i, base := range bases {
-		if torn || i > recoverFrom && base != end && base-bases[i-1] <= maxRelativeOffset {
+		if torn || i > recoverFrom && base != end && base-bases[i-1] <= ondisk.MaxRelativeOffset {
 			p.Recovery.DropSegments = len(bases) - i
-			in.problem(offsetFileName(base)+".log", -1, Repairable, "lies behind a hole in the log, which ends at %d: it was never durable", end)
+			in.problem(ondisk.OffsetFileName(base)+".log", -1, Repairable, "lies behind a hole in the log, which ends at %d: it was never durable", end)
 			return
 		}
 		s := segmentInspector{inspector: in, active: i == len(bases)-1, recovered: i >= recoverFrom, minOffset: end, txnSum: sums[base]}
 		if i+1 < len(bases) {
 			s.nextBase = bases[i+1]
 		}
-		var found SegmentInspection
+		var found Segment
 		found, torn = s.inspect(base)
 		p.Segments = append(p.Segments, found)
 		p.Size += found.Size
@@ -144,55 +147,55 @@ func (in inspector) segments(bases []int64) {
 	p.LogEndOffset = end
 }
 
-// txnSums reads the transaction index checksums that still apply to the current segments.
-func (in inspector) txnSums() map[int64]txnSum {
-	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, txnSumsFile), maxCheckpointBytes)
-	if isNotExist(err) {
+// TxnChecksums reads the transaction index checksums that still apply to the current segments.
+func (in inspector) txnSums() map[int64]index.TxnChecksum {
+	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, ondisk.TxnChecksumsFile), ondisk.MaxCheckpointBytes)
+	if vfs.IsNotExist(err) {
 		return nil
 	}
-	var lines []txnSumLine
+	var lines []index.TxnChecksumLine
 	if err == nil {
-		lines, err = parseTxnSums(b)
+		lines, err = index.ParseTxnChecksums(b)
 	}
 	if err != nil {
-		in.problem(txnSumsFile, -1, Repairable, "%v: made anew when a transaction is aborted", err)
+		in.problem(ondisk.TxnChecksumsFile, -1, Repairable, "%v: made anew when a transaction is aborted", err)
 	}
-	sums := map[int64]txnSum{}
+	sums := map[int64]index.TxnChecksum{}
 	for _, t := range lines {
-		path := filepath.Join(in.dir, offsetFileName(t.base)+segmentSuffix[logFile])
-		if info, err := in.fsys.Stat(path); err == nil && info.Size >= t.logBytes {
-			sums[t.base] = t.sum
+		path := filepath.Join(in.dir, ondisk.OffsetFileName(t.Base)+".log")
+		if info, err := in.fsys.Stat(path); err == nil && info.Size >= t.LogBytes {
+			sums[t.Base] = t.Sum
 		}
 	}
 	return sums
 }
 
 func (in inspector) epochs() {
-	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, leaderEpochFile), maxCheckpointBytes)
-	if isNotExist(err) && in.p.Size == 0 {
+	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
+	if vfs.IsNotExist(err) && in.p.Size == 0 {
 		return // written with the first checkpoint
 	}
-	var epochs leaderEpochs
+	var epochs []ondisk.EpochEntry
 	if err == nil {
-		err = epochs.parse(b)
+		epochs, err = ondisk.ParseLeaderEpochs(b)
 	}
 	if err != nil {
-		in.problem(leaderEpochFile, -1, Repairable, "%v: made anew from the batches", err)
+		in.problem(ondisk.LeaderEpochFile, -1, Repairable, "%v: made anew from the batches", err)
 		return
 	}
-	for _, e := range epochs.entries {
-		in.p.Epochs = append(in.p.Epochs, LeaderEpochStart{e.epoch, e.start})
+	for _, e := range epochs {
+		in.p.Epochs = append(in.p.Epochs, LeaderEpochStart{e.Epoch, e.Start})
 	}
 }
 
 func (in inspector) snapshots(offsets []int64) {
 	for _, at := range offsets {
-		name := offsetFileName(at) + snapshotSuffix
-		state := newProducerState(maxProducers)
-		if err := state.readSnapshot(in.fsys, filepath.Join(in.dir, name), at); err != nil {
+		name := ondisk.OffsetFileName(at) + ondisk.SnapshotSuffix
+		state := producer.NewState(producer.DefaultLimit)
+		if err := state.ReadSnapshot(in.fsys, filepath.Join(in.dir, name), at); err != nil {
 			in.problem(name, -1, Repairable, "%v: an older one and the log take its place", err)
 			continue
 		}
-		in.p.Snapshots = append(in.p.Snapshots, SnapshotInspection{at, state.entries.len() + int(state.forgotten), len(state.open)})
+		in.p.Snapshots = append(in.p.Snapshots, Snapshot{at, state.Len() + state.TakeEvicted(), len(state.OpenTxns())})
 	}
 }

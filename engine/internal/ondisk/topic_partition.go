@@ -1,4 +1,4 @@
-package engine
+package ondisk
 
 import (
 	"cmp"
@@ -20,33 +20,24 @@ func (tp TopicPartition) String() string {
 	return tp.Topic + "-" + strconv.Itoa(int(tp.Partition))
 }
 
-// compare orders partitions by topic, then by number.
-func (tp TopicPartition) compare(o TopicPartition) int {
+// Compare orders partitions by topic, then by number.
+func (tp TopicPartition) Compare(o TopicPartition) int {
 	return cmp.Or(strings.Compare(tp.Topic, o.Topic), cmp.Compare(tp.Partition, o.Partition))
 }
 
-// sortedPartitions lists the partitions that have an offset, in order.
-func sortedPartitions(offsets map[TopicPartition]int64) []TopicPartition {
-	return slices.SortedFunc(maps.Keys(offsets), TopicPartition.compare)
+// SortedPartitions lists the partitions that have an offset, in order.
+func SortedPartitions(offsets map[TopicPartition]int64) []TopicPartition {
+	return slices.SortedFunc(maps.Keys(offsets), TopicPartition.Compare)
 }
 
 // maxTopicLength is the longest topic name Kafka allows, in bytes.
 const maxTopicLength = 249
 
-// Suffixes Kafka gives to directories and files that are about to go.
-const (
-	deleteDirSuffix   = "-delete"
-	futureDirSuffix   = "-future"
-	strayDirSuffix    = "-stray"
-	deletedFileSuffix = ".deleted"
-	tmpSuffix         = ".tmp"
-)
-
-// parsePartitionDir reads a directory name of the form topic-partition. ok is false for every name that
+// ParsePartitionDir reads a directory name of the form topic-partition. ok is false for every name that
 // is not the directory of a live partition.
-func parsePartitionDir(name string) (tp TopicPartition, ok bool) {
-	if strings.HasSuffix(name, deleteDirSuffix) || strings.HasSuffix(name, futureDirSuffix) ||
-		strings.HasSuffix(name, strayDirSuffix) {
+func ParsePartitionDir(name string) (tp TopicPartition, ok bool) {
+	if strings.HasSuffix(name, DeleteDirSuffix) || strings.HasSuffix(name, futureDirSuffix) ||
+		strings.HasSuffix(name, StrayDirSuffix) {
 		return TopicPartition{}, false
 	}
 	i := strings.LastIndexByte(name, '-')
@@ -58,11 +49,11 @@ func parsePartitionDir(name string) (tp TopicPartition, ok bool) {
 		return TopicPartition{}, false
 	}
 	tp = TopicPartition{Topic: name[:i], Partition: int32(partition)}
-	return tp, tp.validate() == nil && tp.String() == name
+	return tp, tp.Validate() == nil && tp.String() == name
 }
 
-// validate refuses what must never become part of a path. The rules are those of Kafka's Topic class.
-func (tp TopicPartition) validate() error {
+// Validate refuses what must never become part of a path. The rules are those of Kafka's Topic class.
+func (tp TopicPartition) Validate() error {
 	if tp.Partition < 0 {
 		return fmt.Errorf("engine: partition %d is negative", tp.Partition)
 	}

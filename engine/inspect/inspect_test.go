@@ -1,10 +1,12 @@
-package engine
+package inspect
 
 import (
 	"slices"
 	"strings"
 	"testing"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -13,18 +15,17 @@ import (
 func inspectedDir(t *testing.T, crash bool) *vfs.Mem {
 	t.Helper()
 	mem := vfs.NewMem()
-	m := openManager(t, Config{FS: mem})
-	l := create(t, m, testTP, testLogConfig())
+	m, l := openLog(t, mem)
 	for i := range 20 {
-		appendBatch(t, l, batchSpec{records: 2, value: "inspected", padBytes: 40, pid: 7, seq: int32(2 * i)})
+		appendTwo(t, l, int32(2*i))
 		if i == 10 {
-			waitDurable(t, l, l.LogEndOffset())
+			check(t, l.WaitDurable(t.Context(), l.LogEndOffset()))
 			if err := m.Checkpoint(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	waitDurable(t, l, 40)
+	check(t, l.WaitDurable(t.Context(), 40))
 	crashed := mem.Crash(1)
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
@@ -35,9 +36,9 @@ func inspectedDir(t *testing.T, crash bool) *vfs.Mem {
 	return mem
 }
 
-func inspect(t *testing.T, fsys vfs.FS, verify bool) *DirInspection {
+func mustInspect(t *testing.T, fsys vfs.FS, verify bool) *Dir {
 	t.Helper()
-	d, err := InspectDir(fsys, "/data", InspectOptions{Verify: verify})
+	d, err := LogDir(fsys, "/data", Options{Verify: verify})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +46,7 @@ func inspect(t *testing.T, fsys vfs.FS, verify bool) *DirInspection {
 }
 
 // problems are the problems of everything in d, as file/severity.
-func problems(d *DirInspection) (list []string) {
+func problems(d *Dir) (list []string) {
 	for _, p := range d.Problems {
 		list = append(list, p.File+" "+string(p.Severity))
 	}
@@ -60,12 +61,12 @@ func problems(d *DirInspection) (list []string) {
 func TestInspectCleanDirectory(t *testing.T) {
 	mem := inspectedDir(t, false)
 	for _, verify := range []bool{false, true} {
-		d := inspect(t, mem, verify)
+		d := mustInspect(t, mem, verify)
 		if found := problems(d); len(found) > 0 || !d.Clean || d.Damaged() {
 			t.Errorf("verify %v: clean %v, problems %q", verify, d.Clean, found)
 		}
 		p := d.Partitions[0]
-		if p.LogStartOffset != 0 || p.LogEndOffset != 40 || p.RecoveryPoint != 40 || p.Recovery != nil || p.TopicID != uuidText(testTID) {
+		if p.LogStartOffset != 0 || p.LogEndOffset != 40 || p.RecoveryPoint != 40 || p.Recovery != nil || p.TopicID != ondisk.UUIDText(testTID) {
 			t.Errorf("verify %v: %+v", verify, p)
 		}
 		if len(p.Segments) < 3 || len(p.Epochs) != 1 || len(p.Snapshots) == 0 || p.Snapshots[len(p.Snapshots)-1].Producers != 1 {
@@ -88,7 +89,7 @@ func TestInspectCleanDirectory(t *testing.T) {
 func TestInspectWritesNothing(t *testing.T) {
 	fault := vfs.NewFault(inspectedDir(t, true))
 	before := fault.Ops()
-	inspect(t, fault, true)
+	mustInspect(t, fault, true)
 	if after := fault.Ops(); after != before {
 		t.Errorf("%d operations that change something", after-before)
 	}
@@ -132,7 +133,7 @@ func lastFile(t *testing.T, mem *vfs.Mem, suffix string) (name string) {
 }
 
 func TestInspectFindsDamage(t *testing.T) {
-	first := offsetFileName(0)
+	first := ondisk.OffsetFileName(0)
 	for name, test := range map[string]struct {
 		crash bool
 		file  func(mem *vfs.Mem) string
@@ -152,32 +153,32 @@ func TestInspectFindsDamage(t *testing.T) {
 		"time index wrong":            {false, func(*vfs.Mem) string { return first + ".timeindex" }, flip(7), Repairable, false},
 		"transaction index":           {false, func(*vfs.Mem) string { return first + ".txnindex" }, cut(1), Repairable, true},
 		"transaction index missing":   {false, func(*vfs.Mem) string { return first + ".txnindex" }, func([]byte) []byte { return nil }, Repairable, true},
-		"transaction index sums":      {false, func(*vfs.Mem) string { return txnSumsFile }, flip(8), Repairable, true},
+		"transaction index sums":      {false, func(*vfs.Mem) string { return ondisk.TxnChecksumsFile }, flip(8), Repairable, true},
 		"snapshot":                    {false, func(m *vfs.Mem) string { return lastFile(t, m, ".snapshot") }, flip(-1), Repairable, true},
-		"leader epochs":               {false, func(*vfs.Mem) string { return leaderEpochFile }, cut(2), Repairable, true},
-		"partition.metadata":          {false, func(*vfs.Mem) string { return partitionMetadataFile }, cut(5), Repairable, true},
+		"leader epochs":               {false, func(*vfs.Mem) string { return ondisk.LeaderEpochFile }, cut(2), Repairable, true},
+		"partition.metadata":          {false, func(*vfs.Mem) string { return ondisk.PartitionMetadataFile }, cut(5), Repairable, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := inspectedDir(t, test.crash)
 			file := test.file(mem)
-			if strings.HasSuffix(file, txnIndexSuffix) {
-				b := AbortedTxn{7, 0, 1, 0}.append(nil)
+			if strings.HasSuffix(file, ondisk.TxnIndexSuffix) {
+				b := index.AbortedTxn{ProducerID: 7, FirstOffset: 0, LastOffset: 1, LastStableOffset: 0}.AppendTo(nil)
 				if err := vfs.WriteFile(mem, "/data/t-0/"+file, b); err != nil {
 					t.Fatal(err)
 				}
 			}
-			sums := encodeTxnSums([]txnSumLine{{base: 0, sum: txnSum{bytes: txnEntryBytes}}})
+			sums := index.EncodeTxnChecksums([]index.TxnChecksumLine{{Base: 0, Sum: index.TxnChecksum{Bytes: index.TxnEntryBytes}}})
 			if strings.HasPrefix(name, "transaction index ") {
-				if err := vfs.WriteFile(mem, "/data/t-0/"+txnSumsFile, sums); err != nil {
+				if err := vfs.WriteFile(mem, "/data/t-0/"+ondisk.TxnChecksumsFile, sums); err != nil {
 					t.Fatal(err)
 				}
 			}
 			change(t, mem, file, test.edit)
 			want := file + " " + string(test.want)
-			if found := problems(inspect(t, mem, true)); !slices.Contains(found, want) {
+			if found := problems(mustInspect(t, mem, true)); !slices.Contains(found, want) {
 				t.Errorf("verifying: found %q, want %q", found, want)
 			}
-			found := problems(inspect(t, mem, false))
+			found := problems(mustInspect(t, mem, false))
 			if test.quick != (len(found) > 0) {
 				t.Errorf("not verifying: found %q", found)
 			}
@@ -189,17 +190,16 @@ func TestInspectFindsDamage(t *testing.T) {
 func TestInspectTellsWhatRecoveryDoes(t *testing.T) {
 	mem := inspectedDir(t, true)
 	change(t, mem, lastFile(t, mem, ".log"), cut(5))
-	p := inspect(t, mem, false).Partitions[0]
+	p := mustInspect(t, mem, false).Partitions[0]
 	if p.Recovery == nil || p.Recovery.CutBytes == 0 || p.Recovery.ScanBytes == 0 || p.Recovery.ScanBytes >= p.Size {
 		t.Fatalf("plan %+v of %d bytes", p.Recovery, p.Size)
 	}
-	m := openManager(t, Config{FS: mem})
+	m, l := openLog(t, mem)
 	defer m.Close()
-	l := create(t, m, testTP, testLogConfig())
 	if l.LogEndOffset() != p.LogEndOffset || p.LogEndOffset != 38 {
 		t.Errorf("recovered to %d, the plan said %d", l.LogEndOffset(), p.LogEndOffset)
 	}
-	if after := inspect(t, mem, true).Partitions[0]; after.Size != p.Size-p.Recovery.CutBytes {
+	if after := mustInspect(t, mem, true).Partitions[0]; after.Size != p.Size-p.Recovery.CutBytes {
 		t.Errorf("%d bytes after the start, %d before, %d were to be cut", after.Size, p.Size, p.Recovery.CutBytes)
 	}
 }
@@ -209,14 +209,14 @@ func TestInspectDirectoryFiles(t *testing.T) {
 	if err := mem.MkdirAll("/data/t-1.00000000000000000000000000000000-delete"); err != nil {
 		t.Fatal(err)
 	}
-	if err := vfs.WriteFile(mem, "/data/"+recoveryPointFile, []byte("0\n9\n")); err != nil {
+	if err := vfs.WriteFile(mem, "/data/"+ondisk.RecoveryPointFile, []byte("0\n9\n")); err != nil {
 		t.Fatal(err)
 	}
-	if err := mem.Remove("/data/" + metaPropertiesFile); err != nil {
+	if err := mem.Remove("/data/" + ondisk.MetaPropertiesFile); err != nil {
 		t.Fatal(err)
 	}
-	d := inspect(t, mem, false)
-	if got := strings.Join(problems(d), ", "); got != metaPropertiesFile+" repairable, "+recoveryPointFile+" repairable" {
+	d := mustInspect(t, mem, false)
+	if got := strings.Join(problems(d), ", "); got != ondisk.MetaPropertiesFile+" repairable, "+ondisk.RecoveryPointFile+" repairable" {
 		t.Errorf("found %s", got)
 	}
 	if d.Clean || d.Partitions[0].Recovery == nil || d.Partitions[0].Recovery.ScanBytes != d.Partitions[0].Size {
@@ -225,7 +225,7 @@ func TestInspectDirectoryFiles(t *testing.T) {
 	if len(d.SetAside) != 1 {
 		t.Errorf("set aside: %q", d.SetAside)
 	}
-	if _, err := InspectDir(mem, "/nowhere", InspectOptions{}); !isNotExist(err) {
+	if _, err := LogDir(mem, "/nowhere", Options{}); !vfs.IsNotExist(err) {
 		t.Errorf("a directory that is not there: %v", err)
 	}
 }

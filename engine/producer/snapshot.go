@@ -1,4 +1,4 @@
-package engine
+package producer
 
 import (
 	"bufio"
@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"io/fs"
 	"path/filepath"
 	"slices"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
@@ -18,16 +18,16 @@ import (
 // Kafka's producer snapshot, version 1: int16 version, uint32 CRC-32C of what follows, int32 count, then per
 // producer the fields of snapshotEntryBytes. Only the newest batch of a producer survives.
 const (
-	snapshotSuffix     = ".snapshot"
 	snapshotVersion    = 1
 	snapshotHeadBytes  = 2 + 4 + 4
 	snapshotEntryBytes = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+// SnapshotSize returns the approximate size of a snapshot of the state, in bytes.
+func (p *State) SnapshotSize() int64 { return int64(p.Len()) * snapshotEntryBytes }
 
-// encode writes the state in Kafka's snapshot format, producers in order of their ids.
-func (p *producerState) encode() []byte {
+// EncodeSnapshot writes the state in Kafka's snapshot format, producers in order of their ids.
+func (p *State) EncodeSnapshot() []byte {
 	ids := make([]int64, 0, p.entries.len())
 	for id := range p.entries.all() {
 		ids = append(ids, id)
@@ -38,26 +38,26 @@ func (p *producerState) encode() []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(ids)))
 	for _, id := range ids {
 		e := p.entries.get(id)
-		last := producerBatch{lastOffset: -1, lastSeq: -1}
+		last := Batch{LastOffset: -1, lastSeq: -1}
 		if e.n > 0 {
 			last = e.newest
 		}
 		b = binary.BigEndian.AppendUint64(b, uint64(id))
 		b = binary.BigEndian.AppendUint16(b, uint16(e.epoch))
 		b = binary.BigEndian.AppendUint32(b, uint32(last.lastSeq))
-		b = binary.BigEndian.AppendUint64(b, uint64(last.lastOffset))
+		b = binary.BigEndian.AppendUint64(b, uint64(last.LastOffset))
 		b = binary.BigEndian.AppendUint32(b, uint32(last.offsetDelta))
 		b = binary.BigEndian.AppendUint64(b, uint64(e.lastTimestamp))
 		b = binary.BigEndian.AppendUint32(b, uint32(e.coordinatorEpoch))
 		b = binary.BigEndian.AppendUint64(b, uint64(e.txnFirstOffset))
 	}
-	binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], castagnoli))
+	binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], ondisk.Castagnoli))
 	return b
 }
 
-// readSnapshot replaces the state with the snapshot at path, which covers the offsets below end. It
+// ReadSnapshot replaces the state with the snapshot at path, which covers the offsets below end. It
 // returns ErrCorrupt if the file is damaged.
-func (p *producerState) readSnapshot(fsys vfs.FS, path string, end int64) error {
+func (p *State) ReadSnapshot(fsys vfs.FS, path string, end int64) error {
 	f, err := fsys.Open(path)
 	if err != nil {
 		return err
@@ -73,31 +73,31 @@ func (p *producerState) readSnapshot(fsys vfs.FS, path string, end int64) error 
 // decode replaces the state with a snapshot of size bytes that covers the offsets below end. Kafka
 // does not limit the number of producers, so if its snapshot exceeds our limit, the longest idle are
 // evicted.
-func (p *producerState) decode(r io.ReaderAt, size, end int64) error {
+func (p *State) decode(r io.ReaderAt, size, end int64) error {
 	n, err := checkSnapshot(r, size)
 	if err != nil {
 		return err
 	}
-	p.clear(end)
+	p.Clear(end)
 	entries := bufio.NewReaderSize(io.NewSectionReader(r, snapshotHeadBytes, size-snapshotHeadBytes), int(min(size, snapshotReadBytes)))
 	var b [snapshotEntryBytes]byte
-	limit := 2 * int(p.most)
+	limit := 2 * int(p.limit)
 	for range n {
 		if _, err := io.ReadFull(entries, b[:]); err != nil {
 			return err
 		}
 		id := int64(binary.BigEndian.Uint64(b[:]))
 		if p.entries.get(id) != nil {
-			return fmt.Errorf("%w: producer snapshot holds producer %d twice", ErrCorrupt, id)
+			return fmt.Errorf("%w: producer snapshot holds producer %d twice", ondisk.ErrCorrupt, id)
 		}
 		p.decodeEntry(id, b[8:])
 		if p.entries.len() == limit {
-			p.forgetIdle(limit - int(p.most))
+			p.evictIdle(limit - int(p.limit))
 			limit = max(limit, 2*p.entries.len()) // those with open transactions stay
 		}
 	}
-	if over := p.entries.len() - int(p.most); over > 0 {
-		p.forgetIdle(over)
+	if over := p.entries.len() - int(p.limit); over > 0 {
+		p.evictIdle(over)
 	}
 	return nil
 }
@@ -108,42 +108,42 @@ const snapshotReadBytes = 64 << 10
 // checkSnapshot reads a snapshot of size bytes once and returns how many producers it holds.
 func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 	if size < snapshotHeadBytes {
-		return 0, fmt.Errorf("%w: producer snapshot of %d bytes", ErrCorrupt, size)
+		return 0, fmt.Errorf("%w: producer snapshot of %d bytes", ondisk.ErrCorrupt, size)
 	}
 	var head [snapshotHeadBytes]byte
 	if _, err := io.ReadFull(io.NewSectionReader(r, 0, size), head[:]); err != nil {
 		return 0, err
 	}
 	if v := binary.BigEndian.Uint16(head[:]); v != snapshotVersion {
-		return 0, fmt.Errorf("%w: producer snapshot has version %d", ErrCorrupt, v)
+		return 0, fmt.Errorf("%w: producer snapshot has version %d", ondisk.ErrCorrupt, v)
 	}
 	producers = int64(binary.BigEndian.Uint32(head[6:]))
 	if size != snapshotHeadBytes+producers*snapshotEntryBytes {
-		return 0, fmt.Errorf("%w: producer snapshot of %d producers has %d bytes", ErrCorrupt, producers, size)
+		return 0, fmt.Errorf("%w: producer snapshot of %d producers has %d bytes", ondisk.ErrCorrupt, producers, size)
 	}
-	crc := crc32.New(castagnoli)
+	crc := crc32.New(ondisk.Castagnoli)
 	if _, err := io.CopyBuffer(crc, io.NewSectionReader(r, 6, size-6), make([]byte, min(size, snapshotReadBytes))); err != nil {
 		return 0, err
 	}
 	if crc.Sum32() != binary.BigEndian.Uint32(head[2:]) && !planted.Is(planted.SnapshotTrusted) {
-		return 0, fmt.Errorf("%w: producer snapshot checksum", ErrCorrupt)
+		return 0, fmt.Errorf("%w: producer snapshot checksum", ondisk.ErrCorrupt)
 	}
 	return producers, nil
 }
 
 // decodeEntry adds a producer. b holds the snapshot fields that follow the id.
-func (p *producerState) decodeEntry(id int64, b []byte) {
-	last := producerBatch{
+func (p *State) decodeEntry(id int64, b []byte) {
+	last := Batch{
 		lastSeq:     int32(binary.BigEndian.Uint32(b[2:])),
-		lastOffset:  int64(binary.BigEndian.Uint64(b[6:])),
+		LastOffset:  int64(binary.BigEndian.Uint64(b[6:])),
 		offsetDelta: int32(binary.BigEndian.Uint32(b[14:])),
-		timestamp:   int64(binary.BigEndian.Uint64(b[18:])),
+		Timestamp:   int64(binary.BigEndian.Uint64(b[18:])),
 	}
-	e := &producerEntry{
-		epoch: int16(binary.BigEndian.Uint16(b)), lastTimestamp: last.timestamp,
+	e := &entry{
+		epoch: int16(binary.BigEndian.Uint16(b)), lastTimestamp: last.Timestamp,
 		coordinatorEpoch: int32(binary.BigEndian.Uint32(b[26:])), txnFirstOffset: int64(binary.BigEndian.Uint64(b[30:])),
 	}
-	if last.lastOffset >= 0 {
+	if last.LastOffset >= 0 {
 		e.addBatch(last)
 	}
 	p.entries.add(id, e)
@@ -155,87 +155,31 @@ func (p *producerState) decodeEntry(id int64, b []byte) {
 	}
 }
 
-// loadSnapshot loads the newest usable snapshot among offsets (sorted) and returns the offsets of the
+// LoadSnapshot loads the newest usable snapshot among offsets (sorted) and returns the offsets of the
 // snapshots that remain. It deletes snapshots that are damaged or past the log end. An unreadable
 // snapshot is skipped but kept, because the error may be temporary. Without a usable snapshot, the
 // state is empty at offset start.
-func (p *producerState) loadSnapshot(fsys vfs.FS, dir string, offsets []int64, start, end int64) ([]int64, error) {
-	p.clear(start)
-	p.snapshotAt = -1
+func (p *State) LoadSnapshot(fsys vfs.FS, dir string, offsets []int64, start, end int64) ([]int64, error) {
+	p.Clear(start)
+	p.SnapshotAt = -1
 	for n := len(offsets) - 1; n >= 0 && offsets[n] >= start; n-- {
 		at := offsets[n]
-		path := filepath.Join(dir, offsetFileName(at)+snapshotSuffix)
+		path := filepath.Join(dir, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix)
 		if at <= end {
-			err := p.readSnapshot(fsys, path, at)
+			err := p.ReadSnapshot(fsys, path, at)
 			if err == nil {
-				p.snapshotAt = at
+				p.SnapshotAt = at
 				break
 			}
-			p.clear(start)
-			if !errors.Is(err, ErrCorrupt) {
+			p.Clear(start)
+			if !errors.Is(err, ondisk.ErrCorrupt) {
 				continue
 			}
 		}
-		if err := fsys.Remove(path); err != nil && !isNotExist(err) {
+		if err := fsys.Remove(path); err != nil && !vfs.IsNotExist(err) {
 			return nil, err
 		}
 		offsets = slices.Delete(offsets, n, n+1)
 	}
 	return offsets, nil
 }
-
-// A checkpoint writes a producer snapshot after snapshotBytes of appends, or snapshotFactor times the
-// snapshot's size if that is more. This way, loading a log does not read the headers of a whole
-// segment.
-const (
-	snapshotBytes  = 8 << 20
-	snapshotFactor = 8
-)
-
-// snapshotDue reports whether the next checkpoint should write a snapshot. appendMu is held.
-func (l *Log) snapshotDue() bool {
-	size := int64(l.producers.entries.len()) * snapshotEntryBytes
-	return l.unsnapshotted >= max(snapshotBytes, snapshotFactor*size)
-}
-
-// keptSnapshots is how many of the newest snapshots are kept, in addition to those at segment base
-// offsets. The second newest is needed if a crash cuts the log back below the newest.
-const keptSnapshots = 2
-
-// snapshot writes the producer state at the log end. It does not sync: the checksum detects a torn
-// file, and the state can be rebuilt from the log. appendMu is held.
-func (l *Log) snapshot() error {
-	fsys, at := l.m.cfg.FS, l.producers.end
-	path := filepath.Join(l.path, offsetFileName(at)+snapshotSuffix)
-	if err := vfs.WriteFile(fsys, path, l.producers.encode()); err != nil {
-		return err
-	}
-	l.producers.snapshotAt, l.unsnapshotted = at, 0
-	if n := len(l.snapshots); n == 0 || l.snapshots[n-1] < at {
-		l.snapshots = append(l.snapshots, at)
-	}
-	return l.pruneSnapshots()
-}
-
-// pruneSnapshots removes the snapshots that neither begin a segment nor are among the newest.
-func (l *Log) pruneSnapshots() error {
-	bases := make(map[int64]bool, len(l.segments))
-	for _, s := range l.segments {
-		bases[s.base] = true
-	}
-	kept := l.snapshots[:0]
-	for i, at := range l.snapshots {
-		if bases[at] || i >= len(l.snapshots)-keptSnapshots {
-			kept = append(kept, at)
-			continue
-		}
-		err := l.m.cfg.FS.Remove(filepath.Join(l.path, offsetFileName(at)+snapshotSuffix))
-		if err != nil && !isNotExist(err) {
-			return err
-		}
-	}
-	l.snapshots = kept
-	return nil
-}
-
-func isNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

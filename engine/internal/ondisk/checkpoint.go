@@ -1,4 +1,4 @@
-package engine
+package ondisk
 
 import (
 	"bytes"
@@ -14,22 +14,12 @@ import (
 	"kserver/internal/planted"
 )
 
-// Kafka's names of the files of a log directory.
-const (
-	recoveryPointFile  = "recovery-point-offset-checkpoint"
-	logStartFile       = "log-start-offset-checkpoint"
-	highWatermarkFile  = "replication-offset-checkpoint"
-	cleanShutdownFile  = ".kafka_cleanshutdown"
-	metaPropertiesFile = "meta.properties"
-	lockFile           = ".lock"
-)
+// MaxCheckpointBytes bounds a checkpoint file: some hundred thousand partitions.
+const MaxCheckpointBytes = 64 << 20
 
-// maxCheckpointBytes bounds a checkpoint file: some hundred thousand partitions.
-const maxCheckpointBytes = 64 << 20
-
-// checkpointLines splits a checkpoint file of version 0 into its entries: a line with the version, one with
+// CheckpointLines splits a checkpoint file of version 0 into its entries: a line with the version, one with
 // the count, then the entries.
-func checkpointLines(b []byte) ([]string, error) {
+func CheckpointLines(b []byte) ([]string, error) {
 	lines := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
 	if len(lines) < 2 || lines[0] != "0" {
 		return nil, fmt.Errorf("%w: checkpoint without version 0", ErrCorrupt)
@@ -46,25 +36,25 @@ func checkpointLines(b []byte) ([]string, error) {
 // another valid number. Kafka treats the line as an unknown partition and does not write it.
 const checksumLine = "__kserver_checksum"
 
-// checksumOf covers the lines of a checkpoint in their order.
-func checksumOf(lines []string) int64 {
-	crc := crc32.New(castagnoli)
+// ChecksumOf covers the lines of a checkpoint in their order.
+func ChecksumOf(lines []string) int64 {
+	crc := crc32.New(Castagnoli)
 	for _, line := range lines {
 		_, _ = io.WriteString(crc, line+"\n") // never fails
 	}
 	return int64(crc.Sum32())
 }
 
-// readOffsetCheckpoint reads a file of "topic partition offset" lines. A missing file is an empty one.
-func readOffsetCheckpoint(fsys vfs.FS, path string) (map[TopicPartition]int64, error) {
-	b, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
-	if isNotExist(err) {
+// ReadOffsetCheckpoint reads a file of "topic partition offset" lines. A missing file is an empty one.
+func ReadOffsetCheckpoint(fsys vfs.FS, path string) (map[TopicPartition]int64, error) {
+	b, err := vfs.ReadFile(fsys, path, MaxCheckpointBytes)
+	if vfs.IsNotExist(err) {
 		return map[TopicPartition]int64{}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	lines, err := checkpointLines(b)
+	lines, err := CheckpointLines(b)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -80,7 +70,7 @@ func readOffsetCheckpoint(fsys vfs.FS, path string) (map[TopicPartition]int64, e
 			return nil, fmt.Errorf("%w: %s: line %q", ErrCorrupt, path, line)
 		}
 		if partition < 0 {
-			if f[0] != checksumLine || i != len(lines)-1 || offset != checksumOf(lines[:i]) && !planted.Is(planted.ChecksumIgnored) {
+			if f[0] != checksumLine || i != len(lines)-1 || offset != ChecksumOf(lines[:i]) && !planted.Is(planted.ChecksumIgnored) {
 				return nil, fmt.Errorf("%w: %s: the checksum does not match", ErrCorrupt, path)
 			}
 			break
@@ -90,22 +80,35 @@ func readOffsetCheckpoint(fsys vfs.FS, path string) (map[TopicPartition]int64, e
 	return offsets, nil
 }
 
-// writeOffsetCheckpoint replaces the file durably; entries are sorted, so that equal states make equal files.
-func writeOffsetCheckpoint(fsys vfs.FS, dir, name string, offsets map[TopicPartition]int64) error {
-	tps := sortedPartitions(offsets)
+// WriteOffsetCheckpoint replaces the file durably; entries are sorted, so that equal states make equal files.
+func WriteOffsetCheckpoint(fsys vfs.FS, dir, name string, offsets map[TopicPartition]int64) error {
+	tps := SortedPartitions(offsets)
 	var b bytes.Buffer
 	lines := make([]string, len(tps), len(tps)+1)
 	for i, tp := range tps {
 		lines[i] = fmt.Sprintf("%s %d %d", tp.Topic, tp.Partition, offsets[tp])
 	}
-	lines = append(lines, fmt.Sprintf("%s -1 %d", checksumLine, checksumOf(lines)))
+	lines = append(lines, fmt.Sprintf("%s -1 %d", checksumLine, ChecksumOf(lines)))
 	fmt.Fprintf(&b, "0\n%d\n", len(lines))
 	for _, line := range lines {
 		fmt.Fprintln(&b, line)
 	}
 	path := filepath.Join(dir, name)
 	if planted.Is(planted.RenameBeforeSync) {
-		return errors.Join(vfs.WriteFile(fsys, path+tmpSuffix, b.Bytes()), fsys.Rename(path+tmpSuffix, path), fsys.SyncDir(dir))
+		return errors.Join(vfs.WriteFile(fsys, path+TmpSuffix, b.Bytes()), fsys.Rename(path+TmpSuffix, path), fsys.SyncDir(dir))
 	}
 	return vfs.ReplaceFileDurably(fsys, dir, path, b.Bytes())
+}
+
+// CleanerCheckpointFile holds the offset up to which each log has been compacted.
+const CleanerCheckpointFile = "cleaner-offset-checkpoint"
+
+// ReadCleanedOffsets reads the cleaner checkpoint. An empty file is valid: Kafka leaves one until its
+// first cleaning.
+func ReadCleanedOffsets(fsys vfs.FS, dir string) (map[TopicPartition]int64, error) {
+	path := filepath.Join(dir, CleanerCheckpointFile)
+	if info, err := fsys.Stat(path); err == nil && info.Size == 0 {
+		return map[TopicPartition]int64{}, nil
+	}
+	return ReadOffsetCheckpoint(fsys, path)
 }

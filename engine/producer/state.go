@@ -1,4 +1,4 @@
-package engine
+package producer
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"kserver/engine/index"
 	"kserver/protocol/recordbatch"
 )
 
@@ -13,37 +14,37 @@ import (
 // ProducerStateEntry.NUM_BATCHES_TO_RETAIN; clients keep at most as many in flight.
 const cachedBatches = 5
 
-// maxProducers limits the producers tracked per partition, at about 100 bytes each. Above it, the
+// DefaultLimit limits the producers tracked per partition, at about 100 bytes each. Above it, the
 // longest idle producers are evicted before they expire, and their retries are no longer deduplicated.
 // A client that creates a producer per record reaches the limit in a day at twelve records per second,
 // long after its retries have ended.
-const maxProducers = 1_000_000
+const DefaultLimit = 1_000_000
 
-// producerBatch is what is remembered of one appended batch.
-type producerBatch struct {
-	lastOffset  int64
-	timestamp   int64
+// Batch is what is remembered of one appended batch.
+type Batch struct {
+	LastOffset  int64
+	Timestamp   int64
 	lastSeq     int32
 	offsetDelta int32
 }
 
-func (b producerBatch) firstOffset() int64 { return b.lastOffset - int64(b.offsetDelta) }
+func (b Batch) FirstOffset() int64 { return b.LastOffset - int64(b.offsetDelta) }
 
 // firstSeq undoes the sequence's wraparound at 2^31.
-func (b producerBatch) firstSeq() int32 { return recordbatch.AddSequence(b.lastSeq, -b.offsetDelta) }
+func (b Batch) firstSeq() int32 { return recordbatch.AddSequence(b.lastSeq, -b.offsetDelta) }
 
-// producerEntry is the state of one producer id. Kafka's ProducerStateEntry.
-type producerEntry struct {
+// entry is the state of one producer id. Kafka's ProducerStateEntry.
+type entry struct {
 	lastTimestamp    int64
 	txnFirstOffset   int64 // of the open transaction, -1 none
-	newest           producerBatch
-	older            *[cachedBatches - 1]producerBatch // the newest first; nil before the second batch
-	coordinatorEpoch int32                             // -1 unknown
-	epoch            int16                             // -1 unknown
-	n                int8                              // batches remembered of this epoch
+	newest           Batch
+	older            *[cachedBatches - 1]Batch // the newest first; nil before the second batch
+	coordinatorEpoch int32                     // -1 unknown
+	epoch            int16                     // -1 unknown
+	n                int8                      // batches remembered of this epoch
 }
 
-func (e *producerEntry) lastSeq() int32 {
+func (e *entry) lastSeq() int32 {
 	if e.n == 0 {
 		return recordbatch.NoSequence
 	}
@@ -51,17 +52,17 @@ func (e *producerEntry) lastSeq() int32 {
 }
 
 // batch is the i-th newest of the n batches remembered.
-func (e *producerEntry) batch(i int) producerBatch {
+func (e *entry) batch(i int) Batch {
 	if i == 0 {
 		return e.newest
 	}
 	return e.older[i-1]
 }
 
-func (e *producerEntry) addBatch(b producerBatch) {
+func (e *entry) addBatch(b Batch) {
 	if e.n > 0 {
 		if e.older == nil {
-			e.older = new([cachedBatches - 1]producerBatch)
+			e.older = new([cachedBatches - 1]Batch)
 		}
 		copy(e.older[1:], e.older[:])
 		e.older[0] = e.newest
@@ -70,52 +71,52 @@ func (e *producerEntry) addBatch(b producerBatch) {
 	e.n = min(e.n+1, cachedBatches)
 }
 
-func (e *producerEntry) setEpoch(epoch int16) {
+func (e *entry) setEpoch(epoch int16) {
 	if e.epoch != epoch {
 		e.epoch, e.n = epoch, 0
 	}
 }
 
-// producerState is the idempotence and transaction state of one log up to offset end (exclusive). It
+// State is the idempotence and transaction state of one log up to offset end (exclusive). It
 // is guarded by the log's append lock.
 //
 // States of a producer: unknown -> known (first batch) -> newer epoch (batch or marker) ... -> expired.
 // Edges: update, applyMarker, expire.
-type producerState struct {
-	entries producerTable
+type State struct {
+	entries table
 	// open maps each producer with an open transaction to the transaction's first offset.
 	open map[int64]int64
 	// ended collects the transactions whose marker was applied, until Log.noteTransactions takes them.
 	// They hold back the last stable offset until the marker is below the high watermark.
-	ended []endedTxn
+	ended []EndedTxn
 	// guards holds the TxnGuards of producers that are about to begin a transaction.
 	guards map[int64]*TxnGuard
 	// aborted collects aborted transactions until they are added to the transaction index.
-	aborted    []AbortedTxn
-	end        int64 // state covers the log up to here
-	snapshotAt int64 // end of the newest snapshot on disk, -1 none
-	most       int32 // maximum number of producers
-	forgotten  int32 // producers evicted because of that limit
+	aborted    []index.AbortedTxn
+	End        int64 // state covers the log up to here
+	SnapshotAt int64 // end of the newest snapshot on disk, -1 none
+	limit      int32 // maximum number of producers
+	evicted    int32 // producers evicted because of that limit
 }
 
-// endedTxn is an ended transaction whose marker is not yet below the high watermark.
-type endedTxn struct{ first, marker int64 }
+// EndedTxn is an ended transaction whose marker is not yet below the high watermark.
+type EndedTxn struct{ First, Marker int64 }
 
-func newProducerState(most int) *producerState {
-	return &producerState{snapshotAt: -1, most: int32(most)}
+func NewState(most int) *State {
+	return &State{SnapshotAt: -1, limit: int32(most)}
 }
 
-// clear forgets everything, as of an empty log that starts at offset.
-func (p *producerState) clear(offset int64) {
-	p.entries, p.open, p.ended, p.aborted = producerTable{}, nil, nil, nil
-	p.end, p.forgotten = offset, 0
+// Clear forgets everything, as of an empty log that starts at offset.
+func (p *State) Clear(offset int64) {
+	p.entries, p.open, p.ended, p.aborted = table{}, nil, nil, nil
+	p.End, p.evicted = offset, 0
 }
 
-// duplicate looks for a batch among those remembered.
-func (p *producerState) duplicate(b recordbatch.Batch) (producerBatch, bool) {
+// Duplicate looks for a batch among those remembered.
+func (p *State) Duplicate(b recordbatch.Batch) (Batch, bool) {
 	e := p.entries.get(b.ProducerID())
 	if e == nil || e.epoch != b.ProducerEpoch() {
-		return producerBatch{}, false
+		return Batch{}, false
 	}
 	first, last := b.BaseSequence(), b.LastSequence()
 	for i := range int(e.n) {
@@ -123,15 +124,15 @@ func (p *producerState) duplicate(b recordbatch.Batch) (producerBatch, bool) {
 			return known, true
 		}
 	}
-	return producerBatch{}, false
+	return Batch{}, false
 }
 
 // startsAtZeroVersion is the first Produce version of transaction protocol 2 (KIP-890), where a producer id
 // that is not known must begin with sequence 0.
 const startsAtZeroVersion = 12
 
-// check applies the rules of a client's append (Kafka's ProducerAppendInfo). It changes nothing.
-func (p *producerState) check(b recordbatch.Batch, produceVersion int16) error {
+// Check applies the rules of a client's append (Kafka's ProducerAppendInfo). It changes nothing.
+func (p *State) Check(b recordbatch.Batch, produceVersion int16) error {
 	id, epoch, seq := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
 	e := p.entries.get(id)
 	if e == nil || e.epoch == recordbatch.NoProducerEpoch {
@@ -140,7 +141,7 @@ func (p *producerState) check(b recordbatch.Batch, produceVersion int16) error {
 		}
 		return nil
 	}
-	if err := p.checkEpoch(b); err != nil {
+	if err := p.CheckEpoch(b); err != nil {
 		return err
 	}
 	want := int32(0)
@@ -156,8 +157,8 @@ func (p *producerState) check(b recordbatch.Batch, produceVersion int16) error {
 	return nil
 }
 
-// checkEpoch refuses a batch of a fenced producer.
-func (p *producerState) checkEpoch(b recordbatch.Batch) error {
+// CheckEpoch refuses a batch of a fenced producer.
+func (p *State) CheckEpoch(b recordbatch.Batch) error {
 	if e := p.entries.get(b.ProducerID()); e != nil && b.ProducerEpoch() < e.epoch {
 		return fmt.Errorf("%w: producer %d has epoch %d, the last known is %d", ErrInvalidProducerEpoch, b.ProducerID(), b.ProducerEpoch(), e.epoch)
 	}
@@ -172,8 +173,8 @@ func nextSequence(seq int32) int32 {
 	return seq + 1
 }
 
-// apply updates the state with the log's next batch, whose offsets are final.
-func (p *producerState) apply(b recordbatch.Batch) {
+// Apply updates the state with the log's next batch, whose offsets are final.
+func (p *State) Apply(b recordbatch.Batch) {
 	if b.HasProducerID() {
 		if b.IsControl() {
 			p.applyControl(b)
@@ -181,26 +182,26 @@ func (p *producerState) apply(b recordbatch.Batch) {
 			p.update(b)
 		}
 	}
-	p.end = b.NextOffset()
+	p.End = b.NextOffset()
 }
 
-func (p *producerState) entry(id int64) *producerEntry {
+func (p *State) getOrAdd(id int64) *entry {
 	e := p.entries.get(id)
 	if e == nil {
-		if p.entries.len() >= int(p.most) {
-			p.dropIdle()
+		if p.entries.len() >= int(p.limit) {
+			p.evictSome()
 		}
-		e = &producerEntry{epoch: recordbatch.NoProducerEpoch, coordinatorEpoch: -1, txnFirstOffset: -1}
+		e = &entry{epoch: recordbatch.NoProducerEpoch, coordinatorEpoch: -1, txnFirstOffset: -1}
 		p.entries.add(id, e)
 	}
 	return e
 }
 
-func (p *producerState) update(b recordbatch.Batch) {
-	e := p.entry(b.ProducerID())
+func (p *State) update(b recordbatch.Batch) {
+	e := p.getOrAdd(b.ProducerID())
 	e.setEpoch(b.ProducerEpoch())
-	e.addBatch(producerBatch{
-		lastOffset: b.LastOffset(), timestamp: b.MaxTimestamp(),
+	e.addBatch(Batch{
+		LastOffset: b.LastOffset(), Timestamp: b.MaxTimestamp(),
 		lastSeq: b.LastSequence(), offsetDelta: b.LastOffsetDelta(),
 	})
 	e.lastTimestamp = b.MaxTimestamp()
@@ -213,8 +214,8 @@ func (p *producerState) update(b recordbatch.Batch) {
 	}
 }
 
-// checkMarker refuses a marker of a coordinator that has been replaced.
-func (p *producerState) checkMarker(b recordbatch.Batch) error {
+// CheckMarker refuses a marker of a coordinator that has been replaced.
+func (p *State) CheckMarker(b recordbatch.Batch) error {
 	e := p.entries.get(b.ProducerID())
 	m, ok := b.TxnMarker()
 	if e == nil || !ok {
@@ -231,31 +232,31 @@ func (p *producerState) checkMarker(b recordbatch.Batch) error {
 	return nil
 }
 
-func (p *producerState) applyControl(b recordbatch.Batch) {
+func (p *State) applyControl(b recordbatch.Batch) {
 	m, ok := b.TxnMarker()
 	if !ok {
 		return
 	}
 	p.endGuard(b.ProducerID())
-	e := p.entry(b.ProducerID())
+	e := p.getOrAdd(b.ProducerID())
 	e.setEpoch(b.ProducerEpoch())
 	e.coordinatorEpoch = m.CoordinatorEpoch
 	e.lastTimestamp = b.MaxTimestamp()
 	if e.txnFirstOffset >= 0 {
-		p.ended = append(p.ended, endedTxn{e.txnFirstOffset, b.LastOffset()})
+		p.ended = append(p.ended, EndedTxn{e.txnFirstOffset, b.LastOffset()})
 		delete(p.open, b.ProducerID())
 		if !m.Commit {
-			p.aborted = append(p.aborted, AbortedTxn{
+			p.aborted = append(p.aborted, index.AbortedTxn{
 				ProducerID: b.ProducerID(), FirstOffset: e.txnFirstOffset, LastOffset: b.LastOffset(),
-				LastStableOffset: min(p.firstOpen(), b.LastOffset()+1),
+				LastStableOffset: min(p.FirstOpenOffset(), b.LastOffset()+1),
 			})
 		}
 		e.txnFirstOffset = -1
 	}
 }
 
-// firstOpen is the first offset of the oldest open transaction, MaxInt64 when there is none.
-func (p *producerState) firstOpen() int64 {
+// FirstOpenOffset is the first offset of the oldest open transaction, MaxInt64 when there is none.
+func (p *State) FirstOpenOffset() int64 {
 	first := int64(math.MaxInt64)
 	for _, offset := range p.open {
 		first = min(first, offset)
@@ -263,9 +264,9 @@ func (p *producerState) firstOpen() int64 {
 	return first
 }
 
-// expire drops the producers idle since before, which have no open transaction. Kafka's
+// Expire drops the producers idle since before, which have no open transaction. Kafka's
 // removeExpiredProducers.
-func (p *producerState) expire(before int64) {
+func (p *State) Expire(before int64) {
 	for id, e := range p.entries.all() {
 		if e.txnFirstOffset < 0 && e.lastTimestamp < before {
 			p.entries.remove(id)
@@ -273,11 +274,11 @@ func (p *producerState) expire(before int64) {
 	}
 }
 
-// dropIdle evicts the longest idle 1/16 of the producers.
-func (p *producerState) dropIdle() { p.forgetIdle(p.entries.len() / 16) }
+// evictSome evicts the longest idle 1/16 of the producers.
+func (p *State) evictSome() { p.evictIdle(p.entries.len() / 16) }
 
-// forgetIdle evicts the n longest idle producers that have no open transaction.
-func (p *producerState) forgetIdle(n int) {
+// evictIdle evicts the n longest idle producers that have no open transaction.
+func (p *State) evictIdle(n int) {
 	type producer struct{ id, lastTimestamp int64 }
 	idle := make([]producer, 0, p.entries.len())
 	for id, e := range p.entries.all() {
@@ -292,5 +293,35 @@ func (p *producerState) forgetIdle(n int) {
 	for _, producer := range idle {
 		p.entries.remove(producer.id)
 	}
-	p.forgotten += int32(len(idle))
+	p.evicted += int32(len(idle))
 }
+
+// Len returns the number of producers.
+func (p *State) Len() int { return p.entries.len() }
+
+// TakeEnded returns the transactions that have ended since the last call. The slice is valid until
+// the next Apply.
+func (p *State) TakeEnded() []EndedTxn {
+	ended := p.ended
+	p.ended = ended[:0]
+	return ended
+}
+
+// TakeAborted returns the transactions that were aborted since the last call. The slice is valid
+// until the next Apply.
+func (p *State) TakeAborted() []index.AbortedTxn {
+	aborted := p.aborted
+	p.aborted = aborted[:0]
+	return aborted
+}
+
+// TakeEvicted returns how many producers were evicted because of the limit since the last call.
+func (p *State) TakeEvicted() int {
+	n := p.evicted
+	p.evicted = 0
+	return int(n)
+}
+
+// EndReplay is called after the log's batches below end were applied again. It drops the aborted
+// transactions, which the transaction indexes already list.
+func (p *State) EndReplay(end int64) { p.End, p.aborted = end, nil }

@@ -1,4 +1,4 @@
-package engine
+package inspect
 
 import (
 	"errors"
@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"sort"
 
+	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
 
-// SegmentInspection describes the on-disk state of a segment.
-type SegmentInspection struct {
+// Segment describes the on-disk state of a segment.
+type Segment struct {
 	BaseOffset int64 `json:"base_offset"`
 	Size       int64 `json:"size"` // bytes of the .log file
 	// Batches, Records and LastOffset cover the batches that were read, which with Verify is all of
@@ -35,14 +37,14 @@ type segmentInspector struct {
 	active    bool // the last one
 	recovered bool // an unclean start checks it
 	minOffset int64
-	nextBase  int64  // base offset of the next segment; 0 if active
-	txnSum    txnSum // checksum of a prefix of the transaction index
+	nextBase  int64             // base offset of the next segment; 0 if active
+	txnSum    index.TxnChecksum // checksum of a prefix of the transaction index
 }
 
 // inspect returns what it found; torn is set when the segment's end is no whole batch.
-func (in segmentInspector) inspect(base int64) (s SegmentInspection, torn bool) {
-	s = SegmentInspection{BaseOffset: base, LastOffset: -1, MaxTimestamp: -1, endOffset: max(base, in.nextBase)}
-	name := offsetFileName(base)
+func (in segmentInspector) inspect(base int64) (s Segment, torn bool) {
+	s = Segment{BaseOffset: base, LastOffset: -1, MaxTimestamp: -1, endOffset: max(base, in.nextBase)}
+	name := ondisk.OffsetFileName(base)
 	f, err := in.fsys.Open(filepath.Join(in.dir, name+".log"))
 	if err == nil {
 		defer f.Close()
@@ -52,12 +54,12 @@ func (in segmentInspector) inspect(base int64) (s SegmentInspection, torn bool) 
 		in.problem(name+".log", -1, Damage, "cannot be opened: %v", err)
 		return s, false
 	}
-	offsets := readIndex(in, &offsetCodec, name, s.Size)
-	times := readIndex(in, &timeCodec, name, s.Size)
+	offsets := readIndex(in, &index.OffsetCodec, name, s.Size)
+	times := readIndex(in, &index.TimeCodec, name, s.Size)
 	s.OffsetIndexEntries, s.TimeIndexEntries = len(offsets), len(times)
 	s.AbortedTransactions = in.abortedTransactions(name, base, s.Size)
 	if len(times) > 0 {
-		s.MaxTimestamp = times[len(times)-1].timestamp
+		s.MaxTimestamp = times[len(times)-1].Timestamp
 	}
 	from, ok := in.scanStart(f, base, s.Size, offsets)
 	if !ok {
@@ -74,20 +76,20 @@ func (in segmentInspector) inspect(base int64) (s SegmentInspection, torn bool) 
 
 // abortedTransactions counts the entries of the segment's transaction index, which few segments have.
 func (in segmentInspector) abortedTransactions(name string, base, size int64) int {
-	file := name + txnIndexSuffix
-	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, file), maxTxnIndexSize(size))
-	if isNotExist(err) {
-		if in.txnSum.bytes == 0 {
+	file := name + ondisk.TxnIndexSuffix
+	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, file), index.MaxTxnFileBytes(size))
+	if vfs.IsNotExist(err) {
+		if in.txnSum.Bytes == 0 {
 			return 0
 		}
 		err = nil
 	}
-	var txns []AbortedTxn
+	var txns []index.AbortedTxn
 	if err == nil {
-		err = in.txnSum.check(b)
+		err = in.txnSum.Check(b)
 	}
 	if err == nil {
-		txns, err = parseTxnIndex(b, base)
+		txns, err = index.ParseTxns(b, base)
 	}
 	if err != nil {
 		in.problem(file, -1, Repairable, "%v: made anew from the log", err)
@@ -97,25 +99,25 @@ func (in segmentInspector) abortedTransactions(name string, base, size int64) in
 
 // scanStart returns the position at which startup would begin to read batches. ok is false if it would
 // not read the segment.
-func (in segmentInspector) scanStart(f vfs.File, base, size int64, offsets []offsetEntry) (from int64, ok bool) {
+func (in segmentInspector) scanStart(f vfs.File, base, size int64, offsets []index.OffsetEntry) (from int64, ok bool) {
 	limit := len(offsets)
 	switch {
 	case in.recovered:
-		limit = sort.Search(len(offsets), func(i int) bool { return base+int64(offsets[i].relOffset) >= in.p.RecoveryPoint })
+		limit = sort.Search(len(offsets), func(i int) bool { return base+int64(offsets[i].RelOffset) >= in.p.RecoveryPoint })
 	case !in.active && !in.verify:
 		return 0, false
 	}
 	if limit > 0 {
 		e := offsets[limit-1]
-		var w headerWalk
-		w.open(f, size, false)
-		b, _, err := w.at(int64(e.position))
-		w.close()
-		if err == nil && b.last == base+int64(e.relOffset) {
-			from = b.position
+		var w ondisk.HeaderWalk
+		w.Open(f, size, false)
+		b, _, err := w.At(int64(e.Position))
+		w.Close()
+		if err == nil && b.LastOffset == base+int64(e.RelOffset) {
+			from = b.Position
 		} else {
-			in.problem(offsetFileName(base)+offsetCodec.suffix, -1, Repairable, "its entry for offset %d does not name a batch: made anew",
-				base+int64(e.relOffset))
+			in.problem(ondisk.OffsetFileName(base)+index.OffsetCodec.Suffix, -1, Repairable, "its entry for offset %d does not name a batch: made anew",
+				base+int64(e.RelOffset))
 		}
 	}
 	if r := in.p.Recovery; in.recovered && r != nil {
@@ -131,10 +133,10 @@ func (in segmentInspector) scanStart(f vfs.File, base, size int64, offsets []off
 }
 
 // walk reads the batches from position c.from and reports whether it found an invalid batch.
-func (in segmentInspector) walk(f vfs.File, s *SegmentInspection, c *batchCheck) (torn bool) {
-	var w headerWalk
-	w.open(f, s.Size, false)
-	defer w.close()
+func (in segmentInspector) walk(f vfs.File, s *Segment, c *batchCheck) (torn bool) {
+	var w ondisk.HeaderWalk
+	w.Open(f, s.Size, false)
+	defer w.Close()
 	var buf []byte
 	s.endOffset = s.BaseOffset
 	next := in.minOffset
@@ -151,23 +153,23 @@ func (in segmentInspector) walk(f vfs.File, s *SegmentInspection, c *batchCheck)
 		return true
 	}
 	for pos := c.from; ; {
-		at, h, err := w.at(pos)
+		at, h, err := w.At(pos)
 		if err == io.EOF {
 			return false
 		}
 		if err != nil {
 			return bad(pos, err)
 		}
-		if at.base < next {
+		if at.BaseOffset < next {
 			return bad(pos, errors.New("offsets go back"))
 		}
 		count := h.Count() // read now: the next read overwrites the header
 		if in.verify || in.recovered {
-			if int64(cap(buf)) < at.size {
-				buf = make([]byte, at.size)
+			if int64(cap(buf)) < at.Size {
+				buf = make([]byte, at.Size)
 			}
-			batch := recordbatch.Batch(buf[:at.size])
-			if err := readFull(f, batch, pos, false); err != nil {
+			batch := recordbatch.Batch(buf[:at.Size])
+			if err := ondisk.ReadFull(f, batch, pos, false); err != nil {
 				return bad(pos, err)
 			}
 			if err := batch.CheckCRC(); err != nil {
@@ -179,36 +181,36 @@ func (in segmentInspector) walk(f vfs.File, s *SegmentInspection, c *batchCheck)
 		}
 		s.Batches++
 		s.Records += int64(count)
-		s.LastOffset, s.endOffset, next = at.last, at.last+1, at.last+1
-		s.MaxTimestamp = max(s.MaxTimestamp, at.maxTimestamp)
-		pos = at.end()
+		s.LastOffset, s.endOffset, next = at.LastOffset, at.LastOffset+1, at.LastOffset+1
+		s.MaxTimestamp = max(s.MaxTimestamp, at.MaxTimestamp)
+		pos = at.End()
 	}
 }
 
 // readIndex reads an index file and checks its order. It returns the entries before the first damaged
 // one.
-func readIndex[E any](in segmentInspector, codec *entryCodec[E], name string, logSize int64) []E {
-	file := name + codec.suffix
+func readIndex[E any](in segmentInspector, codec *index.Codec[E], name string, logSize int64) []E {
+	file := name + codec.Suffix
 	// An index has at most one entry for each batch.
-	limit := (logSize/recordbatch.HeaderSize + 2) * int64(codec.size)
+	limit := (logSize/recordbatch.HeaderSize + 2) * int64(codec.Size)
 	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, file), max(limit, 16<<20))
-	if isNotExist(err) && (logSize == 0 || in.recovered) {
+	if vfs.IsNotExist(err) && (logSize == 0 || in.recovered) {
 		return nil // entries are written in blocks; recovery adds the missing ones
 	}
 	if err != nil {
 		in.problem(file, -1, Repairable, "%v: made anew from the log", err)
 		return nil
 	}
-	if len(b)%codec.size != 0 {
-		in.problem(file, int64(len(b)/codec.size*codec.size), Repairable, "%d bytes are no whole entry: made anew from the log", len(b)%codec.size)
+	if len(b)%codec.Size != 0 {
+		in.problem(file, int64(len(b)/codec.Size*codec.Size), Repairable, "%d bytes are no whole entry: made anew from the log", len(b)%codec.Size)
 	}
-	entries := make([]E, 0, len(b)/codec.size)
-	for i := 0; i+codec.size <= len(b); i += codec.size {
-		if allZero(b[i:i+codec.size]) && allZero(b[i:]) {
+	entries := make([]E, 0, len(b)/codec.Size)
+	for i := 0; i+codec.Size <= len(b); i += codec.Size {
+		if ondisk.AllZero(b[i:i+codec.Size]) && ondisk.AllZero(b[i:]) {
 			return entries // space that Kafka preallocates in the active segment's indexes
 		}
-		e := codec.get(b[i:])
-		if n := len(entries); n > 0 && !codec.follows(entries[n-1], e) {
+		e := codec.Decode(b[i:])
+		if n := len(entries); n > 0 && !codec.Follows(entries[n-1], e) {
 			in.problem(file, int64(i), Repairable, "entry %d is out of order: made anew from the log", n)
 			return entries
 		}
@@ -222,23 +224,23 @@ type batchCheck struct {
 	name         string
 	base         int64
 	from         int64 // position to begin at
-	offsets      []offsetEntry
-	times        []timeEntry
+	offsets      []index.OffsetEntry
+	times        []index.TimeEntry
 	maxTimestamp int64
 	offsetsBad   bool
 	timesBad     bool
 }
 
-func (c *batchCheck) batch(in inspector, at batchAt) {
-	for len(c.offsets) > 0 && int64(c.offsets[0].position) < at.end() {
-		if e := c.offsets[0]; int64(e.position) != at.position || c.base+int64(e.relOffset) != at.last {
+func (c *batchCheck) batch(in inspector, at ondisk.BatchInfo) {
+	for len(c.offsets) > 0 && int64(c.offsets[0].Position) < at.End() {
+		if e := c.offsets[0]; int64(e.Position) != at.Position || c.base+int64(e.RelOffset) != at.LastOffset {
 			c.badOffset(in)
 		}
 		c.offsets = c.offsets[1:]
 	}
-	c.maxTimestamp = max(c.maxTimestamp, at.maxTimestamp)
-	for len(c.times) > 0 && c.base+int64(c.times[0].relOffset) <= at.last {
-		if e := c.times[0]; c.base+int64(e.relOffset) < at.base || e.timestamp != at.maxTimestamp {
+	c.maxTimestamp = max(c.maxTimestamp, at.MaxTimestamp)
+	for len(c.times) > 0 && c.base+int64(c.times[0].RelOffset) <= at.LastOffset {
+		if e := c.times[0]; c.base+int64(e.RelOffset) < at.BaseOffset || e.Timestamp != at.MaxTimestamp {
 			c.badTime(in)
 		}
 		c.times = c.times[1:]
@@ -259,15 +261,15 @@ func (c *batchCheck) finish(in inspector) {
 func (c *batchCheck) badOffset(in inspector) {
 	if !c.offsetsBad {
 		c.offsetsBad = true
-		in.problem(c.name+offsetCodec.suffix, -1, Repairable, "its entry for offset %d names no batch: made anew from the log",
-			c.base+int64(c.offsets[0].relOffset))
+		in.problem(c.name+index.OffsetCodec.Suffix, -1, Repairable, "its entry for offset %d names no batch: made anew from the log",
+			c.base+int64(c.offsets[0].RelOffset))
 	}
 }
 
 func (c *batchCheck) badTime(in inspector) {
 	if !c.timesBad {
 		c.timesBad = true
-		in.problem(c.name+timeCodec.suffix, -1, Repairable, "its entry for offset %d has not the timestamp of that batch: made anew from the log",
-			c.base+int64(c.times[0].relOffset))
+		in.problem(c.name+index.TimeCodec.Suffix, -1, Repairable, "its entry for offset %d has not the timestamp of that batch: made anew from the log",
+			c.base+int64(c.times[0].RelOffset))
 	}
 }

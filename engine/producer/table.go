@@ -1,17 +1,17 @@
-package engine
+package producer
 
 import "iter"
 
-// producerTable maps producer ids to entries. Most partitions have at most one producer, which is
+// table maps producer ids to entries. Most partitions have at most one producer, which is
 // stored without a map.
-type producerTable struct {
-	id   int64          // producer id of the field one
-	one  *producerEntry // the only producer, or nil
-	many map[int64]*producerEntry
+type table struct {
+	id   int64  // producer id of the field one
+	one  *entry // the only producer, or nil
+	many map[int64]*entry
 }
 
 // get returns the producer of that id, or nil.
-func (t *producerTable) get(id int64) *producerEntry {
+func (t *table) get(id int64) *entry {
 	if t.one != nil && t.id == id {
 		return t.one
 	}
@@ -19,13 +19,13 @@ func (t *producerTable) get(id int64) *producerEntry {
 }
 
 // add adds a producer that is not there.
-func (t *producerTable) add(id int64, e *producerEntry) {
+func (t *table) add(id int64, e *entry) {
 	if t.len() == 0 {
 		t.id, t.one = id, e
 		return
 	}
 	if t.many == nil {
-		t.many = make(map[int64]*producerEntry)
+		t.many = make(map[int64]*entry)
 	}
 	if t.one != nil {
 		t.many[t.id], t.one = t.one, nil
@@ -34,9 +34,9 @@ func (t *producerTable) add(id int64, e *producerEntry) {
 }
 
 // remove removes a producer that is there.
-func (t *producerTable) remove(id int64) {
+func (t *table) remove(id int64) {
 	if t.one != nil {
-		*t = producerTable{}
+		*t = table{}
 		return
 	}
 	delete(t.many, id)
@@ -45,7 +45,7 @@ func (t *producerTable) remove(id int64) {
 	}
 }
 
-func (t *producerTable) len() int {
+func (t *table) len() int {
 	if t.one != nil {
 		return 1
 	}
@@ -53,8 +53,8 @@ func (t *producerTable) len() int {
 }
 
 // all iterates in unspecified order. The current producer may be removed during iteration.
-func (t *producerTable) all() iter.Seq2[int64, *producerEntry] {
-	return func(yield func(int64, *producerEntry) bool) {
+func (t *table) all() iter.Seq2[int64, *entry] {
+	return func(yield func(int64, *entry) bool) {
 		if t.one != nil {
 			yield(t.id, t.one)
 			return

@@ -1,0 +1,135 @@
+package ondisk
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"sync"
+
+	"kserver/engine/vfs"
+	"kserver/protocol/recordbatch"
+)
+
+// EachHeader calls visit for every batch between two positions.
+func EachHeader(f vfs.File, pos, end int64, visit func(b BatchInfo)) error {
+	var w HeaderWalk
+	w.Open(f, end, false)
+	defer w.Close()
+	for {
+		b, _, err := w.At(pos)
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		visit(b)
+		pos = b.End()
+	}
+}
+
+// ReadBatch reads a whole batch and checks its checksum.
+func ReadBatch(f vfs.File, at BatchInfo) (recordbatch.Batch, error) {
+	b := make(recordbatch.Batch, at.Size)
+	if err := ReadFull(f, b, at.Position, false); err != nil {
+		return nil, err
+	}
+	if err := b.CheckCRC(); err != nil {
+		return nil, fmt.Errorf("%w: batch at offset %d, position %d: %w", ErrCorrupt, at.BaseOffset, at.Position, err)
+	}
+	return b, nil
+}
+
+// BatchInfo describes a batch and its position in a segment.
+type BatchInfo struct {
+	Position   int64
+	Size       int64
+	BaseOffset int64 // first offset
+	LastOffset int64 // last offset
+	// MaxTimestamp is the largest timestamp of its records, in ms.
+	MaxTimestamp int64
+	// Empty is set if the batch has no records for consumers; see WithoutRecords.
+	Empty bool
+}
+
+// BatchInfoOf builds a BatchInfo from a batch's header, position and size in bytes.
+func BatchInfoOf(h recordbatch.Batch, position, size int64) BatchInfo {
+	return BatchInfo{
+		Position: position, Size: size, BaseOffset: h.BaseOffset(), LastOffset: h.LastOffset(),
+		MaxTimestamp: recordTimestamp(h), Empty: WithoutRecords(h),
+	}
+}
+
+// WithoutRecords reports whether a batch has no records for consumers: compaction left only its
+// header, or it is a control batch.
+func WithoutRecords(h recordbatch.Batch) bool { return h.Count() == 0 || h.IsControl() }
+
+func (b BatchInfo) End() int64 { return b.Position + b.Size }
+
+// recordTimestamp is the largest timestamp of a batch's records, -1 if compaction has left none of them.
+func recordTimestamp(h recordbatch.Batch) int64 {
+	if h.Count() == 0 {
+		return -1
+	}
+	return h.MaxTimestamp()
+}
+
+// MaxRelativeOffset is the largest distance of an offset from its segment's base that an index can hold.
+const MaxRelativeOffset = math.MaxInt32
+
+// MagicOffset is the position of the magic byte (the format version) in a batch.
+const MagicOffset = 16
+
+// headerChunk is how much is read at a time while walking batch headers.
+const headerChunk = 4096
+
+var headerBuffers = sync.Pool{New: func() any { b := make([]byte, headerChunk); return &b }}
+
+// HeaderWalk steps through the batch headers of a file between two positions without reading their records.
+type HeaderWalk struct {
+	f       vfs.File
+	end     int64 // exclusive
+	noWait  bool
+	buf     *[]byte
+	chunkAt int64
+	chunk   []byte
+}
+
+func (w *HeaderWalk) Open(f vfs.File, end int64, noWait bool) {
+	w.f, w.end, w.noWait = f, end, noWait
+	w.buf = headerBuffers.Get().(*[]byte)
+}
+
+func (w *HeaderWalk) Close() { headerBuffers.Put(w.buf) }
+
+// At returns the batch at pos and its 61-byte header, valid until the next call.
+// io.EOF at the end; ErrCorrupt when there is no whole, sane batch.
+func (w *HeaderWalk) At(pos int64) (BatchInfo, recordbatch.Batch, error) {
+	if pos == w.end {
+		return BatchInfo{}, nil, io.EOF
+	}
+	if pos < 0 || pos+recordbatch.HeaderSize > w.end { // a damaged index can yield a negative position
+		return BatchInfo{}, nil, fmt.Errorf("%w: %d bytes at position %d are no batch", ErrCorrupt, w.end-pos, pos)
+	}
+	if pos < w.chunkAt || pos+recordbatch.HeaderSize > w.chunkAt+int64(len(w.chunk)) {
+		w.chunk = (*w.buf)[:min(int64(headerChunk), w.end-pos)]
+		w.chunkAt = pos
+		if err := ReadFull(w.f, w.chunk, pos, w.noWait); err != nil {
+			w.chunk = nil
+			return BatchInfo{}, nil, err
+		}
+	}
+	h := recordbatch.Batch(w.chunk[pos-w.chunkAt:][:recordbatch.HeaderSize])
+	size, err := recordbatch.PeekSize(h)
+	if err != nil {
+		return BatchInfo{}, nil, fmt.Errorf("%w: position %d: %w", ErrCorrupt, pos, err)
+	}
+	if magic := h[MagicOffset]; magic != recordbatch.Magic {
+		return BatchInfo{}, nil, fmt.Errorf("%w: position %d: magic %d", ErrCorrupt, pos, magic)
+	}
+	b := BatchInfoOf(h, pos, int64(size))
+	if b.End() > w.end || b.LastOffset < b.BaseOffset {
+		return BatchInfo{}, nil, fmt.Errorf("%w: batch of %d bytes at position %d ends behind the segment", ErrCorrupt, size, pos)
+	}
+	return b, h, nil
+}

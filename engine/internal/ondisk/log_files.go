@@ -1,0 +1,64 @@
+package ondisk
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+
+	"kserver/engine/vfs"
+)
+
+// LogFiles are the names found in a partition's directory.
+type LogFiles struct {
+	Bases        []int64 // of segments, sorted
+	Snapshots    []int64 // sorted
+	TxnBases     []int64 // of segments with a transaction index
+	TxnChecksums bool    // TxnChecksumsFile exists
+	FirstCopy    bool    // FirstCopyFile exists
+	Leftovers    []string
+	Swaps        []string // of compactions that were interrupted
+}
+
+func ListLogFiles(fsys vfs.FS, dir string) (files LogFiles, err error) {
+	entries, err := fsys.List(dir)
+	if err != nil {
+		return files, err
+	}
+	for _, e := range entries {
+		if base, ok := ParseOffsetFileName(e.Name, ".log"); ok {
+			files.Bases = append(files.Bases, base)
+		} else if at, ok := ParseOffsetFileName(e.Name, SnapshotSuffix); ok {
+			files.Snapshots = append(files.Snapshots, at)
+		} else if base, ok := ParseOffsetFileName(e.Name, TxnIndexSuffix); ok {
+			files.TxnBases = append(files.TxnBases, base)
+		} else if e.Name == TxnChecksumsFile {
+			files.TxnChecksums = true
+		} else if e.Name == FirstCopyFile {
+			files.FirstCopy = true
+		} else if strings.HasSuffix(e.Name, DeletedFileSuffix) || strings.HasSuffix(e.Name, TmpSuffix) {
+			files.Leftovers = append(files.Leftovers, e.Name)
+		} else if strings.HasSuffix(e.Name, CleanedSuffix) || strings.HasSuffix(e.Name, SwapSuffix) {
+			files.Swaps = append(files.Swaps, e.Name)
+		}
+	}
+	sort.Slice(files.Bases, func(i, j int) bool { return files.Bases[i] < files.Bases[j] })
+	sort.Slice(files.Snapshots, func(i, j int) bool { return files.Snapshots[i] < files.Snapshots[j] })
+	return files, nil
+}
+
+// Tidy reports whether a segment exists and no compaction, deletion or truncation was interrupted.
+func (files *LogFiles) Tidy() bool {
+	return len(files.Bases) > 0 && len(files.Leftovers) == 0 && len(files.Swaps) == 0
+}
+
+// CheckPresent returns ErrCorrupt if a log that had durable records has no segment. A crash during a
+// full truncation may also leave no segment, but then the renamed files remain.
+func (files *LogFiles) CheckPresent(dir string, recoveryPoint int64) error {
+	if len(files.Bases) > 0 || recoveryPoint == 0 || slices.ContainsFunc(files.Leftovers, func(name string) bool {
+		return strings.HasSuffix(name, ".log"+DeletedFileSuffix)
+	}) {
+		return nil
+	}
+	return fmt.Errorf("%w: %s has no segment, and offsets below %d were durable", ErrCorrupt, dir, recoveryPoint)
+}

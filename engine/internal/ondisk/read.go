@@ -1,0 +1,48 @@
+package ondisk
+
+import (
+	"errors"
+	"hash/crc32"
+	"io"
+
+	"kserver/engine/vfs"
+	"kserver/pagecache"
+)
+
+// ReadFull fills p from off. io.ErrUnexpectedEOF when the file ends first; with noWait, ErrWouldBlock when
+// the bytes are not in the page cache.
+func ReadFull(f vfs.File, p []byte, off int64, noWait bool) error {
+	if fd := f.Fd(); noWait && fd >= 0 {
+		n, ok, err := pagecache.ReadNoWait(fd, p, off)
+		switch {
+		case errors.Is(err, pagecache.ErrUnsupported): // no non-blocking reads on this file system: block
+		case err != nil:
+			return err
+		case !ok:
+			return ErrWouldBlock
+		case n < len(p):
+			return io.ErrUnexpectedEOF
+		default:
+			return nil
+		}
+	}
+	n, err := f.ReadAt(p, off)
+	if n == len(p) {
+		return nil
+	}
+	if err == io.EOF || err == nil {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+func AllZero(b []byte) bool {
+	for _, c := range b {
+		if c != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+var Castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -1,0 +1,75 @@
+package journal
+
+import (
+	"fmt"
+	"hash/crc32"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
+)
+
+// Writer collects the entries of a frame and writes the frame. It reuses its memory for the next
+// frame. The zero value is ready to use. It is not safe for concurrent use.
+type Writer struct {
+	table   []Entry
+	sources []vfs.File // the file that holds the bytes of each entry of table
+	pending Frame
+	buffer  []byte // the encoded frame, in whole blocks
+}
+
+// Begin starts a new frame without entries.
+func (w *Writer) Begin() { w.table, w.sources = w.table[:0], w.sources[:0] }
+
+// Add adds a segment's bytes in [from, to) to the next frame. The file must stay open until the
+// frame is written.
+func (w *Writer) Add(name string, topicID [16]byte, base int64, f vfs.File, from, to int64) {
+	w.table = append(w.table, Entry{Kind: kindWrite, Name: name, TopicID: topicID, Base: base, Position: from, Length: to - from})
+	w.sources = append(w.sources, f)
+}
+
+// Invalidate adds an entry to the next frame that invalidates the partition's earlier entries.
+func (w *Writer) Invalidate(name string) {
+	w.table = append(w.table, Entry{Kind: KindInvalidate, Name: name})
+	w.sources = append(w.sources, nil)
+}
+
+// Frame returns the frame of the entries added since Begin, valid until the next Begin. ok is false
+// if it would be larger than maxBytes.
+func (w *Writer) Frame(maxBytes int64) (frame *Frame, ok bool) {
+	frame = &w.pending
+	*frame = Frame{Entries: w.table}
+	for i := range w.table {
+		frame.tableBytes += w.table[i].bytes()
+		frame.PayloadBytes += w.table[i].Length
+	}
+	return frame, frame.tableBytes <= maxTableBytes && frame.Size() <= maxBytes
+}
+
+// Empty reports whether no entry was added since Begin.
+func (w *Writer) Empty() bool { return len(w.table) == 0 }
+
+// Write copies the entries' bytes from their segments and stores the frame at position off of f, with
+// one write. frame is the result of Frame, or has no entries.
+func (w *Writer) Write(frame *Frame, f vfs.File, off int64) error {
+	size := int(frame.Size())
+	if len(w.buffer) < size {
+		w.buffer = vfs.BlockBuffer(max(2*len(w.buffer), size))
+	}
+	at := HeaderBytes + frame.tableBytes
+	for i := range frame.Entries {
+		e := &frame.Entries[i]
+		if e.Length == 0 {
+			continue
+		}
+		b := w.buffer[at : at+int(e.Length)]
+		if err := ondisk.ReadFull(w.sources[i], b, e.Position, false); err != nil {
+			return fmt.Errorf("read of %s-%d: %w", e.Name, e.Base, err)
+		}
+		e.crc = crc32.Checksum(b, ondisk.Castagnoli)
+		at += len(b)
+	}
+	clear(w.buffer[at:size])
+	frame.encode(w.buffer)
+	_, err := f.WriteAt(w.buffer[:size], off)
+	return err
+}

@@ -1,0 +1,184 @@
+package engine
+
+import (
+	"path/filepath"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
+	"kserver/engine/vfs"
+	"kserver/protocol/recordbatch"
+)
+
+// lastOfProducers lists the last batch of every producer the log knows.
+func (l *Log) lastOfProducers() map[int64]producer.LastBatch {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	return l.producers.LastBatches()
+}
+
+// Producers lists the producers known to the log, in no order.
+func (l *Log) Producers() []producer.Info {
+	if l.ensureLoaded() != nil {
+		return nil
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	return l.producers.All()
+}
+
+// OpenTxns lists the producers with an open transaction, sorted by id. It is very cheap if there are
+// none. It does no I/O, and returns nil for a log that is not loaded.
+func (l *Log) OpenTxns() []producer.Info {
+	if !l.Loaded() || l.ensureLoaded() != nil {
+		return nil
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	return l.producers.OpenTxns()
+}
+
+// expireProducers drops the producers idle since before (ms).
+func (l *Log) expireProducers(before int64) {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	l.producers.Expire(before)
+}
+
+// forgetProducers deletes the producer snapshots and resets the producer state to offset. appendMu is
+// held.
+func (l *Log) forgetProducers(offset int64) error {
+	for _, at := range l.snapshots {
+		if err := l.m.cfg.FS.Remove(filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix)); err != nil && !vfs.IsNotExist(err) {
+			return err
+		}
+	}
+	l.snapshots = nil
+	l.producers.Clear(offset)
+	l.producers.SnapshotAt = -1
+	return nil
+}
+
+// rebuildProducers rebuilds the producer state for a log that ends at end. appendMu is held.
+func (l *Log) rebuildProducers(end int64) error {
+	files, err := ondisk.ListLogFiles(l.m.cfg.FS, l.path)
+	if err != nil {
+		return err
+	}
+	return l.rebuildProducersFrom(files.Snapshots, l.logStart.Load(), end)
+}
+
+// rebuildProducersFrom loads the newest valid snapshot and replays the batches after it.
+func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
+	p := l.producers
+	left, err := p.LoadSnapshot(l.m.cfg.FS, l.path, snapshots, start, end)
+	if err != nil {
+		return err
+	}
+	l.snapshots = left
+	from := p.End
+	err = l.eachBatch(from, end, func(f vfs.File, at ondisk.BatchInfo, h recordbatch.Batch) error {
+		if at.BaseOffset < from && p.SnapshotAt >= 0 {
+			return nil // already in the snapshot
+		}
+		if h.IsControl() && h.HasProducerID() { // the marker type is in the record, not the header
+			b, err := ondisk.ReadBatch(f, at)
+			if err != nil {
+				return err
+			}
+			h = b
+		}
+		p.Apply(h)
+		return nil
+	})
+	p.EndReplay(end)
+	l.reportForgotten()
+	return err
+}
+
+// reportForgotten logs a warning if unexpired producers were evicted because of the limit. appendMu is
+// held.
+func (l *Log) reportForgotten() {
+	evicted := l.producers.TakeEvicted()
+	if evicted == 0 {
+		return
+	}
+	l.m.logger.Warn("partition has more producer ids than are remembered, the longest idle are forgotten: what they send again is stored again",
+		"topic", l.tp.Topic, "partition", l.tp.Partition, "remembered", l.producers.Len(), "forgotten", evicted)
+}
+
+// A checkpoint writes a producer snapshot after snapshotBytes of appends, or snapshotFactor times the
+// snapshot's size if that is more. This way, loading a log does not read the headers of a whole
+// segment.
+const (
+	snapshotBytes  = 8 << 20
+	snapshotFactor = 8
+)
+
+// snapshotDue reports whether the next checkpoint should write a snapshot. appendMu is held.
+func (l *Log) snapshotDue() bool {
+	return l.unsnapshotted >= max(snapshotBytes, snapshotFactor*l.producers.SnapshotSize())
+}
+
+// keptSnapshots is how many of the newest snapshots are kept, in addition to those at segment base
+// offsets. The second newest is needed if a crash cuts the log back below the newest.
+const keptSnapshots = 2
+
+// snapshot writes the producer state at the log end. It does not sync: the checksum detects a torn
+// file, and the state can be rebuilt from the log. appendMu is held.
+func (l *Log) snapshot() error {
+	fsys, at := l.m.cfg.FS, l.producers.End
+	path := filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix)
+	if err := vfs.WriteFile(fsys, path, l.producers.EncodeSnapshot()); err != nil {
+		return err
+	}
+	l.producers.SnapshotAt, l.unsnapshotted = at, 0
+	if n := len(l.snapshots); n == 0 || l.snapshots[n-1] < at {
+		l.snapshots = append(l.snapshots, at)
+	}
+	return l.pruneSnapshots()
+}
+
+// pruneSnapshots removes the snapshots that neither begin a segment nor are among the newest.
+func (l *Log) pruneSnapshots() error {
+	bases := make(map[int64]bool, len(l.segments))
+	for _, s := range l.segments {
+		bases[s.base] = true
+	}
+	kept := l.snapshots[:0]
+	for i, at := range l.snapshots {
+		if bases[at] || i >= len(l.snapshots)-keptSnapshots {
+			kept = append(kept, at)
+			continue
+		}
+		err := l.m.cfg.FS.Remove(filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix))
+		if err != nil && !vfs.IsNotExist(err) {
+			return err
+		}
+	}
+	l.snapshots = kept
+	return nil
+}
+
+// GuardTxn returns the guard for a producer that is about to begin a transaction; release it with
+// UnguardTxn. The guard is nil if the producer has an open transaction in this epoch, which needs no
+// verification.
+//
+// Errors: those of loading the log.
+func (l *Log) GuardTxn(producerID int64, epoch int16) (*producer.TxnGuard, error) {
+	if err := l.ensureLoaded(); err != nil {
+		return nil, err
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	return l.producers.Guard(producerID, epoch), nil
+}
+
+// UnguardTxn releases a guard returned by GuardTxn. g may be nil.
+func (l *Log) UnguardTxn(g *producer.TxnGuard) {
+	if g == nil {
+		return
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	l.producers.Unguard(g)
+}

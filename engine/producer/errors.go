@@ -1,0 +1,13 @@
+package producer
+
+import "errors"
+
+// The reasons for which a batch is rejected. Package engine exports them too, and documents each with
+// its Kafka error code.
+var (
+	ErrOutOfOrderSequence           = errors.New("out of order sequence number")
+	ErrInvalidProducerEpoch         = errors.New("producer epoch is fenced")
+	ErrInvalidTxnState              = errors.New("invalid transaction state")
+	ErrTxnNotVerified               = errors.New("the partition is not known to belong to the transaction")
+	ErrTransactionCoordinatorFenced = errors.New("transaction coordinator is fenced")
+)
