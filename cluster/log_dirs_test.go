@@ -93,7 +93,7 @@ func TestStartWithADiskLeftOut(t *testing.T) {
 		if code := fetchCode(t, b, inTwo); code != protocol.KafkaStorageError {
 			t.Errorf("fetch of a partition that is not there: %v", code)
 		}
-		if code, message := produceCode(t, b, inTwo); code != protocol.KafkaStorageError || !strings.Contains(message, "is not there") {
+		if code, message := produceCode(t, b, inTwo); code != protocol.KafkaStorageError || !strings.Contains(message, "is missing") {
 			t.Errorf("produce to a partition that is not there: %v %q", code, message)
 		}
 		if code := fetchCode(t, b, inOne); code != protocol.None {

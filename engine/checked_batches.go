@@ -65,7 +65,7 @@ func (c checkedBatches) all() iter.Seq2[int64, recordbatch.Batch] {
 	}
 }
 
-// batchSummary is what rolling needs to know of an append.
+// batchSummary holds the offsets and the timestamp that decide whether an append rolls the segment.
 type batchSummary struct {
 	first, last  int64
 	maxTimestamp int64

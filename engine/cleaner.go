@@ -22,13 +22,13 @@ import (
 // They increment Log.cleanAborts, and the cleaning aborts at its next step, at the latest before it
 // swaps in its result.
 //
-// States of a log: idle -> in progress (grab) -> idle (done), or uncleanable until the broker restarts
+// States of a log: idle -> in progress (pick) -> idle (done), or uncleanable until the broker restarts
 // (done, after a corrupt or unreadable batch).
 type logCleaner struct {
 	m        *LogManager
 	throttle throttle.Throttle
 
-	grabMu sync.Mutex // held while the next log is chosen; before a directory's checkpointMu
+	pickMu sync.Mutex // held while the next log is chosen; before a directory's checkpointMu
 
 	mu          sync.Mutex // leaf lock
 	cfg         CleanerConfig
@@ -103,7 +103,7 @@ func (c *logCleaner) configure(cfg CleanerConfig) {
 	c.cfg = cfg
 	c.throttle.SetRate(cfg.MaxBytesPerSecond)
 	for _, wake := range c.wakers {
-		poke(wake)
+		wakeUp(wake)
 	}
 	c.mu.Unlock()
 	c.start()
@@ -126,7 +126,7 @@ func (c *logCleaner) stop() {
 	c.threads.Wait()
 }
 
-func poke(wake chan struct{}) {
+func wakeUp(wake chan struct{}) {
 	select {
 	case wake <- struct{}{}:
 	default:
@@ -136,7 +136,7 @@ func poke(wake chan struct{}) {
 // run is the main loop of a cleaner thread.
 func (c *logCleaner) run(id int, wake chan struct{}) {
 	var w cleaner
-	for c.wanted(id) {
+	for c.keepRunning(id) {
 		found, err := c.cleanNext(&w)
 		if found && err == nil {
 			continue
@@ -146,8 +146,8 @@ func (c *logCleaner) run(id int, wake chan struct{}) {
 	}
 }
 
-// wanted reports whether thread id should keep running. If not, it frees the id.
-func (c *logCleaner) wanted(id int) bool {
+// keepRunning reports whether thread id should keep running. If not, it frees the id.
+func (c *logCleaner) keepRunning(id int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped || id >= c.cfg.Threads {
@@ -159,7 +159,7 @@ func (c *logCleaner) wanted(id int) bool {
 
 // pause waits for d, the next configure, or stop.
 func (c *logCleaner) pause(wake chan struct{}, d time.Duration) {
-	cancel := c.m.cfg.Clock.AfterFunc(d, func() { poke(wake) })
+	cancel := c.m.cfg.Clock.AfterFunc(d, func() { wakeUp(wake) })
 	defer cancel()
 	select {
 	case <-wake:
@@ -169,7 +169,7 @@ func (c *logCleaner) pause(wake chan struct{}, d time.Duration) {
 
 // cleanNext compacts the log that needs it most; found is false when none does.
 func (c *logCleaner) cleanNext(w *cleaner) (found bool, err error) {
-	t, found := c.grab()
+	t, found := c.pick()
 	if !found {
 		return false, nil
 	}
@@ -198,10 +198,10 @@ func (c *logCleaner) done(t logToClean, err error) {
 		c.stats.cleanings.Add(1)
 	case aborted:
 		c.stats.aborted.Add(1)
-		logger.Info("compaction given up, the log changed", "err", err)
+		logger.Info("compaction aborted because the log changed", "err", err)
 	case damaged:
 		c.stats.failed.Add(1)
-		logger.Error("log cannot be compacted, it stays as it is until the next start", "err", err)
+		logger.Error("log is uncleanable: compaction skips it until the broker restarts", "err", err)
 	default:
 		c.stats.failed.Add(1)
 		logger.Warn("compaction failed", "err", err)
@@ -219,7 +219,7 @@ func (c *logCleaner) noteHeld(l *Log, records int) {
 	c.mu.Unlock()
 	if records > 0 {
 		c.m.logger.Warn("compaction keeps expired tombstones and transaction markers for a replica that is not in sync: "+
-			"bring it back, or reassign the partition", "topic", l.tp.Topic, "partition", l.tp.Partition, "records", records)
+			"restore the replica or reassign the partition", "topic", l.tp.Topic, "partition", l.tp.Partition, "records", records)
 	}
 }
 
@@ -230,7 +230,7 @@ var errCleaningAborted = errors.New("cleaning aborted")
 func (c *logCleaner) checkDone(t *logToClean) error {
 	select {
 	case <-c.stopping:
-		return fmt.Errorf("%w: the cleaner stops", errCleaningAborted)
+		return fmt.Errorf("%w: the cleaner is stopping", errCleaningAborted)
 	default:
 	}
 	if t.log.cleanAborts.Load() != t.aborts {

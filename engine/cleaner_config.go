@@ -60,13 +60,13 @@ func (c *CleanerConfig) Validate() error {
 
 const maxCleanerThreads = 64
 
-// leastCleanerBuffer is the minimum size of a thread's read and write buffers, regardless of
+// minCleanerBuffer is the minimum size of a thread's read and write buffers, regardless of
 // IOBufferBytes.
-const leastCleanerBuffer = 4096
+const minCleanerBuffer = 4096
 
 // bufferBytes is one thread's share for reading, and as much for writing.
 func (c *CleanerConfig) bufferBytes() int {
-	return max(leastCleanerBuffer, c.IOBufferBytes/c.Threads/2)
+	return max(minCleanerBuffer, c.IOBufferBytes/c.Threads/2)
 }
 
 // mapBytes is one thread's share of the key maps' memory.

@@ -29,10 +29,10 @@ func (t *logToClean) due() bool {
 	return t.cleanable > 0 && (t.overdue || t.ratio() > t.log.cfg.Load().MinCleanableRatio)
 }
 
-// grab chooses the log that needs compaction most, and marks it as in progress.
-func (c *logCleaner) grab() (best logToClean, found bool) {
-	c.grabMu.Lock()
-	defer c.grabMu.Unlock()
+// pick chooses the log that needs compaction most, and marks it as in progress.
+func (c *logCleaner) pick() (best logToClean, found bool) {
+	c.pickMu.Lock()
+	defer c.pickMu.Unlock()
 	now := c.m.cfg.Clock.Now().UnixMilli()
 	loads := backgroundLoads
 	for _, l := range c.m.Logs() {
@@ -42,7 +42,7 @@ func (c *logCleaner) grab() (best logToClean, found bool) {
 		t, err := l.toClean(now)
 		if err != nil {
 			if l.cleanAborts.Load() == t.aborts && !errors.Is(err, errSegmentGone) && !errors.Is(err, ErrStorage) {
-				c.done(t, fmt.Errorf("what there is to compact cannot be told: %w", err))
+				c.done(t, fmt.Errorf("cannot find the range to compact: %w", err))
 			}
 			continue
 		}
@@ -70,7 +70,7 @@ func (c *logCleaner) candidate(l *Log, loads *int) bool {
 	return !busy && l.loadForBackground(loads)
 }
 
-// toClean finds what there is to compact at the time now (ms). Kafka's LogCleanerManager.cleanableOffsets and
+// toClean finds the range to compact at the time now (ms). Kafka's LogCleanerManager.cleanableOffsets and
 // maxCompactionDelay.
 //
 // The range ends at a segment boundary. It excludes offsets from the last stable offset on, the active
@@ -98,7 +98,7 @@ func (l *Log) toClean(now int64) (t logToClean, err error) {
 			break
 		}
 		if cfg.MinCompactionLagMs > 0 {
-			from, err := s.ageFrom()
+			from, err := s.retentionTimestamp()
 			if err != nil {
 				return t, err
 			}
@@ -151,11 +151,11 @@ func (l *Log) firstBatchTimestamp(s *LogSegment) (int64, error) {
 // the logs are compacted from their start. checkpointMu is held.
 func (d *logDir) readCleanerCheckpoint() error {
 	offsets, err := ondisk.ReadCleanedOffsets(d.m.cfg.FS, d.path)
-	if errIsFinal(err) {
+	if isDiskFailure(err) {
 		return err
 	}
 	if err != nil {
-		d.m.logger.Warn("cleaner checkpoint cannot be used, compacting all anew", "dir", d.path, "err", err)
+		d.m.logger.Warn("cleaner checkpoint is unusable: compacting all logs from their start", "dir", d.path, "err", err)
 		offsets = map[TopicPartition]int64{}
 	}
 	d.cleaned = offsets
@@ -188,8 +188,8 @@ func (d *logDir) lowerCleaned(most map[TopicPartition]int64) error {
 	return d.writeCleaned(func(cleaned map[TopicPartition]int64) { lower(cleaned, most) })
 }
 
-// forgetCleaned removes a log's entry from the cleaner checkpoint. checkpointMu is held.
-func (d *logDir) forgetCleaned(tp TopicPartition) error {
+// removeCleaned removes a log's entry from the cleaner checkpoint. checkpointMu is held.
+func (d *logDir) removeCleaned(tp TopicPartition) error {
 	if _, ok := d.cleaned[tp]; !ok {
 		return nil
 	}

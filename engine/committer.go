@@ -15,26 +15,26 @@ import (
 // durable end offsets. Appends during a round wait for the next round, which starts immediately. There
 // is no timer: under load, rounds run back to back, and a single append is synced at once.
 //
-// One goroutine, run, executes the rounds; request and leave only enqueue. The committer's lock is a
+// One goroutine, run, executes the rounds; request and invalidate only enqueue. The committer's lock is a
 // leaf lock.
 type committer struct {
 	dir    *logDir
 	syncer roundSyncer
 	device *pagecache.Commits // makes disk reads yield to syncs; may be nil
 
-	mu      sync.Mutex
-	queue   []*Log
-	asked   time.Time // when the oldest queued log was enqueued
-	leaving []departure
-	stopped bool
-	wake    chan struct{} // capacity 1
-	done    chan struct{}
+	mu            sync.Mutex
+	queue         []*Log
+	queuedAt      time.Time // when the oldest queued log was enqueued
+	invalidations []invalidation
+	stopped       bool
+	wake          chan struct{} // capacity 1
+	done          chan struct{}
 
-	// Owned by the goroutine that calls turn. All fields except gaveUp are scratch space.
+	// Owned by the goroutine that calls turn. All fields except failed are scratch space.
 	taken   []*Log
 	commits []commit
 	targets []syncTarget
-	gaveUp  bool
+	failed  bool
 
 	rounds, logs, files, failures atomic.Uint64
 	began                         atomic.Int64        // start of the current round in Unix ns; 0 if none
@@ -58,19 +58,19 @@ func (c *committer) request(l *Log) {
 	}
 	c.enqueueLocked(l)
 	c.mu.Unlock()
-	c.poke()
+	c.wakeUp()
 }
 
 func (c *committer) enqueueLocked(l *Log) {
 	if len(c.queue) == 0 {
-		c.asked = c.dir.m.cfg.Clock.Now()
+		c.queuedAt = c.dir.m.cfg.Clock.Now()
 		c.dir.watch.commits.begin(c.dir.m)
 	}
 	l.commitQueued = true
 	c.queue = append(c.queue, l)
 }
 
-func (c *committer) poke() {
+func (c *committer) wakeUp() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
@@ -99,29 +99,29 @@ func (c *committer) run() {
 func (c *committer) turn() (more, end bool) {
 	c.mu.Lock()
 	c.taken, c.queue = c.queue, c.taken[:0]
-	leaving, asked := c.leaving, c.asked
-	c.leaving = nil
+	invalidations, asked := c.invalidations, c.queuedAt
+	c.invalidations = nil
 	for _, l := range c.taken {
 		l.commitQueued = false
 	}
-	stop := c.stopped && len(c.taken) == 0 && len(leaving) == 0
+	stop := c.stopped && len(c.taken) == 0 && len(invalidations) == 0
 	c.mu.Unlock()
 
 	if err := c.dir.offline(); err != nil {
-		if !c.gaveUp {
-			c.gaveUp = true
-			c.giveUp(err)
+		if !c.failed {
+			c.failed = true
+			c.failAll(err)
 		}
-		tell(leaving, err)
+		completeInvalidations(invalidations, err)
 		return false, true
 	}
 	if stop {
 		return false, true
 	}
-	if len(c.taken) == 0 && len(leaving) == 0 {
+	if len(c.taken) == 0 && len(invalidations) == 0 {
 		return false, false
 	}
-	c.round(c.taken, leaving, asked)
+	c.round(c.taken, invalidations, asked)
 	if len(c.taken) > 0 {
 		c.dir.watch.commits.end(c.dir.m)
 	}
@@ -129,9 +129,9 @@ func (c *committer) turn() (more, end bool) {
 	return true, false
 }
 
-// round makes the logs' writes durable and invalidates the journal entries of the logs in leaving.
+// round makes the logs' writes durable and invalidates the journal entries of the logs in invalidations.
 // asked is when the first log was enqueued.
-func (c *committer) round(logs []*Log, leaving []departure, asked time.Time) {
+func (c *committer) round(logs []*Log, invalidations []invalidation, asked time.Time) {
 	began := c.dir.m.cfg.Clock.Now()
 	c.began.Store(began.UnixNano())
 	for len(c.commits) < len(logs) {
@@ -165,12 +165,12 @@ func (c *committer) round(logs []*Log, leaving []departure, asked time.Time) {
 		commits[i].log = nil
 	}
 	if err == nil {
-		err = c.forget(leaving)
+		err = c.writeInvalidations(invalidations)
 	}
 	if err != nil {
 		err = c.dir.fail(err)
 	}
-	tell(leaving, err)
+	completeInvalidations(invalidations, err)
 	c.rounds.Add(1)
 	c.logs.Add(uint64(len(logs)))
 	c.files.Add(uint64(files))
@@ -178,19 +178,19 @@ func (c *committer) round(logs []*Log, leaving []departure, asked time.Time) {
 	c.began.Store(0)
 }
 
-// giveUp stops the committer, fails all logs of the directory and calls Config.OnOffline.
-func (c *committer) giveUp(err error) {
+// failAll stops the committer, fails all logs of the directory and calls Config.OnOffline.
+func (c *committer) failAll(err error) {
 	c.mu.Lock()
 	c.stopped = true
-	leaving := c.leaving
-	c.queue, c.leaving = nil, nil
+	invalidations := c.invalidations
+	c.queue, c.invalidations = nil, nil
 	c.mu.Unlock()
-	tell(leaving, err)
+	completeInvalidations(invalidations, err)
 	for _, l := range sortedLogs(c.dir.logs()) {
 		l.fail(err)
 	}
-	if told := c.dir.m.cfg.OnOffline; told != nil {
-		told(c.dir.path, err)
+	if onOffline := c.dir.m.cfg.OnOffline; onOffline != nil {
+		onOffline(c.dir.path, err)
 	}
 }
 
@@ -206,7 +206,7 @@ func (c *committer) stop() {
 			c.run()
 		}
 	}
-	c.poke()
+	c.wakeUp()
 	<-c.done
 }
 
@@ -223,7 +223,9 @@ type CommitStats struct {
 }
 
 func (c *committer) stats() CommitStats {
-	s := CommitStats{Syncer: c.syncer.name(), Rounds: c.rounds.Load(), Logs: c.logs.Load(), Files: c.files.Load(), Journal: c.dir.journal.stats()}
+	s := CommitStats{
+		Syncer: c.syncer.name(), Rounds: c.rounds.Load(), Logs: c.logs.Load(), Files: c.files.Load(), Journal: c.dir.journal.stats(),
+	}
 	if began := c.began.Load(); began != 0 {
 		s.Running = max(0, c.dir.m.cfg.Clock.Now().Sub(time.Unix(0, began)))
 	}

@@ -21,7 +21,7 @@ type cleaner struct {
 	out      []byte // batches not written yet
 }
 
-// release gives the memory back.
+// release frees the buffers.
 func (w *cleaner) release() { *w = cleaner{} }
 
 // cleaning compacts one log once. Kafka's Cleaner.
@@ -50,7 +50,7 @@ type cleaning struct {
 	bytesWritten, recordsRead, recordsKept, invalid uint64
 }
 
-// clean compacts a log returned by grab. Errors: errCleaningAborted, ErrCorrupt, ErrStorage and other
+// clean compacts a log returned by pick. Errors: errCleaningAborted, ErrCorrupt, ErrStorage and other
 // I/O errors.
 func (w *cleaner) clean(c *logCleaner, t logToClean) error {
 	l := t.log
@@ -61,7 +61,7 @@ func (w *cleaner) clean(c *logCleaner, t logToClean) error {
 		}
 	}
 	if len(g.segments) == 0 {
-		return fmt.Errorf("%w: retention was faster", errCleaningAborted)
+		return fmt.Errorf("%w: retention deleted the segments first", errCleaningAborted)
 	}
 	defer g.count()
 	began := c.m.cfg.Clock.Now()
@@ -244,7 +244,7 @@ func (g *cleaning) rewriteGroup(group []*LogSegment) error {
 			return err
 		}
 	}
-	if out.same && len(group) == 1 {
+	if out.unchanged && len(group) == 1 {
 		out.discard()
 		return nil
 	}
@@ -255,7 +255,7 @@ func (g *cleaning) rewriteGroup(group []*LogSegment) error {
 	return g.log.swapIn(out, group, g.aborts)
 }
 
-// rewriteSegment copies what is left of a segment.
+// rewriteSegment copies the retained batches of a segment to out.
 func (g *cleaning) rewriteSegment(s *LogSegment, out *cleanedSegment) error {
 	f, err := s.acquire()
 	if err != nil {
@@ -282,7 +282,7 @@ func (g *cleaning) rewriteSegment(s *LogSegment, out *cleanedSegment) error {
 		if aborted != nil {
 			out.aborted = append(out.aborted, *aborted)
 		}
-		out.same = out.same && len(left) > 0 && &left[0] == &b[0]
+		out.unchanged = out.unchanged && len(left) > 0 && &left[0] == &b[0]
 		if left == nil {
 			out.tail = append(out.tail[:0], b[:recordbatch.HeaderSize]...)
 			continue

@@ -148,7 +148,7 @@ func TestCompactionAborts(t *testing.T) {
 			appendKeyed(t, l, one("k0", "last"))
 			settle(t, l)
 			segments := len(l.Segments())
-			task, found := m.cleaner.grab()
+			task, found := m.cleaner.pick()
 			if !found {
 				t.Fatal("nothing is due")
 			}

@@ -39,7 +39,7 @@ func (r *batchReader) begin(bytes int, step func(int) error) {
 	}
 }
 
-// open begins with the batch at position pos of a pinned segment whose log file is f.
+// open starts reading at position pos of a pinned segment whose log file is f.
 func (r *batchReader) open(s *LogSegment, f vfs.File, pos int64) {
 	r.s, r.f, r.pos, r.size = s, f, pos, s.size.Load()
 	r.expect = s.base
@@ -65,7 +65,7 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 		return nil, err
 	}
 	if left < recordbatch.HeaderSize {
-		return nil, r.corrupt(fmt.Errorf("%d bytes are no batch", left))
+		return nil, r.corrupt(fmt.Errorf("%d bytes are too few for a batch", left))
 	}
 	size, err := recordbatch.PeekSize(head)
 	switch {
@@ -74,7 +74,7 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 	case err != nil:
 		return nil, r.corrupt(err)
 	case int64(size) > left:
-		return nil, r.corrupt(fmt.Errorf("batch of %d bytes, %d are left", size, left))
+		return nil, r.corrupt(fmt.Errorf("batch has %d bytes, but only %d remain in the segment", size, left))
 	}
 	whole, err := r.peek(int64(size))
 	if err != nil {
@@ -85,7 +85,7 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 	case err != nil:
 		return nil, r.corrupt(err)
 	case b.BaseOffset() < r.expect || b.LastOffsetDelta() < 0 || b.LastOffset()-r.s.base > ondisk.MaxRelativeOffset:
-		return nil, r.corrupt(fmt.Errorf("offsets %d to %d behind %d", b.BaseOffset(), b.LastOffset(), r.expect-1))
+		return nil, r.corrupt(fmt.Errorf("invalid offsets %d to %d after offset %d", b.BaseOffset(), b.LastOffset(), r.expect-1))
 	}
 	r.expect = b.NextOffset()
 	r.pos += int64(size)

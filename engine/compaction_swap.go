@@ -20,19 +20,19 @@ var cleanedFiles = []string{".index", ".timeindex", ondisk.TxnIndexSuffix, ".log
 // new one. If the swap is refused, the segment is discarded. The error is then ErrStorage, or
 // errCleaningAborted if Log.cleanAborts no longer equals aborts or one of the old segments is gone.
 //
-// Names change in this order, each step durable before the next, so that a crash at any point leaves either
+// Files are renamed in this order, each step durable before the next, so that a crash at any point leaves either
 // all of the old or all of the new (see completeSwaps):
 //
-//	new.cleaned -> new.swap      the exchange is decided
-//	old         -> old.deleted   a single old one needs no sync: the next step takes its name
+//	new.cleaned -> new.swap      the swap is committed
+//	old         -> old.deleted   a single old segment needs no sync: the next step reuses its name
 //	new.swap    -> new
 func (l *Log) swapIn(out *cleanedSegment, old []*LogSegment, aborts int64) error {
-	back, err := l.leaveJournal()
+	resume, err := l.suspendJournal()
 	if err != nil {
 		out.discard()
 		return err
 	}
-	defer back()
+	defer resume()
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	at, err := l.swappable(old, aborts)

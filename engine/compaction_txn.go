@@ -25,7 +25,7 @@ type runningAbort struct {
 	seen bool
 }
 
-// begin starts over. aborted are all aborted transactions of the batches to come.
+// begin resets the state. aborted lists the aborted transactions of the batches that will be read.
 func (c *cleanedTxns) begin(aborted []index.AbortedTxn) {
 	slices.SortFunc(aborted, func(a, b index.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	*c = cleanedTxns{aborted: aborted, running: map[int64]*runningAbort{}, committed: map[int64]bool{}}

@@ -25,15 +25,15 @@ type cleanedSegment struct {
 	// tail is the header of the last batch read, if that batch was dropped. It is written last as an
 	// empty batch, so that the new segment ends at the same offset as the old ones.
 	tail []byte
-	// same is true as long as every batch was kept as it was.
-	same bool
+	// unchanged is true as long as every batch was kept as it was.
+	unchanged bool
 }
 
 // newCleanedSegment makes the files of a compacted segment. It is pinned: its files stay open until it has its
 // final names.
 func (g *cleaning) newCleanedSegment(base int64) (*cleanedSegment, error) {
 	fsys := g.log.m.cfg.FS
-	out := &cleanedSegment{LogSegment: newSegment(g.log.m.pool, g.log.path, base), g: g, same: true}
+	out := &cleanedSegment{LogSegment: newSegment(g.log.m.pool, g.log.path, base), g: g, unchanged: true}
 	var files [segmentFileCount]vfs.File
 	for i, suffix := range segmentSuffix {
 		f, err := fsys.Create(out.prefix() + suffix + ondisk.CleanedSuffix)
@@ -71,7 +71,7 @@ func (s *LogSegment) adoptPinned(files [segmentFileCount]vfs.File) {
 // add appends a batch. The bytes are copied.
 func (out *cleanedSegment) add(b recordbatch.Batch) error {
 	if out.pos+int64(len(b)) > ondisk.MaxRelativeOffset {
-		return fmt.Errorf("%w: %s.log: compacted batches do not fit a segment", ErrCorrupt, out.prefix())
+		return fmt.Errorf("%w: %s.log: compacted batches do not fit in one segment", ErrCorrupt, out.prefix())
 	}
 	at := ondisk.BatchInfoOf(b, out.pos, int64(len(b)))
 	if err := out.ix.add(out.LogSegment, at); err != nil {
@@ -85,7 +85,7 @@ func (out *cleanedSegment) add(b recordbatch.Batch) error {
 	return out.flush()
 }
 
-// flush writes what add has gathered.
+// flush writes the batches that add has buffered.
 func (out *cleanedSegment) flush() error {
 	b := out.g.out
 	if len(b) == 0 {
@@ -162,7 +162,7 @@ func (out *cleanedSegment) makeDurable(written time.Time, cold bool) error {
 	return fsys.SyncDir(out.g.log.path)
 }
 
-// discard gives up the segment, before it was swapped in.
+// discard deletes a segment that was not swapped in.
 func (out *cleanedSegment) discard() {
 	out.abandon()
 	out.release()
@@ -175,7 +175,7 @@ func (out *cleanedSegment) removeFiles() {
 	for _, suffix := range cleanedFiles {
 		path := out.prefix() + suffix + ondisk.CleanedSuffix
 		if err := fsys.Remove(path); err != nil && !vfs.IsNotExist(err) {
-			out.g.log.m.logger.Warn("could not remove a file of a compaction", "path", path, "err", err)
+			out.g.log.m.logger.Warn("could not remove a temporary compaction file", "path", path, "err", err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ type Clock = clock.Clock
 type Config struct {
 	// Dirs are the log directories (log.dirs), each with its own lock, committer and checkpoints. Required.
 	Dirs []string
-	// MetadataDir is where CreateFirst puts the metadata log (metadata.log.dir); default the first of
+	// MetadataDir is where CreateMetadataLog puts the metadata log (metadata.log.dir); default the first of
 	// Dirs. If it is not in Dirs, it is opened like a log directory but holds no other log.
 	MetadataDir string
 	// FS is the file system; default vfs.OS.
@@ -110,8 +110,7 @@ type Config struct {
 	// journalAfter is how many commit rounds must benefit from a journal before one is created;
 	// default 64.
 	journalAfter int
-	// producer.DefaultLimit limits the producers tracked per partition; the default is the constant
-	// producer.DefaultLimit.
+	// maxProducers limits the producers tracked per partition; default producer.DefaultLimit.
 	maxProducers int
 	// SyncThreads is how many files the goroutine committer syncs at a time; default 4, range 1..64.
 	SyncThreads int

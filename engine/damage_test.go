@@ -17,18 +17,18 @@ import (
 // The damage matrix: every file of a log directory is hurt in every way, and the directory opened again. Files that
 // follow from the log must be found out and made anew; the log itself must never lose or change a record silently.
 
-// hurtFile is one way of damage. It returns false if it does not change this contents.
-type hurtFile struct {
-	name string
-	hurt func(b []byte) ([]byte, bool)
+// fileDamage is one way of damage. It returns false if it does not change this contents.
+type fileDamage struct {
+	name  string
+	apply func(b []byte) ([]byte, bool)
 }
 
 // page is the unit in which disks lose and repeat data.
 const page = 4096
 
 // damages are the kinds of damage of a file of size bytes: single bits all over it, and whole pages.
-func damages(size int) []hurtFile {
-	list := []hurtFile{
+func damages(size int) []fileDamage {
+	list := []fileDamage{
 		{"zero page", func(b []byte) ([]byte, bool) {
 			at := len(b) / 2 / page * page
 			n := min(page, len(b)-at)
@@ -60,7 +60,7 @@ func damages(size int) []hurtFile {
 			continue
 		}
 		for _, bit := range []byte{0x01, 0x40} {
-			list = append(list, hurtFile{fmt.Sprintf("flip %#x at %d", bit, at), func(b []byte) ([]byte, bool) {
+			list = append(list, fileDamage{fmt.Sprintf("flip %#x at %d", bit, at), func(b []byte) ([]byte, bool) {
 				b[at] ^= bit
 				return b, true
 			}})
@@ -70,9 +70,9 @@ func damages(size int) []hurtFile {
 }
 
 // flips are all single bits of a file of size bytes.
-func flips(size int) (list []hurtFile) {
+func flips(size int) (list []fileDamage) {
 	for bit := range size * 8 {
-		list = append(list, hurtFile{fmt.Sprintf("flip bit %d at %d", bit%8, bit/8), func(b []byte) ([]byte, bool) {
+		list = append(list, fileDamage{fmt.Sprintf("flip bit %d at %d", bit%8, bit/8), func(b []byte) ([]byte, bool) {
 			b[bit/8] ^= 1 << (bit % 8)
 			return b, true
 		}})
@@ -255,8 +255,8 @@ func (panicking) Helper()           {}
 func (panicking) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
 
 // damage hurts a file of the disk.
-func (how *hurtFile) damage(mem *vfs.Mem, path string) error {
-	if how.hurt == nil {
+func (how *fileDamage) damage(mem *vfs.Mem, path string) error {
+	if how.apply == nil {
 		err := mem.Remove(path)
 		if vfs.IsNotExist(err) { // the start has taken it away
 			err = nil
@@ -270,7 +270,7 @@ func (how *hurtFile) damage(mem *vfs.Mem, path string) error {
 	if err != nil {
 		return err
 	}
-	b, changed := how.hurt(b)
+	b, changed := how.apply(b)
 	if !changed {
 		return nil
 	}
@@ -279,7 +279,7 @@ func (how *hurtFile) damage(mem *vfs.Mem, path string) error {
 
 // damageCase hurts one file of a copy of the disk, before the start or while the log is open, and judges what the
 // broker makes of it.
-func damageCase(mem *vfs.Mem, truth *logState, path string, how hurtFile, open bool, recoveryPoint int64) error {
+func damageCase(mem *vfs.Mem, truth *logState, path string, how fileDamage, open bool, recoveryPoint int64) error {
 	mem = mem.Kill()
 	var got *logState
 	var err error
@@ -384,7 +384,7 @@ func damageMatrix(t testing.TB, first bool) (cases int, err error) {
 					list = append(list, flips(int(info.Size))...)
 				}
 				if b, err := vfs.ReadFile(old, path, 1<<20); err == nil {
-					list = append(list, hurtFile{"restore old", func(now []byte) ([]byte, bool) { return bytes.Clone(b), !bytes.Equal(b, now) }})
+					list = append(list, fileDamage{"restore old", func(now []byte) ([]byte, bool) { return bytes.Clone(b), !bytes.Equal(b, now) }})
 				}
 				for i := range 2 * len(list) {
 					cases++

@@ -96,8 +96,8 @@ func TestF1DyingDiskAtEveryOperation(t *testing.T) {
 	}
 }
 
-// needsRoom are the operations a full disk fails.
-var needsRoom = []vfs.Op{vfs.OpWrite, vfs.OpCreate, vfs.OpMkdir}
+// needsSpace are the operations a full disk fails.
+var needsSpace = []vfs.Op{vfs.OpWrite, vfs.OpCreate, vfs.OpMkdir}
 
 // fullOnce makes the disk full from the n-th operation on that needs room, for count of them, and lets the workload
 // try each step again with room. All steps must succeed then, the directory must stay online, and nothing durable
@@ -107,7 +107,7 @@ func fullOnce(t testing.TB, n int, seed uint64, count int) (fired bool, err erro
 	w := newWorld(t, seed)
 	w.fault = vfs.NewFault(mem)
 	seen := 0
-	for _, op := range needsRoom {
+	for _, op := range needsSpace {
 		w.fault.AddRule(vfs.Rule{Op: op, Err: syscall.ENOSPC, Bytes: n % 50, When: func() bool {
 			seen++
 			return seen > n && seen <= n+count

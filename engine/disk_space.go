@@ -37,7 +37,7 @@ func (d *logDir) checkSpace() {
 	free, total, err := d.m.cfg.FS.FreeBytes(d.path)
 	full := err == nil && free < d.m.cfg.Reserve(total)
 	if d.space.full.Swap(full) && !full {
-		d.m.logger.Info("space is back, appends are taken again", "dir", d.path, "free", free,
+		d.m.logger.Info("disk space is available again: accepting appends", "dir", d.path, "free", free,
 			"refused", d.space.refused.Load())
 	}
 }
@@ -51,18 +51,18 @@ func (d *logDir) belowReserve() bool {
 	return d.space.full.Load()
 }
 
-// refuse counts an append rejected for lack of space and returns its error. cause is nil if the
+// rejectAppend counts an append rejected for lack of space and returns its error. cause is nil if the
 // reserve is the reason. It logs at most once per refusalLogInterval, with the number of rejections
 // since the last message.
-func (d *logDir) refuse(tp TopicPartition, cause error) error {
+func (d *logDir) rejectAppend(tp TopicPartition, cause error) error {
 	d.space.refused.Add(1)
 	if cause == nil {
-		cause = fmt.Errorf("less than the reserve is free in %s", d.path)
+		cause = fmt.Errorf("free space in %s is below the reserve", d.path)
 	} else {
 		d.checkSpace() // another program may have filled the disk since the last check
 	}
 	if suppressed, ok := d.space.warnings.AllowCounted(struct{}{}, d.m.cfg.Clock.Now()); ok {
-		d.m.logger.Warn("appends refused, no space left", "dir", d.path, "topic", tp.Topic, "partition", tp.Partition,
+		d.m.logger.Warn("rejecting appends: no disk space left", "dir", d.path, "topic", tp.Topic, "partition", tp.Partition,
 			"refused", suppressed+1, "err", cause)
 	}
 	return fmt.Errorf("%w: %w: %s: %w", ErrStorage, ErrDiskFull, tp, cause)

@@ -3,11 +3,12 @@
 // log directories. It makes appends durable and runs recovery, retention, compaction, scrubbing and
 // checkpoints.
 //
-// The package depends on record batches (protocol/recordbatch), files (engine/vfs) and page cache
-// hints (pagecache). It knows nothing about requests, connections, topic metadata, replication or
-// groups. Callers authorize appends and reads, and set the high watermark.
+// The package builds on record batches (protocol/recordbatch), files (engine/vfs), page cache hints
+// (pagecache), and its own subpackages index, producer and journal. Package inspect reads a log
+// directory without a LogManager. The engine knows nothing about requests, connections, topic
+// metadata, replication or groups. Callers authorize appends and reads, and set the high watermark.
 //
-//	append:  bytes -> ValidateProduce -> [append lock] producer rules, offsets, one write, indexes
+//	append:  bytes -> ValidateProduce -> [append lock] producer checks, offsets, one write, indexes
 //	                                  -> committer round -> DurableListener
 //	read:    offset -> memory of the newest batches, or offset index and batch headers -> Range (file, position, size)
 //

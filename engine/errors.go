@@ -63,7 +63,7 @@ var (
 
 	// ErrCostly: validating the batch takes more than AppendOptions.MaxDecompressed allows. Nothing was
 	// appended; without the limit the same append may succeed.
-	ErrCostly = errors.New("batch takes long to validate")
+	ErrCostly = errors.New("batch is too expensive to validate")
 
 	// ErrWouldBlock: ReadNoWait needs index or header bytes that are not in the page cache.
 	ErrWouldBlock = ondisk.ErrWouldBlock

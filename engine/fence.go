@@ -21,7 +21,9 @@ const (
 	following                  // takes AppendAsFollower
 )
 
-func (r fenceRole) String() string { return [...]string{"not replicated", "led", "a follower's"}[r] }
+func (r fenceRole) String() string {
+	return [...]string{"not replicated", "the leader", "a follower"}[r]
+}
 
 func (f *fence) get() (role fenceRole, epoch int32) {
 	switch v := f.value.Load(); {
@@ -50,12 +52,12 @@ func (l *Log) setFence(value int32) {
 	defer l.appendMu.Unlock()
 }
 
-// admit refuses an append of another role or epoch than the current one. appendMu is held.
+// admit rejects an append whose role or epoch is not the current one. appendMu is held.
 func (l *Log) admit(role fenceRole, epoch int32) error {
 	now, current := l.fence.get()
 	if now == unfenced {
 		if latest := l.epochs.latest(); epoch < latest {
-			return fmt.Errorf("%w: %s: append in leader epoch %d behind records of epoch %d", ErrFencedEpoch, l.tp, epoch, latest)
+			return fmt.Errorf("%w: %s: append in leader epoch %d after records of epoch %d", ErrFencedEpoch, l.tp, epoch, latest)
 		}
 		return nil
 	}

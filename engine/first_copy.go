@@ -34,7 +34,7 @@ func (l *Log) BeginFirstCopy(epoch int32) error {
 	if current, marked := l.FirstCopy(); marked && current == epoch {
 		return nil
 	}
-	if err := l.makeDir(); err != nil {
+	if err := l.createDir(); err != nil {
 		return err
 	}
 	return l.setFirstCopy(epoch, func(fsys vfs.FS, path string) error {
@@ -93,7 +93,7 @@ func (l *Log) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) err
 		return err
 	}
 	switch err := write(l.m.cfg.FS, filepath.Join(l.path, ondisk.FirstCopyFile)); {
-	case errIsFinal(err), vfs.IsDiskFull(err):
+	case isDiskFailure(err), vfs.IsDiskFull(err):
 		return l.writeFailed(nil, 0, err)
 	case err != nil:
 		return fmt.Errorf("%w: %s of %s: %w", ErrStorage, ondisk.FirstCopyFile, l.tp, err)

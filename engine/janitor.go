@@ -14,7 +14,7 @@ type janitor struct {
 
 	mu      sync.Mutex
 	tasks   taskHeap
-	sorted  uint64 // sequence number, to order tasks with the same due time
+	seq     uint64 // sequence number, to order tasks with the same due time
 	cancel  func() // of the timer
 	stopped bool
 	wake    chan struct{} // capacity 1
@@ -64,10 +64,10 @@ func (j *janitor) after(d time.Duration, f func()) {
 	if j.stopped {
 		return
 	}
-	j.sorted++
-	heap.Push(&j.tasks, task{at, j.sorted, f})
-	if j.tasks[0].seq == j.sorted {
-		j.poke()
+	j.seq++
+	heap.Push(&j.tasks, task{at, j.seq, f})
+	if j.tasks[0].seq == j.seq {
+		j.wakeUp()
 	}
 }
 
@@ -79,7 +79,7 @@ func (j *janitor) every(d time.Duration, f func()) {
 	})
 }
 
-func (j *janitor) poke() {
+func (j *janitor) wakeUp() {
 	select {
 	case j.wake <- struct{}{}:
 	default:
@@ -124,7 +124,7 @@ func (j *janitor) setTimer(d time.Duration) {
 	if j.cancel != nil {
 		j.cancel()
 	}
-	j.cancel = j.clock.AfterFunc(d, j.poke)
+	j.cancel = j.clock.AfterFunc(d, j.wakeUp)
 }
 
 // stop waits for the current task to finish and the goroutine to exit.
@@ -135,6 +135,6 @@ func (j *janitor) stop() {
 		j.cancel()
 	}
 	j.mu.Unlock()
-	j.poke()
+	j.wakeUp()
 	<-j.done
 }

@@ -19,7 +19,8 @@ import (
 // frame. The files are created only after enough rounds would have benefited (Config.journalAfter). A
 // clean shutdown removes them, which leaves a plain Kafka log directory.
 //
-// The committer appends; the keeper makes files, syncs segments and moves the tail. mu guards what both use.
+// The committer appends frames. The keeper creates files, syncs segments and moves the tail. mu guards
+// the fields that both use.
 type commitJournal struct {
 	d         *logDir
 	id        [16]byte
@@ -29,9 +30,9 @@ type commitJournal struct {
 	ready atomic.Bool
 
 	// Owned by the committer.
-	worth   int // rounds so far that would have benefited from a journal
-	current int // the file that is written
-	next    journal.Writer
+	benefitedRounds int // rounds so far that would have benefited from a journal
+	current         int // index of the file being written
+	next            journal.Writer
 
 	mu          sync.Mutex // a leaf
 	files       []*journalFile
@@ -39,13 +40,13 @@ type commitJournal struct {
 	seq         uint64 // of the newest durable frame
 	tail        uint64 // the oldest frame that is needed
 	durableTail uint64 // the tail recorded in the newest durable frame
-	unsynced    []*Log // with bytes in frames from tail on that are not synced in their segments
+	unsynced    []*Log // logs with journaled bytes that are not synced in their segments
 	deleted     map[TopicPartition]uint64
 	full        bool // a round found no space since the last flush
-	dirMade     bool // there is a directory, perhaps without files
+	dirCreated  bool // the journal's directory exists, perhaps without files
 	released    bool // the files are closed
 
-	kept atomic.Int64 // segments whose files stay open until the flush
+	openSegments atomic.Int64 // segments whose files stay open until the flush
 
 	rounds, bytes, refused, flushes atomic.Uint64
 }
@@ -71,10 +72,10 @@ func newCommitJournal(d *logDir) *commitJournal {
 // enabled reports whether the configuration allows a journal.
 func (j *commitJournal) enabled() bool { return j.fileBytes >= 4*journal.BlockBytes }
 
-// room finds space for a frame of n bytes, in the current file or at the start of the next. ok is
+// findSpace finds space for a frame of n bytes, in the current file or at the start of the next. ok is
 // false if there is none until the next flush. The last block of each file is reserved for moveTail.
 // Committer only.
-func (j *commitJournal) room(n int64) (file *journalFile, off int64, ok bool) {
+func (j *commitJournal) findSpace(n int64) (file *journalFile, off int64, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	file = j.files[j.current]
@@ -94,7 +95,7 @@ func (j *commitJournal) room(n int64) (file *journalFile, off int64, ok bool) {
 	if j.wanted == len(j.files) {
 		j.wanted = min(j.wanted+1, journal.MaxFiles)
 	}
-	j.d.keeper.poke()
+	j.d.keeper.wakeUp()
 	return nil, 0, false
 }
 
@@ -144,13 +145,13 @@ func (j *commitJournal) moveTail() error {
 	return err
 }
 
-// mayHold reports whether a replay could find entries of the departing partition.
-func (j *commitJournal) mayHold(d departure) bool {
+// mayHold reports whether a replay could find entries of the invalidated partition.
+func (j *commitJournal) mayHold(d invalidation) bool {
 	if d.log == nil {
 		return j.holdsDeleted(d.tp)
 	}
 	d.log.viewMu.Lock()
-	newest := d.log.behind.newest
+	newest := d.log.journalOnly.newest
 	d.log.viewMu.Unlock()
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -198,10 +199,10 @@ func (j *commitJournal) used() (used, size int64) {
 	return used, int64(len(j.files)) * j.fileBytes
 }
 
-// makeFile adds file i to the ring.
-func (j *commitJournal) makeFile(i int) error {
+// createFile adds file i to the ring.
+func (j *commitJournal) createFile(i int) error {
 	j.mu.Lock()
-	j.dirMade = true
+	j.dirCreated = true
 	j.mu.Unlock()
 	f, err := journal.CreateFile(j.d.m.cfg.FS, j.d.path, i, j.fileBytes)
 	if err != nil {
@@ -231,14 +232,14 @@ func (j *commitJournal) remove() error {
 // release closes and removes the files. No frame may still be needed, and no append may be running.
 func (j *commitJournal) release() error {
 	j.mu.Lock()
-	files, made := j.files, j.dirMade
-	j.files, j.dirMade, j.released = nil, false, true
+	files, made := j.files, j.dirCreated
+	j.files, j.dirCreated, j.released = nil, false, true
 	j.mu.Unlock()
 	if !made {
 		return nil
 	}
 	for _, file := range files {
-		_ = file.f.Close() // what had to be durable was synced
+		_ = file.f.Close() // all writes were synchronous
 	}
 	return journal.Remove(j.d.m.cfg.FS, j.d.path)
 }
@@ -248,12 +249,12 @@ func (j *commitJournal) abandon() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, file := range j.files {
-		_ = file.f.Close() // what had to be durable was synced
+		_ = file.f.Close() // all writes were synchronous
 	}
 	j.files, j.released = nil, true
 }
 
-// JournalStats counts what the commit journal of a log directory did.
+// JournalStats holds the counters of a log directory's commit journal.
 type JournalStats struct {
 	Rounds uint64 // rounds made durable by it
 	Bytes  uint64 // bytes written, including frame headers and padding

@@ -15,61 +15,61 @@ import (
 // and 305 MB/s for 4 partitions; 257, 382 and 342 MB/s for 100 partitions.
 const journalBytesPerSync = 128 << 10
 
-// journalLoneBytes is the largest write to a single file that goes to the journal even though no sync
+// journalSingleFileBytes is the largest write to a single file that goes to the journal even though no sync
 // is saved. Overwriting allocated blocks changes no metadata: a 4 KiB sync took 0.19 ms, compared with
 // 0.29 ms for a growing file.
-const journalLoneBytes = 32 << 10
+const journalSingleFileBytes = 32 << 10
 
-// departure is a request to remove a log, or a deleted log's name, from the commit journal.
-type departure struct {
-	log  *Log // nil: it was deleted
+// invalidation is a request to remove a log, or a deleted log's name, from the commit journal.
+type invalidation struct {
+	log  *Log // nil if the log was deleted
 	tp   TopicPartition
 	done chan error // capacity 1
 }
 
-func tell(leaving []departure, err error) {
-	for _, d := range leaving {
+func completeInvalidations(invalidations []invalidation, err error) {
+	for _, d := range invalidations {
 		d.done <- err
 	}
 }
 
-// leave waits for a round that syncs the logs' segments and invalidates their journal entries. Errors:
+// invalidate waits for a round that syncs the logs' segments and invalidates their journal entries. Errors:
 // ErrStorage, ErrLogClosed.
-func (c *committer) leave(logs []*Log) error {
-	leaving := make([]departure, len(logs))
+func (c *committer) invalidate(logs []*Log) error {
+	invalidations := make([]invalidation, len(logs))
 	for i, l := range logs {
-		leaving[i] = departure{l, l.tp, make(chan error, 1)}
+		invalidations[i] = invalidation{l, l.tp, make(chan error, 1)}
 	}
-	return c.depart(leaving)
+	return c.awaitInvalidations(invalidations)
 }
 
-// forgetDeleted waits for a round that invalidates a deleted partition's journal entries. Errors are
-// as for leave.
-func (c *committer) forgetDeleted(tp TopicPartition) error {
-	return c.depart([]departure{{nil, tp, make(chan error, 1)}})
+// invalidateDeleted waits for a round that invalidates a deleted partition's journal entries. Errors are
+// as for invalidate.
+func (c *committer) invalidateDeleted(tp TopicPartition) error {
+	return c.awaitInvalidations([]invalidation{{nil, tp, make(chan error, 1)}})
 }
 
-func (c *committer) depart(leaving []departure) error {
+func (c *committer) awaitInvalidations(invalidations []invalidation) error {
 	c.mu.Lock()
 	if c.stopped {
 		c.mu.Unlock()
 		if err := c.dir.offline(); err != nil {
 			return err
 		}
-		return fmt.Errorf("%w: %s", ErrLogClosed, leaving[0].tp)
+		return fmt.Errorf("%w: %s", ErrLogClosed, invalidations[0].tp)
 	}
-	for _, d := range leaving { // commit in the same round: the segments must be durable before the entries are invalidated
+	for _, d := range invalidations { // commit in the same round: the segments must be durable before the entries are invalidated
 		if d.log != nil && !d.log.commitQueued {
 			c.enqueueLocked(d.log)
 		}
 	}
-	c.leaving = append(c.leaving, leaving...)
+	c.invalidations = append(c.invalidations, invalidations...)
 	c.mu.Unlock()
-	c.poke()
+	c.wakeUp()
 	if c.dir.m.cfg.Stepped {
 		c.turn()
 	}
-	for _, d := range leaving { // all are of one round
+	for _, d := range invalidations { // one round serves all of them
 		if err := <-d.done; err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ func (c *committer) writeJournal(commits []commit) (files int, err error) {
 	}
 	j.written(frame, file)
 	if _, make, flush := j.due(); make || flush {
-		c.dir.keeper.poke()
+		c.dir.keeper.wakeUp()
 	}
 	return 1, nil
 }
@@ -153,7 +153,7 @@ func (c *committer) sync(targets []syncTarget, names int) error {
 // syncsSaved returns how many syncs the round saves by journaling the commit, and the commit's size in
 // bytes. It returns zeros if the commit should not be journaled.
 func (c *commit) syncsSaved() (syncs int, bytes int64) {
-	if c.err != nil || len(c.ranges) == 0 || c.log.outside.Load() > 0 || len(filepath.Base(c.dir)) > journal.MaxNameBytes {
+	if c.err != nil || len(c.ranges) == 0 || c.log.journalSuspensions.Load() > 0 || len(filepath.Base(c.dir)) > journal.MaxNameBytes {
 		return 0, 0
 	}
 	syncs, bytes = len(c.ranges), c.bytes()
@@ -177,19 +177,19 @@ func (c *committer) chooseJournal(commits []commit) (frame *journal.Frame, file 
 	if !j.enabled() {
 		return nil, nil, 0
 	}
-	ready := j.ready.Load() // load before reading Log.outside; see leaveJournal
+	ready := j.ready.Load() // load before reading Log.journalSuspensions; see suspendJournal
 	saved, bytes := 0, int64(0)
 	for i := range commits {
 		var n int64
 		commits[i].saves, n = commits[i].syncsSaved()
 		saved, bytes = saved+commits[i].saves, bytes+n
 	}
-	if saved == 0 || saved == 1 && bytes > journalLoneBytes { // the journal itself costs one sync
+	if saved == 0 || saved == 1 && bytes > journalSingleFileBytes { // the journal itself costs one sync
 		return nil, nil, 0
 	}
 	if !ready {
-		if j.worth++; j.worth >= c.dir.m.cfg.journalAfter {
-			j.worth = 0
+		if j.benefitedRounds++; j.benefitedRounds >= c.dir.m.cfg.journalAfter {
+			j.benefitedRounds = 0
 			j.want(2)
 		}
 		return nil, nil, 0
@@ -217,7 +217,7 @@ func (c *committer) chooseJournal(commits []commit) (frame *journal.Frame, file 
 // placeInJournal finds space for a frame of n bytes, moving the tail if that frees some.
 func (c *committer) placeInJournal(n int64) (file *journalFile, off int64, ok bool) {
 	j := c.dir.journal
-	if file, off, ok = j.room(n); ok {
+	if file, off, ok = j.findSpace(n); ok {
 		return file, off, ok
 	}
 	if err := j.moveTail(); err != nil {
@@ -226,7 +226,7 @@ func (c *committer) placeInJournal(n int64) (file *journalFile, off int64, ok bo
 		}
 		return nil, 0, false
 	}
-	return j.room(n)
+	return j.findSpace(n)
 }
 
 // addTo adds the captured ranges to the journal's next frame. It returns false if a file cannot be
@@ -234,7 +234,7 @@ func (c *committer) placeInJournal(n int64) (file *journalFile, off int64, ok bo
 func (c *commit) addTo(j *commitJournal) bool {
 	id, _ := c.log.TopicID() // zeros if it is not known
 	for _, r := range c.ranges {
-		if r.to <= r.from { // a truncation has cut it, and synced it
+		if r.to <= r.from { // the segment was truncated and synced meanwhile
 			continue
 		}
 		f, err := r.s.file(logFile, false)
@@ -246,15 +246,15 @@ func (c *commit) addTo(j *commitJournal) bool {
 	return true
 }
 
-// forget invalidates the journal entries of the departing logs. Their segments are durable, and the
+// writeInvalidations invalidates the journal entries of the invalidated logs. Their segments are durable, and the
 // round no longer holds their locks.
-func (c *committer) forget(leaving []departure) error {
+func (c *committer) writeInvalidations(invalidations []invalidation) error {
 	j := c.dir.journal
-	if len(leaving) == 0 || !j.ready.Load() {
+	if len(invalidations) == 0 || !j.ready.Load() {
 		return nil
 	}
 	j.next.Begin()
-	for _, d := range leaving {
+	for _, d := range invalidations {
 		if name := d.tp.String(); len(name) <= journal.MaxNameBytes && j.mayHold(d) {
 			j.next.Invalidate(name)
 		}
@@ -268,22 +268,22 @@ func (c *committer) forget(leaving []departure) error {
 	if ok {
 		file, off, ok = c.placeInJournal(frame.Size())
 	}
-	if !ok { // it is full: empty it
+	if !ok { // the journal is full: flush it
 		if err := c.dir.flushJournal(true); err != nil {
 			return err
 		}
-		return c.orWithout(j.moveTail())
+		return c.dropJournalIfDiskFull(j.moveTail())
 	}
 	if err := j.write(frame, file, off); err != nil {
-		return c.orWithout(err)
+		return c.dropJournalIfDiskFull(err)
 	}
 	j.written(frame, file)
 	return nil
 }
 
-// orWithout handles a journal error. On a full disk it flushes and removes the journal, which would
+// dropJournalIfDiskFull handles a journal error. On a full disk it flushes and removes the journal, which would
 // otherwise block the retention that frees space.
-func (c *committer) orWithout(err error) error {
+func (c *committer) dropJournalIfDiskFull(err error) error {
 	if vfs.IsDiskFull(err) {
 		if err = c.dir.flushJournal(true); err == nil {
 			err = c.dir.journal.remove()

@@ -20,15 +20,15 @@ type journalKeeper struct {
 	done    chan struct{}
 	stopped atomic.Bool
 
-	mu      sync.Mutex    // leaf lock
-	lagging []*LogSegment // segments queued for writeback
+	mu             sync.Mutex    // leaf lock
+	writebackQueue []*LogSegment // segments queued for writeback
 }
 
 func newJournalKeeper(d *logDir) *journalKeeper {
 	return &journalKeeper{d: d, wake: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
-func (k *journalKeeper) poke() {
+func (k *journalKeeper) wakeUp() {
 	select {
 	case k.wake <- struct{}{}:
 	default:
@@ -49,20 +49,20 @@ func (k *journalKeeper) run() {
 // stop waits for the current task to finish and the goroutine to exit. Later calls do nothing.
 func (k *journalKeeper) stop() {
 	k.stopped.Store(true)
-	k.poke()
+	k.wakeUp()
 	if !k.d.m.cfg.Stepped {
 		<-k.done
 	}
 }
 
-// turn does one thing that is due; false when there was none.
+// turn runs one task that is due. It returns false if there was none.
 func (k *journalKeeper) turn() bool {
 	if k.d.offline() != nil || k.stopped.Load() {
 		return false
 	}
 	switch i, make, flush := k.d.journal.due(); {
 	case make:
-		k.makeFile(i)
+		k.createFile(i)
 	case flush:
 		_ = k.d.flushJournal(false) // an error has already taken the directory offline
 	default:
@@ -82,25 +82,25 @@ func (j *commitJournal) due() (i int, make, flush bool) {
 	if i = len(j.files); i < j.wanted {
 		return i, true, false
 	}
-	return 0, false, j.full || used > size/2 || j.kept.Load() > int64(j.d.m.cfg.MaxOpenFiles/2)
+	return 0, false, j.full || used > size/2 || j.openSegments.Load() > int64(j.d.m.cfg.MaxOpenFiles/2)
 }
 
-// makeFile adds a file to the journal, without using the disk reserve. If space is short, the journal
+// createFile adds a file to the journal, without using the disk reserve. If space is short, the journal
 // keeps its size until rounds request more.
-func (k *journalKeeper) makeFile(i int) {
+func (k *journalKeeper) createFile(i int) {
 	d, j := k.d, k.d.journal
 	free, total, err := d.m.cfg.FS.FreeBytes(d.path)
 	if err != nil || free-j.fileBytes < d.m.cfg.Reserve(total) {
-		j.wantNoMore()
+		j.stopGrowing()
 		return
 	}
-	err = j.makeFile(i)
+	err = j.createFile(i)
 	switch {
 	case vfs.IsDiskFull(err):
-		j.wantNoMore()
+		j.stopGrowing()
 	case err != nil:
-		j.wantNoMore()
-		d.fail(fmt.Errorf("make %s: %w", journal.FileName(i), err))
+		j.stopGrowing()
+		d.fail(fmt.Errorf("create %s: %w", journal.FileName(i), err))
 	case i > 0: // the tail can advance only with at least two files
 		j.ready.Store(true)
 	}
@@ -111,10 +111,10 @@ func (j *commitJournal) want(n int) {
 	j.mu.Lock()
 	j.wanted = max(j.wanted, n)
 	j.mu.Unlock()
-	j.d.keeper.poke()
+	j.d.keeper.wakeUp()
 }
 
-func (j *commitJournal) wantNoMore() {
+func (j *commitJournal) stopGrowing() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.wanted = len(j.files)

@@ -27,16 +27,20 @@ func (d *logDir) replayJournal() error {
 		return nil
 	}
 	if !d.unclean {
-		return fmt.Errorf("engine: %s is there although the directory was cleanly stopped: somebody else has served it after a "+
-			"crash, without the records in it; move it away to go on without them", j.Dir)
+		return fmt.Errorf("engine: %s exists although the last shutdown was clean: another program has used the log directory "+
+			"since a crash, without the journal's records. Move the journal away to start without them", j.Dir)
 	}
 	if err != nil {
 		return fmt.Errorf("commit journal: %w", err)
 	}
 	if j.Torn > 0 {
-		d.m.logger.Warn("the last round of the commit journal is not whole and was not acknowledged", "dir", d.path, "frame", j.Torn)
+		d.m.logger.Warn("ignoring the last frame of the commit journal: it is incomplete and was never acknowledged",
+			"dir", d.path, "frame", j.Torn)
 	}
-	r := journalReplay{d: d, from: j.Dir, durable: make(map[string]logPosition), forgets: make(map[string]uint64), dirs: make(map[string]bool), files: make(map[string]vfs.File)}
+	r := journalReplay{
+		d: d, from: j.Dir, durable: make(map[string]logPosition), invalidatedAt: make(map[string]uint64),
+		dirs: make(map[string]bool), files: make(map[string]vfs.File),
+	}
 	if err := errors.Join(r.run(j.Frames), r.close()); err != nil {
 		return fmt.Errorf("replay of the commit journal: %w", err)
 	}
@@ -47,17 +51,17 @@ func (d *logDir) replayJournal() error {
 	return journal.Remove(fsys, d.path)
 }
 
-// journalReplay is one replay under way.
+// journalReplay is the state of one replay.
 type journalReplay struct {
-	d       *logDir
-	from    string                 // the journal's directory
-	forgets map[string]uint64      // by directory name, the newest frame that invalidates earlier ones
-	durable map[string]logPosition // by directory name, the end of the newest bytes
-	dirs    map[string]bool        // by directory name: false if its log was deleted
-	files   map[string]vfs.File    // written and not synced yet
-	made    bool                   // directory entries need a sync
-	writes  int
-	bytes   int64
+	d             *logDir
+	from          string                 // the journal's directory
+	invalidatedAt map[string]uint64      // by directory name, the newest frame that invalidates earlier ones
+	durable       map[string]logPosition // by directory name, the end of the newest bytes
+	dirs          map[string]bool        // by directory name: false if its log was deleted
+	files         map[string]vfs.File    // written and not synced yet
+	dirsCreated   bool                   // directory entries need a sync
+	writes        int
+	bytes         int64
 }
 
 // maxReplayFiles bounds the files a replay has open.
@@ -67,14 +71,14 @@ func (r *journalReplay) run(frames []journal.StoredFrame) error {
 	for i := range frames {
 		for _, e := range frames[i].Entries {
 			if e.Kind == journal.KindInvalidate {
-				r.forgets[e.Name] = frames[i].Seq
+				r.invalidatedAt[e.Name] = frames[i].Seq
 			}
 		}
 	}
 	for i := range frames {
 		seq := frames[i].Seq
 		err := frames[i].EachWrite(r.d.m.cfg.FS, r.from, func(e *journal.Entry, b []byte) error {
-			if seq < r.forgets[e.Name] {
+			if seq < r.invalidatedAt[e.Name] {
 				return nil
 			}
 			return r.write(e, b)
@@ -98,7 +102,7 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 	path := filepath.Join(r.d.path, e.Name, ondisk.OffsetFileName(e.Base)+segmentSuffix[logFile])
 	f, err := r.open(path, e.Position == 0)
 	if vfs.IsNotExist(err) {
-		return fmt.Errorf("%w: %s is missing, and the journal continues it at position %d", ErrCorrupt, path, e.Position)
+		return fmt.Errorf("%w: %s is missing, but the journal continues it at position %d", ErrCorrupt, path, e.Position)
 	}
 	if err != nil {
 		return err
@@ -108,7 +112,7 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 		return err
 	}
 	if size < e.Position {
-		return fmt.Errorf("%w: %s has %d bytes, and the journal continues it at position %d", ErrCorrupt, path, size, e.Position)
+		return fmt.Errorf("%w: %s has %d bytes, but the journal continues it at position %d", ErrCorrupt, path, size, e.Position)
 	}
 	if _, err := f.WriteAt(b, e.Position); err != nil {
 		return err
@@ -144,14 +148,15 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 		}
 		if ok && id != e.TopicID {
 			tp, _ := ondisk.ParsePartitionDir(e.Name)
-			if err := fsys.Rename(path, filepath.Join(r.d.path, ondisk.RetiredDirName(tp, r.d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))); err != nil {
+			retired := ondisk.RetiredDirName(tp, r.d.m.cfg.newUUID(), ondisk.DeleteDirSuffix)
+			if err := fsys.Rename(path, filepath.Join(r.d.path, retired)); err != nil {
 				return false, err
 			}
 			found = false
 		}
 	}
 	if !found && e.Position > 0 {
-		r.d.m.logger.Info("the commit journal has records of a deleted partition", "dir", path)
+		r.d.m.logger.Info("skipping commit journal records of a deleted partition", "dir", path)
 		r.dirs[e.Name] = false
 		return false, nil
 	}
@@ -163,7 +168,7 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 			return false, err
 		}
 	}
-	r.dirs[e.Name], r.made = true, true
+	r.dirs[e.Name], r.dirsCreated = true, true
 	return true, nil
 }
 
@@ -191,7 +196,7 @@ func (r *journalReplay) sync() error {
 	for _, path := range slices.Sorted(maps.Keys(r.files)) {
 		targets = append(targets, syncTarget{file: r.files[path]})
 	}
-	if r.made {
+	if r.dirsCreated {
 		for _, name := range slices.Sorted(maps.Keys(r.dirs)) {
 			if r.dirs[name] {
 				targets = namesTargets(targets, filepath.Join(r.d.path, name), true, true)

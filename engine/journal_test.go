@@ -95,7 +95,7 @@ func TestJournalIsReplayed(t *testing.T) {
 
 // A frame continues bytes that were durable before it. If those are damaged, nothing of the log is a torn tail, although
 // no checkpoint knows of them.
-func TestF3JournalVouchesForWhatItContinues(t *testing.T) {
+func TestF3JournalProvesEarlierBytesDurable(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 2)
 	flushed := logs[1].segmentList()[0].size.Load()
@@ -155,9 +155,9 @@ func TestJournalIsForSmallWrites(t *testing.T) {
 		journaled uint64
 	}{
 		{"small batch of one log", logs[:1], 0, 1},
-		{"medium batch of one log", logs[:1], 2 * journalLoneBytes, 0},
+		{"medium batch of one log", logs[:1], 2 * journalSingleFileBytes, 0},
 		{"small batches of several logs", logs, 0, 1},
-		{"medium batches of several logs", logs, 2 * journalLoneBytes, 1},
+		{"medium batches of several logs", logs, 2 * journalSingleFileBytes, 1},
 		{"large batches of several logs", logs, 3 * journalBytesPerSync, 0},
 	} {
 		before := rounds()
@@ -232,7 +232,7 @@ func TestJournalIsFlushed(t *testing.T) {
 			t.Errorf("%s: recovery point %d, log end %d", l.tp, points[l.tp], l.LogEndOffset())
 		}
 	}
-	if kept := m.dirs[0].journal.kept.Load(); kept != 0 {
+	if kept := m.dirs[0].journal.openSegments.Load(); kept != 0 {
 		t.Errorf("%d segments are kept open after a flush", kept)
 	}
 }

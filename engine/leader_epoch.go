@@ -31,7 +31,7 @@ func (c *leaderEpochs) assign(epoch int32, start int64) {
 	if n := len(c.entries); n > 0 && c.entries[n-1].Epoch >= epoch {
 		return
 	}
-	// Epochs assigned without an append since then hold nothing.
+	// Drop earlier epochs that have no records.
 	for n := len(c.entries); n > 0 && c.entries[n-1].Start >= start; n-- {
 		c.entries = c.entries[:n-1]
 	}
@@ -53,8 +53,8 @@ func (c *leaderEpochs) clear() {
 	c.entries, c.changed = nil, true
 }
 
-// forget empties the cache of a log that is no longer loaded; the file stays as it is.
-func (c *leaderEpochs) forget() {
+// unload empties the cache of a log that is no longer loaded; the file stays as it is.
+func (c *leaderEpochs) unload() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.entries, c.changed = nil, false

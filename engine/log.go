@@ -36,9 +36,9 @@ type Log struct {
 	// logStart <= lastStable <= highWatermark <= logEnd, set by publishOffsets alone.
 	logStart, lastStable, highWatermark, logEnd atomic.Int64
 	durable                                     atomic.Int64
-	// unread caches the size on disk of an unloaded log, plus 1; 0 means not computed yet. The files
+	// cachedDiskSize caches the size on disk of an unloaded log, plus 1; 0 means not computed yet. The files
 	// do not change until the log is loaded.
-	unread atomic.Int64
+	cachedDiskSize atomic.Int64
 	// lastAborted is at least the offset of the newest abort marker, or -1 if there is none. It never
 	// decreases.
 	lastAborted atomic.Int64
@@ -47,56 +47,56 @@ type Log struct {
 	fence   fence
 	loadMu  sync.Mutex
 	loadErr error // guarded by loadMu; a failed load is not tried again
-	// readings counts how often the log's files were read, including by background recovery. Guarded
+	// loadCount counts how often the log's files were read, including by background recovery. Guarded
 	// by loadMu.
-	readings int32
+	loadCount int32
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
-	appendMu       sync.Mutex
-	path           string // guarded by appendMu after the log was published; changes when the log is deleted
-	producers      *producer.State
-	closed         bool    // no more appends
-	deleted        bool    // the directory is being renamed, or has been
-	flushScheduled bool    // a relaxed log has a flush.ms timer running
-	changed        bool    // modified since load: a clean shutdown has files to write
-	txnSumsLost    bool    // the transaction index checksums must be rewritten
-	tailCut        bool    // recovery has cut off what looked like a torn write
-	unsnapshotted  int64   // bytes appended since the newest producer snapshot
-	snapshots      []int64 // offsets of the producer snapshots on disk, sorted
-	checkpointEnd  int64   // log end at the last checkpoint
+	appendMu          sync.Mutex
+	path              string // guarded by appendMu after the log was published; changes when the log is deleted
+	producers         *producer.State
+	closed            bool    // no more appends
+	deleted           bool    // the directory is being renamed, or has been
+	flushScheduled    bool    // a relaxed log has a flush.ms timer running
+	changed           bool    // modified since load: a clean shutdown has files to write
+	txnChecksumsStale bool    // the transaction index checksums must be rewritten
+	tailCut           bool    // recovery has truncated what looked like a torn write
+	unsnapshotted     int64   // bytes appended since the newest producer snapshot
+	snapshots         []int64 // offsets of the producer snapshots on disk, sorted
+	checkpointEnd     int64   // log end at the last checkpoint
 
 	epochs leaderEpochs
 
 	// viewMu guards what readers and the committer need besides the offsets.
-	viewMu     sync.Mutex
-	segments   []*LogSegment // by base offset, never empty once loaded; replaced, not changed, on delete
-	recent     recentBatches
-	openTxn    int64               // first offset of the oldest open transaction, MaxInt64 none
-	endedTxns  []producer.EndedTxn // transactions whose marker is not yet below the high watermark
-	dirty      []*LogSegment       // with bytes written since they were last captured by a commit round
-	dirtyNames bool                // segments were created since the partition's directory was last synced
-	freshDir   bool                // the directory's entry and partition.metadata are not durable yet
-	committed  int64               // end offset that commit rounds have made durable: the recovery point
-	behind     behindJournal       // the committed data that is durable only in the commit journal
-	roundFloor int64               // lowest truncation offset since the current commit round began
-	listener   DurableListener
-	failure    error
-	waiters    []durableWaiter
+	viewMu      sync.Mutex
+	segments    []*LogSegment // by base offset, never empty once loaded; replaced, not changed, on delete
+	recent      recentBatches
+	openTxn     int64               // first offset of the oldest open transaction, MaxInt64 none
+	endedTxns   []producer.EndedTxn // transactions whose marker is not yet below the high watermark
+	dirty       []*LogSegment       // with bytes written since they were last captured by a commit round
+	dirtyNames  bool                // segments were created since the partition's directory was last synced
+	freshDir    bool                // the directory's entry and partition.metadata are not durable yet
+	committed   int64               // end offset that commit rounds have made durable: the recovery point
+	journalOnly journalOnlyData     // the committed data that is durable only in the commit journal
+	roundFloor  int64               // lowest truncation offset since the current commit round began
+	listener    DurableListener
+	failure     error
+	waiters     []durableWaiter
 
 	// commitQueued is set while the log waits for a commit round. Guarded by the committer's lock.
 	commitQueued bool
 
 	// missing marks a placeholder for a log whose directory is gone or unusable; see findMissing and
-	// unusable.
+	// failedLog.
 	missing bool
 
-	// outside counts the callers that currently exclude the log from the commit journal; see
-	// leaveJournal.
-	outside atomic.Int32
+	// journalSuspensions counts the callers that currently exclude the log from the commit journal; see
+	// suspendJournal.
+	journalSuspensions atomic.Int32
 
 	topicIDRead atomic.Bool
-	// unborn is set until the log's directory is created, which a full disk can delay.
-	unborn atomic.Bool
+	// dirPending is set until the log's directory is created, which a full disk can delay.
+	dirPending atomic.Bool
 	// FirstCopy is the leader epoch in ondisk.FirstCopyFile, or noFirstCopy, once loaded. Changed under appendMu.
 	firstCopy atomic.Int32
 	// unrecovered is set after an unclean shutdown until the log is recovered. Cleared under loadMu.
@@ -213,7 +213,7 @@ func (l *Log) SetConfig(cfg LogConfig) {
 		l.cleanAborts.Add(1)
 	}
 	if cfg.FlushMessages == 1 && old.FlushMessages != 1 {
-		l.dir.committer.request(l) // what was written so far
+		l.dir.committer.request(l) // sync the records written so far
 	}
 }
 
@@ -326,7 +326,7 @@ func (l *Log) advanceDurable(end int64) {
 		return
 	}
 	if leo := l.logEnd.Load(); end > leo {
-		panic(fmt.Sprintf("engine: %s: durable end %d is behind the log end %d", l.tp, end, leo))
+		panic(fmt.Sprintf("engine: %s: durable end offset %d is past the log end offset %d", l.tp, end, leo))
 	}
 	l.durable.Store(end)
 	kept := l.waiters[:0]
@@ -366,8 +366,8 @@ func (l *Log) fail(err error) {
 	}
 }
 
-// Err is why the log cannot be used any more: its directory is offline (ErrStorage), it is damaged
-// (ErrCorrupt), or it was deleted or closed (ErrLogClosed). nil while it works.
+// Err returns why the log cannot be used any more: its directory is offline (ErrStorage), it is damaged
+// (ErrCorrupt), or it was deleted or closed (ErrLogClosed). It returns nil for a healthy log.
 func (l *Log) Err() error {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()

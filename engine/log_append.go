@@ -69,7 +69,7 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 	if err := l.ensureLoaded(); err != nil {
 		return AppendInfo{}, err
 	}
-	if err := l.makeDir(); err != nil {
+	if err := l.createDir(); err != nil {
 		return AppendInfo{}, err
 	}
 	cfg := l.cfg.Load()
@@ -104,19 +104,19 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 // validateOptions pools the options, which would otherwise be the only allocation of an append.
 var validateOptions = sync.Pool{New: func() any { return new(recordbatch.ValidateOptions) }}
 
-// A batch may decompress to the largest of leastDecompressed bytes, decompressedFactor times
+// A batch may decompress to the largest of minDecompressedLimit bytes, decompressedFactor times
 // max.message.bytes, and maxRatio times its own size. This is far more than real producers need, and
 // it limits the cost of a decompression bomb. The minimum is high because the Java producer fills
 // batches by estimated compressed size, and can pack tens of MiB of identical records into a few KiB.
 const (
-	leastDecompressed  = 64 << 20
-	decompressedFactor = 4
-	maxRatio           = 256
+	minDecompressedLimit = 64 << 20
+	decompressedFactor   = 4
+	maxRatio             = 256
 )
 
 func maxDecompressed(batch int, cfg *LogConfig) int64 {
-	most := max(leastDecompressed, decompressedFactor*int64(cfg.MaxMessageBytes), maxRatio*int64(batch))
-	return min(most, recordbatch.DefaultMaxDecompressed)
+	limit := max(minDecompressedLimit, decompressedFactor*int64(cfg.MaxMessageBytes), maxRatio*int64(batch))
+	return min(limit, recordbatch.DefaultMaxDecompressed)
 }
 
 // costly reports whether validating the client batch b may be slow: it needs recompression, or its
@@ -171,7 +171,7 @@ func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (
 		return info, -1, err
 	}
 	if o.Origin == OriginClient && l.dir.belowReserve() {
-		return info, -1, l.dir.refuse(l.tp, nil)
+		return info, -1, l.dir.rejectAppend(l.tp, nil)
 	}
 	dup, found, err := l.checkProducers(b, o)
 	if err != nil {
@@ -239,7 +239,7 @@ func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) 
 	if err := l.ensureLoaded(); err != nil {
 		return AppendInfo{}, err
 	}
-	if err := l.makeDir(); err != nil {
+	if err := l.createDir(); err != nil {
 		return AppendInfo{}, err
 	}
 	batches, err := checkBatches(b)
@@ -248,7 +248,9 @@ func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) 
 	}
 	if len(batches) == 0 {
 		end := l.logEnd.Load()
-		return AppendInfo{FirstOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch}, nil
+		return AppendInfo{
+			FirstOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch,
+		}, nil
 	}
 	info, relaxedEnd, err := l.appendFollowerLocked(batches, leaderEpoch, l.cfg.Load())
 	if err == nil && relaxedEnd >= 0 {
@@ -273,7 +275,8 @@ func (l *Log) appendFollowerLocked(b checkedBatches, leaderEpoch int32, cfg *Log
 			return info, -1, fmt.Errorf("%w: %s: batch at offset %d, log end %d", ErrUnexpectedOffset, l.tp, batch.BaseOffset(), next)
 		}
 		if batch.PartitionLeaderEpoch() > leaderEpoch {
-			return info, -1, fmt.Errorf("%w: %s: batch of leader epoch %d from the leader of epoch %d", ErrFencedEpoch, l.tp, batch.PartitionLeaderEpoch(), leaderEpoch)
+			return info, -1, fmt.Errorf("%w: %s: batch of leader epoch %d from the leader of epoch %d",
+				ErrFencedEpoch, l.tp, batch.PartitionLeaderEpoch(), leaderEpoch)
 		}
 		if info.FirstOffset < 0 {
 			info.FirstOffset = batch.BaseOffset()
@@ -341,7 +344,7 @@ func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *
 		}
 		l.noteAborted(t.LastOffset)
 	}
-	l.reportForgotten()
+	l.reportEvicted()
 	s.bytesSinceIndex = ix.sinceEntry
 	s.maxTimestamp.Store(ix.maxTimestamp)
 	s.offsetOfMaxTimestamp.Store(ix.offsetOfMax)
@@ -366,14 +369,14 @@ func (l *Log) publishAppend(s *LogSegment, b checkedBatches, position int64, sum
 // appendMu is held.
 func (l *Log) writeFailed(s *LogSegment, good int64, err error) error {
 	if vfs.IsDiskFull(err) {
-		if s == nil || l.cutBack(s, good) == nil {
-			return l.dir.refuse(l.tp, err)
+		if s == nil || l.undoWrite(s, good) == nil {
+			return l.dir.rejectAppend(l.tp, err)
 		}
 	}
 	return l.dir.fail(fmt.Errorf("append to %s: %w", l.tp, err))
 }
 
-func (l *Log) cutBack(s *LogSegment, good int64) error {
+func (l *Log) undoWrite(s *LogSegment, good int64) error {
 	f, err := s.acquire()
 	if err != nil {
 		return err
@@ -398,7 +401,7 @@ func (l *Log) afterWrite(cfg *LogConfig, end int64) (relaxedEnd int64) {
 	if unflushed >= cfg.FlushMessages {
 		l.dir.committer.request(l)
 	} else {
-		l.dir.keeper.behind(l.activeLocked(), relaxedWriteback)
+		l.dir.keeper.scheduleWriteback(l.activeLocked(), relaxedWriteback)
 		l.scheduleFlush(cfg)
 	}
 	return end

@@ -12,7 +12,7 @@ import (
 // commit is one log's share of a commit round.
 type commit struct {
 	log        *Log
-	end        int64         // the log end when the round began: what it makes durable
+	end        int64         // the log end offset when the round began; the round makes it durable
 	ranges     []dirtyRange  // what was written since the last round
 	dir        string        // the partition's directory
 	syncNames  bool          // the segments' directory entries are not durable
@@ -29,31 +29,31 @@ type dirtyRange struct {
 	from, to int64 // positions
 }
 
-// behindJournal tracks the parts of a log that are durable only in the commit journal. Guarded by
+// journalOnlyData tracks the parts of a log that are durable only in the commit journal. Guarded by
 // Log.viewMu.
-type behindJournal struct {
+type journalOnlyData struct {
 	segments []*LogSegment // no duplicates; their files stay open
 	// names is the newest frame that replaced a sync of the partition directory. parent is the same
 	// for partition.metadata and the directory's own entry. Each is 0 once the real sync is done.
 	names, parent uint64
 	newest        uint64 // the newest frame with data of this log
 	listed        bool   // the log is listed for the next journal flush
-	kept          *atomic.Int64
+	openSegments  *atomic.Int64
 }
 
-func (b *behindJournal) add(s *LogSegment, seq uint64) {
+func (b *journalOnlyData) add(s *LogSegment, seq uint64) {
 	s.journalSeq = seq
-	if !s.kept.Swap(true) {
+	if !s.journalOnly.Swap(true) {
 		b.segments = append(b.segments, s)
-		b.kept.Add(1)
+		b.openSegments.Add(1)
 	}
 }
 
-func (b *behindJournal) remove(s *LogSegment) {
+func (b *journalOnlyData) remove(s *LogSegment) {
 	if i := slices.Index(b.segments, s); i >= 0 {
 		b.segments = slices.Delete(b.segments, i, i+1)
-		s.kept.Store(false)
-		b.kept.Add(-1)
+		s.journalOnly.Store(false)
+		b.openSegments.Add(-1)
 	}
 }
 
@@ -72,7 +72,7 @@ func (l *Log) beginCommit(c *commit) {
 		// A dirty segment is open, so this does not wait for the disk.
 		if _, err := s.acquire(); err == nil {
 			c.ranges = append(c.ranges, dirtyRange{s, s.committed, s.size.Load()})
-		} else if !errors.Is(err, errSegmentGone) { // else: deleted meanwhile, nothing to keep
+		} else if !errors.Is(err, errSegmentGone) { // a segment that was deleted meanwhile needs no sync
 			c.err = err
 		}
 	}
@@ -100,7 +100,7 @@ func (c *commit) bytes() (n int64) {
 // between the start of a round and beginCommit requests another round. The segments then need no sync,
 // unless the log is leaving the journal.
 func (c *commit) empty() bool {
-	return len(c.ranges) == 0 && !c.syncNames && !c.syncParent && c.log.outside.Load() == 0
+	return len(c.ranges) == 0 && !c.syncNames && !c.syncParent && c.log.journalSuspensions.Load() == 0
 }
 
 // direct makes the commit sync the segments instead of using the journal. It includes the segments
@@ -112,7 +112,7 @@ func (c *commit) direct() {
 	}
 	l := c.log
 	l.viewMu.Lock()
-	for _, s := range l.behind.segments {
+	for _, s := range l.journalOnly.segments {
 		if slices.Contains(c.segments, s) {
 			continue
 		}
@@ -123,8 +123,8 @@ func (c *commit) direct() {
 		}
 	}
 	if c.err == nil {
-		c.syncNames = c.syncNames || l.behind.names > 0
-		c.syncParent = c.syncParent || l.behind.parent > 0
+		c.syncNames = c.syncNames || l.journalOnly.names > 0
+		c.syncParent = c.syncParent || l.journalOnly.parent > 0
 	}
 	l.viewMu.Unlock()
 	for _, s := range c.segments {
@@ -169,19 +169,19 @@ func (c *commit) endCommit(err error) error {
 	}
 	if !c.journaled {
 		for _, s := range c.segments {
-			l.behind.remove(s)
+			l.journalOnly.remove(s)
 		}
 		for _, r := range c.ranges {
 			r.s.writtenBack.Store(r.to)
 		}
-		l.behind.names, l.behind.parent = 0, 0
+		l.journalOnly.names, l.journalOnly.parent = 0, 0
 	}
 	l.committed = max(l.committed, end)
 	l.viewMu.Unlock()
 	l.advanceDurable(end)
 	if c.journaled { // start writeback between rounds, while the device is idle
 		for _, r := range c.ranges {
-			l.dir.keeper.behind(r.s, max(journaledWriteback, writebackRounds*(r.to-r.from)))
+			l.dir.keeper.scheduleWriteback(r.s, max(journaledWriteback, writebackRounds*(r.to-r.from)))
 		}
 	}
 	return nil
@@ -206,43 +206,43 @@ func (c *commit) noteJournaled(seq uint64) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	for _, r := range c.ranges {
-		l.behind.add(r.s, seq)
+		l.journalOnly.add(r.s, seq)
 	}
 	if c.syncNames {
-		l.behind.names = seq
+		l.journalOnly.names = seq
 	}
 	if c.syncParent {
-		l.behind.parent = seq
+		l.journalOnly.parent = seq
 	}
-	l.behind.newest = seq
-	if !l.behind.listed {
-		l.behind.listed = true
+	l.journalOnly.newest = seq
+	if !l.journalOnly.listed {
+		l.journalOnly.listed = true
 		l.dir.journal.noteUnsynced(l)
 	}
 }
 
-// leaveJournal syncs the log's committed data to its segments, invalidates its journal entries, and
-// keeps the log out of the journal until back is called. Callers must truncate, delete or replace
+// suspendJournal syncs the log's committed data to its segments, invalidates its journal entries, and
+// keeps the log out of the journal until resume is called. Callers must truncate, delete or replace
 // segment data only in that interval, or a journal replay would restore the old bytes. It waits for a
 // commit round, so the caller must hold no log lock.
 //
 // Errors: ErrStorage, ErrLogClosed.
-func (l *Log) leaveJournal() (back func(), err error) { return l.dir.suspendJournal([]*Log{l}) }
+func (l *Log) suspendJournal() (resume func(), err error) { return l.dir.suspendJournal([]*Log{l}) }
 
-// suspendJournal is leaveJournal for several logs, in one round.
+// suspendJournal is suspendJournal for several logs, in one round.
 func (d *logDir) suspendJournal(logs []*Log) (resume func(), err error) {
 	for _, l := range logs {
-		l.outside.Add(1)
+		l.journalSuspensions.Add(1)
 	}
 	resume = func() {
 		for _, l := range logs {
-			l.outside.Add(-1)
+			l.journalSuspensions.Add(-1)
 		}
 	}
 	if !d.journal.ready.Load() || planted.Is(planted.JournalNotSuspended) {
-		return resume, nil // any later round sees the raised outside count
+		return resume, nil // any later round sees the raised journalSuspensions
 	}
-	if err := d.committer.leave(logs); err != nil {
+	if err := d.committer.invalidate(logs); err != nil {
 		resume()
 		return nil, err
 	}

@@ -108,7 +108,7 @@ func (d *logDir) fail(err error) error {
 	if d.failure.CompareAndSwap(nil, &wrapped) {
 		d.failedAt.Store(d.m.cfg.Clock.Now().UnixMilli())
 		d.m.logger.Error("log directory is offline", "dir", d.path, "err", err)
-		d.committer.poke()
+		d.committer.wakeUp()
 	}
 	return d.offline()
 }
@@ -137,7 +137,7 @@ func (d *logDir) appended(n int) {
 	written := d.written.Add(int64(n))
 	if written-d.checkpointAt.Load() >= d.m.cfg.CheckpointBytes {
 		d.checkpointAt.Store(written)
-		d.m.janitor.after(0, func() { d.m.logCheckpointError(d.checkpoint(false)) })
+		d.m.janitor.after(0, func() { d.m.logBackgroundError(d.checkpoint(false)) })
 	}
 	if written-d.space.checkedAt.Load() >= spaceCheckBytes {
 		d.checkSpace()
@@ -149,11 +149,11 @@ func (d *logDir) appended(n int) {
 func (d *logDir) readCheckpoints() error {
 	read := func(name string) (map[TopicPartition]int64, error) {
 		offsets, err := ondisk.ReadOffsetCheckpoint(d.m.cfg.FS, filepath.Join(d.path, name))
-		if err != nil && errIsFinal(err) {
+		if err != nil && isDiskFailure(err) {
 			return nil, err
 		}
 		if err != nil {
-			d.m.logger.Warn("checkpoint cannot be used, recovering without it", "dir", d.path, "file", name, "err", err)
+			d.m.logger.Warn("checkpoint is unusable: recovering without it", "dir", d.path, "file", name, "err", err)
 			d.unclean = true
 			offsets = map[TopicPartition]int64{}
 		}

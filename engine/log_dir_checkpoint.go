@@ -141,7 +141,7 @@ func (w *checkpointWork) syncEach(d *logDir) error {
 func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c checkpointedOffsets, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if final && l.changed && !l.deleted && !l.unborn.Load() {
+	if final && l.changed && !l.deleted && !l.dirPending.Load() {
 		if err := l.writeForCleanStart(work); err != nil {
 			return c, err
 		}
@@ -163,7 +163,7 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffse
 	} else {
 		l.trim()
 	}
-	if l.deleted || l.unborn.Load() {
+	if l.deleted || l.dirPending.Load() {
 		return c, nil
 	}
 	if l.snapshotDue() {
@@ -171,7 +171,7 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffse
 			return c, err
 		}
 	}
-	newSums := l.txnSumsLost
+	newSums := l.txnChecksumsStale
 	for _, s := range l.segments {
 		if s.indexUnsynced {
 			if err := s.flushPinned(); err != nil {
@@ -191,11 +191,11 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffse
 		}
 	}
 	if newSums {
-		l.txnSumsLost = true
-		if err := l.writeTxnSums(work); err != nil {
+		l.txnChecksumsStale = true
+		if err := l.writeTxnChecksums(work); err != nil {
 			return c, err
 		}
-		l.txnSumsLost = false
+		l.txnChecksumsStale = false
 	}
 	if b := l.epochs.take(); b != nil {
 		path := filepath.Join(l.path, ondisk.LeaderEpochFile)
@@ -293,16 +293,16 @@ func lower(offsets, most map[TopicPartition]int64) (changed bool) {
 	return changed
 }
 
-// forget removes the checkpoint entries of deleted logs, before their names are reused.
-func (d *logDir) forget(tps ...TopicPartition) error {
+// removeCheckpointEntries removes the checkpoint entries of deleted logs, before their names are reused.
+func (d *logDir) removeCheckpointEntries(tps ...TopicPartition) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	known := false
 	for _, tp := range tps {
-		if err := d.forgetCleaned(tp); err != nil {
+		if err := d.removeCleaned(tp); err != nil {
 			return err
 		}
-		known = known || knows(d.recovery, tp) || knows(d.starts, tp) || knows(d.watermarks, tp)
+		known = known || hasEntry(d.recovery, tp) || hasEntry(d.starts, tp) || hasEntry(d.watermarks, tp)
 	}
 	if !known {
 		return nil // the usual case for new partitions, of which there may be thousands
@@ -316,7 +316,7 @@ func (d *logDir) forget(tps ...TopicPartition) error {
 	return d.writeCheckpointsLocked(recovery, starts, watermarks)
 }
 
-func knows(offsets map[TopicPartition]int64, tp TopicPartition) bool {
+func hasEntry(offsets map[TopicPartition]int64, tp TopicPartition) bool {
 	_, ok := offsets[tp]
 	return ok
 }

@@ -19,7 +19,7 @@ import (
 // over the other logs. So startup does not wait for recovery, and a caller waits only for its own log.
 //
 // Background recovery does not keep logs loaded: it leaves each log on disk as a clean shutdown would,
-// and frees its memory. It syncs log by log (settle), because a file system sync would also wait for
+// and frees its memory. It syncs log by log (syncAfterRecoveryPoint), because a file system sync would also wait for
 // the writes of other programs. Most logs need no sync, because they have not changed since their last
 // checkpoint (Log.openUnchanged).
 //
@@ -36,28 +36,28 @@ type recoverer struct {
 	durable map[string]logPosition
 
 	stopping atomic.Bool
-	over     atomic.Bool // the background pass is complete
+	finished atomic.Bool // the background pass is complete
 	// unsynced is set if recovery wrote auxiliary files that a clean startup needs and that may not be
 	// synced.
 	unsynced atomic.Bool
 	wg       sync.WaitGroup
 	took     atomic.Int64 // duration of the background pass in ns, once complete
 
-	namesMu      sync.Mutex // leaf lock, held while the directory is synced
-	namesSettled bool       // the entries of the log directory itself are durable
+	logDirMu     sync.Mutex // leaf lock, held while the directory is synced
+	logDirSynced bool       // the entries of the log directory itself are durable
 }
 
 // logPosition is a byte position in the segment with the given base offset.
 type logPosition struct{ base, position int64 }
 
-// vouched reports whether the journal proves that bytes at or after the position were durable.
-func (r *recoverer) vouched(l *Log, base, position int64) bool {
+// knownDurable reports whether the journal proves that bytes at or after the position were durable.
+func (r *recoverer) knownDurable(l *Log, base, position int64) bool {
 	d, ok := r.durable[l.tp.String()]
 	return ok && (base < d.base || base == d.base && position < d.position)
 }
 
 // errStopping ends a recovery that is under way when the manager is closed.
-var errStopping = errors.New("the logs are being closed")
+var errStopping = errors.New("the log manager is closing")
 
 // recoveryBatch is how many logs are recovered in the background between two checkpoints.
 const recoveryBatch = 1024
@@ -65,7 +65,7 @@ const recoveryBatch = 1024
 // start begins to recover all logs in the background.
 func (r *recoverer) start() {
 	if len(r.logs) == 0 {
-		r.over.Store(true)
+		r.finished.Store(true)
 		return
 	}
 	if r.d.m.cfg.Stepped {
@@ -92,10 +92,10 @@ func (r *recoverer) run() {
 			return
 		}
 	}
-	r.over.Store(true)
+	r.finished.Store(true)
 	took := d.m.cfg.Clock.Now().Sub(began)
 	r.took.Store(int64(took))
-	d.m.logger.Info("recovered logs after an unclean stop", "dir", d.path, "logs", d.recovered.Load(), "ms", took.Milliseconds())
+	d.m.logger.Info("recovered logs after an unclean shutdown", "dir", d.path, "logs", d.recovered.Load(), "ms", took.Milliseconds())
 	// Logs in use wait for the next checkpoint, which may sync the whole file system.
 	if len(logs) >= recoveryBatch {
 		debug.FreeOSMemory() // each log left about 10 KiB of garbage, and the next GC may be far off
@@ -138,7 +138,7 @@ func (r *recoverer) batch(logs []*Log) error {
 	})
 	if len(written) > 0 {
 		if cerr := r.d.checkpointRecovered(written, &work); cerr != nil && r.d.offline() == nil {
-			r.d.m.logCheckpointError(cerr) // disk full: the logs stay unrecovered
+			r.d.m.logBackgroundError(cerr) // disk full: the logs stay unrecovered
 		}
 	}
 	return err
@@ -147,9 +147,9 @@ func (r *recoverer) batch(logs []*Log) error {
 // recoveredLog is a log recovered in the background, with its checkpoint entries. The entries are
 // valid until the log's files are read again.
 type recoveredLog struct {
-	log      *Log
-	readings int32
-	file     checkpointedOffsets
+	log       *Log
+	loadCount int32
+	file      checkpointedOffsets
 }
 
 // checkpointRecovered syncs the files that background recovery wrote, checkpoints the logs and marks
@@ -175,7 +175,7 @@ func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) 
 			continue
 		}
 		defer l.loadMu.Unlock() // block loading until the log's entries are written
-		if l.readings != r.readings {
+		if l.loadCount != r.loadCount {
 			continue
 		}
 		r.file.put(r.log.tp, recovery, starts, watermarks)
@@ -225,7 +225,7 @@ func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 	if err != nil {
 		_ = l.dir.checkpointFailed(err) // disk full: retried on first use
 	}
-	r.log, r.readings = l, l.readings
+	r.log, r.loadCount = l, l.loadCount
 	return r, err == nil
 }
 
@@ -239,7 +239,7 @@ func (l *Log) unload() {
 	defer l.viewMu.Unlock()
 	l.segments, l.endedTxns, l.openTxn, l.dirtyNames = nil, nil, noOffset, false
 	l.producers, l.snapshots, l.unsnapshotted, l.changed = nil, nil, 0, false
-	l.epochs.forget()
+	l.epochs.unload()
 }
 
 // unrecovered counts the logs of the directory that have to be recovered before they can be used.
@@ -263,10 +263,10 @@ func (d *logDir) stillUnrecovered() int {
 	return n
 }
 
-// settle syncs what the previous process wrote after the recovery point: the segments that may have
+// syncAfterRecoveryPoint syncs what the previous process wrote after the recovery point: the segments that may have
 // such bytes and, if they may be new, their directory entries. Without a recovery point it also syncs
 // partition.metadata, which the log's first commit round otherwise covers. loadMu is held.
-func (l *Log) settle(files *ondisk.LogFiles, recoveryPoint int64) error {
+func (l *Log) syncAfterRecoveryPoint(files *ondisk.LogFiles, recoveryPoint int64) error {
 	if planted.Is(planted.RecoveryNotSynced) {
 		return nil
 	}
@@ -277,7 +277,7 @@ func (l *Log) settle(files *ondisk.LogFiles, recoveryPoint int64) error {
 		}
 	}
 	if recoveryPoint == 0 {
-		if err := l.dir.recoverer.settleNames(); err != nil {
+		if err := l.dir.recoverer.syncLogDirOnce(); err != nil {
 			return err
 		}
 		targets = append(targets, syncTarget{path: filepath.Join(l.path, ondisk.PartitionMetadataFile), optional: true})
@@ -293,17 +293,17 @@ func (l *Log) settle(files *ondisk.LogFiles, recoveryPoint int64) error {
 	return nil
 }
 
-// settleNames syncs the log directory itself, once.
-func (r *recoverer) settleNames() error {
-	r.namesMu.Lock()
-	defer r.namesMu.Unlock()
-	if r.namesSettled {
+// syncLogDirOnce syncs the log directory itself, once.
+func (r *recoverer) syncLogDirOnce() error {
+	r.logDirMu.Lock()
+	defer r.logDirMu.Unlock()
+	if r.logDirSynced {
 		return nil
 	}
 	if err := r.d.m.cfg.FS.SyncDir(r.d.path); err != nil {
 		return err
 	}
-	r.namesSettled = true
+	r.logDirSynced = true
 	return nil
 }
 

@@ -40,7 +40,7 @@ func (l *Log) ensureLoaded() error {
 
 // sizeOnDisk returns the total size of the log's segment files and caches the result.
 func (l *Log) sizeOnDisk() (n int64) {
-	if known := l.unread.Load(); known > 0 {
+	if known := l.cachedDiskSize.Load(); known > 0 {
 		return known - 1
 	}
 	l.appendMu.Lock()
@@ -55,7 +55,7 @@ func (l *Log) sizeOnDisk() (n int64) {
 			n += info.Size
 		}
 	}
-	l.unread.Store(n + 1)
+	l.cachedDiskSize.Store(n + 1)
 	return n
 }
 
@@ -85,7 +85,7 @@ func (l *Log) readFiles() error {
 	if l.closed {
 		return fmt.Errorf("%w: %s", ErrLogClosed, l.tp)
 	}
-	l.readings++
+	l.loadCount++
 	for _, s := range l.segments { // left by a failed earlier load
 		s.abandon()
 	}
@@ -93,10 +93,10 @@ func (l *Log) readFiles() error {
 	err := l.loadLocked(l.unrecovered.Load())
 	switch {
 	case vfs.IsDiskFull(err):
-		return l.dir.refuse(l.tp, err)
+		return l.dir.rejectAppend(l.tp, err)
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE): // too many files are open at the moment
 		return fmt.Errorf("%w: load of %s: %w", ErrStorage, l.tp, err)
-	case errIsFinal(err):
+	case isDiskFailure(err):
 		err = l.dir.fail(fmt.Errorf("load of %s: %w", l.tp, err))
 	case err != nil:
 		err = fmt.Errorf("%w: load of %s: %w", ErrStorage, l.tp, err)
@@ -120,20 +120,20 @@ func (l *Log) recoveredLocked() {
 func (l *Log) loadLocked(unclean bool) error {
 	fsys := l.m.cfg.FS
 	var files ondisk.LogFiles
-	var checkpointed checkpointedOffsets // for an unborn log, any entries belong to an earlier log of that name
-	if !l.unborn.Load() {
+	var checkpointed checkpointedOffsets // while the directory is pending, any entries belong to an earlier log of that name
+	if !l.dirPending.Load() {
 		var err error
 		if files, err = ondisk.ListLogFiles(fsys, l.path); err != nil {
 			return err
 		}
 		checkpointed = l.dir.checkpointed(l.tp)
 	}
-	settled := !unclean
-	if !settled && !files.Tidy() {
-		if err := l.settle(&files, checkpointed.recoveryPoint); err != nil {
+	synced := !unclean
+	if !synced && !files.Tidy() {
+		if err := l.syncAfterRecoveryPoint(&files, checkpointed.recoveryPoint); err != nil {
 			return err
 		}
-		settled = true
+		synced = true
 	}
 	if changed, err := l.completeSwaps(files.Swaps); err != nil {
 		return err
@@ -161,10 +161,10 @@ func (l *Log) loadLocked(unclean bool) error {
 	epochsKnown := l.loadEpochs()
 
 	end, err := l.loadActive(unclean, checkpointed.recoveryPoint, func() error {
-		if settled {
+		if synced {
 			return nil
 		}
-		return l.settle(&files, checkpointed.recoveryPoint)
+		return l.syncAfterRecoveryPoint(&files, checkpointed.recoveryPoint)
 	})
 	if err != nil {
 		return err
@@ -176,7 +176,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	l.lastAborted.Store(-1)
 	l.noteTxnIndexes(files.TxnBases, end)
 	if files.TxnChecksums {
-		l.loadTxnSums(end)
+		l.loadTxnChecksums(end)
 	}
 	l.firstCopy.Store(noFirstCopy)
 	if files.FirstCopy {
@@ -207,7 +207,7 @@ func (l *Log) loadLocked(unclean bool) error {
 // openSegments makes the segments of the files found; there is always at least one.
 func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment, error) {
 	if len(bases) == 0 {
-		// Nothing was ever appended, or nothing of it survived: never reuse offsets that were durable.
+		// Nothing was ever appended, or no segment survived: never reuse offsets that were durable.
 		s := newSegment(l.m.pool, l.path, max(c.recoveryPoint, c.logStart))
 		s.indexLoaded.Store(true)
 		s.createdMs = l.nowMs()
@@ -247,37 +247,37 @@ func (l *Log) removeLeftover(path string) error {
 }
 
 // loadActive finds the log end offset, recovering segments if needed. After an unclean shutdown it
-// calls settle before recovering. Recovery may remove segments from l.segments.
-func (l *Log) loadActive(unclean bool, recoveryPoint int64, settle func() error) (end int64, err error) {
+// calls sync before recovering. Recovery may remove segments from l.segments.
+func (l *Log) loadActive(unclean bool, recoveryPoint int64, sync func() error) (end int64, err error) {
 	active := l.activeLocked()
 	if unclean {
 		if unchanged, err := l.openUnchanged(active, recoveryPoint); err != nil || unchanged {
 			return recoveryPoint, err
 		}
-		if err := settle(); err != nil {
+		if err := sync(); err != nil {
 			return 0, err
 		}
 	}
 	l.changed = unclean
-	if active.indexLoaded.Load() { // no file yet
+	if active.indexLoaded.Load() { // the segment has no file yet
 		return active.base, nil
 	}
 	if !unclean {
 		end, _, err = l.openActive(active, false)
 		if err == nil && end < recoveryPoint && !planted.Is(planted.OffsetsReused) {
-			err = l.endsEarly(end, recoveryPoint)
+			err = l.lostDurableError(end, recoveryPoint)
 		}
-		if err == nil || !wantsRecovery(err) {
+		if err == nil || !needsRecovery(err) {
 			return end, err
 		}
 		l.changed = true
-		l.m.logger.Warn("clean log does not check, recovering it", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
+		l.m.logger.Warn("cleanly closed log is inconsistent: recovering it", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
 	}
 	return l.recoverSegments(recoveryPoint)
 }
 
-// wantsRecovery reports whether an error from opening a log means invalid data, not a failing disk.
-func wantsRecovery(err error) bool {
+// needsRecovery reports whether an error from opening a log means invalid data, not a failing disk.
+func needsRecovery(err error) bool {
 	return errors.Is(err, ErrCorrupt) || errors.Is(err, index.ErrDamaged) || vfs.IsNotExist(err)
 }
 
@@ -294,7 +294,7 @@ func (l *Log) openUnchanged(active *LogSegment, recoveryPoint int64) (bool, erro
 		return true, nil
 	}
 	active.indexLoaded.Store(false)
-	if err != nil && !wantsRecovery(err) {
+	if err != nil && !needsRecovery(err) {
 		return false, err
 	}
 	return false, nil
@@ -420,7 +420,7 @@ func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 	if known && !planted.Is(planted.EpochsTrusted) {
 		l.epochs.truncateFromEnd(end)
 		l.epochs.truncateFromStart(start)
-		holds, err := l.epochsHold(start, end)
+		holds, err := l.epochsMatchLog(start, end)
 		if err != nil {
 			return err
 		}
@@ -441,12 +441,12 @@ func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 	return nil
 }
 
-// epochsHold checks each leader epoch against the batches at its start offset, and the newest epoch
+// epochsMatchLog checks each leader epoch against the batches at its start offset, and the newest epoch
 // against the last batch. The file has no checksum, so a flipped bit can yield another valid number.
-func (l *Log) epochsHold(start, end int64) (bool, error) {
+func (l *Log) epochsMatchLog(start, end int64) (bool, error) {
 	for _, e := range l.epochs.list() {
 		if e.Start >= end {
-			continue // nothing is appended in it yet
+			continue // the epoch has no records yet
 		}
 		at, err := l.epochOfBatch(e.Start, end)
 		if err != nil || at.epoch >= 0 && (at.epoch < e.Epoch || at.base <= e.Start && at.epoch != e.Epoch) {

@@ -44,11 +44,11 @@ func (l *Log) expireProducers(before int64) {
 	l.producers.Expire(before)
 }
 
-// forgetProducers deletes the producer snapshots and resets the producer state to offset. appendMu is
+// resetProducers deletes the producer snapshots and resets the producer state to offset. appendMu is
 // held.
-func (l *Log) forgetProducers(offset int64) error {
+func (l *Log) resetProducers(offset int64) error {
 	for _, at := range l.snapshots {
-		if err := l.m.cfg.FS.Remove(filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix)); err != nil && !vfs.IsNotExist(err) {
+		if err := l.m.cfg.FS.Remove(l.snapshotPath(at)); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
 	}
@@ -91,18 +91,18 @@ func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 		return nil
 	})
 	p.EndReplay(end)
-	l.reportForgotten()
+	l.reportEvicted()
 	return err
 }
 
-// reportForgotten logs a warning if unexpired producers were evicted because of the limit. appendMu is
+// reportEvicted logs a warning if unexpired producers were evicted because of the limit. appendMu is
 // held.
-func (l *Log) reportForgotten() {
+func (l *Log) reportEvicted() {
 	evicted := l.producers.TakeEvicted()
 	if evicted == 0 {
 		return
 	}
-	l.m.logger.Warn("partition has more producer ids than are remembered, the longest idle are forgotten: what they send again is stored again",
+	l.m.logger.Warn("too many producer ids in a partition: evicted the longest idle producers, whose retries are no longer deduplicated",
 		"topic", l.tp.Topic, "partition", l.tp.Partition, "remembered", l.producers.Len(), "forgotten", evicted)
 }
 
@@ -127,7 +127,7 @@ const keptSnapshots = 2
 // file, and the state can be rebuilt from the log. appendMu is held.
 func (l *Log) snapshot() error {
 	fsys, at := l.m.cfg.FS, l.producers.End
-	path := filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix)
+	path := l.snapshotPath(at)
 	if err := vfs.WriteFile(fsys, path, l.producers.EncodeSnapshot()); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (l *Log) pruneSnapshots() error {
 			kept = append(kept, at)
 			continue
 		}
-		err := l.m.cfg.FS.Remove(filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix))
+		err := l.m.cfg.FS.Remove(l.snapshotPath(at))
 		if err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
@@ -181,4 +181,9 @@ func (l *Log) UnguardTxn(g *producer.TxnGuard) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	l.producers.Unguard(g)
+}
+
+// snapshotPath returns the path of the snapshot that covers the offsets below end.
+func (l *Log) snapshotPath(end int64) string {
+	return filepath.Join(l.path, ondisk.OffsetFileName(end)+ondisk.SnapshotSuffix)
 }

@@ -14,7 +14,7 @@ import (
 	"kserver/pagecache"
 )
 
-// ReadInfo is what Read found.
+// ReadInfo is the result of a read.
 type ReadInfo struct {
 	// Range holds the bytes; nil when there is nothing to read. The caller releases it exactly once.
 	Range *Range
@@ -64,7 +64,7 @@ func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait b
 	}
 	for {
 		info, err := l.readOnce(offset, maxBytes, upTo, minOneBatch, noWait)
-		if !errors.Is(err, errSegmentGone) { // else deleted between lookup and use: look again
+		if !errors.Is(err, errSegmentGone) { // otherwise the segment was deleted after the lookup: retry
 			return info, err
 		}
 		l.viewMu.Lock()
@@ -76,8 +76,8 @@ func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait b
 	}
 }
 
-// place holds the positions of a read, as far as they are known without I/O; -1 means unknown.
-type place struct {
+// readPositions holds the positions of a read, as far as they are known without I/O; -1 means unknown.
+type readPositions struct {
 	segment    *LogSegment
 	next       *LogSegment // the one after segment, nil if segment is active
 	size       int64       // of segment
@@ -91,7 +91,7 @@ type place struct {
 
 func (l *Log) readOnce(offset int64, maxBytes int, upTo int64, minOneBatch, noWait bool) (ReadInfo, error) {
 	none := ReadInfo{StartOffset: offset}
-	p, empty, err := l.findPlace(offset, int64(maxBytes), upTo)
+	p, empty, err := l.findPositions(offset, int64(maxBytes), upTo)
 	if err != nil || empty {
 		return none, err
 	}
@@ -142,7 +142,7 @@ func (l *Log) checkGap(s, next *LogSegment, offset int64, noWait bool) error {
 		return fmt.Errorf("%s.log: %w", s.prefix(), err)
 	}
 	if whole && l.dir.cleanedTo(l.tp) == 0 {
-		return fmt.Errorf("%w: %s.log ends at offset %d, the next segment begins at %d, nothing holds offset %d",
+		return fmt.Errorf("%w: %s.log ends at offset %d, the next segment begins at %d, and no batch contains offset %d",
 			ErrCorrupt, s.prefix(), end, next.base, offset)
 	}
 	s.gapKnown.Store(true)
@@ -164,8 +164,8 @@ func (l *Log) readFailed(err error) error {
 	}
 }
 
-// findPlace resolves as much of a read as it can from memory.
-func (l *Log) findPlace(offset, maxBytes, upTo int64) (p place, empty bool, err error) {
+// findPositions resolves as much of a read as it can from memory.
+func (l *Log) findPositions(offset, maxBytes, upTo int64) (p readPositions, empty bool, err error) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	start, end := l.logStart.Load(), l.logEnd.Load()
@@ -179,7 +179,7 @@ func (l *Log) findPlace(offset, maxBytes, upTo int64) (p place, empty bool, err 
 		return p, true, nil
 	}
 	i := segmentFor(l.segments, offset)
-	p = place{segment: l.segments[i], size: l.segments[i].size.Load(), start: -1, firstBatch: -1, end: -1, cut: -1}
+	p = readPositions{segment: l.segments[i], size: l.segments[i].size.Load(), start: -1, firstBatch: -1, end: -1, cut: -1}
 	if i+1 < len(l.segments) {
 		p.next = l.segments[i+1]
 		if upTo >= p.next.base {
@@ -205,13 +205,13 @@ func (l *Log) findPlace(offset, maxBytes, upTo int64) (p place, empty bool, err 
 }
 
 // holds reports whether the recent batch b is in p's segment.
-func (p *place) holds(b recentBatch) bool {
+func (p *readPositions) holds(b recentBatch) bool {
 	return b.base >= p.segment.base && (p.next == nil || b.base < p.next.base)
 }
 
 // boundary is the highest start of one of the newest batches at or below limit in the segment of p, -1 if there is
 // none. viewMu is held.
-func (l *Log) boundary(p *place, limit int64) int64 {
+func (l *Log) boundary(p *readPositions, limit int64) int64 {
 	for i := range l.recent.ring {
 		if b := l.recent.at(i); p.holds(b) && int64(b.position) <= limit {
 			return int64(b.position)
@@ -236,7 +236,7 @@ type readArgs struct {
 
 // readPinned completes p from the segment's index and batch headers and creates the Range, which takes
 // over the caller's pin.
-func (l *Log) readPinned(p place, a readArgs) (ReadInfo, error) {
+func (l *Log) readPinned(p readPositions, a readArgs) (ReadInfo, error) {
 	s := p.segment
 	f, err := s.file(logFile, false)
 	if err != nil {
@@ -249,7 +249,7 @@ func (l *Log) readPinned(p place, a readArgs) (ReadInfo, error) {
 		}
 		if !found {
 			if p.next == nil {
-				return ReadInfo{}, fmt.Errorf("%w: no batch holds offset %d", ErrCorrupt, a.offset)
+				return ReadInfo{}, fmt.Errorf("%w: no batch contains offset %d", ErrCorrupt, a.offset)
 			}
 			return ReadInfo{}, errNextSegment
 		}
@@ -293,7 +293,7 @@ func (l *Log) readPinned(p place, a readArgs) (ReadInfo, error) {
 
 // cutAt returns a cached batch boundary at or below start+n, or 0 if there is none. It uses the recent
 // batches and the index block cached by the last lookup.
-func (l *Log) cutAt(p place, n int64) int64 {
+func (l *Log) cutAt(p readPositions, n int64) int64 {
 	if p.cut > p.start {
 		return p.cut
 	}
@@ -313,7 +313,7 @@ func (l *Log) BytesAvailable(offset, upTo int64) (bytes int64, olderSegment bool
 	if l.ensureLoaded() != nil {
 		return 0, false
 	}
-	p, empty, err := l.findPlace(offset, 0, upTo)
+	p, empty, err := l.findPositions(offset, 0, upTo)
 	if err != nil || empty {
 		return 0, false
 	}

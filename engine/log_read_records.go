@@ -23,9 +23,9 @@ func (l *Log) ReadRecords(offset int64, maxBytes int, upTo int64, minOneBatch, n
 		if err != nil || info.Range == nil || !info.Empty {
 			return info, err
 		}
-		search := recordSearch{at: info.StartOffset, upTo: upTo, most: math.MaxInt, noWait: noWait}
+		search := recordSearch{at: info.StartOffset, upTo: upTo, maxSkips: math.MaxInt, noWait: noWait}
 		if noWait {
-			search.most = emptyPassedAtOnce
+			search.maxSkips = maxNoWaitSkips
 		}
 		err = search.run(l.segmentList())
 		if err == nil && search.at == info.StartOffset {
@@ -39,17 +39,17 @@ func (l *Log) ReadRecords(offset int64, maxBytes int, upTo int64, minOneBatch, n
 	}
 }
 
-// emptyPassedAtOnce is how many empty batches a non-blocking read may skip.
-const emptyPassedAtOnce = 64
+// maxNoWaitSkips is how many empty batches a non-blocking read may skip.
+const maxNoWaitSkips = 64
 
 // recordSearch looks for a batch with records for consumers.
 type recordSearch struct {
 	// at is the base offset of the batch seen last: the first with records at the end of the search, or the last
 	// below upTo.
-	at     int64
-	upTo   int64
-	most   int // how many more batches may be skipped
-	noWait bool
+	at       int64
+	upTo     int64
+	maxSkips int // how many more batches may be skipped
+	noWait   bool
 }
 
 // run searches from the batch at q.at. It returns ErrWouldBlock, or errSegmentGone if compaction or
@@ -90,7 +90,7 @@ func (q *recordSearch) searchSegment(s *LogSegment) (done bool, err error) {
 		if q.at = b.BaseOffset; !b.Empty {
 			return true, nil
 		}
-		if q.most--; q.most < 0 {
+		if q.maxSkips--; q.maxSkips < 0 {
 			return false, ErrWouldBlock
 		}
 		if b, _, err = w.At(b.End()); err == io.EOF {

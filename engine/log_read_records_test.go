@@ -86,7 +86,7 @@ func TestConsumersPassOverMarkers(t *testing.T) {
 	m := openManager(t, Config{FS: vfs.NewMem()})
 	defer m.Close()
 	l := create(t, m, testTP, cfg)
-	for i := range int64(emptyPassedAtOnce + 2) {
+	for i := range int64(maxNoWaitSkips + 2) {
 		appendMarker(t, l, txnMarker(t, 1+i, 0, i%2 == 0, 1))
 	}
 	end := l.LogEndOffset()

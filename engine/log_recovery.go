@@ -17,7 +17,7 @@ import (
 // recoverSegments validates everything after the recovery point and returns the log end offset. Data
 // below that point was durable, with its indexes, at the checkpoint. It truncates the log at the first
 // incomplete batch or bad checksum, drops later segments, and updates the indexes and epochs. The
-// remaining data is already durable (see Log.settle), and each truncation is synced before it returns.
+// remaining data is already durable (see Log.syncAfterRecoveryPoint), and each truncation is synced before it returns.
 // The log is not published yet.
 func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 	first := segmentFor(l.segments, recoveryPoint)
@@ -25,16 +25,17 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 	for i := first; i < len(l.segments); i++ {
 		s := l.segments[i]
 		if i > first && end < recoveryPoint {
-			return 0, l.endsEarly(end, recoveryPoint)
+			return 0, l.lostDurableError(end, recoveryPoint)
 		}
 		if i > first && s.base != end && s.base-l.segments[i-1].base <= ondisk.MaxRelativeOffset {
 			// A gap: the end of the previous segment never reached the disk, so this segment was never
 			// durable. (A gap is legal only if the previous segment's relative offsets cannot span it;
 			// see maybeRoll.)
-			if before := l.segments[i-1]; l.dir.recoverer.vouched(l, before.base, before.size.Load()) {
-				return 0, fmt.Errorf("%w: %s ends at offset %d, and %s.log, which was durable, begins at another", ErrCorrupt, before.prefix(), end, s.prefix())
+			if before := l.segments[i-1]; l.dir.recoverer.knownDurable(l, before.base, before.size.Load()) {
+				return 0, fmt.Errorf("%w: %s ends at offset %d, but the durable segment %s.log begins at a different offset",
+					ErrCorrupt, before.prefix(), end, s.prefix())
 			}
-			l.m.logger.Warn("dropping segments behind a hole", "topic", l.tp.Topic, "partition", l.tp.Partition,
+			l.m.logger.Warn("deleting the segments after a gap in the log", "topic", l.tp.Topic, "partition", l.tp.Partition,
 				"logEndOffset", end, "baseOffset", s.base)
 			if err := l.noteTailCut(); err != nil {
 				return 0, err
@@ -55,7 +56,7 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 		}
 	}
 	if end < recoveryPoint && !planted.Is(planted.OffsetsReused) && !planted.Is(planted.TailCutBelowDurable) {
-		return 0, l.endsEarly(end, recoveryPoint)
+		return 0, l.lostDurableError(end, recoveryPoint)
 	}
 	active := l.segments[len(l.segments)-1]
 	active.sealed.Store(false)
@@ -78,10 +79,10 @@ func (l *Log) TailCut() bool {
 	return l.tailCut
 }
 
-// endsEarly returns the error for a log that has lost durable records. The log stays closed, because
+// lostDurableError returns the error for a log that has lost durable records. The log stays closed, because
 // appending would reuse their offsets.
-func (l *Log) endsEarly(end, recoveryPoint int64) error {
-	return fmt.Errorf("%w: %s ends at offset %d, and offsets below %d were durable", ErrCorrupt, l.path, end, recoveryPoint)
+func (l *Log) lostDurableError(end, recoveryPoint int64) error {
+	return fmt.Errorf("%w: %s ends at offset %d, but offsets below %d were durable", ErrCorrupt, l.path, end, recoveryPoint)
 }
 
 // dropFrom deletes segments i and later, newest first.
@@ -122,11 +123,11 @@ func (l *Log) recoverSegment(s *LogSegment, recoveryPoint int64) (end int64, tor
 	}
 	if torn = pos < size; torn {
 		if end < recoveryPoint && !planted.Is(planted.TailCutBelowDurable) {
-			return 0, false, fmt.Errorf("%w: %s.log: no good batch at position %d, offset %d, below the recovery point %d",
+			return 0, false, fmt.Errorf("%w: %s.log: no valid batch at position %d, offset %d, below the recovery point %d",
 				ErrCorrupt, s.prefix(), pos, end, recoveryPoint)
 		}
-		if l.dir.recoverer.vouched(l, s.base, pos) {
-			return 0, false, fmt.Errorf("%w: %s.log: no good batch at position %d, offset %d, which the commit journal knows to have been durable",
+		if l.dir.recoverer.knownDurable(l, s.base, pos) {
+			return 0, false, fmt.Errorf("%w: %s.log: no valid batch at position %d, offset %d, durable according to the commit journal",
 				ErrCorrupt, s.prefix(), pos, end)
 		}
 		if err := l.cutTorn(s, f, pos, end); err != nil {
@@ -270,7 +271,7 @@ func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64
 	}
 }
 
-// maxTornBytes bounds how much of a torn tail is kept aside.
+// maxTornBytes limits how much of a torn tail is saved in a .torn file.
 const maxTornBytes = 64 << 20
 
 // cutTorn truncates a segment at pos, after its last valid batch. The removed bytes are assumed never
@@ -278,7 +279,7 @@ const maxTornBytes = 64 << 20
 // of durable bytes looks the same.
 func (l *Log) cutTorn(s *LogSegment, f vfs.File, pos, end int64) error {
 	size := s.size.Load()
-	l.m.logger.Warn("cutting off a torn tail", "topic", l.tp.Topic, "partition", l.tp.Partition,
+	l.m.logger.Warn("truncating a torn tail", "topic", l.tp.Topic, "partition", l.tp.Partition,
 		"logEndOffset", end, "position", pos, "bytes", size-pos)
 	tail := make([]byte, min(size-pos, maxTornBytes))
 	if err := ondisk.ReadFull(f, tail, pos, false); err != nil {

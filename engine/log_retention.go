@@ -22,11 +22,11 @@ func (l *Log) applyRetention() error {
 	if err != nil || n == 0 {
 		return err
 	}
-	back, err := l.leaveJournal()
+	resume, err := l.suspendJournal()
 	if err != nil {
 		return err
 	}
-	defer back()
+	defer resume()
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if n, err = l.deletable(l.cfg.Load()); err != nil || n == 0 {
@@ -67,7 +67,7 @@ func (l *Log) deletable(cfg *LogConfig) (int, error) {
 		}
 		expired := false
 		if cfg.Delete && cfg.RetentionMs >= 0 {
-			from, err := s.ageFrom()
+			from, err := s.retentionTimestamp()
 			if err != nil {
 				return 0, err
 			}
@@ -140,9 +140,9 @@ func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
 	return nil
 }
 
-// errIsFinal reports whether err means a failing disk, as opposed to a problem of one log. A file that
+// isDiskFailure reports whether err means a failing disk, as opposed to a problem of one log. A file that
 // cannot be opened or read affects only its log, unless the file system has become read-only.
-func errIsFinal(err error) bool {
+func isDiskFailure(err error) bool {
 	switch {
 	case err == nil, errors.Is(err, ErrCorrupt), errors.Is(err, ErrStorage), errors.Is(err, ErrLogClosed), vfs.IsDiskFull(err):
 		return false

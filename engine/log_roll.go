@@ -44,11 +44,11 @@ func (l *Log) tooOld(s *LogSegment, cfg *LogConfig, maxTimestamp int64) bool {
 	} else {
 		age = l.nowMs() - s.createdMs
 	}
-	most := cfg.SegmentMs
+	limit := cfg.SegmentMs
 	if cfg.Compact && cfg.MaxCompactionLagMs > 0 {
-		most = min(most, cfg.MaxCompactionLagMs) // the active segment is not compacted (KIP-354)
+		limit = min(limit, cfg.MaxCompactionLagMs) // the active segment is not compacted (KIP-354)
 	}
-	return age > most-l.jitter(min(cfg.SegmentJitterMs, most), s.base)
+	return age > limit-l.jitter(min(cfg.SegmentJitterMs, limit), s.base)
 }
 
 // jitter is below bound and spreads the rolls of logs that began at the same time. It depends only on the
@@ -67,7 +67,7 @@ func (l *Log) jitter(bound, base int64) int64 {
 // was. appendMu is held.
 func (l *Log) roll(base int64) error {
 	old := l.activeLocked()
-	if err := l.settleFirstName(); err != nil {
+	if err := l.syncFirstSegmentEntry(); err != nil {
 		return err
 	}
 	next, err := l.createSegment(base)
@@ -89,10 +89,10 @@ func (l *Log) roll(base int64) error {
 	return nil
 }
 
-// settleFirstName makes the directory entry of a log's only segment durable before a second segment is
+// syncFirstSegmentEntry makes the directory entry of a log's only segment durable before a second segment is
 // created. If only the second survived a crash, the loss of the first could not be detected. (The loss
 // of a later segment shows as a gap.)
-func (l *Log) settleFirstName() error {
+func (l *Log) syncFirstSegmentEntry() error {
 	l.viewMu.Lock()
 	dirty := l.dirtyNames && len(l.segments) == 1
 	l.viewMu.Unlock()

@@ -25,7 +25,7 @@ func (l *Log) Tail() (end int64, epoch int32, err error) {
 // cleanTail returns the tail of a log that has not been used since a clean shutdown: its recovery
 // point is its end offset, and the leader epoch file is current.
 func (l *Log) cleanTail() (end int64, epoch int32, ok bool) {
-	if l.loaded.Load() || l.unrecovered.Load() || l.unborn.Load() || l.Err() != nil {
+	if l.loaded.Load() || l.unrecovered.Load() || l.dirPending.Load() || l.Err() != nil {
 		return 0, -1, false
 	}
 	if end = l.dir.checkpointed(l.tp).recoveryPoint; end == 0 {

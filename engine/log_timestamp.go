@@ -101,7 +101,7 @@ func (l *Log) searchSegment(s *LogSegment, ts int64) (foundRecord, error) {
 	}
 	if indexed && err == nil {
 		// Ignore a wrong index entry: the search then starts earlier and finds the same record.
-		ok, err := s.timeEntryHolds(f, entry, size)
+		ok, err := s.timeEntryMatches(f, entry, size)
 		if err != nil {
 			return notFound, err
 		}

@@ -157,13 +157,13 @@ func (l *Log) truncateLocked(offset int64) error {
 	// log unchanged.
 	next, tmp, err := l.prepareSegment(end)
 	if vfs.IsDiskFull(err) {
-		return l.dir.refuse(l.tp, err)
+		return l.dir.rejectAppend(l.tp, err)
 	}
 	if err != nil {
 		return err
 	}
 	// Hide the removed data from readers before deleting it.
-	l.forget(left, end)
+	l.hideFrom(left, end)
 	// Delete newest first and sync after each deletion, so that a crash leaves no gap in the log.
 	for n := len(gone) - 1; n >= 0; n-- {
 		if err := l.deleteSegment(gone[n], true); err != nil {
@@ -200,9 +200,9 @@ func (l *Log) truncateLocked(offset int64) error {
 	return l.m.cfg.FS.SyncDir(l.path)
 }
 
-// forget hides all offsets from end on from readers and keeps only the segments in left. appendMu is
+// hideFrom hides all offsets from end on from readers and keeps only the segments in left. appendMu is
 // held.
-func (l *Log) forget(left []*LogSegment, end int64) {
+func (l *Log) hideFrom(left []*LogSegment, end int64) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	l.segments = left[:len(left):len(left)]

@@ -47,7 +47,7 @@ type lossEvidence struct {
 	givenUp []TopicPartition // whose -delete directories are still there
 }
 
-// readUnsynced reads what the previous run has left. A file that cannot be used counts as absent.
+// readUnsynced reads the list that the previous run wrote. A file that cannot be used counts as absent.
 func (d *logDir) readUnsynced() {
 	b, err := vfs.ReadFile(d.m.cfg.FS, filepath.Join(d.path, unsyncedFile), maxUnsyncedBytes)
 	d.losses.onDisk = !vfs.IsNotExist(err)
@@ -85,7 +85,7 @@ func (d *logDir) writeUnsyncedLocked() {
 		if err == nil {
 			return
 		}
-		if errIsFinal(err) {
+		if isDiskFailure(err) {
 			_ = d.fail(fmt.Errorf("write of %s: %w", unsyncedFile, err)) // appends get the error
 			return
 		}
@@ -110,7 +110,7 @@ func (d *logDir) removeUnsyncedLocked() error {
 }
 
 // noteTailCut is called before recovery truncates the log. Once the losses are reported, a truncation
-// needs no evidence, because MayBeShort has already recovered the logs for which it matters.
+// needs no evidence, because MayHaveLostRecords has already recovered the logs for which it matters.
 func (l *Log) noteTailCut() error {
 	l.tailCut = true
 	e := &l.dir.losses
@@ -132,7 +132,7 @@ func (d *logDir) lossesReported() {
 	if epoch == e.current.BrokerEpoch || d.offline() != nil {
 		return
 	}
-	d.m.logCheckpointError(d.retireGivenUpLocked()) // on a full disk, the next startup reports them again
+	d.m.logBackgroundError(d.retireGivenUpLocked()) // on a full disk, the next startup reports them again
 	e.givenUp, e.current.BrokerEpoch = nil, epoch
 	d.writeUnsyncedLocked()
 }
@@ -161,7 +161,7 @@ func (d *logDir) givenUpLogs() []TopicPartition {
 }
 
 // TrackedBrokerEpoch returns the broker epoch for which all directories recorded their unsynced
-// topics, or -1 if there is none. MayBeShort detects all losses only if this is the broker's last
+// topics, or -1 if there is none. MayHaveLostRecords detects all losses only if this is the broker's last
 // epoch.
 func (m *LogManager) TrackedBrokerEpoch() int64 {
 	epoch := m.partitionDirs()[0].losses.previous.BrokerEpoch
@@ -185,11 +185,11 @@ func (m *LogManager) GivenUp(tp TopicPartition) bool {
 	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return slices.Contains(d.givenUpLogs(), tp) })
 }
 
-// MayBeShort reports whether a log may have lost records that it had before this startup: it is
+// MayHaveLostRecords reports whether a log may have lost records that it had before this startup: it is
 // missing or cannot be opened, it was unsynced when the broker crashed, or recovery truncated it. It
 // recovers the log if needed, so it may block on disk I/O. Call it before the log is created or
 // reopened.
-func (m *LogManager) MayBeShort(tp TopicPartition) bool {
+func (m *LogManager) MayHaveLostRecords(tp TopicPartition) bool {
 	l, found := m.Log(tp)
 	if !found || l.Err() != nil {
 		return true

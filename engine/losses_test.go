@@ -34,14 +34,14 @@ func TestUnsyncedTopicsAreTracked(t *testing.T) {
 	l.SetConfig(testLogConfig())
 	for range 2 {
 		restart(5)
-		if !m.MayBeShort(early) || !m.MayBeShort(changed) || m.MayBeShort(synced) {
+		if !m.MayHaveLostRecords(early) || !m.MayHaveLostRecords(changed) || m.MayHaveLostRecords(synced) {
 			t.Error("not the unsynced topics may be short")
 		}
 	}
 	m.SetBrokerEpoch(6)
 	m.Step()
 	restart(6)
-	if m.MayBeShort(early) {
+	if m.MayHaveLostRecords(early) {
 		t.Error("a loss is reported twice")
 	}
 	m.SetBrokerEpoch(7)

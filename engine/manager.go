@@ -19,16 +19,16 @@ import (
 //
 // Lock order: a directory's checkpointMu, then a log's locks, then mu, the committer's and the janitor's.
 type LogManager struct {
-	cfg     Config
-	logger  *slog.Logger
-	dirs    []*logDir // a separate Config.MetadataDir, then Config.Dirs
-	away    *logDir   // placeholder for logs that Reopen does not find, or nil; see AssumeAway
-	opened  time.Time
-	pool    *handlePool
-	janitor *janitor
-	remover remover
-	cleaner *logCleaner
-	scrub   *scrubber
+	cfg       Config
+	logger    *slog.Logger
+	dirs      []*logDir // a separate Config.MetadataDir, then Config.Dirs
+	absentDir *logDir   // placeholder for logs that Reopen does not find, or nil; see AssumeAbsentDir
+	opened    time.Time
+	pool      *handlePool
+	janitor   *janitor
+	remover   remover
+	cleaner   *logCleaner
+	scrub     *scrubber
 
 	background background
 
@@ -99,8 +99,8 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 		go m.janitor.run()
 		m.cleaner.start()
 	}
-	m.janitor.every(cfg.CheckpointInterval, func() { m.logCheckpointError(m.Checkpoint()) })
-	m.janitor.every(cfg.RetentionCheckInterval, func() { m.logCheckpointError(m.RunRetention()) })
+	m.janitor.every(cfg.CheckpointInterval, func() { m.logBackgroundError(m.Checkpoint()) })
+	m.janitor.every(cfg.RetentionCheckInterval, func() { m.logBackgroundError(m.RunRetention()) })
 	m.janitor.every(cfg.ProducerIDExpirationCheckInterval, m.expireProducers)
 	m.janitor.every(spaceCheckInterval, m.checkSpace)
 	return m, nil
@@ -126,7 +126,7 @@ func (m *LogManager) openDirs() error {
 	if !m.usable() {
 		return errors.Join(errs...)
 	}
-	if err := m.settleClusterID(); err != nil {
+	if err := m.ensureMetaProperties(); err != nil {
 		return err
 	}
 	for _, d := range m.dirs {
@@ -142,7 +142,7 @@ func (m *LogManager) openDirs() error {
 	}
 	for _, d := range m.dirs {
 		if d.offline() == nil {
-			m.logCheckpointError(d.findMissing()) // the disk is full, or the directory has failed
+			m.logBackgroundError(d.findMissing()) // the disk is full, or the directory has failed
 		}
 	}
 	if !m.usable() {
@@ -160,7 +160,7 @@ func (m *LogManager) usable() bool {
 // partitionDirs are the directories of Config.Dirs.
 func (m *LogManager) partitionDirs() []*logDir { return m.dirs[len(m.dirs)-len(m.cfg.Dirs):] }
 
-// metadataDir is the directory in which CreateFirst makes its log.
+// metadataDir is the directory in which CreateMetadataLog makes its log.
 func (m *LogManager) metadataDir() *logDir {
 	return m.dirs[max(0, slices.IndexFunc(m.dirs, func(d *logDir) bool { return d.path == m.cfg.MetadataDir }))]
 }
@@ -198,7 +198,7 @@ func (d *logDir) open() error {
 		}
 	}
 	d.meta, d.fresh = meta, !found
-	epoch, clean := readCleanStop(fsys, d.path)
+	epoch, clean := readCleanShutdown(fsys, d.path)
 	d.previousEpoch, d.unclean = epoch, !clean
 	d.readUnsynced()
 	if err := d.readCheckpoints(); err != nil {
@@ -208,7 +208,7 @@ func (d *logDir) open() error {
 	return nil
 }
 
-// makeDirDurably makes a directory with its missing parents, and their names durable.
+// makeDirDurably creates a directory and its missing parents, and syncs their directory entries.
 func makeDirDurably(fsys vfs.FS, path string) error {
 	_, err := fsys.Stat(path)
 	if !vfs.IsNotExist(err) {
@@ -226,10 +226,10 @@ func makeDirDurably(fsys vfs.FS, path string) error {
 	return fsys.SyncDir(parent)
 }
 
-// settleClusterID writes meta.properties in the directories where it is missing or incomplete. A
+// ensureMetaProperties writes meta.properties in the directories where it is missing or incomplete. A
 // directory with partitions but without the file has lost it; the file is recreated only if the
 // cluster id is known from the configuration or another directory.
-func (m *LogManager) settleClusterID() error {
+func (m *LogManager) ensureMetaProperties() error {
 	known := m.cfg.ClusterID != ""
 	if !known && !m.cfg.JoinsCluster {
 		m.cfg.ClusterID = ondisk.UUIDText(m.cfg.newUUID())
@@ -238,14 +238,14 @@ func (m *LogManager) settleClusterID() error {
 		switch {
 		case d.offline() != nil || !d.fresh || !d.holdsPartitions():
 		case !known:
-			unknown := "If nobody knows it, take a new one, such as " + ondisk.UUIDText(m.cfg.newUUID())
+			unknown := "If the id is lost, use a new one, such as " + ondisk.UUIDText(m.cfg.newUUID())
 			if m.cfg.JoinsCluster {
-				unknown = "The other nodes know it: kserver cluster shows it"
+				unknown = "Run kserver cluster against another node to see the id"
 			}
-			return fmt.Errorf("%s holds partitions and has no %s, which says what cluster they belong to: put the file back, or start "+
+			return fmt.Errorf("%s holds partitions but no %s, which identifies their cluster: restore the file, or start "+
 				"with cluster.id set to the id of the cluster. %s", d.path, ondisk.MetaPropertiesFile, unknown)
 		default:
-			m.logger.Warn("a log directory with partitions gets a new "+ondisk.MetaPropertiesFile+": its own is missing", "dir", d.path)
+			m.logger.Warn("recreating the missing "+ondisk.MetaPropertiesFile+" of a log directory that holds partitions", "dir", d.path)
 		}
 	}
 	for _, d := range m.dirs {
@@ -269,7 +269,7 @@ func (m *LogManager) settleClusterID() error {
 func (m *LogManager) SetClusterID(id string) error {
 	if known := m.ClusterID(); known != "" {
 		if known != id {
-			return fmt.Errorf("%w: they have cluster.id %s, and the cluster's is %s", errWrongOwner, known, id)
+			return fmt.Errorf("%w: the log directories have cluster.id %s, but the cluster has %s", errWrongOwner, known, id)
 		}
 		return nil
 	}
@@ -325,7 +325,7 @@ func (d *logDir) openLogs() error {
 		l := d.newLog(tp, path, foundLogConfig())
 		l.unrecovered.Store(d.unclean)
 		if other, found := d.m.logs[tp]; found {
-			return fmt.Errorf("engine: %s is in both %s and %s: move the one that is not needed away, kserver inspect shows what they hold",
+			return fmt.Errorf("engine: %s is in both %s and %s: compare the copies with kserver inspect and move one of them away",
 				tp, other.dir.path, d.path)
 		}
 		d.m.logs[tp] = l
@@ -347,7 +347,7 @@ func (d *logDir) openLogs() error {
 // newLog makes the Log of a partition's directory; nothing is read yet.
 func (d *logDir) newLog(tp TopicPartition, path string, cfg LogConfig) *Log {
 	l := &Log{tp: tp, m: d.m, dir: d, path: path, openTxn: noOffset, roundFloor: noOffset}
-	l.behind.kept = &d.journal.kept
+	l.journalOnly.openSegments = &d.journal.openSegments
 	l.cfg.Store(d.m.shareConfig(cfg))
 	return l
 }
@@ -442,7 +442,7 @@ func (m *LogManager) Delete(tp TopicPartition) error {
 	l, dir, err := m.retire(tp, ondisk.DeleteDirSuffix)
 	if err == nil && dir != "" {
 		m.janitor.after(msDuration(l.cfg.Load().FileDeleteDelayMs), func() {
-			m.logCheckpointError(l.dir.checkpointDeletion(tp)) // continue on error: on a full disk, the removal frees space
+			m.logBackgroundError(l.dir.checkpointDeletion(tp)) // continue on error: on a full disk, the removal frees space
 			m.remover.begin(l.dir, dir)
 		})
 	}
@@ -486,7 +486,7 @@ func (m *LogManager) retire(tp TopicPartition, suffix string) (l *Log, gone stri
 	delete(m.logs, tp)
 	m.mu.Unlock()
 
-	if l.unborn.Swap(false) || l.missing || l.dir.offline() != nil {
+	if l.dirPending.Swap(false) || l.missing || l.dir.offline() != nil {
 		return l, "", nil // the directory does not exist or is inaccessible
 	}
 	l.dir.journal.noteDeleted(tp)
@@ -530,7 +530,7 @@ func (l *Log) loadForBackground(left *int) bool {
 	if l.loaded.Load() {
 		return true
 	}
-	if *left == 0 || l.unrecovered.Load() && !l.dir.recoverer.over.Load() || l.load() != nil {
+	if *left == 0 || l.unrecovered.Load() && !l.dir.recoverer.finished.Load() || l.load() != nil {
 		return false
 	}
 	*left--
@@ -574,9 +574,9 @@ func (m *LogManager) expireProducers() {
 	}
 }
 
-func (m *LogManager) logCheckpointError(err error) {
+func (m *LogManager) logBackgroundError(err error) {
 	if err != nil {
-		m.logger.Error("background work of the logs failed", "err", err)
+		m.logger.Error("log maintenance failed", "err", err)
 	}
 }
 
@@ -633,10 +633,10 @@ func (d *logDir) close() error {
 	if n := d.unrecovered(); n > 0 {
 		// Unrecovered logs keep their recovery points. The other logs are checkpointed at their ends,
 		// so the next startup has nothing to validate for them.
-		d.m.logger.Warn("stopped before all logs were recovered: the next start counts as one after a crash", "dir", d.path, "logs", n)
+		d.m.logger.Warn("stopped before all logs were recovered: the next startup continues the recovery", "dir", d.path, "logs", n)
 		return nil
 	}
-	return writeCleanStop(d.m.cfg.FS, d.path, d.m.brokerEpoch.Load())
+	return writeCleanShutdown(d.m.cfg.FS, d.path, d.m.brokerEpoch.Load())
 }
 
 // closeFiles closes all logs. A file pinned by Ranges is closed when the last one is released.

@@ -23,7 +23,7 @@ func (m *LogManager) Create(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 
 // Reopen is Create for a partition that existed before this startup. Until AllFound is called, it
 // restores a log that was set aside as a stray. The returned log fails all operations with ErrStorage
-// if its directory is missing, or if it is not found after AssumeAway: creating an empty log would
+// if its directory is missing, or if it is not found after AssumeAbsentDir: creating an empty log would
 // reuse offsets. If the partition cannot be opened, the log fails all operations with that error, so
 // that the other partitions can still be served.
 //
@@ -33,8 +33,9 @@ func (m *LogManager) Reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 	if err == nil || errors.Is(err, ErrLogClosed) {
 		return l, err
 	}
-	m.logger.Error("partition cannot be opened, the others are served", "topic", tp.Topic, "partition", tp.Partition, "err", err)
-	return m.unusable(tp, cfg, err), nil
+	m.logger.Error("partition cannot be opened: it is offline, other partitions are not affected",
+		"topic", tp.Topic, "partition", tp.Partition, "err", err)
+	return m.failedLog(tp, cfg, err), nil
 }
 
 func (m *LogManager) reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
@@ -43,21 +44,21 @@ func (m *LogManager) reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 		return l, nil
 	}
 	if !found {
-		if err := m.takeBack(tp, topicID); err != nil {
+		if err := m.restoreStray(tp, topicID); err != nil {
 			return nil, err
 		}
 	}
 	return m.create(tp, topicID, cfg, func() *logDir {
-		if m.away != nil && !planted.Is(planted.LogRecreated) {
-			return m.away
+		if m.absentDir != nil && !planted.Is(planted.LogRecreated) {
+			return m.absentDir
 		}
 		return m.emptiestDir()
 	})
 }
 
-// unusable returns the partition's log, creating it if needed, and makes all its operations fail with
+// failedLog returns the partition's log, creating it if needed, and makes all its operations fail with
 // err.
-func (m *LogManager) unusable(tp TopicPartition, cfg LogConfig, err error) *Log {
+func (m *LogManager) failedLog(tp TopicPartition, cfg LogConfig, err error) *Log {
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
 	l, ok := m.Log(tp)
@@ -76,37 +77,37 @@ func (m *LogManager) unusable(tp TopicPartition, cfg LogConfig, err error) *Log 
 	return l
 }
 
-// AssumeAway makes Reopen assume that a log it does not find is in an offline or absent log directory.
+// AssumeAbsentDir makes Reopen assume that a log it does not find is in an offline or absent log directory.
 // Call it before the first Reopen.
-func (m *LogManager) AssumeAway() {
-	if m.away = m.offlineDir(); m.away != nil {
+func (m *LogManager) AssumeAbsentDir() {
+	if m.absentDir = m.offlineDir(); m.absentDir != nil {
 		return
 	}
-	err := fmt.Errorf("%w: the log directory of the partition is not there", ErrStorage)
-	m.away = newLogDir(m, "")
-	m.away.failure.Store(&err)
-	close(m.away.committer.done)
-	close(m.away.keeper.done)
+	err := fmt.Errorf("%w: the log directory of the partition is missing", ErrStorage)
+	m.absentDir = newLogDir(m, "")
+	m.absentDir.failure.Store(&err)
+	close(m.absentDir.committer.done)
+	close(m.absentDir.keeper.done)
 }
 
-// AllFound cancels AssumeAway. Call it after all existing partitions are reopened; from then on, a
+// AllFound cancels AssumeAbsentDir. Call it after all existing partitions are reopened; from then on, a
 // partition that is not found is new to this broker. Stray logs are no longer restored, because they
 // may have missed tombstones that have since been removed.
 func (m *LogManager) AllFound() {
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
-	m.away = nil
+	m.absentDir = nil
 	for _, d := range m.dirs {
 		d.retired = nil
 	}
 }
 
-// CreateFirst is Create for the cluster metadata log, which it places in Config.MetadataDir. It fails
+// CreateMetadataLog is Create for the cluster metadata log, which it places in Config.MetadataDir. It fails
 // if the log is not found while a directory that may hold it is offline, or if a metadata-only
 // directory holds any other log.
 //
 // Errors: as Create's.
-func (m *LogManager) CreateFirst(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
+func (m *LogManager) CreateMetadataLog(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
 	home := m.metadataDir()
 	if !slices.Contains(m.partitionDirs(), home) {
 		for _, l := range sortedLogs(home.logs()) {
@@ -121,7 +122,7 @@ func (m *LogManager) CreateFirst(tp TopicPartition, topicID [16]byte, cfg LogCon
 			used = used || d.offline() == nil && !d.fresh
 		}
 		if d := m.offlineDir(); d != nil && (used || d == home) {
-			return nil, fmt.Errorf("%s is not in the directories that work: %w", tp, d.offline())
+			return nil, fmt.Errorf("%s is not in any online log directory: %w", tp, d.offline())
 		}
 	}
 	return m.create(tp, topicID, cfg, func() *logDir { return home })
@@ -153,8 +154,8 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 	if err := d.offline(); err != nil {
 		l.fail(err)
 	} else {
-		l.unborn.Store(true)
-		if err := l.makeDirLocked(); err != nil && !errors.Is(err, ErrDiskFull) {
+		l.dirPending.Store(true)
+		if err := l.createDirLocked(); err != nil && !errors.Is(err, ErrDiskFull) {
 			return nil, err
 		}
 	}
@@ -164,34 +165,34 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 	return l, nil
 }
 
-// makeDir makes the log's directory if a full disk has prevented that so far.
-func (l *Log) makeDir() error {
-	if !l.unborn.Load() {
+// createDir creates the log's directory if a full disk has prevented that so far.
+func (l *Log) createDir() error {
+	if !l.dirPending.Load() {
 		return nil
 	}
 	l.m.createMu.Lock()
 	defer l.m.createMu.Unlock()
-	if !l.unborn.Load() { // made meanwhile, or deleted
+	if !l.dirPending.Load() { // created meanwhile, or deleted
 		return nil
 	}
 	if l.m.closed {
 		return fmt.Errorf("%w: %s", ErrLogClosed, l.tp)
 	}
-	return l.makeDirLocked()
+	return l.createDirLocked()
 }
 
-// makeDirLocked makes the log's directory with partition.metadata. createMu is held.
-func (l *Log) makeDirLocked() error {
+// createDirLocked creates the log's directory with partition.metadata. createMu is held.
+func (l *Log) createDirLocked() error {
 	if err := l.dir.offline(); err != nil {
 		return err
 	}
 	// Checkpoint and journal entries of an earlier log with this name must not apply to the new log.
 	if planted.Is(planted.OldPointsKept) {
-	} else if err := l.m.forget(l.tp, l.dir); err != nil {
+	} else if err := l.m.removeCheckpointEntries(l.tp, l.dir); err != nil {
 		return err
 	}
 	if l.dir.journal.holdsDeleted(l.tp) && !planted.Is(planted.JournalNotSuspended) {
-		if err := l.dir.committer.forgetDeleted(l.tp); err != nil {
+		if err := l.dir.committer.invalidateDeleted(l.tp); err != nil {
 			return err
 		}
 	}
@@ -201,28 +202,28 @@ func (l *Log) makeDirLocked() error {
 	}
 	switch {
 	case vfs.IsDiskFull(err):
-		return l.dir.refuse(l.tp, err)
+		return l.dir.rejectAppend(l.tp, err)
 	case err != nil:
 		return l.dir.fail(fmt.Errorf("create %s: %w", l.tp, err))
 	}
 	l.viewMu.Lock()
 	l.freshDir = true
 	l.viewMu.Unlock()
-	l.unborn.Store(false)
+	l.dirPending.Store(false)
 	return nil
 }
 
-// forget removes the checkpoint entries of an earlier log with this name from all directories. Only a
+// removeCheckpointEntries removes the checkpoint entries of an earlier log with this name from all directories. Only a
 // failure in dir, the new log's directory, is returned; the other directories retry at their next
 // checkpoint.
-func (m *LogManager) forget(tp TopicPartition, dir *logDir) error {
+func (m *LogManager) removeCheckpointEntries(tp TopicPartition, dir *logDir) error {
 	for _, d := range m.dirs {
 		if d == dir || d.offline() != nil {
 			continue
 		}
-		m.logCheckpointError(d.forget(tp))
+		m.logBackgroundError(d.removeCheckpointEntries(tp))
 	}
-	return dir.forget(tp)
+	return dir.removeCheckpointEntries(tp)
 }
 
 // adoptID checks that an existing log belongs to the topic, completing partition.metadata if need be.
@@ -235,7 +236,7 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 	}
 	id, ok := l.TopicID()
 	if ok && id != topicID {
-		return fmt.Errorf("%w: %s is of topic %s, not %s", ErrTopicIDMismatch, l.tp, ondisk.UUIDText(id), ondisk.UUIDText(topicID))
+		return fmt.Errorf("%w: %s has topic id %s, not %s", ErrTopicIDMismatch, l.tp, ondisk.UUIDText(id), ondisk.UUIDText(topicID))
 	}
 	if !ok {
 		l.appendMu.Lock()
@@ -243,7 +244,7 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 		// If space or permission is lacking, the next startup writes the file: the cluster metadata
 		// has the id.
 		err := ondisk.WriteTopicID(l.m.cfg.FS, l.path, topicID)
-		if errIsFinal(err) {
+		if isDiskFailure(err) {
 			return l.writeFailed(nil, 0, err)
 		}
 		l.topicID.Store(&topicID)

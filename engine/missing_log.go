@@ -28,7 +28,7 @@ func (d *logDir) findMissing() error {
 		}
 		l := d.newLog(tp, filepath.Join(d.path, tp.String()), foundLogConfig())
 		l.missing = true
-		l.loadErr = fmt.Errorf("%w: %w: %s is missing, and offsets below %d were durable", ErrStorage, ErrCorrupt, l.path, end)
+		l.loadErr = fmt.Errorf("%w: %w: %s is missing, but offsets below %d were durable", ErrStorage, ErrCorrupt, l.path, end)
 		l.fail(l.loadErr)
 		missing = append(missing, l)
 	}
@@ -36,12 +36,12 @@ func (d *logDir) findMissing() error {
 		d.m.logs[l.tp] = l
 	}
 	if len(missing) > 0 {
-		d.m.logger.Error("partitions are offline: their directories are missing. Put them back and start again. To begin a partition "+
-			"anew, without its records, make an empty directory of its name with "+ondisk.DeleteDirSuffix+" at the end and start again",
+		d.m.logger.Error("partitions are offline: their directories are missing. Restore them and restart. To recreate a partition "+
+			"without its records, create an empty directory <topic>-<partition>"+ondisk.DeleteDirSuffix+" and restart",
 			"dir", d.path, "partitions", len(missing), "first", missing[0].tp.String())
 	}
 	// Do this before the renamed directories, which prove the deletion, are removed.
-	return d.forget(deleted...)
+	return d.removeCheckpointEntries(deleted...)
 }
 
 // checkpointDeletion removes a deleted partition from the checkpoints. It must run before the renamed
@@ -56,9 +56,9 @@ func (d *logDir) checkpointDeletion(tp TopicPartition) error {
 	return d.checkpoint(false)
 }
 
-// takeBack restores a stray log with a matching topic id. Such a log was set aside while its topic was
+// restoreStray restores a stray log with a matching topic id. Such a log was set aside while its topic was
 // missing from the metadata.
-func (m *LogManager) takeBack(tp TopicPartition, topicID [16]byte) error {
+func (m *LogManager) restoreStray(tp TopicPartition, topicID [16]byte) error {
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
 	for _, d := range m.dirs {
@@ -83,7 +83,8 @@ func (m *LogManager) takeBack(tp TopicPartition, topicID [16]byte) error {
 			m.logs[tp] = l
 			m.mu.Unlock()
 			d.allRecovered.Store(false)
-			m.logger.Info("took a log back that was set aside: its topic is there again", "topic", tp.Topic, "partition", tp.Partition, "dir", d.path)
+			m.logger.Info("restored a stray log: its topic is in the metadata again",
+				"topic", tp.Topic, "partition", tp.Partition, "dir", d.path)
 			return nil
 		}
 	}

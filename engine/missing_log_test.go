@@ -165,7 +165,7 @@ func TestMissingPartitionIsDeleted(t *testing.T) {
 }
 
 // The deletion of a log that never had a directory removes none that gets the same name later.
-func TestDeleteOfAnUnbornLog(t *testing.T) {
+func TestDeleteOfALogWithoutDirectory(t *testing.T) {
 	fault := vfs.NewFault(vfs.NewMem())
 	m := openManager(t, Config{FS: fault, Stepped: true})
 	defer m.Close()
@@ -196,7 +196,7 @@ func TestMissingMetaProperties(t *testing.T) {
 		if m, err := OpenLogManager(cfg); err == nil {
 			m.Close()
 			t.Fatal("opened as another cluster's")
-		} else if !strings.Contains(err.Error(), "/data holds partitions and has no meta.properties") {
+		} else if !strings.Contains(err.Error(), "/data holds partitions but no meta.properties") {
 			t.Fatal(err)
 		}
 	}

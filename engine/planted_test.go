@@ -127,7 +127,7 @@ func deadDirectory(t testing.TB) error {
 		return err
 	}
 	defer m.Close()
-	m.AssumeAway()
+	m.AssumeAbsentDir()
 	l, err := m.Reopen(b, testTID, testLogConfig())
 	if err != nil {
 		return err

@@ -21,14 +21,14 @@ var shrinkStep = int64(os.Getpagesize()) << 11
 type remover struct {
 	m     *LogManager
 	queue []removal
-	file  vfs.File // of queue[0], being cut; nil between files
+	file  vfs.File // the file of queue[0] being truncated; nil between files
 }
 
 // removal is a file or a directory to remove.
 type removal struct {
 	dir   *logDir
 	path  string
-	large []string // its files that are still to be cut
+	large []string // its files that still have to be truncated
 }
 
 // after removes paths in d after a delay. The paths must already be renamed for deletion.
@@ -60,7 +60,7 @@ func (r *remover) step() {
 	var err error
 	next := &r.queue[0]
 	switch {
-	case next.dir.offline() != nil: // the next start finds what is left
+	case next.dir.offline() != nil: // the next startup finds the remaining files
 		r.closeFile()
 		r.queue = r.queue[1:]
 	case r.file != nil:
@@ -72,10 +72,10 @@ func (r *remover) step() {
 		r.queue = r.queue[1:]
 	}
 	switch {
-	case errIsFinal(err):
+	case isDiskFailure(err):
 		next.dir.fail(fmt.Errorf("free %s: %w", next.path, err))
 	case err != nil:
-		r.m.logger.Warn("could not free a deleted file step by step: it goes at once", "path", next.path, "err", err)
+		r.m.logger.Warn("could not shrink a deleted file in steps: removing it at once", "path", next.path, "err", err)
 		r.closeFile()
 	}
 	if len(r.queue) > 0 {
@@ -91,7 +91,7 @@ func (r *remover) open(next *removal) error {
 		return nil
 	}
 	r.file = f
-	return r.m.cfg.FS.SyncDir(filepath.Dir(next.path)) // a crash must not bring a cut file back under its old name
+	return r.m.cfg.FS.SyncDir(filepath.Dir(next.path)) // a crash must not restore a truncated file under its old name
 }
 
 // cut truncates the file by up to shrinkStep bytes.

@@ -36,7 +36,7 @@ type scrubber struct {
 	passes, bytes, damaged atomic.Uint64
 }
 
-// ScrubStats counts what the scrub did since the start.
+// ScrubStats holds the scrubber's counters since startup.
 type ScrubStats struct {
 	Passes  uint64 // over all logs
 	Bytes   uint64 // read
@@ -68,7 +68,7 @@ func newScrubber(m *LogManager) *scrubber {
 	return s
 }
 
-// run is the goroutine: a pass at a time over each directory, ScrubInterval after the one before.
+// run is the scrubber's goroutine. It scrubs one directory at a time, ScrubInterval after its last pass.
 func (s *scrubber) run() {
 	defer close(s.done)
 	for {
@@ -111,11 +111,11 @@ func (s *scrubber) due(d *logDir) time.Duration {
 	at, err := ondisk.ReadOffsetCheckpoint(s.m.cfg.FS, path)
 	info, statErr := s.m.cfg.FS.Stat(path)
 	switch {
-	case vfs.IsNotExist(statErr): // a new directory: nothing is old enough to have decayed
+	case vfs.IsNotExist(statErr): // a new directory has no old data to verify
 		if early := s.began.Add(scrubCheckpointInterval).Sub(s.m.cfg.Clock.Now()); early > 0 {
 			return early // leave the first syncs after startup to clients
 		}
-		s.note(d, nil)
+		s.checkpoint(d, nil)
 		return s.m.cfg.ScrubInterval
 	case err != nil || statErr != nil || len(at) > 0:
 		return 0
@@ -123,19 +123,19 @@ func (s *scrubber) due(d *logDir) time.Duration {
 	return info.ModTime.Add(s.m.cfg.ScrubInterval).Sub(s.m.cfg.Clock.Now())
 }
 
-// note checkpoints the progress of a pass; nil means that the pass is complete. A failure is only
+// checkpoint checkpoints the progress of a pass; nil means that the pass is complete. A failure is only
 // logged.
-func (s *scrubber) note(d *logDir, at map[TopicPartition]int64) {
+func (s *scrubber) checkpoint(d *logDir, at map[TopicPartition]int64) {
 	if err := ondisk.WriteOffsetCheckpoint(s.m.cfg.FS, d.path, scrubCheckpointFile, at); err != nil && d.offline() == nil {
-		s.m.logger.Warn("progress of the scrub not written", "dir", d.path, "err", err)
+		s.m.logger.Warn("could not write the scrub checkpoint", "dir", d.path, "err", err)
 	}
 }
 
-// pass reads the logs of a directory, from where the last pass was interrupted.
+// pass verifies the logs of a directory. It resumes an interrupted pass.
 func (s *scrubber) pass(d *logDir) {
 	from, err := ondisk.ReadOffsetCheckpoint(s.m.cfg.FS, filepath.Join(d.path, scrubCheckpointFile))
 	if err != nil {
-		from = nil // from the beginning
+		from = nil // start with the first log
 	}
 	var first TopicPartition
 	for tp := range from {
@@ -147,7 +147,7 @@ func (s *scrubber) pass(d *logDir) {
 			continue
 		}
 		if s.stopped() {
-			s.note(d, map[TopicPartition]int64{l.tp: from[l.tp]})
+			s.checkpoint(d, map[TopicPartition]int64{l.tp: from[l.tp]})
 			return
 		}
 		if !l.loaded.Load() {
@@ -162,27 +162,27 @@ func (s *scrubber) pass(d *logDir) {
 			}
 			if now := s.m.cfg.Clock.Now(); now.Sub(noted) >= scrubCheckpointInterval {
 				noted = now
-				s.note(d, map[TopicPartition]int64{l.tp: seg.base})
+				s.checkpoint(d, map[TopicPartition]int64{l.tp: seg.base})
 			}
 			if d.offline() != nil {
 				return
 			}
 			s.segment(l, seg)
 			if s.stopped() { // the segment may be unfinished, so the next pass starts with it
-				s.note(d, map[TopicPartition]int64{l.tp: seg.base})
+				s.checkpoint(d, map[TopicPartition]int64{l.tp: seg.base})
 				return
 			}
 		}
 	}
 	s.passes.Add(1)
-	s.note(d, nil)
+	s.checkpoint(d, nil)
 }
 
-// segment checks one segment as far as it is written.
+// segment verifies one segment up to its current size.
 func (s *scrubber) segment(l *Log, seg *LogSegment) {
 	f, err := seg.acquire()
 	if err != nil {
-		return // deleted, or nothing was ever appended
+		return // the segment was deleted, or has no file yet
 	}
 	defer seg.release()
 	size := seg.size.Load()
@@ -197,13 +197,13 @@ func (s *scrubber) segment(l *Log, seg *LogSegment) {
 			continue
 		}
 		next := b.End()
-		if b.Size == 0 || next > size { // not even its end is known
+		if b.Size == 0 || next > size { // the header is unusable, so the batch's end is unknown
 			next = seg.nextIndexed(pos, size)
 		}
 		if gone := seg.size.Load(); gone < next { // truncated meanwhile
 			return
 		}
-		s.found(l, seg, damagedRange{pos, next}, err)
+		s.reportDamage(l, seg, damagedRange{pos, next}, err)
 		pos = next
 		expect = max(expect, b.BaseOffset)
 	}
@@ -244,8 +244,8 @@ func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *ondisk.HeaderWalk, pos,
 	return b, err
 }
 
-// found remembers, counts and logs damage, once.
-func (s *scrubber) found(l *Log, seg *LogSegment, r damagedRange, err error) {
+// reportDamage records, counts and logs a corrupt range, unless it is already known.
+func (s *scrubber) reportDamage(l *Log, seg *LogSegment, r damagedRange, err error) {
 	if errors.Is(err, errSegmentGone) || errors.Is(err, io.EOF) || !seg.addDamage(r) {
 		return
 	}
@@ -257,7 +257,7 @@ func (s *scrubber) found(l *Log, seg *LogSegment, r damagedRange, err error) {
 // damagedRange is the byte range [from, to) of a segment.
 type damagedRange struct{ from, to int64 }
 
-// knownDamage is what the scrub found in a segment, by position.
+// knownDamage lists the corrupt ranges that the scrubber found in a segment, by position.
 type knownDamage struct {
 	mu     sync.Mutex // leaf lock
 	ranges []damagedRange
@@ -293,7 +293,7 @@ func (s *LogSegment) intact(start, end int64) (int64, error) {
 	defer d.mu.Unlock()
 	for _, r := range d.ranges {
 		if r.from <= start && start < r.to {
-			return start, fmt.Errorf("%w: %s.log: the batch at position %d does not check", ErrCorrupt, s.prefix(), start)
+			return start, fmt.Errorf("%w: %s.log: the batch at position %d is corrupt", ErrCorrupt, s.prefix(), start)
 		}
 		if start < r.from && r.from < end {
 			return r.from, nil

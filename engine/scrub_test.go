@@ -103,7 +103,7 @@ func TestScrubResumes(t *testing.T) {
 	for _, s := range segments[:2] {
 		skipped += s.Size
 	}
-	m.scrub.note(m.dirs[0], map[TopicPartition]int64{testTP: segments[2].BaseOffset})
+	m.scrub.checkpoint(m.dirs[0], map[TopicPartition]int64{testTP: segments[2].BaseOffset})
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -37,16 +37,16 @@ type LogSegment struct {
 	bound atomic.Int64
 	// dirty is set if bytes were written since the last sync began. A dirty segment's files stay open.
 	dirty atomic.Bool
-	// kept is set while some bytes are durable only in the commit journal. The files then stay open
+	// journalOnly is set while some bytes are durable only in the commit journal. The files then stay open
 	// too.
-	kept atomic.Bool
+	journalOnly atomic.Bool
 	// writtenBack is the position up to which writeback has been started. writebackDue is set while
 	// the segment is queued for more writeback.
 	writtenBack  atomic.Int64
 	writebackDue atomic.Bool
 	// sealed is set once the segment and its indexes get no more appends.
 	sealed atomic.Bool
-	// gapKnown: the offsets missing up to the next segment were removed by compaction.
+	// gapKnown is set if the offsets missing up to the next segment were removed by compaction.
 	gapKnown    atomic.Bool
 	indexLoaded atomic.Bool
 	// committed is the position up to which the bytes are durable, in the segment or in the journal.
@@ -70,7 +70,8 @@ type LogSegment struct {
 
 	poolSlot int32 // guarded by the pool's lock
 
-	// indexUnsynced: rolled, and the indexes are not durable yet. Owned by the holder of the log's append lock.
+	// indexUnsynced is set if the segment was rolled and its indexes are not durable yet. Owned by the
+	// holder of the log's append lock.
 	indexUnsynced bool
 
 	// indexMu is held while the indexes are loaded or rebuilt after the segment became immutable.
@@ -149,7 +150,8 @@ func (s *LogSegment) walkTo(f vfs.File, offset, size int64, useIndex, noWait boo
 	expect := s.base
 	for first := indexed; ; first = false {
 		b, _, err = w.At(pos)
-		if first && !planted.Is(planted.IndexTrusted) && (errors.Is(err, ErrCorrupt) || err == nil && b.LastOffset != s.base+int64(entry.RelOffset)) {
+		if first && !planted.Is(planted.IndexTrusted) &&
+			(errors.Is(err, ErrCorrupt) || err == nil && b.LastOffset != s.base+int64(entry.RelOffset)) {
 			return b, false, fmt.Errorf("%w: entry for offset %d does not match its batch", index.ErrDamaged, s.base+int64(entry.RelOffset))
 		}
 		if err == io.EOF {
@@ -163,7 +165,7 @@ func (s *LogSegment) walkTo(f vfs.File, offset, size int64, useIndex, noWait boo
 		}
 		if b.BaseOffset > offset { // a compaction gap, unless this batch's base offset is corrupt
 			if next, _, err := w.At(b.End()); err == nil && next.BaseOffset <= b.LastOffset {
-				return b, false, s.disorder(next)
+				return b, false, s.outOfOrderError(next)
 			}
 			if useIndex {
 				if err := s.checkGap(b, noWait); err != nil {
@@ -183,7 +185,7 @@ func (s *LogSegment) walkTo(f vfs.File, offset, size int64, useIndex, noWait boo
 func (s *LogSegment) checkGap(b ondisk.BatchInfo, noWait bool) error {
 	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return s.base+int64(e.RelOffset) <= b.LastOffset }, noWait)
 	if err == nil && found && int64(e.Position) > b.Position {
-		err = fmt.Errorf("%w: offset %d is behind offset %d", index.ErrDamaged, s.base+int64(e.RelOffset), b.BaseOffset)
+		err = fmt.Errorf("%w: offset %d is stored after offset %d", index.ErrDamaged, s.base+int64(e.RelOffset), b.BaseOffset)
 	}
 	return err
 }
@@ -193,13 +195,14 @@ func (s *LogSegment) checkGap(b ondisk.BatchInfo, noWait bool) error {
 func (s *LogSegment) checkOrder(b ondisk.BatchInfo, expect int64) error {
 	bound := s.bound.Load()
 	if b.BaseOffset < expect || b.LastOffset-s.base > ondisk.MaxRelativeOffset || bound > 0 && b.LastOffset >= bound {
-		return s.disorder(b)
+		return s.outOfOrderError(b)
 	}
 	return nil
 }
 
-func (s *LogSegment) disorder(b ondisk.BatchInfo) error {
-	return fmt.Errorf("%w: %s.log: batch at position %d has offsets %d to %d, which lie elsewhere", ErrCorrupt, s.prefix(), b.Position, b.BaseOffset, b.LastOffset)
+func (s *LogSegment) outOfOrderError(b ondisk.BatchInfo) error {
+	return fmt.Errorf("%w: %s.log: batch at position %d has offsets %d to %d, which are out of order",
+		ErrCorrupt, s.prefix(), b.Position, b.BaseOffset, b.LastOffset)
 }
 
 // ensureIndexes opens the indexes of a segment found on disk when they are first needed.
@@ -237,7 +240,7 @@ func (s *LogSegment) checkTimes(f vfs.File) error {
 	if !ok {
 		return index.ErrDamaged
 	}
-	if ok, err := s.timeEntryHolds(f, e, size); err != nil || !ok {
+	if ok, err := s.timeEntryMatches(f, e, size); err != nil || !ok {
 		return errors.Join(err, index.ErrDamaged)
 	}
 	from := int64(0)
@@ -251,13 +254,13 @@ func (s *LogSegment) checkTimes(f vfs.File) error {
 		}
 	})
 	if errors.Is(err, ErrCorrupt) {
-		err = index.ErrDamaged // the position may be wrong; the rebuild finds out
+		err = index.ErrDamaged // the position may be wrong; the rebuild will show
 	}
 	return errors.Join(err, later)
 }
 
-// timeEntryHolds compares an entry of the time index with its batch.
-func (s *LogSegment) timeEntryHolds(f vfs.File, e index.TimeEntry, size int64) (bool, error) {
+// timeEntryMatches compares an entry of the time index with its batch.
+func (s *LogSegment) timeEntryMatches(f vfs.File, e index.TimeEntry, size int64) (bool, error) {
 	offset := s.base + int64(e.RelOffset)
 	b, found, err := s.walkTo(f, offset, size, true, false)
 	if errors.Is(err, index.ErrDamaged) || errors.Is(err, ErrCorrupt) {
@@ -388,9 +391,9 @@ func (s *LogSegment) largestTimestamp() (int64, error) {
 	return s.maxTimestamp.Load(), nil
 }
 
-// ageFrom is the time, in ms, that the segment's age counts from: its largest record timestamp, or the last write if its
+// retentionTimestamp is the time, in ms, that the segment's age counts from: its largest record timestamp, or the last write if its
 // records have none. Kafka's LogSegment.largestTimestamp. The segment has a file.
-func (s *LogSegment) ageFrom() (int64, error) {
+func (s *LogSegment) retentionTimestamp() (int64, error) {
 	ts, err := s.largestTimestamp()
 	if err != nil || ts >= 0 {
 		return ts, err

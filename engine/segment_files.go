@@ -76,8 +76,10 @@ func (p *handlePool) evictLocked(n int) {
 	}
 }
 
-// idleLocked: the segment's descriptors may be closed. Its mu is held.
-func (s *LogSegment) idleLocked() bool { return s.pins == 0 && !s.dirty.Load() && !s.kept.Load() }
+// idleLocked reports whether the segment's files may be closed. s.mu is held.
+func (s *LogSegment) idleLocked() bool {
+	return s.pins == 0 && !s.dirty.Load() && !s.journalOnly.Load()
+}
 
 // openFile opens a segment file. If the process is out of descriptors, it evicts idle files and
 // retries once.

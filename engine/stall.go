@@ -19,10 +19,10 @@ const probeFile = "kserver-probe"
 const (
 	// stallTicks make one Config.StallTimeout. A probe that takes slowTicks is too slow for a recovery.
 	stallTicks, slowTicks = 5, 3
-	// A stalled directory recovers after leastHoldTicks without a slow probe. The time doubles, up to
-	// mostHoldTicks, with each stall that comes within forgetTicks of the last recovery. Config.Needed
-	// cuts it back to leastHoldTicks.
-	leastHoldTicks, mostHoldTicks, forgetTicks = 2, 128, 300
+	// A stalled directory recovers after minHoldTicks without a slow probe. The time doubles, up to
+	// maxHoldTicks, with each stall that comes within resetHoldTicks of the last recovery. Config.Needed
+	// cuts it back to minHoldTicks.
+	minHoldTicks, maxHoldTicks, resetHoldTicks = 2, 128, 300
 )
 
 // stallWatch finds out whether the disk of a log directory hangs. A long write or sync does not prove
@@ -48,20 +48,20 @@ type stallWatch struct {
 
 // pendingIO tracks operations of one kind that may wait for the disk. Times are since LogManager.opened.
 type pendingIO struct {
-	count atomic.Int32
-	moved atomic.Int64 // time of the last progress: an operation ended, or the first one began
+	count      atomic.Int32
+	progressAt atomic.Int64 // time of the last progress: an operation ended, or the first one began
 }
 
 func (p *pendingIO) begin(m *LogManager) {
 	if p.count.Load() == 0 {
-		p.moved.Store(int64(m.uptime()))
+		p.progressAt.Store(int64(m.uptime()))
 	}
 	p.count.Add(1)
 }
 
 func (p *pendingIO) end(m *LogManager) {
 	if p.count.Load() > 1 {
-		p.moved.Store(int64(m.uptime()))
+		p.progressAt.Store(int64(m.uptime()))
 	}
 	p.count.Add(-1)
 }
@@ -71,7 +71,7 @@ func (p *pendingIO) wait(m *LogManager) time.Duration {
 	if p.count.Load() == 0 {
 		return 0
 	}
-	return m.uptime() - time.Duration(p.moved.Load())
+	return m.uptime() - time.Duration(p.progressAt.Load())
 }
 
 func (m *LogManager) uptime() time.Duration { return m.cfg.Clock.Now().Sub(m.opened) }
@@ -122,7 +122,7 @@ func (w *stallWatch) tick() {
 		return
 	}
 	was := w.stalled.Load()
-	is := w.judge(was, needed)
+	is := w.advance(was, needed)
 	w.stalled.Store(is)
 	busy := w.appends.count.Load() > 0 || w.commits.count.Load() > 0
 	if !w.probing && (is || busy || m.cfg.JoinsCluster && w.age >= stallTicks) {
@@ -137,28 +137,28 @@ func (w *stallWatch) tick() {
 	// Logging comes last: the log of the process may be on the same disk.
 	switch {
 	case is && !was:
-		m.logger.Error("log directory is stalled: its disk does not finish writes. Other in-sync replicas take over, where there are any",
+		m.logger.Error("log directory is stalled: writes to its disk do not complete. Partitions with other in-sync replicas fail over",
 			"dir", w.d.path, "log.dir.stall.timeout.ms", m.cfg.StallTimeout.Milliseconds())
 	case was && !is:
 		m.logger.Info("log directory is no longer stalled", "dir", w.d.path)
 	}
 }
 
-// judge counts a tick, and reports whether the directory is stalled after it. mu is held.
-func (w *stallWatch) judge(stalled, needed bool) bool {
+// advance counts a tick, and reports whether the directory is stalled after it. mu is held.
+func (w *stallWatch) advance(stalled, needed bool) bool {
 	w.age++
 	w.quick++
 	switch {
 	case stalled && w.probing && w.age >= slowTicks:
 		w.quick = 0
-	case stalled && !w.probing && (w.quick > w.hold || needed && w.quick > leastHoldTicks):
+	case stalled && !w.probing && (w.quick > w.hold || needed && w.quick > minHoldTicks):
 		w.quick = 0
 		return false
 	case !stalled && w.probing && w.age >= stallTicks:
-		if w.quick > forgetTicks {
+		if w.quick > resetHoldTicks {
 			w.hold = 0
 		}
-		w.hold, w.quick = min(max(2*w.hold, leastHoldTicks), mostHoldTicks), 0
+		w.hold, w.quick = min(max(2*w.hold, minHoldTicks), maxHoldTicks), 0
 		return true
 	}
 	return stalled

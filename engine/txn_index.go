@@ -36,7 +36,7 @@ func (x *TransactionIndex) path() string {
 	return path
 }
 
-// append adds an entry. A full disk is no error.
+// append adds an entry. A full disk is not an error.
 func (x *TransactionIndex) append(fsys vfs.FS, t index.AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -69,7 +69,7 @@ func (x *TransactionIndex) flushLocked(fsys vfs.FS) error {
 			if size == 0 && !x.sum.Known {
 				x.sum.Known = true
 			}
-			if x.sum.Known && size == x.sum.Bytes { // else the next reader finds out what is wrong
+			if x.sum.Known && size == x.sum.Bytes { // otherwise the next read detects the mismatch
 				x.sum.Add(b)
 			}
 		}
@@ -105,9 +105,9 @@ func (x *TransactionIndex) entries(fsys vfs.FS) ([]index.AbortedTxn, error) {
 	return append(txns, x.pending...), err
 }
 
-// vouchedEntries returns how many leading entries the checksum covers, or MaxInt if there is no
+// checksummedEntries returns how many leading entries the checksum covers, or MaxInt if there is no
 // checksum.
-func (x *TransactionIndex) vouchedEntries() int {
+func (x *TransactionIndex) checksummedEntries() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !x.sum.Known {
@@ -179,7 +179,7 @@ func (l *Log) recoverTxnIndexes(recoveryPoint int64) error {
 		if err != nil { // a torn write: also rebuild the entries below the recovery point
 			from = min(from, s.base)
 		}
-		n := s.txns.vouchedEntries()
+		n := s.txns.checksummedEntries()
 		if n < len(txns) { // rebuild the entries without a checksum from the log
 			from = min(from, s.base)
 			if n > 0 {
@@ -207,7 +207,7 @@ func (l *Log) repairTxnIndexes(offset int64) error {
 	if err := l.usableLocked(); err != nil {
 		return err
 	}
-	l.m.logger.Warn("transaction index is damaged, making it anew", "topic", l.tp.Topic, "partition", l.tp.Partition)
+	l.m.logger.Warn("transaction index is damaged: rebuilding it", "topic", l.tp.Topic, "partition", l.tp.Partition)
 	return l.rebuildTxnIndexes(l.segments[segmentFor(l.segments, offset)].base)
 }
 

@@ -25,23 +25,23 @@ const (
 	relaxedWriteback = 8 << 20
 )
 
-// behind queues a segment for writeback if at least enough bytes are waiting. The keeper makes the
+// scheduleWriteback queues a segment for writeback if at least enough bytes are waiting. The keeper makes the
 // system call because it can block, which appends and commit rounds must not.
-func (k *journalKeeper) behind(s *LogSegment, enough int64) {
+func (k *journalKeeper) scheduleWriteback(s *LogSegment, enough int64) {
 	if s.size.Load()-s.writtenBack.Load() < enough || s.writebackDue.Swap(true) {
 		return
 	}
 	k.mu.Lock()
-	k.lagging = append(k.lagging, s)
+	k.writebackQueue = append(k.writebackQueue, s)
 	k.mu.Unlock()
-	k.poke()
+	k.wakeUp()
 }
 
 // startWriteback starts writeback for the queued segments. It returns false if there were none.
 func (k *journalKeeper) startWriteback() bool {
 	k.mu.Lock()
-	segments := k.lagging
-	k.lagging = nil
+	segments := k.writebackQueue
+	k.writebackQueue = nil
 	k.mu.Unlock()
 	for _, s := range segments {
 		// The kernel may report a write error only once, so act on it now. Other errors mean that the

@@ -38,7 +38,7 @@ func TestKafkaLogCompactionTester(t *testing.T) {
 	if n := strings.Count(string(log), "compacted a log"); n < 3 {
 		t.Errorf("the broker compacted %d logs", n)
 	}
-	if strings.Contains(string(log), "cannot be compacted") {
+	if strings.Contains(string(log), "log is uncleanable") {
 		t.Errorf("the broker found a log it cannot compact, see %s", b.LogFile())
 	}
 	if err := b.Terminate(); err != nil {

@@ -25,7 +25,7 @@ func writeLog(fsys vfs.FS, path string, nodeID int32, clusterID string, batches 
 		return err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
-	log, err := m.CreateFirst(engine.TopicPartition{Topic: metadataTopic}, metadata.MetadataTopicID, quorum.LogConfig())
+	log, err := m.CreateMetadataLog(engine.TopicPartition{Topic: metadataTopic}, metadata.MetadataTopicID, quorum.LogConfig())
 	if err != nil {
 		return err
 	}

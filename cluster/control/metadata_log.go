@@ -24,8 +24,10 @@ func (m metadataLog) DropBefore(offset int64) error {
 	return m.log.SetLogStartOffset(offset)
 }
 
-// BeginAnew implements quorum.Log.
-func (m metadataLog) BeginAnew(offset int64) error { return m.log.BeginAnew(offset) }
+// TruncateFullyAndStartAt implements quorum.Log.
+func (m metadataLog) TruncateFullyAndStartAt(offset int64) error {
+	return m.log.TruncateFullyAndStartAt(offset)
+}
 
 // End implements quorum.Log.
 func (m metadataLog) End() int64 { return m.log.LogEndOffset() }

@@ -47,7 +47,7 @@ func (p *Plane) Open(publisher Publisher, missingLog error) error {
 func (p *Plane) openLog() (*engine.Log, error) {
 	settings, m := quorum.LogConfig(), &p.cfg.Broker.Quorum.Metadata
 	settings.SegmentBytes, settings.SegmentMs = m.SegmentBytes, m.SegmentAge.Milliseconds()
-	log, err := p.cfg.Logs.CreateFirst(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic}, metadata.MetadataTopicID, settings)
+	log, err := p.cfg.Logs.CreateMetadataLog(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic}, metadata.MetadataTopicID, settings)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, err
 		p.cfg.Logger.Error("partitions are offline: their log directory is missing or unusable. "+
 			"If it is permanently lost, start with its id in lost.log.dirs",
 			"partitions", disks.Names(plan.Offline), "directory.id", plan.MissingDirs)
-		p.cfg.Logs.AssumeAway()
+		p.cfg.Logs.AssumeAbsentDir()
 	}
 	p.onLostDisk = make(map[engine.TopicPartition]bool)
 	for _, tp := range plan.Recreate {

@@ -21,7 +21,7 @@ func (p *Publisher) findLosses(image *metadata.MetadataImage) (losses []metadata
 			empty := p.onLostDisk[tp] || p.cfg.Logs.GivenUp(tp)
 			// A sole candidate remains a candidate unless it is empty, so its recovery can wait.
 			others := slices.ContainsFunc(candidates, func(id int32) bool { return id != p.cfg.NodeID })
-			if empty || others && p.cfg.Logs.MayBeShort(tp) {
+			if empty || others && p.cfg.Logs.MayHaveLostRecords(tp) {
 				losses = append(losses, metadata.Loss{TopicID: t.ID, Index: int32(i), Empty: empty})
 			}
 		}

@@ -239,7 +239,7 @@ func (f *fetcher) truncateFully(part *fetcherPartition, start int64, reason stri
 	log := part.p.log
 	f.m.cfg.Logger.Info("truncating a replica fully", "reason", reason, "topic", part.p.TopicPartition().Topic,
 		"partition", part.index, "leader", f.leader, "epoch", part.epoch, "from", log.LogEndOffset(), "to", start)
-	if err := log.BeginAnew(start); err != nil {
+	if err := log.TruncateFullyAndStartAt(start); err != nil {
 		f.failed(part, err)
 		return
 	}

@@ -56,7 +56,7 @@ func hasGap(batches []byte, from int64) bool {
 // is reopened.
 func (m *Manager) mayBeShort(tp engine.TopicPartition) bool {
 	logs := m.cfg.Logs
-	return logs.MayBeShort(tp) || logs.PreviousBrokerEpoch() < 0 && logs.TrackedBrokerEpoch() < 0
+	return logs.MayHaveLostRecords(tp) || logs.PreviousBrokerEpoch() < 0 && logs.TrackedBrokerEpoch() < 0
 }
 
 // markShort marks a compacted log that may have lost records, for mayContinue. The mark is on disk, because

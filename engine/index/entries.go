@@ -14,7 +14,7 @@ type OffsetEntry struct {
 	Position  int32
 }
 
-// TimeEntry means that no record up to and including RelOffset is newer than timestamp. Kafka's
+// TimeEntry means that no record up to and including RelOffset is newer than Timestamp. Kafka's
 // TimeIndex.
 type TimeEntry struct {
 	Timestamp int64 // ms
@@ -32,6 +32,7 @@ type Codec[E any] struct {
 	Follows func(prev, next E) bool
 }
 
+// OffsetCodec describes the offset index.
 var OffsetCodec = Codec[OffsetEntry]{
 	kind: Offset, Suffix: ".index", Size: OffsetEntryBytes,
 	append: func(dst []byte, e OffsetEntry) []byte {
@@ -45,6 +46,7 @@ var OffsetCodec = Codec[OffsetEntry]{
 	},
 }
 
+// TimeCodec describes the time index.
 var TimeCodec = Codec[TimeEntry]{
 	kind: Time, Suffix: ".timeindex", Size: TimeEntryBytes,
 	append: func(dst []byte, e TimeEntry) []byte {

@@ -19,7 +19,7 @@ const (
 	tailEntries  = 64
 )
 
-// ErrDamaged: an index file contradicts itself or its log. The index is rebuilt.
+// ErrDamaged means that an index contradicts itself or its log, and must be rebuilt.
 var ErrDamaged = errors.New("index file is damaged")
 
 // Owner opens the files of a segment's indexes and decides when to close them.
@@ -49,16 +49,17 @@ type block struct {
 	entries []byte
 }
 
-// Init makes x the index of an owner that has no entry yet.
+// Init prepares an empty index. Call it before any other method.
 func (x *File[E]) Init(codec *Codec[E], owner Owner) { x.codec, x.owner = codec, owner }
 
 func (x *File[E]) open(create bool) (vfs.File, error) { return x.owner.OpenIndex(x.codec.kind, create) }
 
-// entriesIn is how many entries b holds, and entry the i-th of them.
+// entriesIn returns how many entries b holds. entry decodes the i-th entry of b.
 func (x *File[E]) entriesIn(b []byte) int { return len(b) / x.codec.Size }
 
 func (x *File[E]) entry(b []byte, i int) (e E) { return x.codec.Decode(b[i*x.codec.Size:]) }
 
+// Count returns the number of entries, including buffered ones.
 func (x *File[E]) Count() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -74,7 +75,7 @@ func (x *File[E]) LastEntry() (e E, ok bool) {
 	return x.last, x.countLocked() > 0
 }
 
-// Append adds e if it continues the order, and writes the tail when it is long enough. A full disk is no
+// Append adds e if it continues the order, and writes the tail when it is long enough. A full disk is not an
 // error: the entries stay in memory and are written later.
 func (x *File[E]) Append(e E) error {
 	x.mu.Lock()
@@ -125,8 +126,8 @@ func (x *File[E]) Flushed() bool {
 	return len(x.tail) == 0
 }
 
-// Load takes the file as it is on disk. With all set every entry is checked, else only the last one.
-// ErrDamaged (or fs.ErrNotExist) tells the caller to rebuild.
+// Load opens the index on disk. With all set it checks the order of all entries; otherwise it reads
+// only the last entry. ErrDamaged (or fs.ErrNotExist) tells the caller to rebuild.
 func (x *File[E]) Load(all bool) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -140,7 +141,7 @@ func (x *File[E]) Load(all bool) error {
 		return err
 	}
 	if size%int64(x.codec.Size) != 0 {
-		return fmt.Errorf("%w: %d bytes is no multiple of %d", ErrDamaged, size, x.codec.Size)
+		return fmt.Errorf("%w: its size of %d bytes is not a multiple of %d", ErrDamaged, size, x.codec.Size)
 	}
 	n := int(size / int64(x.codec.Size))
 	if n == 0 {
@@ -177,7 +178,7 @@ func (x *File[E]) checkOrder(f vfs.File, n int) error {
 	return nil
 }
 
-// reset forgets everything but the first n entries of the file. The caller holds mu.
+// reset drops the in-memory state and keeps the first n entries of the file. The caller holds mu.
 func (x *File[E]) reset(n int) {
 	var zero E
 	x.persisted, x.tail, x.last, x.block = n, nil, zero, nil
@@ -340,7 +341,7 @@ func (x *File[E]) searchFile(f vfs.File, n int, before func(E) bool, noWait bool
 	return first + i, x.entry(entries, i), true, nil
 }
 
-// FindCached is find among the entries that are in memory.
+// FindCached is Find among the entries that are in memory.
 func (x *File[E]) FindCached(before func(E) bool) (e E, found bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

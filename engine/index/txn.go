@@ -28,6 +28,7 @@ type AbortedTxn struct {
 	LastStableOffset int64 // when the marker was appended
 }
 
+// AppendTo appends the transaction's index entry to b.
 func (t AbortedTxn) AppendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, txnEntryVersion)
 	for _, v := range [4]int64{t.ProducerID, t.FirstOffset, t.LastOffset, t.LastStableOffset} {
@@ -40,7 +41,7 @@ func (t AbortedTxn) AppendTo(b []byte) []byte {
 // ErrDamaged if the index is damaged.
 func ParseTxns(b []byte, base int64) ([]AbortedTxn, error) {
 	if len(b)%TxnEntryBytes != 0 {
-		return nil, fmt.Errorf("%w: transaction index of %d bytes", ErrDamaged, len(b))
+		return nil, fmt.Errorf("%w: transaction index has the invalid size of %d bytes", ErrDamaged, len(b))
 	}
 	txns := make([]AbortedTxn, 0, len(b)/TxnEntryBytes)
 	last := base - 1
@@ -49,7 +50,7 @@ func ParseTxns(b []byte, base int64) ([]AbortedTxn, error) {
 		t := AbortedTxn{at(0), at(1), at(2), at(3)}
 		if binary.BigEndian.Uint16(b) != txnEntryVersion || t.LastOffset <= last || t.FirstOffset > t.LastOffset ||
 			t.FirstOffset < 0 || t.ProducerID < 0 || t.LastStableOffset < 0 || t.LastStableOffset > t.LastOffset+1 {
-			return nil, fmt.Errorf("%w: entry %d of a transaction index", ErrDamaged, len(txns))
+			return nil, fmt.Errorf("%w: entry %d of a transaction index is invalid", ErrDamaged, len(txns))
 		}
 		txns, last = append(txns, t), t.LastOffset
 	}

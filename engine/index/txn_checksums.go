@@ -26,21 +26,23 @@ func (s TxnChecksum) Check(b []byte) error {
 	if !s.Known || int64(len(b)) >= s.Bytes && crc32.Checksum(b[:s.Bytes], ondisk.Castagnoli) == s.crc {
 		return nil
 	}
-	return fmt.Errorf("%w: transaction index of %d bytes is not the one of %d bytes that was written", ErrDamaged, len(b), s.Bytes)
+	return fmt.Errorf("%w: transaction index of %d bytes does not match the checksum of the %d bytes that were written",
+		ErrDamaged, len(b), s.Bytes)
 }
 
-// TxnChecksumLine is a line of the file.
+// TxnChecksumLine is a line of ondisk.TxnChecksumsFile: the checksum of one segment's index.
 type TxnChecksumLine struct {
 	Base     int64
 	LogBytes int64 // the line applies only if the segment has at least this size: compaction and truncation shrink it
 	Sum      TxnChecksum
 }
 
+// String returns the line as it is stored, without the newline.
 func (t TxnChecksumLine) String() string {
 	return fmt.Sprintf("%d %d %d %d", t.Base, t.LogBytes, t.Sum.Bytes, t.Sum.crc)
 }
 
-// EncodeTxnChecksums writes the file's contents.
+// EncodeTxnChecksums returns the contents of the checksum file.
 func EncodeTxnChecksums(sums []TxnChecksumLine) []byte {
 	lines := make([]string, len(sums), len(sums)+1)
 	for i, t := range sums {
@@ -50,7 +52,7 @@ func EncodeTxnChecksums(sums []TxnChecksumLine) []byte {
 	return fmt.Appendf(nil, "0\n%d\n%s\n", len(lines), strings.Join(lines, "\n"))
 }
 
-// ParseTxnChecksums parses the file's contents. It returns ErrCorrupt if they are invalid.
+// ParseTxnChecksums parses the checksum file's contents. It returns ErrCorrupt if they are invalid.
 func ParseTxnChecksums(b []byte) ([]TxnChecksumLine, error) {
 	lines, err := ondisk.CheckpointLines(b)
 	if err != nil {
@@ -63,11 +65,11 @@ func ParseTxnChecksums(b []byte) ([]TxnChecksumLine, error) {
 	for i, line := range lines {
 		t := TxnChecksumLine{Sum: TxnChecksum{Known: true}}
 		if _, err := fmt.Sscanf(line, "%d %d %d %d", &t.Base, &t.LogBytes, &t.Sum.Bytes, &t.Sum.crc); err != nil || t.String() != line {
-			return nil, fmt.Errorf("%w: line %q", ondisk.ErrCorrupt, line)
+			return nil, fmt.Errorf("%w: invalid line %q", ondisk.ErrCorrupt, line)
 		}
 		if i+1 < len(lines) {
 			if t.Base < 0 || t.LogBytes < 0 || t.Sum.Bytes < 0 {
-				return nil, fmt.Errorf("%w: line %q", ondisk.ErrCorrupt, line)
+				return nil, fmt.Errorf("%w: invalid line %q", ondisk.ErrCorrupt, line)
 			}
 			sums = append(sums, t)
 		} else if t.Base != -1 || t.Sum.crc != uint32(ondisk.ChecksumOf(lines[:i])) {

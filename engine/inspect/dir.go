@@ -101,11 +101,13 @@ func LogDir(fsys vfs.FS, path string, o Options) (*Dir, error) {
 		return nil, err
 	}
 	d.Clean = err == nil
-	recovery, starts, watermarks := d.checkpoint(fsys, ondisk.RecoveryPointFile), d.checkpoint(fsys, ondisk.LogStartFile), d.checkpoint(fsys, ondisk.HighWatermarkFile)
+	recovery := d.checkpoint(fsys, ondisk.RecoveryPointFile)
+	starts := d.checkpoint(fsys, ondisk.LogStartFile)
+	watermarks := d.checkpoint(fsys, ondisk.HighWatermarkFile)
 	durable := maps.Clone(recovery) // partitions whose directories were not seen yet
 	compacted, err := ondisk.ReadCleanedOffsets(fsys, path)
 	if err != nil {
-		d.problem(ondisk.CleanerCheckpointFile, Repairable, fmt.Sprintf("%v: logs are compacted from their start without it", err))
+		d.problem(ondisk.CleanerCheckpointFile, Repairable, fmt.Sprintf("%v: without it, logs are compacted from their start", err))
 	}
 	var retired ondisk.RetiredNames
 	for _, e := range entries {
@@ -158,7 +160,7 @@ type Journal struct {
 	Bytes  int64 `json:"bytes"`  // of records in them
 }
 
-// inspectJournal reads the commit journal as a start would.
+// inspectJournal reads the commit journal as startup would.
 func (d *Dir) inspectJournal(fsys vfs.FS) {
 	j, err := journal.Read(fsys, d.Path)
 	switch {
@@ -166,9 +168,10 @@ func (d *Dir) inspectJournal(fsys vfs.FS) {
 		d.problem(journal.DirName, Damage, err.Error())
 		return
 	case d.Clean:
-		d.problem(journal.DirName, Damage, "left by a crash before the last clean stop, which somebody else must have made: no start uses the directory before it is moved away")
+		d.problem(journal.DirName, Damage,
+			"left by a crash, after which another program used the directory: move the journal away before the next startup")
 	case j.Torn > 0:
-		d.problem(journal.DirName, Repairable, fmt.Sprintf("frame %d, the newest, is not whole: a crash has cut it short", j.Torn))
+		d.problem(journal.DirName, Repairable, fmt.Sprintf("frame %d, the newest, is incomplete because of a crash", j.Torn))
 	}
 	d.Journal = &Journal{Frames: len(j.Frames)}
 	for i := range j.Frames {
@@ -190,7 +193,8 @@ func (d *Dir) identify(fsys vfs.FS) {
 	case err != nil:
 		d.problem(ondisk.MetaPropertiesFile, Damage, err.Error())
 	case !found:
-		d.problem(ondisk.MetaPropertiesFile, Repairable, "missing: the next start makes a new one if it knows the cluster, from another directory or cluster.id")
+		d.problem(ondisk.MetaPropertiesFile, Repairable,
+			"missing: the next startup recreates it if another directory or cluster.id gives the cluster id")
 	}
 	if !found {
 		d.NodeID = -1
@@ -203,7 +207,7 @@ func (d *Dir) identify(fsys vfs.FS) {
 func (d *Dir) checkpoint(fsys vfs.FS, name string) map[ondisk.TopicPartition]int64 {
 	offsets, err := ondisk.ReadOffsetCheckpoint(fsys, filepath.Join(d.Path, name))
 	if err != nil {
-		d.problem(name, Repairable, fmt.Sprintf("%v: the next start recovers every log without it", err))
+		d.problem(name, Repairable, fmt.Sprintf("%v: the next startup ignores it and recovers every log", err))
 		d.Clean = false
 	}
 	return offsets

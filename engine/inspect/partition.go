@@ -28,7 +28,7 @@ type Partition struct {
 	Segments  []Segment          `json:"segments"`
 	Epochs    []LeaderEpochStart `json:"leader_epochs"`
 	Snapshots []Snapshot         `json:"producer_snapshots"`
-	// Recovery is what the next start does to this log, nil if nothing.
+	// Recovery describes the recovery that the next startup performs, or is nil if none is needed.
 	Recovery *RecoveryPlan `json:"recovery"`
 	Problems []Problem     `json:"problems"`
 }
@@ -46,9 +46,9 @@ type Snapshot struct {
 	OpenTransactions int   `json:"open_transactions"`
 }
 
-// RecoveryPlan is what a start after an unclean stop does to a log.
+// RecoveryPlan describes how startup recovers a log after an unclean shutdown.
 type RecoveryPlan struct {
-	// FromSegment and FromPosition are where it begins to check batches, ScanBytes how much it reads.
+	// FromSegment and FromPosition are where validation begins. ScanBytes is how much it reads.
 	FromSegment  int64 `json:"from_segment"`
 	FromPosition int64 `json:"from_position"`
 	ScanBytes    int64 `json:"scan_bytes"`
@@ -99,7 +99,7 @@ func (in inspector) topicID() {
 	case err != nil:
 		in.problem(ondisk.PartitionMetadataFile, -1, Damage, "cannot be read: %v", err)
 	case !ok:
-		in.problem(ondisk.PartitionMetadataFile, -1, Repairable, "missing or damaged: written again at the next start")
+		in.problem(ondisk.PartitionMetadataFile, -1, Repairable, "missing or damaged: rewritten at the next startup")
 	default:
 		in.p.TopicID = ondisk.UUIDText(id)
 	}
@@ -128,7 +128,8 @@ func (in inspector) segments(bases []int64) {
 	for i, base := range bases {
 		if torn || i > recoverFrom && base != end && base-bases[i-1] <= ondisk.MaxRelativeOffset {
 			p.Recovery.DropSegments = len(bases) - i
-			in.problem(ondisk.OffsetFileName(base)+".log", -1, Repairable, "lies behind a hole in the log, which ends at %d: it was never durable", end)
+			in.problem(ondisk.OffsetFileName(base)+".log", -1, Repairable,
+				"follows a gap in the log, which ends at offset %d: the segment was never durable", end)
 			return
 		}
 		s := segmentInspector{inspector: in, active: i == len(bases)-1, recovered: i >= recoverFrom, minOffset: end, txnSum: sums[base]}
@@ -158,7 +159,7 @@ func (in inspector) txnSums() map[int64]index.TxnChecksum {
 		lines, err = index.ParseTxnChecksums(b)
 	}
 	if err != nil {
-		in.problem(ondisk.TxnChecksumsFile, -1, Repairable, "%v: made anew when a transaction is aborted", err)
+		in.problem(ondisk.TxnChecksumsFile, -1, Repairable, "%v: rewritten when the next transaction is aborted", err)
 	}
 	sums := map[int64]index.TxnChecksum{}
 	for _, t := range lines {
@@ -180,7 +181,7 @@ func (in inspector) epochs() {
 		epochs, err = ondisk.ParseLeaderEpochs(b)
 	}
 	if err != nil {
-		in.problem(ondisk.LeaderEpochFile, -1, Repairable, "%v: made anew from the batches", err)
+		in.problem(ondisk.LeaderEpochFile, -1, Repairable, "%v: will be rebuilt from the log", err)
 		return
 	}
 	for _, e := range epochs {
@@ -193,7 +194,7 @@ func (in inspector) snapshots(offsets []int64) {
 		name := ondisk.OffsetFileName(at) + ondisk.SnapshotSuffix
 		state := producer.NewState(producer.DefaultLimit)
 		if err := state.ReadSnapshot(in.fsys, filepath.Join(in.dir, name), at); err != nil {
-			in.problem(name, -1, Repairable, "%v: an older one and the log take its place", err)
+			in.problem(name, -1, Repairable, "%v: producer state will be rebuilt from an older snapshot and the log", err)
 			continue
 		}
 		in.p.Snapshots = append(in.p.Snapshots, Snapshot{at, state.Len() + state.TakeEvicted(), len(state.OpenTxns())})

@@ -35,13 +35,13 @@ type Segment struct {
 type segmentInspector struct {
 	inspector
 	active    bool // the last one
-	recovered bool // an unclean start checks it
+	recovered bool // recovery validates the segment
 	minOffset int64
 	nextBase  int64             // base offset of the next segment; 0 if active
 	txnSum    index.TxnChecksum // checksum of a prefix of the transaction index
 }
 
-// inspect returns what it found; torn is set when the segment's end is no whole batch.
+// inspect describes the segment. torn is set if the segment does not end with a valid batch.
 func (in segmentInspector) inspect(base int64) (s Segment, torn bool) {
 	s = Segment{BaseOffset: base, LastOffset: -1, MaxTimestamp: -1, endOffset: max(base, in.nextBase)}
 	name := ondisk.OffsetFileName(base)
@@ -92,7 +92,7 @@ func (in segmentInspector) abortedTransactions(name string, base, size int64) in
 		txns, err = index.ParseTxns(b, base)
 	}
 	if err != nil {
-		in.problem(file, -1, Repairable, "%v: made anew from the log", err)
+		in.problem(file, -1, Repairable, "%v: will be rebuilt from the log", err)
 	}
 	return len(txns)
 }
@@ -116,7 +116,8 @@ func (in segmentInspector) scanStart(f vfs.File, base, size int64, offsets []ind
 		if err == nil && b.LastOffset == base+int64(e.RelOffset) {
 			from = b.Position
 		} else {
-			in.problem(ondisk.OffsetFileName(base)+index.OffsetCodec.Suffix, -1, Repairable, "its entry for offset %d does not name a batch: made anew",
+			in.problem(ondisk.OffsetFileName(base)+index.OffsetCodec.Suffix, -1, Repairable,
+				"its entry for offset %d does not point to a batch: will be rebuilt from the log",
 				base+int64(e.RelOffset))
 		}
 	}
@@ -149,7 +150,7 @@ func (in segmentInspector) walk(f vfs.File, s *Segment, c *batchCheck) (torn boo
 			severity = Repairable
 			in.p.Recovery.CutBytes += s.Size - pos
 		}
-		in.problem(c.name+".log", pos, severity, "%v; the last good batch ends at offset %d", err, s.endOffset)
+		in.problem(c.name+".log", pos, severity, "%v; the last valid batch ends at offset %d", err, s.endOffset)
 		return true
 	}
 	for pos := c.from; ; {
@@ -161,7 +162,7 @@ func (in segmentInspector) walk(f vfs.File, s *Segment, c *batchCheck) (torn boo
 			return bad(pos, err)
 		}
 		if at.BaseOffset < next {
-			return bad(pos, errors.New("offsets go back"))
+			return bad(pos, errors.New("offsets are out of order"))
 		}
 		count := h.Count() // read now: the next read overwrites the header
 		if in.verify || in.recovered {
@@ -198,11 +199,12 @@ func readIndex[E any](in segmentInspector, codec *index.Codec[E], name string, l
 		return nil // entries are written in blocks; recovery adds the missing ones
 	}
 	if err != nil {
-		in.problem(file, -1, Repairable, "%v: made anew from the log", err)
+		in.problem(file, -1, Repairable, "%v: will be rebuilt from the log", err)
 		return nil
 	}
 	if len(b)%codec.Size != 0 {
-		in.problem(file, int64(len(b)/codec.Size*codec.Size), Repairable, "%d bytes are no whole entry: made anew from the log", len(b)%codec.Size)
+		in.problem(file, int64(len(b)/codec.Size*codec.Size), Repairable,
+			"ends with a partial entry of %d bytes: will be rebuilt from the log", len(b)%codec.Size)
 	}
 	entries := make([]E, 0, len(b)/codec.Size)
 	for i := 0; i+codec.Size <= len(b); i += codec.Size {
@@ -211,7 +213,7 @@ func readIndex[E any](in segmentInspector, codec *index.Codec[E], name string, l
 		}
 		e := codec.Decode(b[i:])
 		if n := len(entries); n > 0 && !codec.Follows(entries[n-1], e) {
-			in.problem(file, int64(i), Repairable, "entry %d is out of order: made anew from the log", n)
+			in.problem(file, int64(i), Repairable, "entry %d is out of order: will be rebuilt from the log", n)
 			return entries
 		}
 		entries = append(entries, e)
@@ -261,7 +263,8 @@ func (c *batchCheck) finish(in inspector) {
 func (c *batchCheck) badOffset(in inspector) {
 	if !c.offsetsBad {
 		c.offsetsBad = true
-		in.problem(c.name+index.OffsetCodec.Suffix, -1, Repairable, "its entry for offset %d names no batch: made anew from the log",
+		in.problem(c.name+index.OffsetCodec.Suffix, -1, Repairable,
+			"its entry for offset %d does not point to a batch: will be rebuilt from the log",
 			c.base+int64(c.offsets[0].RelOffset))
 	}
 }
@@ -269,7 +272,8 @@ func (c *batchCheck) badOffset(in inspector) {
 func (c *batchCheck) badTime(in inspector) {
 	if !c.timesBad {
 		c.timesBad = true
-		in.problem(c.name+index.TimeCodec.Suffix, -1, Repairable, "its entry for offset %d has not the timestamp of that batch: made anew from the log",
+		in.problem(c.name+index.TimeCodec.Suffix, -1, Repairable,
+			"its entry for offset %d does not match the batch's timestamp: will be rebuilt from the log",
 			c.base+int64(c.times[0].RelOffset))
 	}
 }

@@ -25,6 +25,7 @@ const (
 	MaxFiles = 8
 )
 
+// FileName returns the name of file i in the journal's directory, for i below MaxFiles.
 func FileName(i int) string { return "journal-" + strconv.Itoa(i) }
 
 // Remove deletes a log directory's journal. It renames the directory first, so that the

@@ -38,13 +38,16 @@ import (
 //
 // Numbers are big-endian, as in Kafka's files.
 const (
-	magic       = "ksjourn1"
-	BlockBytes  = 4096
+	// magic begins every frame.
+	magic = "ksjourn1"
+	// BlockBytes is the unit of a frame's position and size.
+	BlockBytes = 4096
+	// HeaderBytes is the size of a frame's header, and entryBytes of an entry without its name.
 	HeaderBytes = 60
 	entryBytes  = 42
 	// maxTableBytes bounds a table: ten thousand partitions with names of 60 bytes.
 	maxTableBytes = 1<<20 - HeaderBytes
-	// MaxNameBytes is the longest name of a partition's directory that an entry can hold, and Linux takes.
+	// MaxNameBytes is the longest name of a partition's directory that an entry can hold; Linux has the same limit.
 	MaxNameBytes = 255
 )
 
@@ -74,12 +77,12 @@ func (e *Entry) bytes() int { return entryBytes + len(e.Name) }
 type Frame struct {
 	Id           [16]byte
 	Seq, Tail    uint64
-	tableBytes   int // bytes
+	tableBytes   int
 	PayloadBytes int64
 	Entries      []Entry
 }
 
-// Size is what the frame takes in its file.
+// Size returns the bytes that the frame occupies in its file.
 func (f *Frame) Size() int64 { return frameBytes(f.tableBytes, f.PayloadBytes) }
 
 // frameBytes is the size of a frame, a multiple of the block.
@@ -88,7 +91,7 @@ func frameBytes(table int, payload int64) int64 {
 	return (n + BlockBytes - 1) / BlockBytes * BlockBytes
 }
 
-// encode writes header and table to b, which has room for them.
+// encode writes header and table to b, which must be large enough.
 func (f *Frame) encode(b []byte) {
 	copy(b, magic)
 	copy(b[8:], f.Id[:])
@@ -112,8 +115,8 @@ func (f *Frame) encode(b []byte) {
 	binary.BigEndian.PutUint32(b[56:], crc32.Update(crc, ondisk.Castagnoli, b[HeaderBytes:at]))
 }
 
-// errNoFrame: there is no frame here, or what is there is not whole.
-var errNoFrame = errors.New("engine: no whole journal frame")
+// errNoFrame means that a position holds no frame, or an incomplete frame.
+var errNoFrame = errors.New("no complete journal frame")
 
 // readFrame reads the header and table, but not the payload, of the frame at off in a file of
 // size bytes. It returns errNoFrame if there is no valid frame; other errors are I/O errors.
@@ -167,12 +170,12 @@ func parseTable(b []byte, count int, payload int64) ([]Entry, error) {
 		payload -= e.Length
 		if _, ok := ondisk.ParsePartitionDir(e.Name); !ok || e.Kind != kindWrite && e.Kind != KindInvalidate ||
 			e.Base < 0 || e.Position < 0 || e.Position+e.Length < 0 || payload < 0 || e.Kind == KindInvalidate && e.Length > 0 {
-			return nil, fmt.Errorf("%w: entry for %q", errNoFrame, e.Name)
+			return nil, fmt.Errorf("%w: invalid entry for %q", errNoFrame, e.Name)
 		}
 		entries = append(entries, e)
 	}
 	if len(b) > 0 || payload != 0 {
-		return nil, fmt.Errorf("%w: its sizes disagree", errNoFrame)
+		return nil, fmt.Errorf("%w: its sizes are inconsistent", errNoFrame)
 	}
 	return entries, nil
 }

@@ -22,11 +22,11 @@ type StoredFrame struct {
 // PayloadPosition is the position of the first byte of the payload.
 func (f *StoredFrame) PayloadPosition() int64 { return f.Position + HeaderBytes + int64(f.tableBytes) }
 
-// Contents is what a directory's journal files hold.
+// Contents describes the journal of a log directory.
 type Contents struct {
-	Dir    string // of the files
+	Dir    string // the journal's directory
 	Found  bool
-	Frames []StoredFrame // those that are needed, by sequence number, none missing
+	Frames []StoredFrame // the frames to replay, in order and without gaps
 	// Torn is the sequence number of the newest frame if it is incomplete, otherwise 0. Its round
 	// never finished, unless the file was damaged.
 	Torn uint64
@@ -77,7 +77,8 @@ func Read(fsys vfs.FS, logDir string) (j Contents, err error) {
 		j.Torn = newest.Seq
 		if all = all[:len(all)-1]; len(all) == 0 {
 			if newest.Seq > 1 {
-				return j, fmt.Errorf("%w: %s has no whole frame before number %d", ondisk.ErrCorrupt, filepath.Join(dir, newest.File), newest.Seq)
+				return j, fmt.Errorf("%w: %s has no complete frame before frame %d",
+					ondisk.ErrCorrupt, filepath.Join(dir, newest.File), newest.Seq)
 			}
 			return j, nil
 		}
@@ -90,7 +91,7 @@ func Read(fsys vfs.FS, logDir string) (j Contents, err error) {
 	return j, err
 }
 
-// neededFrames picks the frames from the newest one's tail on, and checks that all are there and whole.
+// neededFrames picks the frames from the newest one's tail on, and checks that none is missing or damaged.
 func neededFrames(fsys vfs.FS, dir string, all []StoredFrame, newest *StoredFrame) (frames []StoredFrame, err error) {
 	want := min(newest.Tail, newest.Seq)
 	for i := range all {
@@ -101,13 +102,14 @@ func neededFrames(fsys vfs.FS, dir string, all []StoredFrame, newest *StoredFram
 		if f.Seq != want || f.Id != newest.Id {
 			return nil, fmt.Errorf("%w: frame %d of %s is missing", ondisk.ErrCorrupt, want, dir)
 		}
-		if f.Seq != newest.Seq { // that one was checked
+		if f.Seq != newest.Seq { // the newest frame is already verified
 			whole, err := f.intact(fsys, dir)
 			if err != nil {
 				return nil, err
 			}
 			if !whole {
-				return nil, fmt.Errorf("%w: %s: frame %d at position %d does not check", ondisk.ErrCorrupt, filepath.Join(dir, f.File), f.Seq, f.Position)
+				return nil, fmt.Errorf("%w: %s: frame %d at position %d has a wrong checksum",
+					ondisk.ErrCorrupt, filepath.Join(dir, f.File), f.Seq, f.Position)
 			}
 		}
 		frames = append(frames, *f)
@@ -138,7 +140,7 @@ func scanFile(f vfs.File, name string) (frames []StoredFrame, err error) {
 	return frames, nil
 }
 
-// intact reports whether the payload has the checksums of the table.
+// intact reports whether the payload matches the checksums in the table.
 func (f *StoredFrame) intact(fsys vfs.FS, dir string) (ok bool, err error) {
 	ok = true
 	err = f.EachWrite(fsys, dir, func(e *Entry, b []byte) error {

@@ -8,6 +8,6 @@ var (
 	ErrOutOfOrderSequence           = errors.New("out of order sequence number")
 	ErrInvalidProducerEpoch         = errors.New("producer epoch is fenced")
 	ErrInvalidTxnState              = errors.New("invalid transaction state")
-	ErrTxnNotVerified               = errors.New("the partition is not known to belong to the transaction")
+	ErrTxnNotVerified               = errors.New("partition is not verified as part of the transaction")
 	ErrTransactionCoordinatorFenced = errors.New("transaction coordinator is fenced")
 )

@@ -88,12 +88,12 @@ func (p *State) decode(r io.ReaderAt, size, end int64) error {
 		}
 		id := int64(binary.BigEndian.Uint64(b[:]))
 		if p.entries.get(id) != nil {
-			return fmt.Errorf("%w: producer snapshot holds producer %d twice", ondisk.ErrCorrupt, id)
+			return fmt.Errorf("%w: producer snapshot contains producer %d twice", ondisk.ErrCorrupt, id)
 		}
 		p.decodeEntry(id, b[8:])
 		if p.entries.len() == limit {
 			p.evictIdle(limit - int(p.limit))
-			limit = max(limit, 2*p.entries.len()) // those with open transactions stay
+			limit = max(limit, 2*p.entries.len()) // producers with open transactions are never evicted
 		}
 	}
 	if over := p.entries.len() - int(p.limit); over > 0 {
@@ -108,7 +108,7 @@ const snapshotReadBytes = 64 << 10
 // checkSnapshot reads a snapshot of size bytes once and returns how many producers it holds.
 func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 	if size < snapshotHeadBytes {
-		return 0, fmt.Errorf("%w: producer snapshot of %d bytes", ondisk.ErrCorrupt, size)
+		return 0, fmt.Errorf("%w: producer snapshot has only %d bytes", ondisk.ErrCorrupt, size)
 	}
 	var head [snapshotHeadBytes]byte
 	if _, err := io.ReadFull(io.NewSectionReader(r, 0, size), head[:]); err != nil {
@@ -126,7 +126,7 @@ func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 		return 0, err
 	}
 	if crc.Sum32() != binary.BigEndian.Uint32(head[2:]) && !planted.Is(planted.SnapshotTrusted) {
-		return 0, fmt.Errorf("%w: producer snapshot checksum", ondisk.ErrCorrupt)
+		return 0, fmt.Errorf("%w: producer snapshot checksum does not match", ondisk.ErrCorrupt)
 	}
 	return producers, nil
 }

@@ -20,7 +20,7 @@ const cachedBatches = 5
 // long after its retries have ended.
 const DefaultLimit = 1_000_000
 
-// Batch is what is remembered of one appended batch.
+// Batch holds the offsets and sequence numbers of one appended batch.
 type Batch struct {
 	LastOffset  int64
 	Timestamp   int64
@@ -28,6 +28,7 @@ type Batch struct {
 	offsetDelta int32
 }
 
+// FirstOffset returns the offset of the batch's first record.
 func (b Batch) FirstOffset() int64 { return b.LastOffset - int64(b.offsetDelta) }
 
 // firstSeq undoes the sequence's wraparound at 2^31.
@@ -77,42 +78,46 @@ func (e *entry) setEpoch(epoch int16) {
 	}
 }
 
-// State is the idempotence and transaction state of one log up to offset end (exclusive). It
+// State is the idempotence and transaction state of one log up to offset End (exclusive). It
 // is guarded by the log's append lock.
 //
 // States of a producer: unknown -> known (first batch) -> newer epoch (batch or marker) ... -> expired.
-// Edges: update, applyMarker, expire.
+// Edges: update, applyControl, Expire.
 type State struct {
 	entries table
 	// open maps each producer with an open transaction to the transaction's first offset.
 	open map[int64]int64
-	// ended collects the transactions whose marker was applied, until Log.noteTransactions takes them.
+	// ended collects the transactions whose marker was applied, until TakeEnded.
 	// They hold back the last stable offset until the marker is below the high watermark.
 	ended []EndedTxn
 	// guards holds the TxnGuards of producers that are about to begin a transaction.
 	guards map[int64]*TxnGuard
 	// aborted collects aborted transactions until they are added to the transaction index.
 	aborted    []index.AbortedTxn
-	End        int64 // state covers the log up to here
-	SnapshotAt int64 // end of the newest snapshot on disk, -1 none
+	End        int64 // the state covers the offsets below End
+	SnapshotAt int64 // End of the newest snapshot on disk, or -1; the writer of a snapshot sets it
 	limit      int32 // maximum number of producers
 	evicted    int32 // producers evicted because of that limit
 }
 
 // EndedTxn is an ended transaction whose marker is not yet below the high watermark.
-type EndedTxn struct{ First, Marker int64 }
-
-func NewState(most int) *State {
-	return &State{SnapshotAt: -1, limit: int32(most)}
+type EndedTxn struct {
+	First  int64 // offset of the transaction's first record
+	Marker int64 // offset of its marker
 }
 
-// Clear forgets everything, as of an empty log that starts at offset.
+// NewState returns an empty state that tracks at most limit producers.
+func NewState(limit int) *State {
+	return &State{SnapshotAt: -1, limit: int32(limit)}
+}
+
+// Clear resets the state to that of an empty log that starts at offset.
 func (p *State) Clear(offset int64) {
 	p.entries, p.open, p.ended, p.aborted = table{}, nil, nil, nil
 	p.End, p.evicted = offset, 0
 }
 
-// Duplicate looks for a batch among those remembered.
+// Duplicate returns the original if b is a retry of one of its producer's last batches.
 func (p *State) Duplicate(b recordbatch.Batch) (Batch, bool) {
 	e := p.entries.get(b.ProducerID())
 	if e == nil || e.epoch != b.ProducerEpoch() {
@@ -131,7 +136,8 @@ func (p *State) Duplicate(b recordbatch.Batch) (Batch, bool) {
 // that is not known must begin with sequence 0.
 const startsAtZeroVersion = 12
 
-// Check applies the rules of a client's append (Kafka's ProducerAppendInfo). It changes nothing.
+// Check validates the epoch, sequence and transaction state of a client's batch, like Kafka's
+// ProducerAppendInfo. It changes nothing.
 func (p *State) Check(b recordbatch.Batch, produceVersion int16) error {
 	id, epoch, seq := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
 	e := p.entries.get(id)
@@ -157,10 +163,11 @@ func (p *State) Check(b recordbatch.Batch, produceVersion int16) error {
 	return nil
 }
 
-// CheckEpoch refuses a batch of a fenced producer.
+// CheckEpoch rejects a batch of a fenced producer.
 func (p *State) CheckEpoch(b recordbatch.Batch) error {
 	if e := p.entries.get(b.ProducerID()); e != nil && b.ProducerEpoch() < e.epoch {
-		return fmt.Errorf("%w: producer %d has epoch %d, the last known is %d", ErrInvalidProducerEpoch, b.ProducerID(), b.ProducerEpoch(), e.epoch)
+		return fmt.Errorf("%w: producer %d has epoch %d, the last known is %d",
+			ErrInvalidProducerEpoch, b.ProducerID(), b.ProducerEpoch(), e.epoch)
 	}
 	return nil
 }
@@ -214,7 +221,7 @@ func (p *State) update(b recordbatch.Batch) {
 	}
 }
 
-// CheckMarker refuses a marker of a coordinator that has been replaced.
+// CheckMarker rejects a marker with an outdated producer epoch or coordinator epoch.
 func (p *State) CheckMarker(b recordbatch.Batch) error {
 	e := p.entries.get(b.ProducerID())
 	m, ok := b.TxnMarker()
@@ -264,8 +271,8 @@ func (p *State) FirstOpenOffset() int64 {
 	return first
 }
 
-// Expire drops the producers idle since before, which have no open transaction. Kafka's
-// removeExpiredProducers.
+// Expire drops the producers that were last active before the given time (ms) and have no open
+// transaction. Kafka's removeExpiredProducers.
 func (p *State) Expire(before int64) {
 	for id, e := range p.entries.all() {
 		if e.txnFirstOffset < 0 && e.lastTimestamp < before {

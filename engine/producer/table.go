@@ -18,7 +18,7 @@ func (t *table) get(id int64) *entry {
 	return t.many[id]
 }
 
-// add adds a producer that is not there.
+// add adds a producer, which must not be in the table.
 func (t *table) add(id int64, e *entry) {
 	if t.len() == 0 {
 		t.id, t.one = id, e
@@ -33,7 +33,7 @@ func (t *table) add(id int64, e *entry) {
 	t.many[id] = e
 }
 
-// remove removes a producer that is there.
+// remove removes a producer, which must be in the table.
 func (t *table) remove(id int64) {
 	if t.one != nil {
 		*t = table{}

@@ -76,6 +76,6 @@ func (p *State) CheckMarkerEpoch(b recordbatch.Batch, version int16) error {
 	if version < epochBumpVersion || !p.inTxn(b.ProducerID(), b.ProducerEpoch()) {
 		return nil
 	}
-	return fmt.Errorf("%w: marker of producer %d epoch %d belongs to the transaction before the open one",
+	return fmt.Errorf("%w: marker of producer %d epoch %d belongs to an earlier transaction",
 		ErrInvalidProducerEpoch, b.ProducerID(), b.ProducerEpoch())
 }

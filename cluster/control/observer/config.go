@@ -17,10 +17,10 @@ import (
 type Log interface {
 	// Append appends whole batches, unchanged, as fetched from the leader of epoch.
 	Append(batches []byte, epoch int32) error
-	// Truncate removes all records at or after offset. BeginAnew removes all records and restarts the
-	// log at offset.
+	// Truncate removes all records at or after offset. TruncateFullyAndStartAt removes all records
+	// and restarts the log at offset.
 	Truncate(offset int64) error
-	BeginAnew(offset int64) error
+	TruncateFullyAndStartAt(offset int64) error
 	// Read returns whole batches, starting at offset: at least one batch, and about maxBytes in total.
 	Read(offset int64, maxBytes int) ([]byte, error)
 	// Start returns the log start offset, and End the log end offset.

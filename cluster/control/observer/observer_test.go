@@ -68,7 +68,7 @@ func (l *memLog) Truncate(offset int64) error {
 	return nil
 }
 
-func (l *memLog) BeginAnew(offset int64) error {
+func (l *memLog) TruncateFullyAndStartAt(offset int64) error {
 	l.start, l.batches = offset, nil
 	return nil
 }

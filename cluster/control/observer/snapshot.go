@@ -40,7 +40,7 @@ func (o *Observer) openSnapshots() error {
 		}
 	}
 	if o.snapshot.EndOffset == 0 && o.cfg.Log.Start() > 0 {
-		return o.cfg.Log.BeginAnew(0) // fetch the missing records from the controllers again
+		return o.cfg.Log.TruncateFullyAndStartAt(0) // fetch the missing records from the controllers again
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (o *Observer) restore() error {
 	}
 	o.since.at, o.since.bytes = o.cfg.Clock.Now(), 0
 	if log := o.cfg.Log; log.Start() > o.snapshot.EndOffset || log.End() < o.snapshot.EndOffset {
-		if err := log.BeginAnew(o.snapshot.EndOffset); err != nil {
+		if err := log.TruncateFullyAndStartAt(o.snapshot.EndOffset); err != nil {
 			return err
 		}
 	}
@@ -205,7 +205,7 @@ func (o *Observer) saveSnapshot(piece []byte, size int64) error {
 	}
 	o.snapshot = d.SnapshotID
 	// Log records after that offset may be uncommitted records from an old leader.
-	if err := o.cfg.Log.BeginAnew(o.snapshot.EndOffset); err != nil {
+	if err := o.cfg.Log.TruncateFullyAndStartAt(o.snapshot.EndOffset); err != nil {
 		return err
 	}
 	if err := o.restore(); err != nil {

@@ -143,11 +143,11 @@ func (l slowLog) Append(batches []byte) error {
 	return l.Log.Append(batches)
 }
 
-func (l slowLog) BeginAnew(offset int64) error {
+func (l slowLog) TruncateFullyAndStartAt(offset int64) error {
 	if l.n.beforeReset != nil {
 		l.n.beforeReset()
 	}
-	return l.Log.BeginAnew(offset)
+	return l.Log.TruncateFullyAndStartAt(offset)
 }
 
 func (n *testNode) AfterFunc(d time.Duration, f func()) func() {

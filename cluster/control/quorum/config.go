@@ -36,8 +36,8 @@ type Log interface {
 	Size() int64
 	// DropBefore deletes the records before offset, possibly later. They must be committed.
 	DropBefore(offset int64) error
-	// BeginAnew durably removes all records and restarts the log at offset.
-	BeginAnew(offset int64) error
+	// TruncateFullyAndStartAt durably removes all records and restarts the log at offset.
+	TruncateFullyAndStartAt(offset int64) error
 }
 
 // Config configures a Quorum.

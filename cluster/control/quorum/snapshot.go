@@ -63,7 +63,7 @@ func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
 		case log.Start() > id.EndOffset && !replaces:
 			return nil, errNoSnapshot
 		case replaces || log.End() < id.EndOffset:
-			err = log.BeginAnew(id.EndOffset)
+			err = log.TruncateFullyAndStartAt(id.EndOffset)
 		}
 		return s, err
 	}
@@ -231,7 +231,7 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 	if err := next.write(q.cfg.FS, q.cfg.StatePath); err != nil {
 		return err
 	}
-	if err := q.cfg.Log.BeginAnew(id.EndOffset); err != nil {
+	if err := q.cfg.Log.TruncateFullyAndStartAt(id.EndOffset); err != nil {
 		// Not wrapped: the log may be half deleted, so even a full disk must stop this controller. The
 		// next start completes the replacement.
 		return errors.New("quorum: cannot replace the metadata log with a snapshot: " + err.Error())

@@ -64,6 +64,7 @@ func BatchInfoOf(h recordbatch.Batch, position, size int64) BatchInfo {
 // header, or it is a control batch.
 func WithoutRecords(h recordbatch.Batch) bool { return h.Count() == 0 || h.IsControl() }
 
+// End returns the position after the batch.
 func (b BatchInfo) End() int64 { return b.Position + b.Size }
 
 // recordTimestamp is the largest timestamp of a batch's records, -1 if compaction has left none of them.
@@ -95,21 +96,24 @@ type HeaderWalk struct {
 	chunk   []byte
 }
 
+// Open starts a walk over the first end bytes of f. With noWait, At returns ErrWouldBlock instead of
+// waiting for the disk.
 func (w *HeaderWalk) Open(f vfs.File, end int64, noWait bool) {
 	w.f, w.end, w.noWait = f, end, noWait
 	w.buf = headerBuffers.Get().(*[]byte)
 }
 
+// Close releases the walk's buffer. It does not close the file.
 func (w *HeaderWalk) Close() { headerBuffers.Put(w.buf) }
 
 // At returns the batch at pos and its 61-byte header, valid until the next call.
-// io.EOF at the end; ErrCorrupt when there is no whole, sane batch.
+// It returns io.EOF at the end, and ErrCorrupt if there is no complete, valid batch.
 func (w *HeaderWalk) At(pos int64) (BatchInfo, recordbatch.Batch, error) {
 	if pos == w.end {
 		return BatchInfo{}, nil, io.EOF
 	}
 	if pos < 0 || pos+recordbatch.HeaderSize > w.end { // a damaged index can yield a negative position
-		return BatchInfo{}, nil, fmt.Errorf("%w: %d bytes at position %d are no batch", ErrCorrupt, w.end-pos, pos)
+		return BatchInfo{}, nil, fmt.Errorf("%w: %d bytes at position %d are too few for a batch", ErrCorrupt, w.end-pos, pos)
 	}
 	if pos < w.chunkAt || pos+recordbatch.HeaderSize > w.chunkAt+int64(len(w.chunk)) {
 		w.chunk = (*w.buf)[:min(int64(headerChunk), w.end-pos)]
@@ -129,7 +133,8 @@ func (w *HeaderWalk) At(pos int64) (BatchInfo, recordbatch.Batch, error) {
 	}
 	b := BatchInfoOf(h, pos, int64(size))
 	if b.End() > w.end || b.LastOffset < b.BaseOffset {
-		return BatchInfo{}, nil, fmt.Errorf("%w: batch of %d bytes at position %d ends behind the segment", ErrCorrupt, size, pos)
+		return BatchInfo{}, nil, fmt.Errorf("%w: batch of %d bytes at position %d extends past the end of the segment",
+			ErrCorrupt, size, pos)
 	}
 	return b, h, nil
 }

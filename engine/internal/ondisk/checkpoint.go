@@ -22,11 +22,11 @@ const MaxCheckpointBytes = 64 << 20
 func CheckpointLines(b []byte) ([]string, error) {
 	lines := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
 	if len(lines) < 2 || lines[0] != "0" {
-		return nil, fmt.Errorf("%w: checkpoint without version 0", ErrCorrupt)
+		return nil, fmt.Errorf("%w: checkpoint does not have version 0", ErrCorrupt)
 	}
 	n, err := strconv.Atoi(lines[1])
 	if err != nil || n != len(lines)-2 {
-		return nil, fmt.Errorf("%w: checkpoint of %s entries has %d", ErrCorrupt, lines[1], len(lines)-2)
+		return nil, fmt.Errorf("%w: checkpoint declares %s entries but has %d", ErrCorrupt, lines[1], len(lines)-2)
 	}
 	return lines[2:], nil
 }
@@ -36,7 +36,7 @@ func CheckpointLines(b []byte) ([]string, error) {
 // another valid number. Kafka treats the line as an unknown partition and does not write it.
 const checksumLine = "__kserver_checksum"
 
-// ChecksumOf covers the lines of a checkpoint in their order.
+// ChecksumOf returns the CRC-32C of a checkpoint's lines, each followed by a newline.
 func ChecksumOf(lines []string) int64 {
 	crc := crc32.New(Castagnoli)
 	for _, line := range lines {
@@ -45,7 +45,7 @@ func ChecksumOf(lines []string) int64 {
 	return int64(crc.Sum32())
 }
 
-// ReadOffsetCheckpoint reads a file of "topic partition offset" lines. A missing file is an empty one.
+// ReadOffsetCheckpoint reads a file of "topic partition offset" lines. A missing file counts as empty.
 func ReadOffsetCheckpoint(fsys vfs.FS, path string) (map[TopicPartition]int64, error) {
 	b, err := vfs.ReadFile(fsys, path, MaxCheckpointBytes)
 	if vfs.IsNotExist(err) {
@@ -62,12 +62,12 @@ func ReadOffsetCheckpoint(fsys vfs.FS, path string) (map[TopicPartition]int64, e
 	for i, line := range lines {
 		f := strings.Split(line, " ")
 		if len(f) != 3 {
-			return nil, fmt.Errorf("%w: %s: line %q", ErrCorrupt, path, line)
+			return nil, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, path, line)
 		}
 		partition, err1 := strconv.ParseInt(f[1], 10, 32)
 		offset, err2 := strconv.ParseInt(f[2], 10, 64)
 		if err := errors.Join(err1, err2); err != nil || offset < 0 {
-			return nil, fmt.Errorf("%w: %s: line %q", ErrCorrupt, path, line)
+			return nil, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, path, line)
 		}
 		if partition < 0 {
 			if f[0] != checksumLine || i != len(lines)-1 || offset != ChecksumOf(lines[:i]) && !planted.Is(planted.ChecksumIgnored) {

@@ -10,7 +10,7 @@ import (
 // LeaderEpochFile is Kafka's name of the leader epoch cache of a partition.
 const LeaderEpochFile = "leader-epoch-checkpoint"
 
-// EpochEntry: batches of epoch begin at start.
+// EpochEntry records that the batches of leader epoch Epoch begin at offset Start.
 type EpochEntry struct {
 	Epoch int32
 	Start int64
@@ -28,7 +28,7 @@ func ParseLeaderEpochs(b []byte) ([]EpochEntry, error) {
 		epoch, err1 := strconv.ParseInt(first, 10, 32)
 		start, err2 := strconv.ParseInt(second, 10, 64)
 		if err1 != nil || err2 != nil {
-			return nil, fmt.Errorf("%w: leader epoch line %q", ErrCorrupt, line)
+			return nil, fmt.Errorf("%w: invalid leader epoch line %q", ErrCorrupt, line)
 		}
 		e := EpochEntry{int32(epoch), start}
 		last := EpochEntry{-1, math.MinInt64}

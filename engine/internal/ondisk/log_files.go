@@ -20,6 +20,7 @@ type LogFiles struct {
 	Swaps        []string // of compactions that were interrupted
 }
 
+// ListLogFiles lists a partition's directory and classifies its files by name.
 func ListLogFiles(fsys vfs.FS, dir string) (files LogFiles, err error) {
 	entries, err := fsys.List(dir)
 	if err != nil {
@@ -60,5 +61,5 @@ func (files *LogFiles) CheckPresent(dir string, recoveryPoint int64) error {
 	}) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s has no segment, and offsets below %d were durable", ErrCorrupt, dir, recoveryPoint)
+	return fmt.Errorf("%w: %s has no segment, but offsets below %d were durable", ErrCorrupt, dir, recoveryPoint)
 }

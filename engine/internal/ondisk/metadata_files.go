@@ -24,7 +24,7 @@ func UUIDText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(
 func parseUUID(s string) (id [16]byte, err error) {
 	b, err := base64.RawURLEncoding.DecodeString(s)
 	if err != nil || len(b) != len(id) {
-		return id, fmt.Errorf("%w: %q is no topic or directory id", ErrCorrupt, s)
+		return id, fmt.Errorf("%w: %q is not a valid topic or directory id", ErrCorrupt, s)
 	}
 	return [16]byte(b), nil
 }
@@ -108,6 +108,7 @@ func ReadMetaProperties(fsys vfs.FS, dir string) (p MetaProperties, ok bool, err
 	return p, true, nil
 }
 
+// Write durably replaces meta.properties in a log directory.
 func (p *MetaProperties) Write(fsys vfs.FS, dir string) error {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "#\ncluster.id=%s\ndirectory.id=%s\nnode.id=%d\nversion=1\n",

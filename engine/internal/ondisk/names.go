@@ -39,7 +39,7 @@ func ParseOffsetFileName(name, suffix string) (offset int64, ok bool) {
 	return offset, err == nil && offset >= 0
 }
 
-// Suffixes Kafka gives to directories and files that are about to go.
+// Kafka's suffixes for directories and files that are temporary or no longer in use.
 const (
 	DeleteDirSuffix   = "-delete"
 	futureDirSuffix   = "-future"

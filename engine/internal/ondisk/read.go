@@ -9,8 +9,8 @@ import (
 	"kserver/pagecache"
 )
 
-// ReadFull fills p from off. io.ErrUnexpectedEOF when the file ends first; with noWait, ErrWouldBlock when
-// the bytes are not in the page cache.
+// ReadFull fills p from position off. It returns io.ErrUnexpectedEOF if the file ends first. With
+// noWait, it returns ErrWouldBlock if the bytes are not in the page cache.
 func ReadFull(f vfs.File, p []byte, off int64, noWait bool) error {
 	if fd := f.Fd(); noWait && fd >= 0 {
 		n, ok, err := pagecache.ReadNoWait(fd, p, off)
@@ -36,6 +36,7 @@ func ReadFull(f vfs.File, p []byte, off int64, noWait bool) error {
 	return err
 }
 
+// AllZero reports whether b contains only zero bytes.
 func AllZero(b []byte) bool {
 	for _, c := range b {
 		if c != 0 {
@@ -45,4 +46,5 @@ func AllZero(b []byte) bool {
 	return true
 }
 
+// Castagnoli is the table for CRC-32C, the checksum of all files.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -22,7 +22,7 @@ func RetiredDirName(tp TopicPartition, id [16]byte, suffix string) string {
 // partition part of their names. See RetiredDirName.
 type RetiredNames map[string][]string
 
-// Note adds a directory if its name is that of a retired one.
+// Note adds a directory if it has the name of a deleted or stray partition.
 func (r *RetiredNames) Note(dir string) {
 	name, ok := strings.CutSuffix(dir, DeleteDirSuffix)
 	if !ok {

@@ -52,7 +52,7 @@ func ParsePartitionDir(name string) (tp TopicPartition, ok bool) {
 	return tp, tp.Validate() == nil && tp.String() == name
 }
 
-// Validate refuses what must never become part of a path. The rules are those of Kafka's Topic class.
+// Validate rejects names that must not become part of a path. The rules are those of Kafka's Topic class.
 func (tp TopicPartition) Validate() error {
 	if tp.Partition < 0 {
 		return fmt.Errorf("engine: partition %d is negative", tp.Partition)

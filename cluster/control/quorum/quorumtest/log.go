@@ -50,8 +50,8 @@ func (l *Log) DropBefore(offset int64) error {
 	return nil
 }
 
-// BeginAnew implements quorum.Log.
-func (l *Log) BeginAnew(offset int64) error {
+// TruncateFullyAndStartAt implements quorum.Log.
+func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	l.Batches, l.start = nil, offset
 	return nil
 }

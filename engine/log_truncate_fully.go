@@ -7,16 +7,16 @@ import (
 	"kserver/engine/vfs"
 )
 
-// BeginAnew durably removes all records and restarts the log at offset. A follower calls it when the
+// TruncateFullyAndStartAt durably removes all records and restarts the log at offset. A follower calls it when the
 // leader no longer has the next records that the follower needs. A crash during the call leaves a
 // prefix of the old log, without gaps.
 //
 // Errors: ErrStorage, ErrLogClosed.
-func (l *Log) BeginAnew(offset int64) error {
+func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
-	resume, err := l.leaveJournal()
+	resume, err := l.suspendJournal()
 	if err != nil {
 		return err
 	}
@@ -28,28 +28,28 @@ func (l *Log) BeginAnew(offset int64) error {
 		if err := l.usableLocked(); err != nil {
 			return err
 		}
-		err := l.beginAnewLocked(offset)
+		err := l.truncateFullyLocked(offset)
 		if err == nil || errors.Is(err, ErrDiskFull) {
 			return err
 		}
-		return l.dir.fail(fmt.Errorf("new beginning of %s at %d: %w", l.tp, offset, err))
+		return l.dir.fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
 	})
 }
 
-func (l *Log) beginAnewLocked(offset int64) error {
+func (l *Log) truncateFullyLocked(offset int64) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
 	// Same order as in a truncation: create the new file, hide the old segments from readers, then
 	// delete them, newest first.
 	next, tmp, err := l.prepareSegment(offset)
 	if vfs.IsDiskFull(err) {
-		return l.dir.refuse(l.tp, err)
+		return l.dir.rejectAppend(l.tp, err)
 	}
 	if err != nil {
 		return err
 	}
 	gone := l.segments
-	l.forget(nil, min(l.logStart.Load(), offset))
+	l.hideFrom(nil, min(l.logStart.Load(), offset))
 	for n := len(gone) - 1; n >= 0; n-- {
 		if err := l.deleteSegment(gone[n], true); err != nil {
 			return err
@@ -59,7 +59,7 @@ func (l *Log) beginAnewLocked(offset int64) error {
 		return err
 	}
 	l.epochs.clear()
-	if err := l.forgetProducers(offset); err != nil {
+	if err := l.resetProducers(offset); err != nil {
 		return err
 	}
 	l.viewMu.Lock()

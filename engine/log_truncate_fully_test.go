@@ -8,9 +8,9 @@ import (
 	"kserver/engine/vfs"
 )
 
-// TestBeginAnew: the log goes on at the new offset, also after a crash at any step; one on the way leaves a log that
+// TestTruncateFully: the log goes on at the new offset, also after a crash at any step; one on the way leaves a log that
 // may begin anew once more.
-func TestBeginAnew(t *testing.T) {
+func TestTruncateFully(t *testing.T) {
 	const offset = 5000
 	begin := func(fs vfs.FS) (*LogManager, *Log, error) {
 		m, err := tryOpen(Config{FS: fs, Stepped: true})
@@ -57,7 +57,7 @@ func TestBeginAnew(t *testing.T) {
 	}
 	fill(m, l)
 	fault.StartLog()
-	if err := l.BeginAnew(offset); err != nil {
+	if err := l.TruncateFullyAndStartAt(offset); err != nil {
 		t.Fatal(err)
 	}
 	steps := len(fault.Log())
@@ -77,7 +77,7 @@ func TestBeginAnew(t *testing.T) {
 			}
 			fill(m, l)
 			fault.CrashAfter(step)
-			if err := l.BeginAnew(offset); !errors.Is(err, ErrStorage) {
+			if err := l.TruncateFullyAndStartAt(offset); !errors.Is(err, ErrStorage) {
 				t.Fatalf("%s: %v", what, err)
 			}
 			_ = m.Close() // the disk is gone
@@ -88,7 +88,7 @@ func TestBeginAnew(t *testing.T) {
 			if err := l.Load(); err != nil {
 				t.Fatalf("%s: %v", what, err)
 			}
-			if err := l.BeginAnew(offset); err != nil {
+			if err := l.TruncateFullyAndStartAt(offset); err != nil {
 				t.Fatalf("%s: %v", what, err)
 			}
 			check(what, l)
@@ -99,8 +99,8 @@ func TestBeginAnew(t *testing.T) {
 	}
 }
 
-// TestBeginAnewEarlier: a log that goes on before its old start keeps what it gets there over a crash.
-func TestBeginAnewEarlier(t *testing.T) {
+// TestTruncateFullyToEarlierOffset: a log that goes on before its old start keeps what it gets there over a crash.
+func TestTruncateFullyToEarlierOffset(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem, Stepped: true})
 	l := create(t, m, testTP, testLogConfig())
@@ -112,7 +112,7 @@ func TestBeginAnewEarlier(t *testing.T) {
 	if err := l.SetLogStartOffset(20); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.BeginAnew(4); err != nil {
+	if err := l.TruncateFullyAndStartAt(4); err != nil {
 		t.Fatal(err)
 	}
 	b := batchSpec{records: 2}.build(t)

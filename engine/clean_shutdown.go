@@ -9,34 +9,34 @@ import (
 	"kserver/engine/vfs"
 )
 
-// cleanStop is the content of the clean shutdown file (Kafka's CleanShutdownFileHandler). If the epoch
+// cleanShutdown is the content of the clean shutdown file (Kafka's CleanShutdownFileHandler). If the epoch
 // matches the broker's last registration, the controller knows that the broker has lost no data
 // (KIP-966).
-type cleanStop struct {
+type cleanShutdown struct {
 	Version     int   `json:"version"`
 	BrokerEpoch int64 `json:"brokerEpoch"`
 }
 
-// maxCleanStopBytes bounds the file read.
-const maxCleanStopBytes = 1 << 10
+// maxCleanShutdownBytes bounds the file read.
+const maxCleanShutdownBytes = 1 << 10
 
-// readCleanStop reads a directory's clean shutdown file. found is false if the file is missing or
+// readCleanShutdown reads a directory's clean shutdown file. found is false if the file is missing or
 // unreadable.
-func readCleanStop(fsys vfs.FS, dir string) (epoch int64, found bool) {
-	b, err := vfs.ReadFile(fsys, filepath.Join(dir, ondisk.CleanShutdownFile), maxCleanStopBytes)
+func readCleanShutdown(fsys vfs.FS, dir string) (epoch int64, found bool) {
+	b, err := vfs.ReadFile(fsys, filepath.Join(dir, ondisk.CleanShutdownFile), maxCleanShutdownBytes)
 	if err != nil && !errors.Is(err, vfs.ErrTooLarge) {
 		return -1, false
 	}
-	s := cleanStop{BrokerEpoch: -1}
+	s := cleanShutdown{BrokerEpoch: -1}
 	if json.Unmarshal(b, &s) != nil || s.Version != 0 { // older Kafka versions leave the file empty
 		return -1, true
 	}
 	return s.BrokerEpoch, true
 }
 
-// writeCleanStop marks a clean stop.
-func writeCleanStop(fsys vfs.FS, dir string, epoch int64) error {
-	b, err := json.Marshal(cleanStop{BrokerEpoch: epoch})
+// writeCleanShutdown marks a clean stop.
+func writeCleanShutdown(fsys vfs.FS, dir string, epoch int64) error {
+	b, err := json.Marshal(cleanShutdown{BrokerEpoch: epoch})
 	if err != nil {
 		return err
 	}

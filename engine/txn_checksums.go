@@ -8,9 +8,9 @@ import (
 	"kserver/engine/vfs"
 )
 
-// loadTxnSums reads the checksum file, if it exists. A damaged file is ignored, and replaced by the
+// loadTxnChecksums reads the checksum file, if it exists. A damaged file is ignored, and replaced by the
 // next checkpoint that syncs a transaction index. The log is being loaded.
-func (l *Log) loadTxnSums(end int64) {
+func (l *Log) loadTxnChecksums(end int64) {
 	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, ondisk.TxnChecksumsFile), ondisk.MaxCheckpointBytes)
 	var sums []index.TxnChecksumLine
 	if err == nil {
@@ -26,22 +26,22 @@ func (l *Log) loadTxnSums(end int64) {
 	for _, t := range sums {
 		s := l.segments[segmentFor(l.segments, t.Base)]
 		if s.base == t.Base && s.size.Load() >= t.LogBytes {
-			s.txns.vouch(t.Sum)
+			s.txns.setChecksum(t.Sum)
 			bases = append(bases, t.Base)
 		}
 	}
 	l.noteTxnIndexes(bases, end) // also if the index itself is missing
 }
 
-// vouch stores the checksum read from ondisk.TxnChecksumsFile.
-func (x *TransactionIndex) vouch(sum index.TxnChecksum) {
+// setChecksum stores the checksum read from ondisk.TxnChecksumsFile.
+func (x *TransactionIndex) setChecksum(sum index.TxnChecksum) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.sum = sum
 }
 
-// writeTxnSums writes the file under a temporary name. appendMu is held.
-func (l *Log) writeTxnSums(work *checkpointWork) error {
+// writeTxnChecksums writes the file under a temporary name. appendMu is held.
+func (l *Log) writeTxnChecksums(work *checkpointWork) error {
 	var sums []index.TxnChecksumLine
 	for _, s := range l.segments {
 		s.txns.mu.Lock()
@@ -58,7 +58,7 @@ func (l *Log) writeTxnSums(work *checkpointWork) error {
 	work.replace(path, l.path, func() {
 		l.appendMu.Lock()
 		defer l.appendMu.Unlock()
-		l.txnSumsLost = true
+		l.txnChecksumsStale = true
 	})
 	return nil
 }
