@@ -212,6 +212,7 @@ func compactionCrashOnce(t testing.TB, n int, seed uint64) (finished bool, err e
 
 // TestCrashDuringCompaction stops after every single operation, in several ways of losing what was not synced.
 func TestCrashDuringCompaction(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(2) {
 		n := 0
 		for ; ; n += stride() {

@@ -497,8 +497,10 @@ func (w *compactionWorld) step() {
 // TestCompactionModel: random histories of keys, tombstones, transactions, codecs, restarts and crashes read
 // as if nothing had ever been compacted. -compaction.seeds=1000 is the long run.
 func TestCompactionModel(t *testing.T) {
-	for seed := range uint64(*compactionSeeds) {
+	t.Parallel()
+	for seed := uint64(0); seed < uint64(*compactionSeeds); seed += uint64(stride()) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
 			w := &compactionWorld{
 				t: t, rand: rand.New(rand.NewPCG(seed, 7)), mem: vfs.NewMem(), clock: newManualClock(),
 				seqs: map[int64]int32{}, open: map[int64]bool{}, kept: map[int64]int64{}, cfg: compactedConfig(),

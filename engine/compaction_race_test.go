@@ -66,7 +66,11 @@ func TestCompactionRaces(t *testing.T) {
 		l.SetConfig(c)
 		return m.RunRetention()
 	})
-	for i := range 600 {
+	appends := 600
+	if testing.Short() {
+		appends = 200
+	}
+	for i := range appends {
 		b := keyedBatch{codec: recordbatch.Codec(i % 5), records: []kv{{key: fmt.Sprintf("k%d", i%9), value: fmt.Sprint("value ", i)}}}
 		if _, err := l.AppendAsLeader(b.build(t), AppendOptions{LeaderEpoch: 1}); err != nil {
 			t.Fatal(err)

@@ -505,8 +505,8 @@ func crashEach(newWorld func() *world, seed uint64, point int) (points int, err 
 	}
 }
 
-// stride is from one operation that is crashed or failed to the next. Short runs, such as those of the race detector,
-// try some of them: a workload is one goroutine and the same each time.
+// stride is the step from one case of a sweep to the next: a crash point, a failing operation, a damaged byte. Runs
+// with -short, such as those with the race detector, try a sample. A workload is one goroutine and the same each time.
 func stride() int {
 	if testing.Short() {
 		return 17
@@ -540,6 +540,7 @@ func seeds(t testing.TB, few int) []uint64 {
 }
 
 func TestD1CrashAfterEveryOperation(t *testing.T) {
+	t.Parallel()
 	point := envNumber(t, "KSERVER_CRASH_POINT", -1)
 	for _, seed := range seeds(t, 4) {
 		points, err := crashEverywhere(t, seed, point)

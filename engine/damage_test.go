@@ -387,7 +387,9 @@ func damageMatrix(t testing.TB, first bool) (cases int, err error) {
 					list = append(list, fileDamage{"restore old", func(now []byte) ([]byte, bool) { return bytes.Clone(b), !bytes.Equal(b, now) }})
 				}
 				for i := range 2 * len(list) {
-					cases++
+					if cases++; cases%stride() != 0 {
+						continue
+					}
 					if err := damageCase(mem, truth, path, list[i/2], i%2 == 1, points[testTP]); err != nil {
 						errs = append(errs, fmt.Errorf("clean %v: %w", clean, err))
 						if first {
@@ -405,9 +407,10 @@ func damageMatrix(t testing.TB, first bool) (cases int, err error) {
 }
 
 func TestF3F4DamageMatrix(t *testing.T) {
+	t.Parallel()
 	cases, err := damageMatrix(t, false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%d cases", cases)
+	t.Logf("%d cases", cases/stride())
 }

@@ -85,6 +85,7 @@ func dieEverywhere(t testing.TB, seed uint64, forGood bool) (points int, err err
 }
 
 func TestF1DyingDiskAtEveryOperation(t *testing.T) {
+	t.Parallel()
 	for _, seed := range seeds(t, 2) {
 		for _, forGood := range []bool{false, true} {
 			points, err := dieEverywhere(t, seed, forGood)
@@ -138,6 +139,7 @@ func fullEverywhere(t testing.TB, seed uint64, count int) (points int, err error
 }
 
 func TestF2FullDiskAtEveryOperation(t *testing.T) {
+	t.Parallel()
 	for _, seed := range seeds(t, 2) {
 		for _, count := range []int{1, 3, 1 << 30} {
 			points, err := fullEverywhere(t, seed, count)

@@ -68,6 +68,7 @@ func journalCrashes(t testing.TB, seed uint64, point int) (int, error) {
 }
 
 func TestD1CrashWithJournal(t *testing.T) {
+	t.Parallel()
 	point := envNumber(t, "KSERVER_CRASH_POINT", -1)
 	for _, seed := range seeds(t, 4) {
 		points, err := journalCrashes(t, seed, point)

@@ -265,6 +265,7 @@ func TestJournalTakesNothingFromTheReserve(t *testing.T) {
 // Every damage to a journal is seen, or does no harm: no byte of it can make a log lose acknowledged records, but those
 // of the newest round, which nobody can tell from one that the crash cut short, or show others.
 func TestJournalDamageAtEveryByte(t *testing.T) {
+	t.Parallel()
 	if err := journalDamageFinding(t); err != nil {
 		t.Fatal(err)
 	}
@@ -283,7 +284,7 @@ func journalDamageFinding(t testing.TB) error {
 	for i := range j.Frames {
 		frame := &j.Frames[i]
 		end := frame.PayloadPosition() + frame.PayloadBytes
-		for at := frame.Position; at < end; at++ {
+		for at := frame.Position; at < end; at += int64(stride()) {
 			for _, flip := range []byte{0x01, 0xff} {
 				damaged := disk.Kill()
 				if err := flipByte(damaged, filepath.Join(dir, frame.File), at, flip); err != nil {
@@ -361,6 +362,7 @@ func journalDamageHarmless(disk *vfs.Mem, want [][]byte, each int, newest bool) 
 
 // A replay that is interrupted begins anew, and one that is over holds.
 func TestCrashDuringJournalReplay(t *testing.T) {
+	t.Parallel()
 	if err := replayCrashes(t); err != nil {
 		t.Fatal(err)
 	}

@@ -122,6 +122,7 @@ func lazyEverywhere(t testing.TB, seed uint64) (points int, err error) {
 }
 
 func TestD1LazyRecoveryInAnyOrder(t *testing.T) {
+	t.Parallel()
 	for _, seed := range seeds(t, 4) {
 		points, err := lazyEverywhere(t, seed)
 		if err != nil {

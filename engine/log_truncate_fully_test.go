@@ -11,6 +11,7 @@ import (
 // TestTruncateFully: the log goes on at the new offset, also after a crash at any step; one on the way leaves a log that
 // may begin anew once more.
 func TestTruncateFully(t *testing.T) {
+	t.Parallel()
 	const offset = 5000
 	begin := func(fs vfs.FS) (*LogManager, *Log, error) {
 		m, err := tryOpen(Config{FS: fs, Stepped: true})

@@ -227,6 +227,7 @@ func TestRecreatedLogIsNotTrustedByOldCheckpoint(t *testing.T) {
 }
 
 func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
+	t.Parallel()
 	m := openManager(t, Config{Dirs: []string{t.TempDir()}, MaxOpenFiles: 16})
 	const logs = 60
 	for i := range logs {
@@ -268,6 +269,7 @@ func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
 
 // TestUncleanRestartOnDisk stops without Close, as kill -9 does, and opens the directory again.
 func TestUncleanRestartOnDisk(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	m := openManager(t, Config{Dirs: []string{dir}})
 	want := map[TopicPartition][]byte{}

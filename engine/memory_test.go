@@ -16,6 +16,9 @@ const (
 )
 
 func TestMemoryPerLog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes thousands of files")
+	}
 	const logs = 300
 	dir := t.TempDir()
 	clean, killed := filepath.Join(dir, "clean"), filepath.Join(dir, "killed")

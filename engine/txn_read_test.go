@@ -54,6 +54,7 @@ func txnLog(t *testing.T, l *Log, seed uint64) (txns []heldTxn) {
 // Whatever a read_committed reader gets, it comes with all aborted transactions that have records in it, and with
 // none that begin behind it: in the log it was written to, and after a restart, clean or not.
 func TestRangesKnowTheirAbortedTransactions(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			mem := vfs.NewMem()

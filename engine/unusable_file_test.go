@@ -19,6 +19,7 @@ func ofSegment(name string) bool {
 // A file that cannot be opened or read makes its own log unusable at most: the directory stays online, the other logs
 // serve, and with the file back nothing is missing.
 func TestUnusableFileStopsOneLogAtMost(t *testing.T) {
+	t.Parallel()
 	other := TopicPartition{Topic: "other", Partition: 0}
 	for _, clean := range []bool{true, false} {
 		disk, _ := damageDisk(t, clean)
