@@ -32,7 +32,7 @@ var allowed = []rule{
 	{"netio", []string{"netio/uring", "sendfile"}},
 	{"protocol", []string{"protocol/recordbatch"}},
 	{"engine/vfs", nil},
-	{"engine/internal/...", []string{"engine/vfs", "protocol/recordbatch"}},
+	{"engine/internal/...", []string{"engine/vfs", "pagecache", "protocol/recordbatch"}},
 	{"engine/index", []string{"engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
 	{"engine/producer", []string{"engine/index", "engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
 	{"engine/journal", []string{"engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
