@@ -21,3 +21,24 @@ func TestDeletedLogDoesNotReturnWithoutItsID(t *testing.T) {
 		}
 	}
 }
+
+// The same holds while the first commit round of the log is in progress.
+func TestLogDeletedDuringFirstCommitDoesNotReturn(t *testing.T) {
+	mem, cfg := vfs.NewMem(), testLogConfig()
+	cfg.FlushMessages = 1000
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	l := create(t, m, testTP, cfg)
+	appendBatch(t, l, batchSpec{})
+	var round commit
+	l.beginCommit(&round)
+	round.direct()
+	defer round.release()
+	if err := m.Delete(testTP); err != nil {
+		t.Fatal(err)
+	}
+	for seed := range uint64(64) {
+		if _, err := mem.Crash(seed).Stat("/data/" + testTP.String()); err == nil {
+			t.Fatalf("seed %d: the directory is back", seed)
+		}
+	}
+}

@@ -76,6 +76,7 @@ type Log struct {
 	dirty       []*LogSegment       // with bytes written since they were last captured by a commit round
 	dirtyNames  bool                // segments were created since the partition's directory was last synced
 	freshDir    bool                // the directory's entry and partition.metadata are not durable yet
+	freshRound  bool                // freshDir was captured by the commit round in progress
 	committed   int64               // end offset that commit rounds have made durable: the recovery point
 	journalOnly journalOnlyData     // the committed data that is durable only in the commit journal
 	roundFloor  int64               // lowest truncation offset since the current commit round began

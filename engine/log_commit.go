@@ -78,7 +78,7 @@ func (l *Log) beginCommit(c *commit) {
 	}
 	clear(l.dirty)
 	l.dirty = l.dirty[:0]
-	l.dirtyNames, l.freshDir = false, false
+	l.dirtyNames, l.freshDir, l.freshRound = false, false, l.freshDir
 	l.roundFloor = noOffset
 	l.viewMu.Unlock()
 	l.appendMu.Unlock()
@@ -176,7 +176,7 @@ func (c *commit) endCommit(err error) error {
 		}
 		l.journalOnly.names, l.journalOnly.parent = 0, 0
 	}
-	l.committed = max(l.committed, end)
+	l.committed, l.freshRound = max(l.committed, end), false
 	l.viewMu.Unlock()
 	l.advanceDurable(end)
 	if c.journaled { // start writeback between rounds, while the device is idle

@@ -472,7 +472,7 @@ func (m *LogManager) retire(tp TopicPartition, suffix string) (l *Log, gone stri
 		return nil, "", fmt.Errorf("%w: %s does not exist", ErrLogClosed, tp)
 	}
 	l.viewMu.Lock()
-	fresh := l.freshDir
+	fresh := l.freshDir || l.freshRound || l.journalOnly.parent > 0
 	l.viewMu.Unlock()
 	// After a power loss such a directory could return with records and without its topic id.
 	mustStayGone := fresh && l.Size() > 0
