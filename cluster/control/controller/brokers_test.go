@@ -383,6 +383,24 @@ func TestReassignmentWaitsForMinISR(t *testing.T) {
 	}
 }
 
+// A move that waits only for min.insync.replicas completes when that is lowered: no ISR change may follow.
+func TestReassignmentCompletesWhenMinISRIsLowered(t *testing.T) {
+	f := newFleetWith(t, func(c *Config) {
+		c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 2 }
+	})
+	topic := f.topic("t", 2, 3)
+	f.gone(3)
+	f.move(4, 3)
+	f.alter(topic, 2, 0, f.partition("t").PartitionEpoch, 2, 4)
+	f.expect("t", "2 0 [2 4] +[4] -[2]")
+	if r := f.AlterConfigs(t.Context(), []ConfigAlteration{{
+		Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "t"}, Changes: []ConfigChange{{Name: minISRKey, Value: "1"}},
+	}}, false); r[0] != nil {
+		t.Fatal(r[0])
+	}
+	f.expect("t", "4 1 [4]")
+}
+
 // A move to fewer replicas waits until all that stay are in sync. Else it would delete a good copy
 // while another one is behind.
 func TestReassignmentToFewerReplicas(t *testing.T) {

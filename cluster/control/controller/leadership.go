@@ -144,6 +144,9 @@ func (c *Controller) repairs(image *metadata.MetadataImage) (records []metadata.
 func (c *Controller) repairOf(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
 	p := t.Partitions[index]
 	if isHealthy(image, p) {
+		if change := c.finishWaiting(image, t, index); change != nil {
+			return change
+		}
 		return c.dropOutdatedELR(image, t, index)
 	}
 	change := repair(image, t, index, c.cfg.Unclean(image, t))
@@ -167,7 +170,7 @@ func (c *Controller) needsRepair(image *metadata.MetadataImage, records []metada
 		case *metadata.UnregisterBrokerRecord, *metadata.FeatureLevelRecord:
 			return true
 		case *metadata.ConfigRecord:
-			return r.Name == UncleanElectionKey
+			return r.Name == UncleanElectionKey || r.Name == minISRKey && mayAffectReassignment(image, r.Resource)
 		case *metadata.PartitionChangeRecord:
 			if r.Leader != nil && r.Replicas == nil { // the record is itself an election
 				return false

@@ -172,6 +172,29 @@ func (c *Controller) minISRToFinish(image *metadata.MetadataImage, t *metadata.T
 	return c.strictestMinISR(image, t)
 }
 
+// finishWaiting returns the change that completes a reassignment without an ISR change, or nil. That
+// becomes possible when min.insync.replicas is lowered.
+func (c *Controller) finishWaiting(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
+	if len(t.Partitions[index].Removing) == 0 {
+		return nil
+	}
+	after := *t.Partitions[index]
+	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(index)}
+	if !finishReassignment(image, &after, change, c.minISRToFinish(image, t, &after)) {
+		return nil
+	}
+	return change
+}
+
+// mayAffectReassignment reports whether a resource's configs may apply to a partition that is being reassigned.
+func mayAffectReassignment(image *metadata.MetadataImage, r metadata.ConfigResource) bool {
+	if r.Type != metadata.ResourceTopic {
+		return true
+	}
+	t, ok := image.Topic(r.Name)
+	return ok && slices.ContainsFunc(t.Partitions, (*metadata.Partition).Reassigning)
+}
+
 // selected returns a new slice of the ids for which keep returns true.
 func selected(ids []int32, keep func(int32) bool) []int32 {
 	out := make([]int32, 0, len(ids))
