@@ -58,7 +58,9 @@ func (n *Node) dirFailed(dir string, err error) {
 	}
 	if !fatal && online > 0 {
 		n.logger.Error("log directory failed: its partitions are offline until the broker restarts", "dir", dir, "online", online)
-		n.control.Heartbeat() // report the failure now, so that other brokers take over
+		if n.composed.Load() { // otherwise the first heartbeat reports the failure
+			n.control.Heartbeat() // now, so that other brokers take over
+		}
 		return
 	}
 	n.fail(fmt.Errorf("the broker cannot continue without its log directory: %w", err))
