@@ -142,8 +142,16 @@ type RaftMessagesResponse struct {
 type MetadataState struct {
 	// Offset is the offset of the last record, or -1 if there is no metadata.
 	Offset int64
+	// Epoch is the leader epoch of that record, or 0 if there is no metadata.
+	Epoch int32
 	// Current is true if the controller has caught up with the quorum since it started.
 	Current bool
+}
+
+// NewerThan compares two logs as Raft does: by epoch first, because a longer log from an earlier epoch
+// may end in records that were never committed.
+func (s MetadataState) NewerThan(other MetadataState) bool {
+	return s.Epoch > other.Epoch || s.Epoch == other.Epoch && s.Offset > other.Offset
 }
 
 // The tagged fields of RaftMessagesResponse.
@@ -182,7 +190,7 @@ func (r *RaftMessagesResponse) AppendTo(dst []byte) []byte {
 		tags.Set(tagClusterACLs, r.ClusterACLs)
 	}
 	if m := r.Metadata; m != nil {
-		tags.Set(tagMetadataState, kbin.AppendBool(kbin.AppendInt64(nil, m.Offset), m.Current))
+		tags.Set(tagMetadataState, kbin.AppendBool(kbin.AppendInt32(kbin.AppendInt64(nil, m.Offset), m.Epoch), m.Current))
 	}
 	return appendTags(kbin.AppendBool(dst, r.Holds), &tags)
 }
@@ -200,7 +208,7 @@ func (r *RaftMessagesResponse) ReadFrom(src []byte) error {
 			r.ClusterACLs = value
 		case tagMetadataState:
 			field := kbin.Reader{Src: value}
-			if m := (MetadataState{Offset: field.Int64(), Current: field.Bool()}); field.Ok() {
+			if m := (MetadataState{Offset: field.Int64(), Epoch: field.Int32(), Current: field.Bool()}); field.Ok() {
 				r.Metadata = &m
 			}
 		}

@@ -29,7 +29,7 @@ func TestRaftMessages(t *testing.T) {
 	}
 
 	resp := &RaftMessagesResponse{ErrorCode: 104, Messages: [][]byte{{7}}, MaxRequestBytes: 4000, ClusterACLs: []byte{8}}
-	resp.Metadata = &MetadataState{Offset: -1, Current: true}
+	resp.Metadata = &MetadataState{Offset: -1, Epoch: 3, Current: true}
 	again := req.ResponseKind()
 	if err := again.ReadFrom(resp.AppendTo(nil)); err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"kserver/cluster/control/loader"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
+	"kserver/engine"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 	"kserver/security/acl"
@@ -33,8 +34,11 @@ type Access struct {
 	cfg    *Config
 	quorum *QuorumView
 	loader *loader.MetadataLoader
+	log    *engine.Log // the metadata log
 	// stored has the ACLs and credentials of this node's own log. It is nil once the node is current.
 	stored atomic.Pointer[metadata.MetadataImage]
+	// storedEpoch is the leader epoch of the last record in stored. It is set before the node starts.
+	storedEpoch int32
 	// learned holds the ACLs that other controllers sent while this node was not current.
 	learned learnedACLs
 	// loggedIn is set once another controller has responded, which proves that it accepts this
@@ -42,8 +46,8 @@ type Access struct {
 	loggedIn atomic.Bool
 }
 
-func newAccess(cfg *Config, view *QuorumView, l *loader.MetadataLoader) *Access {
-	a := &Access{cfg: cfg, quorum: view, loader: l}
+func newAccess(cfg *Config, view *QuorumView, l *loader.MetadataLoader, log *engine.Log) *Access {
+	a := &Access{cfg: cfg, quorum: view, loader: l, log: log}
 	a.stored.Store(metadata.NewImage(""))
 	return a
 }
@@ -57,7 +61,7 @@ func (a *Access) ACLs(key int16) *acl.Set {
 	if key != protocol.KeyRaftMessages {
 		return nil
 	}
-	return a.learned.newest(image, a.cfg.Broker.NodeID, a.quorum.expectedVoters())
+	return a.learned.newest(image.ACLs(), a.stateOf(image, current), a.cfg.Broker.NodeID, a.quorum.expectedVoters())
 }
 
 // Credentials returns the image that has the SCRAM credentials.
@@ -84,8 +88,8 @@ func (a *Access) image() (image *metadata.MetadataImage, current bool) {
 	return a.loader.Latest(), true
 }
 
-// metadataState returns the offset of this controller's metadata, for a node of the given
-// cluster. It returns nil if there is nothing to report.
+// metadataState describes this controller's metadata, for a node of the given cluster.
+// It returns nil if there is nothing to report.
 func (a *Access) metadataState(clusterID string) *protocol.MetadataState {
 	if known := a.cfg.Logs.ClusterID(); a.quorum.raft == nil || known != "" && clusterID != "" && clusterID != known {
 		return nil
@@ -94,7 +98,18 @@ func (a *Access) metadataState(clusterID string) *protocol.MetadataState {
 	if !current && !guardsControllerListeners(a.cfg.Broker) { // the log has not been read
 		return nil
 	}
-	return &protocol.MetadataState{Offset: image.Version, Current: current}
+	return new(a.stateOf(image, current))
+}
+
+// stateOf describes a result of the image method.
+func (a *Access) stateOf(image *metadata.MetadataImage, current bool) protocol.MetadataState {
+	s := protocol.MetadataState{Offset: image.Version, Epoch: a.storedEpoch, Current: current}
+	if current && image.Version >= 0 {
+		if s.Epoch = a.log.EpochForOffset(image.Version); s.Epoch < 0 { // the record is only in a snapshot
+			s.Epoch = a.quorum.raft.Status().LogEpoch
+		}
+	}
+	return s
 }
 
 // clusterACLs encodes this node's ACLs for the cluster resource for another controller. It returns nil if

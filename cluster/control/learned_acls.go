@@ -3,7 +3,6 @@ package control
 import (
 	"sync"
 
-	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/protocol"
 	"kserver/security/acl"
@@ -13,9 +12,9 @@ import (
 type learnedACLs struct {
 	mu sync.Mutex
 	// acls are the newest ACLs for the cluster resource received from another controller, or nil.
-	// offset is the metadata offset that they reflect.
-	acls   *acl.Set
-	offset int64
+	// state describes the metadata that they reflect.
+	acls  *acl.Set
+	state protocol.MetadataState
 	// states holds the last response of each controller, by node id.
 	states map[int32]protocol.MetadataState
 	// complete is set when no ACL can have been missed. It stays set while the other controllers'
@@ -23,36 +22,36 @@ type learnedACLs struct {
 	complete bool
 }
 
-// newest returns the newer of the learned ACLs and those in own, the image of this node's log. It
-// returns nil while the cluster may have committed later ones.
-func (l *learnedACLs) newest(own *metadata.MetadataImage, self int32, voters []peer.Node) *acl.Set {
+// newest returns the newer of the learned ACLs and those of this node's log, which own describes.
+// It returns nil while the cluster may have committed later ones.
+func (l *learnedACLs) newest(acls *acl.Set, own protocol.MetadataState, self int32, voters []peer.Node) *acl.Set {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	acls, offset := own.ACLs(), own.Version
-	if l.acls != nil && l.offset > offset {
-		acls, offset = l.acls, l.offset
+	newest := own
+	if l.acls != nil && l.state.NewerThan(own) {
+		acls, newest = l.acls, l.state
 	}
-	l.setState(self, protocol.MetadataState{Offset: own.Version})
-	if l.complete = l.complete || l.coveredBy(offset, voters); !l.complete {
+	l.setState(self, own)
+	if l.complete = l.complete || l.coveredBy(newest, voters); !l.complete {
 		return nil
 	}
 	return acls
 }
 
-// coveredBy reports whether the metadata up to offset contains everything committed before this
+// coveredBy reports whether the metadata in state held contains everything committed before this
 // start. That is so if it is as new as the metadata of a current controller, of all voters, or of
 // half of the voters, since a half overlaps every majority. A voter with an empty log does not
 // count towards the half: it may have lost its disk.
-func (l *learnedACLs) coveredBy(offset int64, voters []peer.Node) bool {
+func (l *learnedACLs) coveredBy(held protocol.MetadataState, voters []peer.Node) bool {
 	for _, s := range l.states {
-		if s.Current && s.Offset <= offset {
+		if s.Current && !s.NewerThan(held) {
 			return true
 		}
 	}
 	covered, empty := 0, 0
 	for _, v := range voters {
 		switch s, responded := l.states[v.ID]; {
-		case !responded || s.Offset > offset:
+		case !responded || s.NewerThan(held):
 		case s.Offset < 0:
 			empty++
 		default:
@@ -75,7 +74,7 @@ func (l *learnedACLs) add(node int32, s protocol.MetadataState, acls *acl.Set) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.setState(node, s)
-	if acls != nil && (l.acls == nil || s.Offset > l.offset) {
-		l.acls, l.offset = acls, s.Offset
+	if acls != nil && (l.acls == nil || s.NewerThan(l.state)) {
+		l.acls, l.state = acls, s
 	}
 }

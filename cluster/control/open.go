@@ -23,7 +23,7 @@ func (p *Plane) Open(publisher Publisher, missingLog error) error {
 	p.loader = loader.New(loader.Config{
 		Publish: publisher.Publish, Failed: p.cfg.Fail, StoredEnd: log.LogEndOffset(), Executor: p.cfg.Executor(), Logger: p.cfg.Logger,
 	})
-	p.Access = newAccess(p.cfg, p.Quorum, p.loader)
+	p.Access = newAccess(p.cfg, p.Quorum, p.loader, log)
 	p.Stalls = &StallGuard{cfg: p.cfg, quorum: p.Quorum, loader: p.loader}
 	p.checks = &setupChecks{cfg: p.cfg, quorum: p.Quorum}
 	p.skew = &clockSkew{cfg: p.cfg, quorum: p.Quorum, warnings: loglimit.Limiter[struct{}]{Interval: clockWarningInterval}}
@@ -112,6 +112,7 @@ func (p *Plane) openQuorum(log *engine.Log) (err error) {
 	}
 	stored, err := storedImage(p.Quorum.raft)
 	p.Access.stored.Store(stored)
+	p.Access.storedEpoch = p.Quorum.raft.Status().LogEpoch
 	return err
 }
 

@@ -14,6 +14,8 @@ type Status struct {
 	Active bool
 	// Committed is the high watermark, and LogEnd the end offset of the local log. Both are exclusive.
 	Committed, LogEnd int64
+	// LogEpoch is the leader epoch of the last entry in the local log or snapshot, or 0 if there is none.
+	LogEpoch int32
 	// Voters and Followers (the non-voting members) are sorted by id.
 	Voters, Followers []MemberStatus
 	// Voting means that this node may vote: it is a voter and has all entries it acknowledged.
@@ -41,11 +43,12 @@ func (q *Quorum) Status() Status { return *q.status.Load() }
 func (q *Quorum) publishStatus() {
 	s := &Status{Leader: q.role.leader, Epoch: q.role.epoch, LogEnd: q.store.log.End(), Voting: q.state.Remembers && q.votes && !q.abstains()}
 	s.Active, s.AlwaysAlone, s.Formed = q.role.leading, q.alwaysAlone(), q.forming.formed
+	s.LogEpoch = q.store.lastEpoch()
 	if q.applied > 0 {
 		s.Committed = q.store.end(q.applied)
 	}
 	if old := q.status.Load(); old != nil && old.Leader == s.Leader && old.Epoch == s.Epoch && old.LogEnd == s.LogEnd &&
-		old.Committed == s.Committed && old.Voting == s.Voting && s.Leader != q.cfg.Self.ID {
+		old.LogEpoch == s.LogEpoch && old.Committed == s.Committed && old.Voting == s.Voting && s.Leader != q.cfg.Self.ID {
 		return
 	}
 	known := q.node.Status().Progress

@@ -70,6 +70,14 @@ func openStorage(log Log, from *snapshot) (*storage, error) {
 
 func (s *storage) last() uint64 { return s.base + uint64(len(s.entries)) }
 
+// lastEpoch returns the epoch of the entry at the last index.
+func (s *storage) lastEpoch() int32 {
+	if len(s.entries) == 0 {
+		return s.baseEpoch
+	}
+	return s.at(s.last()).epoch
+}
+
 // at returns the entry at index, which must be greater than base.
 func (s *storage) at(index uint64) entry { return s.entries[index-s.base-1] }
 
