@@ -21,7 +21,8 @@ import (
 	"kserver/security/acl"
 )
 
-// The rights that requests need, as TestEveryRequestIsJudged writes them: an operation, a kind of resource and a name.
+// The permissions that requests need, in the notation of TestEveryRequestIsJudged: an operation, a
+// resource type and a name.
 const (
 	action, alterCluster, describe = "CLUSTER_ACTION CLUSTER kafka-cluster", "ALTER CLUSTER kafka-cluster", "DESCRIBE CLUSTER kafka-cluster"
 	describeConfigs, alterConfigs  = "DESCRIBE_CONFIGS CLUSTER kafka-cluster", "ALTER_CONFIGS CLUSTER kafka-cluster"
@@ -34,13 +35,14 @@ const (
 	noCluster, noTransaction       = protocol.ClusterAuthorizationFailed, protocol.TransactionalIDAuthorizationFailed
 )
 
-// judged says of an API which rights its request needs, as one that names topic t, group g and transactional id x, and what
-// the answer is without the first, the second and so on. Rights without an error are to see what is listed.
+// judged lists the permissions that a request needs when it names topic t, group g and transactional
+// id x, and the error that is returned when each one is missing. A permission without an error only
+// controls what the response lists.
 type judged struct {
 	rights []string
 	errors []protocol.ErrorCode
 	change func(req kmsg.Request, version int16)
-	lists  string // what the answer has with the rights, and does not have without them
+	lists  string // text that is in the response only when the permissions are granted
 }
 
 func needs(pairs ...any) (j judged) {
@@ -195,7 +197,7 @@ func ofTopic(req kmsg.Request, _ int16) {
 	}
 }
 
-// fill makes a request name topic t with that id, group g and transactional id x wherever it can name one.
+// fill sets every topic, group and transactional id field of a request to t (with the given id), g and x.
 func fill(v reflect.Value, field string, id [16]byte) {
 	names := map[string]string{
 		"Topic": "t", "TopicNames": "t", "ResourceName": "t", "SubscribedTopicNames": "t", "SourceTopics": "t",
@@ -237,14 +239,14 @@ func fill(v reflect.Value, field string, id [16]byte) {
 	}
 }
 
-// judge is a broker with an authorizer, and what the test changes about it.
+// judge is a broker with an authorizer, and the test state that belongs to it.
 type judge struct {
 	*Broker
 	t  *testing.T
 	id [16]byte // of topic t
 }
 
-// allow makes the rules those that allow everybody these rights, and nothing else.
+// allow replaces all ACLs with ones that grant everybody these permissions.
 func (j *judge) allow(rights ...string) {
 	j.t.Helper()
 	all := acl.Filter{Resource: acl.AnyResource, Pattern: acl.AnyPattern, Operation: acl.AnyOperation, Permission: acl.AnyPermission}
@@ -274,12 +276,12 @@ func (j *judge) allow(rights ...string) {
 	<-done
 }
 
-// own asks as the node itself, which may do everything.
+// own sends a request as the node itself, which has all permissions.
 func (j *judge) own(req kmsg.Request) kmsg.Response {
 	return j.asks(req, &handlers.Client{From: handlers.Clients, Listener: "PLAINTEXT", Principal: protocol.Anonymous, Own: true})
 }
 
-// prepare makes topic t, group g with an offset, and transactional id x.
+// prepare creates topic t, group g with a committed offset, and transactional id x.
 func (j *judge) prepare() {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version, create.TimeoutMillis = 7, 30_000
@@ -311,7 +313,7 @@ func (j *judge) until(what string, done func() bool) {
 	}
 }
 
-// overTheWire asks by a connection.
+// overTheWire sends a request over a network connection.
 func (j *judge) overTheWire(req kmsg.Request) kmsg.Response {
 	c := dialRaw(j.t, j.Broker)
 	defer c.Close()
@@ -333,7 +335,8 @@ func (j *judge) asks(req kmsg.Request, from *handlers.Client) kmsg.Response {
 	}
 }
 
-// ask sends the request of an API and returns what its answer says of rights, and whether it has the text.
+// ask sends the request of an API. It returns the authorization errors in the response, and whether
+// the response contains e.lists.
 func (j *judge) ask(api *handlers.API, e judged, version int16) (refused []protocol.ErrorCode, listed bool) {
 	req := protocol.NewRequest(api.Key, version)
 	fill(reflect.ValueOf(req).Elem(), "", j.id)
@@ -346,7 +349,7 @@ func (j *judge) ask(api *handlers.API, e judged, version int16) (refused []proto
 	}
 	var resp kmsg.Response
 	switch api.Key {
-	case 0, 1, 78: // which write their answers themselves
+	case 0, 1, 78: // these handlers encode their own responses
 		resp = j.overTheWire(req)
 	default:
 		resp = j.asks(req, &handlers.Client{From: from, Listener: "PLAINTEXT", Principal: protocol.Anonymous, Addr: netip.MustParseAddrPort("127.0.0.1:5")})
@@ -362,7 +365,7 @@ func (j *judge) ask(api *handlers.API, e judged, version int16) (refused []proto
 	return refused, listed
 }
 
-// walk visits all fields of an answer.
+// walk visits all fields of a response.
 func walk(v reflect.Value, visit func(string, reflect.Value)) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -383,8 +386,8 @@ func walk(v reflect.Value, visit func(string, reflect.Value)) {
 	}
 }
 
-// TestEveryRequestIsJudged asks for everything that there is in every version: without rights, with all but one, and with all.
-// A new API needs a line in everyAPI.
+// TestEveryRequestIsJudged sends every version of every API with no permissions, with all but one, and
+// with all. A new API needs an entry in everyAPI.
 func TestEveryRequestIsJudged(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
@@ -413,8 +416,8 @@ func TestEveryRequestIsJudged(t *testing.T) {
 				j.allow()
 				for v := api.Min; v <= api.Max; v++ {
 					switch {
-					case key == 35 && v < 3: // has no room for an error
-					case key == 24 && v >= 4: // is for brokers
+					case key == 35 && v < 3: // the response has no field for the error
+					case key == 24 && v >= 4: // only brokers send these versions
 						check(v, noCluster, false, "no rights")
 					default:
 						check(v, e.errors[0], false, "no rights")
@@ -440,7 +443,7 @@ func TestEveryRequestIsJudged(t *testing.T) {
 	}
 }
 
-// TestAudit reads what a broker writes down: refusals, counted, and changes of the metadata.
+// TestAudit checks what the audit log records: denied requests, with their counts, and metadata changes.
 func TestAudit(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "audit.log")

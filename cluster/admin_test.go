@@ -17,7 +17,7 @@ import (
 
 func str(s string) *string { return &s }
 
-// alter changes one setting incrementally and returns the answer, "" for success.
+// alter changes one setting incrementally and returns the error, or "" on success.
 func alter(t *testing.T, cl *kgo.Client, kind kmsg.ConfigResourceType, name, key string, value *string) string {
 	t.Helper()
 	rr := kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -45,7 +45,7 @@ func alter(t *testing.T, cl *kgo.Client, kind kmsg.ConfigResourceType, name, key
 	return fmt.Sprint(r.ErrorCode, " ", message)
 }
 
-// described is a setting's value and source, as "value/source".
+// described returns a setting's value and source, as "value/source".
 func described(t *testing.T, cl *kgo.Client, kind kmsg.ConfigResourceType, name, key string) string {
 	t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -63,8 +63,8 @@ func described(t *testing.T, cl *kgo.Client, kind kmsg.ConfigResourceType, name,
 	return "null"
 }
 
-// A setting is in force, and described, when its change is answered: for a topic,
-// for the broker and all its topics, and after a restart.
+// A changed setting is in effect, and visible to DescribeConfigs, when the response arrives. This
+// holds for a topic, for the broker and all its topics, and after a restart.
 func TestSettingsTakeEffect(t *testing.T) {
 	t.Parallel()
 	const topic, broker, group = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeGroupConfig
@@ -147,7 +147,7 @@ func TestSettingsTakeEffect(t *testing.T) {
 	expect("all taken back", produce("t", 30_000), false)
 }
 
-// Deleted records stay deleted, and the directory's description says what is left.
+// Deleted records stay deleted, and DescribeLogDirs reports what is left.
 func TestDeleteRecords(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -181,7 +181,7 @@ func TestDeleteRecords(t *testing.T) {
 		want      string
 	}{
 		{"t", 0, 4, "4"},
-		{"t", 0, 2, "4"}, // gone already
+		{"t", 0, 2, "4"}, // already deleted
 		{"t", 0, 11, "OFFSET_OUT_OF_RANGE"},
 		{"t", 0, -2, "OFFSET_OUT_OF_RANGE"},
 		{"compacted", 0, 0, "POLICY_VIOLATION"},
@@ -222,7 +222,7 @@ func TestDeleteRecords(t *testing.T) {
 	}
 }
 
-// Groups are deleted with their offsets, and the sequences of producers described.
+// Deleting a group deletes its offsets, and DescribeProducers reports the sequence numbers.
 func TestDescribeProducersAndDeleteGroups(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
@@ -259,7 +259,7 @@ func TestDescribeProducersAndDeleteGroups(t *testing.T) {
 	}
 }
 
-// With two directories a replica is told to stay where it is, or refused to move.
+// With two log directories, a request to keep a replica where it is succeeds, and a request to move it is refused.
 func TestAlterReplicaLogDirs(t *testing.T) {
 	t.Parallel()
 	first, second := t.TempDir(), t.TempDir()

@@ -20,8 +20,9 @@ import (
 	"kserver/cluster/adopt/adopttest"
 )
 
-// kafkaDirectory unpacks the log directory of an Apache Kafka 4.3.1 that was stopped cleanly, and what it served last,
-// line by line (interop/adopt_test.go describes it, the records as its Java consumer saw them).
+// kafkaDirectory unpacks the log directory of an Apache Kafka 4.3.1 broker that was stopped cleanly.
+// It also returns what that broker last served, as lines of text. interop/adopt_test.go produces the
+// lines, with the records as Kafka's Java consumer saw them.
 func kafkaDirectory(t *testing.T) (dir string, served []string) {
 	t.Helper()
 	root := t.TempDir()
@@ -39,8 +40,9 @@ func kafkaDirectory(t *testing.T) (dir string, served []string) {
 	return filepath.Join(root, "data"), served
 }
 
-// A directory written by Kafka serves after its adoption what Kafka served: every record, in both isolations, with its
-// offset, leader epoch, time and headers, the offsets of partitions and groups, and producer states.
+// After adopting a directory that Kafka wrote, the broker serves the same data as Kafka did: every
+// record, at both isolation levels, with its offset, leader epoch, timestamp and headers; the offsets
+// of partitions and groups; and producer states.
 func TestAdoptedDirectoryServesWhatKafkaServed(t *testing.T) {
 	t.Parallel()
 	dir, served := kafkaDirectory(t)
@@ -92,7 +94,7 @@ func TestAdoptedDirectoryServesWhatKafkaServed(t *testing.T) {
 	}
 }
 
-// settingLines are the topic's own settings.
+// settingLines lists the topic's configuration overrides.
 func settingLines(t *testing.T, ctx context.Context, admin *kadm.Client, topic string) (lines []string) {
 	t.Helper()
 	all, err := admin.DescribeTopicConfigs(ctx, topic)
@@ -107,7 +109,7 @@ func settingLines(t *testing.T, ctx context.Context, admin *kadm.Client, topic s
 	return lines
 }
 
-// epochLines asks where the leader epochs end of which the served lines tell it.
+// epochLines requests the end offset of each leader epoch that appears in served.
 func epochLines(t *testing.T, ctx context.Context, admin *kadm.Client, served []string) (lines []string) {
 	t.Helper()
 	for _, line := range served {
@@ -149,7 +151,7 @@ func listedOffsets(t *testing.T, ctx context.Context, admin *kadm.Client, names 
 	return lines
 }
 
-// recordLines reads so many records and describes each as TopicDump does.
+// recordLines reads n records and formats each as TopicDump does.
 func recordLines(t *testing.T, address string, topics []string, isolation kgo.IsolationLevel, n int) (lines []string) {
 	t.Helper()
 	cl := clientOf(t, address, kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(isolation))

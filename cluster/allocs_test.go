@@ -14,14 +14,14 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// allocations is what the process allocates for each of the requests that exchange makes n of: of the whole broker,
-// on its event loops and behind them. The client must allocate nothing.
+// allocations returns the allocations per request, where exchange sends n requests. It counts the
+// whole process, not only the event loops, so the client must not allocate.
 func allocations(n int, exchange func()) float64 {
 	const rounds = 200
-	for range rounds { // what grows once
+	for range rounds { // warm up what grows only once
 		exchange()
 	}
-	// What a request allocates is there every time, what the process does beside it is not.
+	// Take the minimum: a request allocates in every run, background work only in some.
 	least := math.Inf(1)
 	for try := 0; try < 5 && least > spareAllocations; try++ {
 		var before, after runtime.MemStats
@@ -35,11 +35,11 @@ func allocations(n int, exchange func()) float64 {
 	return least
 }
 
-// spareAllocations is what a request may cost on average in a process that does other things as well, such as
-// opening a sync.Pool anew after a collection.
+// spareAllocations is the average number of allocations per request that is tolerated, because the
+// process also does other work, such as refilling a sync.Pool after a garbage collection.
 const spareAllocations = 0.1
 
-// talk sends bytes that hold n requests and reads as many answers.
+// talk sends bytes that hold n requests and reads n responses.
 func (c *pipe) talk(requests []byte, n int, buf []byte) {
 	if _, err := c.Write(requests); err != nil {
 		c.t.Fatal(err)
@@ -54,8 +54,8 @@ func (c *pipe) talk(requests []byte, n int, buf []byte) {
 	}
 }
 
-// The steady state of Produce allocates nothing: from the socket through the handler, the log, the commit round that
-// makes the records durable, to the answer.
+// In the steady state Produce does not allocate, from the socket through the handler, the log and the
+// commit round that makes the records durable, to the response.
 func TestProduceDoesNotAllocate(t *testing.T) {
 	if raceDetector {
 		t.Skip("sync.Pool allocates under the race detector")
@@ -97,7 +97,7 @@ func TestProduceDoesNotAllocate(t *testing.T) {
 	})
 }
 
-// produceAll is a request of one record to each partition.
+// produceAll returns a Produce request with one record for each partition.
 func produceAll(topic string, id [16]byte, partitions int32) *kmsg.ProduceRequest {
 	req := rawProduce(topic, make([]byte, 100), recordbatch.CodecNone)
 	rt := &req.Topics[0]
@@ -110,7 +110,7 @@ func produceAll(topic string, id [16]byte, partitions int32) *kmsg.ProduceReques
 	return req
 }
 
-// receiveFlexible is receive for an answer whose header may have tagged fields, which are none.
+// receiveFlexible is like receive, for a response whose header may have a tagged field section, which is empty.
 func (c *pipe) receiveFlexible(resp kmsg.Response, version int16, correlation int32) {
 	c.t.Helper()
 	resp.SetVersion(version)

@@ -60,7 +60,7 @@ func startBroker(t *testing.T, backend, dir string, settings ...string) *Broker 
 	return b
 }
 
-// newBroker is New with an end: a broker that never serves fails its test, which shows its log.
+// newBroker is New with a timeout, so that a broker that never serves fails its test, which prints its log.
 func newBroker(cfg Config) (*Broker, error) {
 	if testing.Short() {
 		panic("a test starts a broker without slowtest.SkipIfShort")
@@ -166,7 +166,7 @@ func TestProduceConsumeRestart(t *testing.T) {
 	})
 }
 
-// A fetch that waits is answered by the append, not by its deadline.
+// A delayed fetch is completed by the append, not by its deadline.
 func TestFetchWakesOnAppend(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -223,7 +223,7 @@ func TestGroupOffsetsSurvive(t *testing.T) {
 	})
 }
 
-// rawConn speaks frames, for what clients do not do.
+// rawConn sends and receives raw frames, to do what client libraries do not.
 type rawConn struct {
 	net.Conn
 	t *testing.T
@@ -249,7 +249,7 @@ func (c *rawConn) send(correlation int32, req kmsg.Request) {
 	}
 }
 
-// receive reads one answer and checks its correlation id.
+// receive reads one response and checks its correlation id.
 func (c *rawConn) receive(correlation int32, resp kmsg.Response) {
 	c.t.Helper()
 	var size [4]byte
@@ -272,7 +272,7 @@ func (c *rawConn) receive(correlation int32, resp kmsg.Response) {
 	}
 }
 
-// Requests that are not served end the connection; a newer ApiVersions does not.
+// An unsupported request closes the connection; a newer version of ApiVersions does not.
 func TestUnservedRequests(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -288,7 +288,7 @@ func TestUnservedRequests(t *testing.T) {
 		if resp.ErrorCode != 35 || len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != 18 {
 			t.Fatalf("ApiVersions 99: %+v", resp)
 		}
-		// The connection goes on.
+		// The connection stays usable.
 		c.send(8, kmsg.NewPtrApiVersionsRequest())
 		c.receive(8, kmsg.NewPtrApiVersionsResponse())
 
@@ -310,8 +310,7 @@ func TestUnservedRequests(t *testing.T) {
 	})
 }
 
-// Answers leave in the order of the requests, and each request sees what the
-// ones before it did.
+// Responses are sent in request order, and each request sees the effects of the earlier ones.
 func TestPipelining(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -349,7 +348,7 @@ func TestPipelining(t *testing.T) {
 	})
 }
 
-// waitingFetch sends a fetch of partition 0 of topics that would wait for ever.
+// waitingFetch sends a fetch for partition 0 of the topics that would wait indefinitely.
 func (c *rawConn) waitingFetch(topics ...string) *kmsg.FetchRequest {
 	c.t.Helper()
 	fetch := kmsg.NewPtrFetchRequest()
@@ -375,7 +374,7 @@ func watching(t *testing.T, b *Broker, topic string, n int) {
 	waitFor(t, fmt.Sprintf("%d waiting fetches", n), func() bool { return p.Watching() == n })
 }
 
-// A client that goes away while its fetch waits leaves nothing behind.
+// When a client disconnects, its delayed fetch is removed from the purgatory.
 func TestClosedConnectionLeavesPurgatory(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -390,7 +389,7 @@ func TestClosedConnectionLeavesPurgatory(t *testing.T) {
 		}
 		watching(t, b, "t", 20)
 		for _, c := range conns {
-			if err := c.Conn.(*net.TCPConn).SetLinger(0); err != nil { // a reset, not half a close
+			if err := c.Conn.(*net.TCPConn).SetLinger(0); err != nil { // send a reset, not a half-close
 				t.Fatal(err)
 			}
 			c.Close()
@@ -399,7 +398,7 @@ func TestClosedConnectionLeavesPurgatory(t *testing.T) {
 	})
 }
 
-// An unknown partition beside a good one does not end the wait for the good one.
+// A fetch of an unknown partition and a valid one still waits for the valid one.
 func TestFetchWaitsBesideAnUnknownPartition(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -422,8 +421,7 @@ func TestFetchWaitsBesideAnUnknownPartition(t *testing.T) {
 	})
 }
 
-// A reader beyond the end of the log is told where its epoch ends, if it says
-// what it has read last (KIP-320).
+// A fetch past the log end offset gets the diverging epoch if it includes its last fetched epoch (KIP-320).
 func TestFetchBeyondTheEndTellsDivergence(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
@@ -450,7 +448,7 @@ func TestFetchBeyondTheEndTellsDivergence(t *testing.T) {
 	}
 }
 
-// A stopping broker answers what waits, whatever its deadline.
+// A broker that is stopping completes its delayed fetches, whatever their deadlines.
 func TestStopAnswersWaitingFetches(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -477,8 +475,8 @@ func waitFor(t *testing.T, what string, cond func() bool) {
 	}
 }
 
-// Logs that the metadata does not know are kept, out of the way: a deletion
-// whose rename a crash undid, and a topic of the same name made since.
+// Logs that are not in the metadata are set aside, not deleted. Here a crash undid the rename of a
+// deleted log, and a topic with the same name was created since.
 func TestStrayLogsAreSetAside(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

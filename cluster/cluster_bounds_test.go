@@ -10,11 +10,12 @@ import (
 	"kserver/cluster/configs"
 )
 
-// clusterKeys are the keys that matter only between nodes.
+// clusterKeys matches the configuration keys that affect only communication between nodes.
 var clusterKeys = regexp.MustCompile(`^(controller\.quorum|broker\.(heartbeat|session)|replica\.|num\.replica|leader\.imbalance|auto\.leader)`)
 
-// clusterSpoilers are keys that keep nodes from each other at a bound, because that is what they say: a busy machine takes
-// longer than the smallest times, and a follower waits for the largest number of bytes.
+// clusterSpoilers lists the keys that, by design, stop nodes from working together at an extreme
+// value: a busy machine exceeds the smallest timeouts, and a follower waits for the largest number of
+// bytes.
 var clusterSpoilers = map[string][]string{
 	"smallest": {
 		"broker.session.timeout.ms", "controller.quorum.election.timeout.ms", "controller.quorum.request.timeout.ms",
@@ -23,7 +24,8 @@ var clusterSpoilers = map[string][]string{
 	"largest": {"replica.fetch.min.bytes"},
 }
 
-// TestClusterSettingBounds: three nodes replicate with every value of the keys between nodes, also after a restart of one.
+// TestClusterSettingBounds: three nodes replicate with extreme values of the clusterKeys, also after
+// one node restarts.
 func TestClusterSettingBounds(t *testing.T) {
 	t.Parallel()
 	for _, bound := range settingBounds[:2] {

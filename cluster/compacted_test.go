@@ -12,7 +12,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// fetchOnce asks for partitions of a topic from their offsets on, within a byte limit for each, and returns the answer.
+// fetchOnce fetches partitions of a topic from the given offsets, with a byte limit for each, and
+// returns the response.
 func (c *rawConn) fetchOnce(topic string, isolation int8, session, epoch, maxBytes int32, offsets ...int64) *kmsg.FetchResponse {
 	c.t.Helper()
 	req := kmsg.NewPtrFetchRequest()
@@ -32,8 +33,8 @@ func (c *rawConn) fetchOnce(topic string, isolation int8, session, epoch, maxByt
 	return resp
 }
 
-// untilEmpty reads partition 0 as a program does that takes the first answer without records for the end. It returns
-// the keys with their offsets, and where it stopped.
+// untilEmpty reads partition 0 like a client that treats the first empty response as the end of the
+// log. It returns the keys with their offsets, and the offset where it stopped.
 func (c *rawConn) untilEmpty(topic string, inSession bool, maxBytes int32) (keys []string, next int64) {
 	c.t.Helper()
 	session, epoch := int32(0), int32(-1)
@@ -53,7 +54,7 @@ func (c *rawConn) untilEmpty(topic string, inSession bool, maxBytes int32) (keys
 			for rest := t.Partitions[0].RecordBatches; len(rest) > 0; {
 				b, tail, err := recordbatch.Next(rest)
 				if err != nil {
-					break // cut at the byte limit
+					break // truncated at the byte limit
 				}
 				rest, next = tail, b.NextOffset()
 				for r := range b.Records(0) {
@@ -67,8 +68,9 @@ func (c *rawConn) untilEmpty(topic string, inSession bool, maxBytes int32) (keys
 	}
 }
 
-// A program that stops at the first answer without records reads all of a compacted topic, however it fetches: large
-// answers by sendfile and small ones that are copied, one request or a session, before and after a restart.
+// A client that stops at the first empty response still reads all of a compacted topic. This holds for
+// large responses (sendfile) and small ones (copied), with and without a fetch session, and before and
+// after a restart.
 func TestCompactedTopicIsReadToTheEnd(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -110,9 +112,9 @@ func TestCompactedTopicIsReadToTheEnd(t *testing.T) {
 	})
 }
 
-// Markers of transactions are passed over like batches that compaction has emptied, and what is left of the answer
-// still belongs to the first partition with records. A producer whose aborted transaction lies before the answer is
-// not taken for aborted in it.
+// A fetch skips transaction markers as it skips batches emptied by compaction, and the remaining space
+// in the response still goes to the first partition with records. An aborted transaction that ends
+// before the returned records does not mark its producer as aborted in them.
 func TestMarkersAloneAreNoAnswer(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())

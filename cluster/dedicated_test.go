@@ -15,7 +15,7 @@ import (
 // longSessions keeps a busy machine from fencing brokers.
 var longSessions = []string{"broker.session.timeout.ms", "3600000", "broker.heartbeat.interval.ms", "100"}
 
-// dedicatedSettings are those of node 1 as the only controller, and those of its brokers.
+// dedicatedSettings returns the settings for node 1 as the only controller, and the settings for its brokers.
 func dedicatedSettings(t *testing.T) (controller, broker []string) {
 	address := freeAddresses(t, 1)[0]
 	shared := append([]string{"controller.quorum.voters", "1@" + address, "offsets.topic.num.partitions", "2"}, longSessions...)
@@ -73,8 +73,9 @@ func assignTopic(t *testing.T, cl *kgo.Client, name string, replicas ...int32) {
 	}
 }
 
-// TestControllerThatWasRegisteredAsBroker: replicas that a dedicated controller got under an earlier
-// release move to brokers. One that has the only copy of records stays until the operator drains it.
+// TestControllerThatWasRegisteredAsBroker: replicas that an earlier release assigned to a dedicated
+// controller move to brokers. A replica with the only copy of its records stays until the operator
+// drains it.
 func TestControllerThatWasRegisteredAsBroker(t *testing.T) {
 	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller", "broker", "broker"}, "broker.session.timeout.ms", "3000")
 	combined := slices.Clone(c.settings[0])

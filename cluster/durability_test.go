@@ -17,7 +17,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// gateFS holds back the syncs of files under a name while its gate is shut.
+// gateFS blocks syncs of the files under a path while its gate is closed.
 type gateFS struct {
 	vfs.FS
 	under string
@@ -127,8 +127,7 @@ func (c *rawConn) produced(correlation int32, req *kmsg.ProduceRequest) kmsg.Pro
 	return resp.Topics[0].Partitions[0]
 }
 
-// D2: an acknowledgement, of acks=1 and of acks=all, waits for the disk, and so
-// does what consumers see.
+// D2: with acks=1 and acks=all, records are acknowledged and visible to consumers only after they are synced.
 func TestD2AcknowledgedAfterSync(t *testing.T) {
 	t.Parallel()
 	for _, acks := range []int16{1, -1} {
@@ -164,8 +163,7 @@ func TestD2AcknowledgedAfterSync(t *testing.T) {
 	}
 }
 
-// A produce that is not acknowledged in its time is answered with
-// REQUEST_TIMED_OUT, and its record stands.
+// A produce request that is not acknowledged in time gets REQUEST_TIMED_OUT, and its record stays in the log.
 func TestProduceTimesOut(t *testing.T) {
 	t.Parallel()
 	gate := newGateFS(vfs.NewMem(), "/t-0/")
@@ -185,8 +183,7 @@ func TestProduceTimesOut(t *testing.T) {
 	}
 }
 
-// F1: what waits for a sync that fails gets KAFKA_STORAGE_ERROR, and so does
-// what comes after.
+// F1: requests that wait for a failed sync get KAFKA_STORAGE_ERROR, and so do later requests.
 func TestF1FailedSyncFailsProduce(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
@@ -204,7 +201,7 @@ func TestF1FailedSyncFailsProduce(t *testing.T) {
 	}
 }
 
-// acks=0 has no answer; an error ends the connection.
+// acks=0 gets no response; an error closes the connection.
 func TestAcksZero(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -214,7 +211,7 @@ func TestAcksZero(t *testing.T) {
 		c := dialRaw(t, b)
 		c.send(1, produceRequest(t, "t", 0, time.Second, "silent"))
 		c.send(2, kmsg.NewPtrApiVersionsRequest())
-		c.receive(2, kmsg.NewPtrApiVersionsResponse()) // the first answer is that of the second request
+		c.receive(2, kmsg.NewPtrApiVersionsResponse()) // the first response is for the second request
 		if got := consume(t, b, "t", 1); string(got[0].Value) != "silent" {
 			t.Fatalf("read %q", got[0].Value)
 		}

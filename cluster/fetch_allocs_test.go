@@ -12,10 +12,10 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// What allocates in a fetch, and is not measured here, because it happens once or seldom: a fetch of a log that was
-// not read since the start, or whose range or index is not in the page cache, or of more than keptFetchParts
-// partitions (package handlers); a session, when it begins and for each partition it gets; a topic that is not there;
-// an error or a diverging epoch in an answer; transactions that were aborted in the range.
+// These tests do not measure the rare cases in which a fetch allocates: the first read of a log since
+// startup; a range or index that is not in the page cache; more than keptFetchParts partitions
+// (package handlers); creating a session or adding a partition to it; an unknown topic; an error or a
+// diverging epoch in the response; and aborted transactions in the range.
 
 func skipFetchAllocations(t *testing.T) {
 	t.Helper()
@@ -27,18 +27,18 @@ func skipFetchAllocations(t *testing.T) {
 	}
 }
 
-// rawFetch is an encoded request whose numbers can be changed where they lie.
+// rawFetch is an encoded request whose numeric fields can be changed in place.
 type rawFetch struct {
 	request []byte
 	session []byte   // id and epoch
 	offsets [][]byte // by partition
 }
 
-// unlikely is an offset that is found again in an encoded request.
+// unlikely is a marker offset that is easy to find in an encoded request.
 const unlikely = 0x5ca1ab1e00c0ffee
 
-// newRawFetch is a fetch of partitions of a topic, from their beginning. Without inSession it is of no session, else it
-// begins one.
+// newRawFetch returns a fetch of a topic's partitions from their beginning. With inSession it creates
+// a fetch session.
 func newRawFetch(t *testing.T, topic string, id [16]byte, partitions int32, version int16, wait time.Duration, inSession bool) *rawFetch {
 	t.Helper()
 	req := kmsg.NewPtrFetchRequest()
@@ -75,17 +75,17 @@ func (f *rawFetch) setOffset(partition int, offset int64) {
 	binary.BigEndian.PutUint64(f.offsets[partition], uint64(offset))
 }
 
-// begin makes the requests that follow those of the session.
+// begin makes the following requests part of the session.
 func (f *rawFetch) begin(session int32) {
 	binary.BigEndian.PutUint64(f.session, uint64(session)<<32|1)
 }
 
-// next makes it the next request of the session.
+// next advances the request to the next epoch of the session.
 func (f *rawFetch) next() {
 	binary.BigEndian.PutUint64(f.session, binary.BigEndian.Uint64(f.session)+1)
 }
 
-// fetched asks once and returns the answer, of one topic.
+// fetched sends the fetch once and returns the response, which has one topic.
 func (c *pipe) fetched(f *rawFetch, version int16) *kmsg.FetchResponse {
 	c.t.Helper()
 	resp := kmsg.NewPtrFetchResponse()
@@ -102,8 +102,8 @@ func (c *pipe) fetched(f *rawFetch, version int16) *kmsg.FetchResponse {
 	return resp
 }
 
-// The steady state of Fetch allocates nothing when there is something to read: by sendfile and copied, of no session
-// and of one.
+// In the steady state, a Fetch that finds records does not allocate: with sendfile or copying, and
+// with or without a session.
 func TestFetchDoesNotAllocate(t *testing.T) {
 	skipFetchAllocations(t)
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -153,7 +153,7 @@ func TestFetchDoesNotAllocate(t *testing.T) {
 	})
 }
 
-// filledTopic is the id of a topic with a record of so many bytes in each partition.
+// filledTopic creates a topic with one record of value bytes in each partition, and returns its id.
 func filledTopic(t *testing.T, b *Broker, name string, partitions int32, value int) [16]byte {
 	t.Helper()
 	if topic, failed := b.replicas.Topic(name); failed == nil {
@@ -178,7 +178,7 @@ func filledTopic(t *testing.T, b *Broker, name string, partitions int32, value i
 	return topic.ID
 }
 
-// Nor does a fetch that waits, until an append wakes it or its time is over.
+// A delayed fetch does not allocate, whether an append wakes it or it times out.
 func TestWaitingFetchDoesNotAllocate(t *testing.T) {
 	skipFetchAllocations(t)
 	onBothBackends(t, func(t *testing.T, backend string) {

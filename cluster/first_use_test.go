@@ -11,7 +11,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// slowListFS holds back the first look into a partition's directory while its gate is shut.
+// slowListFS blocks the first listing of a partition's directory while its gate is closed.
 type slowListFS struct {
 	*gateFS
 	entered chan struct{} // capacity 1
@@ -28,8 +28,8 @@ func (s slowListFS) List(name string) ([]vfs.Entry, error) {
 	return s.FS.List(name)
 }
 
-// What needs a log that was not used since the start waits for it off the event loop, at its place in the order of
-// its connection; what does not goes on.
+// A request for a log that has not been used since startup waits for it off the event loop, and keeps
+// its position in the connection's order. Other requests are not blocked.
 func TestFirstUseLeavesTheLoop(t *testing.T) {
 	t.Parallel()
 	for _, crash := range []bool{false, true} {
@@ -56,7 +56,7 @@ func TestFirstUseLeavesTheLoop(t *testing.T) {
 	}
 }
 
-// firstUses are requests for partition slow-0, and what is to be seen in their answers.
+// firstUses returns requests for partition slow-0, each with a check of its response.
 func firstUses(t *testing.T) map[string]func() (kmsg.Request, func(kmsg.Response) bool) {
 	return map[string]func() (kmsg.Request, func(kmsg.Response) bool){
 		"produce": func() (kmsg.Request, func(kmsg.Response) bool) {
@@ -118,7 +118,7 @@ func firstUse(t *testing.T, mem *vfs.Mem, use func() (kmsg.Request, func(kmsg.Re
 	behind.Version = 8
 	waiting.send(1, req)
 	waiting.send(2, behind)
-	<-slow.entered // the loop may be in it
+	<-slow.entered // the event loop may be the caller
 
 	other := dialRaw(t, b)
 	metadata := kmsg.NewPtrMetadataRequest()

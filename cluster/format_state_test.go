@@ -101,8 +101,8 @@ func fillFormatState(t *testing.T, address string) {
 	}
 }
 
-// stateLines describes what fillFormatState stored, as far as time does not change it: transactional
-// ids expire, and the open transaction times out.
+// stateLines describes the state that fillFormatState stored, except what changes with time:
+// transactional ids expire, and the open transaction times out.
 func stateLines(t *testing.T, address string) (lines []string) {
 	t.Helper()
 	ctx := testContext(t)
@@ -134,7 +134,7 @@ func stateLines(t *testing.T, address string) (lines []string) {
 	return append(lines, recordLines(t, address, []string{ledgerTopic}, kgo.ReadUncommitted(), 5)...)
 }
 
-// checkFormatAccess logs in with the stored password and meets the stored ACLs.
+// checkFormatAccess authenticates with the stored password and checks that the stored ACLs apply.
 func checkFormatAccess(t *testing.T, b *Broker) {
 	t.Helper()
 	_, address, _ := strings.Cut(b.Listening()[1], "://")

@@ -17,13 +17,13 @@ import (
 	"kserver/cluster/adopt/adopttest"
 )
 
-// formats are the directories of earlier releases, by the commit that introduced the format. Each was
-// killed after its last acknowledgement, and has lost every byte of its segments that was not synced:
-// only the journal has those records. TestMakeFormat makes them.
+// formats names the archived directories of earlier releases, by the commit that introduced the
+// format. Each broker was killed after its last acknowledgement and lost all unsynced bytes of its
+// segments, so only the journal has those records. TestMakeFormat creates the archives.
 var formats = []string{"d64f118", "9a4c061", "41a1711"}
 
-// TestEarlierFormats: what a broker of an earlier release has acknowledged is served, all of it: by that broker, and by
-// each of three nodes when it has become the first of them.
+// TestEarlierFormats: everything that a broker of an earlier release acknowledged is served, first by
+// that broker, and then by each node after the cluster grows to three.
 func TestEarlierFormats(t *testing.T) {
 	t.Parallel()
 	for _, commit := range formats {
@@ -117,7 +117,7 @@ func servedLines(t *testing.T, address string) (lines []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	records := 0 // compaction and deletion leave none out
+	records := 0 // compaction and deletion leave no gaps
 	ends.Each(func(o kadm.ListedOffset) { records += int(o.Offset) })
 	return append(lines, recordLines(t, address, topics.Names(), kgo.ReadUncommitted(), records)...)
 }
@@ -138,7 +138,7 @@ func TestMakeFormat(t *testing.T) {
 	stop = startFormat(t, binary, root, func(address string) {
 		fillFormat(t, address, 1)
 		fillFormatState(t, address)
-		waitFor(t, "the journals", func() bool { // a broker begins them when they pay
+		waitFor(t, "the journals", func() bool { // a broker starts them when they save syncs
 			produceFormat(t, address)
 			journals, err := filepath.Glob(filepath.Join(root, "?", "commit-journal", "*"))
 			return err == nil && len(journals) == 4
@@ -203,10 +203,10 @@ func startFormat(t *testing.T, binary, root string, use func(address string)) (s
 	}
 }
 
-// formatPartitions are enough for one request to dirty so many files that a journal pays.
+// formatPartitions is large enough that one request dirties so many files that the broker uses the journal.
 const formatPartitions int32 = 24
 
-// fillFormat writes something of everything that a broker stores.
+// fillFormat writes a sample of every kind of data that a broker stores.
 func fillFormat(t *testing.T, address string, run int) {
 	t.Helper()
 	ctx := testContext(t)
@@ -252,7 +252,7 @@ func produceFormat(t *testing.T, address string) {
 	}
 }
 
-// segmentSizes are the sizes of the segments of orders below root.
+// segmentSizes returns the sizes of the segments of the orders topics under root.
 func segmentSizes(t *testing.T, root string) map[string]int64 {
 	t.Helper()
 	sizes := map[string]int64{}

@@ -12,8 +12,8 @@ import (
 	"kserver/protocol"
 )
 
-// withoutVoters is a cluster of combined nodes that are told nothing of each other. It returns their
-// controller addresses too.
+// withoutVoters returns a cluster of combined nodes that are not configured with each other's
+// addresses, and their controller addresses.
 func withoutVoters(t *testing.T, n int, shared ...string) (c *restartable, servers []string) {
 	roles := make([]string, n)
 	for i := range roles {
@@ -27,7 +27,7 @@ func withoutVoters(t *testing.T, n int, shared ...string) (c *restartable, serve
 	return c, servers
 }
 
-// Each controller logs in as a user of its own, which only the first users make known to the others.
+// Each controller authenticates as its own user, which the others know only from the initial users.
 func TestFormWithInitialSettings(t *testing.T) {
 	t.Parallel()
 	const users = `SCRAM-SHA-512=[name=n1,password=p1],SCRAM-SHA-512=[name=n2,password="p2"],SCRAM-SHA-512=[name=n3,password=p3]`
@@ -63,7 +63,7 @@ func TestBootstrapServerThatLeadsBack(t *testing.T) {
 	c, servers := withoutVoters(t, 1)
 	c.set(1, "controller.quorum.bootstrap.servers", servers[0])
 	cfg, log := c.config(1), &logText{}
-	cfg.Broker.Quorum.Others = cfg.Broker.Quorum.Bootstrap // as with a Service, which the settings do not give away
+	cfg.Broker.Quorum.Others = cfg.Broker.Quorum.Bootstrap // as with a Service, which the settings do not reveal
 	until, giveUp := context.WithCancel(t.Context())
 	cfg.Until, cfg.Logger = until, slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil))
 	ended := make(chan error)
@@ -142,7 +142,7 @@ func TestOnlyProofStopsASingleNode(t *testing.T) {
 	check("a restored disk", true, func(m *protocol.RaftMember) { m.Directory = self.Directory })
 }
 
-// A second cluster may have several controllers by the time the first one calls.
+// A second cluster may have several controllers by the time the first cluster contacts it.
 func TestSecondClusterOfSeveralStops(t *testing.T) {
 	t.Parallel()
 	for name, listed := range map[string]int{"joined by another": 1, "formed together": 2} {

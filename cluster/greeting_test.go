@@ -32,7 +32,7 @@ func (l *lineLog) line(with string) string {
 	return ""
 }
 
-// The log names the protocol of a client that does not speak Kafka's.
+// When a client speaks a protocol other than Kafka's, the log names that protocol.
 func TestGreetings(t *testing.T) {
 	t.Parallel()
 	for greeting, want := range map[string]string{

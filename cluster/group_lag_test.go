@@ -27,7 +27,7 @@ func value(t *testing.T, text, series string) (v float64, ok bool) {
 	return v, true
 }
 
-// The coordinator of a group shows how far the group is behind, in partitions that it leads and in those of others.
+// The group coordinator reports a group's lag, both for partitions that it leads and for those on other brokers.
 func TestGroupLag(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2, "metrics.listeners", "http://127.0.0.1:0", "metrics.partitions", "true")
@@ -57,7 +57,7 @@ func TestGroupLag(t *testing.T) {
 		t.Fatalf("one broker leads both partitions: %v", leaders)
 	}
 
-	// A share group has taken records, and acknowledged none.
+	// A share group has acquired records and acknowledged none.
 	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	set.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "s",
@@ -123,7 +123,7 @@ func TestGroupLag(t *testing.T) {
 	}
 }
 
-// The metrics tell what is wrong with partitions, and where the space goes.
+// The metrics report partition problems and disk usage.
 func TestPartitionMetrics(t *testing.T) {
 	nodes := startNodes(t, 3, "metrics.listeners", "http://127.0.0.1:0", "broker.session.timeout.ms", "2000", "broker.heartbeat.interval.ms", "200")
 	ctx := testContext(t)
@@ -170,7 +170,7 @@ func TestPartitionMetrics(t *testing.T) {
 	stopBroker(t, nodes[2])
 	nodes[2] = nil
 	for series, want := range map[string]float64{
-		`kserver_controller_fenced_brokers`:                                        2, // one, as both others see it
+		`kserver_controller_fenced_brokers`:                                        2, // one broker, counted by both other nodes
 		`kserver_controller_single_replica_partitions`:                             2 * 3,
 		`kserver_controller_unhealthy_partitions{problem="offline"}`:               2,
 		`kserver_controller_unhealthy_partitions{problem="under_replicated"}`:      2 * 3,

@@ -12,7 +12,7 @@ import (
 	"kserver/protocol"
 )
 
-// growable has a node open a listener for other controllers, too.
+// growable are the settings that also open a listener for other controllers.
 var growable = []string{"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "default.replication.factor", "1"}
 
 // controllerAddress is where other controllers reach a node.
@@ -21,7 +21,7 @@ func (b *Broker) controllerAddress() string {
 	return address
 }
 
-// joinNodes starts nodes with the next ids, which join the cluster of first, and gives them a vote.
+// joinNodes starts nodes with the next ids, joins them to the cluster of first, and makes them voters.
 func joinNodes(t *testing.T, first *Broker, n int, settings ...string) []*Broker {
 	t.Helper()
 	nodes := []*Broker{first}
@@ -34,7 +34,7 @@ func joinNodes(t *testing.T, first *Broker, n int, settings ...string) []*Broker
 	return nodes
 }
 
-// addVoter has a client give a controller a vote.
+// addVoter makes a controller a voter through a client request.
 func addVoter(t *testing.T, on, b *Broker) {
 	t.Helper()
 	self := b.control.Quorum.Status()
@@ -59,7 +59,8 @@ func addVoter(t *testing.T, on, b *Broker) {
 	})
 }
 
-// replicateAll gives every partition a replica on each node, leader first, and has that one lead.
+// replicateAll gives every partition a replica on each node, with nodes[leader] as its preferred and
+// actual leader.
 func replicateAll(t *testing.T, nodes []*Broker, leader int) {
 	t.Helper()
 	ctx := testContext(t)
@@ -106,7 +107,8 @@ func replicateAll(t *testing.T, nodes []*Broker, leader int) {
 	}
 }
 
-// TestGrow: a single node with data becomes the first of three, and any two of them go on without the third.
+// TestGrow: a single node with data grows into a cluster of three, and any two nodes keep working
+// without the third.
 func TestGrow(t *testing.T) {
 	t.Parallel()
 	first := startBroker(t, "auto", t.TempDir(), growable...)

@@ -11,8 +11,8 @@ import (
 	"kserver/protocol"
 )
 
-// Brokers that have only ClusterAction see no transactional id in each other's ListTransactions responses. They still
-// abort a hanging transaction, and leave alone one that a coordinator has.
+// Brokers that have only ClusterAction see no transactional id in each other's ListTransactions
+// responses. They still abort a hanging transaction, but not one that a coordinator knows.
 func TestHangingSearchWithClusterActionOnly(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -40,7 +40,7 @@ func TestHangingSearchWithClusterActionOnly(t *testing.T) {
 	if resp, err := create.RequestWith(testContext(t), admin); err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(resp, err)
 	}
-	// From here on nobody but a user that does not exist may describe a transactional id.
+	// From here on, only a user that does not exist may describe transactional ids.
 	acls := kadm.NewACLs().TransactionalIDs("*").ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:nobody").Operations(kadm.OpDescribe)
 	if r, err := kadm.NewClient(admin).CreateACLs(testContext(t), acls); err != nil || r[0].Err != nil {
 		t.Fatal(r, err)

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// No goroutine per connection, partition or waiting request, and no buffer of a
-// connection that is silent; a waiting fetch is charged for its ten partitions. What
-// each costs is measured by bench/start idle.
+// There is no goroutine per connection, partition or delayed request, and an idle connection holds no
+// buffer. A delayed fetch is charged for its ten partitions. bench/start idle measures the cost of
+// each.
 func TestNothingPerConnectionOrPartition(t *testing.T) {
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
@@ -50,7 +50,7 @@ func TestNothingPerConnectionOrPartition(t *testing.T) {
 			openPipe(t, b).send(encodeRaw(fetch, 11, 3))
 		}
 		waitFor(t, "the fetches to wait", func() bool { return b.front.Stats().Frames == frames+fetches })
-		// Workers come as they are needed, up to num.io.threads.
+		// Workers start on demand, up to num.io.threads.
 		if now, most := runtime.NumGoroutine(), before+b.cfg.Broker.Network.Workers+5; now > most {
 			t.Errorf("%d goroutines, %d before; want at most %d", now, before, most)
 		}

@@ -9,7 +9,8 @@ import (
 	"kserver/protocol"
 )
 
-// TestInternalTopicsReachTheirFactor: a configured factor waits for brokers, and a default one grows when they come.
+// TestInternalTopicsReachTheirFactor: a configured replication factor waits for enough brokers, and
+// the default factor grows as brokers join.
 func TestInternalTopicsReachTheirFactor(t *testing.T) {
 	t.Parallel()
 	controller := freeAddresses(t, 1)[0]

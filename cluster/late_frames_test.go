@@ -12,21 +12,23 @@ import (
 	"time"
 )
 
-// lateFrames stands between clients and brokers, and has some requests arrive late, twice or out of order, as a bad network
-// and impatient clients do. What it does to a request follows from a seed, and from the requests that came before:
+// lateFrames is a proxy between clients and brokers. It delays, duplicates and reorders some requests,
+// as a bad network and client retries do. A seed and the earlier requests determine what happens to
+// each request:
 //
 //	held      the client loses its connection, and the request arrives after later ones
 //	repeated  the request arrives, and once more after later ones
 //	unheard   the request arrives, and the client loses its connection instead of getting the answer
 type lateFrames struct {
 	t    *testing.T
-	keys map[int16]bool // of the requests that it meddles with
-	// How many of a hundred requests are held, repeated and unheard, and how many requests a late one misses at most.
+	keys map[int16]bool // API keys of the requests that it may disturb
+	// The percentages of requests that are held, repeated and unheard, and the maximum number of
+	// requests that overtake a late one.
 	held, repeated, unheard, missed int
 
 	mu     sync.Mutex
 	rand   *rand.Rand
-	passed int // requests that it might have meddled with
+	passed int // requests seen with one of those keys
 	late   []lateFrame
 	done   map[string]int
 }
@@ -34,7 +36,7 @@ type lateFrames struct {
 type lateFrame struct {
 	address string
 	frame   []byte
-	due     int // when so many have passed
+	due     int // delivered when passed reaches this value
 }
 
 func newLateFrames(t *testing.T, seed uint64, keys ...int16) *lateFrames {
@@ -70,8 +72,8 @@ func (l *lateFrames) dial(ctx context.Context, network, address string) (net.Con
 	return client, nil
 }
 
-// pass sends a request on, or does something else with it; false ends the connection. One that did nothing for the client yet
-// may not end: the client would think that it should log in.
+// pass forwards or disturbs a request, and returns false to close the connection. A connection that
+// has served no request yet must stay open, or the client would assume that it has to authenticate.
 func (l *lateFrames) pass(address string, frame []byte, broker net.Conn, mayEnd bool) bool {
 	if !l.keys[int16(binary.BigEndian.Uint16(frame[4:]))] {
 		_, err := broker.Write(frame)
@@ -114,7 +116,7 @@ func (l *lateFrames) decide(address string, frame []byte, mayEnd bool) (what str
 	return what
 }
 
-// fallDue counts a request, and returns those that are to arrive before it.
+// fallDue counts a request, and returns the late requests that must be delivered before it.
 func (l *lateFrames) fallDue() (due []lateFrame) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -131,7 +133,7 @@ func (l *lateFrames) fallDue() (due []lateFrame) {
 	return due
 }
 
-// deliver sends a request over a connection of its own, and waits until it is answered. Its client hears nothing of that.
+// deliver sends a request over a new connection and waits for the response, which the client never sees.
 func (l *lateFrames) deliver(f lateFrame) {
 	conn, err := net.Dial("tcp", f.address)
 	if err == nil {
@@ -146,7 +148,7 @@ func (l *lateFrames) deliver(f lateFrame) {
 	}
 }
 
-// deliverAll has all arrive that are still late, and returns how many.
+// deliverAll delivers all remaining late requests and returns their number.
 func (l *lateFrames) deliverAll() int {
 	l.mu.Lock()
 	late := l.late
@@ -158,7 +160,7 @@ func (l *lateFrames) deliverAll() int {
 	return len(late)
 }
 
-// readFrame reads a request or an answer with its length in front.
+// readFrame reads a request or a response, including its length prefix.
 func readFrame(r io.Reader) ([]byte, error) {
 	head := make([]byte, 4)
 	if _, err := io.ReadFull(r, head); err != nil {

@@ -21,11 +21,12 @@ import (
 
 var lateSeed = flag.Uint64("late.seed", 1, "seed of what TestLateRequests does to requests")
 
-// TestLateRequests: requests of transactions that come late, twice or out of order change nothing. Each transaction is there
-// as a whole or not at all, each record of the input is copied once, and none stays open.
+// TestLateRequests: transactional requests that arrive late, twice or out of order have no effect.
+// Each transaction is atomic, each input record is copied exactly once, and no transaction stays open.
 //
-// Clients of version 1 of transactions give all transactions of a producer the same epoch, so that nobody can tell the end of
-// one from the end of the next, nor their offsets. Only the requests that can be told are late there.
+// With transaction version 1, all transactions of a producer have the same epoch, so the broker cannot
+// tell which transaction an EndTxn or an offset commit belongs to. For those clients, only the
+// requests that can be told apart are delayed.
 func TestLateRequests(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -54,11 +55,11 @@ const (
 	lateCopiers    = 2
 	latePartitions = 2
 	lateRecords    = 300
-	// copyTimeout is when the copiers should have ended long ago.
+	// copyTimeout is far longer than the copiers should need.
 	copyTimeout = 5 * time.Minute
 )
 
-// copyLate has members of a group copy records from one topic to another in transactions, and judges what they did.
+// copyLate runs group members that copy records from one topic to another in transactions, and checks the result.
 func copyLate(t *testing.T, l *lateFrames, opts []kgo.Opt) {
 	b := startOn(t, vfs.NewMem(), configs.FlagSetting("group.initial.rebalance.delay.ms", "0"))
 	defer stopBroker(t, b)
@@ -99,7 +100,7 @@ func seenRecord(r *kgo.Record) history.Record {
 	return history.Record{Partition: history.Partition{Topic: r.Topic, Index: r.Partition}, Offset: r.Offset, Value: string(r.Value)}
 }
 
-// allCommitted reads the committed records of a topic to its end, which no open transaction may hide.
+// allCommitted reads the committed records of a topic up to its end. No open transaction may block the read.
 func allCommitted(t *testing.T, b *Broker, topic string) (out []*kgo.Record) {
 	t.Helper()
 	admin := kadm.NewClient(client(t, b))
@@ -139,7 +140,7 @@ func allCommitted(t *testing.T, b *Broker, topic string) (out []*kgo.Record) {
 	return out
 }
 
-// lateCopies is what the copiers share.
+// lateCopies is the state that the copiers share.
 type lateCopies struct {
 	t     *testing.T
 	b     *Broker
@@ -240,8 +241,8 @@ func (c *lateCopies) finished() bool {
 	return at == lateRecords
 }
 
-// TestLateCommits: offsets that a member of a group commits count no more once it has left and another one has come, though
-// they arrive only then.
+// TestLateCommits: an offset commit that arrives after its member has left the group and another has
+// joined has no effect.
 func TestLateCommits(t *testing.T) {
 	t.Parallel()
 	b := startOn(t, vfs.NewMem(), configs.FlagSetting("group.initial.rebalance.delay.ms", "0"))

@@ -27,8 +27,8 @@ func (c *rawConn) alterBroker(key, value string) {
 	}
 }
 
-// dialFrom connects from an address of its own and reports whether the broker
-// answers, or closes.
+// dialFrom connects from the given IP address and reports whether the broker responds instead of
+// closing the connection.
 func dialFrom(t *testing.T, b *Broker, ip string) (answered bool) {
 	t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
@@ -51,8 +51,8 @@ func dialFrom(t *testing.T, b *Broker, ip string) (answered bool) {
 	return n == 1
 }
 
-// The limits of connections change while the broker runs: above max.connections
-// new ones wait, above that of their address they are closed.
+// Connection limits can change at run time. New connections wait above max.connections, and are closed
+// above the limit of their address.
 func TestConnectionLimits(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -81,7 +81,7 @@ func TestConnectionLimits(t *testing.T) {
 	})
 }
 
-// An address that connects too fast is turned away, others are not.
+// An address that connects too fast is refused; other addresses are not.
 func TestConnectionCreationRate(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -111,8 +111,7 @@ func TestConnectionCreationRate(t *testing.T) {
 	})
 }
 
-// A client above controller_mutation_rate is refused, or, with an old version, told
-// to pause.
+// A client above controller_mutation_rate is refused, or only throttled if it uses an old version.
 func TestMutationQuota(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
@@ -126,7 +125,7 @@ func TestMutationQuota(t *testing.T) {
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 3, 1
 		req.Topics = append(req.Topics, topic)
 		resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
-		c := dialRaw(t, b) // not paused yet
+		c := dialRaw(t, b) // not throttled yet
 		c.send(1, req)
 		c.receive(1, resp)
 		return resp.Topics[0].ErrorCode, resp.ThrottleMillis

@@ -20,8 +20,9 @@ func numberedEntries[T any](n int, entry func(name string) T) []T {
 	return out
 }
 
-// TestLargeRequestsHaveLinearCost applies the cost checks of TestProtocolFuzzing to requests that invite a product:
-// comparing each entry with all the others or with those of an earlier request, or quoting a long name for each.
+// TestLargeRequestsHaveLinearCost applies the cost checks of TestProtocolFuzzing to requests that
+// invite quadratic work: comparing each entry with all the others or with those of an earlier request,
+// or quoting a long name for each entry.
 func TestLargeRequestsHaveLinearCost(t *testing.T) {
 	longName := strings.Repeat("x", 4000)
 	same := func(name string) string { return name }

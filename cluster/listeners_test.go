@@ -16,7 +16,7 @@ import (
 	"kserver/protocol"
 )
 
-// listener is where a listener of the broker is reached.
+// listener returns the address of one of the broker's listeners.
 func (b *Broker) listener(t *testing.T, name string) peer.Node {
 	t.Helper()
 	i := slices.IndexFunc(b.Listening(), func(l string) bool { return strings.HasPrefix(l, name+"://") })
@@ -34,7 +34,7 @@ func (b *Broker) listener(t *testing.T, name string) peer.Node {
 	return peer.Node{ID: b.cfg.Broker.NodeID, Host: host, Port: int32(n)}
 }
 
-// askNode sends a request to a node and waits for the answer.
+// askNode sends a request to a node and waits for the response.
 func askNode(t *testing.T, to peer.Node, req kmsg.Request) (resp kmsg.Response, err error) {
 	t.Helper()
 	c := peer.New(peer.Config{ClientID: "test"})
@@ -48,8 +48,8 @@ func askNode(t *testing.T, to peer.Node, req kmsg.Request) (resp kmsg.Response, 
 	return resp, err
 }
 
-// TestControllerListener: brokers and administrators reach the controller at a listener of its own, which
-// serves no clients.
+// TestControllerListener: brokers and administrators reach the controller on its own listener, which
+// does not serve clients.
 func TestControllerListener(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0")
@@ -76,7 +76,7 @@ func TestControllerListener(t *testing.T) {
 		}
 	}
 
-	// What is not for a listener closes the connection, like a request that nobody knows.
+	// A request that a listener does not serve closes the connection, as an unknown request does.
 	conn, err := net.Dial("tcp", b.listener(t, "CONTROLLER").Addr())
 	if err != nil {
 		t.Fatal(err)

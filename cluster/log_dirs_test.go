@@ -12,8 +12,8 @@ import (
 	"kserver/protocol"
 )
 
-// twoDisks makes a topic t of four partitions with a record each in /one, with the metadata, and
-// /two, and stops.
+// twoDisks creates topic t with four partitions of one record each, spread over /one (which holds the
+// metadata) and /two, and stops the broker.
 func twoDisks(t *testing.T) (mem *vfs.Mem, inOne, inTwo int32) {
 	t.Helper()
 	mem = vfs.NewMem()
@@ -29,8 +29,7 @@ func twoDisks(t *testing.T) (mem *vfs.Mem, inOne, inTwo int32) {
 	return mem, inOne, inTwo
 }
 
-// refuseStart makes sure that no start, the second neither, goes on without a disk, and returns the
-// error.
+// refuseStart checks that two consecutive starts fail while a disk is missing, and returns the error.
 func refuseStart(t *testing.T, mem *vfs.Mem, dirs string) string {
 	t.Helper()
 	var said string
@@ -45,7 +44,7 @@ func refuseStart(t *testing.T, mem *vfs.Mem, dirs string) string {
 	return said
 }
 
-// checkAll makes sure that each partition holds the record of twoDisks, and takes another one.
+// checkAll checks that each partition has the record that twoDisks wrote, and accepts another one.
 func checkAll(t *testing.T, mem *vfs.Mem) {
 	t.Helper()
 	b := serveOn(t, mem, "/one,/two")
@@ -61,7 +60,7 @@ func checkAll(t *testing.T, mem *vfs.Mem) {
 	}
 }
 
-// A disk that is not mounted is an empty directory. A start must not make anew what is on the disk.
+// An unmounted disk looks like an empty directory. The broker must not recreate the disk's partitions at startup.
 func TestStartWithADiskNotMounted(t *testing.T) {
 	t.Parallel()
 	for _, disk := range []string{"/one", "/two"} { // with the metadata, and without
@@ -80,8 +79,8 @@ func TestStartWithADiskNotMounted(t *testing.T) {
 	}
 }
 
-// A disk left out of log.dirs takes its partitions offline, at every start, until it is named
-// again. The metadata cannot be left out.
+// Removing a disk from log.dirs takes its partitions offline at every start, until it is listed again.
+// The metadata directory cannot be removed.
 func TestStartWithADiskLeftOut(t *testing.T) {
 	t.Parallel()
 	mem, inOne, inTwo := twoDisks(t)
@@ -104,8 +103,8 @@ func TestStartWithADiskLeftOut(t *testing.T) {
 	checkAll(t, mem)
 }
 
-// A disk that is gone for good is given up by its id. Its partitions begin anew in a new leader
-// epoch, from which a consumer sees that the records it has read are not those it would go on with.
+// A permanently lost disk is declared lost by its id. Its partitions restart empty in a new leader
+// epoch, so that a consumer detects that the log has diverged from what it has read.
 func TestStartWithADiskGivenUp(t *testing.T) {
 	t.Parallel()
 	mem, inOne, inTwo := twoDisks(t)
@@ -135,14 +134,14 @@ func TestStartWithADiskGivenUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range []int64{1, 0} { // where what was written in epoch 0 ends
+	for i, want := range []int64{1, 0} { // the end offset of epoch 0
 		if got := resp.Topics[0].Partitions[i]; got.ErrorCode != 0 || got.EndOffset != want {
 			t.Errorf("%+v, want an end at %d", got, want)
 		}
 	}
 	stopBroker(t, b)
 
-	b = serveOn(t, mem, "/one,/two", "lost.log.dirs", id) // it does no harm later
+	b = serveOn(t, mem, "/one,/two", "lost.log.dirs", id) // keeping the setting is harmless
 	defer stopBroker(t, b)
 	offsets, err := kadm.NewClient(client(t, b)).ListEndOffsets(testContext(t), "t")
 	if err != nil {
@@ -155,7 +154,7 @@ func TestStartWithADiskGivenUp(t *testing.T) {
 	}
 }
 
-// A metadata log that is gone is not made anew beside partitions.
+// A missing metadata log is not recreated while partitions exist.
 func TestStartWithoutTheMetadataLog(t *testing.T) {
 	t.Parallel()
 	mem, _, _ := twoDisks(t)

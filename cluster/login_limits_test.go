@@ -25,7 +25,8 @@ func TestLimitsBeforeALogin(t *testing.T) {
 		t.Error("a client may send any number of requests")
 	}
 
-	// There is room for one of two such frames. The other connection ends long before its login times out.
+	// The memory limit allows only one of two such frames. The other connection is closed long before
+	// its login times out.
 	ended := make(chan bool, 2)
 	for range 2 {
 		c := dialRaw(t, b)
@@ -39,5 +40,5 @@ func TestLimitsBeforeALogin(t *testing.T) {
 	case <-time.After(8 * time.Second):
 		t.Error("both frames are admitted")
 	}
-	versions(dialRaw(t, b)) // short frames need no room
+	versions(dialRaw(t, b)) // short frames do not count against the limit
 }

@@ -43,8 +43,9 @@ func brokerOn(t *testing.T, id int, voters string, disk vfs.FS, settings ...stri
 	return stop
 }
 
-// TestReplicaThatLostRecordsDoesNotLead: both replicas of a partition go, and one returns alone. It leads
-// only if it certainly has all records. The controller itself has the default flush setting.
+// TestReplicaThatLostRecordsDoesNotLead: both replicas of a partition go down, and only one returns.
+// It is elected only if it certainly has all records. The controller itself has the default flush
+// setting.
 func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 	t.Parallel()
 	const records = 10
@@ -65,7 +66,7 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 		must(t, err)
 		must(t, f.Close())
 	}
-	// interrupted follows harm with a start that recovers the logs and is killed before it registers.
+	// interrupted runs harm, then a start that recovers the logs and is killed before it registers.
 	interrupted := func(harm func(*testing.T, *vfs.Mem)) func(*testing.T, *vfs.Mem) {
 		return func(t *testing.T, disk *vfs.Mem) {
 			harm(t, disk)
@@ -77,7 +78,7 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		settings []string // of the first run; the second has the defaults
-		dynamic  bool     // the topic is written with flush.messages=1000, which is taken back before the end
+		dynamic  bool     // the topic is written with flush.messages=1000, which is reset before the end
 		crash    bool
 		harm     func(*testing.T, *vfs.Mem)
 		leads    bool

@@ -22,8 +22,8 @@ func manyPartitions(n int) *kmsg.FetchRequest {
 	return fetch
 }
 
-// What a request is decoded into is charged to the memory of requests until it is answered, on event loops and on
-// workers; when that is spent, those that only wait are answered before their time.
+// The memory of a decoded request is charged to the request memory limit until the response is sent,
+// on event loops and on workers. When the limit is reached, delayed requests are completed early.
 func TestDecodedRequestsAreCharged(t *testing.T) {
 	onBothBackends(t, func(t *testing.T, backend string) {
 		const memory = 2 << 20
@@ -36,13 +36,13 @@ func TestDecodedRequestsAreCharged(t *testing.T) {
 		createTopic(t, cl, "t", 1, nil)
 		cl.Close()
 
-		const loop, worker = 400, 3_000 // elements of some 30 bytes: below and above what event loops decode
+		const loop, worker = 400, 3_000 // elements of about 30 bytes: below and above what event loops decode
 		for _, n := range []int{loop, worker} {
 			c := openPipe(t, b)
 			c.send(encodeRaw(manyPartitions(n), 11, 1))
 			least := int64(n) * 200
 			waitFor(t, "the request is charged", func() bool { return b.front.Stats().InputBytes >= least })
-			if err := c.Conn.(*net.TCPConn).SetLinger(0); err != nil { // else a waiting request is still answered
+			if err := c.Conn.(*net.TCPConn).SetLinger(0); err != nil { // otherwise a delayed request still gets its response
 				t.Fatal(err)
 			}
 			c.Close()
@@ -50,7 +50,7 @@ func TestDecodedRequestsAreCharged(t *testing.T) {
 		}
 
 		var all []*pipe
-		for range memory / (worker * 200) * 3 { // three times what there is
+		for range memory / (worker * 200) * 3 { // three times the limit
 			c := openPipe(t, b)
 			c.send(encodeRaw(manyPartitions(worker), 11, 1))
 			all = append(all, c)
@@ -65,7 +65,7 @@ func TestDecodedRequestsAreCharged(t *testing.T) {
 				answered++
 			}
 		}
-		// How many depends on what the event loops see of each other, and on what has arrived by now.
+		// The exact number depends on the timing between the event loops, and on which responses have arrived.
 		if answered == 0 {
 			t.Errorf("%d of %d waiting requests were answered before their time", answered, len(all))
 		}

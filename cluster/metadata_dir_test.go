@@ -55,7 +55,7 @@ func TestSeparateMetadataDir(t *testing.T) {
 	_ = b.Close() // reports the failed directory
 }
 
-// The node has no partitions, so only the directories tell that it has metadata, such as ACLs and users.
+// The node has no partitions, so only the directories show that it has metadata, such as ACLs and users.
 func TestMetadataDirDoesNotBeginEmpty(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ before, dirs, after, want string }{
@@ -108,7 +108,7 @@ func TestMetadataLogMovesBackToLogDirs(t *testing.T) {
 	}
 }
 
-// amongSilentVoters returns the settings of a voter whose peers never answer, and which soon gives up.
+// amongSilentVoters returns the settings of a voter whose peers never respond, and which soon gives up.
 func amongSilentVoters(t *testing.T, settings ...string) []string {
 	var voters []string
 	for id := 1; id <= 3; id++ {
@@ -125,7 +125,7 @@ func amongSilentVoters(t *testing.T, settings ...string) []string {
 	}, settings...)
 }
 
-// The first start leaves an empty metadata log. A restart must not take that for the log of a new cluster.
+// The first start leaves an empty metadata log. A restart must not mistake it for the log of a new cluster.
 func TestMetadataLogStaysMissingAfterRestart(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem()

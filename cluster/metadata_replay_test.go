@@ -22,14 +22,15 @@ import (
 // metadata log deletes topics of a request that was too large to be written. TestMakeContradictingLog makes it.
 const contradictingLog = "testdata/contradicting-41a1711.tar.gz"
 
-// TestContradictingLog starts those nodes. They agree on the metadata, have what was acknowledged, and take changes.
+// TestContradictingLog starts those nodes. They agree on the metadata, have all acknowledged changes,
+// and accept new ones.
 func TestContradictingLog(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	if err := adopttest.Unpack(contradictingLog, root); err != nil {
 		t.Fatal(err)
 	}
-	// With another listener name, no node calls the ports that the stored registrations name.
+	// With a different listener name, no node connects to the ports in the stored registrations.
 	nodes := startNodes(t, 3, "log.dirs", filepath.Join(root, "%d"), "listeners", "NEW://127.0.0.1:0",
 		"inter.broker.listener.name", "NEW", "listener.security.protocol.map", "NEW:PLAINTEXT,CONTROLLER:PLAINTEXT")
 	createOnNodes(t, nodes, client(t, nodes[0]), "large-7", 1, 3, nil)

@@ -8,7 +8,7 @@ import (
 	"kserver/protocol"
 )
 
-// frequentSnapshots has a node cut its metadata log behind every few topics.
+// frequentSnapshots makes a node take a snapshot and trim its metadata log every few topics.
 var frequentSnapshots = append([]string{
 	"metadata.log.max.record.bytes.between.snapshots", "2000", "metadata.max.retention.bytes", "1",
 }, growable...)
@@ -22,8 +22,8 @@ func (b *Broker) metadataStart() int64 {
 	return log.LogStartOffset()
 }
 
-// TestMetadataSnapshots: a node starts from a snapshot of the metadata, and nodes that join later get one, too: a controller
-// and one that is none.
+// TestMetadataSnapshots: a node restarts from a metadata snapshot. Nodes that join later, a controller
+// and a broker-only node, receive a snapshot too.
 func TestMetadataSnapshots(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -37,7 +37,7 @@ func scrape(t *testing.T, b *Broker, accept string) string {
 	return string(text)
 }
 
-// has reports the lines that are missing.
+// has fails the test for each given prefix that starts no line of text.
 func has(t *testing.T, text string, lines ...string) {
 	t.Helper()
 	for _, line := range lines {
@@ -50,7 +50,7 @@ func has(t *testing.T, text string, lines ...string) {
 	}
 }
 
-// What goes through a broker is in its metrics, in a form that Prometheus' own checks like.
+// A broker's traffic appears in its metrics, in a format that passes Prometheus's own checks.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -107,7 +107,7 @@ func TestMetrics(t *testing.T) {
 
 const namespace = "kserver_"
 
-// A stop ends the endpoint, also one that follows a failed start.
+// Stopping the broker closes the metrics endpoint, also after a failed start.
 func TestMetricsEnd(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "metrics.listeners", "http://127.0.0.1:0")
@@ -119,7 +119,7 @@ func TestMetricsEnd(t *testing.T) {
 	}
 }
 
-// ask sends a request and returns the answer.
+// ask sends a request and returns the response.
 func ask[R kmsg.Response](t *testing.T, cl *kgo.Client, req kmsg.Request) R {
 	t.Helper()
 	resp, err := cl.Request(testContext(t), req)
@@ -129,15 +129,15 @@ func ask[R kmsg.Response](t *testing.T, cl *kgo.Client, req kmsg.Request) R {
 	return resp.(R)
 }
 
-// A subscription is found in the metadata, told to the clients it matches, followed when it changes, and what they push is
-// shown.
+// A subscription is stored in the metadata and sent to the matching clients. Changes to it take
+// effect, and the pushed metrics are exported.
 func TestTelemetry(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
 		dir := t.TempDir()
 		b := startBroker(t, backend, dir, "metrics.listeners", "http://127.0.0.1:0")
 		defer func() { stopBroker(t, b) }()
-		// The client library pushes metrics of its own otherwise.
+		// Otherwise the client library would push its own metrics.
 		cl := client(t, b, kgo.ClientID("app-1"), kgo.DisableClientMetrics(), kgo.SoftwareNameAndVersion("tester", "1"))
 		get := func(id [16]byte) *kmsg.GetTelemetrySubscriptionsResponse {
 			req := kmsg.NewPtrGetTelemetrySubscriptionsRequest()
@@ -171,14 +171,14 @@ func TestTelemetry(t *testing.T) {
 		}
 		has(t, scrape(t, b, "text/plain"), `kafka_client_g{client_id="app-1",client_instance_id="`, `kserver_telemetry_pushes_total{result="taken"} 1`, `kserver_telemetry_client_info{`)
 
-		set("match", str("client_id=other")) // not this one any more
+		set("match", str("client_id=other")) // no longer matches this client
 		if code := push(s, pushed); code != protocol.UnknownSubscriptionID {
 			t.Error(code)
 		}
 		if again := get(s.ClientInstanceID); len(again.RequestedMetrics) != 0 {
 			t.Errorf("%+v", again)
 		}
-		// The subscription outlives the broker.
+		// The subscription survives a restart.
 		set("match", nil)
 		stopBroker(t, b)
 		b = startBroker(t, backend, dir, "metrics.listeners", "http://127.0.0.1:0")
@@ -189,7 +189,7 @@ func TestTelemetry(t *testing.T) {
 	})
 }
 
-// The end of a connection is the end of the instance on it.
+// Closing a connection removes the client instance that used it.
 func TestTelemetryDisconnect(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())

@@ -19,7 +19,7 @@ import (
 	"kserver/internal/serial"
 )
 
-// TestCloseIsLast: when Close returns, nothing of the node is under way that could still write to the log.
+// TestCloseIsLast: when Close returns, no goroutine of the node can still write to the log.
 func TestCloseIsLast(t *testing.T) {
 	cfg, err := configs.ParseBroker(configs.FlagSetting("log.dirs", t.TempDir()))
 	if err != nil {
@@ -55,7 +55,7 @@ func TestCloseIsLast(t *testing.T) {
 // slowLogDelay is far longer than Close takes if it does not wait.
 const slowLogDelay = 200 * time.Millisecond
 
-// slowLog gives whoever should wait for a line the time not to do so.
+// slowLog delays each log line, so that a Close that does not wait for the line returns first.
 type slowLog struct {
 	slog.Handler
 	closed chan struct{}

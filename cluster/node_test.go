@@ -27,7 +27,7 @@ import (
 // image returns the published metadata.
 func (n *Node) image() *metadata.MetadataImage { return n.control.Image() }
 
-// TestNodesWithoutSockets: nodes of one process form a cluster over a network in memory.
+// TestNodesWithoutSockets: nodes in one process form a cluster over an in-memory network.
 func TestNodesWithoutSockets(t *testing.T) {
 	t.Parallel()
 	slowtest.SkipIfShort(t)

@@ -12,8 +12,9 @@ import (
 	"kserver/engine/vfs"
 )
 
-// TestNodeWithoutItsMetadataDisk: the disk with a node's metadata is replaced by an empty one. The node names the
-// partitions that were on it, and when they are given up it takes them, and the metadata, from the other nodes.
+// TestNodeWithoutItsMetadataDisk: a node's metadata disk is replaced by an empty one. The node reports
+// the partitions that were on it. Once the disk is declared lost, the node copies them and the
+// metadata from the other nodes.
 func TestNodeWithoutItsMetadataDisk(t *testing.T) {
 	t.Parallel()
 	disks := []vfs.FS{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}
@@ -52,10 +53,10 @@ func TestNodeWithoutItsMetadataDisk(t *testing.T) {
 	if err := nodes[1].Start(); err != nil {
 		t.Fatal(err)
 	}
-	produce() // all three have to take the records
+	produce() // all three must accept the records
 }
 
-// TestNodeOfAnotherCluster: a node whose directories are of another cluster does not start, and says so.
+// TestNodeOfAnotherCluster: a node whose directories belong to another cluster does not start, and reports why.
 func TestNodeOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)

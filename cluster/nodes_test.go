@@ -60,7 +60,7 @@ func startNodes(t *testing.T, n int, settings ...string) []*Broker {
 	return startNodesOn(t, make([]vfs.FS, n), settings...)
 }
 
-// startNodesOn is startNodes with a file system for each node, nil for the system's.
+// startNodesOn is startNodes with a file system for each node; nil means the real one.
 func startNodesOn(t *testing.T, disks []vfs.FS, settings ...string) []*Broker {
 	t.Helper()
 	n := len(disks)
@@ -105,7 +105,7 @@ func startNodesOn(t *testing.T, disks []vfs.FS, settings ...string) []*Broker {
 	if t.Failed() {
 		t.FailNow()
 	}
-	for _, b := range nodes { // clients are told of all
+	for _, b := range nodes { // so that clients learn of all brokers
 		waitFor(t, "all nodes on each", func() bool {
 			return len(b.image().Brokers()) == n && !slices.ContainsFunc(b.image().Brokers(), func(o *metadata.Broker) bool { return !o.Active() })
 		})
@@ -113,8 +113,8 @@ func startNodesOn(t *testing.T, disks []vfs.FS, settings ...string) []*Broker {
 	return nodes
 }
 
-// awaitMetadata waits until every node knows what any of them knows now. The answer to a change
-// only says that the node that answered knows of it. Stopped nodes are nil.
+// awaitMetadata waits until every node has the newest metadata that any of them has now. The response
+// to a change proves only that the responding node has applied it. Stopped nodes are nil.
 func awaitMetadata(t *testing.T, nodes []*Broker) {
 	t.Helper()
 	running := slices.DeleteFunc(slices.Clone(nodes), func(b *Broker) bool { return b == nil })
@@ -141,7 +141,8 @@ func minInSync(n int) map[string]*string {
 	return map[string]*string{"min.insync.replicas": kadm.StringPtr(fmt.Sprint(n))}
 }
 
-// TestThreeNodes: nodes find each other, one leads, and each takes what its leader has to do.
+// TestThreeNodes: the nodes find each other and elect a leader, and each node accepts requests that
+// the leader must execute.
 func TestThreeNodes(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -172,7 +173,7 @@ func TestBrokerGone(t *testing.T) {
 	nodes[controller] = nil
 }
 
-// TestFailover: what was acknowledged by all replicas is there after the death of its leader, and writes go on.
+// TestFailover: records acknowledged by all replicas survive the death of their leader, and writes continue.
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -203,8 +204,8 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// TestG1CommitsMove: the group coordinator moves with its partition's leader. Whoever asks gets the last commit that was
-// acknowledged, or waits; never an older one, or none.
+// TestG1CommitsMove: the group coordinator moves with its partition's leader. A client gets the last
+// acknowledged commit or has to wait; it never gets an older commit or none.
 func TestG1CommitsMove(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, "offsets.topic.num.partitions", "1", "offsets.topic.replication.factor", "3")
@@ -251,7 +252,7 @@ func TestG1CommitsMove(t *testing.T) {
 	}
 	topic, _ := nodes[0].image().Topic("__consumer_offsets")
 	leader := topic.Partitions[0].Leader - 1
-	admin = newAdmin() // the client asks a coordinator that is gone again and again for offsets
+	admin = newAdmin() // the old client keeps asking the dead coordinator for offsets
 	if err := nodes[leader].Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -261,7 +262,7 @@ func TestG1CommitsMove(t *testing.T) {
 	check(at + 1)
 }
 
-// moveLeader has a replica of a partition lead it.
+// moveLeader makes the given replica the leader of a partition.
 func moveLeader(t *testing.T, admin *kadm.Client, on *Broker, topic string, partition, leader int32) {
 	t.Helper()
 	ctx := testContext(t)
@@ -288,8 +289,8 @@ func moveLeader(t *testing.T, admin *kadm.Client, on *Broker, topic string, part
 	})
 }
 
-// TestF1DirectoryOfALeaderFails: others lead the partitions of a log directory that cannot be synced. The broker keeps the
-// rest.
+// TestF1DirectoryOfALeaderFails: other brokers take over the partitions of a log directory that cannot
+// be synced. The broker keeps its other partitions.
 func TestF1DirectoryOfALeaderFails(t *testing.T) {
 	t.Parallel()
 	disks, faults := make([]vfs.FS, 3), make([]*vfs.Fault, 3)
@@ -333,7 +334,8 @@ func TestF1DirectoryOfALeaderFails(t *testing.T) {
 	}
 }
 
-// TestF2DiskOfALeaderFull: others lead while a broker has no room for records, and it comes back by itself.
+// TestF2DiskOfALeaderFull: other brokers lead while a broker's disk is full, and the broker recovers
+// automatically.
 func TestF2DiskOfALeaderFull(t *testing.T) {
 	t.Parallel()
 	disks, mems := make([]vfs.FS, 3), make([]*vfs.Mem, 3)
@@ -357,7 +359,7 @@ func TestF2DiskOfALeaderFull(t *testing.T) {
 	waitFor(t, "all replicas in sync", func() bool { return len(nodes[leader%3].topic(t, "t").Partitions[0].ISR) == 3 })
 }
 
-// topic is what a node knows of a topic.
+// topic returns a topic from the node's metadata.
 func (b *Broker) topic(t *testing.T, name string) *metadata.Topic {
 	t.Helper()
 	topic, ok := b.image().Topic(name)
@@ -416,7 +418,8 @@ func TestReadInOwnRack(t *testing.T) {
 	}
 }
 
-// TestLeaderHints: whoever asks the wrong broker hears in the answer who leads, and where that one is (KIP-951).
+// TestLeaderHints: a request to the wrong broker gets the current leader and its address in the
+// response (KIP-951).
 func TestLeaderHints(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -468,7 +471,8 @@ func TestLeaderHints(t *testing.T) {
 	}
 }
 
-// TestSettingsOfEachBroker: each broker takes changes of its own settings, whoever leads the metadata.
+// TestSettingsOfEachBroker: each broker accepts changes of its own settings, whichever node is the
+// active controller.
 func TestSettingsOfEachBroker(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -488,8 +492,8 @@ func TestSettingsOfEachBroker(t *testing.T) {
 	}
 }
 
-// TestThrottledMove: a throttled follower gets records again when the leader's pause is over, not
-// when its fetch has waited in vain.
+// TestThrottledMove: a throttled follower gets records again when the leader's throttle time ends, not
+// only when its fetch times out.
 func TestThrottledMove(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2, "replica.fetch.wait.max.ms", "25000", "replica.fetch.max.bytes", "1000")
@@ -514,7 +518,8 @@ func TestThrottledMove(t *testing.T) {
 	waitFor(t, "the new replica in sync", func() bool { return len(nodes[0].topic(t, "t").Partitions[0].ISR) == 2 })
 }
 
-// The connections that voters opened for the first election fall idle. Their end starts no other.
+// The connections that voters opened for the first election become idle. Closing them does not start
+// another election.
 func TestIdleConnectionsStartNoElection(t *testing.T) {
 	nodes := startNodes(t, 3, "connections.max.idle.ms", "2000", "controller.quorum.election.timeout.ms", "3000")
 	before := epochOf(nodes[0])

@@ -12,8 +12,7 @@ import (
 	"kserver/internal/slowtest"
 )
 
-// startNode starts a node of a cluster with these settings. It stops at the end of the test at the
-// latest.
+// startNode starts a node of a cluster with these settings. The node stops at the end of the test at the latest.
 func startNode(t *testing.T, id int, settings ...string) (b *Broker, stop func()) {
 	t.Helper()
 	slowtest.SkipIfShort(t)
@@ -40,8 +39,8 @@ func startNode(t *testing.T, id int, settings ...string) (b *Broker, stop func()
 	return b, stop
 }
 
-// TestBrokersWithoutVote: nodes that are no controllers follow one that is, take topics to lead, pass
-// on what clients ask of the controller, and find it again after its restart.
+// TestBrokersWithoutVote: broker-only nodes follow a controller, lead partitions, forward client
+// requests to the controller, and reconnect after it restarts.
 func TestBrokersWithoutVote(t *testing.T) {
 	t.Parallel()
 	address := freeAddresses(t, 1)[0]

@@ -48,7 +48,7 @@ func (c *pipe) send(p ...[]byte) {
 	}
 }
 
-// receive reads the answer to a request with that correlation id into resp.
+// receive reads the response with the given correlation id into resp.
 func (c *pipe) receive(resp kmsg.Response, version int16, correlation int32) {
 	c.t.Helper()
 	var head [4]byte
@@ -75,7 +75,7 @@ func (c *pipe) expectEnd() {
 	}
 }
 
-// rawProduce is a request of one record to partition 0.
+// rawProduce returns a Produce request with one record for partition 0.
 func rawProduce(topic string, value []byte, codec recordbatch.Codec) *kmsg.ProduceRequest {
 	w := recordbatch.NewBuilder(recordbatch.BuilderConfig{Codec: codec})
 	w.Append(time.Now().UnixMilli(), nil, value)
@@ -105,8 +105,8 @@ func rawListOffsets(topic string) *kmsg.ListOffsetsRequest {
 	return req
 }
 
-// What follows a Produce on the same connection sees its records, as it does in
-// Kafka, although Produces among themselves do not wait for the disk.
+// A request that follows a Produce on the same connection sees its records, as in Kafka, although
+// consecutive Produce requests do not wait for each other's sync.
 func TestRequestsBehindProduceSeeIt(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -152,8 +152,7 @@ func TestRequestsBehindProduceSeeIt(t *testing.T) {
 	})
 }
 
-// A connection that ends while a request waits behind a Produce leaves nothing
-// behind, and a stop does not wait for it.
+// Closing a connection while a request waits for an earlier Produce leaks nothing, and does not delay a shutdown.
 func TestRequestBehindProduceOfAClosedConnection(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -168,13 +167,12 @@ func TestRequestBehindProduceOfAClosedConnection(t *testing.T) {
 	})
 }
 
-// A request that cannot be read takes no answer along: what came before it is
-// answered first.
+// A malformed request does not discard earlier responses: they are sent before the connection closes.
 func TestAnswersBeforeABrokenRequest(t *testing.T) {
 	t.Parallel()
 	metadata := kmsg.NewPtrMetadataRequest()
 	broken := encodeRaw(metadata, 7, 3)
-	broken = broken[:len(broken)-2] // it ends within a field
+	broken = broken[:len(broken)-2] // truncated inside a field
 	binary.BigEndian.PutUint32(broken, uint32(len(broken)-4))
 	for name, p := range map[string][]byte{
 		"malformed": broken,
@@ -210,8 +208,8 @@ func TestAnswersBeforeABrokenRequest(t *testing.T) {
 	}
 }
 
-// Batches that take long are validated on workers, and still every append keeps
-// its place among the connection's, and what is refused is refused for its size.
+// Expensive batches are validated on workers, but the appends of a connection keep their order. A
+// batch is refused only for its size.
 func TestCostlyProducesKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -253,7 +251,7 @@ func TestCostlyProducesKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// A request that names many partitions does not keep its loop.
+// A request that names many partitions does not block its event loop.
 func TestProduceToManyPartitions(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -284,8 +282,7 @@ func TestProduceToManyPartitions(t *testing.T) {
 	})
 }
 
-// A fetch of very many partitions is served off the loop, without a session, and
-// waits for its deadline.
+// A fetch of very many partitions is served off the event loop, without a session, and waits for its deadline.
 func TestFetchOfVeryManyPartitions(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -295,7 +292,7 @@ func TestFetchOfVeryManyPartitions(t *testing.T) {
 		c := openPipe(t, b)
 		c.send(encodeRaw(rawProduce("t", []byte("x"), recordbatch.CodecNone), 8, 1))
 		c.receive(kmsg.NewPtrProduceResponse(), 8, 1)
-		for _, offset := range []int64{0, 1} { // there are records, there are none yet
+		for _, offset := range []int64{0, 1} { // with records to read, then without
 			fetch := kmsg.NewPtrFetchRequest()
 			fetch.MaxWaitMillis, fetch.MinBytes, fetch.MaxBytes, fetch.SessionEpoch = 10, 1, 1<<20, 0
 			ft := kmsg.NewFetchRequestTopic()

@@ -9,14 +9,15 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Records that pack well do not wait for heavy work, such as validating what decompresses to very much.
+// Highly compressible records do not wait for heavy tasks, such as validating a batch that
+// decompresses to a huge size.
 func TestPackedRecordsAreLightWork(t *testing.T) {
 	onBothBackends(t, func(t *testing.T, backend string) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
 		createTopic(t, client(t, b), "t", 1, nil)
 		release := make(chan struct{})
-		for range runtime.NumCPU() { // more than may do heavy work at the same time
+		for range runtime.NumCPU() { // more than the limit of concurrent heavy tasks
 			b.front.Do(b.cfg.Broker.Network.RequestMemoryBytes/2, func() { <-release })
 		}
 		defer close(release)

@@ -43,7 +43,7 @@ func (l *logText) hasLine(texts ...string) bool {
 	return false
 }
 
-// TestMistakesBetweenNodes: both the node that calls (1) and the one that is called (2) name the setting to change.
+// TestMistakesBetweenNodes: both the connecting node (1) and the accepting node (2) log which setting to change.
 func TestMistakesBetweenNodes(t *testing.T) {
 	t.Parallel()
 	const protocols = "listener.security.protocol.map"
@@ -93,7 +93,8 @@ func TestMistakesBetweenNodes(t *testing.T) {
 	}
 }
 
-// TestSwappedControllers: a node whose names for two controllers lead to each other takes neither for the other.
+// TestSwappedControllers: a node that has the addresses of two controllers swapped does not mistake
+// one for the other.
 func TestSwappedControllers(t *testing.T) {
 	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", []string{"controller", "controller", "controller"})

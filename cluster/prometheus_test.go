@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// startPrometheus runs Prometheus with our alerts, which reads the metrics of nodes each second, until the test ends. It
-// returns its address.
+// startPrometheus runs Prometheus with our alerts until the test ends, and returns its address. It
+// scrapes the nodes every second.
 func startPrometheus(t *testing.T, program string, nodes []*Broker) string {
 	t.Helper()
 	alerts, err := filepath.Abs("../monitoring/alerts.yaml")
@@ -62,7 +62,7 @@ scrape_configs: [{job_name: kserver, static_configs: [{targets: [%s]}]}]
 	return address
 }
 
-// asked is what Prometheus answers.
+// asked is a response from Prometheus.
 type asked struct {
 	Status, Error string
 	Data          struct {
@@ -100,7 +100,7 @@ func eventually(t *testing.T, what string, cond func() bool) {
 	}
 }
 
-// Each expression of the dashboard has data when Prometheus reads a cluster, and each alert can be computed.
+// Each dashboard expression has data when Prometheus scrapes a cluster, and each alert can be evaluated.
 func TestPrometheus(t *testing.T) {
 	program, err := exec.LookPath("prometheus")
 	if err != nil {
@@ -155,7 +155,7 @@ func TestPrometheus(t *testing.T) {
 			exprs++
 			var answer asked
 			eventually(t, "data of the panel "+p.Title, func() bool {
-				produce() // rates need something that goes on
+				produce() // rates need ongoing traffic
 				answer = askPrometheus(t, prometheus, "query?query="+url.QueryEscape(grafana.Replace(target.Expr)))
 				if answer.Status == "error" {
 					t.Fatalf("%s: %s\n%s", p.Title, answer.Error, target.Expr)

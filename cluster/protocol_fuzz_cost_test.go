@@ -14,8 +14,8 @@ import (
 	"kserver/protocol"
 )
 
-// processUsage is what the process has used. In a bubble nothing runs but the test and its node, so
-// the difference across a request is the cost of that request, with all its work in the background.
+// processUsage is the resource usage of the process. In a bubble only the test and its node run, so
+// the difference across a request is the cost of that request, including its background work.
 type processUsage struct {
 	allocated int64
 	cpu       time.Duration
@@ -35,8 +35,8 @@ func (u processUsage) since(before processUsage) processUsage {
 	return processUsage{u.allocated - before.allocated, u.cpu - before.cpu}
 }
 
-// linearBudget is a number of bytes that is linear in the request and in what the node stores. A cost
-// that is a product, such as a long name or a large group copied for each entry, exceeds it.
+// linearBudget is a byte budget that is linear in the request and in what the node stores. A quadratic
+// cost, such as copying a long name or a large group for each entry, exceeds it.
 type linearBudget struct{ fixed, perByte, perEntry, perStoredByte int64 }
 
 var (
@@ -46,7 +46,7 @@ var (
 )
 
 const (
-	// storedPerPartition is what an empty partition counts as in a linearBudget.
+	// storedPerPartition is the number of stored bytes that an empty partition counts as in a linearBudget.
 	storedPerPartition = 2 << 10
 	// settingsPerEntry is the factor for the entries of DescribeConfigs, which each ask for all settings of a resource.
 	settingsPerEntry = 16
@@ -81,8 +81,8 @@ func (r *fuzzRound) storedBytes() (n int64) {
 	return n
 }
 
-// Most requests that grow get someEntries, within someBytes. That is enough for a product to exceed a
-// linearBudget, and costs little.
+// Most enlarged requests get someEntries entries, within someBytes. That is cheap, and enough for a
+// quadratic cost to exceed a linearBudget.
 const someEntries, someBytes = 400, 128 << 10
 
 // To compare CPU times a request is sent with fewEntries and with manyEntries. Linear work takes 8 times
@@ -93,7 +93,7 @@ const (
 	noticeableCPU           = 100 * time.Millisecond
 	// manyBytes is reached by large entries. It is above the limit of a batch in every log.
 	manyBytes = 10 << 20
-	// cpuAttempts is how often the ratio must be too high. Noise does not repeat.
+	// cpuAttempts is how many times the ratio must be too high before the check fails, to rule out noise.
 	cpuAttempts = 4
 )
 
@@ -127,7 +127,7 @@ func (r *fuzzRound) heapInUse() int64 {
 
 // checkRetained checks what the node keeps after the connections of a scene have closed.
 func (r *fuzzRound) checkRetained(before int64) {
-	// Everybody who has logged in may have tokens.
+	// Every authenticated user may have tokens.
 	largeToken := func(c *fuzzCall) bool { return c.Key() == kmsg.CreateDelegationToken.Int16() && len(c.body) > 1000 }
 	if r.failed || slices.ContainsFunc(r.calls, largeToken) {
 		return

@@ -17,21 +17,22 @@ import (
 )
 
 const (
-	// dialogueRounds is how often the dialogues of a connection say something.
+	// dialogueRounds is the number of requests that each dialogue of a connection sends.
 	dialogueRounds = 30
-	// dialogueTimeout is how long an answer may wait for other members of a group.
+	// dialogueTimeout is how long a response may wait for other members of a group.
 	dialogueTimeout = 300 * time.Millisecond
 )
 
-// said is a request on its way. Answers to repeated ones are read, but not observed.
+// said is a request in flight. Responses to repeated requests are read, but not passed to the dialogue.
 type said struct {
 	req      kmsg.Request
 	id       int32
-	dialogue *malformed.Dialogue // nil: not to be observed
+	dialogue *malformed.Dialogue // nil if the response is ignored
 }
 
-// talk holds two dialogues on one connection, one of each request at a time, and counts by kind what was accepted.
-// What a dialogue says next follows from its answers; some requests are sent twice, and some of before are sent again.
+// talk runs two dialogues on one connection, with one request of each in flight, and counts the
+// accepted requests by kind. A dialogue's next request depends on its responses. Some requests are
+// sent twice, and some older ones are resent.
 func talk(address string, rng *rand.Rand, accepted []atomic.Int64) (answers int, err error) {
 	c, err := net.DialTimeout("tcp", address, 10*time.Second)
 	if err != nil {
@@ -91,7 +92,7 @@ func talk(address string, rng *rand.Rand, accepted []atomic.Int64) (answers int,
 	return answers, nil
 }
 
-// hear reads the answer to a request.
+// hear reads the response to a request.
 func (s *said) hear(c net.Conn) error {
 	if err := c.SetReadDeadline(time.Now().Add(dialogueTimeout)); err != nil {
 		return err

@@ -37,8 +37,8 @@ const (
 const (
 	// roundRequests is the number of requests in a round.
 	roundRequests = 1000
-	// maxStoredBytes is how much a node may store before the round goes on with an empty one. A large
-	// state would make every check slow, and the budgets wide.
+	// maxStoredBytes is how much a node may store before the round continues with an empty node. A
+	// large state would make every check slow and the budgets loose.
 	maxStoredBytes = 2 << 20
 )
 
@@ -238,8 +238,8 @@ func (r *fuzzRound) prepare() {
 	askAsAdmin[kmsg.Response](r, acls)
 }
 
-// play runs a scene. Time passes only after those of the administrator, so whatever changes during
-// another principal's scene was changed by that principal.
+// play runs a scene. Time advances only after the administrator's scenes, so any change during another
+// principal's scene was made by that principal.
 func (r *fuzzRound) play(g *odd.Generator, user string, send func()) {
 	r.prepare()
 	r.scene, r.user, r.calls = g.NewScene(user == adminUser), user, nil
@@ -289,7 +289,8 @@ func (r *fuzzRound) step() {
 	}
 }
 
-// exchange sends requests, waits until the node is idle, and checks the responses. Some requests go on waiting.
+// exchange sends requests, waits until the node is idle, and checks the responses. Some requests may
+// still be pending.
 func (r *fuzzRound) exchange(requests ...*odd.Request) processUsage {
 	var calls []*fuzzCall
 	for _, req := range requests {
@@ -426,7 +427,7 @@ func (r *fuzzRound) checkUnchanged(before, after nodeState) {
 	topicsChanged := before.changes(after, func(f stateFact) bool { return f.what != "id" }) != ""
 	changes := before.changes(after, func(f stateFact) bool {
 		switch {
-		case f.kind == "token": // everybody who has logged in may have tokens
+		case f.kind == "token": // every authenticated user may have tokens
 			return f.name == "User:"+r.user
 		case r.user == nobodyUser:
 			return false
@@ -439,7 +440,7 @@ func (r *fuzzRound) checkUnchanged(before, after nodeState) {
 	}
 }
 
-// checkHealth reports what no request may cause.
+// checkHealth reports failures that no request may cause.
 func (r *fuzzRound) checkHealth() {
 	r.alarms.mu.Lock()
 	lines := r.alarms.lines

@@ -58,7 +58,7 @@ func startBubbleNode(t *testing.T, disk *vfs.Mem, logger *slog.Logger, settings 
 	return n, nil
 }
 
-// noPeers is a peer.Client that reaches nobody, whatever address a request has registered.
+// noPeers is a peer.Client that reaches no node, whatever address a request has registered.
 type noPeers struct{ calls sync.WaitGroup }
 
 func (p *noPeers) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Duration, done func(kmsg.Response, error)) {

@@ -46,7 +46,7 @@ func (s nodeState) changes(after nodeState, mayChange func(stateFact) bool) stri
 	return strings.Join(lines[:min(len(lines), 5)], "\n")
 }
 
-// state reads the metadata and the logs, and asks the coordinators what they have.
+// state reads the metadata and the logs, and queries the coordinators.
 func (r *fuzzRound) state() nodeState {
 	s := nodeState{}
 	s.addMetadata(r.node.image())
@@ -185,7 +185,7 @@ func askAsAdmin[R kmsg.Response](r *fuzzRound, req kmsg.Request) R {
 	return resp.(R)
 }
 
-// dumpValue writes v without the fields that are zero. The order of the entries of an array does not show.
+// dumpValue formats v without its zero fields. The result does not depend on the order of array entries.
 func dumpValue(v any) string { return dumpReflected(reflect.ValueOf(v), true) }
 
 func dumpReflected(v reflect.Value, sorted bool) string {

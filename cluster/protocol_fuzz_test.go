@@ -43,21 +43,21 @@ const (
 	keptGroup       = "kept-group"
 	// burstTimeout is how long a connection waits for another response. Many requests get none, or a delayed one.
 	burstTimeout = 30 * time.Millisecond
-	// dialogueShare is how many bursts there are to each dialogue.
+	// dialogueShare is the number of bursts per dialogue.
 	dialogueShare = 4
 )
 
-// TestProtocolFuzzing sends bursts of requests nobody asked for: every key and version, with values that are valid and
-// extreme, damaged, cut, repeated and out of order, several on one connection, and dialogues in which they follow from
-// the answers. Afterwards the broker has logged no
-// error, everything acknowledged to others is there, at its offset, and nothing else; what it says of its topics and
-// groups fits together, every log can be read to its end, and a restart finds the same. It leaves no goroutine and no
-// descriptor behind.
+// TestProtocolFuzzing sends bursts of hostile requests: every key and version, with valid and extreme
+// values, corrupted, truncated, repeated and out of order, several per connection. It also runs
+// dialogues, whose requests depend on the responses. Afterwards the broker has logged no error. It has
+// exactly the records that it acknowledged to other clients, at their offsets. Its topics and groups
+// are consistent, every log can be read to its end, and a restart gives the same state. No goroutine
+// or file descriptor leaks.
 //
-// The bursts are those of a seed, which ones meet is not. -protocolfuzz.bursts and -protocolfuzz.seed make it longer and
-// different.
+// The seed determines the bursts, but not how they interleave. -protocolfuzz.bursts sets their number
+// and -protocolfuzz.seed the seed.
 //
-// The subtest "generated" sends requests that are well-formed; see generateRequests.
+// The subtest "generated" sends well-formed requests; see generateRequests.
 func TestProtocolFuzzing(t *testing.T) {
 	t.Run("generated", generateRequests)
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -158,7 +158,7 @@ func startBrokerWith(t *testing.T, backend, dir string, logger *slog.Logger) *Br
 	return b
 }
 
-// alarmLog is a slog.Handler that keeps errors, which no input may cause.
+// alarmLog is a slog.Handler that records errors, which no input may cause.
 type alarmLog struct {
 	mu    sync.Mutex
 	lines []string
@@ -185,7 +185,8 @@ func openDescriptors(t *testing.T) int {
 	return len(entries)
 }
 
-// burstFrame makes one frame, with its length: mostly of a version that is served, because others end the connection.
+// burstFrame returns one frame with its length prefix. Most have a supported version, because other
+// versions close the connection.
 func burstFrame(rng *rand.Rand) []byte {
 	req := malformed.Request(rng)
 	for unserved := rng.IntN(20) == 0; !unserved; req = malformed.Request(rng) {
@@ -197,7 +198,7 @@ func burstFrame(rng *rand.Rand) []byte {
 	const head = 8 // key, version, correlation id
 	switch rng.IntN(12) {
 	default:
-	case 1: // what is behind the head is damaged
+	case 1: // corrupt the bytes after the header
 		for range 1 + rng.IntN(3) {
 			body = append(slices.Clone(body[:head]), malformed.Damage(rng, slices.Clone(body[head:]))...)
 		}
@@ -213,7 +214,7 @@ func burstFrame(rng *rand.Rand) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
-// burst makes some frames in an order that may be wrong, some of them twice, and the correlation ids they hold.
+// burst returns some frames, possibly reordered or duplicated, and their correlation ids.
 func burst(rng *rand.Rand) (p []byte, ids []int32) {
 	var frames [][]byte
 	for range 1 + rng.IntN(6) {
@@ -230,14 +231,14 @@ func burst(rng *rand.Rand) (p []byte, ids []int32) {
 			ids = append(ids, int32(binary.BigEndian.Uint32(f[8:])))
 		}
 	}
-	if rng.IntN(6) == 0 { // the last one never ends
+	if rng.IntN(6) == 0 { // the last frame is incomplete
 		p = p[:len(p)-rng.IntN(len(frames[len(frames)-1]))]
 	}
 	return p, ids
 }
 
-// sendBurst sends one burst, in one piece or several, and reads answers for as long as they come. They have to be
-// whole and in the order of the requests.
+// sendBurst sends one burst, in one write or several, and reads responses until no more arrive. The
+// responses must be complete and in request order.
 func sendBurst(address string, rng *rand.Rand) (answers int, err error) {
 	p, ids := burst(rng)
 	c, err := net.DialTimeout("tcp", address, 10*time.Second)
@@ -288,7 +289,8 @@ func sendBurst(address string, rng *rand.Rand) (answers int, err error) {
 	}
 }
 
-// cutOff makes an error of an answer that stopped within, unless a broken request behind it ended the connection.
+// cutOff returns an error for a response that stalled midway. A closed connection is not an error,
+// because a later malformed request can cause it.
 func cutOff(err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return fmt.Errorf("an answer stopped: %w", err)
@@ -296,7 +298,7 @@ func cutOff(err error) error {
 	return nil
 }
 
-// keeper is a client of the broker that behaves well, and what it was promised.
+// keeper is a well-behaved client that remembers what the broker acknowledged to it.
 type keeper struct {
 	t       *testing.T
 	cl      *kgo.Client
@@ -330,7 +332,7 @@ func (k *keeper) reopen(address string) {
 
 func (k *keeper) close() { k.cl.Close() }
 
-// produce writes one record after the other until stop is closed, and commits where it is.
+// produce writes records one by one until stop is closed, and commits its position.
 func (k *keeper) produce(stop <-chan struct{}) {
 	for i := 0; ; i++ {
 		p := int32(i % len(k.values))
@@ -359,7 +361,7 @@ func (k *keeper) produce(stop <-chan struct{}) {
 	}
 }
 
-// check compares the broker with what it promised.
+// check checks that the broker has everything that it acknowledged.
 func (k *keeper) check() {
 	t := k.t
 	t.Helper()
@@ -443,7 +445,7 @@ func viewCluster(t *testing.T, address string) string {
 			continue
 		}
 		for _, c := range settings[0].Configs {
-			if c.Source == 1 { // of the topic
+			if c.Source == 1 { // a topic override
 				fmt.Fprintf(&out, "  %s=%s\n", c.Key, c.MaybeValue())
 			}
 		}

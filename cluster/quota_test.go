@@ -12,7 +12,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// setQuota gives the connections of dialRaw a quota; 0 takes it back.
+// setQuota sets a quota for the connections of dialRaw; 0 removes it.
 func setQuota(t *testing.T, cl *kgo.Client, key string, value float64) {
 	t.Helper()
 	entry := kmsg.NewAlterClientQuotasRequestEntry()
@@ -65,7 +65,7 @@ func TestQuotaPausesConnection(t *testing.T) {
 		createTopic(t, cl, "t", 1, nil)
 		setQuota(t, cl, "producer_byte_rate", 10_000)
 		stopBroker(t, b)
-		b = startBroker(t, backend, dir) // quotas survive
+		b = startBroker(t, backend, dir) // quotas survive a restart
 		defer stopBroker(t, b)
 		cl = client(t, b)
 		if n := quotas(t, cl); n != 1 {
@@ -127,8 +127,8 @@ func TestQuotaPausesConnection(t *testing.T) {
 	})
 }
 
-// A fetch over the quota is answered empty; a stop waits for no pause, nor does a
-// connection that goes away in one leave anything.
+// A fetch over the quota gets an empty response. A shutdown does not wait for the throttle time, and a
+// connection that closes while throttled leaks nothing.
 func TestQuotaEmptiesFetch(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -145,7 +145,7 @@ func TestQuotaEmptiesFetch(t *testing.T) {
 			c.receive(1, resp)
 			return resp
 		}
-		first := fetch(c) // alone over the bound
+		first := fetch(c) // exceeds the quota by itself
 		if len(first.Topics) != 1 || len(first.Topics[0].Partitions[0].RecordBatches) < 10_000 || first.ThrottleMillis < 100_000 {
 			t.Fatalf("throttle %d ms, topics %d", first.ThrottleMillis, len(first.Topics))
 		}
@@ -159,12 +159,12 @@ func TestQuotaEmptiesFetch(t *testing.T) {
 		gone.send(2, versions)
 		c.send(2, versions)
 		waitFor(t, "two requests in a pause", func() bool { return b.front.Throttled() == 2 })
-		if err := gone.Conn.(*net.TCPConn).SetLinger(0); err != nil { // a reset, not half a close
+		if err := gone.Conn.(*net.TCPConn).SetLinger(0); err != nil { // send a reset, not a half-close
 			t.Fatal(err)
 		}
 		gone.Close()
 		waitFor(t, "one request in a pause", func() bool { return b.front.Throttled() == 1 })
-		stopBroker(t, b) // its timeout is far shorter than the pause
+		stopBroker(t, b) // its timeout is far shorter than the throttle time
 		c.receive(2, versions.ResponseKind())
 	})
 }

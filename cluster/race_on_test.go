@@ -2,5 +2,5 @@
 
 package cluster
 
-// raceDetector: sync.Pool forgets things on purpose.
+// raceDetector reports whether the race detector is on. sync.Pool then drops items on purpose.
 const raceDetector = true

@@ -53,7 +53,7 @@ func appendTxn(t *testing.T, b *Broker, topic string, pid int64, seq int32, comm
 	}
 }
 
-// values reads the records of a topic up to "end", as values.
+// values returns the record values of a topic, up to the value "end".
 func values(t *testing.T, b *Broker, topic string, opts ...kgo.Opt) (out []string) {
 	t.Helper()
 	cl := client(t, b, append(opts, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
@@ -70,8 +70,8 @@ func values(t *testing.T, b *Broker, topic string, opts ...kgo.Opt) (out []strin
 	}
 }
 
-// A read_committed consumer does not see what was aborted, however it fetches: small answers that are copied, large
-// ones by sendfile, one request or a session, before and after a restart.
+// A read_committed consumer never sees aborted records. This holds for small responses (copied) and
+// large ones (sendfile), with and without a fetch session, and before and after a restart.
 func TestReadCommittedDropsWhatWasAborted(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -113,8 +113,9 @@ func TestReadCommittedDropsWhatWasAborted(t *testing.T) {
 	})
 }
 
-// The list of a fetch is null for read_uncommitted, empty without aborted transactions, and ends at the last stable
-// offset: a transaction that lies behind one that is still open is not in it.
+// The aborted transaction list of a fetch is null for read_uncommitted, and empty if there are none.
+// It ends at the last stable offset, so it omits a transaction that starts after one that is still
+// open.
 func TestAbortedTransactionsOfAFetch(t *testing.T) {
 	t.Parallel()
 	b := startOn(t, vfs.NewMem())
@@ -143,7 +144,7 @@ func TestAbortedTransactionsOfAFetch(t *testing.T) {
 	appendTxn(t, b, "t", 1, 0, false)      // 1: aborted
 	appendTxn(t, b, "t", 2, 0, false, "b") // 2: stays open
 	appendTxn(t, b, "t", 3, 0, false, "c") // 3
-	appendTxn(t, b, "t", 3, 0, false)      // 4: aborted, behind the open one
+	appendTxn(t, b, "t", 3, 0, false)      // 4: aborted, after the open one
 	p := fetch(1)
 	if len(p.AbortedTransactions) != 1 || p.AbortedTransactions[0].ProducerID != 1 || p.AbortedTransactions[0].FirstOffset != 0 || p.LastStableOffset != 2 {
 		t.Errorf("below an open transaction: %+v", p)

@@ -19,7 +19,7 @@ import (
 	"kserver/protocol"
 )
 
-// get asks an endpoint, and returns the code and text of the answer.
+// get sends a GET request to an endpoint, and returns the status code and the body.
 func get(t *testing.T, address, path string) (code int, text string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(testContext(t), http.MethodGet, "http://"+address+path, nil)
@@ -39,7 +39,7 @@ func get(t *testing.T, address, path string) (code int, text string) {
 	return resp.StatusCode, string(body)
 }
 
-// A broker that waits for its cluster is live, and says what it waits for.
+// A broker that waits for its cluster is live, and reports what it waits for.
 func TestLiveBeforeReady(t *testing.T) {
 	t.Parallel()
 	free := freeAddresses(t, 4)
@@ -81,7 +81,7 @@ func TestLiveBeforeReady(t *testing.T) {
 	}
 }
 
-// A broker is ready while it serves, and neither without a controller nor while it stops.
+// A broker is ready while it serves. It is not ready without a controller or during shutdown.
 func TestReadyWhileServing(t *testing.T) {
 	nodes := startNodes(t, 3, "metrics.listeners", "http://127.0.0.1:0", "broker.session.timeout.ms", "500", "broker.heartbeat.interval.ms", "100")
 	address := strings.TrimSuffix(strings.TrimPrefix(nodes[0].Metrics()[0], "http://"), metrics.Path)
@@ -137,7 +137,7 @@ func TestReadyWithOneOfTwoDirectories(t *testing.T) {
 			t.Errorf("without %s: %q", lost.dir, got)
 		}
 	}
-	_ = b.Close() // reports what the dead directories say
+	_ = b.Close() // returns the errors of the failed directories
 }
 
 // freezingFS blocks writes below /meta while frozen is locked.

@@ -11,7 +11,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// startOnDisk starts a stopped node again, on another disk. lost are the ids of directories that are given up.
+// startOnDisk restarts a stopped node on another disk. lost lists the ids of the directories that are
+// declared lost.
 func startOnDisk(t *testing.T, b *Broker, disk vfs.FS, dirs []string, lost ...string) (*Broker, error) {
 	t.Helper()
 	cfg, broker := b.cfg, *b.cfg.Broker
@@ -28,7 +29,7 @@ func startOnDisk(t *testing.T, b *Broker, disk vfs.FS, dirs []string, lost ...st
 	return again, nil
 }
 
-// inSync waits until all replicas of a topic are.
+// inSync waits until all replicas of a topic are in sync.
 func inSync(t *testing.T, b *Broker, topic string) {
 	t.Helper()
 	waitFor(t, "all replicas in sync", func() bool {
@@ -41,7 +42,8 @@ func inSync(t *testing.T, b *Broker, topic string) {
 	})
 }
 
-// TestReplacedDisk: a broker whose disk was replaced copies everything anew, and its replicas are in sync again.
+// TestReplacedDisk: a broker whose disk was replaced copies all its partitions again, and its replicas
+// rejoin the ISR.
 func TestReplacedDisk(t *testing.T) {
 	t.Parallel()
 	nodes := startNodesOn(t, []vfs.FS{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}, "log.dirs", "/data")
@@ -71,7 +73,8 @@ func TestReplacedDisk(t *testing.T) {
 	}
 }
 
-// TestMoveToBrokerWithoutADisk: a broker that misses a log directory takes new replicas in the others.
+// TestMoveToBrokerWithoutADisk: a broker with a missing log directory places new replicas in its other
+// directories.
 func TestMoveToBrokerWithoutADisk(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()

@@ -16,7 +16,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// latestOffset is the answer to ListOffsets for "t": the offset, or the error code.
+// latestOffset returns the result of ListOffsets for "t": the offset, or the error code.
 func (s *subject) latestOffset(replicaID int32, isolation int8) any {
 	p := exchange[*kmsg.ListOffsetsResponse](s.conn, 7, &kmsg.ListOffsetsRequest{
 		ReplicaID: replicaID, IsolationLevel: isolation,

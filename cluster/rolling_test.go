@@ -31,8 +31,8 @@ func restartNode(t *testing.T, b *Broker) *Broker {
 	return again
 }
 
-// checkLeaders replays the metadata log of a node: in no state of the cluster may a partition be without a leader that
-// serves, and a broker that is fenced must have given away before what it led.
+// checkLeaders replays the metadata log of a node. At no point may a partition lack a serving leader,
+// and a broker must hand over its leaderships before it is fenced.
 func checkLeaders(t *testing.T, b *Broker) (fences int) {
 	t.Helper()
 	log, _ := b.logs.Log(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic})
@@ -75,8 +75,8 @@ func checkLeaders(t *testing.T, b *Broker) (fences int) {
 	return fences
 }
 
-// TestRollingRestart: nodes are restarted one after the other while records are written. Others lead the partitions of
-// a node before it stops, so none is without a leader at any time.
+// TestRollingRestart: nodes restart one by one while records are produced. Leadership moves off each
+// node before it stops, so no partition is ever without a leader.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, "broker.session.timeout.ms", "3600000", "broker.heartbeat.interval.ms", "200")

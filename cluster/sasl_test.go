@@ -28,7 +28,7 @@ import (
 
 const saslListener = "listener.name.sasl_plaintext."
 
-// withSASL are the settings of a broker at which clients log in; admin and alice have passwords.
+// withSASL returns the settings of a broker that requires SASL. The users admin and alice have passwords.
 func withSASL(more ...string) []string {
 	return append([]string{
 		"listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
@@ -115,7 +115,7 @@ func TestWhatIsServedBeforeALogin(t *testing.T) {
 		t.Errorf("a wrong password: %v", err)
 	}
 
-	// Clients from before SaslAuthenticate send the messages of the mechanism as they are.
+	// Clients that predate SaslAuthenticate send raw SASL tokens.
 	c = dialRaw(t, b)
 	if resp := handshake(c, 0, "PLAIN"); resp.ErrorCode != 0 {
 		t.Fatalf("%+v", resp)
@@ -127,7 +127,7 @@ func TestWhatIsServedBeforeALogin(t *testing.T) {
 	if _, err := io.ReadFull(c, answer); err != nil || binary.BigEndian.Uint32(answer) != 0 {
 		t.Fatalf("%v, %v", answer, err)
 	}
-	long := kmsg.NewPtrMetadataRequest() // too long before the login
+	long := kmsg.NewPtrMetadataRequest() // too large before authentication
 	for range 70 {
 		topic, name := kmsg.NewMetadataRequestTopic(), strings.Repeat("x", 1000)
 		topic.Topic = &name
@@ -140,8 +140,9 @@ func TestWhatIsServedBeforeALogin(t *testing.T) {
 	}
 }
 
-// TestNodesLogIn: brokers and controllers log in at each other with what the configuration has of their user, also again when
-// their sessions end; clients log in with that, and then as the users they make.
+// TestNodesLogIn: brokers and controllers authenticate to each other with their configured
+// credentials, and reauthenticate when their sessions expire. Clients use those credentials first, and
+// then the users that they create.
 func TestNodesLogIn(t *testing.T) {
 	nodes := startNodes(t, 3, "listeners", "SASL_PLAINTEXT://127.0.0.1:0",
 		"listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
@@ -167,7 +168,7 @@ func TestNodesLogIn(t *testing.T) {
 	waitFor(t, "the new user", func() bool { return alice.Ping(testContext(t)) == nil })
 }
 
-// unsecuredToken makes a token of a user without a signature.
+// unsecuredToken returns an unsigned token for a user.
 func unsecuredToken(user string, life time.Duration) string {
 	claims := fmt.Sprintf(`{"sub":"%s","exp":%d}`, user, time.Now().Add(life).Unix())
 	return base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + base64.RawURLEncoding.EncodeToString([]byte(claims)) + "."
@@ -175,7 +176,7 @@ func unsecuredToken(user string, life time.Duration) string {
 
 const unsecuredTokens = `org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="x";`
 
-// TestRefusedTokenIsLogged: the client hangs up without confirming the refusal.
+// TestRefusedTokenIsLogged: the client disconnects without acknowledging the failure.
 func TestRefusedTokenIsLogged(t *testing.T) {
 	t.Parallel()
 	slowtest.SkipIfShort(t)
@@ -211,7 +212,7 @@ func TestRefusedTokenIsLogged(t *testing.T) {
 	}
 }
 
-// TestNodesLogInWithTokens: they read them from a file.
+// TestNodesLogInWithTokens: nodes authenticate with tokens that they read from a file.
 func TestNodesLogInWithTokens(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "token")
@@ -228,7 +229,7 @@ func TestNodesLogInWithTokens(t *testing.T) {
 	}
 }
 
-// TestTokensOfAProvider: a client comes in with a token, and goes on with new ones.
+// TestTokensOfAProvider: a client authenticates with a token, and reauthenticates with new ones.
 func TestTokensOfAProvider(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "OAUTHBEARER",
@@ -238,7 +239,7 @@ func TestTokensOfAProvider(t *testing.T) {
 		return oauth.Auth{Token: unsecuredToken("alice", 3*time.Second)}, nil
 	})))
 	waitFor(t, "a renewed session", func() bool {
-		_ = cl.Ping(testContext(t)) // a slow machine may come too late with the next token
+		_ = cl.Ping(testContext(t)) // a slow machine may send the next token too late
 		return b.logins.Counts()["renewed"] > 0
 	})
 	old := client(t, b, kgo.SASL(oauth.Auth{Token: unsecuredToken("alice", -time.Hour)}.AsMechanism()))

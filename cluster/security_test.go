@@ -25,8 +25,8 @@ import (
 	"kserver/security/clientconfig"
 )
 
-// withTLS makes files for nodes 1 to n and returns the settings that use them: connections between nodes are encrypted, and each
-// must show a certificate.
+// withTLS creates certificate files for nodes 1 to n and returns the settings that use them.
+// Connections between nodes use mutual TLS.
 func withTLS(t *testing.T, a *certificatestest.Authority, n int) (settings []string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -41,7 +41,7 @@ func withTLS(t *testing.T, a *certificatestest.Authority, n int) (settings []str
 	}
 }
 
-// certified makes a client show a certificate.
+// certified makes a client present a certificate.
 func certified(t *testing.T, a *certificatestest.Authority, pair certificatestest.Pair) kgo.Opt {
 	t.Helper()
 	own, err := tls.X509KeyPair([]byte(pair.Certificate), []byte(pair.Key))
@@ -53,7 +53,7 @@ func certified(t *testing.T, a *certificatestest.Authority, pair certificatestes
 	return kgo.DialTLSConfig(&tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}})
 }
 
-// TestNodesOverTLS: controllers, replicas and clients meet at listeners that want a certificate of each.
+// TestNodesOverTLS: controllers, replicas and clients connect to listeners that require a client certificate.
 func TestNodesOverTLS(t *testing.T) {
 	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
@@ -69,7 +69,8 @@ func TestNodesOverTLS(t *testing.T) {
 	}
 }
 
-// TestCertifiedUsers: who a client is follows from its certificate, and one without a rule may not connect.
+// TestCertifiedUsers: a client's principal comes from its certificate. A client that matches no
+// mapping rule cannot connect.
 func TestCertifiedUsers(t *testing.T) {
 	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
@@ -103,11 +104,11 @@ func TestCertifiedUsers(t *testing.T) {
 	if stranger.Ping(testContext(t)) == nil {
 		t.Error("a client without a rule is served")
 	}
-	// The socket is closed before that is counted.
+	// The socket is closed before the counter is updated.
 	waitFor(t, "the count of unknown certificates", func() bool { return b.front.Closed()["unknown_certificate"] > 0 })
 }
 
-// TestNewCertificate: a new file is used for new connections, and those that stand stay.
+// TestNewCertificate: new connections use a new certificate file, and existing connections stay open.
 func TestNewCertificate(t *testing.T) {
 	t.Parallel()
 	authority, dir := certificatestest.New(t, "Ours"), t.TempDir()
@@ -141,7 +142,8 @@ func TestNewCertificate(t *testing.T) {
 	}
 }
 
-// TestAlterCertificate: an administrator names another file while the broker runs, and hears of one that cannot be used.
+// TestAlterCertificate: an administrator switches to another file at run time, and gets an error for
+// an unusable file.
 func TestAlterCertificate(t *testing.T) {
 	t.Parallel()
 	authority, dir := certificatestest.New(t, "Ours"), t.TempDir()
@@ -152,7 +154,7 @@ func TestAlterCertificate(t *testing.T) {
 	nodes := startNodes(t, 2, "listeners", "SSL://127.0.0.1:0", "listener.security.protocol.map", "SSL:SSL,CONTROLLER:PLAINTEXT",
 		"ssl.keystore.type", "PEM", "ssl.keystore.location", file("1.pem", "broker"),
 		"ssl.truststore.type", "PEM", "ssl.truststore.location", certificatestest.File(t, dir, "ca.pem", authority.Certificate))
-	b := nodes[slices.IndexFunc(nodes, func(b *Broker) bool { return !b.control.Leads() })] // it passes the request on
+	b := nodes[slices.IndexFunc(nodes, func(b *Broker) bool { return !b.control.Leads() })] // it forwards the request
 	admin := kadm.NewClient(client(t, b, certified(t, authority, authority.Issue(t, "client", nil))))
 	renewed := file("2.pem", "broker")
 	clientOnly := authority.Issue(t, "broker", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} }, "127.0.0.1")
@@ -179,7 +181,7 @@ func TestAlterCertificate(t *testing.T) {
 	}
 }
 
-// TestSecretsStayHidden: no password of a running broker is in its log, at whatever level, nor in what it tells clients.
+// TestSecretsStayHidden: a broker's passwords appear neither in its log, at any level, nor in its responses.
 func TestSecretsStayHidden(t *testing.T) {
 	t.Parallel()
 	slowtest.SkipIfShort(t)
@@ -207,7 +209,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	connect := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) { // the file's certificate is of another host
+	connect := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) { // the file's certificate is for another host
 		return (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(ctx, network, address)
 	})
 	described, err := kadm.NewClient(client(t, b, connect, kgo.SASL(right.Login))).DescribeBrokerConfigs(testContext(t), 1)
@@ -244,7 +246,7 @@ func (l *lines) Write(p []byte) (int, error) {
 	return l.Builder.Write(p)
 }
 
-// TestWrongProtocol: whoever connects with and without TLS where it is the other way round is told so.
+// TestWrongProtocol: using TLS on a plaintext listener, or plaintext on a TLS listener, is reported.
 func TestWrongProtocol(t *testing.T) {
 	t.Parallel()
 	authority := certificatestest.New(t, "Ours")

@@ -16,10 +16,10 @@ import (
 	"kserver/internal/slowtest"
 )
 
-// bits are the sizes of the numbers that keys have.
+// bits maps each numeric setting type to its width.
 var bits = map[configs.Type]int{configs.Short: 16, configs.Int: 32, configs.Long: 64}
 
-// outermost is the last number that is accepted on the way from usual, which is, to limit.
+// outermost returns the accepted value that is closest to limit, searching from usual, which is accepted.
 func outermost(usual, limit int64, accepted func(int64) bool) int64 {
 	if accepted(limit) {
 		return limit
@@ -37,16 +37,16 @@ func outermost(usual, limit int64, accepted func(int64) bool) int64 {
 	}
 }
 
-// settingBound is where every key is tried, all keys together.
+// settingBound is one kind of extreme value, which is tried for all keys together.
 type settingBound struct {
 	name     string
 	number   func(d *configs.Def, usual int64, accepted func(int64) bool) int64
 	double   string
-	word     func(choices []string) string // of what a key takes that is no number
-	spoilers []string                      // keys that keep clients from being served there, because that is what they say
+	word     func(choices []string) string // picks the value of a non-numeric key
+	spoilers []string                      // keys that, by design, prevent serving at this value
 }
 
-// value is the key's value at the bound; ok is false when there is none.
+// value returns the key's value at the bound; ok is false when there is none.
 func (b *settingBound) value(d *configs.Def, accepted func(value string) bool) (value string, ok bool) {
 	switch d.Type {
 	case configs.Short, configs.Int, configs.Long:
@@ -71,7 +71,7 @@ func (b *settingBound) value(d *configs.Def, accepted func(value string) bool) (
 	return value, accepted(value)
 }
 
-// settings are the keys at the bound, of those that are accepted there.
+// settings returns the keys whose value at the bound is accepted, with those values.
 func (b *settingBound) settings(defs []*configs.Def, accepted func(key, value string) bool) (all []configs.Setting) {
 	for _, d := range defs {
 		value, ok := b.value(d, func(value string) bool {
@@ -170,7 +170,7 @@ func TestClientSettingBounds(t *testing.T) {
 		t.Run(bound.name, func(t *testing.T) {
 			dir := t.TempDir()
 			b := startBroker(t, "epoll", dir)
-			cl := client(t, b, kgo.MetadataMinAge(10*time.Millisecond)) // it must find each new topic
+			cl := client(t, b, kgo.MetadataMinAge(10*time.Millisecond)) // it must discover each new topic
 			ofBroker := bound.serving(bound.settings(slices.Concat(configs.BrokerDefs(), configs.DynamicDefs()), func(key, value string) bool {
 				return b.live.CheckDynamic(false, nil, map[string]string{key: value}, nil) == nil
 			}))
@@ -203,7 +203,7 @@ func TestClientSettingBounds(t *testing.T) {
 	}
 }
 
-// endOffsets are the log ends of the topics' first partitions.
+// endOffsets returns the log end offset of each topic's first partition.
 func endOffsets(t *testing.T, cl *kgo.Client) map[string]int64 {
 	t.Helper()
 	listed, err := kadm.NewClient(cl).ListEndOffsets(testContext(t))
@@ -220,7 +220,7 @@ func endOffsets(t *testing.T, cl *kgo.Client) map[string]int64 {
 	return ends
 }
 
-// leaveTraces writes a record to a topic whose settings are its own, and commits an offset.
+// leaveTraces writes a record to a topic that has its own settings, and commits an offset.
 func leaveTraces(t *testing.T, b *Broker) {
 	t.Helper()
 	cl := client(t, b)
@@ -242,7 +242,7 @@ func leaveTraces(t *testing.T, b *Broker) {
 	}
 }
 
-// findTraces reads them back.
+// findTraces reads back what leaveTraces wrote.
 func findTraces(t *testing.T, b *Broker) {
 	t.Helper()
 	cl := client(t, b)

@@ -77,7 +77,7 @@ func exchange[R kmsg.Response](c *rawConn, version int16, req kmsg.Request) R {
 	return resp.(R)
 }
 
-// coordinated repeats a request until the coordinator on the internal topic has loaded.
+// coordinated retries a request until the coordinator of the internal topic has loaded.
 func (s *subject) coordinated(topic string, request func() int16) (code protocol.ErrorCode) {
 	s.ensure(topic)
 	waitFor(s.t, "the coordinator", func() bool {
@@ -151,7 +151,7 @@ func acknowledging(kind int8) func(*kmsg.ShareFetchRequest) {
 	}
 }
 
-// acquired is the range of offsets that a share fetch got.
+// acquired returns the range of offsets that a share fetch acquired.
 func acquired(resp *kmsg.ShareFetchResponse) string {
 	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions[0].AcquiredRecords) == 0 {
 		return "nothing"
@@ -196,7 +196,8 @@ func firstShareFetch(s *subject) any {
 	return acquired(s.shareFetcher("a")(nil))
 }
 
-// afterTwoReleases is what a member gets after it has released the first record twice, and a second record has come.
+// afterTwoReleases returns what a member acquires after it has released the first record twice and a
+// second record has arrived.
 func afterTwoReleases(s *subject) any {
 	const release = 2
 	s.produce(recordbatch.BuilderConfig{}, 1)
@@ -349,7 +350,7 @@ func TestSettingsChangeBehaviour(t *testing.T) {
 	}
 }
 
-// TestAuditLogMaxBytes: a full audit log is moved aside.
+// TestAuditLogMaxBytes: a full audit log is rotated.
 func TestAuditLogMaxBytes(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit")
@@ -364,8 +365,9 @@ func TestAuditLogMaxBytes(t *testing.T) {
 	})
 }
 
-// TestAutoCreationUsesBrokerDefaults: a topic that is created on first use gets the num.partitions and the
-// default.replication.factor of the broker that was asked if that broker sets them, else those of the controller.
+// TestAutoCreationUsesBrokerDefaults: an auto-created topic gets num.partitions and
+// default.replication.factor from the broker that received the request if that broker sets them, and
+// otherwise from the controller.
 func TestAutoCreationUsesBrokerDefaults(t *testing.T) {
 	t.Parallel()
 	asController, asBroker := dedicatedSettings(t)
@@ -393,7 +395,7 @@ func TestControlledShutdownSetting(t *testing.T) {
 	asController, asBroker := dedicatedSettings(t)
 	silently := append(slices.Clip(asBroker), "controlled.shutdown.enable", "false")
 	controller, _ := startNode(t, 1, asController...)
-	startNode(t, 2, silently...) // the others could hand over to it
+	startNode(t, 2, silently...) // a node that the others can hand over to
 	_, stopSilently := startNode(t, 3, silently...)
 	_, stop := startNode(t, 4, asBroker...)
 	active := func(id int32) bool {
@@ -407,8 +409,8 @@ func TestControlledShutdownSetting(t *testing.T) {
 	}
 }
 
-// TestControllerMechanism: a broker logs in at the controller by sasl.mechanism.controller.protocol, not by the first
-// mechanism that it has a password for.
+// TestControllerMechanism: a broker authenticates to the controller with
+// sasl.mechanism.controller.protocol, not with the first mechanism that it has a password for.
 func TestControllerMechanism(t *testing.T) {
 	t.Parallel()
 	const prefix, module = "listener.name.controller.", "org.apache.kafka.common.security."

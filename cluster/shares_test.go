@@ -35,7 +35,7 @@ func (m *shareMember) request(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// fetch gets records of partition 0 and acknowledges others. It returns the values of what was acquired.
+// fetch acquires records of partition 0 and acknowledges earlier ones. It returns the acquired values.
 func (m *shareMember) fetch(wait time.Duration, acks ...kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch) (got []string, p kmsg.ShareFetchResponseTopicPartition) {
 	m.t.Helper()
 	req := kmsg.NewPtrShareFetchRequest()
@@ -79,7 +79,7 @@ func accept(first, last int64) kmsg.ShareFetchRequestTopicPartitionAcknowledgeme
 	return kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: first, LastOffset: last, AcknowledgeTypes: []int8{1}}
 }
 
-// beginShareGroup has the group g read a topic from the beginning.
+// beginShareGroup makes the share group g read a topic from the beginning.
 func beginShareGroup(t *testing.T, b *Broker, topic [16]byte) {
 	t.Helper()
 	done := make(chan *protocol.Error, 1)
@@ -89,7 +89,7 @@ func beginShareGroup(t *testing.T, b *Broker, topic [16]byte) {
 	}
 }
 
-// Members of a share group get each record once; what is not acknowledged comes again, after a restart too.
+// Members of a share group get each record once. Unacknowledged records are redelivered, also after a restart.
 func TestShareFetch(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {
@@ -136,7 +136,7 @@ func TestShareFetch(t *testing.T) {
 		if _, p := a.fetch(0, accept(20, 20)); protocol.ErrorCode(p.AcknowledgeErrorCode) != protocol.InvalidRecordState {
 			t.Fatalf("a acknowledges what b has: %v", protocol.ErrorCode(p.AcknowledgeErrorCode))
 		}
-		a.cl.Close() // its other records are free now
+		a.cl.Close() // this releases its other records
 		if got, _ := other.fetch(10 * time.Second); !slices.Equal(got, all[10:]) {
 			t.Fatalf("b got %q after a has gone", got)
 		}
@@ -149,8 +149,8 @@ func TestShareFetch(t *testing.T) {
 	})
 }
 
-// TestShareGroupsMove: leaders of the topic and of the stored state change while members read. Each record is accepted in
-// the end, and none comes again after its acknowledgement was answered.
+// TestShareGroupsMove: the leaders of the topic and of the share state change while members read.
+// Every record is eventually accepted, and none is redelivered after its acknowledgement succeeded.
 func TestShareGroupsMove(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, "share.coordinator.state.topic.num.partitions", "1", "min.insync.replicas", "2")
@@ -168,7 +168,7 @@ func TestShareGroupsMove(t *testing.T) {
 			}
 		}
 	}()
-	// moves has one leader after the other replaced, each time some more records are accepted.
+	// moves triggers the next leader change each time some more records are accepted.
 	moves := make(chan string)
 	var moving sync.WaitGroup
 	moving.Go(func() {
@@ -181,7 +181,7 @@ func TestShareGroupsMove(t *testing.T) {
 	seen := make(map[int64]bool)
 	const stalled = 100 * time.Second // without an accepted record
 	deadline := time.Now().Add(stalled)
-	for life := 0; len(accepted) < n; life++ { // each has a session on one broker
+	for life := 0; len(accepted) < n; life++ { // each iteration has a session on one broker
 		now, _ := nodes[0].image().Topic("t")
 		m := &shareMember{t: t, cl: client(t, nodes[now.Partitions[0].Leader-1]), id: fmt.Sprint("m", life), topic: topic.ID}
 		var acks []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
@@ -197,7 +197,7 @@ func TestShareGroupsMove(t *testing.T) {
 						if accepted[o] = true; len(accepted)%50 == 0 {
 							select {
 							case moves <- []string{"t", state.TopicName}[len(accepted)/50%2]:
-							default: // the last move is under way
+							default: // the previous move is still running
 							}
 						}
 					}
@@ -227,7 +227,8 @@ func TestShareGroupsMove(t *testing.T) {
 	t.Logf("%d records were delivered twice", twice)
 }
 
-// Two members of a group of franz-go read a topic together. What one rejects is gone, what it releases comes again.
+// Two franz-go members of a share group read a topic together. Rejected records are not redelivered;
+// released records are.
 func TestShareConsumers(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "group.share.min.heartbeat.interval.ms", "100", "group.share.heartbeat.interval.ms", "100")

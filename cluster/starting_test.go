@@ -121,12 +121,12 @@ func (c *restartable) stop(ids ...int) {
 	}
 }
 
-// openACLs has an authorizer allow what no ACL is about.
+// openACLs enables an authorizer that allows access to resources without ACLs.
 var openACLs = []string{
 	"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true",
 }
 
-// allowOnCluster gives users permissions on the cluster, which closes it to all others.
+// allowOnCluster gives users permissions on the cluster resource, which denies access to all other users.
 func allowOnCluster(t *testing.T, admin *kadm.Client, operations []kadm.ACLOperation, users ...string) {
 	t.Helper()
 	acls := kadm.NewACLs().Allow(users...).AllowHosts("*").Clusters().Operations(operations...).ResourcePatternType(kadm.ACLPatternLiteral)
@@ -136,7 +136,7 @@ func allowOnCluster(t *testing.T, admin *kadm.Client, operations []kadm.ACLOpera
 	}
 }
 
-// withoutSockets opens a node on a simulated network. ask sends it a request of a user.
+// withoutSockets opens a node on a simulated network. ask sends the node a request as a given user.
 func (c *restartable) withoutSockets(id int, net *peertest.Network) (node *Node, ask func(string, handlers.Audience, kmsg.Request) kmsg.Response) {
 	node, err := NewNode(c.config(id), Environment{
 		Do:          func(_ int64, f func()) { go f() },
@@ -159,7 +159,7 @@ func (c *restartable) withoutSockets(id int, net *peertest.Network) (node *Node,
 	}
 }
 
-// TestEmptyControllerAsksForACLs: a controller with an empty disk does not take that for a cluster without ACLs.
+// TestEmptyControllerAsksForACLs: a controller with an empty disk does not conclude that the cluster has no ACLs.
 func TestEmptyControllerAsksForACLs(t *testing.T) {
 	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 2), append(openACLs, "super.users", "User:ANONYMOUS")...)
@@ -188,7 +188,8 @@ func TestEmptyControllerAsksForACLs(t *testing.T) {
 	}
 }
 
-// TestAnswersWithoutACLsAdmitNobody: an answer of another controller does not prove that the cluster has no ACLs.
+// TestAnswersWithoutACLsAdmitNobody: a response from another controller does not prove that the
+// cluster has no ACLs.
 func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -219,8 +220,9 @@ func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
 	}
 }
 
-// TestOutdatedACLsAdmitNobody: a cluster forms without super users, and gets its first ACL while a voter is down.
-// That voter relies neither on its own log nor, with an empty disk, on a voter with such a log.
+// TestOutdatedACLsAdmitNobody: a cluster forms without super users, and gets its first ACL while a
+// voter is down. That voter trusts neither its own outdated log nor, if its disk is empty, another
+// voter with an outdated log.
 func TestOutdatedACLsAdmitNobody(t *testing.T) {
 	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3), openACLs...)
@@ -257,8 +259,8 @@ func TestOutdatedACLsAdmitNobody(t *testing.T) {
 	c.start(2)
 }
 
-// TestControllerMissedACLsOfItsPeers: nodes with users of their own form a cluster without being super users. One is down
-// while the others get new users, and then loses its disk.
+// TestControllerMissedACLsOfItsPeers: nodes form a cluster, each with its own user and none a super
+// user. One node is down while the others get new users, and then loses its disk.
 func TestControllerMissedACLsOfItsPeers(t *testing.T) {
 	t.Parallel()
 	login := func(user string) []string {
@@ -286,8 +288,8 @@ func TestControllerMissedACLsOfItsPeers(t *testing.T) {
 	c.start(3)
 }
 
-// TestAuthorizationBeforeMetadataIsCurrent: a node that has not found its quorum yet serves only
-// super users, but takes messages of the quorum from users with ClusterAction in its own log.
+// TestAuthorizationBeforeMetadataIsCurrent: a node that has not found its quorum yet serves only super
+// users, but accepts quorum messages from users that have ClusterAction in its own log.
 func TestAuthorizationBeforeMetadataIsCurrent(t *testing.T) {
 	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller"}, append(openACLs, "super.users", "User:ANONYMOUS")...)
@@ -310,13 +312,13 @@ func TestAuthorizationBeforeMetadataIsCurrent(t *testing.T) {
 	}
 }
 
-// scramLogin is how a node logs in at others.
+// scramLogin returns the settings with which a node authenticates to other nodes.
 func scramLogin(user, password string) []string {
 	return []string{"sasl.jaas.config", fmt.Sprintf("org.apache.kafka.common.security.scram.ScramLoginModule required username=%q password=%q;", user, password)}
 }
 
-// TestSecuredClusterRestarts: dedicated controllers and a broker that log in by SCRAM over TLS, and
-// have ClusterAction by ACL, find each other after changes of users and passwords and after a cold start.
+// TestSecuredClusterRestarts: dedicated controllers and a broker use SCRAM over TLS and get
+// ClusterAction from ACLs. They reconnect after users and passwords change, and after a full restart.
 func TestSecuredClusterRestarts(t *testing.T) {
 	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
@@ -366,7 +368,7 @@ func TestTopicRecreatedWhileNodeIsDown(t *testing.T) {
 	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3))
 	c.start(1, 2, 3)
-	// A follower stops: the leader goes on to send it heartbeats with the commit index that it had.
+	// Stop a follower: the leader keeps sending it heartbeats with its old commit index.
 	leader := 0
 	waitFor(t, "a leader", func() bool { leader = int(c.nodes[0].control.Quorum.Status().Leader); return leader > 0 })
 	follower, up := leader%3+1, c.nodes[leader-1]

@@ -17,7 +17,7 @@ import (
 	"kserver/protocol"
 )
 
-// newOn composes a broker whose data is in directories of fs.
+// newOn creates a broker whose log directories are on fs.
 func newOn(t *testing.T, fs vfs.FS, dirs string, settings ...string) (*Broker, error) {
 	t.Helper()
 	slowtest.SkipIfShort(t)
@@ -47,7 +47,7 @@ func serveOn(t *testing.T, fs vfs.FS, dirs string, settings ...string) *Broker {
 	return b
 }
 
-// produceCode produces one record to a partition of t and returns the code and message of the answer.
+// produceCode produces one record to a partition of t and returns the error code and message of the response.
 func produceCode(t *testing.T, b *Broker, partition int32) (protocol.ErrorCode, string) {
 	t.Helper()
 	c := dialRaw(t, b)
@@ -107,7 +107,8 @@ func split(t *testing.T, b *Broker) (inOne, inTwo int32) {
 	return inOne, inTwo
 }
 
-// checkDegraded makes sure that the partition of the dead directory fails as in Kafka, and the other serves.
+// checkDegraded checks that the partition in the failed directory returns Kafka's errors, and that the
+// other partition still works.
 func checkDegraded(t *testing.T, b *Broker, dead, alive int32) {
 	t.Helper()
 	if code, _ := produceCode(t, b, dead); code != protocol.KafkaStorageError {
@@ -158,7 +159,7 @@ func checkDegraded(t *testing.T, b *Broker, dead, alive int32) {
 	}
 }
 
-// F1: one of two directories dies under load, then the broker restarts without it, then with it again.
+// F1: one of two log directories fails under load. The broker restarts without it, and then with it again.
 func TestF1DirectoryDies(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem()
@@ -196,7 +197,7 @@ func TestF1DirectoryDies(t *testing.T) {
 	checkDegraded(t, b, inTwo, inOne)
 	stopBroker(t, b)
 
-	// The directory comes back with what was acknowledged.
+	// The directory returns with all acknowledged records.
 	fault.ClearRules()
 	b = serveOn(t, fault, "/one,/two")
 	p, perr := b.replicas.Partition("t", inTwo)
@@ -231,7 +232,7 @@ func TestF1DeleteOfAnOfflinePartition(t *testing.T) {
 	}
 }
 
-// F1: without the directory of the metadata a broker ends, and does not start.
+// F1: when the metadata directory fails, the broker exits and does not start again.
 func TestF1MetadataDirectoryEndsTheBroker(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
@@ -254,7 +255,7 @@ func TestF1MetadataDirectoryEndsTheBroker(t *testing.T) {
 	case <-time.After(20 * time.Second):
 		t.Fatal("the broker goes on without its metadata")
 	}
-	_ = b.Close() // reports what the dead directory says
+	_ = b.Close() // returns the error of the failed directory
 	if b, err := newOn(t, fault, "/one,/two"); err == nil {
 		stopBroker(t, b)
 		t.Fatal("started without the metadata")
@@ -267,8 +268,9 @@ func TestF1MetadataDirectoryEndsTheBroker(t *testing.T) {
 	stopBroker(t, b)
 }
 
-// F2: below the reserve produce is refused with a retriable error that says why; reads, commits, topics and
-// deletions go on; with space back produce goes on, and a restart on the full disk works.
+// F2: when free space is below the reserve, produce fails with a retriable error that gives the
+// reason. Reads, offset commits, topic creation and deletions still work. Produce resumes when space
+// is freed, and the broker can restart on the full disk.
 func TestF2DiskFull(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem()
@@ -314,7 +316,7 @@ func TestF2DiskFull(t *testing.T) {
 	stopBroker(t, b)
 }
 
-// F2: a topic made while not a byte is free serves as soon as there is room, without a restart.
+// F2: a topic created on a completely full disk works as soon as space is freed, without a restart.
 func TestF2TopicMadeOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
@@ -331,7 +333,7 @@ func TestF2TopicMadeOnAFullDisk(t *testing.T) {
 	}
 }
 
-// F2: the metadata log takes changes again when there is room.
+// F2: the metadata log accepts changes again when space is freed.
 func TestF2MetadataOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())

@@ -12,7 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// TestLifeOfADelegationToken: a client makes a token, logs in by it, has it end sooner, and ends it.
+// TestLifeOfADelegationToken: a client creates a token, authenticates with it, shortens its lifetime,
+// and expires it.
 func TestLifeOfADelegationToken(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), withSASL("delegation.token.secret.key", "secret")...)

@@ -12,8 +12,7 @@ import (
 	"kserver/protocol"
 )
 
-// Transactions over the partitions of three brokers are whole, also when the broker that coordinates them goes, and
-// nothing stays open.
+// Transactions across three brokers stay atomic when their coordinator's broker goes down, and none stays open.
 func TestTransactionsSurviveTheirCoordinator(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)

@@ -33,7 +33,7 @@ func transact(t *testing.T, cl *kgo.Client, topic string, commit kgo.Transaction
 	}
 }
 
-// A consumer of committed records sees whole transactions, and nothing of aborted ones.
+// A read_committed consumer sees committed transactions in full, and no aborted records.
 func TestTransactionalProducer(t *testing.T) {
 	t.Parallel()
 	b := startOn(t, vfs.NewMem())
@@ -72,8 +72,8 @@ func committedValues(t *testing.T, b *Broker, topic string, n int) (out []string
 	return out
 }
 
-// Offsets that are committed within a transaction count when it is committed, and until then a consumer that wants stable
-// offsets waits. Together with the records they give each input exactly one output, whatever is aborted in between.
+// Offsets committed in a transaction take effect when it commits; until then a consumer that requires
+// stable offsets waits. Each input therefore has exactly one output, whichever transactions abort.
 func TestConsumeTransformProduce(t *testing.T) {
 	t.Parallel()
 	b := startOn(t, vfs.NewMem())
@@ -121,8 +121,9 @@ func TestConsumeTransformProduce(t *testing.T) {
 	}
 }
 
-// A transaction that is open on a partition, and that no coordinator knows, is ended, so that consumers of committed records
-// go on. One that its coordinator knows stays open until its time is up.
+// A hanging transaction, which is open on a partition but unknown to every coordinator, is aborted so
+// that read_committed consumers can continue. A transaction that its coordinator knows stays open
+// until it times out.
 func TestHangingTransactionEnds(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "transaction.abort.timed.out.transaction.cleanup.interval.ms", "100")
@@ -165,7 +166,7 @@ func TestLateMarkerIsDoneUnlessTransactionIsOpen(t *testing.T) {
 	for i, c := range []struct {
 		why     string
 		records []int16 // the epochs of the producer's batches
-		ended   bool    // by a marker of the last of them
+		ended   bool    // a marker with the last epoch ended the transaction
 		marker  int16
 		version int8
 		want    protocol.ErrorCode

@@ -17,7 +17,7 @@ import (
 	"kserver/internal/slowtest"
 )
 
-// logText is a log to be searched.
+// logText collects log output so that a test can search it.
 type logText struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -35,7 +35,7 @@ func (l *logText) has(text string) bool {
 	return strings.Contains(l.text.String(), text)
 }
 
-// votersOf is controller.quorum.voters of running nodes.
+// votersOf returns the controller.quorum.voters value for running nodes.
 func votersOf(nodes []*Broker) string {
 	var list []string
 	for _, b := range nodes {
@@ -44,7 +44,7 @@ func votersOf(nodes []*Broker) string {
 	return strings.Join(list, ",")
 }
 
-// startWrong starts a node in the background that will not come to serve, and returns its log.
+// startWrong starts a node in the background that will never serve, and returns its log.
 func startWrong(t *testing.T, settings ...string) *logText {
 	t.Helper()
 	slowtest.SkipIfShort(t)
@@ -70,10 +70,10 @@ func startWrong(t *testing.T, settings ...string) *logText {
 	return log
 }
 
-// epochOf is that of the controllers' leader.
+// epochOf returns the leader epoch of the metadata quorum.
 func epochOf(b *Broker) int32 { return b.control.Quorum.Status().Epoch }
 
-// TestDuplicateNodeID: a node that has the id of another one is told so, and the others go on with the same leader.
+// TestDuplicateNodeID: a node with the id of another node gets an error, and the other nodes keep their leader.
 func TestDuplicateNodeID(t *testing.T) {
 	nodes := startNodes(t, 3)
 	before := epochOf(nodes[0])
@@ -110,8 +110,8 @@ func TestClientsAtTheControllerPort(t *testing.T) {
 	}
 }
 
-// TestWrongAddresses: a broker that advertises an address where nobody, or another one, answers says so, and one that
-// looks for the others by a listener they do not have.
+// TestWrongAddresses: a broker logs a problem if its advertised address is unreachable or reaches
+// another broker, or if the other brokers lack its inter-broker listener.
 func TestWrongAddresses(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -151,8 +151,8 @@ func TestWrongAddresses(t *testing.T) {
 	}
 }
 
-// TestOtherVoters: a new node whose list of controllers is not that of the cluster says so, and takes no part in elections. So
-// does one that has been of the cluster before.
+// TestOtherVoters: a new node whose voter list differs from the cluster's logs the mismatch and takes
+// no part in elections. So does a node that was already a member of the cluster.
 func TestOtherVoters(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -180,7 +180,8 @@ func TestOtherVoters(t *testing.T) {
 	createTopic(t, client(t, nodes[0]), "t", 1, nil)
 }
 
-// TestControllerWithDiskOfAnotherCluster: such a node is refused from its first message on, and its metadata stays as it is.
+// TestControllerWithDiskOfAnotherCluster: such a node is refused from its first message on, and its
+// metadata stays unchanged.
 func TestControllerWithDiskOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	roles := []string{"controller", "controller", "controller"}

@@ -12,7 +12,7 @@ import (
 	"kserver/internal/clock"
 )
 
-// answers is a node that answers each request with the next of these errors.
+// answers is a node that responds to each request with the next of these errors.
 type answers []error
 
 func (a *answers) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Duration, done func(kmsg.Response, error)) {
@@ -25,7 +25,8 @@ func (a *answers) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Duration, d
 
 func (*answers) Close() {}
 
-// TestProbe: a node is gone when its port refuses, which that of a killed process does after a moment.
+// TestProbe: a node is considered gone when its port refuses connections, which happens shortly after
+// its process is killed.
 func TestProbe(t *testing.T) {
 	t.Parallel()
 	refused := fmt.Errorf("%w: %w", peer.ErrUnreachable, syscall.ECONNREFUSED)

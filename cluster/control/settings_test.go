@@ -7,7 +7,8 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// TestControllerReadsTopicsAsBrokersDo: a topic's settings decide elections by the value that its brokers take them for.
+// TestControllerReadsTopicsAsBrokersDo: for elections, the controller parses a topic's settings
+// exactly as the brokers do.
 func TestControllerReadsTopicsAsBrokersDo(t *testing.T) {
 	cfg, err := configs.ParseBroker()
 	if err != nil {
@@ -26,7 +27,8 @@ func TestControllerReadsTopicsAsBrokersDo(t *testing.T) {
 	}
 }
 
-// TestControllerReadsSettingsFromItsImage: a default counts from its record on, before this node has applied it.
+// TestControllerReadsSettingsFromItsImage: a default takes effect at its record, before this node has
+// applied that record.
 func TestControllerReadsSettingsFromItsImage(t *testing.T) {
 	cfg, err := configs.ParseBroker()
 	if err != nil {

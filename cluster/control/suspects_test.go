@@ -8,7 +8,7 @@ import (
 	"kserver/internal/clock"
 )
 
-// TestSuspects: clients that ask for leaders wait while the state of a broker is unknown, and no longer.
+// TestSuspects: requests for leaders wait only while the state of a broker is unknown.
 func TestSuspects(t *testing.T) {
 	apply := func(image *metadata.MetadataImage, r metadata.Record) *metadata.MetadataImage {
 		d := metadata.NewDelta(image)

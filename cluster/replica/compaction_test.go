@@ -54,7 +54,7 @@ func (s compactedTopic) put(key string, value []byte, cfg recordbatch.BuilderCon
 	s.append(b.Build())
 }
 
-// compact rolls the log and cleans it on every running broker, often enough for tombstones and markers to go.
+// compact rolls the log and cleans it on every running broker, often enough to remove tombstones and markers.
 func (s compactedTopic) compact() {
 	s.t.Helper()
 	for range 4 {
@@ -120,7 +120,7 @@ func (s compactedTopic) deletions(id int32) (found []string) {
 // gets the tombstones and markers of the records that it has, from whichever replica leads by then.
 func TestTombstonesWaitForAllReplicas(t *testing.T) {
 	for name, test := range map[string]struct {
-		deaf  []int32 // brokers that hear no metadata meanwhile
+		deaf  []int32 // brokers that receive no metadata meanwhile
 		event func(compactedTopic)
 	}{
 		"same leader": {event: func(compactedTopic) {}},
@@ -204,8 +204,8 @@ func TestFirstCopySurvivesLeaderChange(t *testing.T) {
 	}
 }
 
-// crashDuringFirstCopy has broker 3 lose its disk, copy a record from broker 1 that broker 2 has removed with its
-// tombstone, and crash.
+// crashDuringFirstCopy erases the disk of broker 3, lets it copy a record from broker 1 that broker 2
+// has removed with its tombstone, and crashes it.
 func (s compactedTopic) crashDuringFirstCopy() {
 	s.put("deleted", []byte("old"), recordbatch.BuilderConfig{})
 	s.put("filler", make([]byte, 4000), recordbatch.BuilderConfig{})
@@ -287,8 +287,8 @@ func TestRestartDoesNotCopyAgain(t *testing.T) {
 	s.restartKeepsLog()
 }
 
-// losePowerUnsynced has broker 3 acknowledge a tombstone without syncing it, and lose it in a power loss.
-// beforeLoss runs while broker 3 is in sync.
+// losePowerUnsynced makes broker 3 acknowledge a tombstone without syncing it, and lose it in a power
+// loss. beforeLoss runs while broker 3 is in sync.
 func (s compactedTopic) losePowerUnsynced(beforeLoss func()) {
 	s.put("deleted", []byte("old"), recordbatch.BuilderConfig{})
 	s.settings.Log.FlushMessages = math.MaxInt64

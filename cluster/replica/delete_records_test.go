@@ -7,7 +7,8 @@ import (
 	"kserver/protocol"
 )
 
-// afterLogStart is the listener of a partition's log. It calls then when the log start has moved.
+// afterLogStart is a listener of a partition's log. It calls the function then after the log start
+// offset has moved.
 type afterLogStart struct {
 	*Partition
 	then func()

@@ -9,8 +9,8 @@ import (
 	"kserver/protocol"
 )
 
-// TestControllerHasLargerMinISR: nothing is committed that a member of the ELR lacks, also between the
-// controller's answer and the metadata. Once the metadata has the ELR, acks=all is refused.
+// TestControllerHasLargerMinISR: no record that an ELR member lacks is committed, even between the
+// controller's response and the metadata update. Once the metadata has the ELR, acks=all is refused.
 func TestControllerHasLargerMinISR(t *testing.T) {
 	s := simulate(t, 1, 2, 1)
 	s.settings.MinISR, s.minISR = 1, 2

@@ -60,7 +60,7 @@ func TestSessionTellsOnlyNews(t *testing.T) {
 	if k := finish(t, x, 10, 21); k[0] || !k[1] {
 		t.Fatalf("news of %v, want only the second partition", k)
 	}
-	// A changed partition keeps its place and what was told about it.
+	// A changed partition keeps its position and the state that was last sent for it.
 	x = begin(t, c, id, 2, nil, part("a", 1, 7))
 	if x.Partitions[1].Offset != 7 {
 		t.Fatalf("offset %d, want the changed 7", x.Partitions[1].Offset)
@@ -80,8 +80,8 @@ func TestSessionTellsOnlyNews(t *testing.T) {
 	}
 }
 
-// TestFollowerToldAgain: a follower that names a partition again has truncated its log, or has dropped
-// an older answer. It did not take the high watermark from that answer.
+// TestFollowerToldAgain: a follower that sends a partition again has truncated its log or dropped an
+// older response, so it has not taken the high watermark from that response.
 func TestFollowerToldAgain(t *testing.T) {
 	c := NewSessionCache(10, time.Now)
 	x, id, told := new(FetchContext), int32(0), false
@@ -130,8 +130,7 @@ func TestSessionErrors(t *testing.T) {
 	}
 }
 
-// A fetch that waited while the client went on with the session must not
-// answer from it.
+// A delayed fetch must not respond from its session after the client has sent a newer request in it.
 func TestSessionOvertaken(t *testing.T) {
 	c := NewSessionCache(10, time.Now)
 	x := begin(t, c, 0, InitialEpoch, nil, part("a", 0, 0))
@@ -163,11 +162,11 @@ func TestSessionCacheBound(t *testing.T) {
 	if x := begin(t, c, 0, InitialEpoch, nil, part("c", 0, 0)); x.SessionID() != InvalidSessionID {
 		t.Fatal("a full cache of larger sessions made room for a smaller one")
 	}
-	// A larger one takes the place of a smaller that is old enough.
+	// A larger session evicts a smaller one that is old enough.
 	if x := begin(t, c, 0, InitialEpoch, nil, large...); x.SessionID() == InvalidSessionID || c.sessions[a] != nil || c.sessions[b] == nil {
 		t.Fatalf("session %d for the larger fetch in place of %d; %d sessions", x.SessionID(), a, c.Len())
 	}
-	// An idle one is given up to anyone.
+	// Any session can evict an idle one.
 	clock.t = clock.t.Add(sessionEvictionAge + time.Second)
 	if x := begin(t, c, 0, InitialEpoch, nil, part("e", 0, 0)); x.SessionID() == InvalidSessionID || c.Len() != 2 {
 		t.Fatalf("no session in place of an idle one; %d sessions", c.Len())
@@ -186,7 +185,7 @@ func TestSessionRotatesPartitionsThatGaveData(t *testing.T) {
 	}
 }
 
-// Sessions are bounded by their partitions too, alone and together.
+// The number of partitions is limited too, per session and in total.
 func TestSessionPartitions(t *testing.T) {
 	c := NewSessionCache(1000, time.Now)
 	many := func(n int) []FetchPartition {
@@ -212,7 +211,7 @@ func TestSessionPartitions(t *testing.T) {
 	if n := c.Len(); n != maxCachedPartitions/maxSessionPartitions {
 		t.Errorf("%d sessions after one found no place", n)
 	}
-	// One that grows is given up; its place is free again.
+	// A session that grows past the limit is closed, which frees its slot.
 	if err := c.Begin(&FetchHead{SessionID: last.SessionID(), SessionEpoch: 1, Partitions: []FetchPartition{part("b", 0, 0)}}, new(FetchContext)); err == nil || err.Code != protocol.FetchSessionIDNotFound {
 		t.Errorf("a session that grows: %v", err)
 	}

@@ -9,12 +9,12 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// What a partition may take of the heap with its log, in bytes.
+// The heap budgets of a partition and its log, in bytes.
 const (
 	maxCreatedBytes = 950  // never used
 	maxWrittenBytes = 1800 // an idempotent producer has written a batch, and the file is open
-	maxBusyBytes    = 3700 // and so many that every cache is full
-	maxQuietBytes   = 2100 // and nothing since two checkpoints ago
+	maxBusyBytes    = 3700 // enough batches were written to fill every cache
+	maxQuietBytes   = 2100 // then nothing was written for two checkpoints
 )
 
 func TestMemoryPerPartition(t *testing.T) {
@@ -41,7 +41,7 @@ func TestMemoryPerPartition(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, p := range parts {
-			batch.SetBaseOffset(0) // the last append has stamped it
+			batch.SetBaseOffset(0) // the last append has set it
 			if _, err := p.Append(batch, AnyEpoch, true, engine.AppendOptions{}); err != nil {
 				t.Fatal(err)
 			}

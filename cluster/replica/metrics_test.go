@@ -2,7 +2,7 @@ package replica
 
 import "testing"
 
-// Topics beyond the bound are counted together; the deletion of one of them does not lower the count.
+// Topics above the limit share one counter. Deleting one of them does not decrease it.
 func TestTrafficIsBounded(t *testing.T) {
 	m := NewManager(Config{})
 	add := func(id int, bytes int64) *Topic {

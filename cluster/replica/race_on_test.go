@@ -2,5 +2,5 @@
 
 package replica
 
-// raceEnabled says that the race detector is on, under which objects take more room.
+// raceEnabled reports whether the race detector is on, which makes objects larger.
 const raceEnabled = true

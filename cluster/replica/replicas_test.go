@@ -42,8 +42,8 @@ func TestFollowersCopy(t *testing.T) {
 	}
 }
 
-// TestSyncsOverlap: followers copy a record, and sync it, while the leader's disk is at work. What all have synced is
-// acknowledged with the last sync, not a round trip later.
+// TestSyncsOverlap: followers copy and sync a record while the leader is still syncing it. The record
+// is acknowledged as soon as the last sync completes, not a round trip later.
 func TestSyncsOverlap(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
@@ -72,8 +72,8 @@ func TestSyncsOverlap(t *testing.T) {
 	}
 }
 
-// TestR2MinISR: with too few replicas in sync nothing is acknowledged, and nothing more is appended. What was appended
-// before counts when there are enough again.
+// TestR2MinISR: with too few in-sync replicas, nothing is acknowledged and nothing more is appended.
+// Earlier appends are committed when the ISR is large enough again.
 func TestR2MinISR(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
@@ -113,8 +113,8 @@ func TestR2MinISR(t *testing.T) {
 	s.check(true)
 }
 
-// TestLostAnswerAboutISR: the controller has added a replica to the ISR, and the leader does not know. It waits for that
-// replica all the same: it may be elected.
+// TestLostAnswerAboutISR: the controller has added a replica to the ISR, but its response is lost. The
+// leader still waits for that replica, because it may be elected.
 func TestLostAnswerAboutISR(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(100 * time.Millisecond)
@@ -132,7 +132,7 @@ func TestLostAnswerAboutISR(t *testing.T) {
 		t.Fatalf("in sync are %v", isr)
 	}
 	s.net.Cut(1, 3)
-	s.run(time.Second) // the leader asks again, and is refused: it is not up to date
+	s.run(time.Second) // the leader retries and is refused, because its state is stale
 	s.produce(0)
 	s.run(time.Second)
 	if s.total != 1 {
@@ -146,8 +146,8 @@ func TestLostAnswerAboutISR(t *testing.T) {
 	}
 }
 
-// TestUncleanLeaderBehind: a leader that was elected uncleanly ends before the others' logs begin. They begin anew with
-// its records.
+// TestUncleanLeaderBehind: the log of an uncleanly elected leader ends before the followers' logs
+// start. They truncate fully and copy its records.
 func TestUncleanLeaderBehind(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
@@ -191,7 +191,7 @@ func TestUncleanLeaderBehind(t *testing.T) {
 	}
 }
 
-// TestTransientFailure: a follower whose disk refuses to open files for a while goes on when it can.
+// TestTransientFailure: a follower that temporarily cannot open files resumes when it can.
 func TestTransientFailure(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
@@ -214,8 +214,8 @@ func TestTransientFailure(t *testing.T) {
 	s.check(true)
 }
 
-// TestReassignment: a replica moves to another broker. The leader forgets the old one, whether it hears of the end of the
-// move from the controller's answer or from the metadata.
+// TestReassignment: a replica moves to another broker. The leader forgets the old replica, whether it
+// learns of the completion from the controller's response or from the metadata.
 func TestReassignment(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.change(&metadata.PartitionChangeRecord{TopicID: testID, Index: 0, Replicas: []int32{1, 2}, ISR: []int32{1, 2}})
@@ -237,8 +237,8 @@ func TestReassignment(t *testing.T) {
 	}
 }
 
-// TestMovedAway: who waits for a leader whose replica moves away is told to look for the new one, not that there is no
-// such partition.
+// TestMovedAway: a request that waits on a leader whose replica moves away is told to find the new
+// leader, not that the partition is unknown.
 func TestMovedAway(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
@@ -262,8 +262,8 @@ func TestMovedAway(t *testing.T) {
 	}
 }
 
-// TestConsumersHearFirst: when a producer hears that its record is there, consumers have heard of it. So a fetch that follows finds
-// it, whatever the acknowledgement waits for.
+// TestConsumersHearFirst: consumers are notified of a record before its producer is acknowledged. So a
+// later fetch finds the record, whatever the acknowledgement waited for.
 func TestConsumersHearFirst(t *testing.T) {
 	s := simulate(t, 1, 1, 1)
 	s.run(time.Second)
@@ -288,7 +288,8 @@ func TestConsumersHearFirst(t *testing.T) {
 	}
 }
 
-// TestThrottle: a replica that catches up takes its time, whoever of the two brokers holds it back. What is in sync goes on.
+// TestThrottle: a replica that catches up is throttled, by either the leader or the follower. In-sync
+// replicas are not throttled.
 func TestThrottle(t *testing.T) {
 	for _, test := range []struct {
 		name     string
@@ -308,7 +309,7 @@ func TestThrottle(t *testing.T) {
 			}
 			s.settings.ThrottledLeaders, s.settings.ThrottledFollowers = test.settings.ThrottledLeaders, test.settings.ThrottledFollowers
 			for _, n := range s.nodes {
-				test.rates.Fetchers = 2 // and the fetchers are other ones
+				test.rates.Fetchers = 2 // this also replaces the fetchers
 				n.m.Configure(&test.rates)
 				n.publish()
 			}
@@ -334,13 +335,13 @@ func TestThrottle(t *testing.T) {
 	}
 }
 
-// TestCatchingUpHoldsNobodyUp: a partition that is behind is copied on connections of its own.
-// Producers wait for these neither while it catches up nor afterwards.
+// TestCatchingUpHoldsNobodyUp: a lagging partition is copied over separate connections. Producers do
+// not wait for those connections, during or after the catch-up.
 func TestCatchingUpHoldsNobodyUp(t *testing.T) {
 	s := simulate(t, 1, 3, 4) // broker 1 leads partitions 0 and 3
 	s.net.Cut(1, 3)
 	s.run(time.Second)
-	for range 600 { // a dozen segments, and a fetch brings one
+	for range 600 { // a dozen segments; a fetch returns one
 		s.produce(3)
 		s.run(time.Millisecond)
 	}
@@ -369,8 +370,8 @@ func TestCatchingUpHoldsNobodyUp(t *testing.T) {
 	s.check(true)
 }
 
-// TestThrottleEnds: a throttled replica that has caught up, and joins the ISR, does not hold up what clients write, although
-// its broker copies more of another partition.
+// TestThrottleEnds: a throttled replica that has caught up and joins the ISR does not delay producers,
+// although its broker is still copying another partition.
 func TestThrottleEnds(t *testing.T) {
 	for name, throttle := range map[string]configs.Replication{
 		"followers": {LeaderThrottle: math.MaxInt64, FollowerThrottle: 10_000, Fetchers: 1},
@@ -406,7 +407,7 @@ func TestThrottleEnds(t *testing.T) {
 	}
 }
 
-// TestDeleteRecordsEverywhere: a deletion is answered when all replicas have done it whose brokers are alive.
+// TestDeleteRecordsEverywhere: DeleteRecords completes when all replicas on live brokers have deleted the records.
 func TestDeleteRecordsEverywhere(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
@@ -447,7 +448,8 @@ func TestDeleteRecordsEverywhere(t *testing.T) {
 	}
 }
 
-// TestF2FollowerWithFullDisk: a follower without room leaves the ISR, and comes back when there is room again.
+// TestF2FollowerWithFullDisk: a follower with a full disk leaves the ISR, and rejoins when there is
+// free space again.
 func TestF2FollowerWithFullDisk(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
@@ -467,16 +469,17 @@ func TestF2FollowerWithFullDisk(t *testing.T) {
 	s.check(true)
 }
 
-// TestR1R2CrashesAndElections: whatever happens to the brokers, who is in sync has what was acknowledged.
-// KSERVER_REPLICA_SEEDS=500 tries as many seeds.
+// TestR1R2CrashesAndElections: whatever happens to the brokers, every in-sync replica has all
+// acknowledged records. KSERVER_REPLICA_SEEDS=500 runs 500 seeds.
 func TestR1R2CrashesAndElections(t *testing.T) {
 	for seed := range uint64(simSeeds(20)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { simulate(t, seed, 3, 3).chaos(300) })
 	}
 }
 
-// TestLeadersMoveUnderLoad: followers cut off what the new leader does not have, once. Two fetches are under way then, and the
-// answer to the older one comes when the newer one has brought other records.
+// TestLeadersMoveUnderLoad: followers truncate the records that the new leader lacks, exactly once.
+// Two fetches are then in flight, and the response to the older one arrives after the newer one has
+// returned different records.
 func TestLeadersMoveUnderLoad(t *testing.T) {
 	for seed := range uint64(simSeeds(20)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -503,7 +506,8 @@ func TestLeadersMoveUnderLoad(t *testing.T) {
 	}
 }
 
-// simSeeds is how many seeds a test tries. Short, a tenth: one goroutine runs them, in which the race detector finds little.
+// simSeeds returns the number of seeds to run. With -short it is a tenth, because the race detector
+// finds little in a single goroutine.
 func simSeeds(usual int) int {
 	if n, err := strconv.Atoi(os.Getenv("KSERVER_REPLICA_SEEDS")); err == nil {
 		return n
@@ -514,7 +518,7 @@ func simSeeds(usual int) int {
 	return usual
 }
 
-// burst produces while nothing else may have settled.
+// burst produces records without waiting for the cluster to settle.
 func (s *simulation) burst(partition int) {
 	for range 6 {
 		s.produce(partition)
@@ -596,7 +600,8 @@ func TestIdleReplicasJoin(t *testing.T) {
 	}
 }
 
-// TestNewBrokerEpoch: a follower that has registered anew while it ran joins the ISR again, also where nothing is written.
+// TestNewBrokerEpoch: a follower that has re-registered without a restart rejoins the ISR, even on an
+// idle partition.
 func TestNewBrokerEpoch(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)

@@ -6,7 +6,7 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// led is a replication of broker 1 that leads in epoch 5, with a log of 100 records.
+// led returns the replication state of broker 1 as the leader in epoch 5, with a log of 100 records.
 func led(isr []int32, replicas ...int32) *replication {
 	r := &replication{self: 1, minISR: 1}
 	r.lead(&metadata.Partition{Leader: 1, LeaderEpoch: 5, Replicas: replicas, ISR: isr}, -1, 1000)

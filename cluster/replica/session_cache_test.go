@@ -14,7 +14,7 @@ func partitionsOf(topic string, n int) []FetchPartition {
 	return parts
 }
 
-// Whoever claims to be a follower gets a bounded amount of memory, and the newest session is kept.
+// Clients that claim to be followers get a bounded amount of memory, and the newest session is kept.
 func TestFollowerSessionsAreBounded(t *testing.T) {
 	now := time.Unix(0, 0)
 	c := NewSessionCache(10, func() time.Time { now = now.Add(time.Millisecond); return now })
@@ -53,7 +53,7 @@ func TestSessionsKeepNoLongNames(t *testing.T) {
 	}
 }
 
-// The cache counts the partitions that a session has, so the memory of the others must be free.
+// The cache counts only a session's current partitions, so the memory of forgotten ones must be freed.
 func TestSessionFreesForgottenPartitions(t *testing.T) {
 	c, parts := NewSessionCache(10, time.Now), partitionsOf("a", 1000)
 	id := begin(t, c, 0, InitialEpoch, nil, parts...).SessionID()

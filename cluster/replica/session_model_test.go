@@ -17,7 +17,7 @@ import (
 
 var testID = [16]byte{1}
 
-// hosted is a manager with one topic, t, of so many partitions, that acknowledges what is written.
+// hosted returns a manager that acknowledges writes, with one topic, t, of the given number of partitions.
 func hosted(t testing.TB, partitions int) (*Manager, []*Partition) {
 	t.Helper()
 	logs, err := engine.OpenLogManager(engine.Config{
@@ -41,20 +41,20 @@ func hosted(t testing.TB, partitions int) (*Manager, []*Partition) {
 	return m, topic.Partitions
 }
 
-// topicOf is a topic whose only replicas are on broker 1.
+// topicOf returns a topic whose only replicas are on broker 1.
 func topicOf(name string, id [16]byte, partitions int) *metadata.Topic {
 	one := &metadata.Partition{Leader: 1, LeaderEpoch: 1, Replicas: []int32{1}, ISR: []int32{1}}
 	return &metadata.Topic{Name: name, ID: id, Partitions: slices.Repeat([]*metadata.Partition{one}, partitions)}
 }
 
-// elect begins a leader epoch, with broker 1 as the leader or without any.
+// elect starts a leader epoch, with broker 1 as the leader or with no leader.
 func elect(m *Manager, p *Partition, leader int32) {
 	next := *p.state.partition
 	next.Leader, next.LeaderEpoch = leader, next.LeaderEpoch+1
 	m.assign(p, &next, &Settings{MinISR: 1}, nil)
 }
 
-// write appends a record of so many bytes.
+// write appends a record of the given size.
 func write(t testing.TB, p *Partition, bytes int) {
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{PartitionLeaderEpoch: -1})
 	b.Append(1_700_000_000_000, nil, make([]byte, bytes))
@@ -90,7 +90,7 @@ func partsOf(reqs []FetchPartition, parts []*Partition) []*Partition {
 	return out
 }
 
-// modelSession is a session that looks at all its partitions at each fetch.
+// modelSession is a reference session that reads all its partitions on every fetch.
 type modelSession struct{ list []*modelPartition }
 
 type modelPartition struct {
@@ -115,7 +115,7 @@ func (m *modelSession) put(p FetchPartition) {
 	m.list = append(m.list, &modelPartition{p, -1, -1})
 }
 
-// fetch is the answer, a line for each partition in it, and which partitions gave records.
+// fetch returns the response, one line per partition, and the partitions that returned records.
 func (m *modelSession) fetch(parts []*Partition, maxBytes int, full bool) (lines []string, gave []int32) {
 	reqs := make([]FetchPartition, len(m.list))
 	for i, e := range m.list {
@@ -147,7 +147,8 @@ func line(p int32, r *FetchResult) string {
 	return fmt.Sprintf("%d: %v, records %v, from %d to %d", p, code, r.Range != nil, r.LogStartOffset, r.HighWatermark)
 }
 
-// Whatever happens to the partitions, a session that reads only those with news answers as one that reads all of them.
+// Whatever happens to the partitions, a session that reads only the changed ones responds like a
+// session that reads them all.
 func TestSessionAnswersAsIfAllWereRead(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { compareWithModel(t, rand.New(rand.NewPCG(seed, 7))) })
@@ -224,7 +225,7 @@ func compareWithModel(t *testing.T, random *rand.Rand) {
 		}
 		changed, forgotten = changed[:0], forgotten[:0]
 		for _, p := range gave {
-			if random.IntN(4) > 0 { // else it asks for the same once more
+			if random.IntN(4) > 0 { // otherwise it fetches the same offset again
 				ask(p, parts[p].HighWatermark())
 			}
 		}
@@ -266,7 +267,8 @@ func (w *waitingFetch) Counted(more int64, over bool) bool {
 	return w.over
 }
 
-// quieted is a session of all partitions, which have nothing to tell, and a context for its next fetch.
+// quieted creates a session of all partitions, none of which has new data, and returns the context of
+// its next fetch.
 func quieted(t *testing.T, c *SessionCache, parts []*Partition) (x *FetchContext) {
 	t.Helper()
 	x = new(FetchContext)
@@ -278,7 +280,7 @@ func quieted(t *testing.T, c *SessionCache, parts []*Partition) (x *FetchContext
 			t.Fatal("not read")
 		}
 	}
-	for range 2 { // the first tells where they end
+	for range 2 { // the first response reports their end offsets
 		if err := c.Begin(&h, x); err != nil {
 			t.Fatal(err)
 		}
@@ -296,7 +298,7 @@ func quieted(t *testing.T, c *SessionCache, parts []*Partition) (x *FetchContext
 	return x
 }
 
-// A partition that got something after it was read is not quiet.
+// A partition that was appended to after it was read is not treated as unchanged.
 func TestSessionAppendAfterTheRead(t *testing.T) {
 	_, parts := hosted(t, 2)
 	c := NewSessionCache(10, time.Now)
@@ -318,7 +320,7 @@ func TestSessionAppendAfterTheRead(t *testing.T) {
 	}
 }
 
-// What could be read of several partitions together ends a wait.
+// The readable bytes of several partitions add up to complete a delayed fetch.
 func TestSessionCountsForTheWaitingFetch(t *testing.T) {
 	_, parts := hosted(t, 3)
 	x := quieted(t, NewSessionCache(10, time.Now), parts)
@@ -343,7 +345,7 @@ func TestSessionCountsForTheWaitingFetch(t *testing.T) {
 	}
 }
 
-// A wait ends with an error of a partition, another request of the session, and the session.
+// A delayed fetch completes on a partition error, on another request of the session, and when the session closes.
 func TestSessionWaitEnds(t *testing.T) {
 	m, parts := hosted(t, 2)
 	for name, end := range map[string]func(c *SessionCache, x *FetchContext){
@@ -371,7 +373,7 @@ func TestSessionWaitEnds(t *testing.T) {
 	}
 }
 
-// Appends from all sides reach a fetch that waits, always.
+// Concurrent appends always wake a delayed fetch.
 func TestSessionMissesNothing(t *testing.T) {
 	const partitions, writers, each = 40, 4, 300
 	_, parts := hosted(t, partitions)
@@ -423,10 +425,10 @@ func TestSessionMissesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkSession is an incremental fetch of a session, without its sockets: of nothing new, and of one record in
-// one of the partitions. On a 2-CPU AMD Zen 5 VM, ns for 1, 100 and 1,000 partitions: nothing new 120, 110, 120; one
-// record 840, 690, 1,200; when every fetch read all partitions, 140, 3,900, 40,500 and 400, 4,400, 48,000. None of them
-// allocates.
+// BenchmarkSession measures an incremental fetch without sockets, with no new data and with one new
+// record in one partition. On a 2-CPU AMD Zen 5 VM, in ns for 1, 100 and 1,000 partitions: no new data
+// 120, 110, 120; one record 840, 690, 1,200. Reading all partitions on every fetch takes 140, 3,900,
+// 40,500 and 400, 4,400, 48,000. No case allocates.
 func BenchmarkSession(b *testing.B) {
 	for _, subscribed := range []int{1, 100, 1000} {
 		_, parts := hosted(b, subscribed)

@@ -9,16 +9,16 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// simProducer is an idempotent producer of one partition. It has up to five batches of a record each under way, and
-// sends them again, in order, when one fails or another broker leads.
+// simProducer is an idempotent producer for one partition. It has up to five single-record batches in
+// flight, and resends them in order when one fails or the leader changes.
 type simProducer struct {
 	s         *simulation
 	partition int
 	to        *Partition
 	epoch     int32
-	round     int // of sending; answers to an earlier one are not heard
-	acked     int // batches, from the first on
-	sent      int // of this round, those acknowledged included
+	round     int // send round; responses from an earlier round are ignored
+	acked     int // number of leading batches that are acknowledged
+	sent      int // batches sent in this round, including the acknowledged ones
 	answered  map[int]bool
 	offsets   []int64 // by batch
 }
@@ -47,7 +47,7 @@ func (p *simProducer) step() {
 	}
 }
 
-// again has all batches sent anew that are not acknowledged.
+// again schedules all unacknowledged batches to be resent.
 func (p *simProducer) again() {
 	p.round++
 	p.sent, p.answered = p.acked, map[int]bool{}
@@ -94,7 +94,7 @@ func (p *simProducer) send(i int) bool {
 	return round == p.round
 }
 
-// check looks for each batch at its offset, once.
+// check checks that each batch is stored once, at its offset.
 func (p *simProducer) check() {
 	leader := p.s.state(p.partition).Leader
 	on, err := p.s.nodes[leader-1].m.Partition("t", int32(p.partition))
@@ -119,8 +119,8 @@ func (p *simProducer) check() {
 	}
 }
 
-// TestD1IdempotentProducers: whoever leads knows what a producer has sent to the leaders before. Each batch is stored once,
-// in order, however often it is sent.
+// TestD1IdempotentProducers: a new leader knows what a producer sent to the earlier leaders. Each
+// batch is stored once and in order, however often it is sent.
 func TestD1IdempotentProducers(t *testing.T) {
 	for seed := range uint64(simSeeds(4)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -23,8 +23,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// simulation is a few brokers with nothing but replicas, in virtual time: one goroutine runs all of
-// them, and the same seed does the same.
+// simulation runs only the replication layer of a few brokers, in virtual time and in one goroutine.
+// The same seed gives the same run.
 type simulation struct {
 	t     *testing.T
 	clock *clock.Manual
@@ -32,28 +32,30 @@ type simulation struct {
 	rand  *rand.Rand
 	nodes []*simNode              // broker i+1 at i
 	image *metadata.MetadataImage // the controller's
-	// logger has the time of the simulation. What it gets is shown when the test fails.
+	// logger uses the simulated time. Its output is shown when the test fails.
 	logger *slog.Logger
 	acked  []map[int64]string // by partition: value by offset
 	sent   int
 	total  int     // acknowledged
-	latest []int64 // by partition: what a client has heard of as the latest offset
-	// idleDisks are of the brokers whose disks sync nothing.
+	latest []int64 // by partition: the latest offset that a client has seen
+	// idleDisks lists the brokers whose disks do not sync.
 	idleDisks []int32
-	// deaf brokers hear of no metadata, and the controller's answers about ISRs are lost while mute is set.
+	// deaf lists the brokers that receive no metadata. While mute is set, the controller's
+	// AlterPartition responses are lost.
 	deaf  []int32
 	mute  bool
-	asked int // ISRs that the controller has taken
-	// minISR is the controller's min.insync.replicas: who leaves a smaller ISR enters the ELR.
+	asked int // ISR changes that the controller has accepted
+	// minISR is the controller's min.insync.replicas. A replica enters the ELR if the ISR is smaller
+	// than this after it leaves.
 	minISR int
-	// startFaults are those of the disks of brokers that start.
+	// startFaults are injected into the disk of each broker that starts.
 	startFaults []vfs.Rule
-	// producers send all the time, and no records are deleted then.
+	// producers send continuously. No records are deleted while there are any.
 	producers []*simProducer
 	settings  Settings
 }
 
-// simNode is one life of a broker.
+// simNode is one incarnation of a broker.
 type simNode struct {
 	s        *simulation
 	id       int32
@@ -63,7 +65,7 @@ type simNode struct {
 	logs     *engine.LogManager
 	m        *Manager
 	sessions *SessionCache
-	image    *metadata.MetadataImage // that it has heard of
+	image    *metadata.MetadataImage // the latest that it has received
 	crashed  bool
 }
 
@@ -114,7 +116,7 @@ func simulate(t *testing.T, seed uint64, brokers, partitions int) *simulation {
 	return s
 }
 
-// start begins a life of a broker on a disk.
+// start starts an incarnation of a broker on a disk.
 func (s *simulation) start(id int32, fs *vfs.Mem) {
 	broker, _ := s.image.Broker(id)
 	n := &simNode{s: s, id: id, fs: fs, disk: vfs.NewFault(fs), epoch: broker.Epoch, image: s.image}
@@ -155,7 +157,7 @@ func (n *simNode) Post(f func()) {
 	})
 }
 
-// publish brings a broker to the newest metadata.
+// publish applies the newest metadata to a broker.
 func (n *simNode) publish() {
 	image := n.s.image
 	t, _ := image.Topic("t")
@@ -166,7 +168,7 @@ func (n *simNode) publish() {
 	n.m.BrokersChanged(image)
 }
 
-// change commits records of the controller. Each broker hears of them when it hears of them.
+// change commits controller records. Each broker receives them after its own delay.
 func (s *simulation) change(records ...metadata.Record) {
 	d := metadata.NewDelta(s.image)
 	if err := d.ApplyAll(records); err != nil {
@@ -202,7 +204,7 @@ func (s *simulation) state(partition int) *metadata.Partition {
 	return t.Partitions[partition]
 }
 
-// AlterISR implements ISRAlterer: the controller looks at it later.
+// AlterISR implements ISRAlterer. The controller handles the change later.
 func (n *simNode) AlterISR(c ISRChange, done func(ISRResult)) {
 	n.s.clock.AfterFunc(time.Duration(n.s.rand.IntN(10))*time.Millisecond, func() {
 		r := n.s.alter(n.id, c)
@@ -215,7 +217,7 @@ func (n *simNode) AlterISR(c ISRChange, done func(ISRResult)) {
 	})
 }
 
-// alter is AlterPartition at the controller.
+// alter handles AlterPartition at the controller.
 func (s *simulation) alter(from int32, c ISRChange) ISRResult {
 	state := s.state(int(c.Partition))
 	refuse := func(code protocol.ErrorCode) ISRResult { return ISRResult{Err: protocol.Errorf(code, "refused")} }
@@ -250,7 +252,7 @@ func (s *simulation) alter(from int32, c ISRChange) ISRResult {
 	return ISRResult{ISR: state.ISR, PartitionEpoch: state.PartitionEpoch}
 }
 
-// crash ends a broker, whose disk loses what was not synced, and elects others.
+// crash kills a broker, discards its unsynced data, and elects new leaders.
 func (s *simulation) crash(id int32) {
 	n := s.nodes[id-1]
 	n.crashed = true
@@ -271,7 +273,7 @@ func (s *simulation) crash(id int32) {
 	}
 }
 
-// candidate is who may lead of an ISR.
+// candidate returns a member of the ISR that can be elected.
 func (s *simulation) candidate(isr []int32) int32 {
 	for _, i := range s.rand.Perm(len(isr)) {
 		if b, _ := s.image.Broker(isr[i]); b.Active() {
@@ -281,7 +283,7 @@ func (s *simulation) candidate(isr []int32) int32 {
 	return metadata.NoLeader
 }
 
-// restart begins another life of a broker that has crashed.
+// restart starts a new incarnation of a crashed broker.
 func (s *simulation) restart(id int32) {
 	disk := s.nodes[id-1].fs.Crash(s.rand.Uint64())
 	s.change(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id, Epoch: s.image.Version + 1, Fenced: true}})
@@ -301,7 +303,7 @@ func (s *simulation) restart(id int32) {
 	})
 }
 
-// run lets time pass. The disks sync when it pleases them.
+// run advances the clock. The disks sync at random times.
 func (s *simulation) run(d time.Duration) {
 	for end := s.clock.Now().Add(d); s.clock.Now().Before(end); {
 		s.clock.Advance(200 * time.Microsecond)
@@ -318,8 +320,8 @@ func (s *simulation) run(d time.Duration) {
 	}
 }
 
-// produce appends a record with acks=all at each broker that takes itself for the partition's leader,
-// and notes it when it is acknowledged.
+// produce appends a record with acks=all on each broker that believes it leads the partition, and
+// remembers the record when it is acknowledged.
 func (s *simulation) produce(partition int) {
 	for _, n := range s.nodes {
 		p, err := n.m.Partition("t", int32(partition))
@@ -329,7 +331,7 @@ func (s *simulation) produce(partition int) {
 	}
 }
 
-// record is a batch of the next record.
+// record returns a batch with the next record.
 func (s *simulation) record() []byte {
 	s.sent++
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{PartitionLeaderEpoch: -1})
@@ -358,7 +360,7 @@ func (s *simulation) produceTo(p *Partition, partition int) {
 	}
 }
 
-// values are the records of a replica below an offset.
+// values returns the records of a replica below an offset.
 func (s *simulation) values(p *Partition, upTo int64) map[int64]string {
 	out := map[int64]string{}
 	for at := p.log.LogStartOffset(); at < upTo; {
@@ -391,8 +393,8 @@ func (s *simulation) values(p *Partition, upTo int64) map[int64]string {
 	return out
 }
 
-// check compares the replicas that are alive: below the watermark they are equal, and hold all that
-// was acknowledged.
+// check compares the live replicas: below the high watermark they are equal, and they hold all
+// acknowledged records.
 func (s *simulation) check(complete bool) {
 	s.t.Helper()
 	for i := range s.acked {
@@ -432,7 +434,7 @@ func (s *simulation) check(complete bool) {
 	}
 }
 
-// checkLatest asks a leader for its latest offset. It may not know, but it never goes back (R4).
+// checkLatest asks a leader for its latest offset. The offset may be unavailable, but it never decreases (R4).
 func (s *simulation) checkLatest(partition int, p *Partition) {
 	s.t.Helper()
 	found, err := p.ListOffset(LatestTimestamp, AnyEpoch, ReadUncommitted)
@@ -522,7 +524,7 @@ func (n *simNode) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 	return resp
 }
 
-// deleteRecords deletes all that is committed of a partition.
+// deleteRecords deletes all committed records of a partition.
 func (s *simulation) deleteRecords(partition int) {
 	leader := s.state(partition).Leader
 	if leader == metadata.NoLeader || s.nodes[leader-1].crashed {

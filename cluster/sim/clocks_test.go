@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestClocksApart: nodes whose clocks are an hour apart are told so, and keep all promises.
+// TestClocksApart: nodes whose clocks are an hour apart report the skew, and all guarantees still hold.
 func TestClocksApart(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder

@@ -8,7 +8,7 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// busyCluster is whole, and producers write to it with acks=all.
+// busyCluster returns a healthy cluster that producers write to with acks=all.
 func busyCluster(s shape) *world {
 	w := newWorld(Config{Seed: 1})
 	w.pace = 50 * time.Millisecond
@@ -64,7 +64,8 @@ func TestHungDisk(t *testing.T) {
 	}
 }
 
-// TestSlowDiskKeepsLeading: a disk that stops again and again, each time for less than the timeout, changes nothing.
+// TestSlowDiskKeepsLeading: a disk that stalls repeatedly, each time for less than the timeout, causes
+// no leader change.
 func TestSlowDiskKeepsLeading(t *testing.T) {
 	t.Parallel()
 	s := plainShape(3)
@@ -81,7 +82,8 @@ func TestSlowDiskKeepsLeading(t *testing.T) {
 	}
 }
 
-// TestAllDisksHangRepeatedly: the growing wait before a disk is trusted again must not stop a cluster that has no other disks.
+// TestAllDisksHangRepeatedly: the growing backoff before a disk is trusted again must not stop a
+// cluster that has no other disks.
 func TestAllDisksHangRepeatedly(t *testing.T) {
 	t.Parallel()
 	const hang = 3 * stallTimeout

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// TestLateMarkers: markers that arrive when their coordinator has given them up, and sent others, end no later transaction.
-// All transactions of a client of version 1 have the same epoch, so that markers do not say which one they end.
+// TestLateMarkers: a marker that arrives after its coordinator has timed out and resent it does not
+// end a later transaction. With transaction version 1, all transactions of a client have the same
+// epoch, so a marker does not identify its transaction.
 func TestLateMarkers(t *testing.T) {
 	t.Parallel()
 	const late = 30*time.Second + 150*time.Millisecond // a little more than request.timeout.ms
@@ -14,7 +15,7 @@ func TestLateMarkers(t *testing.T) {
 	for seed := range sweep(8) {
 		w := newWorld(Config{Seed: seed})
 		w.begin(plainShape(3))
-		w.consume(partition{topicName, 0}) // so that the topic is there, whose offsets transactions move
+		w.consume(partition{topicName, 0}) // ensures that the topic whose offsets the transactions commit exists
 		for i := range int32(partitions) {
 			w.transact(txnTopic, true)
 			w.transact(txnTopic, true)
@@ -27,7 +28,7 @@ func TestLateMarkers(t *testing.T) {
 		w.run(time.Second, nil)
 		w.heal()
 		w.run(late+time.Second, nil)
-		w.run(time.Second, func() bool { return w.counts.Transactions >= enough }) // most seeds have them by now
+		w.run(time.Second, func() bool { return w.counts.Transactions >= enough }) // most seeds have enough by now
 		w.healing = true
 		if !w.await(time.Minute, func() bool { return w.waitingClients() == "" }) {
 			t.Fatalf("seed %d: clients have not come to an end", seed)

@@ -14,7 +14,7 @@ var (
 	catchBy = flag.Uint64("sim.catch", 1000, "the seeds that have to find each planted bug")
 )
 
-// TestPlanted: the simulation can fail. Each bug is found.
+// TestPlanted: the simulation detects each deliberately planted bug.
 func TestPlanted(t *testing.T) {
 	defer planted.Plant(planted.None)
 	for b := planted.None + 1; b < planted.FirstStorage; b++ {

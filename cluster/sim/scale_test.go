@@ -17,8 +17,9 @@ var (
 	largePartitions = flag.Int("sim.partitions", 500, "partitions of TestLargeCluster")
 )
 
-// TestLargeCluster: partitions have new leaders soon after a node dies, also where most nodes are only brokers. Virtual
-// time is that of messages, timers and disks; computing takes none. The figures for 100,000 partitions on 100 brokers:
+// TestLargeCluster: partitions get new leaders soon after a node dies, even when most nodes are
+// broker-only. Virtual time covers messages, timers and disks; computation takes none. To measure
+// 100,000 partitions on 100 brokers:
 //
 //	go test ./cluster/sim -run TestLargeCluster -v -timeout 1h -sim.partitions 100000 -sim.brokers 100
 func TestLargeCluster(t *testing.T) {
@@ -28,7 +29,7 @@ func TestLargeCluster(t *testing.T) {
 	w.checks.off = *largePartitions > 1000
 	w.create(t, *largePartitions)
 	kill := func(what string, m *machine, most time.Duration) {
-		w.run(time.Second, nil) // until all followers wait at their leaders
+		w.run(time.Second, nil) // until every follower has a fetch waiting at its leader
 		began, computing := w.Now(), time.Now()
 		m.die(false)
 		if !w.run(most, w.allShow(func(p *metadata.Partition) bool { return p.Leader != m.id && p.Leader != metadata.NoLeader })) {
@@ -41,7 +42,7 @@ func TestLargeCluster(t *testing.T) {
 	kill("the active controller", w.controller(), time.Second)
 }
 
-// create makes topics with so many partitions in all, and waits until every node shows them.
+// create creates topics with the given total number of partitions, and waits until every node has them.
 func (w *world) create(t *testing.T, partitions int) {
 	t.Helper()
 	const each = 1000
@@ -62,7 +63,8 @@ func (w *world) create(t *testing.T, partitions int) {
 	}
 }
 
-// allShow returns whether all partitions are good in the images of all nodes that are up. It looks at each version once.
+// allShow returns a function that reports whether good holds for all partitions in the images of all
+// running nodes. It checks each image version once.
 func (w *world) allShow(good func(*metadata.Partition) bool) func() bool {
 	judged := map[int64]bool{}
 	bad := func(m *machine) bool {

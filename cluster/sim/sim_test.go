@@ -30,10 +30,10 @@ func sweep(n uint64) uint64 {
 	return n
 }
 
-// TestSeeds simulates many histories. The log of one that fails: -sim.seeds 1 -sim.seed N -v
+// TestSeeds simulates many histories. To see the log of a failing seed: -sim.seeds 1 -sim.seed N -v
 func TestSeeds(t *testing.T) {
 	sum := Counts{Faults: map[string]int{}}
-	if testing.Short() { // one goroutine runs all of a history: the race detector finds little here
+	if testing.Short() { // a history runs in one goroutine, so the race detector finds little
 		*seeds = min(*seeds, 2)
 	}
 	for r := range histories(*first, *seeds) {
@@ -75,7 +75,7 @@ func histories(first, count uint64) <-chan Report {
 	return reports
 }
 
-// add sums up what has happened in several histories.
+// add adds the counts of another history.
 func (c *Counts) add(o *Counts) {
 	c.Events += o.Events
 	c.Elections += o.Elections
@@ -91,7 +91,7 @@ func (c *Counts) add(o *Counts) {
 	c.Losses += o.Losses
 }
 
-// TestSameSeed: a seed makes one history. What is done for all entries of a map has to be done in an order.
+// TestSameSeed: a seed always gives the same history. This requires iterating over maps in a fixed order.
 func TestSameSeed(t *testing.T) {
 	t.Parallel()
 	for seed := range sweep(8) {

@@ -8,8 +8,9 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// TestControlledStop: when a broker stops that leads, clients write to others at once, also when a new leader is the last to
-// hear that it leads. Neither a client nor a follower makes a pause because it comes too early.
+// TestControlledStop: when a leader shuts down, clients write to the new leaders at once, even if a
+// new leader is the last to learn of its election. No client or follower backs off because its request
+// came too early.
 func TestControlledStop(t *testing.T) {
 	t.Parallel()
 	const late, most = 6 * time.Millisecond, 18 * time.Millisecond
@@ -43,7 +44,7 @@ func TestControlledStop(t *testing.T) {
 	}
 }
 
-// successor is who leads a partition when a broker has gone.
+// successor returns the broker that will lead a partition after the broker gone has left.
 func successor(p *metadata.Partition, gone int32) int32 {
 	if p.Leader != gone {
 		return p.Leader
@@ -51,7 +52,7 @@ func successor(p *metadata.Partition, gone int32) int32 {
 	return p.Replicas[slices.IndexFunc(p.Replicas, func(id int32) bool { return id != gone && slices.Contains(p.ISR, id) })]
 }
 
-// gaps lets time pass, and returns the longest time in which each partition acknowledged nothing.
+// gaps advances the clock, and returns each partition's longest time without an acknowledgement.
 func (w *world) gaps(d time.Duration) (gaps [partitions]time.Duration) {
 	var acked [partitions]int
 	var last [partitions]time.Time

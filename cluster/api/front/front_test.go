@@ -10,7 +10,7 @@ import (
 	"kserver/cluster/configs"
 )
 
-// TestLoad: the samples are those of a front at work.
+// TestLoad: the samples reflect the load of a running front end.
 func TestLoad(t *testing.T) {
 	cfg, err := configs.ParseBroker(configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"))
 	if err != nil {
@@ -56,7 +56,7 @@ func TestLoad(t *testing.T) {
 	eventually(t, "no task to wait", func() bool { a := f.workers.waited(); return a == f.workers.waited() })
 }
 
-// eventually waits for a condition that nothing announces.
+// eventually polls until cond is true.
 func eventually(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); !cond(); time.Sleep(time.Millisecond) {

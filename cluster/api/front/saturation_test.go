@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// watched is a watch with a clock of its own and a log.
+// watched is a saturation watch with its own clock and log.
 type watched struct {
 	t   *testing.T
 	w   *saturationMonitor
@@ -25,8 +25,8 @@ func newWatched(t *testing.T) *watched {
 	return x
 }
 
-// second samples what edit makes of the last sample, a second later, and reports whether the watch
-// goes on.
+// second advances the clock by a second, takes the last sample as changed by edit, and reports whether
+// the watch keeps running.
 func (x *watched) second(edit func(*load)) bool {
 	next := x.is
 	next.loops, next.disks = append([]time.Duration(nil), x.is.loops...), append([]DiskLoad(nil), x.is.disks...)
@@ -36,14 +36,14 @@ func (x *watched) second(edit func(*load)) bool {
 	return x.w.sample(x.now, &sample)
 }
 
-// lines is how many lines were logged since the last call.
+// lines returns the number of lines logged since the last call.
 func (x *watched) lines() int {
 	n := strings.Count(x.log.String(), "\n")
 	x.log.Reset()
 	return n
 }
 
-// on is what is saturated.
+// on returns the resources that are saturated.
 func (x *watched) on() string {
 	var names []string
 	for i := range resources {
@@ -58,7 +58,7 @@ func TestSaturation(t *testing.T) {
 	const s = time.Second
 	for _, tc := range []struct {
 		resource string
-		little   func(*load) // as much as leaves room
+		little   func(*load) // a load just below saturation
 		much     func(*load)
 		said     string
 	}{
@@ -103,8 +103,8 @@ func TestSaturation(t *testing.T) {
 	}
 }
 
-// While it lasts there is a line every ten seconds and the metric stays, also over a good second; a
-// calm time ends it.
+// While saturation lasts, a line is logged every ten seconds and the metric stays set, even across one
+// normal second. A longer calm period clears it.
 func TestSaturationLasts(t *testing.T) {
 	x := newWatched(t)
 	much, none := func(l *load) { l.queued += time.Second }, func(*load) {}
@@ -131,12 +131,12 @@ func TestSaturationLasts(t *testing.T) {
 	}
 }
 
-// The watch sleeps until a client comes, and again when it is silent.
+// The watch sleeps until a client is active, and sleeps again when the client is idle.
 func TestWatchSleeps(t *testing.T) {
 	w := newSaturationMonitor(slog.New(slog.DiscardHandler), func() *load { return &load{memoryLimit: 1000} })
 	w.wake()
 	w.timer.Stop()
-	for range 2 { // the second sample is as the first
+	for range 2 { // the second sample equals the first
 		w.tick()
 	}
 	if w.timer.Stop(); w.awake.Load() {

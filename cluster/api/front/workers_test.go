@@ -40,8 +40,8 @@ func TestWorkers(t *testing.T) {
 	}
 }
 
-// Heavy tasks run beside each other while their memory allows it, one always
-// does, and light ones never wait for them.
+// Heavy tasks run concurrently within the memory limit, and one of them can always run. Light tasks
+// never wait for heavy ones.
 func TestWorkersMemory(t *testing.T) {
 	const unit = lightBytes + 1
 	w := newWorkers(4, 3, 2*unit)
@@ -56,7 +56,7 @@ func TestWorkersMemory(t *testing.T) {
 	heavy("a", 1)
 	heavy("b", 1)
 	heavy("c", 1)
-	for range 5 { // all the free goroutines, again and again
+	for range 5 { // use every free goroutine, repeatedly
 		done := make(chan struct{})
 		w.Do(0, func() { close(done) })
 		<-done
@@ -101,8 +101,7 @@ func TestWorkersTakeTurns(t *testing.T) {
 	}
 }
 
-// A pool that is made smaller ends goroutines as they become free, and one that is
-// made larger starts them for what waits.
+// Shrinking a pool stops goroutines as they become idle. Growing it starts goroutines for the queued tasks.
 func TestWorkersResize(t *testing.T) {
 	w := newWorkers(1, 1, 0)
 	gate, begun := make(chan struct{}), make(chan struct{}, 8)
@@ -124,7 +123,7 @@ func TestWorkersResize(t *testing.T) {
 		return w.running
 	}
 	eventually(t, "two are left", func() bool { return running() == 2 })
-	for range 100 { // the two that wait are enough
+	for range 100 { // the two idle workers are enough
 		done := make(chan struct{})
 		w.Do(0, func() { close(done) })
 		<-done

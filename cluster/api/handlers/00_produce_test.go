@@ -10,7 +10,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Kafka looks for the partition before it looks at the acks.
+// Kafka checks that the partition exists before it validates acks.
 func TestAppendBatchChecksPartitionBeforeAcks(t *testing.T) {
 	unknown := protocol.Errorf(protocol.UnknownTopicOrPartition, "unknown")
 	d := &delayedProduce{req: protocol.ProduceRequest{Version: 9, Acks: 2}}
@@ -24,8 +24,7 @@ func TestAppendBatchChecksPartitionBeforeAcks(t *testing.T) {
 	}
 }
 
-// The codes with which Apache Kafka 4.3.1 answers a log start offset, and those
-// with which it answers -1.
+// The error codes with which Apache Kafka 4.3.1 returns a log start offset, and those with which it returns -1.
 func TestRefusedByLog(t *testing.T) {
 	cases := []struct {
 		err  error

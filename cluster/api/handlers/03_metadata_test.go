@@ -21,7 +21,7 @@ func metadataRequest(names ...string) *kmsg.MetadataRequest {
 	return req
 }
 
-// described renders the topics of an answer.
+// described formats the topics of a response.
 func described(resp *kmsg.MetadataResponse) (out []string) {
 	for _, t := range resp.Topics {
 		name := "-"
@@ -97,14 +97,15 @@ func TestMetadataUnknown(t *testing.T) {
 	}
 }
 
-// The request that creates topics is answered with them, and with 3 for those that cannot be created.
+// The response to a request that auto-creates topics includes them. Topics that cannot be created get
+// error 3 (UNKNOWN_TOPIC_OR_PARTITION).
 func TestMetadataCreatesTopics(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	makeTopic(t, b, "a.b", 1)
 	for _, version := range []int16{0, 3, 4, 13} {
 		one, two := fmt.Sprintf("one%d", version), fmt.Sprintf("two%d", version)
 		req := metadataRequest(one, two, "a b", "a_b") // the last name collides with a.b
-		req.AllowAutoTopicCreation = true              // before v4 it is not sent, and true
+		req.AllowAutoTopicCreation = true              // before v4 the field is not sent and defaults to true
 		for range 2 {
 			if got := described(ask[*kmsg.MetadataResponse](t, b, req, version)); !slices.Equal(got, []string{one + " 0 4", two + " 0 4", "a b 17 0", "a_b 3 0"}) {
 				t.Errorf("v%d: %q", version, got)
@@ -119,7 +120,7 @@ func TestMetadataCreatesTopics(t *testing.T) {
 	}
 }
 
-// A topic that takes long is left to the client's next request.
+// If creating a topic is slow, the response does not wait: the client's next request finds the topic.
 func TestMetadataCreationTakesLong(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	b.Workers = func(int64, func()) {} // nothing is ever created
@@ -133,7 +134,7 @@ func TestMetadataCreationTakesLong(t *testing.T) {
 		t.Fatal("answered before the topic is there")
 	}
 	r.late()
-	r.due() // comes too late itself
+	r.due() // the deadline fires late too
 	resp := kmsg.NewPtrMetadataResponse()
 	resp.Version = 9
 	if err := resp.ReadFrom(r.bytes[5:]); err != nil {
@@ -188,8 +189,7 @@ func TestMetadataAuthorizedOperations(t *testing.T) {
 	}
 }
 
-// TestMetadataOfPartitionsInTrouble looks at partitions whose leader or replicas
-// cannot be reached.
+// TestMetadataOfPartitionsInTrouble checks partitions whose leader or replicas are unreachable.
 func TestMetadataOfPartitionsInTrouble(t *testing.T) {
 	id := metadata.UUID{5}
 	part := func(index, leader int32, replicas ...int32) metadata.Record {
@@ -229,7 +229,7 @@ func TestMetadataOfPartitionsInTrouble(t *testing.T) {
 	}
 }
 
-// TestMetadataAwaitsLeaders: after the loss of a broker the answer is what the cluster made of it.
+// TestMetadataAwaitsLeaders: after a broker is lost, the response waits until the cluster has reacted.
 func TestMetadataAwaitsLeaders(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	b.Control = &fakeControl{missing: func() { makeTopic(t, b, "meanwhile", 1) }}
@@ -238,7 +238,7 @@ func TestMetadataAwaitsLeaders(t *testing.T) {
 	}
 }
 
-// TestMetadataOfManyTopics is described on a worker.
+// TestMetadataOfManyTopics: a response with many topics is built on a worker.
 func TestMetadataOfManyTopics(t *testing.T) {
 	id := func(i int) metadata.UUID { return metadata.UUID{1, byte(i >> 8), byte(i)} }
 	var records []metadata.Record

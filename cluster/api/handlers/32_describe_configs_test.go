@@ -24,8 +24,7 @@ func describeConfigs(t *testing.T, b *Broker, version int16, kind kmsg.ConfigRes
 	return resp.Resources[0]
 }
 
-// TestDescribeConfigsErrors asks for what is not there. Codes and messages are
-// those of Kafka 4.3.1.
+// TestDescribeConfigsErrors describes resources that do not exist. Codes and messages are those of Kafka 4.3.1.
 func TestDescribeConfigsErrors(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	const malformed = "This most likely occurs because of a request being malformed by the client library or the message was sent to an incompatible broker. See the broker logs for more details."

@@ -10,8 +10,7 @@ import (
 	"kserver/security/acl"
 )
 
-// describePages renders an answer: topic, code, first partition and count; then
-// the cursor.
+// describePages formats a response: topic, error code, first partition and count, then the cursor.
 func describePages(resp *kmsg.DescribeTopicPartitionsResponse) (out []string) {
 	for _, t := range resp.Topics {
 		first := int32(-1)

@@ -82,7 +82,7 @@ func authorized[R kmsg.Response](t *testing.T, b *Broker, req kmsg.Request, vers
 	return resp.(R)
 }
 
-// spy is a handler that shows what it receives to see, and gives an empty answer.
+// spy returns a handler that passes each request to see and sends an empty response.
 func spy(see func(kmsg.Request)) func(*Broker, *Request) {
 	return func(_ *Broker, r *Request) {
 		if req := protocol.NewRequest(r.Key, r.Version); r.Decode(req) {
@@ -127,7 +127,7 @@ func TestDeleteTopicsAuthorizesEveryEntry(t *testing.T) {
 // A handler receives no entry that was not authorized, not even one that it would refuse itself.
 func TestHandlersReceiveOnlyAuthorizedEntries(t *testing.T) {
 	b, _, _ := guardedBroker(t)
-	unknown := [16]byte{9} // a topic may have this id by the time the handler looks
+	unknown := [16]byte{9} // a topic may have this id by the time the handler runs
 	topic := kmsg.ConfigResourceTypeTopic
 	for _, req := range []kmsg.Request{
 		&kmsg.OffsetCommitRequest{Version: 10, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{TopicID: unknown}}},
@@ -146,7 +146,7 @@ func TestHandlersReceiveOnlyAuthorizedEntries(t *testing.T) {
 		&kmsg.CreateDelegationTokenRequest{Version: 3, OwnerPrincipalName: new("secret")},
 		&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: topic}}},
 		&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "secret"}}},
-		// These features are off, and may be on by the time the handler looks.
+		// These features are disabled, but may be enabled by the time the handler runs.
 		&kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: "secret"},
 		&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "secret"},
 		&kmsg.ShareFetchRequest{Version: 1, GroupID: new("secret")},
@@ -210,7 +210,7 @@ func TestOffsetFetchRefusesEachEntryOnce(t *testing.T) {
 	}
 }
 
-// A broker that forwards a request opens no file for a client that may not change its settings.
+// A forwarding broker opens no certificate file for a client that lacks permission to change its settings.
 func TestForwardingTriesCertificatesOnlyWithPermission(t *testing.T) {
 	b, _, _ := guardedBroker(t)
 	b.Control = following{b.Control}
@@ -280,7 +280,7 @@ func TestAuditClipsRefusedNames(t *testing.T) {
 	}
 }
 
-// A token logs in as the user with its owner's name, whatever the owner's type.
+// A token authenticates as the user with its owner's name, whatever the owner's principal type.
 func TestTokenOwnerTypeDoesNotEvadeACL(t *testing.T) {
 	b, _, _ := guardedBroker(t)
 	rule := acl.Binding{
@@ -302,8 +302,8 @@ func TestTokenOwnerTypeDoesNotEvadeACL(t *testing.T) {
 	}
 }
 
-// Older brokers forward strings that are too long. The connection carries the requests of other clients
-// too, and the broker would send the same one again.
+// Older brokers forward strings that are too long. Closing the connection would affect the requests of
+// other clients, and the broker would resend the same request.
 func TestEnvelopeWithMalformedRequestIsAnswered(t *testing.T) {
 	b, _, _ := guardedBroker(t)
 	b.Configs.Authorizer = nil
@@ -317,7 +317,7 @@ func TestEnvelopeWithMalformedRequestIsAnswered(t *testing.T) {
 	}
 }
 
-// Only the broker has the files of its certificates, so it tries them before it forwards either kind of request.
+// Only the broker can read its certificate files, so it validates them before it forwards either kind of request.
 func TestForwardingRefusesUnusableCertificates(t *testing.T) {
 	b, _, _ := guardedBroker(t)
 	b.Configs.Authorizer, b.Control = nil, following{b.Control}

@@ -20,7 +20,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// liveSettings puts what is set for brokers in force, and publishes nothing else.
+// liveSettings applies changes of broker settings and ignores all other metadata.
 type liveSettings struct{ live *configs.Live }
 
 func (p liveSettings) Publish(_ *metadata.Delta, image *metadata.MetadataImage) error {
@@ -29,7 +29,7 @@ func (p liveSettings) Publish(_ *metadata.Delta, image *metadata.MetadataImage) 
 	return nil
 }
 
-// anySettings lets everything be set, and takes every key for a list.
+// anySettings accepts every setting and treats every key as a list.
 type anySettings struct{}
 
 func (anySettings) ListDefault(metadata.ResourceType, string, controller.ConfigOp) (string, error) {
@@ -40,8 +40,8 @@ func (anySettings) Check(*metadata.MetadataImage, metadata.ConfigResource, map[s
 	return nil
 }
 
-// adminBroker is a broker with a controller and configuration, and nothing that
-// holds data. first are records its metadata begins with.
+// newAdminBroker returns a broker with a controller and a configuration, but no storage. Its metadata
+// starts with the records in first.
 func newAdminBroker(t *testing.T, change func(*controller.Config), first ...metadata.Record) *Broker {
 	t.Helper()
 	cfg, err := configs.ParseBroker(configs.FlagSetting("node.id", "1"), configs.FlagSetting("num.partitions", "4"),
@@ -114,7 +114,8 @@ func newAdminBroker(t *testing.T, change func(*controller.Config), first ...meta
 	return b
 }
 
-// adminResponder takes one answer; its loop is whatever goroutine posts; its deadlines pass when a test calls late.
+// adminResponder receives one response. Posted functions run on the posting goroutine, and deadlines
+// expire when the test calls late.
 type adminResponder struct {
 	bytes []byte
 	done  chan error
@@ -135,8 +136,8 @@ func (r *adminResponder) HasMemory(int64) bool                    { return true 
 func (r *adminResponder) Hold(body []byte) []byte                 { return body }
 func (r *adminResponder) Proceed()                                {}
 
-// ask sends a request through the table, as the connection front does, and
-// returns the answer as a client reads it.
+// ask dispatches a request through the API table, as package front does, and returns the response as a
+// client decodes it.
 func ask[R kmsg.Response](t *testing.T, b *Broker, req kmsg.Request, version int16) R {
 	t.Helper()
 	req.SetVersion(version)
@@ -152,7 +153,7 @@ func ask[R kmsg.Response](t *testing.T, b *Broker, req kmsg.Request, version int
 		t.Fatal(err)
 	}
 	for i := range body {
-		body[i] = 0xee // the connection uses its memory again
+		body[i] = 0xee // the connection reuses its buffer
 	}
 	resp := req.ResponseKind()
 	resp.SetVersion(version)

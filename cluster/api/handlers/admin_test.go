@@ -60,7 +60,7 @@ func TestCreateTopicsVersions(t *testing.T) {
 	}
 }
 
-// TestAdminTimeout sends requests whose time has run out on arrival.
+// TestAdminTimeout sends requests whose timeout has already expired on arrival.
 func TestAdminTimeout(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	makeTopic(t, b, "there", 1)

@@ -25,7 +25,7 @@ func incremental(t *testing.T, b *Broker, version int16, resources ...kmsg.Incre
 	return out
 }
 
-// altered is one resource; each change is "key op value", without value for null.
+// altered builds one resource of a request. Each change is "key op value"; a missing value means null.
 func altered(kind kmsg.ConfigResourceType, name string, changes ...string) kmsg.IncrementalAlterConfigsRequestResource {
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kind, name
@@ -41,9 +41,9 @@ func altered(kind kmsg.ConfigResourceType, name string, changes ...string) kmsg.
 	return r
 }
 
-// TestIncrementalAlterConfigsChecks has what is refused before the settings are
-// looked at. Codes and messages are those of Kafka 4.3.1, but for the unknown
-// operation on a topic, UNKNOWN_SERVER_ERROR there.
+// TestIncrementalAlterConfigsChecks covers requests that are refused before their settings are
+// validated. Codes and messages are those of Kafka 4.3.1, except for an unknown operation on a topic,
+// where Kafka returns UNKNOWN_SERVER_ERROR.
 func TestIncrementalAlterConfigsChecks(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	makeTopic(t, b, "t", 1)
@@ -103,7 +103,7 @@ func TestIncrementalAlterConfigsValidateOnly(t *testing.T) {
 	}
 }
 
-// AlterConfigs takes back what it does not name, and knows no loggers.
+// AlterConfigs resets the settings that it does not name, and does not support loggers.
 func TestAlterConfigs(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	makeTopic(t, b, "t", 1, "retention.ms", "5", "segment.ms", "6")
@@ -159,7 +159,7 @@ func TestListConfigResources(t *testing.T) {
 			t.Errorf("v%d %v: %s", test.version, test.types, got)
 		}
 	}
-	// Taken back, a group is listed no more.
+	// A group is no longer listed once its last setting is deleted.
 	incremental(t, b, 1, altered(32, "g", "a 1"))
 	if names := b.Image().ConfigResources(metadata.ResourceGroup); fmt.Sprint(names) != "[f]" {
 		t.Errorf("groups %q", names)
@@ -175,8 +175,8 @@ func TestDescribeClientMetricsConfigs(t *testing.T) {
 	}
 }
 
-// TestAlterConfigsOfAnotherBroker: a broker changes its own settings only, whichever node has the controller.
-// A controller that is asked itself changes those of all.
+// TestAlterConfigsOfAnotherBroker: a broker changes only its own settings, whichever node is the
+// controller. A request sent directly to a controller can change those of any broker.
 func TestAlterConfigsOfAnotherBroker(t *testing.T) {
 	leader := newAdminBroker(t, nil)
 	leader.Quotas, leader.Control = quota.NewManager(), &fakeControl{leads: true}

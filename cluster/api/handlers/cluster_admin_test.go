@@ -11,7 +11,7 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// TestElectLeadersVersions has Kafka 4.3.1's answers of a single node.
+// TestElectLeadersVersions expects the responses of a single Kafka 4.3.1 node.
 func TestElectLeadersVersions(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	makeTopic(t, b, "t", 1)
@@ -89,8 +89,8 @@ func TestReassignmentHandlers(t *testing.T) {
 	}
 }
 
-// TestDescribeQuorum asks for the one partition there is, and for others, which
-// spoil the whole request as in Kafka.
+// TestDescribeQuorum describes the only metadata partition, and other partitions, which fail the whole
+// request as in Kafka.
 func TestDescribeQuorum(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	b.Endpoints = map[string]Endpoint{"PLAINTEXT": {Host: "one", Port: 9092}}
@@ -145,7 +145,7 @@ func TestUpdateFeaturesVersions(t *testing.T) {
 	}
 }
 
-// A broker that is gone is forgotten, the one that runs is not.
+// A broker that is gone can be unregistered; the running broker cannot.
 func TestUnregisterBroker(t *testing.T) {
 	b := newAdminBroker(t, nil, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2, Epoch: 1, Incarnation: metadata.UUID{2}}})
 	if _, ok := b.Image().Broker(2); !ok {
@@ -168,7 +168,7 @@ func TestUnregisterBroker(t *testing.T) {
 	}
 }
 
-// What is wrong with a change of the voters has Kafka's codes.
+// Invalid voter changes get Kafka's error codes.
 func TestRaftVoters(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	control := &fakeControl{leads: true}
@@ -202,13 +202,13 @@ func TestRaftVoters(t *testing.T) {
 		t.Errorf("remove without directory: %d %s", r.ErrorCode, message(r.ErrorMessage))
 	}
 	control.refusal = quorum.ErrLastVoter
-	remove.VoterID = 1 // the only voter, of which nobody knows the directory
+	remove.VoterID = 1 // the only voter, whose directory id is unknown
 	if r := ask[*kmsg.RemoveRaftVoterResponse](t, b, remove, 0); r.ErrorCode != 42 || !strings.Contains(message(r.ErrorMessage), "only") {
 		t.Errorf("remove the last: %d %s", r.ErrorCode, message(r.ErrorMessage))
 	}
 }
 
-// The answers of a broker without users are Kafka's (interop/differential has more of them).
+// A broker without users responds as Kafka does (interop/differential has more cases).
 func TestDescribeUsers(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	users := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()

@@ -27,8 +27,8 @@ type fakeControl struct {
 	received *protocol.RaftMessagesRequest
 	gone     []int32
 	changed  []quorum.Change
-	refusal  error  // of changes
-	missing  func() // ends the absence of a broker; nil when none is missing
+	refusal  error  // returned for changes
+	missing  func() // runs while a request waits for a suspected broker; nil if there is none
 }
 
 // newForwardingBroker returns a broker that can only forward requests to the active controller.
@@ -97,7 +97,7 @@ func (c *fakeControl) Receive(req *protocol.RaftMessagesRequest, done func(*prot
 	done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.InconsistentClusterID)})
 }
 
-// run sends a request through the table as a client with these features.
+// run dispatches a request through the API table on behalf of client.
 func run(t *testing.T, b *Broker, client *Client, req kmsg.Request) kmsg.Response {
 	t.Helper()
 	w := &adminResponder{done: make(chan error, 1)}
@@ -122,8 +122,8 @@ func createRequest(name string) *kmsg.CreateTopicsRequest {
 	return req
 }
 
-// TestForward: a broker that is not the active controller passes the request on, and answers when
-// it has seen the change itself.
+// TestForward: a broker that is not the active controller forwards the request, and responds once it
+// has applied the change itself.
 func TestForward(t *testing.T) {
 	leader := newAdminBroker(t, nil)
 	leader.Quotas, leader.Control = quota.NewManager(), &fakeControl{leads: true}
@@ -143,7 +143,7 @@ func TestForward(t *testing.T) {
 		t.Errorf("waited for %v, and %v for the answer", control.awaited, control.timeout)
 	}
 
-	// The controller has moved to the broker that was asked.
+	// The broker that received the request has become the active controller.
 	control.ask = func(req kmsg.Request) (kmsg.Response, error) {
 		answer := make(chan kmsg.Response, 1)
 		leader.Serve(req, envelopes, func(resp kmsg.Response) { answer <- resp })
@@ -153,18 +153,18 @@ func TestForward(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 
-	// No controller answers in time.
+	// No controller responds in time.
 	control.ask = func(kmsg.Request) (kmsg.Response, error) { return nil, errors.New("none") }
 	if got := run(t, asked, client, createRequest("u")).(*kmsg.CreateTopicsResponse); got.Topics[0].ErrorCode != int16(protocol.RequestTimedOut) {
 		t.Errorf("%+v", got)
 	}
-	// Who asks the controller itself is told that it has moved.
+	// A request sent directly to the former controller gets NOT_CONTROLLER.
 	if got := run(t, asked, envelopes, createRequest("u")).(*kmsg.CreateTopicsResponse); got.Topics[0].ErrorCode != int16(protocol.NotController) {
 		t.Errorf("%+v", got)
 	}
 }
 
-// TestEnvelope: the controller takes nothing out of an envelope but a client's request to it.
+// TestEnvelope: an envelope may contain only a client request that the controller handles.
 func TestEnvelope(t *testing.T) {
 	control := &fakeControl{leads: true}
 	b := newForwardingBroker(&configs.Broker{}, control)
@@ -199,7 +199,7 @@ func TestEnvelope(t *testing.T) {
 	}
 }
 
-// TestBetweenNodes: what brokers and voters send reaches the control plane.
+// TestBetweenNodes: requests from brokers and voters reach the control plane.
 func TestBetweenNodes(t *testing.T) {
 	control := &fakeControl{leads: true}
 	b := newForwardingBroker(&configs.Broker{}, control)
@@ -229,7 +229,7 @@ func TestBetweenNodes(t *testing.T) {
 	}
 }
 
-// TestRefusal: everything that a request names is answered with the error.
+// TestRefusal: every entry of a refused request gets the error.
 func TestRefusal(t *testing.T) {
 	name := "b"
 	for _, c := range []struct {
@@ -267,7 +267,7 @@ func TestRefusal(t *testing.T) {
 			t.Errorf("%s: got %+v, want %+v", protocol.APIName(c.req.Key()), got, c.want)
 		}
 	}
-	// No row is forgotten.
+	// Every controller API in the table is covered.
 	for i := range table {
 		if !table[i].Controller {
 			continue

@@ -10,7 +10,7 @@ import (
 	"kserver/protocol"
 )
 
-// Every error code of an answer is counted, wherever it stands.
+// Every error code in a response is counted, at any nesting level.
 func TestErrorsOf(t *testing.T) {
 	var m Metrics
 	produce := kmsg.NewPtrProduceResponse()
@@ -38,7 +38,7 @@ func TestErrorsOf(t *testing.T) {
 	}
 }
 
-// What every request pays allocates nothing.
+// Recording the metrics of a request does not allocate.
 func TestMetricsAllocateNothing(t *testing.T) {
 	var m Metrics
 	times := m.Shard()
@@ -54,7 +54,7 @@ func TestMetricsAllocateNothing(t *testing.T) {
 	}
 }
 
-// Times adds the loops up.
+// Times sums over all event loops.
 func TestTimes(t *testing.T) {
 	var m Metrics
 	for range 2 {

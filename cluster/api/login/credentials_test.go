@@ -12,7 +12,7 @@ import (
 	own "kserver/security/sasl"
 )
 
-// scramLogin has a client log in by SCRAM-SHA-256 and reports how that ends.
+// scramLogin authenticates a client with SCRAM-SHA-256 and returns the result.
 func scramLogin(t *testing.T, s *Session, m sasl.Mechanism) (lifetime time.Duration, ok bool) {
 	t.Helper()
 	s.Begin(own.ScramSHA256, false)
@@ -32,7 +32,7 @@ func scramLogin(t *testing.T, s *Session, m sasl.Mechanism) (lifetime time.Durat
 	return lifetime, true
 }
 
-// TestFirstCredential: what the configuration has of a user is good until the metadata knows that user.
+// TestFirstCredential: a user's credential from the configuration is valid until the metadata has that user.
 func TestFirstCredential(t *testing.T) {
 	image := metadata.NewImage("c")
 	logins := newLogins(t, Config{
@@ -80,7 +80,7 @@ func TestTokens(t *testing.T) {
 		return scram.Auth{User: id, Pass: own.TokenPassword("secret", id), IsToken: true}.AsSha256Mechanism()
 	}
 	logins := withSecret("secret")
-	for range 2 { // the second time from memory
+	for range 2 { // the second time it is cached
 		s := logins.Session("A")
 		if lifetime, ok := scramLogin(t, s, token("t1")); !ok || lifetime != time.Minute || s.Principal().Name != "alice" || !s.Principal().TokenAuthenticated {
 			t.Errorf("%v for %v, %+v", ok, lifetime, s.Principal())

@@ -10,7 +10,7 @@ import (
 	"kserver/security/sasl"
 )
 
-// TestKrb5Conf: the file that the settings name gives a principal its realm, and has to exist.
+// TestKrb5Conf: the configured file supplies the realm of a principal, and must exist.
 func TestKrb5Conf(t *testing.T) {
 	dir := t.TempDir()
 	conf, keytab := filepath.Join(dir, "krb5.conf"), filepath.Join(dir, "empty.keytab")

@@ -23,8 +23,8 @@ func newLogins(t *testing.T, cfg Config) *Logins {
 	return logins
 }
 
-// newSession begins a session at a listener with PLAIN, whose sessions end after maxSession, and SCRAM-SHA-256. The clock
-// is the test's.
+// newSession starts a session on a listener with PLAIN, whose sessions expire after maxSession, and
+// SCRAM-SHA-256. The test controls the clock.
 func newSession(t *testing.T, clock *time.Time, maxSession time.Duration) *Session {
 	logins := newLogins(t, Config{
 		Security: map[string]configs.Security{"A": {Protocol: configs.SASLPlaintext, SASL: &configs.SASL{MaxMessageBytes: 100, Mechanisms: []configs.Mechanism{
@@ -61,7 +61,7 @@ func TestSession(t *testing.T) {
 	if err := s.Admit(metadataKey); err != nil || s.Principal() != (protocol.Principal{Type: "User", Name: "alice"}) || s.Err() != nil {
 		t.Error(err, s.Principal(), s.Err())
 	}
-	// A session without end has one login.
+	// A session that never expires cannot reauthenticate.
 	if code := s.Begin(sasl.Plain, false); code != protocol.IllegalSASLState {
 		t.Error(code)
 	}
@@ -92,7 +92,8 @@ func TestRefusedLogins(t *testing.T) {
 	}
 }
 
-// TestSessionsEnd is KIP-368: a client logs in again before its session ends, as the same user by the same mechanism.
+// TestSessionsEnd covers KIP-368: a client reauthenticates before its session expires, as the same
+// user and with the same mechanism.
 func TestSessionsEnd(t *testing.T) {
 	clock := time.Unix(1e9, 0)
 	fetch := int16(1)
@@ -129,7 +130,7 @@ func TestSessionsEnd(t *testing.T) {
 	}
 }
 
-// The frames of a client that has logged in may be long, but the messages of its next login may not.
+// An authenticated client may send large frames, but its reauthentication messages must be small.
 func TestReauthenticationBoundsMessages(t *testing.T) {
 	clock := time.Unix(1e9, 0)
 	s := newSession(t, &clock, time.Minute)

@@ -12,7 +12,7 @@ var (
 	far   = netip.MustParseAddr("2001:db8::1")
 )
 
-// noLimits are limits that bound nothing, to be changed.
+// noLimits returns unlimited ConnectionLimits for a test to adjust.
 func noLimits() ConnectionLimits {
 	return ConnectionLimits{ListenerLimits: ListenerLimits{Max: NoLimit, Rate: NoLimit}, MaxPerIP: NoLimit}
 }
@@ -24,8 +24,8 @@ func enter(t *testing.T, c *Connections, listener string, from netip.Addr, want 
 	}
 }
 
-// A full broker has listeners wait, but for the protected one, and a full listener
-// has only itself wait.
+// At the broker's connection limit, all listeners wait except the protected one. At a listener's
+// limit, only that listener waits.
 func TestConnectionsFull(t *testing.T) {
 	c := NewConnections()
 	l := noLimits()
@@ -47,7 +47,7 @@ func TestConnectionsFull(t *testing.T) {
 	enter(t, c, "A", local, Entered)
 }
 
-// Addresses have limits of their own, and leave nothing behind.
+// Each address has its own limit, and its state is freed when its connections close.
 func TestConnectionsPerAddress(t *testing.T) {
 	c := NewConnections()
 	l := noLimits()
@@ -68,8 +68,8 @@ func TestConnectionsPerAddress(t *testing.T) {
 	}
 }
 
-// The broker's rate binds all listeners but the protected one, a listener's its
-// own; whoever obeys the rests keeps to it.
+// The broker's connection rate limits all listeners except the protected one, and a listener's rate
+// limits only that listener. A caller that obeys the backoff stays within the rate.
 func TestArrivals(t *testing.T) {
 	c := NewConnections()
 	l := noLimits()
@@ -101,8 +101,7 @@ func TestArrivals(t *testing.T) {
 	}
 }
 
-// A connection above its address's rate is refused and does not count; others are
-// not concerned.
+// A connection above its address's rate is refused and not counted. Other addresses are not affected.
 func TestAddressRates(t *testing.T) {
 	c := NewConnections()
 	c.SetAddressRates(AddressRates{Default: math.Inf(1), ByAddress: map[netip.Addr]float64{local: 2}})
@@ -120,7 +119,7 @@ func TestAddressRates(t *testing.T) {
 			t.Fatal("another address is refused")
 		}
 	}
-	// The refused ones did not make it longer.
+	// The refused connections did not extend the throttling.
 	if e, _ := at(epoch.Add(Windows*WindowSize), local); e != Entered {
 		t.Errorf("refused when all is long ago: %d", e)
 	}
@@ -129,8 +128,8 @@ func TestAddressRates(t *testing.T) {
 	}
 }
 
-// A bucket gives what its windows allow at once, then refuses until what was taken
-// too much has come in again (KIP-599).
+// A token bucket allows a burst as large as its windows, then refuses requests until the excess is
+// paid back (KIP-599).
 func TestMutations(t *testing.T) {
 	m := NewManager()
 	m.Update([]Quota{{Mutations, Name{Scope: Default}, Name{}, 2}})
@@ -146,9 +145,9 @@ func TestMutations(t *testing.T) {
 		given  bool
 	}{
 		{0, 20, true, 0, true},
-		{0, 12, true, 0, true}, // 2 are left: what asks last may take too much
+		{0, 12, true, 0, true}, // 2 are left: the last request may overdraw
 		{0, 1, true, 5 * time.Second, false},
-		{0, 1, false, 5500 * time.Millisecond, true}, // old clients are told, not refused
+		{0, 1, false, 5500 * time.Millisecond, true}, // old clients are throttled, not refused
 		{5 * time.Second, 1, true, 500 * time.Millisecond, false},
 		{5500 * time.Millisecond, 1, true, 0, true},
 		{time.Hour, 1e9, true, 0, true},
@@ -164,7 +163,7 @@ func TestMutations(t *testing.T) {
 	if n := m.Metrics.Pauses[Mutations].Load(); n != 4 {
 		t.Errorf("%d pauses counted", n)
 	}
-	// A full bucket is as good as a new one.
+	// A full bucket is equivalent to a new one.
 	for _, s := range []struct {
 		after time.Duration
 		want  int

@@ -12,7 +12,7 @@ var epoch = time.Unix(1_700_000_000, 0)
 
 func named(s string) Name { return Name{Named, s} }
 
-// The most specific quota counts, for each kind by itself.
+// The most specific quota applies, separately for each quota type.
 func TestPrecedence(t *testing.T) {
 	all, def := Name{}, Name{Scope: Default}
 	levels := []Quota{
@@ -42,8 +42,8 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-// A client that obeys its pauses gets what its quota says once its first burst is
-// over, in every ten seconds, and another what it likes.
+// After its first burst, a client that obeys its throttle times gets its quota in every ten-second
+// period. Another client is not limited.
 func TestRateConverges(t *testing.T) {
 	const bound = 1 << 20
 	for _, size := range []float64{1000, 100_000, bound} {
@@ -72,8 +72,7 @@ func TestRateConverges(t *testing.T) {
 	}
 }
 
-// The pause is the time until nothing is owed, as Kafka's formula gives it for a
-// first burst.
+// The throttle time is the time until the excess is paid back, which matches Kafka's formula for a first burst.
 func TestPause(t *testing.T) {
 	m := NewManager()
 	m.Update([]Quota{{ProducerBytes, Name{Scope: Default}, Name{}, 1000}, {RequestTime, Name{Scope: Default}, Name{}, 10}})
@@ -89,7 +88,7 @@ func TestPause(t *testing.T) {
 		{ProducerBytes, 0, 10_000, 0},
 		{ProducerBytes, 0, 500, 500 * time.Millisecond},
 		{ProducerBytes, 500 * time.Millisecond, 1000, time.Second},
-		{ProducerBytes, 20 * time.Second, 10_000, 0}, // all that is forgotten
+		{ProducerBytes, 20 * time.Second, 10_000, 0}, // earlier usage has expired
 		{ProducerBytes, 20 * time.Second, 1e9, MaxPause},
 		{RequestTime, 0, 100, 0},
 		{RequestTime, 0, 5, 500 * time.Millisecond},
@@ -104,8 +103,7 @@ func TestPause(t *testing.T) {
 	}
 }
 
-// An answer over the bound is not given and does not count, unless it is the
-// first in a long time.
+// A fetch response over the quota is withheld and not counted, unless it is the first after a long idle time.
 func TestTakeFetch(t *testing.T) {
 	m := NewManager()
 	m.Update([]Quota{{ConsumerBytes, Name{}, Name{Scope: Default}, 100}})
@@ -119,7 +117,7 @@ func TestTakeFetch(t *testing.T) {
 		pause time.Duration
 		give  bool
 	}{
-		{0, 1500, 5 * time.Second, true}, // alone over the bound
+		{0, 1500, 5 * time.Second, true}, // exceeds the quota by itself
 		{0, 10, 5100 * time.Millisecond, false},
 		{0, 0, 5 * time.Second, false},
 		{20 * time.Second, 0, 0, true},
@@ -133,7 +131,7 @@ func TestTakeFetch(t *testing.T) {
 	}
 }
 
-// Without quotas there is no client, and a nil client has none.
+// Without quotas, Client returns nil, and a nil client is unlimited.
 func TestNoQuota(t *testing.T) {
 	m := NewManager()
 	c := m.Client("u", "c")
@@ -155,8 +153,8 @@ func TestNoQuota(t *testing.T) {
 	}
 }
 
-// However many clients there are, a bounded number is remembered, for a bounded
-// time, and the rest is bounded together.
+// The number of tracked clients is bounded, and so is the time they are kept. The remaining clients
+// share one limit.
 func TestSensorsBounded(t *testing.T) {
 	m := NewManager()
 	m.Update([]Quota{{ProducerBytes, Name{}, Name{Scope: Default}, 10}})

@@ -62,7 +62,7 @@ func TestDecodeDamage(t *testing.T) {
 	if points, _, err := decode(nil); err != nil || len(points) > 0 {
 		t.Error(points, err)
 	}
-	// What is not known is skipped.
+	// Unknown fields are skipped.
 	if points, _, err := decode(slices.Concat(varint(9, 1), text(1000, "x"), whole)); err != nil || len(points) != 1 {
 		t.Error(points, err)
 	}
@@ -88,7 +88,7 @@ func TestDecodeBounds(t *testing.T) {
 	}
 }
 
-// Whatever is pushed, the decoder and the store take it or refuse it, in bounded memory.
+// The decoder and the store accept or reject any payload in bounded memory.
 func FuzzDecode(f *testing.F) {
 	f.Add(payload(gaugeMetric("g", 1, attr(7, "0", "v")), sumMetric("s", 1, true, 2), sumMetric("s", 2, true, 2), histogramMetric("h", 1, 1, []float64{1}, 1, 2)))
 	f.Add(payload(msg(2, text(1, "summary"), msg(11, msg(1)))))

@@ -14,7 +14,7 @@ import (
 
 var epoch = time.Unix(1_700_000_000, 0)
 
-// bench is a manager with a clock that stands still.
+// bench is a manager with a manual clock.
 type bench struct {
 	*Manager
 	t   *testing.T
@@ -30,7 +30,7 @@ func newBench(t *testing.T, subscriptions ...Subscription) *bench {
 
 var java = Client{ClientID: "app", SoftwareName: "apache-kafka-java", SoftwareVersion: "4.3.1", Address: "127.0.0.1", Port: "4711"}
 
-// get asks for the subscription of an instance; the error has to be code.
+// get requests the subscription of a client instance and expects the given error code.
 func (b *bench) get(id ID, code protocol.ErrorCode) Answer {
 	b.t.Helper()
 	a, got := b.Get(&java, "connection", id)
@@ -40,7 +40,7 @@ func (b *bench) get(id ID, code protocol.ErrorCode) Answer {
 	return a
 }
 
-// push pushes for what get answered, changed by with.
+// push pushes metrics for the subscription a. The function with may modify the push.
 func (b *bench) push(a Answer, code protocol.ErrorCode, with func(*Push)) {
 	b.t.Helper()
 	p := Push{InstanceID: a.InstanceID, SubscriptionID: a.SubscriptionID, Payload: payload(gaugeMetric("org.apache.kafka.g", 1))}
@@ -56,7 +56,8 @@ func all(interval time.Duration) Subscription {
 	return Subscription{Metrics: []string{"*"}, Interval: interval}
 }
 
-// Without a subscription a client is told to ask again in five minutes; ids are made up, or kept.
+// Without a subscription, a client is told to ask again in five minutes. Instance ids are generated,
+// or kept if the client has one.
 func TestGet(t *testing.T) {
 	b := newBench(t)
 	a := b.get(ID{}, protocol.None)
@@ -103,7 +104,7 @@ func TestMatch(t *testing.T) {
 	}{
 		{java, ID{1}, "a,b,c", time.Second},
 		{java, ID{9}, "*", 500 * time.Millisecond},
-		{Client{ClientID: "app", Port: "4711"}, ID{1}, "a,c", time.Second}, // says nothing of its software
+		{Client{ClientID: "app", Port: "4711"}, ID{1}, "a,c", time.Second}, // does not report its software name
 		{Client{ClientID: "other", SoftwareVersion: "3.7"}, ID{1}, "*", time.Millisecond},
 		{Client{ClientID: "other"}, ID{1}, "", 5 * time.Minute},
 	} {
@@ -114,7 +115,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// Requests before their time are refused, as Kafka refuses them.
+// Requests that come too early are refused, as in Kafka.
 func TestThrottling(t *testing.T) {
 	b := newBench(t, all(time.Second))
 	a := b.get(ID{}, protocol.None)
@@ -122,7 +123,7 @@ func TestThrottling(t *testing.T) {
 	b.now = b.now.Add(time.Millisecond)
 	b.push(a, protocol.None, nil) // at once, after a get
 	b.push(a, protocol.ThrottlingQuotaExceeded, nil)
-	b.get(a.InstanceID, protocol.ThrottlingQuotaExceeded) // counts from the push
+	b.get(a.InstanceID, protocol.ThrottlingQuotaExceeded) // the interval starts at the push
 	b.now = b.now.Add(999 * time.Millisecond)
 	b.push(a, protocol.ThrottlingQuotaExceeded, nil)
 	b.now = b.now.Add(time.Millisecond)
@@ -131,7 +132,7 @@ func TestThrottling(t *testing.T) {
 	if n := b.Metrics().Throttled.Load(); n != 4 {
 		t.Errorf("throttled %d", n)
 	}
-	// Who has just been told that its subscription is gone may ask for another at once.
+	// A client that was just told that its subscription is unknown may request a new one at once.
 	b = newBench(t, all(time.Second))
 	a = b.get(ID{}, protocol.None)
 	b.now = b.now.Add(time.Millisecond)
@@ -140,7 +141,7 @@ func TestThrottling(t *testing.T) {
 	b.get(a.InstanceID, protocol.ThrottlingQuotaExceeded)
 }
 
-// New subscriptions make the old ones unknown, and what is asked and pushed next is not early.
+// New subscriptions invalidate the old ones, and the next get and push are not throttled.
 func TestUpdate(t *testing.T) {
 	b := newBench(t, all(time.Second))
 	a := b.get(ID{}, protocol.None)
@@ -180,7 +181,7 @@ func TestPushErrors(t *testing.T) {
 	}
 }
 
-// After the push that says so an instance is at its end; what it pushed is gone.
+// A terminating push ends the instance and removes its metrics.
 func TestTerminating(t *testing.T) {
 	b := newBench(t, all(time.Second))
 	a := b.get(ID{}, protocol.None)
@@ -196,7 +197,7 @@ func TestTerminating(t *testing.T) {
 	b.push(a, protocol.InvalidRequest, nil)
 }
 
-// A silent client's metrics are kept for three intervals, a minute at least.
+// The metrics of an inactive client are kept for three intervals, and at least a minute.
 func TestExpiry(t *testing.T) {
 	for _, interval := range []time.Duration{time.Second, time.Minute} {
 		b := newBench(t, all(interval))
@@ -213,7 +214,7 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
-// A connection that ends takes its instance with it, but not what was pushed.
+// Closing a connection removes its instance, but keeps the pushed metrics.
 func TestDisconnected(t *testing.T) {
 	b := newBench(t, all(time.Second))
 	a := b.get(ID{}, protocol.None)
@@ -226,7 +227,7 @@ func TestDisconnected(t *testing.T) {
 	b.push(a, protocol.None, nil) // on a new connection, with the same subscription
 }
 
-// Beyond the bound the instance that was silent longest is forgotten.
+// At the limit, the instance that has been inactive longest is evicted.
 func TestInstancesAreBounded(t *testing.T) {
 	b := newBench(t, all(time.Second))
 	for i := range MaxInstances + 1 {
@@ -242,7 +243,7 @@ func TestInstancesAreBounded(t *testing.T) {
 	}
 }
 
-// shown is what is kept of all clients, a line for each series.
+// shown returns the stored metrics of all clients, one line per series.
 func (b *bench) shown() string {
 	var lines []string
 	for _, c := range b.Clients() {
@@ -264,7 +265,7 @@ func TestValues(t *testing.T) {
 				gaugeMetric("org.apache.kafka.a.b-c", 2, attr(7, "node.id", "1"), attr(7, "node_id", "2"), attr(7, "client_id", "x"), attr(7, "0", "y")),
 				sumMetric("delta", 1, true, 3), sumMetric("cumulative.total", 2, true, 4), sumMetric("delta", 1, true, 1, attr(7, "k", "v")),
 				histogramMetric("h", 1, 1, []float64{1}, 1, 2), histogramMetric("c", 2, 1, []float64{1}, 1, 2),
-				gaugeMetric("h", 1), // of another kind than before
+				gaugeMetric("h", 1), // a different metric type than before
 			)
 		})
 	}

@@ -41,7 +41,7 @@ func attr(num protowire.Number, key, value string) []byte {
 	return msg(num, text(1, key), msg(2, text(1, value)))
 }
 
-// payload is MetricsData of one resource and scope with the metrics.
+// payload returns a MetricsData message with one resource and one scope that holds the metrics.
 func payload(metrics ...[]byte) []byte {
 	return msg(1, msg(1, attr(1, "client_rack", "r1")), msg(2, metrics...))
 }

@@ -21,7 +21,7 @@ func (n *node) DeleteACLs(ctx context.Context, filters []acl.Filter) []DeletedAC
 	return wait(ctx, func(t time.Duration, done func([]DeletedACLs)) { n.Controller.DeleteACLs(t, filters, done) })
 }
 
-// Rules are created and deleted one by one, and the same rule is there once.
+// ACLs are created and deleted individually, and a duplicate is stored only once.
 func TestACLs(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())
@@ -71,7 +71,7 @@ func TestACLs(t *testing.T) {
 	}
 }
 
-// A request that deletes more rules than one batch of metadata holds deletes none.
+// A request that deletes more ACLs than fit in one metadata batch deletes none.
 func TestManyACLs(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())
@@ -95,7 +95,7 @@ func TestManyACLs(t *testing.T) {
 	}
 }
 
-// TestACLBounds checks the bounds on the number and the bytes of all ACLs, and that deleting makes room.
+// TestACLBounds checks the limits on the number and total size of ACLs, and that deleting ACLs frees capacity.
 func TestACLBounds(t *testing.T) {
 	cfg := testConfig()
 	cfg.MaxACLs, cfg.MaxACLBytes = 3, 1000

@@ -35,7 +35,7 @@ func withPartitions(t *testing.T, partitions ...metadata.Partition) *node {
 	return lead(t, log.Copy(), testConfig())
 }
 
-// placed is a partition with one directory for each replica.
+// placed returns a partition with one log directory for each replica.
 func placed(leader int32, replicas, isr []int32) metadata.Partition {
 	p := metadata.Partition{Leader: leader, LeaderEpoch: 4, Replicas: replicas, ISR: isr}
 	for _, id := range replicas {
@@ -60,13 +60,13 @@ func outcomes(list []PartitionsOutcome) string {
 
 func TestElectLeaders(t *testing.T) {
 	c := withPartitions(t,
-		placed(1, []int32{1, 2}, []int32{1, 2}),                 // 0: as it should be
-		placed(2, []int32{1, 2}, []int32{2, 1}),                 // 1: the second leads
+		placed(1, []int32{1, 2}, []int32{1, 2}),                 // 0: the preferred replica leads
+		placed(2, []int32{1, 2}, []int32{2, 1}),                 // 1: the second replica leads
 		placed(2, []int32{1, 2}, []int32{2}),                    // 2: the first is not in sync
 		placed(2, []int32{3, 2}, []int32{2, 3}),                 // 3: the first is fenced
 		placed(metadata.NoLeader, []int32{3, 1}, []int32{3}),    // 4: only an unclean election helps
 		placed(metadata.NoLeader, []int32{3}, []int32{3}),       // 5: nothing helps
-		placed(metadata.NoLeader, []int32{3, 2}, []int32{2, 3}), // 6: the second can
+		placed(metadata.NoLeader, []int32{3, 2}, []int32{2, 3}), // 6: the second replica can lead
 	)
 	elect := func(kind ElectionType, topics []TopicPartitions) string {
 		t.Helper()
@@ -98,7 +98,7 @@ func TestElectLeaders(t *testing.T) {
 	}
 }
 
-// TestAlterReassignments has the messages of Kafka 4.3.1.
+// TestAlterReassignments expects the error messages of Kafka 4.3.1.
 func TestAlterReassignments(t *testing.T) {
 	moving := placed(2, []int32{1, 2}, []int32{1, 2})
 	moving.Adding = []int32{2}
@@ -138,7 +138,7 @@ func TestAlterReassignments(t *testing.T) {
 	}
 }
 
-// TestUpdateFeatures has Kafka 4.3.1's messages.
+// TestUpdateFeatures expects the error messages of Kafka 4.3.1.
 func TestUpdateFeatures(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, testConfig())
 	version := c.Image().Version

@@ -8,7 +8,8 @@ import (
 	"kserver/protocol"
 )
 
-// TestAlterPartitionVersion2: the ISR comes without broker epochs, and a leader that has recovered cannot begin to recover.
+// TestAlterPartitionVersion2: the ISR has no broker epochs, and a recovered leader cannot return to
+// the recovering state.
 func TestAlterPartitionVersion2(t *testing.T) {
 	f := newFleet(t)
 	topic := f.topic("t", 2, 3, 4)

@@ -15,14 +15,15 @@ import (
 	"kserver/protocol"
 )
 
-// fleet is a controller with three more brokers, which a test plays.
+// fleet is a controller with three more brokers, which the test simulates.
 type fleet struct {
 	*node
 	t      *testing.T
 	epochs map[int32]int64
-	// stoppedClean has brokers that join say that they did not crash.
+	// stoppedClean makes joining brokers report a clean shutdown.
 	stoppedClean bool
-	// untracked brokers cannot tell what they have lost, like Kafka's. The others report losses when they join.
+	// untracked makes brokers unable to report lost records, like Kafka's. Otherwise they report
+	// losses when they join.
 	untracked bool
 	losses    []metadata.Loss
 }
@@ -40,7 +41,7 @@ func newFleetWith(t *testing.T, change func(*Config)) *fleet {
 	return f
 }
 
-// join registers a broker's start and lifts its fence.
+// join registers an incarnation of a broker and unfences it.
 func (f *fleet) join(id int32, start byte) {
 	f.t.Helper()
 	if start > 1 {
@@ -49,7 +50,7 @@ func (f *fleet) join(id int32, start byte) {
 	f.joinWith(id, start, [16]byte{byte(id)})
 }
 
-// gone tells the controller that the latest start of a broker cannot be reached.
+// gone tells the controller that the latest incarnation of a broker is unreachable.
 func (f *fleet) gone(id int32) { f.Unreachable(id, f.epochs[id]) }
 
 // joinWith is join with a log directory.
@@ -86,7 +87,7 @@ func (f *fleet) beat(id int32, offset int64, leave bool) *kmsg.BrokerHeartbeatRe
 	return serve[*kmsg.BrokerHeartbeatResponse](f.node, req)
 }
 
-// topic makes a topic with one partition on these brokers.
+// topic creates a topic with one partition on these brokers.
 func (f *fleet) topic(name string, replicas ...int32) *metadata.Topic {
 	f.t.Helper()
 	r := f.CreateTopics(f.t.Context(), []CreatableTopic{{
@@ -98,7 +99,7 @@ func (f *fleet) topic(name string, replicas ...int32) *metadata.Topic {
 	return r[0].Topic
 }
 
-// state is "leader epoch isr" of the only partition of a topic, with everything planned.
+// state returns "leader epoch isr" for a topic's only partition, including uncommitted changes.
 func (f *fleet) state(name string) string {
 	p := f.partition(name)
 	text := fmt.Sprintf("%d %d %v", p.Leader, p.LeaderEpoch, p.ISR)
@@ -108,7 +109,7 @@ func (f *fleet) state(name string) string {
 	return text
 }
 
-// partition is the only partition of a topic, with everything planned.
+// partition returns a topic's only partition, including uncommitted changes.
 func (f *fleet) partition(name string) *metadata.Partition {
 	got := make(chan *metadata.Partition, 1)
 	f.cfg.Executor.Post(func() {
@@ -146,7 +147,8 @@ func (f *fleet) alter(topic *metadata.Topic, broker, leaderEpoch, partitionEpoch
 	return resp.Topics[0].Partitions[0]
 }
 
-// TestSameBrokerID: a broker that was killed comes back at once, and another node with its id does not push it out.
+// TestSameBrokerID: a killed broker can register again at once, but another node with the same id
+// cannot replace it.
 func TestSameBrokerID(t *testing.T) {
 	f := newFleet(t)
 	for _, test := range []struct {
@@ -154,8 +156,8 @@ func TestSameBrokerID(t *testing.T) {
 		want       protocol.ErrorCode
 	}{
 		{2, 9, protocol.DuplicateBrokerRegistration}, // another node
-		{2, 3, protocol.None},                        // the same one, started again
-		{1, 3, protocol.DuplicateBrokerRegistration}, // it was no restart: both live, on a copy of the directory
+		{2, 3, protocol.None},                        // the same node, restarted
+		{1, 3, protocol.DuplicateBrokerRegistration}, // not a restart: both run, one on a copied directory
 		{2, 3, protocol.None},
 		{3, 3, protocol.None},
 	} {
@@ -171,7 +173,7 @@ func TestSameBrokerID(t *testing.T) {
 	}
 }
 
-// TestOlderBroker: a broker that does not know the features of the cluster cannot register.
+// TestOlderBroker: a broker that does not support the cluster's features cannot register.
 func TestOlderBroker(t *testing.T) {
 	f := newFleet(t)
 	req := kmsg.NewPtrBrokerRegistrationRequest()
@@ -183,8 +185,8 @@ func TestOlderBroker(t *testing.T) {
 	}
 }
 
-// TestCordonedLogDirs: a broker whose log directories are all cordoned gets no new replicas (KIP-1066), until one
-// is not any more.
+// TestCordonedLogDirs: a broker whose log directories are all cordoned gets no new replicas (KIP-1066)
+// until one is uncordoned.
 func TestCordonedLogDirs(t *testing.T) {
 	f := newFleet(t)
 	cordon := func(dirs ...[16]byte) {
@@ -217,7 +219,8 @@ func TestCordonedLogDirs(t *testing.T) {
 	}
 }
 
-// TestBrokerGone moves the lead to a replica in sync, and waits for the last one, which alone has all data.
+// TestBrokerGone: leadership moves to an in-sync replica. If the last one is gone, the partition waits
+// for it, because only that replica has all data.
 func TestBrokerGone(t *testing.T) {
 	f := newFleet(t)
 	f.topic("t", 2, 3, 4)
@@ -230,13 +233,13 @@ func TestBrokerGone(t *testing.T) {
 	}
 	f.expect("t", "3 1 [3 4]")
 	f.expect("alone", "2 2 [2]")
-	f.join(3, 2) // it was killed and starts anew: what it led is led by another
+	f.join(3, 2) // killed and restarted: another broker takes over its partitions
 	f.expect("t", "4 2 [4]")
 	f.gone(4)
 	f.expect("t", "-1 3 []")
 }
 
-// TestEarlierStartGone: that a broker was gone says nothing of its next start.
+// TestEarlierStartGone: a report that a broker is unreachable does not apply to its next incarnation.
 func TestEarlierStartGone(t *testing.T) {
 	f := newFleet(t)
 	earlier := f.epochs[2]
@@ -246,7 +249,7 @@ func TestEarlierStartGone(t *testing.T) {
 	f.expect("t", "2 0 [2 3 4]")
 }
 
-// TestBrokerLeaves takes the lead from a broker that stops before it does.
+// TestBrokerLeaves: in a controlled shutdown, leadership moves away before the broker stops.
 func TestBrokerLeaves(t *testing.T) {
 	f := newFleet(t)
 	f.topic("t", 2, 3)
@@ -302,8 +305,8 @@ func TestAlterPartition(t *testing.T) {
 	}
 }
 
-// TestLostDiskOfLastInSync: the last replica in sync comes back with an empty disk. It does not lead, because the others
-// would drop what they have.
+// TestLostDiskOfLastInSync: the last in-sync replica returns with an empty disk. It is not elected,
+// because the other replicas would truncate their logs.
 func TestLostDiskOfLastInSync(t *testing.T) {
 	f := newFleet(t)
 	topic := f.topic("t", 2, 3)
@@ -335,7 +338,7 @@ func TestLostDiskOfLastInSync(t *testing.T) {
 	}
 }
 
-// TestReassignment moves a partition to other brokers; it ends when they are in sync.
+// TestReassignment moves a partition to other brokers. The reassignment completes when they are in sync.
 func TestReassignment(t *testing.T) {
 	f := newFleet(t)
 	topic := f.topic("t", 2, 3)
@@ -347,7 +350,8 @@ func TestReassignment(t *testing.T) {
 	f.expect("t", "4 1 [3 4]")
 	f.move(3)
 	f.expect("t", "3 2 [3]")
-	// The leader epoch tells whoever was asleep that its replica is gone, also where the leader stays.
+	// The leader epoch is bumped even if the leader stays, so that a stale broker learns that its
+	// replica was removed.
 	f.move(3, 2)
 	f.expect("t", "3 2 [3] +[2] -[]")
 	f.move() // cancels
@@ -361,7 +365,7 @@ func TestReassignment(t *testing.T) {
 	f.expect("t", "3 4 [3]")
 }
 
-// A move does not delete an in-sync copy if that would leave fewer than min.insync.replicas.
+// A reassignment does not delete an in-sync replica if that would leave fewer than min.insync.replicas.
 func TestReassignmentWaitsForMinISR(t *testing.T) {
 	for minISR, want := range map[int]string{1: "4 1 [4]", 2: "2 0 [2 4] +[4] -[2]"} {
 		f := newFleetWith(t, func(c *Config) {
@@ -430,7 +434,7 @@ func TestReassignmentKeepsTheFactor(t *testing.T) {
 	}
 }
 
-// move gives the first partition of the topic t other replicas. Without any it cancels a move.
+// move reassigns the first partition of topic t. Without arguments it cancels the reassignment.
 func (f *fleet) move(to ...int32) {
 	f.t.Helper()
 	outcomes, err := f.AlterReassignments(f.t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, to}}}})
@@ -455,8 +459,8 @@ func TestProducerIDs(t *testing.T) {
 	}
 }
 
-// TestSilence: a broker is fenced when its session is over, to the millisecond. A new controller does not begin the session
-// anew for one that was silent before.
+// TestSilence: a broker is fenced when its session expires, to the millisecond. A new controller does
+// not restart the session of a broker that was already silent.
 func TestSilence(t *testing.T) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))
 	cfg := testConfig()
@@ -476,7 +480,7 @@ func TestSilence(t *testing.T) {
 	now.Advance(700 * time.Millisecond)
 	f.beat(3, f.epochs[3], false)
 	f.Heard(3, now.Now().Add(-600*time.Millisecond))
-	fenced(3) // Heard has been carried out
+	fenced(3) // waits until Heard has been processed
 	now.Advance(799 * time.Millisecond)
 	if fenced(2) || fenced(3) {
 		t.Error("a broker is fenced before its time")

@@ -19,7 +19,7 @@ func set(name, value string) ConfigChange {
 	return ConfigChange{Name: name, Op: ConfigSet, Value: value}
 }
 
-// Every operation, on what is set and on what is not, and after a restart.
+// Every operation works on settings that are set and unset, and the result survives a restart.
 func TestAlterConfigs(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())
@@ -66,7 +66,7 @@ func settings(m *metadata.MetadataImage, r metadata.ConfigResource) string {
 	return strings.Join(out, " ")
 }
 
-// A resource that is refused keeps all its settings, and the others of the request are changed.
+// A refused resource keeps all its settings, while the other resources of the request are changed.
 func TestAlterConfigsRefused(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, testConfig())
 	create(t, c, "t", 1)
@@ -98,7 +98,7 @@ func TestAlterConfigsRefused(t *testing.T) {
 	}
 }
 
-// Validation changes nothing, neither do settings that are what they were; the log is not written.
+// Nothing is written to the log for a validate-only request, or for settings that keep their values.
 func TestAlterConfigsWithoutChange(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())
@@ -121,7 +121,7 @@ func TestAlterConfigsWithoutChange(t *testing.T) {
 	}
 }
 
-// A request of more changes than a batch holds is refused whole.
+// A request with more changes than fit in a batch is refused entirely.
 func TestAlterConfigsTooMany(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, testConfig())
 	var a ConfigAlteration

@@ -23,7 +23,7 @@ func TestOpenKafkaLog(t *testing.T) {
 	}
 }
 
-// TestImagesStay compares old images with what they were.
+// TestImagesStay checks that later changes do not modify older images.
 func TestImagesStay(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, testConfig())
 	type held struct {
@@ -49,9 +49,9 @@ func TestImagesStay(t *testing.T) {
 	}
 }
 
-// TestConcurrent lets many callers create, grow and delete at once. Every name is
-// created exactly as often as it is deleted or left, and what one caller was
-// answered is visible to it.
+// TestConcurrent creates, grows and deletes topics from many goroutines. For every name, the creations
+// equal the deletions plus the topic that remains, if any. A caller always sees its own acknowledged
+// changes.
 func TestConcurrent(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())

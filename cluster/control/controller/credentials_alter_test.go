@@ -6,7 +6,7 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// The rules and messages are Kafka's (ScramControlManager).
+// The validation and the error messages match Kafka's ScramControlManager.
 func TestPlanCredentials(t *testing.T) {
 	d := metadata.NewDelta(metadata.NewImage("c"))
 	if err := d.ApplyAll([]metadata.Record{&metadata.UserScramCredentialRecord{ScramCredential: metadata.ScramCredential{User: "bob", Mechanism: 1}}}); err != nil {

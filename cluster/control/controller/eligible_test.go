@@ -30,7 +30,7 @@ func TestEligibleReplicas(t *testing.T) {
 	f.expectEligible("2 [2] [3] []")
 	f.gone(2)
 	f.expectEligible("-1 [] [2 3] [2]")
-	f.join(4, 2) // it misses records
+	f.join(4, 2) // it lacks records
 	f.expectEligible("-1 [] [2 3] [2]")
 	f.join(3, 2)
 	f.expectEligible("3 [3] [2] []")
@@ -49,8 +49,8 @@ func TestEligibleReplicas(t *testing.T) {
 	f.expectEligible("2 [2] [] []")
 }
 
-// TestEligibleReplicaLosesItsDisk: who comes back with an empty disk does not lead, because the others would drop what
-// they have.
+// TestEligibleReplicaLosesItsDisk: a replica that returns with an empty disk is not elected, because
+// the other replicas would truncate their logs.
 func TestEligibleReplicaLosesItsDisk(t *testing.T) {
 	f := newFleetWith(t, func(c *Config) {
 		c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 2 }
@@ -65,13 +65,14 @@ func TestEligibleReplicaLosesItsDisk(t *testing.T) {
 	f.joinWith(2, 2, [16]byte{99})
 	f.assign(topic, 2, [16]byte{99})
 	f.expectEligible("-1 [] [3] []")
-	f.join(4, 2) // all partitions are looked at
+	f.join(4, 2) // all partitions are reviewed
 	f.expectEligible("-1 [] [3] []")
 	f.join(3, 2)
 	f.expectEligible("3 [3] [] []")
 }
 
-// TestEligibleAfterMinISR: with another min.insync.replicas more may be committed, which eligible replicas do not have.
+// TestEligibleAfterMinISR: after min.insync.replicas changes, records may be committed that the
+// eligible replicas do not have.
 func TestEligibleAfterMinISR(t *testing.T) {
 	f := newFleetWith(t, func(c *Config) {
 		c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 2 }
@@ -115,8 +116,8 @@ func TestEligibleReplicaCrashes(t *testing.T) {
 	f.expectEligible("3 [3] [2] []")
 }
 
-// TestEligibleAfterDowngrade: an ELR that outlives the feature serves one election and is then dropped,
-// because a leader commits nothing while there is one.
+// TestEligibleAfterDowngrade: an ELR that remains after the feature is disabled is used for one
+// election and then dropped, because a leader commits nothing while the ELR is not empty.
 func TestEligibleAfterDowngrade(t *testing.T) {
 	f := withoutLeader(t, 2)
 	if err := f.UpdateFeatures(t.Context(), []FeatureUpdate{{metadata.EligibleReplicasFeature, 0, SafeDowngrade}}, false); err != nil {

@@ -73,7 +73,7 @@ type node struct {
 	epoch int64 // of broker 1, which is registered
 }
 
-// open starts a node on log and registers its broker. It ends with the test, or with Stop.
+// open starts a node on log and registers its broker. The node runs until Stop or the end of the test.
 func open(t *testing.T, log *quorumtest.Log, cfg Config) *node {
 	t.Helper()
 	n := lead(t, log, cfg)
@@ -121,14 +121,14 @@ func lead(t *testing.T, log *quorumtest.Log, cfg Config) *node {
 	return n
 }
 
-// serve has the controller answer a request of a broker.
+// serve passes a broker's request to the controller and returns the response.
 func serve[R kmsg.Response](n *node, req kmsg.Request) R {
 	answer := make(chan kmsg.Response, 1)
 	n.Serve(req, func(r kmsg.Response) { answer <- r })
 	return (<-answer).(R)
 }
 
-// create makes one topic and fails the test if it cannot. Any goroutine may call it.
+// create creates one topic and fails the test if it cannot. Any goroutine may call it.
 func create(t *testing.T, c *node, name string, partitions int32) *metadata.Topic {
 	t.Helper()
 	r := c.CreateTopics(t.Context(), []CreatableTopic{{Name: name, NumPartitions: partitions, ReplicationFactor: -1}}, false, nil)
@@ -139,7 +139,7 @@ func create(t *testing.T, c *node, name string, partitions int32) *metadata.Topi
 	return r[0].Topic
 }
 
-// dump renders all of an image, to compare.
+// dump formats a whole image as text, for comparison.
 func dump(t *testing.T, m *metadata.MetadataImage) string {
 	t.Helper()
 	var topics []*metadata.Topic
@@ -181,7 +181,7 @@ func loadImage(t *testing.T, log *quorumtest.Log) *metadata.MetadataImage {
 	return x.Image()
 }
 
-// testRules knows one list, "list", whose default is "a", and refuses the key "bad" and unknown topics.
+// testRules defines one list setting, "list", with the default "a". It rejects the key "bad" and unknown topics.
 type testRules struct{}
 
 func (testRules) ListDefault(_ metadata.ResourceType, key string, op ConfigOp) (string, error) {
@@ -201,7 +201,7 @@ func (testRules) Check(image *metadata.MetadataImage, r metadata.ConfigResource,
 	return nil
 }
 
-// ownFeatures are those of this release, as a broker registers them.
+// ownFeatures returns the features of this release, as a broker registers them.
 func ownFeatures() (out []kmsg.BrokerRegistrationRequestFeature) {
 	for _, f := range metadata.BrokerFeatures() {
 		out = append(out, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})

@@ -28,7 +28,7 @@ func (f *fleet) allowUnclean() {
 	}
 }
 
-// assign says that a broker keeps the only partition of a topic in a log directory.
+// assign reports which log directory of a broker holds a topic's only partition.
 func (f *fleet) assign(topic *metadata.Topic, id int32, dir [16]byte) {
 	f.t.Helper()
 	req := kmsg.NewPtrAssignReplicasToDirsRequest()
@@ -41,7 +41,7 @@ func (f *fleet) assign(topic *metadata.Topic, id int32, dir [16]byte) {
 	}
 }
 
-// TestElectionFollowsEvent: whatever allows a partition another leader is followed by its election.
+// TestElectionFollowsEvent: every event that makes another leader possible triggers an election.
 func TestElectionFollowsEvent(t *testing.T) {
 	for name, test := range map[string]struct {
 		event func(f *fleet)
@@ -89,8 +89,8 @@ func TestElectionFollowsEvent(t *testing.T) {
 	}
 }
 
-// TestNewControllerElects: a controller makes the elections that its predecessor has not made, or that only
-// its own settings allow.
+// TestNewControllerElects: a new controller runs the elections that its predecessor missed, or that
+// only its own settings allow.
 func TestNewControllerElects(t *testing.T) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))
 	cfg := testConfig()
@@ -127,8 +127,9 @@ func TestElectionEndsReassignment(t *testing.T) {
 	}
 }
 
-// TestNewControllerDropsELR: the controllers were restarted with a lower min.insync.replicas, so that writes go on
-// without a dead replica. The leader commits nothing until that replica has left the ELR.
+// TestNewControllerDropsELR: the controllers were restarted with a lower min.insync.replicas, so that
+// writes can continue without a dead replica. The leader commits nothing until that replica has left
+// the ELR.
 func TestNewControllerDropsELR(t *testing.T) {
 	for minISR, want := range map[int]int{1: 0, 2: 1} {
 		now := clock.NewManual(time.Unix(1_000_000, 0))

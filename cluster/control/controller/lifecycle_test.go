@@ -31,7 +31,8 @@ func TestFirstStart(t *testing.T) {
 	}
 }
 
-// TestReplayEqualsLive makes random changes, over several restarts, and replays.
+// TestReplayEqualsLive makes random changes across several restarts, and compares the live image with
+// a replay of the log.
 func TestReplayEqualsLive(t *testing.T) {
 	log := &quorumtest.Log{}
 	r := rand.New(rand.NewPCG(7, 7))
@@ -58,7 +59,7 @@ func TestReplayEqualsLive(t *testing.T) {
 	}
 }
 
-// TestLostWrite fails the log: the change is not visible, and nothing is accepted any more.
+// TestLostWrite: after a log write fails, the change is not visible and no further change is accepted.
 func TestLostWrite(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())
@@ -81,7 +82,8 @@ func TestLostWrite(t *testing.T) {
 	}
 }
 
-// TestFollowing refuses changes while another node leads, and answers all that wait when the lead is lost.
+// TestFollowing: a controller refuses changes while another node leads, and completes all pending
+// requests when it loses leadership.
 func TestFollowing(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, testConfig())
 	var wg sync.WaitGroup
@@ -151,7 +153,7 @@ func TestConfigErrors(t *testing.T) {
 	}
 }
 
-// TestOpenTransaction aborts what Kafka's controller left open (KIP-868), once.
+// TestOpenTransaction: a metadata transaction that Kafka's controller left open (KIP-868) is aborted exactly once.
 func TestOpenTransaction(t *testing.T) {
 	log := &quorumtest.Log{}
 	for i, records := range [][]metadata.Record{

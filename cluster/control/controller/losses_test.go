@@ -10,7 +10,7 @@ import (
 	"kserver/protocol"
 )
 
-// withoutLeader has the topic "t" on brokers 2 and 3, of which first 3 and then 2 has gone.
+// withoutLeader creates the topic "t" on brokers 2 and 3, then takes down broker 3 and then broker 2.
 func withoutLeader(t *testing.T, minISR int) *fleet {
 	f := newFleetWith(t, func(c *Config) { c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return minISR } })
 	f.topic("t", 2, 3)
@@ -19,8 +19,8 @@ func withoutLeader(t *testing.T, minISR int) *fleet {
 	return f
 }
 
-// joinAfterLoss starts a broker whose replica of "t" is empty, or possibly short. The report has a
-// repeated entry and one of a partition that does not exist.
+// joinAfterLoss starts a broker whose replica of "t" is empty, or may have lost records. Its report
+// includes a duplicate entry and an entry for a partition that does not exist.
 func (f *fleet) joinAfterLoss(id int32, empty bool) {
 	f.t.Helper()
 	topic, _ := f.Image().Topic("t")
@@ -28,7 +28,8 @@ func (f *fleet) joinAfterLoss(id int32, empty bool) {
 	f.join(id, 2)
 }
 
-// TestShortReplicaBeatsEmptyOne: in whichever order they return, the replica that may have everything leads.
+// TestShortReplicaBeatsEmptyOne: in whichever order the replicas return, the one that may have all
+// records is elected.
 func TestShortReplicaBeatsEmptyOne(t *testing.T) {
 	for _, short := range []int32{2, 3} {
 		for _, order := range [][]int32{{2, 3}, {3, 2}} {
@@ -43,7 +44,7 @@ func TestShortReplicaBeatsEmptyOne(t *testing.T) {
 	}
 }
 
-// TestLastCandidateIsEmpty: it takes an unclean election, and that prefers a replica with records.
+// TestLastCandidateIsEmpty: an unclean election is required, and it prefers a replica with records.
 func TestLastCandidateIsEmpty(t *testing.T) {
 	for _, test := range []struct {
 		otherReturns bool
@@ -76,7 +77,7 @@ func TestEmptyReplicaLeavesISR(t *testing.T) {
 	f.expectEligible("-1 [] [] []")
 }
 
-// TestUntrustedReport: what a broker has tracked counts only if it is about its last registration.
+// TestUntrustedReport: a broker's loss report is used only if it refers to the broker's last registration.
 func TestUntrustedReport(t *testing.T) {
 	f := withoutLeader(t, 2)
 	f.epochs[3]-- // as with a disk restored from a snapshot
@@ -90,8 +91,8 @@ func TestUntrustedReport(t *testing.T) {
 	}
 }
 
-// TestUncleanElectionPrefersShortReplica: the last candidate, 2, is gone for good. A replica that may have
-// everything beats one that is known to lag, and an empty one does not.
+// TestUncleanElectionPrefersShortReplica: the last candidate, broker 2, is gone permanently. A replica
+// that may have all records is preferred to one that is known to lag; an empty replica is not.
 func TestUncleanElectionPrefersShortReplica(t *testing.T) {
 	for empty, want := range map[bool]string{false: "3 [3] [] []", true: "4 [4] [] []"} {
 		f := newFleetWith(t, func(c *Config) { c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 2 } })

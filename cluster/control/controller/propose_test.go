@@ -15,7 +15,8 @@ import (
 	"kserver/security/acl"
 )
 
-// stepped is a controller on the test's goroutine, whose proposals wait until the test decides them.
+// stepped is a controller that runs on the test's goroutine. Its proposals stay pending until the test
+// calls decide.
 type stepped struct {
 	*Controller
 	vast     // the executor
@@ -45,7 +46,7 @@ func newStepped(t *testing.T, cfg Config, records ...metadata.Record) *stepped {
 	return s
 }
 
-// decide ends all proposals that wait.
+// decide completes all pending proposals with err.
 func (s *stepped) decide(err error) {
 	for len(s.outcomes) > 0 {
 		done := s.outcomes[0]
@@ -54,7 +55,8 @@ func (s *stepped) decide(err error) {
 	}
 }
 
-// wideCluster is so many brokers, and the topic "wide" with partitions on the first replicas of them.
+// wideCluster returns the ids and metadata records of a cluster with the topic "wide", whose replicas
+// are all on the first brokers.
 func wideCluster(brokers, partitions, replicas int) (ids []int32, records []metadata.Record) {
 	for id := range int32(brokers) {
 		ids = append(ids, id)
@@ -146,7 +148,7 @@ func TestTooManyBytes(t *testing.T) {
 	}
 }
 
-// TestChangeAfterLargeRequest deletes a topic of a request that was too large, right after it.
+// TestChangeAfterLargeRequest sends a request that is too large, and immediately deletes one of its topics.
 func TestChangeAfterLargeRequest(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())
@@ -204,7 +206,8 @@ func TestRecordsThatWouldNotReplay(t *testing.T) {
 	}
 }
 
-// TestAnswerRestsOnLostChange checks that "it exists already" is no success when it exists only in a lost draft.
+// TestAnswerRestsOnLostChange checks that "already exists" is not reported as success when the object
+// exists only in a draft that was lost.
 func TestAnswerRestsOnLostChange(t *testing.T) {
 	s := newStepped(t, testConfig())
 	var answers []*protocol.Error

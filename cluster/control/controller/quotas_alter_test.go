@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Kafka's rules of who may have which quota, and ours.
+// Quota entities and keys are validated by Kafka's rules and by our own.
 func TestAlterClientQuotas(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())

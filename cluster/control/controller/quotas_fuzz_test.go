@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// FuzzQuotas: a quota is refused with one answer or written as a record that comes out the same again and bounds
-// something.
+// FuzzQuotas: a quota is either refused, always with the same error, or written as a record that
+// survives a round trip and sets a real limit.
 func FuzzQuotas(f *testing.F) {
 	f.Add("user", "alice", "client-id", "", QuotaProducerBytes, 1024.0)
 	f.Add("ip", "::1", "", "", QuotaConnections, 5.0)

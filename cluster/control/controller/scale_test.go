@@ -20,19 +20,21 @@ var (
 	scaleBrokers    = flag.Int("controller.brokers", 10, "its brokers")
 )
 
-// vast is a controller of many brokers without a quorum: what it proposes is committed at once, and every broker applies it.
+// vast is a controller with many brokers and no quorum. Its proposals are committed at once, and every
+// broker applies them.
 type vast struct {
 	*Controller
 	t       *testing.T
 	posted  []func()
 	running bool
-	brokers []*metadata.MetadataImage // as each broker has it
-	// batches and records are what was committed, bytes their size. cpu is what one broker needed to apply it, on average.
+	brokers []*metadata.MetadataImage // the image of each broker
+	// batches, records and bytes count what was committed. cpu is the average time that one broker
+	// needed to apply it.
 	batches, records, bytes int
 	cpu                     time.Duration
 }
 
-// Post implements serial.Executor: f runs at once, or behind what runs.
+// Post implements serial.Executor: f runs at once, or after the function that is running.
 func (v *vast) Post(f func()) {
 	v.posted = append(v.posted, f)
 	if v.running {
@@ -55,7 +57,7 @@ func (v *vast) commit(b recordbatch.Batch, done func(error)) {
 	v.Post(func() { done(nil) })
 }
 
-// applied is an image after a batch, which a broker reads from its log.
+// applied returns the image after a batch is applied, as a broker reads it from its log.
 func applied(t *testing.T, image *metadata.MetadataImage, b recordbatch.Batch) *metadata.MetadataImage {
 	c, err := metadata.DecodeBatch(b)
 	if err != nil {
@@ -68,7 +70,7 @@ func applied(t *testing.T, image *metadata.MetadataImage, b recordbatch.Batch) *
 	return d.Image()
 }
 
-// cpuTime is what this process has used.
+// cpuTime returns the CPU time that this process has used.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -77,7 +79,7 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// heap is the memory in use.
+// heap returns the heap memory in use.
 func heap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -85,7 +87,7 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// largeImage is the metadata of a cluster whose brokers have equal shares.
+// largeImage returns the metadata of a cluster whose partitions are spread evenly over the brokers.
 func largeImage(t *testing.T, brokers, partitions int) *metadata.MetadataImage {
 	d := metadata.NewDelta(metadata.NewImage("test-cluster"))
 	apply := func(r metadata.Record) {
@@ -120,8 +122,8 @@ func largeImage(t *testing.T, brokers, partitions int) *metadata.MetadataImage {
 	return d.Image()
 }
 
-// TestLargeCluster: the failure of a broker, and that of the controller, cost a large cluster no more than the partitions that
-// they are about. Its figures for 100,000 partitions on 100 brokers:
+// TestLargeCluster: the cost of a broker or controller failure depends only on the partitions that it
+// affects, not on the cluster size. To measure 100,000 partitions on 100 brokers:
 //
 //	go test ./cluster/control/controller -run TestLargeCluster -v -controller.partitions 100000 -controller.brokers 100
 func TestLargeCluster(t *testing.T) {
@@ -203,7 +205,7 @@ func partitionsOf(image *metadata.MetadataImage, id int32) (n int) {
 	return n
 }
 
-// rejoin has every leader ask for a broker to be in sync again, in a request each.
+// rejoin sends one request per leader to add a broker back to the ISRs.
 func (v *vast) rejoin(id int32, epoch int64) {
 	image := v.brokers[0]
 	asked := map[int32]*kmsg.AlterPartitionRequest{}

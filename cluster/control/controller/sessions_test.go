@@ -12,7 +12,7 @@ import (
 
 const testSession = 1500 * time.Millisecond
 
-// withSession is a controller in virtual time with broker 2, whose epoch is 0.
+// withSession returns a controller in virtual time with broker 2, whose epoch is 0.
 func withSession(t *testing.T, fenced bool) (*stepped, *clock.Manual) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))
 	cfg := testConfig()
@@ -40,7 +40,8 @@ func TestOwnPauseIsNoSilence(t *testing.T) {
 	}
 }
 
-// TestSlowAnswerIsNoSilence: a broker sends no heartbeat while the answer to its last one waits for a commit.
+// TestSlowAnswerIsNoSilence: a broker sends no heartbeat while the response to its previous one waits
+// for a commit.
 func TestSlowAnswerIsNoSilence(t *testing.T) {
 	s, now := withSession(t, true)
 	s.Serve(&kmsg.BrokerHeartbeatRequest{BrokerID: 2}, func(kmsg.Response) {})

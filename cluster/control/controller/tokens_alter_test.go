@@ -13,7 +13,7 @@ import (
 	"kserver/security/sasl"
 )
 
-// The rules are Kafka's (DelegationTokenControlManager).
+// The behaviour matches Kafka's DelegationTokenControlManager.
 func TestDelegationTokens(t *testing.T) {
 	cfg := testConfig()
 	clock := clock.NewManual(time.Unix(1e9, 0))
@@ -86,7 +86,7 @@ func TestDelegationTokens(t *testing.T) {
 	if r := renew(first.ID, "User:a", -1); r.code != protocol.DelegationTokenExpired {
 		t.Errorf("%+v", r)
 	}
-	// What has expired goes with the next one.
+	// Creating a token removes the expired ones.
 	last := create(-1)
 	if n := len(c.Image().DelegationTokens()); n != 2 {
 		t.Errorf("%d tokens are left", n)
@@ -100,7 +100,7 @@ func TestDelegationTokens(t *testing.T) {
 	}
 }
 
-// Every user that can log in may create tokens, and all nodes keep them in memory.
+// Every authenticated user may create tokens, and all nodes keep them in memory.
 func TestTokensOfOneRequesterAreBounded(t *testing.T) {
 	cfg := testConfig()
 	clock := clock.NewManual(time.Unix(1e9, 0))

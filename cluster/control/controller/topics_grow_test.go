@@ -57,7 +57,8 @@ func (g *growing) topic() *metadata.Topic {
 	return t
 }
 
-// expect lets a new controller take over and work, and checks the first partition and the topic's own min.insync.replicas.
+// expect lets a new controller take over and run, then checks the first partition and the topic's
+// min.insync.replicas override.
 func (g *growing) expect(replicas, isr int, minISR string) {
 	g.t.Helper()
 	g.decide(nil)
@@ -145,7 +146,7 @@ func TestGrowthObeysOperator(t *testing.T) {
 	g := newGrowing(t, transactionTopic, 1)
 	g.apply(g.broker(2, "b"), g.broker(3, "c"))
 	g.reassign([]int32{2})
-	g.expect(2, 1, "1") // the move is left alone
+	g.expect(2, 1, "1") // the reassignment is left unchanged
 	g.catchUp()
 	g.expect(3, 1, "1")
 	g.reassign(nil)

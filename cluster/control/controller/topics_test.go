@@ -15,8 +15,7 @@ import (
 
 func text(s string) *string { return &s }
 
-// TestCreateTopicsErrors asks for what cannot be. Codes and messages are those of
-// Kafka 4.3.1.
+// TestCreateTopicsErrors sends invalid requests. Codes and messages are those of Kafka 4.3.1.
 func TestCreateTopicsErrors(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, testConfig())
 	create(t, c, "there", 1)
@@ -78,7 +77,7 @@ func TestCreateTopicsErrors(t *testing.T) {
 	}
 }
 
-// TestCreateTopicsTogether creates what is in order in a request where not all is.
+// TestCreateTopicsTogether: the valid topics of a request are created even if others are invalid.
 func TestCreateTopicsTogether(t *testing.T) {
 	log := &quorumtest.Log{}
 	c := open(t, log, testConfig())
@@ -278,7 +277,7 @@ func TestPlacement(t *testing.T) {
 	if _, err := c.newPlacer(metadata.NewImage("c")).add(nil, 1, 1); err == nil || !strings.HasPrefix(err.Message, "All brokers are currently fenced") {
 		t.Errorf("no brokers: %v", err)
 	}
-	// By hand on a fenced broker alone: nobody could lead.
+	// A manual assignment to only a fenced broker is refused, because no replica could lead.
 	if _, err := assign(image, Assignment{7, []int32{5}}, 0); err == nil ||
 		err.Message != "All brokers specified in the manual partition assignment for partition 7 are fenced or in controlled shutdown." {
 		t.Errorf("fenced by hand: %v", err)
@@ -319,8 +318,8 @@ func TestPlacementOfSmallTopics(t *testing.T) {
 	}
 }
 
-// TestManyTopics makes thousands of topics, one by one: each costs no more for
-// those that are there.
+// TestManyTopics creates thousands of topics one by one. The cost of each does not grow with the
+// number of existing topics.
 func TestManyTopics(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, testConfig())
 	const n = 5000
@@ -339,8 +338,8 @@ func TestManyTopics(t *testing.T) {
 	}
 }
 
-// What is in order is created, grown and deleted only with a permit for its
-// partitions; the others go on.
+// A valid topic is created, grown or deleted only with a permit for its partitions. The other topics
+// of the request are not affected.
 func TestPermits(t *testing.T) {
 	c := open(t, &quorumtest.Log{}, testConfig())
 	var asked []int

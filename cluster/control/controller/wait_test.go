@@ -7,8 +7,8 @@ import (
 	"kserver/protocol"
 )
 
-// Tests wait for the end of what administrators ask for: node has the controller's methods with a result in the place of
-// done. A context that has ended stands for a timeout of 0.
+// node wraps the controller's admin methods so that they block and return the result instead of
+// calling done. A cancelled context means a timeout of 0.
 
 func wait[R any](ctx context.Context, begin func(timeout time.Duration, done func(R))) R {
 	timeout := time.Minute

@@ -22,8 +22,8 @@ func (s *steps) run() {
 	}
 }
 
-// TestFirstPublished: a node begins with the metadata that has its registration. In what was before that, it may lead
-// what others lead by now.
+// TestFirstPublished: the first image that a node publishes contains its registration. An older image
+// could show it as the leader of partitions that have since moved.
 func TestFirstPublished(t *testing.T) {
 	var exec steps
 	var published []int64
@@ -43,7 +43,7 @@ func TestFirstPublished(t *testing.T) {
 		}})
 	}
 	topic(0, "a")
-	before := f.Latest() // as the broker looks at it before it registers
+	before := f.Latest() // the broker reads it before it registers
 	topic(1, "b")
 	f.Latest()
 	topic(2, "c")
@@ -59,7 +59,8 @@ func TestFirstPublished(t *testing.T) {
 	}
 }
 
-// TestCloseWaitsForChange: who closes the follower closes next what a change works on.
+// TestCloseWaitsForChange: Close waits for the running change, because its caller next closes the
+// components that the change uses.
 func TestCloseWaitsForChange(t *testing.T) {
 	var exec steps
 	var happened []string

@@ -14,8 +14,8 @@ import (
 	"kserver/protocol"
 )
 
-// TestISRs: what is asked while a request is under way goes with the next one, and each partition hears its own
-// answer.
+// TestISRs: changes submitted while a request is in flight go into the next request, and each
+// partition gets its own result.
 func TestISRs(t *testing.T) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))
 	var asked []*kmsg.AlterPartitionRequest

@@ -13,7 +13,8 @@ import (
 	"kserver/protocol"
 )
 
-// TestRefusedProducerIDsAreRetried: a client gets a retriable error, whatever the controller has against this broker.
+// TestRefusedProducerIDsAreRetried: a client gets a retriable error, whatever error the controller
+// returns to this broker.
 func TestRefusedProducerIDsAreRetried(t *testing.T) {
 	for _, code := range []protocol.ErrorCode{protocol.StaleBrokerEpoch, protocol.BrokerIDNotRegistered, protocol.ThrottlingQuotaExceeded} {
 		m := New(Config{Logger: slog.New(slog.DiscardHandler), Controller: &ToController{
@@ -31,10 +32,10 @@ func TestRefusedProducerIDsAreRetried(t *testing.T) {
 	}
 }
 
-// TestMemberTriesAgainSoon: a registration or a heartbeat that fails is not put off until the next heartbeat is due.
+// TestMemberTriesAgainSoon: a failed registration or heartbeat is retried before the next heartbeat is due.
 func TestMemberTriesAgainSoon(t *testing.T) {
 	for _, failing := range []kmsg.Key{kmsg.BrokerRegistration, kmsg.BrokerHeartbeat} {
-		// With NOT_CONTROLLER the request runs into its timeout.
+		// With NOT_CONTROLLER the request times out.
 		for _, code := range []protocol.ErrorCode{protocol.NotController, protocol.UnknownServerError} {
 			now := clock.NewManual(time.Unix(1_000_000, 0))
 			mended := now.Now().Add(requestTimeout + time.Second)

@@ -16,13 +16,12 @@ import (
 	"kserver/protocol"
 )
 
-// TestToController: a request finds the active controller, also when that moves meanwhile, and is
-// done twice only when an answer was lost.
+// TestToController: a request reaches the active controller, even if that changes meanwhile. It is
+// executed twice only when a response was lost.
 func TestToController(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		// during is what happens 100 ms after the request was sent to node 1, which takes 3 s to
-		// answer.
+		// during runs 100 ms after the request was sent to node 1, which takes 3 s to respond.
 		during func(n *peertest.Network, active *int32)
 		want   string
 	}{
@@ -70,7 +69,7 @@ func answerOf(req kmsg.Request, id int32) kmsg.Response {
 	return resp
 }
 
-// TestToControllerEndsInTime: no pause between attempts outlasts the request.
+// TestToControllerEndsInTime: the backoff between attempts never exceeds the request's timeout.
 func TestToControllerEndsInTime(t *testing.T) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))
 	to := &ToController{Clock: now, RetryPause: time.Second, Active: func() (peer.Node, bool, bool) { return peer.Node{}, false, false }}
@@ -82,7 +81,7 @@ func TestToControllerEndsInTime(t *testing.T) {
 	}
 }
 
-// TestToControllerMoved: NOT_CONTROLLER is no answer.
+// TestToControllerMoved: NOT_CONTROLLER causes a retry.
 func TestToControllerMoved(t *testing.T) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))
 	asked := 0
@@ -116,7 +115,8 @@ func (p *closingPeers) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Durati
 
 func nodeOne() (peer.Node, bool, bool) { return peer.Node{ID: 1}, false, true }
 
-// A client chooses the timeout, so it cannot be what ends a request that is too long for the controller.
+// The client chooses the timeout, so forwarding cannot rely on it to end a request that is too large
+// for the controller.
 func TestForwardingGivesUpRequestThatClosesConnections(t *testing.T) {
 	now, peers := clock.NewManual(time.Unix(1_000_000, 0)), new(closingPeers)
 	to := &ToController{Peers: peers, Clock: now, RetryPause: 20 * time.Millisecond, Active: nodeOne}
@@ -128,8 +128,8 @@ func TestForwardingGivesUpRequestThatClosesConnections(t *testing.T) {
 	}
 }
 
-// The short timeout of one client does not close the connection that has the requests of others, which
-// would then be carried out twice.
+// One client's short timeout does not close the connection that carries other clients' requests, which
+// would then be executed twice.
 func TestForwardedTimeoutLeavesOthersAlone(t *testing.T) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))
 	network := peertest.NewNetwork(now, 1)

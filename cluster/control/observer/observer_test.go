@@ -129,11 +129,11 @@ type world struct {
 	fs       vfs.FS
 	observer *Observer
 	policy   snapshots.Policy
-	version  int64    // offset of the last committed record, of this life
-	got      []string // values of committed records, of this life
+	version  int64    // offset of the last committed record since the last start
+	got      []string // values of the records committed since the last start
 	current  int
 	failed   error
-	wrong    bool // the observer is of another cluster
+	wrong    bool // the observer belongs to another cluster
 
 	knownCommitted int64 // at the next start
 }
@@ -167,7 +167,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 func controller(id int32) peer.Node { return peer.Node{ID: id, Host: fmt.Sprint("c", id), Port: 1} }
 
-// serve has a controller answer.
+// serve makes a controller respond to the observer's requests.
 func (w *world) serve(id int32) {
 	w.network.Join(id, func(req kmsg.Request, answer func(kmsg.Response)) {
 		switch req := req.(type) {
@@ -184,7 +184,7 @@ func (w *world) serve(id int32) {
 	})
 }
 
-// start begins a life of the observer.
+// start starts the observer.
 func (w *world) start() {
 	w.t.Helper()
 	w.got, w.current, w.failed = nil, 0, nil
@@ -220,7 +220,7 @@ func (w *world) start() {
 	w.observer.Start()
 }
 
-// image holds the values that the observer has got.
+// image returns an image with the values that the observer has received.
 func (w *world) image() *metadata.MetadataImage {
 	d := metadata.NewDelta(metadata.NewImage("c"))
 	key := metadata.ConfigResource{Type: metadata.ResourceBroker}
@@ -230,14 +230,14 @@ func (w *world) image() *metadata.MetadataImage {
 	return d.Image()
 }
 
-// stop ends the observer's life.
+// stop stops the observer.
 func (w *world) stop() {
 	w.network.Crash(9)
 	w.observer.Close(func() {})
 	w.clock.Advance(0)
 }
 
-// values are those that a log has before an offset.
+// values returns the values of the records before an offset.
 func (l *memLog) values(t *testing.T, before int64) (out []string) {
 	out = slices.Clone(l.before)
 	for _, b := range l.batches {
@@ -253,8 +253,8 @@ func (l *memLog) values(t *testing.T, before int64) (out []string) {
 	return out
 }
 
-// TestFollow lets controllers lead by turns, die and be cut off, and the observer restart: it always gets
-// what is committed, in order, and that within a second after the last fault.
+// TestFollow changes the leader, kills and isolates controllers, and restarts the observer. The
+// observer always receives the committed records in order, within a second of the last fault.
 func TestFollow(t *testing.T) {
 	for seed := range uint64(200) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -326,7 +326,7 @@ func TestFollow(t *testing.T) {
 			}
 			lead.add(t, w.epoch, 1)
 			w.sources[w.leader].Committed(lead.End())
-			w.clock.Advance(15 * time.Millisecond) // there and back, twice
+			w.clock.Advance(15 * time.Millisecond) // two round trips
 			if len(w.got) != len(lead.before)+len(lead.batches) {
 				t.Error("a committed record takes more than 15 ms")
 			}
@@ -337,14 +337,15 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// change has the other controller lead.
+// change makes the other controller the leader.
 func (w *world) change() {
 	w.leader, w.epoch = 3-w.leader, w.epoch+1
 	w.sources[1].Changed()
 	w.sources[2].Changed()
 }
 
-// snapshot has both controllers write one, and delete what it holds from their logs. One may have an older one still.
+// snapshot makes both controllers write a snapshot and delete its records from their logs. With
+// keepOld, one of them keeps an older snapshot.
 func (w *world) snapshot(keepOld bool) {
 	w.t.Helper()
 	text := strings.Join(w.logs[1].values(w.t, w.logs[1].End()), ",")
@@ -382,7 +383,7 @@ func (w *world) snapshot(keepOld bool) {
 	}
 }
 
-// missing are the batches that another log has more.
+// missing returns the batches of other that come after the end of l.
 func (l *memLog) missing(other *memLog) (out []byte) {
 	for _, b := range other.batches[len(l.batches):] {
 		out = append(out, b...)
@@ -390,7 +391,7 @@ func (l *memLog) missing(other *memLog) (out []byte) {
 	return out
 }
 
-// TestOtherCluster: an observer does not follow controllers of another cluster, and says so.
+// TestOtherCluster: an observer does not follow the controllers of another cluster, and reports the mismatch.
 func TestOtherCluster(t *testing.T) {
 	w := newWorld(t, 1)
 	w.wrong = true
@@ -401,7 +402,7 @@ func TestOtherCluster(t *testing.T) {
 	}
 }
 
-// TestLostDisk: controllers that have lost what was committed do not make this node lose it.
+// TestLostDisk: the observer keeps its committed records even if the controllers have lost them.
 func TestLostDisk(t *testing.T) {
 	w := newWorld(t, 1)
 	for range 3 {
@@ -428,8 +429,8 @@ func TestLostDisk(t *testing.T) {
 	}
 }
 
-// behindLeader is an observer with six committed records, and a controller 2 that has them all but knows only
-// of the first two that they are committed.
+// behindLeader returns a world where the observer has six committed records. Controller 2 has all six,
+// but knows only that the first two are committed.
 func behindLeader(t *testing.T) *world {
 	w := newWorld(t, 1)
 	for range 3 {
@@ -443,7 +444,8 @@ func behindLeader(t *testing.T) *world {
 	return w
 }
 
-// firstCommit lets controller 2 commit in its epoch, and checks that the observer has lost nothing and goes on.
+// firstCommit lets controller 2 commit in its epoch, and checks that the observer has lost nothing and
+// keeps following.
 func (w *world) firstCommit() {
 	w.t.Helper()
 	w.logs[2].add(w.t, w.epoch, 1)
@@ -454,7 +456,7 @@ func (w *world) firstCommit() {
 	}
 }
 
-// TestLeaderBeforeFirstCommit checks that a high watermark behind the observer's is no divergence.
+// TestLeaderBeforeFirstCommit checks that a high watermark below the observer's is not treated as divergence.
 func TestLeaderBeforeFirstCommit(t *testing.T) {
 	w := behindLeader(t)
 	w.change()
@@ -525,7 +527,7 @@ func TestTrim(t *testing.T) {
 	}
 }
 
-// restart starts the observer again and checks that it gets all that controller 1 has.
+// restart restarts the observer and checks that it receives all records of controller 1.
 func (w *world) restart() {
 	w.t.Helper()
 	w.stop()
@@ -548,8 +550,9 @@ func TestDamagedSnapshot(t *testing.T) {
 	w.restart()
 }
 
-// TestAddressOfAnotherCluster: while its leader is away, the observer asks at an address where a controller of another
-// cluster answers. It takes neither a leader nor records from it.
+// TestAddressOfAnotherCluster: while its leader is down, the observer contacts an address where a
+// controller of another cluster responds. It accepts neither a leader nor records from that
+// controller.
 func TestAddressOfAnotherCluster(t *testing.T) {
 	w := newWorld(t, 1)
 	w.logs[1].add(t, 1, 1)

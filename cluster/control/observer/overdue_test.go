@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestSilentLeader: when the active controller hangs, a broker finds the next one before its session
-// ends there, long before its fetch times out.
+// TestSilentLeader: when the active controller hangs, a broker finds the new one before its session
+// expires there, and long before its fetch times out.
 func TestSilentLeader(t *testing.T) {
 	for seed := range uint64(10) {
 		w := newWorld(t, seed)

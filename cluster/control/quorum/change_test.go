@@ -9,7 +9,8 @@ import (
 	"kserver/cluster/control/quorum"
 )
 
-// change has the leader make a change, and returns why it did not. One that loses the lead did nothing.
+// change asks the leader to change the voters, and returns the reason if it did not. A leader that
+// loses leadership has changed nothing.
 func (w *world) change(c quorum.Change) error {
 	w.t.Helper()
 	for {
@@ -34,18 +35,18 @@ func (w *world) changeOnce(c quorum.Change) error {
 	return got
 }
 
-// voter is a node as a change names it.
+// voter returns the node as a quorum member, for use in a change.
 func (n *testNode) voter() quorum.Member {
 	return quorum.Member{ID: n.id, Directory: n.directory, Host: fmt.Sprint("c", n.id), Port: 9093}
 }
 
-// caughtUp reports whether a leader is there, and a node has all that it has.
+// caughtUp reports whether there is a leader and the node has its whole log.
 func (n *testNode) caughtUp() bool {
 	l := n.w.leader()
 	return l != nil && n.up && n.current && n.image.Version+1 == l.log.End()
 }
 
-// propose has the leader commit something.
+// propose makes the leader commit a record.
 func (w *world) propose(text string) {
 	w.t.Helper()
 	done := false
@@ -60,7 +61,8 @@ func (w *world) propose(text string) {
 	}
 }
 
-// TestGrowAndShrink: a voter alone becomes one of three, is replaced by another, and the last ones left are alone again.
+// TestGrowAndShrink: a quorum grows from one voter to three, the first voter is replaced, and the
+// quorum shrinks to one again.
 func TestGrowAndShrink(t *testing.T) {
 	w := newWorld(t, 5, 1)
 	first := w.nodes[0]
@@ -132,7 +134,7 @@ func TestGrowAndShrink(t *testing.T) {
 	}
 }
 
-// TestAutoJoin: controllers get their votes by themselves, and one that was removed follows.
+// TestAutoJoin: controllers become voters automatically, and a removed voter continues as an observer.
 func TestAutoJoin(t *testing.T) {
 	w := newWorld(t, 9, 1)
 	w.nodes[0].start()
@@ -146,8 +148,8 @@ func TestAutoJoin(t *testing.T) {
 	}
 }
 
-// TestChangesAtRandom lets controllers come and go while others die, lose their disks or are cut off: all agree on what is
-// committed, and nothing that was acknowledged is lost.
+// TestChangesAtRandom adds and removes voters while others crash, lose their disks or are isolated.
+// All nodes agree on what is committed, and no acknowledged record is lost.
 func TestChangesAtRandom(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(30)
@@ -185,7 +187,7 @@ func TestChangesAtRandom(t *testing.T) {
 				case kind == 6 && n.up && w.loss == 0 && len(w.cut) == 0 && w.whole() && len(l.q.Status().Voters) > 2:
 					n.kill()
 					n.newDisk()
-					n.voters = nil // or it would begin another cluster
+					n.voters = nil // otherwise it would form another cluster
 					n.start()
 					w.run(20*time.Second, w.whole)
 				case kind <= 9 && l != nil:
@@ -224,7 +226,7 @@ func TestChangesAtRandom(t *testing.T) {
 	}
 }
 
-// whole reports whether all nodes have all that is committed.
+// whole reports whether all nodes have all committed records.
 func (w *world) whole() bool {
 	for _, n := range w.nodes {
 		if !n.caughtUp() {

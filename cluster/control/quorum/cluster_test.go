@@ -20,8 +20,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// world is a cluster of voters in one goroutine: virtual time, a network that loses and delays, disks
-// that survive their node. The same seed makes the same history.
+// world simulates a quorum in one goroutine, with virtual time, a network that drops and delays
+// messages, and disks that survive a crash. The same seed gives the same history.
 type world struct {
 	t      *testing.T
 	rnd    *rand.Rand
@@ -31,7 +31,7 @@ type world struct {
 	nodes  []*testNode
 	cut    map[[2]int32]bool // one way
 	loss   float64
-	delay  time.Duration // of every message, beside a random time
+	delay  time.Duration // of every message, in addition to a random delay
 	// drops, unless nil, chooses messages that are lost.
 	drops func(quorum.Message) bool
 	// maxMessage, unless 0, is the size above which a message is dropped. Messages then arrive in order.
@@ -39,7 +39,7 @@ type world struct {
 	timeout    time.Duration // LeaderTimeout of nodes that start, 0 for the default
 
 	leaders   map[int32]int32  // by epoch
-	committed map[int64][]byte // what any voter called committed, by offset
+	committed map[int64][]byte // what any voter reported as committed, by offset
 	values    map[int64]string // the metadata after a batch, by the next offset
 	restored  int              // snapshots read
 }
@@ -74,7 +74,7 @@ func (w *world) after(d time.Duration, f func()) *event {
 	return e
 }
 
-// run lets so much time pass, or less when until is met.
+// run advances the clock by d, or until the condition is true.
 func (w *world) run(d time.Duration, until func() bool) bool {
 	end := w.now.Add(d)
 	for len(w.events) > 0 && !w.events[0].at.After(end) {
@@ -91,7 +91,7 @@ func (w *world) run(d time.Duration, until func() bool) bool {
 	return until == nil
 }
 
-// testNode is a voter, its disk, and what it was told.
+// testNode is a voter, its disk, and what its callbacks have received.
 type testNode struct {
 	w          *world
 	id         int32
@@ -100,20 +100,20 @@ type testNode struct {
 	autoJoin   bool
 	dedicated  bool
 	partitions bool // it has partitions at its start
-	tailCut    bool // its log was cut at its start
+	tailCut    bool // its log was truncated at startup
 	fs         vfs.FS
 	log        *quorumtest.Log
 	// directory changes with the disk.
 	directory metadata.UUID
 	q         *quorum.Quorum
-	life      int // counts starts: events of an earlier life are dropped
+	life      int // incarnation number: events of an earlier incarnation are dropped
 	up        bool
 	leading   int32 // epoch, 0 when it does not lead
 	next      int64 // offset of its next proposal
 	applied   int   // batches
-	// image is what the committed batches lead to.
+	// image is the result of applying the committed batches.
 	image     *metadata.MetadataImage
-	snapshots int64 // bytes between them; 0 is the default
+	snapshots int64 // bytes between snapshots; 0 means the default
 	current   bool
 	// maxMessage, unless 0, replaces that of the world for this node.
 	maxMessage int
@@ -122,7 +122,7 @@ type testNode struct {
 	busyUntil  time.Time
 	// beforeReset, unless nil, is called before the log is emptied.
 	beforeReset func()
-	last        struct { // what LastLeader said
+	last        struct { // the result of LastLeader
 		id    int32
 		heard time.Time
 	}
@@ -189,7 +189,7 @@ func newWorld(t *testing.T, seed uint64, size int) *world {
 	return w
 }
 
-// formed is a world whose nodes all run and agree on a leader.
+// formed returns a world whose nodes all run and agree on a leader.
 func formed(t *testing.T, seed uint64, size int) *world {
 	t.Helper()
 	w := newWorld(t, seed, size)
@@ -213,7 +213,7 @@ func (w *world) heal() {
 	}
 }
 
-// add makes the next node.
+// add creates the next node.
 func (w *world) add(voters []quorum.Member) *testNode {
 	n := &testNode{w: w, id: int32(len(w.nodes)), voters: voters}
 	n.newDisk()
@@ -283,7 +283,7 @@ func (n *testNode) propose(records []metadata.Record, done func(last int64, err 
 	})
 }
 
-// proposeChange is propose for a change of the controllers.
+// proposeChange is like propose, for a change of the voters.
 func (n *testNode) proposeChange(c quorum.Change, done func(refused, err error)) {
 	epoch := n.leading
 	n.next++
@@ -309,7 +309,7 @@ func (n *testNode) kill() {
 	}
 }
 
-// addresses are those of the first nodes, for a node that has no list of the voters.
+// addresses returns the addresses of the first nodes, for a node that has no list of voters.
 func (n *testNode) addresses() (out []quorum.Member) {
 	servers := n.servers
 	if servers == nil && n.voters == nil {
@@ -385,7 +385,7 @@ func (n *testNode) committed(c metadata.Committed) {
 	n.applied++
 }
 
-// value is what the last record committed has set.
+// value returns the value set by the last committed record.
 func (n *testNode) value() string {
 	return n.image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})["k"]
 }
@@ -416,7 +416,7 @@ func record(text string) []metadata.Record {
 	}
 }
 
-// TestOneVoterLeadsAtOnce needs no time and keeps what it has over restarts.
+// TestOneVoterLeadsAtOnce: a single voter becomes leader without delay and keeps its records across restarts.
 func TestOneVoterLeadsAtOnce(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	n := w.nodes[0]
@@ -443,8 +443,8 @@ func TestOneVoterLeadsAtOnce(t *testing.T) {
 	}
 }
 
-// TestVotersAgree lets voters die, lose their disks, and lose each other, and looks at everything that
-// is called committed.
+// TestVotersAgree crashes voters, erases their disks and partitions the network, and checks everything
+// that is reported as committed.
 func TestVotersAgree(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(60)
@@ -485,7 +485,7 @@ func TestVotersAgree(t *testing.T) {
 					w.cut[[2]int32{n.id, other.id}] = true
 				case 6:
 					clear(w.cut)
-				case 7: // a new disk: one at a time, and the others have what was committed
+				case 7: // a new disk: one at a time, and the others have all committed records
 					if n.up && down == 0 && w.loss == 0 && len(w.cut) == 0 && w.settled() {
 						n.kill()
 						n.newDisk()
@@ -516,7 +516,7 @@ func TestVotersAgree(t *testing.T) {
 	t.Logf("%d elections", elections)
 }
 
-// compare looks for all that was acknowledged in the log.
+// compare checks that the log contains every acknowledged record.
 func (w *world) compare(acknowledged map[string]int64) {
 	w.t.Helper()
 	if len(acknowledged) < 30 {
@@ -539,7 +539,7 @@ func (w *world) compare(acknowledged map[string]int64) {
 	}
 }
 
-// settled reports whether a leader is there and all voters have committed the same.
+// settled reports whether there is a leader and all voters have committed the same records.
 func (w *world) settled() bool {
 	l := w.leader()
 	if l == nil {
@@ -583,11 +583,12 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// TestNewLeaderStays: the voters of a leader do not stand against it, neither in a new cluster nor after a crash.
+// TestNewLeaderStays: the voters that elected a leader do not start an election against it, either in
+// a new cluster or after a crash.
 func TestNewLeaderStays(t *testing.T) {
 	for seed := range uint64(600) {
 		w := newWorld(t, seed, 3)
-		w.delay = time.Duration(seed/300) * 5 * time.Millisecond // then the next voter's moment comes while its vote is under way
+		w.delay = time.Duration(seed/300) * 5 * time.Millisecond // the next voter's election timer fires while its vote is in flight
 		w.heal()
 		for _, when := range []string{"in a new cluster", "after a crash"} {
 			if !w.run(5*time.Second, func() bool { return w.leader() != nil }) {
@@ -612,7 +613,7 @@ func TestNewLeaderStays(t *testing.T) {
 	}
 }
 
-// TestFailoverOfCutLeader is TestFailover for a leader that cannot be reached any more: no connection closes.
+// TestFailoverOfCutLeader is TestFailover for a leader that becomes unreachable without any connection closing.
 func TestFailoverOfCutLeader(t *testing.T) {
 	for seed := range uint64(30) {
 		w := formed(t, seed, 3)
@@ -632,8 +633,8 @@ func TestFailoverOfCutLeader(t *testing.T) {
 	}
 }
 
-// TestLeaderWaitsForAnswers: a leader gives the others the whole timeout to answer, also where it sends heartbeats more
-// often than it has to.
+// TestLeaderWaitsForAnswers: a leader gives the followers the whole timeout to respond, even if it
+// sends heartbeats more often than required.
 func TestLeaderWaitsForAnswers(t *testing.T) {
 	for seed := range uint64(30) {
 		w := newWorld(t, seed, 3)

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// TestCurrentHasAllThatWasCommitted: a restarted voter is not told that it is current before it has
-// what was committed while it was down, and is told so also when it has missed nothing.
+// TestCurrentHasAllThatWasCommitted: a restarted voter is reported as current only when it has
+// everything that was committed while it was down. It is also reported as current when it has missed
+// nothing.
 func TestCurrentHasAllThatWasCommitted(t *testing.T) {
 	for seed := range uint64(60) {
 		w := formed(t, seed, 3)

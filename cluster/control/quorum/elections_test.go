@@ -7,8 +7,8 @@ import (
 	"kserver/cluster/control/quorum"
 )
 
-// TestDistantVotersElect: an election ends although a round trip takes longer than the time that
-// the first attempt is given.
+// TestDistantVotersElect: an election completes even if a round trip takes longer than the timeout of
+// the first attempt.
 func TestDistantVotersElect(t *testing.T) {
 	for seed := range uint64(30) {
 		w := formed(t, seed, 3+2*int(seed%2))

@@ -7,7 +7,7 @@ import (
 	"kserver/cluster/control/quorum"
 )
 
-// founders is a world of empty nodes, each with its list of bootstrap servers and no voters.
+// founders returns a world of empty nodes, each with a list of bootstrap servers and no voters.
 func founders(t *testing.T, seed uint64, lists ...[]int32) *world {
 	w := newWorld(t, seed, 0)
 	for _, list := range lists {
@@ -95,7 +95,7 @@ func TestNoSecondClusterFromBootstrapServers(t *testing.T) {
 	}
 }
 
-// grown is a cluster that began with node 0 alone and has size voters.
+// grown returns a cluster that started with node 0 alone and has grown to size voters.
 func grown(t *testing.T, seed uint64, size int) *world {
 	w := newWorld(t, seed, 1)
 	w.nodes[0].start()
@@ -155,7 +155,8 @@ func TestNewDiskAfterVotersChanged(t *testing.T) {
 	}
 }
 
-// The bootstrap servers may be a minority of the voters. If they all lose their disks, the others call them first.
+// The bootstrap servers may be a minority of the voters. If they all lose their disks, the other
+// voters contact them before they form a new cluster.
 func TestAllBootstrapServersLoseTheirDisks(t *testing.T) {
 	for seed := range uint64(5) {
 		w := founders(t, seed, []int32{0, 1}, []int32{0, 1}, nil, nil, nil)

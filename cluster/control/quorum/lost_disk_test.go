@@ -15,8 +15,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// TestOlderDisk: a voter comes back with a disk that lacks entries it has confirmed, because it ran with another disk
-// meanwhile. It gets them again, and votes only then.
+// TestOlderDisk: a voter returns with a disk that lacks entries it acknowledged while it ran with
+// another disk. It votes only after it has received those entries again.
 func TestOlderDisk(t *testing.T) {
 	for seed := range uint64(10) {
 		w := newWorld(t, seed, 3)
@@ -53,15 +53,15 @@ func TestOlderDisk(t *testing.T) {
 	}
 }
 
-// TestNewDiskOfKnownVoter: a voter whose directory the others know comes back at once with a new disk. That it
-// answers the leader's heartbeats does not make it a second node with its id.
+// TestNewDiskOfKnownVoter: a voter with a recorded directory id returns at once with a new disk. Its
+// responses to the leader's heartbeats must not be mistaken for a second node with the same id.
 func TestNewDiskOfKnownVoter(t *testing.T) {
 	for seed := range uint64(20) {
 		w, n := withRecordedDirectories(t, seed)
 		n.kill()
 		n.newDisk()
 		n.start()
-		w.loss = 1 // of its first question
+		w.loss = 1 // drops its first request
 		w.run(time.Millisecond, nil)
 		w.loss = 0
 		if !w.run(10*time.Second, n.caughtUp) {
@@ -70,8 +70,8 @@ func TestNewDiskOfKnownVoter(t *testing.T) {
 	}
 }
 
-// TestNewDirectoryIsRecorded: a voter that has caught up on a new disk before the leader has recorded its directory is
-// still the one that answers at its address.
+// TestNewDirectoryIsRecorded: a voter that has caught up on a new disk before the leader has recorded
+// its directory id is still recognized as the voter at its address.
 func TestNewDirectoryIsRecorded(t *testing.T) {
 	for seed := range uint64(10) {
 		w, n := withRecordedDirectories(t, seed)
@@ -85,7 +85,7 @@ func TestNewDirectoryIsRecorded(t *testing.T) {
 	}
 }
 
-// withRecordedDirectories is a quorum of three whose voters have changed once, and one of its followers.
+// withRecordedDirectories returns a quorum of three whose voters have changed once, and one of its followers.
 func withRecordedDirectories(t *testing.T, seed uint64) (*world, *testNode) {
 	t.Helper()
 	w := formed(t, seed, 3)
@@ -117,8 +117,8 @@ func TestNewDiskWithoutVoters(t *testing.T) {
 	}
 }
 
-// TestPartitionsWithoutMetadata: voters whose metadata is gone begin no new cluster while one of them still has partitions
-// of the old one.
+// TestPartitionsWithoutMetadata: voters that have lost their metadata do not form a new cluster while
+// one of them still has partitions of the old cluster.
 func TestPartitionsWithoutMetadata(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.nodes[2].partitions = true
@@ -130,8 +130,8 @@ func TestPartitionsWithoutMetadata(t *testing.T) {
 	}
 }
 
-// TestVoteLost: a voter that lost the file with its vote, but not its log, leads no cluster of its own. It votes again
-// when it has met the leader.
+// TestVoteLost: a voter that lost the file with its vote, but not its log, does not form its own
+// cluster. It votes again after contact with the leader.
 func TestVoteLost(t *testing.T) {
 	w := formed(t, 1, 3)
 	w.leader().propose([]metadata.Record{&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 9}}}, func(int64, error) {})
@@ -147,8 +147,8 @@ func TestVoteLost(t *testing.T) {
 	}
 }
 
-// TestCutLogElectsNobody: the leader loses a committed entry to damage, and only one other voter has it.
-// The two without it wait for that one.
+// TestCutLogElectsNobody: the leader loses a committed entry to corruption, and only one other voter
+// has it. The two voters without the entry wait for that voter.
 func TestCutLogElectsNobody(t *testing.T) {
 	for seed := range uint64(10) {
 		w := formed(t, seed, 3)
@@ -172,10 +172,11 @@ func TestCutLogElectsNobody(t *testing.T) {
 	}
 }
 
-// TestCutLogOutwaitsElections: a voter with a cut log abstains for as long as a majority holds elections without it.
+// TestCutLogOutwaitsElections: a voter with a truncated log abstains for as long as a majority holds
+// elections without it.
 func TestCutLogOutwaitsElections(t *testing.T) {
 	w := formed(t, 1, 3)
-	w.drops = func(m quorum.Message) bool { // no election ends, as if the votes split each time
+	w.drops = func(m quorum.Message) bool { // no election completes, as if every vote were split
 		return slices.ContainsFunc(m.Raft, func(b []byte) bool {
 			var r pb.Message
 			return proto.Unmarshal(b, &r) == nil && r.GetType() == pb.MsgVoteResp
@@ -195,7 +196,7 @@ func TestCutLogOutwaitsElections(t *testing.T) {
 	}
 }
 
-// TestAllLogsCut: after a power loss all voters may have a torn write. They elect a leader all the same.
+// TestAllLogsCut: after a power loss all voters may have a torn write. They still elect a leader.
 func TestAllLogsCut(t *testing.T) {
 	w := formed(t, 1, 3)
 	for _, n := range w.nodes {
@@ -208,8 +209,8 @@ func TestAllLogsCut(t *testing.T) {
 	}
 }
 
-// TestSoleVoterWithBrokersLeadsOn: the only controller of some brokers is restarted with the names of controllers
-// that are yet to come. It has not lost a vote, so it does not wait for them.
+// TestSoleVoterWithBrokersLeadsOn: the only controller of some brokers restarts with a configuration
+// that names future controllers. It has not lost a vote, so it does not wait for them.
 func TestSoleVoterWithBrokersLeadsOn(t *testing.T) {
 	w := formed(t, 1, 1)
 	n := w.nodes[0]
@@ -270,15 +271,16 @@ func TestSoleControllerLeadsOn(t *testing.T) {
 	}
 }
 
-// TestNewDiskWaitsForCommitOfNewLeader: a leader that has just restarted does not know what is committed. A voter with a
-// new disk that meets it must not vote before it has all of that.
+// TestNewDiskWaitsForCommitOfNewLeader: a leader that has just restarted does not know what is
+// committed. A voter with a new disk that contacts it must not vote until it has all committed
+// entries.
 func TestNewDiskWaitsForCommitOfNewLeader(t *testing.T) {
 	for seed := range uint64(5) {
 		w := formed(t, seed, 3)
 		has := w.leader()
 		replaced, lacks := w.nodes[(has.id+1)%3], w.nodes[(has.id+2)%3]
 		lacks.kill()
-		for range 40 { // more than one message carries
+		for range 40 { // more than fits in one message
 			has.propose(record(strings.Repeat("x", 30_000)), func(int64, error) {})
 		}
 		w.run(100*time.Millisecond, nil)
@@ -302,8 +304,8 @@ func TestNewDiskWaitsForCommitOfNewLeader(t *testing.T) {
 	}
 }
 
-// TestOlderDiskWithLostEntries: the last entries on an older disk were never committed, and the leader has others in their
-// place. They end before the leader's commit index, or after it.
+// TestOlderDiskWithLostEntries: the last entries on an older disk were never committed, and the leader
+// has different entries in their place. They end either before or after the leader's commit index.
 func TestOlderDiskWithLostEntries(t *testing.T) {
 	t.Run("shorter", func(t *testing.T) { restoreOlderDisk(t, 1) })
 	t.Run("longer", func(t *testing.T) { restoreOlderDisk(t, 10) })

@@ -8,7 +8,7 @@ import (
 	"kserver/cluster/control/quorum"
 )
 
-// TestStaleProposal checks that records planned on another state than the log's never reach it.
+// TestStaleProposal checks that records planned against a state other than the log's are never appended.
 func TestStaleProposal(t *testing.T) {
 	w := formed(t, 1, 3)
 	l := w.leader()
@@ -45,7 +45,7 @@ func TestResignWhileSuccessorHangs(t *testing.T) {
 		w.propose("all have it")
 		w.run(time.Second+time.Duration(w.rnd.Int64N(int64(time.Second))), nil)
 		l := w.leader()
-		epoch, hung := l.leading, w.nodes[0] // of equal voters, the first is asked
+		epoch, hung := l.leading, w.nodes[0] // among equal voters, the first is chosen
 		if hung == l {
 			hung = w.nodes[1]
 		}
@@ -71,7 +71,8 @@ func TestLateResign(t *testing.T) {
 	}
 }
 
-// TestLeaderIsActiveAfterFirstCommit checks that Status tells an elected leader from one that knows what is committed.
+// TestLeaderIsActiveAfterFirstCommit checks that Status distinguishes a newly elected leader from one
+// that knows what is committed.
 func TestLeaderIsActiveAfterFirstCommit(t *testing.T) {
 	w := formed(t, 1, 3)
 	w.delay = 20 * time.Millisecond

@@ -16,8 +16,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// TestSnapshots: the log is cut behind snapshots. Restarts begin with them, and so do a voter that is far behind, one with
-// an empty disk, and a new controller.
+// TestSnapshots: the log is trimmed up to its snapshots. A restarted voter starts from a snapshot, and
+// so do a voter that lags far behind, a voter with an empty disk, and a new controller.
 func TestSnapshots(t *testing.T) {
 	w := newWorld(t, 3, 3)
 	for _, n := range w.nodes {
@@ -162,8 +162,8 @@ func TestCrashWhileInstalling(t *testing.T) {
 	}
 }
 
-// TestOlderSnapshotBeforeLog: an older snapshot replaces a damaged one only if the log continues it. Otherwise the voter would
-// drop its log, and vote without entries that it has confirmed.
+// TestOlderSnapshotBeforeLog: an older snapshot replaces a damaged one only if the log continues from
+// it. Otherwise the voter would drop its log, and vote without entries that it has acknowledged.
 func TestOlderSnapshotBeforeLog(t *testing.T) {
 	w, n := behindSnapshot(t)
 	n.start()

@@ -42,7 +42,7 @@ func TestOffsetQueueServesInOrder(t *testing.T) {
 		t.Fatalf("waiters got %v, %d are left", r.errs, q.Len())
 	}
 	q.TakeAll().Done(boom)
-	q.Wait(2, r, 2) // it goes on after a failure
+	q.Wait(2, r, 2) // it continues after a failure
 	q.Take(2).Done(nil)
 	if len(r.errs) != 5 || r.errs[4] != nil {
 		t.Fatalf("waiters got %v", r.errs)
@@ -62,7 +62,7 @@ func TestWatchersDropTheDone(t *testing.T) {
 	if s.Len() != 1 {
 		t.Fatalf("%d watchers left, want 1", s.Len())
 	}
-	s.Forget(b, 1) // another token: not this watch
+	s.Forget(b, 1) // a different token does not match this watch
 	s.Signal()
 	s.Forget(b, 0)
 	if s.Len() != 0 || b.left != 1 {
