@@ -209,7 +209,7 @@ func TestAnswersBeforeABrokenRequest(t *testing.T) {
 }
 
 // Expensive batches are validated on workers, but the appends of a connection keep their order. A
-// batch is refused only for its size.
+// decompression bomb gets MESSAGE_TOO_LARGE.
 func TestCostlyProducesKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, func(t *testing.T, backend string) {

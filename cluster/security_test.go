@@ -209,7 +209,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	connect := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) { // the file's certificate is for another host
+	connect := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) { // the certificate is for another host
 		return (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(ctx, network, address)
 	})
 	described, err := kadm.NewClient(client(t, b, connect, kgo.SASL(right.Login))).DescribeBrokerConfigs(testContext(t), 1)

@@ -145,7 +145,7 @@ func TestUpdateFeaturesVersions(t *testing.T) {
 	}
 }
 
-// A broker that is gone can be unregistered; the running broker cannot.
+// A broker that is gone can be unregistered; the broker on the controller's node cannot.
 func TestUnregisterBroker(t *testing.T) {
 	b := newAdminBroker(t, nil, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2, Epoch: 1, Incarnation: metadata.UUID{2}}})
 	if _, ok := b.Image().Broker(2); !ok {
