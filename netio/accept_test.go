@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Many connections that come at once are accepted over several turns, and all of them are.
+// A burst of connections is accepted over several loop turns, and none is lost.
 func TestAcceptsPerTurn(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		const many = 5 * acceptShare
@@ -37,8 +37,8 @@ func TestAcceptsPerTurn(t *testing.T) {
 	})
 }
 
-// A listener may accept before the others do: these leave their clients to the kernel until Start,
-// or close with the server.
+// One listener may start accepting early. Clients of the other listeners wait in the backlog until
+// Start, or are disconnected when the server closes.
 func TestAcceptAhead(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		for _, starts := range []bool{true, false} {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// door is an Admission of functions, with a count of what it was asked.
+// door is an Admission made of functions. It counts its calls.
 type door struct {
 	rest  func(listener string) time.Duration
 	enter func(listener string, open int) (Entrance, time.Duration)
@@ -50,8 +50,8 @@ func (d *door) counts() (arrived, entered int) {
 	return d.arrived, d.entered
 }
 
-// Connections above the limit wait, one as a socket and the others in the backlog,
-// and come in as others leave or the limit is raised.
+// Connections above the limit wait, one as an accepted socket and the rest in the backlog. They are
+// admitted when others close or the limit is raised.
 func TestFullListenerWaits(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		most := 2 // guarded by d.mu
@@ -87,12 +87,12 @@ func TestFullListenerWaits(t *testing.T) {
 		if _, entered := d.counts(); entered != 4 {
 			t.Errorf("%d entered", entered)
 		}
-		// The server closes with a socket that waits.
+		// Leave a socket waiting for admission when the server closes.
 		eventually(t, "the last waits", func() bool { arrived, _ := d.counts(); return arrived == 6 })
 	})
 }
 
-// A connection that came too fast comes in after the rest, and arrives once.
+// A connection that exceeds the rate limit is admitted after the backoff, and is counted once.
 func TestListenerRests(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		const rest = 50 * time.Millisecond
@@ -123,8 +123,7 @@ func TestListenerRests(t *testing.T) {
 	})
 }
 
-// Refused sockets are closed, at once or after a while, and a closing server does
-// not wait for those.
+// Refused sockets are closed, immediately or after a delay. Closing the server does not wait for the delay.
 func TestRefusedSockets(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		const while = 50 * time.Millisecond
@@ -156,8 +155,7 @@ func TestRefusedSockets(t *testing.T) {
 	})
 }
 
-// A connection that enters above the limit costs another listener the one that is
-// silent longest.
+// Admitting a connection above the limit closes the longest idle connection of another listener.
 func TestCrowdedOut(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		ends := make(chan error, 8)
@@ -190,7 +188,7 @@ func TestCrowdedOut(t *testing.T) {
 			}
 		}
 		busy.expectEnd()
-		// There is nobody else to close.
+		// No other connection is left to close.
 		third := echoed(admin.dial())
 		echoed(third)
 		if n := s.Stats().CrowdedOut; n != 2 {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// receive fills a block piece by piece, as the input of a connection does, up to a frame of n bytes.
+// receive fills a block piece by piece, as a connection's input does, until it holds a frame of n bytes.
 func receive(a *arena, n int) []byte {
 	b, used := a.get(lengthBytes), lengthBytes
 	for i := range used {
@@ -24,7 +24,7 @@ func receive(a *arena, n int) []byte {
 	return b
 }
 
-// One large frame after another lies in the memory of the one before, and moves there at once.
+// A large frame reuses the block of the previous large frame, and moves into it in one step.
 func TestArenaLargeFramesReuseMemory(t *testing.T) {
 	const n = 270_000
 	want := make([]byte, n)
@@ -54,7 +54,8 @@ func TestArenaLargeFramesReuseMemory(t *testing.T) {
 	}
 }
 
-// A frame that announces much more than a kept block has does not get one: memory follows the bytes.
+// A frame that declares a length far above a cached block's size does not get that block: memory grows
+// with the bytes received.
 func TestArenaHugeFramesFollowTheirBytes(t *testing.T) {
 	var a arena
 	defer a.close()
@@ -64,7 +65,7 @@ func TestArenaHugeFramesFollowTheirBytes(t *testing.T) {
 		t.Fatalf("a block of %d bytes for 4 that arrived of 100 MiB", len(b))
 	}
 	a.put(b)
-	// One that announces much less does not take it either.
+	// A frame that declares a much smaller length does not get the block either.
 	if b = a.grow(a.get(lengthBytes), lengthBytes, 8<<10, 100<<10); len(b) != 8<<10 {
 		t.Fatalf("a block of %d bytes for a frame of 100 KiB", len(b))
 	}

@@ -9,12 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkSmallRequests is a 100-byte request with a 1 KiB answer from memory
-// on several connections, each waiting for its answer. The waits/op column is
-// system calls of the loop that wait (and, for io_uring, submit) per request;
-// epoll adds a read and a send for each.
+// BenchmarkSmallRequests sends 100-byte requests with 1 KiB responses from memory, on several
+// connections with one request in flight each. The waits/op column counts the loop's system calls that
+// wait (and, for io_uring, submit) per request; epoll adds a read and a send for each.
 //
-//	go test -bench SmallRequests ./netio
+// go test -bench SmallRequests ./netio
 func BenchmarkSmallRequests(b *testing.B) {
 	answer := make([]byte, 1<<10)
 	for _, backend := range []Backend{BackendEpoll, BackendUring} {

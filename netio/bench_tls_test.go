@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkTLSFetch sends answers of 1 MiB from a file in the page cache to one client, which drops them
-// without decrypting. Read the MB/cpu-s column: the processor time is that of the sending thread alone.
-// "crypto/tls" is a goroutine that copies the file to a tls.Conn.
+// BenchmarkTLSFetch sends responses of 1 MiB from a file in the page cache to one client, which
+// discards them without decrypting. Read the MB/cpu-s column: the CPU time is that of the sending
+// thread alone. "crypto/tls" is a goroutine that copies the file to a tls.Conn.
 //
-//	go test -bench TLSFetch ./netio
+// go test -bench TLSFetch ./netio
 func BenchmarkTLSFetch(b *testing.B) {
 	const size = 1 << 20
 	for _, backend := range []Backend{BackendEpoll, BackendUring} {
@@ -85,12 +85,12 @@ func BenchmarkTLSFetch(b *testing.B) {
 	})
 }
 
-// fileSource reads its file, where a memSource takes the bytes from memory.
+// fileSource reads from its file, whereas a memSource copies from memory.
 type fileSource struct{ *memSource }
 
 func (s fileSource) ReadAt(p []byte, off int64) (int, error) { return s.file.ReadAt(p, off) }
 
-// threadTime is the processor time of the calling thread.
+// threadTime returns the CPU time of the calling thread.
 func threadTime(b *testing.B) time.Duration {
 	var r unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_THREAD, &r); err != nil {
@@ -99,7 +99,7 @@ func threadTime(b *testing.B) time.Duration {
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }
 
-// benchFetch asks for b.N answers, one after another; used says what the server has used.
+// benchFetch requests b.N responses, one at a time. used returns the server's CPU time.
 func benchFetch(b *testing.B, addr string, size int, used func() time.Duration) {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -107,7 +107,7 @@ func benchFetch(b *testing.B, addr string, size int, used func() time.Duration) 
 	}
 	defer conn.Close()
 	config := clientConfig(b)
-	config.ClientSessionCache = nil // no ticket beside the answers
+	config.ClientSessionCache = nil // no session ticket among the responses
 	secure := tls.Client(conn, config)
 	if err := secure.Handshake(); err != nil {
 		b.Fatal(err)
@@ -118,7 +118,7 @@ func benchFetch(b *testing.B, addr string, size int, used func() time.Duration) 
 	}
 	defer f.Close()
 	fd, drop := int(f.Fd()), make([]byte, 1<<20)
-	// receive drops n bytes, or what comes in time.
+	// receive discards n bytes, or as many as arrive before the deadline.
 	receive := func(n int) (got int) {
 		for got < n {
 			k, _, err := unix.Recvfrom(fd, drop[:min(len(drop), n-got)], unix.MSG_TRUNC)
@@ -146,7 +146,7 @@ func benchFetch(b *testing.B, addr string, size int, used func() time.Duration) 
 		}
 	}
 	setTimeout(unix.Timeval{Usec: 500_000})
-	records := 0 // bytes of an answer
+	records := 0 // bytes per response
 	for range 3 {
 		ask()
 		records = receive(2 * size)

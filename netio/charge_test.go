@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// What a handler charges for a request counts until the request is answered, also when its connection is gone by then.
+// Memory that a handler charges to a request counts until the request completes, even if its
+// connection has closed.
 func TestCharge(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		const onLoop, elsewhere = 1 << 20, 1 << 21
@@ -39,8 +40,8 @@ func TestCharge(t *testing.T) {
 	})
 }
 
-// A budget that handlers have spent is given back by those that may not go on waiting: who takes no more than an equal
-// share goes on.
+// When handlers exhaust the budget, waiting requests are completed early to free memory. A request
+// that holds at most an equal share keeps waiting.
 func TestRelieve(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		const budget = 4 << 20
@@ -78,7 +79,7 @@ func TestRelieve(t *testing.T) {
 			large = append(large, c)
 		}
 		eventually(t, "the budget has room", func() bool { return !s.budget.exhausted() && s.Stats().Frames == 4 })
-		// Beside what the handler charges there are the bytes of frames for as long as they arrive.
+		// In addition to the handler's charges, the budget counts frames that are still being received.
 		eventually(t, "the modest request is left waiting", func() bool {
 			used := s.budget.used.Load()
 			return used >= budget/8 && used%(budget/8) == 0

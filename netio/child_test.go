@@ -18,9 +18,8 @@ import (
 // childEnv makes the test binary run childMain with an errno.
 const childEnv = "NETIO_TEST_DENY_IO_URING"
 
-// childMain is the test binary started by TestFallback, where it forbids
-// io_uring to itself, as container runtimes do, and serves all the same, and by
-// TestRebindAfterKill.
+// childMain runs in the child processes of TestFallback and TestRebindAfterKill. For TestFallback it
+// blocks io_uring, as container runtimes do, and must still serve requests.
 func childMain() (code int, ok bool) {
 	if b := os.Getenv(rebindEnv); b != "" {
 		fmt.Println(serveUntilKilled(Backend(b)))
@@ -70,7 +69,7 @@ func serveDenied(errno unix.Errno) error {
 	return s.Close()
 }
 
-// Where io_uring is forbidden, auto serves on epoll and says why.
+// If io_uring is blocked, auto falls back to epoll and reports the reason.
 func TestFallback(t *testing.T) {
 	slowtest.SkipIfShort(t)
 	for _, errno := range []unix.Errno{unix.EPERM, unix.ENOSYS} {

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// While many connections have output that does not leave, those that send get little
-// room in their sockets, and the system's again when few are left.
+// While many connections have unsent output, those that send get small socket buffers. They get the
+// system's size back when few such connections are left.
 func TestSocketsAreBoundedInACrowd(t *testing.T) {
 	const clients, answer = 2 * maxBackedUp, 64 << 10
 	eachBackend(t, func(t *testing.T, b transport) {
@@ -58,11 +58,11 @@ func TestSocketsAreBoundedInACrowd(t *testing.T) {
 			return all
 		})
 		ask()
-		if n := bounded(); n < clients-maxBackedUp { // those that began in the crowd, and ask
+		if n := bounded(); n < clients-maxBackedUp { // those that started sending during the backlog, and send requests
 			t.Errorf("%d connections bounded of %d", n, clients+1)
 		}
 		for _, c := range crowd {
-			_ = c.Close() // with answers unread, which resets it
+			_ = c.Close() // unread responses make this a reset
 		}
 		eventually(t, "the crowd is gone", func() bool { return s.Stats().Connections == 1 })
 		ask()

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// What was delivered before a broken request is answered, then the connection
-// closes; what comes after it is not looked at.
+// Requests delivered before a malformed request get their responses, then the connection closes. Later
+// requests are ignored.
 func TestFinish(t *testing.T) {
 	errBroken := errors.New("broken")
 	tooLong := binary.BigEndian.AppendUint32(nil, 1<<31)
@@ -67,8 +67,8 @@ func TestFinish(t *testing.T) {
 	}
 }
 
-// A frame that trickles in, or stands still, ends its connection; one that
-// arrives at a fair rate, or is complete, does not, however long it takes.
+// A frame that arrives too slowly or stalls closes its connection. A frame that arrives fast enough,
+// or is complete, never times out.
 func TestFrameTimeout(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		const limit = 100 * time.Millisecond
@@ -79,7 +79,7 @@ func TestFrameTimeout(t *testing.T) {
 		fair := s.dial()
 		fair.send([]byte("idle between requests"))
 		fair.expect([]byte("idle between requests"))
-		// 100 bytes are asked for in each 100 ms: far more at once, then bytes that are too few.
+		// The minimum rate is 100 bytes per 100 ms. Send far more at first, then too little.
 		slow := s.dial()
 		if _, err := slow.Write(frame(make([]byte, 10_000))[:300]); err != nil {
 			t.Fatal(err)
@@ -102,8 +102,7 @@ func TestFrameTimeout(t *testing.T) {
 	})
 }
 
-// A frame that is not read because an earlier request holds the connection is
-// not late.
+// A frame does not time out while an earlier request holds the connection and prevents reading.
 func TestFrameTimeoutWhileHeld(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		const limit = 20 * time.Millisecond
@@ -132,8 +131,7 @@ func TestFrameTimeoutWhileHeld(t *testing.T) {
 	})
 }
 
-// A connection with many requests ready does not keep another one waiting for
-// all of them.
+// A connection with many buffered requests does not make another connection wait for all of them.
 func TestShareOfATurn(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		const many = 4 * shareRequests

@@ -28,10 +28,10 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// testTimeout is how long a test waits for what must happen.
+// testTimeout is how long a test waits for an expected event.
 const testTimeout = 60 * time.Second
 
-// transport is how a test's server and clients talk.
+// transport selects how a test's server and clients communicate.
 type transport struct {
 	Backend
 	tls bool
@@ -66,8 +66,7 @@ func runTransport(t *testing.T, b transport, f func(t *testing.T, b transport)) 
 	f(t, b)
 }
 
-// testHandler is a Handler made of functions; nil ones do nothing, a nil
-// request function echoes.
+// testHandler is a Handler made of functions. A nil function does nothing, except that a nil request echoes.
 type testHandler struct {
 	opened     func(c *Conn)
 	request    func(r *Request)
@@ -120,9 +119,8 @@ type testServer struct {
 	h    *testHandler
 }
 
-// serve starts a server with one loop unless cfg says otherwise, and listeners of
-// the names in more besides its own. At the end of
-// the test it is closed and must have left no descriptor and no memory.
+// serve starts a server with one loop, unless cfg says otherwise, and an extra listener for each name
+// in more. The cleanup closes the server and checks that it leaked no descriptors or memory.
 func serve(t *testing.T, b transport, cfg Config, h *testHandler, more ...string) *testServer {
 	t.Helper()
 	before := openFiles(t)
@@ -191,7 +189,7 @@ func openFiles(t *testing.T) []string {
 	return out
 }
 
-// eventually waits for a condition that nothing announces.
+// eventually polls until a condition is true.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(time.Millisecond) {
@@ -209,7 +207,7 @@ type client struct {
 	pause    time.Duration // before every read, of at most slowRead bytes
 }
 
-// slowRead is what a slow client takes at a time.
+// slowRead is the number of bytes that a slow client reads at a time.
 const slowRead = 16 << 10
 
 func (c *client) Read(p []byte) (int, error) {
@@ -235,7 +233,7 @@ func (s *testServer) dial() *client {
 	return out
 }
 
-// reset ends the connection at once: a peer that only ends its side is still answered.
+// reset aborts the connection. A peer that only half-closes would still get its responses.
 func (c *client) reset() {
 	c.t.Helper()
 	if err := c.tcp.SetLinger(0); err != nil {
@@ -244,7 +242,7 @@ func (c *client) reset() {
 	c.tcp.Close()
 }
 
-// endWrites ends the client's side of the connection.
+// endWrites half-closes the client's side of the connection.
 func (c *client) endWrites() {
 	c.t.Helper()
 	if c, ok := c.Conn.(*tls.Conn); ok {
@@ -261,7 +259,7 @@ func frame(p []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(p))), p...)
 }
 
-// extend gives what the client does next its time.
+// extend renews the deadline for the client's next operation.
 func (c *client) extend() {
 	c.t.Helper()
 	if err := c.SetDeadline(time.Now().Add(testTimeout)); err != nil {
@@ -337,14 +335,14 @@ func wait[T any](t *testing.T, ch <-chan T) (v T) {
 	return v
 }
 
-// testContext ends after testTimeout.
+// testContext returns a context that expires after testTimeout.
 func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// pattern is n bytes that differ by place and seed.
+// pattern returns n bytes that depend on their position and on the seed.
 func pattern(seed, n int) []byte {
 	p := make([]byte, n)
 	x := uint32(seed)*2654435761 + 1
@@ -355,17 +353,17 @@ func pattern(seed, n int) []byte {
 	return p
 }
 
-// memSource is a Source whose bytes may be in a file too. It counts releases.
+// memSource is a Source in memory, optionally also backed by a file. It counts releases.
 type memSource struct {
 	data     []byte
 	file     *os.File // nil: no descriptor
 	released atomic.Int64
 	reads    atomic.Int64
 	missed   atomic.Int64
-	slow     time.Duration // of each ReadAt
+	slow     time.Duration // delay of each ReadAt
 
 	mu    sync.Mutex
-	cold  bool   // Ready says no, once per call of chill
+	cold  bool   // Ready returns false, once per call of chill
 	waker func() // of the last cold Ready
 	asked []int  // lengths given to Ready
 }
@@ -417,7 +415,7 @@ func (s *memSource) Missed(int64, int) { s.missed.Add(1) }
 
 func (s *memSource) Release() { s.released.Add(1) }
 
-// warmUp calls the wake function of the cold Ready, which must have come.
+// warmUp calls the wake function of the last cold Ready call. There must have been such a call.
 func (s *memSource) warmUp(t *testing.T) {
 	t.Helper()
 	eventually(t, "Ready was asked", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.waker != nil })
@@ -430,7 +428,7 @@ func (s *memSource) warmUp(t *testing.T) {
 
 var _ sendfile.Source = (*memSource)(nil)
 
-// echoOnce sends one frame and wants it back.
+// echoOnce sends one frame and expects its echo.
 func echoOnce(addr string) error {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {

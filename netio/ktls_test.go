@@ -12,10 +12,10 @@ import (
 	"kserver/sendfile"
 )
 
-// kernelTLSEnv says that the kernel must have TLS: kerneltls.sh sets it.
+// kernelTLSEnv makes kernel TLS a requirement of the tests. kerneltls.sh sets it.
 const kernelTLSEnv = "NETIO_TEST_KERNEL_TLS"
 
-// encrypts reports that the server itself encrypts.
+// encrypts reports whether the server encrypts in user space.
 func (s *testServer) encrypts() bool {
 	small := s.cfg.SendBufferBytes // the kernel doubles it
 	return s.tls && (s.kernelTLS() != nil || small > 0 && 2*small < minKernelSendBuffer)
@@ -31,7 +31,7 @@ func needKernelTLS(t *testing.T) {
 	}
 }
 
-// The kernel makes the records that we would make, from the given number on.
+// The kernel produces the same TLS records as this package, starting at the given sequence number.
 func TestKernelRecords(t *testing.T) {
 	needKernelTLS(t)
 	for _, suite := range []uint16{tls.TLS_AES_128_GCM_SHA256, tls.TLS_AES_256_GCM_SHA384} {
@@ -74,7 +74,7 @@ func TestKernelRecords(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for i, want := range []string{"hello\x17", "\x01\x00\x15"} { // with their kinds
+			for i, want := range []string{"hello\x17", "\x01\x00\x15"} { // with their content types
 				record := make([]byte, recordHeadBytes+len(want)+aead.Overhead())
 				if _, err := io.ReadFull(peer, record); err != nil {
 					t.Fatal(err)
@@ -88,7 +88,7 @@ func TestKernelRecords(t *testing.T) {
 	}
 }
 
-// With the kernel's TLS large ranges of files go by sendfile, and no byte is encrypted by this process.
+// With kernel TLS, large file ranges are sent with sendfile, and this process encrypts nothing.
 func TestKernelTLS(t *testing.T) {
 	needKernelTLS(t)
 	eachTLS(t, func(t *testing.T, b transport) {
@@ -121,7 +121,7 @@ func TestKernelTLS(t *testing.T) {
 	})
 }
 
-// Sockets of any size that are full again and again go on.
+// Sending continues when a socket buffer of any size fills up repeatedly.
 func TestFullSockets(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		for _, size := range []int{4 << 10, 16 << 10, 20 << 10, 64 << 10} {
@@ -141,8 +141,8 @@ func TestFullSockets(t *testing.T) {
 	})
 }
 
-// A server that stops loses nothing of an answer that a slow client still reads: the kernel's TLS would
-// drop what a full socket has not taken.
+// A stopping server delivers the whole response to a slow client. Kernel TLS would drop the bytes that
+// a full socket has not accepted.
 func TestDrainWithSlowReader(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		src := newSource(t, 1, 1<<20, true)

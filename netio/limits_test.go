@@ -45,7 +45,7 @@ func TestIdleTimeout(t *testing.T) {
 		if e := wait(t, ends); !errors.Is(e.err, ErrIdle) || e.id == r.Conn().ID() {
 			t.Errorf("closed with %v", e.err)
 		}
-		// A connection that waits for its answer is not idle; afterwards it is.
+		// A connection is not idle while it waits for a response, but is idle afterwards.
 		onLoop(t, s.loops[0], func() { echo(r) })
 		busy.expect([]byte("hold"))
 		busy.expectEnd()
@@ -55,8 +55,8 @@ func TestIdleTimeout(t *testing.T) {
 	})
 }
 
-// Incomplete frames of stalled senders fill the budget; small requests are
-// served meanwhile, and the stalled ones are closed so that others go on.
+// Incomplete frames of stalled senders fill the budget. Small requests are still served, and the
+// stalled connections are closed so that others can proceed.
 func TestInputBudget(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		const frameBytes = 1 << 20
@@ -96,8 +96,7 @@ func TestInputBudget(t *testing.T) {
 	})
 }
 
-// Without a stalled sender everybody gets through a budget smaller than any
-// frame, one after another.
+// If no sender stalls, all frames are received one after another, even with a budget smaller than any frame.
 func TestInputBudgetSmallerThanFrames(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{InputBudgetBytes: 1000}, &testHandler{request: func(r *Request) {
@@ -123,7 +122,7 @@ func TestInputBudgetSmallerThanFrames(t *testing.T) {
 	})
 }
 
-// A declared length reserves nothing.
+// The declared length of a frame reserves no memory.
 func TestDeclaredLengthCostsNothing(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
@@ -140,7 +139,7 @@ func TestDeclaredLengthCostsNothing(t *testing.T) {
 	})
 }
 
-// A client that pipelines without reading is not read further than the bounds.
+// The server stops reading at its limits from a client that pipelines requests and reads no responses.
 func TestPendingRequestsStopReading(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		var waiting []*Request
@@ -187,10 +186,10 @@ func TestPendingRequestsStopReading(t *testing.T) {
 	})
 }
 
-// When accept fails for lack of descriptors the listener rests and goes on.
+// When accept fails for lack of descriptors, the listener backs off and then retries.
 func TestAcceptOutOfDescriptors(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
-		// io_uring takes the limit as it is when the accept is armed.
+		// io_uring reads the descriptor limit when the accept is submitted.
 		var old unix.Rlimit
 		if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &old); err != nil {
 			t.Fatal(err)
@@ -333,7 +332,7 @@ func TestTimerHeap(t *testing.T) {
 	}
 }
 
-// Nothing to do, nothing done: neither a tick nor a spin.
+// An idle server neither wakes periodically nor spins.
 func TestIdleServerSleeps(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{Loops: 2}, &testHandler{})
@@ -342,17 +341,17 @@ func TestIdleServerSleeps(t *testing.T) {
 			c.send([]byte("x"))
 			c.expect([]byte("x"))
 		}
-		// Nothing tells when the last completion of that work has ended a wait.
+		// No event signals that the loop has handled the last completion of that work, so poll.
 		eventually(t, "200 ms without a turn or a wait", func() bool {
 			before := s.Stats()
-			time.Sleep(200 * time.Millisecond) // what must not happen has no event
+			time.Sleep(200 * time.Millisecond) // there is no event to wait for
 			st := s.Stats()
 			return st.Turns == before.Turns && st.Enters == before.Enters
 		})
 	})
 }
 
-// An idle connection owns no buffer and little else.
+// An idle connection holds no buffer and little other memory.
 func TestIdleConnectionMemory(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
@@ -375,8 +374,7 @@ func TestIdleConnectionMemory(t *testing.T) {
 	})
 }
 
-// The steady state of small requests allocates nothing, held requests and kept
-// frames included.
+// Small requests allocate nothing in the steady state, including held requests and kept frames.
 func TestRequestsDoNotAllocate(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{request: func(r *Request) {
@@ -413,8 +411,8 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 	})
 }
 
-// Clients that read nothing cannot hold more memory than the budget for long:
-// they are not served further, then closed, while others are served.
+// Clients that read no responses cannot exceed the memory budget for long. The server stops serving
+// them and then closes them, while it serves other clients.
 func TestUnreadAnswersAreBounded(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		const budget, answer, clients = 4 << 20, 256 << 10, 40
@@ -438,7 +436,7 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 		small := s.dial()
 		small.send([]byte("small"))
 		small.expect([]byte("small"))
-		// Each may have had one answer too many before the budget was spent.
+		// Each client may have got one extra response before the budget was exhausted.
 		if used := s.budget.used.Load(); used > budget+clients*2*answer {
 			t.Errorf("%d bytes in use", used)
 		}

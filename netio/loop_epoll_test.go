@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// A peer that sends a bad request and ends its side at once is reported with one event. Once the connection is closed
-// for the request, nobody reads on to the end of the stream: the loop must not come back to it for ever.
+// epoll reports a bad request and an immediate half-close as one event. The connection is closed
+// because of the request, so the end of the stream is never read. The loop must not keep returning to
+// that connection.
 func TestEpollClosedWithUnreadEnd(t *testing.T) {
 	s := serve(t, transport{Backend: BackendEpoll}, Config{Loops: 1}, &testHandler{request: func(r *Request) {
 		r.NoResponse()
@@ -23,7 +24,7 @@ func TestEpollClosedWithUnreadEnd(t *testing.T) {
 		}
 	})
 	c.expectEnd()
-	onLoop(t, l, func() {}) // the turn of the event is over
+	onLoop(t, l, func() {}) // the loop turn that handles the event is over
 	onLoop(t, l, func() {
 		if n := len(l.drv.(*epollDriver).reads); n != 0 {
 			t.Errorf("%d connections to read from, none is open", n)

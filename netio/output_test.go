@@ -13,8 +13,8 @@ import (
 	"kserver/sendfile"
 )
 
-// mixed builds answers of random parts: bytes and file ranges of all sizes
-// around the thresholds, with and without a descriptor.
+// mixed builds responses from random parts: bytes and file ranges of all sizes around the thresholds,
+// with and without a descriptor.
 type mixed struct {
 	rnd     *rand.Rand
 	sources []*memSource
@@ -30,7 +30,7 @@ func newMixed(t *testing.T, seed uint64) *mixed {
 	return m
 }
 
-// size is a random size with edges more likely.
+// size returns a random size, biased towards the boundaries.
 func (m *mixed) size() int {
 	edges := []int{1, 500, 4 << 10, sendfile.CopyThreshold, sendfile.MultiCopyThreshold, maxBlock, sendfile.MaxWindow}
 	n := edges[m.rnd.IntN(len(edges))] + m.rnd.IntN(3) - 1
@@ -40,7 +40,7 @@ func (m *mixed) size() int {
 	return max(n, 1)
 }
 
-// fill appends up to max parts to the answer and returns its bytes.
+// fill appends a bounded number of random parts to the response and returns the expected bytes.
 func (m *mixed) fill(w *Response, most int) []byte {
 	var want []byte
 	for range m.rnd.IntN(most + 1) {
@@ -89,8 +89,8 @@ func (s *coldSource) Ready(_ int64, _ int, wake func()) bool {
 	return false
 }
 
-// Answers of bytes and ranges in any mixture arrive byte for byte, in order, to
-// fast and slow readers, and every range is released once.
+// Responses with any mix of bytes and file ranges arrive intact and in order, at fast and slow
+// readers. Every range is released once.
 func TestMixedAnswers(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, tc := range []struct {
@@ -142,7 +142,7 @@ func TestMixedAnswers(t *testing.T) {
 	})
 }
 
-// What the thresholds decide, by the counters.
+// The counters show which send path each threshold selects.
 func TestThresholds(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		var lengths []int
@@ -217,7 +217,7 @@ func TestNoSendfile(t *testing.T) {
 	})
 }
 
-// A cold range parks its own connection only, in windows of at most 1 MiB.
+// A range that is not in the page cache blocks only its own connection, in windows of at most 1 MiB.
 func TestColdRangeParksItsConnection(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, n := range []int{100, 3<<20 + 5} {
@@ -282,7 +282,7 @@ func TestCloseWhileCold(t *testing.T) {
 	})
 }
 
-// The peer resets while large answers are under way, from memory and from files.
+// The peer resets the connection while large responses are being sent, from memory and from files.
 func TestResetDuringSend(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		src := newSource(t, 1, 8<<20, true)
@@ -314,12 +314,11 @@ type failingSource struct{ *memSource }
 
 func (failingSource) ReadAt([]byte, int64) (int, error) { return 0, os.ErrInvalid }
 
-// A range that cannot be delivered as promised ends the connection: the length
-// has been sent.
+// A range that cannot be read in full closes the connection, because its length has already been sent.
 func TestRangeThatCannotBeRead(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		for name, tc := range map[string]struct {
-			n    int // bytes promised of a file of 100,000
+			n    int // declared length; the file has 100,000 bytes
 			bad  bool
 			want error
 		}{
@@ -363,7 +362,7 @@ func TestRangeThatCannotBeRead(t *testing.T) {
 	})
 }
 
-// One connection takes at most its share per turn.
+// A connection sends at most its share of bytes per loop turn.
 func TestOutputShareOfATurn(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		const total = 32 << 20
@@ -407,10 +406,10 @@ func TestQueuedOutputStopsDelivery(t *testing.T) {
 	})
 }
 
-// Who does not read the answers is not served further, however little is queued.
+// A client that does not read its responses gets no more requests served, however little is queued.
 func TestFullSocketStopsDelivery(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
-		answer := pattern(1, 6<<20) // more than the buffers of both ends take
+		answer := pattern(1, 6<<20) // more than the socket buffers of both ends hold
 		s := serve(t, b, Config{SendBufferBytes: 4 << 10}, &testHandler{request: func(r *Request) {
 			r.Response().Write(answer[:1+int(r.Frame()[0])*(len(answer)-1)])
 			r.Respond()
@@ -418,13 +417,13 @@ func TestFullSocketStopsDelivery(t *testing.T) {
 		c := s.dial()
 		c.send([]byte{1})
 		eventually(t, "the answer is on its way", func() bool { return s.Stats().Frames == 1 })
-		for range 4 { // turns in which the first send could have ended
+		for range 4 { // turns in which the first send could have completed
 			onLoop(t, s.loops[0], func() {})
 		}
 		const more = 20
 		size := int64(lengthBytes + 1)
 		if b.tls {
-			size += recordHeadBytes + 1 + 16 // kind and tag
+			size += recordHeadBytes + 1 + 16 // content type and tag
 		}
 		received := s.Stats().BytesReceived
 		for range more {

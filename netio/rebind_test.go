@@ -32,8 +32,7 @@ func serveUntilKilled(b Backend) error {
 	select {}
 }
 
-// A server that is killed, with an accept of io_uring under way, leaves its
-// port to one that starts at once.
+// If a server is killed with an io_uring accept in flight, a new server can bind its port immediately.
 func TestRebindAfterKill(t *testing.T) {
 	slowtest.SkipIfShort(t)
 	eachBackend(t, func(t *testing.T, b transport) {

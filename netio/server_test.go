@@ -91,7 +91,7 @@ func TestOneByteWrites(t *testing.T) {
 				if _, err := c.Write([]byte{x}); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(50 * time.Microsecond) // let the server see it alone
+				time.Sleep(50 * time.Microsecond) // let the server receive this piece separately
 			}
 			c.expect(p)
 		}
@@ -288,7 +288,7 @@ func TestHoldAndProceed(t *testing.T) {
 	})
 }
 
-// Requests answered by worker goroutines, whose frames must stay intact.
+// Worker goroutines respond to the requests, and the frames must stay intact meanwhile.
 func TestKeptFramesOnWorkers(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		var workers sync.WaitGroup
@@ -413,8 +413,8 @@ func TestListenDualStackAndUnspecified(t *testing.T) {
 	}
 }
 
-// A port is taken for good: neither another listener nor, once we have it,
-// somebody with SO_REUSEPORT can share it.
+// A port is bound exclusively: the server shares it neither with an earlier listener nor with a later
+// one that sets SO_REUSEPORT.
 func TestPortInUse(t *testing.T) {
 	s, err := New(Config{Backend: BackendEpoll, Loops: 2}, &testHandler{})
 	if err != nil {
@@ -495,15 +495,14 @@ func TestManyConnectsAndDisconnects(t *testing.T) {
 		}
 		wg.Wait()
 		eventually(t, "all connections are closed", func() bool {
-			// A connection that is reset in the backlog is accepted, not opened.
+			// A connection that is reset in the backlog counts as accepted, but not as opened.
 			st := s.Stats()
 			return st.Accepted == clients*rounds && st.Connections == 0 && h.opens.Load() == h.closes.Load()
 		})
 	})
 }
 
-// A group of two small buffers for many senders: receives end with ENOBUFS all
-// the time and must go on.
+// Many senders share two small buffers, so receives often fail with ENOBUFS and must be resumed.
 func TestReceiveBuffersRunOut(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{RingBuffers: 2, RingBufferBytes: 64}, &testHandler{})
@@ -550,7 +549,7 @@ func TestDrain(t *testing.T) {
 		}
 		idle.expectEnd()
 		partial.expectEnd()
-		onLoop(t, r.Conn().Loop(), func() {}) // it drains by now
+		onLoop(t, r.Conn().Loop(), func() {}) // the loop is draining by now
 		busy.send([]byte("too late"))
 		if c, err := net.Dial("tcp", s.addr); err == nil {
 			c.SetDeadline(time.Now().Add(testTimeout))

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// A share is the smaller the more connections wait, and never nothing.
+// A connection's share of a turn shrinks as more connections wait, but never to zero.
 func TestShareShrinks(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
-		waiting int  // connections that come again in a later turn
-		long    bool // the turn has taken its time
+		waiting int  // connections deferred to a later turn
+		long    bool // the turn has used up its time
 		here    int  // requests that have arrived
 		want    int
 	}{
@@ -38,7 +38,7 @@ func TestShareShrinks(t *testing.T) {
 				c.beginShare(frames[5*n:])
 				c.takeShare()
 				n++
-				c.shareEnd = time.Hour // the time of the share is not asked about
+				c.shareEnd = time.Hour // the share's time limit is not tested here
 			}
 			if n != tt.want {
 				t.Errorf("share of %d requests, want %d", n, tt.want)
@@ -51,7 +51,7 @@ func TestShareShrinks(t *testing.T) {
 	}
 }
 
-// While the memory is an eighth full, little unread output stops the service.
+// While an eighth of the memory budget is in use, a little unread output stops a connection from being served.
 func TestUnreadOutputWhileMemoryIsTaken(t *testing.T) {
 	s := &Server{cfg: Config{MaxQueuedOutputBytes: 1 << 20}}
 	s.budget.limit = 8 << 20

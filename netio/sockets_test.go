@@ -10,7 +10,7 @@ import (
 
 type reusePorter = syscall.RawConn
 
-// reusePort makes a test's own listener one that would share its port.
+// reusePort sets SO_REUSEPORT on a test's own listener.
 func reusePort(c reusePorter) error {
 	var err error
 	if e := c.Control(func(fd uintptr) {
@@ -29,7 +29,7 @@ func mustPort(t testing.TB, addr string) int {
 	return int(a.Port())
 }
 
-// rawClient connects with a blocking socket that the Go poller knows nothing of.
+// rawClient connects with a blocking socket that is not registered with Go's poller.
 func rawClient(t testing.TB, addr string) int {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

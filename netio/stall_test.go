@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// A source that keeps the loop waiting although it said that it would not is counted
-// and told, whatever way its bytes take.
+// A source that reports ready but then blocks the loop is counted and notified, on every send path.
 func TestSendStallsAreCountedAndTold(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, tt := range []struct {

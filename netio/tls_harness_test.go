@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// testCertificate is that of the tests' servers, and of clients that have one.
+// testCertificate is the certificate of the test servers, and of clients that present one.
 var testCertificate = sync.OnceValues(func() (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -34,11 +34,11 @@ func (s *secrets) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// recordWriter makes the records of a client by hand: those that crypto/tls does not send.
+// recordWriter builds a client's TLS records by hand, for records that crypto/tls does not send.
 type recordWriter struct {
 	t      *testing.T
 	secret []byte
-	sent   uint64 // with the secret
+	sent   uint64 // records sent with the current secret
 }
 
 func (w *recordWriter) record(kind byte, p []byte) []byte {
@@ -56,7 +56,7 @@ func (w *recordWriter) record(kind byte, p []byte) []byte {
 	return aead.Seal(head, k.nonce(w.sent-1), append(bytes.Clone(p), kind), head)
 }
 
-// next goes over to the next keys (RFC 8446, 7.2).
+// next switches to the next traffic keys (RFC 8446, 7.2).
 func (w *recordWriter) next() {
 	w.t.Helper()
 	secret, err := expandLabel(sha256.New, w.secret, "traffic upd", sha256.Size)
@@ -66,8 +66,8 @@ func (w *recordWriter) next() {
 	w.secret, w.sent = secret, 0
 }
 
-// A client may ask for new keys at any time. This process answers and goes on. The kernel's TLS keeps
-// its keys, so that the connection ends, in order: what came before is answered.
+// A client may request a key update at any time. User-space TLS responds and continues. Kernel TLS
+// keeps its keys, so the connection closes cleanly after the responses to earlier requests.
 func TestKeyUpdate(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
@@ -103,7 +103,7 @@ func TestKeyUpdate(t *testing.T) {
 	})
 }
 
-// The kernel has to go on with the right number: session tickets have been sent with the same keys.
+// The kernel must continue at the right sequence number, because session tickets were sent with the same keys.
 func TestRecordsSentBeforeTheKernel(t *testing.T) {
 	for _, tickets := range []bool{true, false} {
 		for _, mutual := range []bool{true, false} {

@@ -16,7 +16,7 @@ import (
 	"kserver/internal/heaptest"
 )
 
-// secure begins TLS on top of below, which leads to the server.
+// secure starts TLS on top of below, a connection to the server.
 func (c *client) secure(below net.Conn, config *tls.Config) {
 	c.t.Helper()
 	conn := tls.Client(below, config)
@@ -26,14 +26,14 @@ func (c *client) secure(below net.Conn, config *tls.Config) {
 	c.Conn = conn
 }
 
-// dialPlain connects without TLS, wherever to.
+// dialPlain connects without TLS, even to a TLS listener.
 func (s *testServer) dialPlain() *client {
 	plain := *s
 	plain.tls = false
 	return plain.dial()
 }
 
-// What the handshake has agreed on is known before anything is asked.
+// The negotiated TLS state is available before the first request.
 func TestTLSState(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		states := make(chan *tls.ConnectionState, 1)
@@ -59,7 +59,7 @@ func TestTLSState(t *testing.T) {
 	})
 }
 
-// A configuration that is chosen for a client holds for it: here one that asks for a certificate.
+// A configuration selected for one client applies to that client. This one requires a certificate.
 func TestTLSConfigForClient(t *testing.T) {
 	states := make(chan *tls.ConnectionState, 1)
 	s, err := New(Config{Loops: 1}, &testHandler{opened: func(c *Conn) { states <- c.TLS() }})
@@ -81,7 +81,7 @@ func TestTLSConfigForClient(t *testing.T) {
 	ts := &testServer{Server: s, t: t, addr: a.String()}
 	config := clientConfig(t)
 	c := ts.dial()
-	c.secure(c.tcp, config) // TLS 1.3: the client learns later that it is not let in
+	c.secure(c.tcp, config) // TLS 1.3: the client learns of the rejection later
 	c.expectEnd()
 	eventually(t, "the handshake has failed", func() bool { return s.HandshakeFailures()["client_certificate"] == 1 })
 	config.Certificates = []tls.Certificate{certificate(t)}
@@ -105,7 +105,7 @@ func TestListenWithoutCertificate(t *testing.T) {
 	}
 }
 
-// Handshakes that fail are counted by cause, the log says what to do, and others are served.
+// Failed handshakes are counted by cause, the log says what to do, and other clients are still served.
 func TestFailedHandshakes(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		for cause, tc := range map[string]struct {
@@ -184,7 +184,7 @@ func (b *lockedBuffer) String() string {
 	return b.b.String()
 }
 
-// A client that speaks TLS to a port without is told by the length of its first frame.
+// A TLS client on a plaintext port is detected by the length of its first frame.
 func TestTLSClientAtPlaintextPort(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
@@ -198,7 +198,8 @@ func TestTLSClientAtPlaintextPort(t *testing.T) {
 	})
 }
 
-// Clients that only connect take all places for handshakes, and lose them to one that goes on.
+// Clients that connect and send nothing fill all handshake slots, but lose them to a client that makes
+// progress.
 func TestSilentClientsMakeRoom(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{MaxHandshakes: 3}, &testHandler{})
@@ -215,7 +216,7 @@ func TestSilentClientsMakeRoom(t *testing.T) {
 	})
 }
 
-// So do those that send a byte now and then.
+// Clients that send a byte now and then also lose their handshake slots.
 func TestSlowClientsMakeRoom(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{MaxHandshakes: 3, HandshakeTimeout: time.Hour}, &testHandler{})
@@ -227,9 +228,9 @@ func TestSlowClientsMakeRoom(t *testing.T) {
 		for range 3 {
 			c := s.dialPlain()
 			all.Go(func() {
-				for next := []byte{22, 3, 1, 0x40, 0}; ; next = []byte{1} { // the head of a record, then its body
+				for next := []byte{22, 3, 1, 0x40, 0}; ; next = []byte{1} { // a record header, then its body
 					if _, err := c.tcp.Write(next); err != nil {
-						return // it has lost its place
+						return // the client has lost its slot
 					}
 					select {
 					case <-done:
@@ -246,7 +247,7 @@ func TestSlowClientsMakeRoom(t *testing.T) {
 	})
 }
 
-// A server that closes does not wait for handshakes.
+// Closing the server does not wait for handshakes.
 func TestCloseDuringHandshake(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
@@ -271,8 +272,8 @@ func (c choppy) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Records may arrive in any pieces: crypto/tls goes on reading after it found too little, and the part
-// that it holds is charged.
+// TLS records may arrive in pieces of any size. crypto/tls resumes after a short read, and the partial
+// record that it buffers is charged to the budget.
 func TestRecordsArriveInPieces(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
@@ -283,7 +284,7 @@ func TestRecordsArriveInPieces(t *testing.T) {
 			c.send(p)
 			c.expect(p)
 		}
-		// The head of a record, and half its body.
+		// Send a record header and half of the body.
 		if _, err := c.tcp.Write(append([]byte{23, 3, 3, 0x40, 0}, make([]byte, 8<<10)...)); err != nil {
 			t.Fatal(err)
 		}
@@ -291,7 +292,7 @@ func TestRecordsArriveInPieces(t *testing.T) {
 	})
 }
 
-// tap notes what arrives.
+// tap records the bytes that it receives.
 type tap struct {
 	net.Conn
 	mu  sync.Mutex
@@ -306,14 +307,14 @@ func (c *tap) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// An orderly end is announced, so that the peer can tell it from a cut.
+// A clean close sends close_notify, so that the peer can distinguish it from a truncation.
 func TestCloseNotify(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
 		c := s.dialPlain()
 		wire := &tap{Conn: c.tcp}
 		config := clientConfig(t)
-		config.MaxVersion = tls.VersionTLS12 // where the kind of a record is in the open
+		config.MaxVersion = tls.VersionTLS12 // where the content type of a record is not encrypted
 		c.secure(wire, config)
 		c.send([]byte("x"))
 		c.expect([]byte("x"))
@@ -330,7 +331,7 @@ func TestCloseNotify(t *testing.T) {
 	})
 }
 
-// Bytes that were changed on their way end the connection, and nothing of them is taken.
+// A record that was modified in transit closes the connection, and none of its bytes are delivered.
 func TestForgedRecord(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
@@ -360,7 +361,7 @@ func TestIdleTLSConnectionMemory(t *testing.T) {
 				c.secure(c.tcp, clientConfig(t))
 				c.send(make([]byte, tc.request))
 				c.expect(nil)
-				// The socket stays open, the client's own TLS goes.
+				// Keep the socket open, but release the client's TLS state.
 				f, err := c.tcp.File()
 				if err != nil {
 					t.Fatal(err)

@@ -8,14 +8,14 @@ import (
 	"testing"
 )
 
-// What a client sends before it is known: records of any kind and length, cut anywhere. crypto/tls gets
-// every byte once, and never more than one record at a time.
+// FuzzHandshake sends what an unauthenticated client can: records of any type and length, split
+// anywhere. crypto/tls gets every byte once, and never more than one record at a time.
 func FuzzHandshake(f *testing.F) {
 	f.Add([]byte{22, 3, 1, 0, 5, 1, 0, 0, 1, 0}, uint8(3))
 	f.Add([]byte("\x00\x00\x00\x12\x00\x12\x00\x04"), uint8(1)) // ApiVersions without TLS
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"), uint8(200))
 	hello := &wire{}
-	_ = tls.Client(hello, &tls.Config{ServerName: "x"}).Handshake() // fails for want of an answer
+	_ = tls.Client(hello, &tls.Config{ServerName: "x"}).Handshake() // fails because there is no response
 	f.Add(hello.notices, uint8(100))
 	f.Add(append(bytes.Clone(hello.notices), 20, 3, 3, 0, 1, 1), uint8(7))
 	config := serverConfig(f)

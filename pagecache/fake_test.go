@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// fakeDisk is one device under a page cache that evicts only what it is told to. It serves one read at a time,
-// at pieceTime for each piece. File descriptors are file ids.
+// fakeDisk is one device with a page cache that evicts only on request. It serves one read at a time,
+// and takes pieceTime per piece. File descriptors are file ids.
 type fakeDisk struct {
-	serving chan struct{} // holds the token of the read that is served
+	serving chan struct{} // holds a token while a read is being served
 
 	mu       sync.Mutex
 	cached   map[pieceKey]bool
 	loads    map[pieceKey]int
-	order    []pieceKey // as they were loaded
+	order    []pieceKey // in load order
 	dropped  map[pieceKey]int
 	inFlight int64
 	most     int64
@@ -142,14 +142,14 @@ func (f *fakeFile) delete() {
 	f.gone = true
 }
 
-// rig is a Warmer on a fakeDisk in a bubble.
+// rig is a Warmer on a fakeDisk in a synctest bubble.
 type rig struct {
 	*Warmer
 	t    *testing.T
 	disk *fakeDisk
 }
 
-// bubble runs f with a Warmer whose time and disk are fake, and expects it to leave nothing behind.
+// bubble runs f with a Warmer on a fake clock and disk, and checks that it leaks nothing.
 func bubble(t *testing.T, cfg Config, f func(r *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -164,16 +164,16 @@ func bubble(t *testing.T, cfg Config, f func(r *rig)) {
 	})
 }
 
-// settle lets everything under way come to its end.
+// settle waits until all reads in flight have finished.
 func (r *rig) settle() {
 	time.Sleep(time.Minute)
 	synctest.Wait()
 }
 
-// newFile makes a file of so many MiB that is not cached.
+// newFile creates an uncached file of the given size in MiB.
 func (r *rig) newFile(mib int64) *fakeFile { return &fakeFile{id: NewFileID(), size: mib << 20} }
 
-// reader goes through a file.
+// reader reads a file sequentially.
 type reader struct {
 	r     *rig
 	f     *fakeFile
@@ -184,7 +184,7 @@ type reader struct {
 
 func (r *rig) reader(f *fakeFile) *reader { return &reader{r: r, f: f} }
 
-// ask asks for n bytes where the reader is and waits until they are ready.
+// ask requests n bytes at the reader's position and waits until they are ready.
 func (rd *reader) ask(n int64) {
 	rd.r.t.Helper()
 	woken := make(chan struct{})
@@ -199,7 +199,7 @@ func (rd *reader) ask(n int64) {
 	rd.off += n
 }
 
-// through reads on to a position, 1 MiB at a time, taking so long for each.
+// through reads up to position to, 1 MiB at a time, and spends the given time on each MiB.
 func (rd *reader) through(to int64, each time.Duration) {
 	rd.r.t.Helper()
 	for rd.off < to {

@@ -21,7 +21,7 @@ type testFile struct {
 func (f testFile) Pin() (int, error) { return f.fd, nil }
 func (f testFile) Unpin()            {}
 
-// coldFile makes a file of n bytes that is not in the page cache; it skips the test where that cannot be.
+// coldFile creates a file of n bytes that is not in the page cache. It skips the test if that is not possible.
 func coldFile(t *testing.T, n int64) testFile {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "cold"))
@@ -78,7 +78,8 @@ func TestResident(t *testing.T) {
 	}
 }
 
-// TestWarmerOnKernel: what is woken is there, whatever the file system can do.
+// TestWarmerOnKernel checks that a range is cached when its waiter is woken, whatever the file system
+// supports.
 func TestWarmerOnKernel(t *testing.T) {
 	f := coldFile(t, 3<<20)
 	w := NewWarmer(Config{})
@@ -104,7 +105,7 @@ func TestWarmerOnKernel(t *testing.T) {
 	}
 }
 
-// A load brings pages in, and ends at the end of the file.
+// A load brings pages into the cache, and stops at the end of the file.
 func TestLoad(t *testing.T) {
 	f, load := coldFile(t, 1<<20-100), kernel{}.load
 	if err := load(f.fd, 300<<10, 1<<20); err != nil {
@@ -121,7 +122,7 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// What the kernel reads ahead on its own is dropped behind the reader, too.
+// Pages from the kernel's own readahead are also dropped once the reader has passed them.
 func TestReaderLeavesLittleInTheKernel(t *testing.T) {
 	const size = 128 * mib
 	for _, fetch := range []int64{60_000, 1_000_000} {

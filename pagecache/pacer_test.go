@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// paceFor runs a pacer for a minute, with a reader that wants 2,600 MB/s and a commit of so many
-// bytes each millisecond. The commits begin earlier by quiet. commitTime says how long a
-// commit takes, given the MB/s of the last 100 ms.
-// It returns the reader's MB/s and the share of commits that took over 2 ms.
+// paceFor runs a pacer for a minute, with a reader that wants 2,600 MB/s and one commit of the given
+// size per millisecond. The commits start quiet before the reads. commitTime returns the commit
+// latency for the read rate (MB/s) of the last 100 ms. paceFor returns the reader's MB/s and the
+// fraction of commits that took over 2 ms.
 func paceFor(quiet time.Duration, bytes int64, commitTime func(rate int) time.Duration) (rate int, slow float64) {
 	const read, readTime, seconds = jobPieces * pieceBytes, 200 * time.Microsecond, 60
 	var p pacer
@@ -45,7 +45,7 @@ func TestPacer(t *testing.T) {
 		}
 		return 200 * time.Microsecond
 	}
-	for _, quiet := range []time.Duration{0, 10 * time.Second} { // after a restart, reads come with the first commit
+	for _, quiet := range []time.Duration{0, 10 * time.Second} { // after a restart, reads start with the first commit
 		t.Run(quiet.String(), func(t *testing.T) {
 			if rate, _ := paceFor(quiet, 1000, always(200*time.Microsecond)); rate < 2600 {
 				t.Errorf("reads that hurt no commit get %d MB/s", rate)
@@ -60,7 +60,7 @@ func TestPacer(t *testing.T) {
 	}
 }
 
-// A virtual disk has slow commits now and then, whoever reads.
+// A virtual disk has occasional slow commits, with or without reads.
 func TestPacerDoesNotBlameReadsForNoise(t *testing.T) {
 	chance := rand.New(rand.NewPCG(1, 1))
 	noisy := func(int) time.Duration {
@@ -74,11 +74,11 @@ func TestPacerDoesNotBlameReadsForNoise(t *testing.T) {
 	}
 }
 
-// Reads take processors, and so make some commits a little slower: the more reads, the more commits.
+// Reads use CPU and so slow some commits down a little. The higher the read rate, the more commits are slow.
 func TestPacerHoldsThe99thPercentile(t *testing.T) {
 	chance := rand.New(rand.NewPCG(1, 1))
 	crowded := func(rate int) time.Duration {
-		if chance.IntN(10_000) < rate-500 { // one of a hundred at 600 MB/s
+		if chance.IntN(10_000) < rate-500 { // 1% at 600 MB/s
 			return 2100 * time.Microsecond
 		}
 		return 1100 * time.Microsecond
@@ -101,7 +101,8 @@ func TestPacerLearnsThatCommitsHaveBecomeSlow(t *testing.T) {
 	}
 }
 
-// The usual time of a burst of writes does not excuse late commits for as long as reads go on.
+// The high baseline latency from a burst of writes decays even while reads continue, so later slow
+// commits are detected.
 func TestPacerForgetsBesideReads(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	p := pacer{baseline: 20 * time.Millisecond, asked: now, turn: now}
@@ -115,7 +116,7 @@ func TestPacerForgetsBesideReads(t *testing.T) {
 	}
 }
 
-// The widest gap does not keep a reader from gaining on the producers.
+// Even at the maximum gap between reads, a reader catches up with the producers.
 func TestPacerLetsReadersCatchUp(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	p := pacer{gap: maxGap, asked: now, turn: now}

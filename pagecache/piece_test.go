@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestPieceTableAgainstModel compares it with a plain list.
+// TestPieceTableAgainstModel compares the piece table with a plain list.
 func TestPieceTableAgainstModel(t *testing.T) {
 	const limit = 8
 	table := newPieceTable(limit)

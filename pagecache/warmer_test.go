@@ -39,11 +39,11 @@ func TestColdRangeIsReadOffTheCaller(t *testing.T) {
 	})
 }
 
-// A reader that goes on is read ahead of: it waits only until enough is.
+// A sequential reader gets readahead, and waits only until the readahead has ramped up.
 func TestReaderIsReadAheadOf(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		rd := r.reader(r.newFile(100))
-		rd.through(rd.f.size, 500*time.Microsecond) // the disk takes 400 us for as much
+		rd.through(rd.f.size, 500*time.Microsecond) // the disk takes 400 us per MiB
 		if rd.waits > 6 {
 			t.Errorf("waited %d times in 100 MiB", rd.waits)
 		}
@@ -53,7 +53,7 @@ func TestReaderIsReadAheadOf(t *testing.T) {
 	})
 }
 
-// One reader gets all the disk has: the time of reading is the disk's.
+// A single reader gets the full throughput of the disk.
 func TestReaderKeepsTheDiskBusy(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		began := time.Now()
@@ -68,7 +68,7 @@ func TestReaderKeepsTheDiskBusy(t *testing.T) {
 func TestWhatIsPassedIsDropped(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(100)
-		here := pieceKey{f.id, 40} // was there before
+		here := pieceKey{f.id, 40} // already cached
 		r.disk.cached[here] = true
 		rd := r.reader(f)
 		rd.through(f.size, time.Millisecond)
@@ -88,7 +88,8 @@ func TestWhatIsPassedIsDropped(t *testing.T) {
 	})
 }
 
-// Two readers that catch up leave nothing of a file behind. One that is read over and over stays, until it has had a rest.
+// Two catch-up readers leave nothing of a file in the cache. A file that is read repeatedly stays
+// cached until it has been idle for a while.
 func TestFileThatIsReadOverAndOverStays(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(100)
@@ -120,7 +121,7 @@ func TestFileThatIsReadOverAndOverStays(t *testing.T) {
 	})
 }
 
-// A reader that reaches the tail drops nothing there, and goes on without dropping.
+// A reader that reaches the tail drops no pages there, and none from then on.
 func TestReaderAtTheTailStopsDropping(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(100)
@@ -129,7 +130,7 @@ func TestReaderAtTheTailStopsDropping(t *testing.T) {
 		rd.tail = func(off int64) bool { return off >= tail }
 		rd.through(f.size, time.Millisecond)
 		before := r.Stats().DroppedBytes
-		other := r.reader(r.newFile(100)) // gives the device occasions to drop
+		other := r.reader(r.newFile(100)) // its reads let the device drop pages
 		other.through(other.f.size, time.Millisecond)
 		r.settle()
 		for k, n := range r.disk.dropped {
@@ -146,7 +147,7 @@ func TestReaderAtTheTailStopsDropping(t *testing.T) {
 	})
 }
 
-// A reader that follows another finds what that one has read, and only the last one drops it.
+// A reader that follows another one finds the pieces cached, and only the last reader drops them.
 func TestReadersNearEachOtherShare(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(200)
@@ -158,7 +159,7 @@ func TestReadersNearEachOtherShare(t *testing.T) {
 		}
 		wg.Wait()
 		r.settle()
-		// The first had 8 MiB behind it dropped before the second came.
+		// The first reader had dropped 8 MiB before the second started.
 		if n, again := r.disk.loadCounts(f.id); n != 800 || again > 80 {
 			t.Errorf("%d of 800 pieces were read, %d again", n, again)
 		}
@@ -171,7 +172,7 @@ func TestReadersNearEachOtherShare(t *testing.T) {
 	})
 }
 
-// Two that ask for the same range wait for the same reads.
+// Two readers of the same range wait for the same disk reads.
 func TestSameRangeIsReadOnce(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(10)
@@ -189,7 +190,7 @@ func TestSameRangeIsReadOnce(t *testing.T) {
 	})
 }
 
-// Readers that stop, with data read ahead of them, take nothing from one that goes on.
+// Readers that stop with unused readahead do not slow down an active reader.
 func TestSlowReadersPinNothing(t *testing.T) {
 	bubble(t, Config{ReadAheadBytes: 16 * mib}, func(r *rig) {
 		for range 100 {
@@ -210,7 +211,7 @@ func TestSlowReadersPinNothing(t *testing.T) {
 	})
 }
 
-// What is read at a time is bounded however many readers there are, and each gets its turn.
+// The bytes in flight are bounded for any number of readers, and no reader starves.
 func TestBudgetHoldsUnderAThousandReaders(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -248,7 +249,7 @@ func TestBudgetHoldsUnderAThousandReaders(t *testing.T) {
 				if s := r.Stats(); s.MostInFlight != r.disk.most || s.Stalled != 0 || s.Queued != 0 {
 					t.Errorf("%+v", s)
 				}
-				// When the last file has had its first piece, none has had much more than its share.
+				// By the time the last file gets its first piece, no file has had much more than its share.
 				seen, had, most := map[FileID]bool{}, map[FileID]int{}, 0
 				for _, k := range r.disk.order {
 					seen[k.file] = true
@@ -266,7 +267,7 @@ func TestBudgetHoldsUnderAThousandReaders(t *testing.T) {
 	}
 }
 
-// The file goes while a read is under way, and while others wait.
+// The file is deleted while one read is in flight and others are queued.
 func TestFileDeletedWhileItIsRead(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(100)
@@ -287,7 +288,7 @@ func TestFileDeletedWhileItIsRead(t *testing.T) {
 		}
 		f.delete()
 		wg.Wait()  // all are woken
-		r.settle() // a read ahead has no waiter, and may still have the file
+		r.settle() // a readahead has no waiter, and may still hold the file
 		if s := r.Stats(); s.Errors == 0 || f.held() != 0 {
 			t.Errorf("%+v, %d pins", s, f.held())
 		}
@@ -311,13 +312,13 @@ func TestFailedReadWakesAndIsForgotten(t *testing.T) {
 	})
 }
 
-// Reads make way for commits, but not for ever.
+// Reads yield to commits, but not indefinitely.
 func TestReadsYieldToCommits(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		c := &r.deviceLocked(1).commits
 		f := r.newFile(10)
 		rd := r.reader(f)
-		rd.off = mib // nothing is read ahead of who begins here
+		rd.off = mib // a reader that starts here gets no readahead
 		began := time.Now()
 		c.Begin(0)
 		time.AfterFunc(300*time.Microsecond, func() { c.End(began, 0) })
@@ -361,7 +362,7 @@ func TestDisablePacing(t *testing.T) {
 	}
 }
 
-// Beside commits the disk has less to do at a time.
+// Fewer reads are in flight while there are commits.
 func TestLessInFlightBesideCommits(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		r.reader(r.newFile(20)).through(20*mib, 0)
@@ -380,7 +381,8 @@ func TestLessInFlightBesideCommits(t *testing.T) {
 	})
 }
 
-// What was evicted behind our back is a surprise only once, and a slow send that had another reason costs nothing.
+// A piece that the kernel evicted unnoticed causes only one miss. A send that was slow for another
+// reason costs nothing.
 func TestMissedIsFoundOut(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(100)
@@ -439,7 +441,7 @@ func TestReadersAreBounded(t *testing.T) {
 	})
 }
 
-// A reader that has been silent for long is forgotten when others read. Its file may be deleted then.
+// A reader that has been idle for long is forgotten when others read. Its file may have been deleted by then.
 func TestSilentReadersAreForgotten(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		for range 5 {
@@ -459,7 +461,7 @@ func TestSilentReadersAreForgotten(t *testing.T) {
 	})
 }
 
-// A log that is cached costs no reads and no readers.
+// A cached log causes no disk reads and no reader state.
 func TestCachedFileIsLeftAlone(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(50)
@@ -482,7 +484,7 @@ func TestRangeWithoutDescriptorIsReady(t *testing.T) {
 	}
 }
 
-// A steady reader costs the loop no memory.
+// A steady reader causes no allocations on the loop.
 func TestReadyAllocatesNothing(t *testing.T) {
 	d := newFakeDisk()
 	w := NewWarmer(Config{disk: d, TrackedBytes: 10 * mib})
@@ -506,7 +508,7 @@ func TestReadyAllocatesNothing(t *testing.T) {
 	}
 }
 
-// A commit that stalls beside reads slows them down.
+// A commit that stalls during reads slows the reads down.
 func TestLateCommitSlowsReads(t *testing.T) {
 	const stall = maxGap / gapStep * minBaseline * latePercent / 100
 	for name, commit := range map[string]func(*Commits){

@@ -7,9 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Apache Kafka's answers must come out byte by byte when built from what they
-// say. The one to kgo's version 5, which Kafka 4.3.1 does not have, is the
-// fallback.
+// Encoding the decoded responses of Apache Kafka must reproduce them byte for byte. The response to
+// kgo's version 5, which Kafka 4.3.1 does not support, is the fallback.
 func TestApiVersionsAgreesWithKafka(t *testing.T) {
 	full := kmsg.NewPtrApiVersionsResponse()
 	var answers []captured

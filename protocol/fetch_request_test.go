@@ -16,7 +16,7 @@ func fetchVersions(yield func(int16) bool) {
 	}
 }
 
-// FuzzFetchRequest holds the decoder of the hot path against kmsg's, as FuzzProduceRequest does.
+// FuzzFetchRequest compares the hot-path decoder with kmsg's, as FuzzProduceRequest does.
 func FuzzFetchRequest(f *testing.F) {
 	for _, c := range capturedFrames(f) {
 		if h, body, err := ParseRequestHeader(c.frame); err == nil && h.Key == keyFetch {
@@ -86,7 +86,7 @@ func sameFetch(t *testing.T, got *FetchRequest, want *kmsg.FetchRequest) {
 	}
 }
 
-// Cut off anywhere, a request is malformed; bytes after it do not count.
+// A request truncated at any byte is malformed. Trailing bytes are ignored.
 func TestFetchRequestTruncated(t *testing.T) {
 	var r FetchRequest
 	for v := range fetchVersions {
@@ -105,7 +105,7 @@ func TestFetchRequestTruncated(t *testing.T) {
 	}
 }
 
-// A follower says who it is in a tagged field from version 15 on.
+// From version 15 on, a follower sends its replica id in a tagged field.
 func TestFetchRequestReplica(t *testing.T) {
 	var r FetchRequest
 	for v := range fetchVersions {
@@ -121,7 +121,8 @@ func TestFetchRequestReplica(t *testing.T) {
 	}
 }
 
-// fetchBody is a request of two topics with two partitions each, that forgets three of another.
+// fetchBody returns a request for two topics with two partitions each, and three forgotten partitions
+// of another topic.
 func fetchBody(version int16) []byte {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.Rack = version, 500, 1, 1<<20, "a"

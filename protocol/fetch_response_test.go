@@ -47,7 +47,7 @@ func encodeFetch(dst []byte, resp *kmsg.FetchResponse, correlationID int32) []by
 	return e.End(dst, nodes)
 }
 
-// randomFetch makes a response with what its version can carry.
+// randomFetch returns a random response with the fields that its version supports.
 func randomFetch(version int16, rnd *rand.Rand) *kmsg.FetchResponse {
 	flexible := version >= 12
 	resp := kmsg.NewPtrFetchResponse()
@@ -134,7 +134,7 @@ func TestFetchEncoder(t *testing.T) {
 	}
 }
 
-// Apache Kafka's own responses must come out byte by byte.
+// The encoder must reproduce Apache Kafka's responses byte for byte.
 func TestFetchEncoderAgreesWithKafka(t *testing.T) {
 	seen := 0
 	for _, c := range capturedFrames(t) {

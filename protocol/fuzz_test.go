@@ -18,8 +18,9 @@ import (
 // fewest bytes, and what growing slices costs.
 const memoryPerByte = 128
 
-// FuzzParseRequestHeader: a header is read whole or refused by name, the body is what stands behind it, and what was
-// read does not change with the frame or with a header read before.
+// FuzzParseRequestHeader checks that a header is fully parsed or rejected with a known error, and that
+// the body is the rest of the frame. The result depends neither on later changes to the frame nor on
+// an earlier header.
 func FuzzParseRequestHeader(f *testing.F) {
 	for _, c := range capturedFrames(f) {
 		f.Add(c.frame)
@@ -58,8 +59,9 @@ func FuzzParseRequestHeader(f *testing.F) {
 	})
 }
 
-// FuzzDecode holds the two decoders of every API and version against each other: they take the same bodies, make the
-// same of them, in memory that follows the body's length and was announced, and what they made can be encoded and decoded again.
+// FuzzDecode compares the two decoders of every API and version. They accept the same bodies and give
+// the same results, using memory that is proportional to the body's length and within the estimate.
+// The results survive a round trip.
 func FuzzDecode(f *testing.F) {
 	for _, c := range capturedFrames(f) {
 		h, body, err := ParseRequestHeader(c.frame)
@@ -110,7 +112,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzRecordSchema: a value the schema takes is decoded by kmsg in memory, and so in time, that follows its length.
+// FuzzRecordSchema checks that kmsg decodes any value that the schema accepts in memory, and therefore
+// time, proportional to its length.
 func FuzzRecordSchema(f *testing.F) {
 	for version := range int16(5) {
 		v := kmsg.OffsetCommitValue{Version: version, Offset: 5, Metadata: "m", TopicID: [16]byte{1}}
@@ -127,7 +130,7 @@ func FuzzRecordSchema(f *testing.F) {
 		}
 		fuzzing.Bounded(t, memoryPerByte*uint64(len(b)), func() {
 			var v kmsg.OffsetCommitValue
-			_ = v.ReadFrom(b) // may refuse a null where there has to be a string, which the schema does not know
+			_ = v.ReadFrom(b) // may reject a null in a non-nullable string, which the schema does not check
 		})
 	})
 }

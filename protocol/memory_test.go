@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// lengthen makes every array of v longer, the inner ones less so, and leaves strings short: the requests that take
-// most memory for their bytes.
+// lengthen makes every array of v longer, the inner ones less so, and leaves strings short. Such
+// requests take the most memory per byte.
 func lengthen(v reflect.Value, n int) {
 	switch v.Kind() {
 	case reflect.Struct:
 		if tags, ok := v.Addr().Interface().(*kmsg.Tags); ok {
-			*tags = kmsg.Tags{} // of unknown ones there may be few
+			*tags = kmsg.Tags{} // only a few unknown tags are allowed
 			return
 		}
 		for i := range v.NumField() {
@@ -41,9 +41,9 @@ func lengthen(v reflect.Value, n int) {
 	}
 }
 
-// allocates returns how many bytes f allocates. Other goroutines, those of the runtime among them, may allocate
-// meanwhile, but f takes its bytes every time: the least of several measurements tells them. One of at most enough
-// bytes ends the measuring.
+// allocates returns how many bytes f allocates. Other goroutines, including the runtime's, may
+// allocate at the same time, so it takes the minimum of several measurements. It stops early at a
+// result of at most enough bytes.
 func allocates(enough int64, f func()) int64 {
 	least := int64(math.MaxInt64)
 	for try := 0; try < 20 && least > enough; try++ {
@@ -56,8 +56,8 @@ func allocates(enough int64, f func()) int64 {
 	return least
 }
 
-// TestCheckedMemory: decoding takes at most the memory that was said before, and not much less, for requests of every
-// key and version, short ones and such with many elements.
+// TestCheckedMemory checks that decoding takes at most the estimated memory, and not much less, for
+// small and large requests of every key and version.
 func TestCheckedMemory(t *testing.T) {
 	if raceEnabled {
 		t.Skip("what the race detector allocates is not announced")

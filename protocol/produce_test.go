@@ -17,8 +17,8 @@ func produceVersions(yield func(int16) bool) {
 	}
 }
 
-// FuzzProduceRequest holds the decoder of the hot path against kmsg's: both take the same bodies and make the same
-// of them, whatever was decoded before.
+// FuzzProduceRequest compares the hot-path decoder with kmsg's. Both accept the same bodies and give
+// the same results, whatever was decoded before.
 func FuzzProduceRequest(f *testing.F) {
 	for _, c := range capturedFrames(f) {
 		if h, body, err := ParseRequestHeader(c.frame); err == nil && h.Key == keyProduce {
@@ -73,7 +73,7 @@ func sameProduce(t *testing.T, got *ProduceRequest, want *kmsg.ProduceRequest) {
 	}
 }
 
-// Cut off anywhere, a request is malformed; bytes after it do not count.
+// A request truncated at any byte is malformed. Trailing bytes are ignored.
 func TestProduceRequestTruncated(t *testing.T) {
 	var r ProduceRequest
 	for v := range produceVersions {
@@ -103,7 +103,7 @@ func TestProduceRequestElements(t *testing.T) {
 	}
 }
 
-// produceBody is a request of so many topics with so many partitions each.
+// produceBody returns a request with the given numbers of topics and of partitions per topic.
 func produceBody(version int16, topics, partitions int) []byte {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = version, -1, 30_000
@@ -134,7 +134,7 @@ func TestProduceRequestAllocates(t *testing.T) {
 	}
 }
 
-// Whatever an answer holds, its bytes are kmsg's.
+// Any response encodes to the same bytes as with kmsg.
 func TestAppendProduceResponse(t *testing.T) {
 	random := rand.New(rand.NewPCG(2, 3))
 	for v := range produceVersions {

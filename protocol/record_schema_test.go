@@ -14,7 +14,8 @@ import (
 // commitValue is the layout of the value of a committed offset.
 var commitValue = NewRecordSchema("OffsetCommitValue", 4, 4, `l i@3+ s l l@1-1 #0u@4+`)
 
-// TestRecordSchema: the schema takes what kmsg writes, no byte less, and more only behind it.
+// TestRecordSchema checks that the schema accepts what kmsg writes, also with trailing bytes, and
+// rejects any truncation.
 func TestRecordSchema(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for version := range int16(5) {

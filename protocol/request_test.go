@@ -15,7 +15,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// captured is a frame a real client sent, and the answer of Apache Kafka if kept.
+// captured is a frame that a real client sent, with Apache Kafka's response if that was recorded.
 type captured struct {
 	name     string
 	api      string

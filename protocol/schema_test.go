@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fill sets every exported field of v to something random: no zero, so that
-// fields left out at their default are written as well.
+// fill sets every exported field of v to a random non-zero value, so that fields omitted at their
+// default are encoded too.
 func fill(v reflect.Value, rnd *rand.Rand) {
 	switch v.Kind() {
 	case reflect.Bool:
@@ -60,7 +60,7 @@ func fill(v reflect.Value, rnd *rand.Rand) {
 	}
 }
 
-// eachRequest calls f with every key and version there is a shape for.
+// eachRequest calls f with every key and version that has a shape.
 func eachRequest(f func(name string, key, version int16)) {
 	for i := range shapes {
 		for version := shapes[i].min; version <= shapes[i].max; version++ {
@@ -69,10 +69,9 @@ func eachRequest(f func(name string, key, version int16)) {
 	}
 }
 
-// TestShapes encodes random requests of every key and version with kmsg. The
-// layout must end where they end, must not accept them with a byte less, and what
-// comes out of Decode must encode to the same bytes, whether or not more bytes
-// follow.
+// TestShapes encodes random requests of every key and version with kmsg. The layout must match their
+// length exactly and reject them if one byte is missing. The result of Decode must encode to the same
+// bytes, with or without trailing bytes.
 func TestShapes(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	eachRequest(func(name string, key, version int16) {
@@ -158,7 +157,7 @@ func TestDecodeDoesNotAlias(t *testing.T) {
 	})
 }
 
-// Counts that nothing stands behind must cost nothing.
+// An element count without elements must cost nothing.
 func TestHostileCounts(t *testing.T) {
 	huge := binary.AppendUvarint(nil, 1<<32-1)
 	produce := []byte{0, 0xff, 0xff, 0, 0, 0, 1} // transactional id, acks, timeout
@@ -188,7 +187,8 @@ func TestHostileCounts(t *testing.T) {
 		{"overlong varint", 15, 5, []byte{0x80, 0x80, 0x80, 0x80, 0x80, 0}, false},
 		{"known tag too long", 1, 18, nil, false},
 	} {
-		// Check must refuse the body, before kmsg allocates or loops for a count. Each element that it accepts has a byte.
+		// Check must reject the body before kmsg allocates or loops for a count. Each element that it accepts
+		// takes at least one byte.
 		checked, err := Check(tt.key, tt.version, tt.body)
 		if (err == nil) != tt.ok || checked.Elements > len(tt.body) {
 			t.Fatalf("%s: %d elements in %d bytes, error %v", tt.name, checked.Elements, len(tt.body), err)

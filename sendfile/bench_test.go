@@ -52,7 +52,7 @@ func newSender(b *testing.B) *sender {
 	return &sender{b, s, f, make([]byte, 1<<20)}
 }
 
-// again waits for room in the socket.
+// again waits until the socket is writable.
 func (s *sender) again() {
 	fds := []unix.PollFd{{Fd: int32(s.sock), Events: unix.POLLOUT}}
 	if _, err := unix.Poll(fds, -1); err != nil && err != unix.EINTR {
@@ -112,7 +112,7 @@ func threadCPU(b *testing.B) time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-// BenchmarkSingleRange is a response with one range: CopyThreshold.
+// BenchmarkSingleRange sends a response with one range, the case that CopyThreshold covers.
 func BenchmarkSingleRange(b *testing.B) {
 	for _, n := range []int{4 << 10, 8 << 10, 16 << 10, 32 << 10, 64 << 10} {
 		b.Run(fmt.Sprintf("%dKiB/sendfile", n>>10), func(b *testing.B) {
@@ -134,8 +134,8 @@ func BenchmarkSingleRange(b *testing.B) {
 	}
 }
 
-// BenchmarkManyRanges is a response of 256 KiB in equal ranges, each behind a
-// small header: MultiCopyThreshold.
+// BenchmarkManyRanges sends a response of 256 KiB in equal ranges, each after a small header, the case
+// that MultiCopyThreshold covers.
 func BenchmarkManyRanges(b *testing.B) {
 	const total = 256 << 10
 	for _, n := range []int{16 << 10, 32 << 10, 64 << 10, 128 << 10} {

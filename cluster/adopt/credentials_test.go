@@ -9,7 +9,8 @@ import (
 	"kserver/security/sasl"
 )
 
-// Passwords and delegation tokens that Kafka has written are good here, and come back as they were.
+// SCRAM credentials and delegation tokens that Kafka wrote are valid after adoption, and are given
+// back unchanged.
 func TestLoginsComeAlong(t *testing.T) {
 	fsys := goldenFS(t)
 	theirs := readLog(t, fsys, metadataDir).draft.Image()

@@ -10,7 +10,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// FuzzReadControlRecord: a control record is read or refused by name, in memory that follows its length.
+// FuzzReadControlRecord checks that a control record is decoded or rejected with a known error, using
+// memory proportional to its length.
 func FuzzReadControlRecord(f *testing.F) {
 	for voters := range 3 {
 		key, value := leaderChange(voters)
@@ -28,8 +29,8 @@ func FuzzReadControlRecord(f *testing.F) {
 	})
 }
 
-// FuzzReadKRaftLog: a metadata log with a snapshot is read or refused as damaged; what was read is written again and
-// leads to the same end.
+// FuzzReadKRaftLog checks that a metadata log with a snapshot is read or rejected as damaged. Writing
+// it and reading it again gives the same result.
 func FuzzReadKRaftLog(f *testing.F) {
 	golden := goldenFS(f)
 	dir := filepath.Join(goldenDir, metadataDir)
@@ -81,8 +82,8 @@ func FuzzReadKRaftLog(f *testing.F) {
 	})
 }
 
-// rebase makes the checksums of a segment's batches true, so that the fuzzer gets behind them, and the first batch
-// begin at base.
+// rebase fixes the checksums of a segment's batches, so that the fuzzer gets past them, and makes the
+// first batch start at base.
 func rebase(b []byte, base int64) {
 	for first := true; len(b) > 0; first = false {
 		batch, rest, err := recordbatch.Next(b)

@@ -16,7 +16,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// goldenDir is where goldenFS has the directory.
+// goldenDir is the path of the log directory in goldenFS.
 const goldenDir = "/kafka"
 
 // goldenFS is a file system with a log directory that Apache Kafka 4.3.1 filled and stopped cleanly, all of it durable.
@@ -37,7 +37,7 @@ func goldenFS(t testing.TB) *vfs.Mem {
 	return fsys.Crash(1) // everything kept, and durable
 }
 
-// contents hashes every file below dir, by its path.
+// contents returns the hash of every file under dir, by path.
 func contents(t testing.TB, fsys vfs.FS, dir string) map[string][32]byte {
 	t.Helper()
 	out := make(map[string][32]byte)
@@ -60,7 +60,7 @@ func contents(t testing.TB, fsys vfs.FS, dir string) map[string][32]byte {
 	return out
 }
 
-// without leaves out the paths below any of the names, and the lock.
+// without omits the lock file and the paths under any of the names.
 func without(files map[string][32]byte, names ...string) map[string][32]byte {
 	out := maps.Clone(files)
 	maps.DeleteFunc(out, func(path string, _ [32]byte) bool {
@@ -72,7 +72,7 @@ func without(files map[string][32]byte, names ...string) map[string][32]byte {
 
 func goldenOptions(fsys vfs.FS) Options { return Options{FS: fsys, Dirs: []string{goldenDir}} }
 
-// carry runs a direction that must not be refused.
+// carry runs a handover in one direction, which must succeed.
 func carry(t *testing.T, what func(Options) (*Plan, error), fsys vfs.FS) *Plan {
 	t.Helper()
 	p, err := what(goldenOptions(fsys))
@@ -91,7 +91,7 @@ func readLog(t *testing.T, fsys vfs.FS, name string) *kraftLog {
 	return l
 }
 
-// A dry run of either direction tells the plan and changes nothing.
+// A dry run in either direction reports the plan and changes nothing.
 func TestDryRunsChangeNothing(t *testing.T) {
 	fsys := goldenFS(t)
 	before := contents(t, fsys, goldenDir)
@@ -112,8 +112,8 @@ func TestDryRunsChangeNothing(t *testing.T) {
 	}
 }
 
-// An adoption leaves every file of every partition, and Kafka's metadata, as they were, and kserver's metadata says
-// what Kafka's said; given back at once, Kafka's metadata differs in epochs alone.
+// Adoption changes neither the partitions' files nor Kafka's metadata, and kserver's metadata equals
+// Kafka's. If the directory is given back immediately, Kafka's metadata differs only in epochs.
 func TestThereAndBack(t *testing.T) {
 	fsys := goldenFS(t)
 	before := contents(t, fsys, goldenDir)
@@ -173,7 +173,8 @@ func TestThereAndBack(t *testing.T) {
 	}
 }
 
-// sameTopics compares two images in all but brokers, features, leaders and directories; epochs are raised by so many.
+// sameTopics compares two images, ignoring brokers, features, leaders and directories. Epochs must
+// differ by raised.
 func sameTopics(t *testing.T, a, b *metadata.MetadataImage, raised int32) {
 	t.Helper()
 	if a.TopicCount() != b.TopicCount() || a.NextProducerID != b.NextProducerID || a.TopicCount() == 0 {
@@ -193,8 +194,9 @@ func sameTopics(t *testing.T, a, b *metadata.MetadataImage, raised int32) {
 	}
 }
 
-// Whatever operation the power fails at, in either direction: the directory is Kafka's, or kserver's, or neither
-// starts on it; the command run again ends what it began, and no file of a partition is touched.
+// After a power failure at any operation, in either direction, the directory belongs to Kafka or to
+// kserver, or neither starts on it. Running the command again completes the handover, and no partition
+// file is touched.
 func TestHandoversSurviveCrashes(t *testing.T) {
 	for name, direction := range map[string]func(Options) (*Plan, error){"adopt": Adopt, "give back": GiveBack} {
 		t.Run(name, func(t *testing.T) {
@@ -226,7 +228,7 @@ func TestHandoversSurviveCrashes(t *testing.T) {
 					break
 				}
 				crashes++
-				seed := uint64(at) // decides what of the unsynced is lost: four kinds in turn
+				seed := uint64(at) // selects which unsynced data is lost: four modes in turn
 				left := mem.Crash(seed)
 				owner, _, err := ownerOf(left, []string{goldenDir})
 				if err != nil || owner == unused || owner == ownedByKserver {
@@ -245,7 +247,7 @@ func TestHandoversSurviveCrashes(t *testing.T) {
 	}
 }
 
-// finish runs a direction again after a crash, unless it had ended.
+// finish runs a handover again after a crash, unless it had completed.
 func finish(t *testing.T, fsys *vfs.Mem, name string, direction func(Options) (*Plan, error), owner ownership) {
 	t.Helper()
 	want := adopted
@@ -260,7 +262,7 @@ func finish(t *testing.T, fsys *vfs.Mem, name string, direction func(Options) (*
 	}
 }
 
-// A log whose beginning is gone is read from its newest snapshot on, and leads to the same.
+// A log whose start was deleted is read from its newest snapshot, with the same result.
 func TestReadsFromTheNewestSnapshot(t *testing.T) {
 	fsys := goldenFS(t)
 	want := readLog(t, fsys, metadataDir)
@@ -306,7 +308,7 @@ func TestRefusesDamagedSnapshots(t *testing.T) {
 		bad[at] ^= 1 << (at % 8)
 		must(t, vfs.WriteFile(fsys, path, bad))
 		_, err := readKRaftLog(fsys, filepath.Dir(path), "c")
-		// The leader epoch of a batch is under no checksum, and a snapshot's says nothing.
+		// No checksum covers the leader epoch of a batch, and in a snapshot the epoch has no meaning.
 		if inBatch := at - batchStart(good, at); !errors.Is(err, ErrDamaged) && (inBatch < 12 || inBatch >= 16) {
 			t.Fatalf("bit %d of byte %d flipped: %v", at%8, at, err)
 		}
@@ -317,7 +319,7 @@ func TestRefusesDamagedSnapshots(t *testing.T) {
 	}
 }
 
-// batchStart is where the batch begins that has a byte.
+// batchStart returns the start of the batch that contains the byte at position at.
 func batchStart(data []byte, at int) int {
 	for pos := 0; ; {
 		n, err := recordbatch.PeekSize(data[pos:])
@@ -328,7 +330,7 @@ func batchStart(data []byte, at int) int {
 	}
 }
 
-// Of several log directories all are to be named; kserver's metadata says which of them has a partition.
+// All log directories must be given. kserver's metadata records which directory holds each partition.
 func TestAdoptsSeveralDirectories(t *testing.T) {
 	fsys := goldenFS(t)
 	const second = "/second"

@@ -46,7 +46,7 @@ func appendTo(t *testing.T, fsys vfs.FS, dir string, records ...metadata.Record)
 	}
 }
 
-// appendKafkaBatch appends a batch as it is, at the end of Kafka's metadata.
+// appendKafkaBatch appends a raw batch to Kafka's metadata log.
 func appendKafkaBatch(t *testing.T, fsys vfs.FS, cfg recordbatch.BuilderConfig, key, value []byte) {
 	t.Helper()
 	l := readLog(t, fsys, metadataDir)
@@ -62,7 +62,7 @@ func appendKafkaBatch(t *testing.T, fsys vfs.FS, cfg recordbatch.BuilderConfig, 
 	}
 }
 
-// leaderChange is the control record of a leader that so many voters elected.
+// leaderChange returns the control record of a leader elected by the given number of voters.
 func leaderChange(voters int) (key, value []byte) {
 	value = []byte{0, 0, 0, 0, 0, 1}
 	for range 2 {
@@ -74,7 +74,8 @@ func leaderChange(voters int) (key, value []byte) {
 	return []byte{0, 0, 0, controlLeaderChange}, append(value, 0)
 }
 
-// Whatever speaks against an adoption refuses it with a reason, in a dry run and in earnest, and nothing changes.
+// Every obstacle to adoption causes a refusal with a reason, in a dry run and in a real run, and
+// nothing changes.
 func TestAdoptionRefuses(t *testing.T) {
 	in := func(name ...string) string { return filepath.Join(append([]string{goldenDir}, name...)...) }
 	id := metadata.UUID{1, 2, 3}
@@ -146,7 +147,7 @@ func TestAdoptionRefuses(t *testing.T) {
 	}
 }
 
-// Settings that cannot be read are named, and what follows for the records.
+// Adoption reports settings that cannot be parsed, and their consequence for the records.
 func TestAdoptionNamesUnreadableSettings(t *testing.T) {
 	fsys := goldenFS(t)
 	policy := "compact,archive"
@@ -164,7 +165,7 @@ func TestAdoptionNamesUnreadableSettings(t *testing.T) {
 	}
 }
 
-// A topic that was compacted by the broker's default has that policy nowhere in the directory.
+// If a topic was compacted because of the broker's default, the directory does not record that policy.
 func TestAdoptionWarnsOfTopicsCompactedByDefault(t *testing.T) {
 	fsys := goldenFS(t)
 	must(t, vfs.WriteFile(fsys, filepath.Join(goldenDir, "cleaner-offset-checkpoint"), []byte("0\n2\ncompacted 0 9\ntxns 0 9\n")))
@@ -179,7 +180,7 @@ func TestAdoptionWarnsOfTopicsCompactedByDefault(t *testing.T) {
 	}
 }
 
-// openTransaction makes the first producer of txns-0 one with an open transaction.
+// openTransaction gives the first producer of txns-0 an open transaction.
 func openTransaction(t *testing.T, fsys *vfs.Mem) {
 	entries, err := fsys.List(filepath.Join(goldenDir, "txns-0"))
 	must(t, err)
@@ -190,14 +191,14 @@ func openTransaction(t *testing.T, fsys *vfs.Mem) {
 		}
 	}
 	replace(t, fsys, filepath.Join(goldenDir, "txns-0", newest), func(b []byte) []byte {
-		const firstOffsetAt = 10 + 38 // behind version, checksum and count; the last field of an entry
+		const firstOffsetAt = 10 + 38 // after version, checksum and count; the last field of an entry
 		binary.BigEndian.PutUint64(b[firstOffsetAt:], 1)
 		binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], crc32.MakeTable(crc32.Castagnoli)))
 		return b
 	})
 }
 
-// Either side ends the transactions that the other one has left open.
+// Kafka and kserver each complete the transactions that the other left open.
 func TestCarriesOpenTransactions(t *testing.T) {
 	fsys := goldenFS(t)
 	openTransaction(t, fsys)
@@ -251,7 +252,7 @@ func firstSegment(t *testing.T, fsys vfs.FS, partition string) string {
 	return ""
 }
 
-// A directory in use is refused by name, in a dry run as a finding.
+// A directory in use is refused with a specific error. A dry run reports it as a finding.
 func TestAdoptionRefusesDirectoriesInUse(t *testing.T) {
 	fsys := goldenFS(t)
 	held, err := fsys.Lock(filepath.Join(goldenDir, lockFile))
@@ -264,7 +265,8 @@ func TestAdoptionRefusesDirectoriesInUse(t *testing.T) {
 	carry(t, Adopt, fsys)
 }
 
-// ACLs go along, and back with what became of them. Those that an earlier release left behind stay with Kafka.
+// ACLs are adopted, and given back with later changes. ACLs that an earlier release did not adopt stay
+// in Kafka's metadata.
 func TestACLsGoAlong(t *testing.T) {
 	rule := func(id byte, name string) *metadata.AccessControlEntryRecord {
 		return &metadata.AccessControlEntryRecord{ID: metadata.UUID{id}, Rule: acl.Binding{
@@ -306,7 +308,7 @@ func TestACLsGoAlong(t *testing.T) {
 	}
 }
 
-// Giving back waits for a clean stop, and for the journal to be empty.
+// Giving back requires a clean shutdown and an empty journal.
 func TestGivingBackRefuses(t *testing.T) {
 	for name, test := range map[string]struct {
 		break_ func(t *testing.T, fsys *vfs.Mem)

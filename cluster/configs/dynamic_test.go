@@ -20,7 +20,7 @@ func started(t *testing.T, settings ...string) *Broker {
 	return b
 }
 
-// pairs makes a map of key, value, key, value.
+// pairs builds a map from alternating keys and values.
 func pairs(list ...string) map[string]string {
 	m := map[string]string{}
 	for i := 0; i < len(list); i += 2 {
@@ -29,8 +29,8 @@ func pairs(list ...string) map[string]string {
 	return m
 }
 
-// TestCheckDynamic sets one key for a broker and for all. Codes and messages without a mark are those of Kafka
-// 4.3.1; ours are answers Kafka has not, for what only kserver cannot do.
+// TestCheckDynamic sets one key per broker and as a cluster default. Unmarked codes and messages are
+// those of Kafka 4.3.1. Those marked as ours report limitations that only kserver has.
 func TestCheckDynamic(t *testing.T) {
 	const restart = " cannot be changed while the broker runs: set it in the broker's own configuration and restart the broker"
 	for _, test := range []struct {
@@ -90,7 +90,7 @@ func TestCheckDynamic(t *testing.T) {
 		if got := text(l.CheckDynamic(false, nil, settings, nil)); got != test.shared {
 			t.Errorf("%s=%s of all: %s", test.key, test.value, got)
 		}
-		// What was stored by another release does not stand in the way of other changes.
+		// Values stored by another release do not block other changes.
 		if strings.Contains(test.broker, "requirement failed") {
 			continue
 		}
@@ -107,7 +107,8 @@ func text(err error) string {
 	return err.Error()
 }
 
-// A default that a broker's own setting hides is checked all the same: it is in force when that is taken back.
+// A cluster default is validated even if a per-broker setting overrides it, because it takes effect
+// when the override is deleted.
 func TestCheckDynamicHidden(t *testing.T) {
 	l := NewLive(started(t))
 	if err := l.CheckDynamic(true, nil, pairs("log.roll.ms", "0"), pairs("log.roll.ms", "5")); err == nil {
@@ -115,7 +116,7 @@ func TestCheckDynamicHidden(t *testing.T) {
 	}
 }
 
-// What the node with the controller has set for itself says nothing about the threads of another broker.
+// The settings of the controller's own node do not constrain the thread counts of another broker.
 func TestCheckDynamicOfAnotherBroker(t *testing.T) {
 	l := NewLive(started(t))
 	l.Update(nil, pairs("log.cleaner.threads", "2"))
@@ -147,8 +148,8 @@ func TestCheckDynamicOnDedicatedController(t *testing.T) {
 	}
 }
 
-// TestEveryDynamicKeyIsDecided makes sure that each key that Kafka can change at run time is either put in force
-// or refused, and that an obeyed one is not accepted in silence.
+// TestEveryDynamicKeyIsDecided checks that each key that Kafka can change at run time is either
+// applied or rejected. A change to a supported key is never silently ignored.
 func TestEveryDynamicKeyIsDecided(t *testing.T) {
 	l := NewLive(started(t))
 	for _, d := range BrokerDefs() {
@@ -167,7 +168,7 @@ func TestEveryDynamicKeyIsDecided(t *testing.T) {
 	}
 }
 
-// TestLive puts settings in force over what the broker was started with, and takes them back.
+// TestLive applies dynamic settings over the broker's static ones, and removes them again.
 func TestLive(t *testing.T) {
 	l := NewLive(started(t, "log.retention.hours", "24", "log.cleanup.policy", "compact", "min.insync.replicas", "1"))
 	shared := pairs("log.retention.ms", "5000", "min.insync.replicas", "2", "replica.alter.log.dirs.io.max.bytes.per.second", "7")
@@ -232,7 +233,7 @@ func shown(s *string) string {
 	return *s
 }
 
-// Settings that another release stored do not keep the others from being in force.
+// Settings that another release stored do not prevent the other settings from being applied.
 func TestLiveLeavesOut(t *testing.T) {
 	l := NewLive(started(t))
 	idle := l.Update(pairs("foo", "1", "num.partitions", "9", "log.retention.ms", "x", "listeners", "a", "log.retention.bytes", "7"), nil)
@@ -254,8 +255,8 @@ func TestResolveStored(t *testing.T) {
 	}
 }
 
-// A value that cannot be read, of a topic or of the broker, removes no records: neither its default nor anything else
-// is what somebody wanted.
+// An unparsable topic or broker value must not cause records to be deleted, because no fallback value
+// is known to be what the user wanted.
 func TestUnreadableSettingsKeepRecords(t *testing.T) {
 	for _, test := range []struct{ shared, own, topic map[string]string }{
 		{topic: pairs("cleanup.policy", "compact,archive")},

@@ -12,8 +12,8 @@ import (
 	"kserver/protocol"
 )
 
-// FuzzParseProperties: nothing crashes the parser or makes it take more memory than a few times the text, an error
-// names its line, and a value it read and escapeValue wrote is read again.
+// FuzzParseProperties checks that the parser never panics and uses at most a few times the text's size
+// in memory. Errors name their line, and parsed values survive a round trip through escapeValue.
 func FuzzParseProperties(f *testing.F) {
 	f.Add("a=b\\\n c\n#d\ne\\u0041:\tf\\")
 	f.Add("a b\\ \\=\\u12")
@@ -36,8 +36,8 @@ func FuzzParseProperties(f *testing.F) {
 	})
 }
 
-// FuzzParseBroker: a file either starts a broker, whose printed configuration starts the same one again, or is refused
-// with problems that each say what they are about; and no secret of it is shown.
+// FuzzParseBroker checks that a file is either valid, and its printed configuration parses to the same
+// values, or is rejected with problems that each name their subject. No secret is shown.
 func FuzzParseBroker(f *testing.F) {
 	for _, name := range []string{"testdata/stock-4.properties", "testdata/recorded.properties"} {
 		b, err := os.ReadFile(name)
@@ -103,8 +103,8 @@ var everyKey = func() (all []*Def) {
 	return all
 }()
 
-// FuzzValue: a value is refused with Kafka's kind of error or means the same when it is shown and set again, for keys
-// of every type; a secret is not shown.
+// FuzzValue checks keys of every type. A value is rejected with Kafka's kind of error, or keeps its
+// meaning when printed and set again. No secret is shown.
 func FuzzValue(f *testing.F) {
 	seen := map[Type]bool{}
 	for i, d := range everyKey {
@@ -142,8 +142,8 @@ func FuzzValue(f *testing.F) {
 	})
 }
 
-// FuzzOverrides: settings of topics, groups, subscriptions and the running broker are refused with a code and a
-// message, or can be put in force.
+// FuzzOverrides checks that dynamic settings of topics, groups, subscriptions and brokers are either
+// rejected with a code and a message, or can be applied.
 func FuzzOverrides(f *testing.F) {
 	f.Add(byte(0), "cleanup.policy", "compact,delete", "min.compaction.lag.ms", "9223372036854775807")
 	f.Add(byte(1), "consumer.session.timeout.ms", "1", "consumer.heartbeat.interval.ms", "2147483647")
@@ -201,8 +201,7 @@ func FuzzOverrides(f *testing.F) {
 	})
 }
 
-// FuzzListeners: what is taken for listeners is written as the same listeners again, each name and port used as the
-// rules allow.
+// FuzzListeners checks that accepted listeners survive a round trip, and that their names and ports are valid.
 func FuzzListeners(f *testing.F) {
 	f.Add("PLAINTEXT://:9092,B://[::1]:9092,C://127.0.0.1:9092", true)
 	f.Add("a://h:0,A://h:1", false)
@@ -225,7 +224,7 @@ func FuzzListeners(f *testing.F) {
 	})
 }
 
-// FuzzProtocolMap: every listener that is mapped has a protocol there is.
+// FuzzProtocolMap checks that every mapped listener has a known security protocol.
 func FuzzProtocolMap(f *testing.F) {
 	f.Add("PLAINTEXT:PLAINTEXT, a:ssl,B:SASL_SSL")
 	f.Add("::plaintext")
@@ -245,7 +244,7 @@ func FuzzProtocolMap(f *testing.F) {
 	})
 }
 
-// FuzzEnvironment: variables become settings under the names EnvName gives their keys; others are left alone.
+// FuzzEnvironment checks that variables named as by EnvName become settings, and that others are ignored.
 func FuzzEnvironment(f *testing.F) {
 	f.Add("KSERVER_LOG_DIRS=/d")
 	f.Add("KAFKA_NODE_ID=1")

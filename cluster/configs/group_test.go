@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestValidateGroup has the messages of Kafka 4.3.1.
+// TestValidateGroup expects the messages of Kafka 4.3.1.
 func TestValidateGroup(t *testing.T) {
 	b := started(t)
 	for _, test := range []struct {
@@ -26,14 +26,14 @@ func TestValidateGroup(t *testing.T) {
 			t.Errorf("%v: %s", test.settings, got)
 		}
 	}
-	// A session that is not longer than a heartbeat, one of them the broker's.
+	// The session timeout is not above the heartbeat interval, and one of the two is the broker's setting.
 	b = started(t, "group.consumer.min.session.timeout.ms", "1000", "group.consumer.heartbeat.interval.ms", "15000")
 	if got := text(ValidateGroup(b, pairs("consumer.session.timeout.ms", "15000"))); got != "INVALID_CONFIG: consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms" {
 		t.Error(got)
 	}
 }
 
-// TestValidateClientMetrics has the codes and messages of Kafka 4.3.1.
+// TestValidateClientMetrics expects the codes and messages of Kafka 4.3.1.
 func TestValidateClientMetrics(t *testing.T) {
 	for _, test := range []struct {
 		name     string

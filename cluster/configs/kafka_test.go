@@ -37,7 +37,7 @@ func rows(t *testing.T, name string, columns int) [][]string {
 	return out
 }
 
-// recorded reads a file of one JSON row a line.
+// recorded reads a file with one JSON row per line.
 func recorded[T any](t *testing.T, name string) []T {
 	t.Helper()
 	f, err := os.Open(filepath.Join("testdata", name))
@@ -61,8 +61,8 @@ func recorded[T any](t *testing.T, name string) []T {
 
 var kinds = map[string]*table{"broker": brokerTable, "topic": topicTable, "group": groupTable}
 
-// TestKeysAreKafkas compares each table with the keys of Kafka: none missing, none more but ours, same type,
-// default, bounds and update mode.
+// TestKeysAreKafkas compares each table with Kafka's keys. No key is missing, only kserver's own are
+// extra, and types, defaults, bounds and update modes are equal.
 func TestKeysAreKafkas(t *testing.T) {
 	seen := map[*Def]bool{}
 	for _, row := range rows(t, "kafka-4.3.1-keys.tsv", 7) {
@@ -128,7 +128,7 @@ func TestValuesAreKafkas(t *testing.T) {
 	}
 }
 
-// recordedBroker is the broker configured like the Kafka whose answers were recorded.
+// recordedBroker returns a broker configured like the Kafka broker whose responses were recorded.
 func recordedBroker(t *testing.T) *Broker {
 	t.Helper()
 	text, err := os.ReadFile("testdata/recorded.properties")
@@ -176,7 +176,7 @@ func compareEntries(t *testing.T, name string, entries []Entry) {
 					s.Value = &v.Ours
 				}
 			}
-			// A key Kafka requires has no default there and one here.
+			// A key that Kafka requires has no default in Kafka, but has one in kserver.
 			if v.Kafka == "" && e.Name == v.Key {
 				e.Synonyms = append(e.Synonyms, recordedSynonym{v.Key, &v.Ours, int8(SourceDefault)})
 			}

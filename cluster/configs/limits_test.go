@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The keys and defaults that docs/limits.md names are those there are.
+// The keys and defaults in docs/limits.md match the code.
 func TestLimitsDocument(t *testing.T) {
 	text, err := os.ReadFile("../../docs/limits.md")
 	if err != nil {
@@ -32,7 +32,8 @@ func TestLimitsDocument(t *testing.T) {
 	}
 }
 
-// TestTimesBetweenNodes: with the smallest times and the longest pause that are accepted nodes still reach each other.
+// TestTimesBetweenNodes checks that nodes still reach each other with the smallest timeouts and the
+// longest backoff allowed.
 func TestTimesBetweenNodes(t *testing.T) {
 	b, err := ParseBroker(FlagSetting("log.dirs", "/d"), FlagSetting("controller.quorum.request.timeout.ms", "0"),
 		FlagSetting("replica.fetch.wait.max.ms", "-5"), FlagSetting("controller.quorum.retry.backoff.ms", "2147483647"))

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// No key that is obeyed takes a comment, quotes or a variable as part of its value.
+// No supported key accepts a comment, quotes or a variable as part of its value.
 func TestForeignSyntaxInEveryKey(t *testing.T) {
 	for _, d := range append(BrokerDefs()[:len(BrokerDefs()):len(BrokerDefs())], AuthorizerDefs()...) {
 		if d.Support != Obeyed || d.freeText() {
@@ -27,7 +27,7 @@ func TestForeignSyntaxInEveryKey(t *testing.T) {
 	}
 }
 
-// A provider is the way to give a value that only looks like a mistake.
+// A config provider can supply a value that would be rejected as a mistake in the file.
 func TestProvidedValueIsLiteral(t *testing.T) {
 	for written, ok := range map[string]bool{"${env:RACK}": true, "${env:RACK} #1": false} {
 		_, err := ParseBroker(Setting{Key: "broker.rack", Value: "rack #1", Written: written, Layer: FromFile})

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestMain gives datadriven's own -rewrite flag its place beside -record.
+// TestMain lets datadriven's -rewrite flag be used alongside -record.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	os.Exit(m.Run())
@@ -105,7 +105,7 @@ func TestStockProperties(t *testing.T) {
 	}
 }
 
-// TestDefaultsAlone: no setting at all is a good configuration.
+// TestDefaultsAlone checks that an empty configuration is valid.
 func TestDefaultsAlone(t *testing.T) {
 	b, err := ParseBroker()
 	if err != nil {
@@ -160,7 +160,7 @@ func TestPrintReadsBack(t *testing.T) {
 	}
 }
 
-// TestEnvNames: every key has a variable of its own that leads back to it.
+// TestEnvNames checks that every key has a unique environment variable that maps back to the key.
 func TestEnvNames(t *testing.T) {
 	for _, d := range BrokerDefs() {
 		settings, _ := ParseEnvironment([]string{EnvName(d.Name) + "=x"})

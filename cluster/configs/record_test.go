@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// record names a running Apache Kafka 4.3.1, as host:port, whose answers replace testdata/kafka-*.json. Its
-// server.properties, which must be testdata/recorded.properties, is handed to ParseBroker when answers are
-// compared.
+// record is the host:port of a running Apache Kafka 4.3.1, whose responses replace
+// testdata/kafka-*.json. Its server.properties must be testdata/recorded.properties, which ParseBroker
+// reads when responses are compared.
 var record = flag.String("record", "", "address of an Apache Kafka whose answers to record in testdata")
 
 // recordedEntry is one DescribeConfigs entry of Kafka, without its documentation.
@@ -36,7 +36,7 @@ type recordedSynonym struct {
 	Source int8
 }
 
-// recordedCreate is Kafka's answer to the creation, for validation only, of a topic with these configs.
+// recordedCreate is Kafka's response to a validate-only CreateTopics with these configs.
 type recordedCreate struct {
 	Configs map[string]string
 	Code    int16
@@ -177,7 +177,7 @@ func write(t *testing.T, name string, rows any) {
 	}
 }
 
-// encodeLines writes one row a line, so that differences read well.
+// encodeLines writes one row per line, so that diffs are readable.
 func encodeLines[T any](t *testing.T, enc *json.Encoder, rows []T) {
 	t.Helper()
 	for _, row := range rows {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestSecrets gives every key that may hold a secret one, and looks for it in all that is shown: errors, notices, the printed
-// configuration and the answers to DescribeConfigs.
+// TestSecrets sets every key that may hold a secret, and searches all output for the secret: errors,
+// notices, the printed configuration and DescribeConfigs responses.
 func TestSecrets(t *testing.T) {
 	const secret = "hush-hush"
 	keys := []string{"delegation.token.master.key", "ssl.keystore.pasword", "listener.name.ssl.sasl.jaas.confg", "config.providers.vault.token"}
@@ -58,7 +58,8 @@ func valueOf(value *string) string {
 	return *value
 }
 
-// TestWrittenVariables: what came out of a variable is shown as it was written, unless that has a secret of its own.
+// TestWrittenVariables checks that a value with variables is shown unexpanded, unless that text itself
+// contains a secret.
 func TestWrittenVariables(t *testing.T) {
 	variable := func(key, written, value string) Setting {
 		s := FlagSetting(key, value)

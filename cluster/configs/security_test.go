@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestListenerScope: a listener's own value goes before the common one, and that of a SASL mechanism before both,
-// whatever the letter case of the listener's name.
+// TestListenerScope checks that a per-listener value overrides the common one, and a per-mechanism
+// value overrides both. The listener name is case-insensitive.
 func TestListenerScope(t *testing.T) {
 	b := mustParse(t, FlagSetting("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,INSIDE:PLAINTEXT"),
 		FlagSetting("sasl.jaas.config", "common"), FlagSetting("ssl.client.auth", "required"),
@@ -30,7 +30,8 @@ func TestListenerScope(t *testing.T) {
 	}
 }
 
-// TestDescribeListenerKeys: a listener's own value is described with the common one behind it, as by Kafka 4.3.1.
+// TestDescribeListenerKeys checks that a per-listener value is described with the common value after
+// it, as in Kafka 4.3.1.
 func TestDescribeListenerKeys(t *testing.T) {
 	b := mustParse(t, FlagSetting("listener.name.plaintext.max.connections", "500"), FlagSetting("listener.name.plaintext.plain.sasl.jaas.config", "x"))
 	for _, e := range DescribeBroker(b) {

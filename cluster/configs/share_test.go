@@ -28,7 +28,8 @@ func TestShareGroup(t *testing.T) {
 	}
 }
 
-// TestShareGroupWithinBounds: bounds of the broker that were narrowed later go before a group's stored settings.
+// TestShareGroupWithinBounds checks that broker bounds that were narrowed later override a group's
+// stored settings.
 func TestShareGroupWithinBounds(t *testing.T) {
 	b := mustParse(t, FlagSetting("group.share.max.delivery.count.limit", "6"), FlagSetting("group.share.min.partition.max.record.locks", "500"),
 		FlagSetting("group.share.max.record.lock.duration.ms", "40000"))

@@ -9,7 +9,7 @@ import (
 	"kserver/protocol"
 )
 
-// directory is a Directory whose topic can be created, with or without leader.
+// directory is a Directory whose topic can be created, with or without a leader.
 type directory struct {
 	partitions int32
 	leader     bool

@@ -24,8 +24,8 @@ func (s *tally) ReplayEndTransaction(int64, int16, bool) error { s.markers++; re
 func (s *tally) Loaded(*Event)                                 {}
 func (s *tally) Unloaded(*Event, protocol.ErrorCode)           {}
 
-// FuzzReplayBatch: a batch of the log with a good checksum, whatever it holds, is replayed whole or stops with an
-// error, in memory that follows its size.
+// FuzzReplayBatch checks that any batch with a valid checksum is fully replayed or fails with an
+// error, using memory proportional to its size.
 func FuzzReplayBatch(f *testing.F) {
 	for _, control := range []bool{false, true} {
 		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Control: control, Producer: &recordbatch.Producer{ID: 1}, Transactional: control})

@@ -51,7 +51,7 @@ func (l *list) Loaded(*coordinator.Event) { l.loads++ }
 
 func (l *list) Unloaded(_ *coordinator.Event, code protocol.ErrorCode) { l.unloaded = code }
 
-// fixture is a runtime over one partition, 7, whose answers are recorded.
+// fixture is a runtime with one partition, 7, that records its responses.
 type fixture struct {
 	t       *testing.T
 	time    *coordinatortest.Time
@@ -98,7 +98,7 @@ func (f *fixture) load(epoch int32) {
 	synctest.Wait()
 }
 
-// write writes one value and notes its answer.
+// write writes one value and records the response.
 func (f *fixture) write(value string) {
 	f.runtime.Do(7, func(ev *coordinator.Event, _ coordinator.State) {
 		if err := ev.Write(coordinator.Record{Key: []byte("k"), Value: []byte(value)}); err != nil {
@@ -109,7 +109,7 @@ func (f *fixture) write(value string) {
 	}, func(code protocol.ErrorCode) { f.note("%s not run %v", value, code) })
 }
 
-// read notes the values seen.
+// read records the values that a read sees.
 func (f *fixture) read() {
 	f.runtime.Do(7, func(ev *coordinator.Event, s coordinator.State) {
 		values := strings.Join(s.(*list).values, "")
@@ -117,7 +117,7 @@ func (f *fixture) read() {
 	}, func(code protocol.ErrorCode) { f.note("read not run %v", code) })
 }
 
-// want compares the notes so far and forgets them.
+// want compares the recorded lines with the expected ones, and clears them.
 func (f *fixture) want(lines ...string) {
 	f.t.Helper()
 	f.mu.Lock()
@@ -141,7 +141,7 @@ func TestAnswersWaitForTheLogInOrder(t *testing.T) {
 		f.write("b")
 		f.read()
 		f.write("c")
-		f.want() // the read must not tell of b before it is durable
+		f.want() // the read must not return b before b is durable
 		f.storage.Release()
 		f.want("b NONE", `read "ab" NONE`, "c NONE")
 		f.runtime.Close()
@@ -189,7 +189,7 @@ func TestLostWriteRebuildsTheShard(t *testing.T) {
 	})
 }
 
-// TestLossDuringAnEvent: an event that runs while a write is lost is answered, too.
+// TestLossDuringAnEvent checks that an event that runs while a write is lost also gets a response.
 func TestLossDuringAnEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, nil)
@@ -218,7 +218,7 @@ func TestLostLogEndsTheShard(t *testing.T) {
 			synctest.Wait()
 			f.read()
 			f.want("a NOT_COORDINATOR", "read not run NOT_COORDINATOR")
-			f.load(2) // a new leader epoch brings it back
+			f.load(2) // a new leader epoch reloads the shard
 			f.read()
 			f.want(`read "" NONE`)
 			f.runtime.Close()
@@ -226,8 +226,8 @@ func TestLostLogEndsTheShard(t *testing.T) {
 	}
 }
 
-// TestLoadOfABrokenShard has leadership come back before the failure is dealt
-// with: the shard must not be taken for a healthy one.
+// TestLoadOfABrokenShard regains leadership before a failure is handled. The shard must not be treated
+// as healthy.
 func TestLoadOfABrokenShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, nil)
@@ -254,7 +254,7 @@ func TestSlowWriteTimesOut(t *testing.T) {
 		f.want("a COORDINATOR_NOT_AVAILABLE")
 		f.read()
 		f.storage.Release()
-		f.want("b NONE", `read "ab" NONE`) // the write stands
+		f.want("b NONE", `read "ab" NONE`) // the write is kept
 		f.time.Advance(time.Minute)
 		f.want()
 		f.runtime.Close()
@@ -278,7 +278,7 @@ func TestLoadReplaysAndReportsFailure(t *testing.T) {
 		f.write("a")
 		f.storage.AppendRaw(7, marker(1))
 		f.storage.AppendRaw(7, marker(0))
-		f.storage.AppendRaw(7, marker(2)) // leader change: nobody's business
+		f.storage.AppendRaw(7, marker(2)) // a leader change marker is ignored
 		f.runtime.Unload(7, 0)            // an older epoch
 		f.read()
 		f.runtime.Unload(7, 1)
@@ -309,7 +309,7 @@ func TestLoadReplaysAndReportsFailure(t *testing.T) {
 	})
 }
 
-// What an event writes reaches the state as the log's records do after a load.
+// An event's writes are applied to the state in the same way as replayed records.
 func TestWritesReachTheStateAsReplayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, nil)
@@ -341,7 +341,7 @@ func TestWritesReachTheStateAsReplayed(t *testing.T) {
 	})
 }
 
-// A state that refuses what it has written itself is loaded anew, and its clients are told to retry.
+// A state that rejects its own record is reloaded, and its clients get a retriable error.
 func TestRefusedOwnRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, nil)
@@ -382,8 +382,8 @@ func (s *slowReplay) Replay(p int32, fn func(recordbatch.Batch) error, committed
 	return s.Storage.Replay(p, fn, committed)
 }
 
-// TestG1AnswersWaitForWhatWasLoaded: a new leader holds records that are not committed yet. What it
-// says of them it says when they are, and never "there is nothing".
+// TestG1AnswersWaitForWhatWasLoaded gives a new leader uncommitted records. Responses that depend on
+// them wait until they are committed, and never report them as missing.
 func TestG1AnswersWaitForWhatWasLoaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, nil)
@@ -446,7 +446,7 @@ func TestWaitingEventsAreBounded(t *testing.T) {
 	})
 }
 
-// TestAnswerMayStartEvents has an answer run an event of the same shard.
+// TestAnswerMayStartEvents runs an event of the same shard from a response callback.
 func TestAnswerMayStartEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, nil)

@@ -9,7 +9,7 @@ import (
 	"kserver/internal/clock"
 )
 
-// newStillWheel is a wheel without a clock, for tests that move it.
+// newStillWheel returns a wheel without a clock, for tests that advance it by hand.
 func newStillWheel() *Wheel { return &Wheel{nextTick: never} }
 
 func (w *Wheel) add(due uint64, f func()) *wheelTimer {
@@ -78,8 +78,8 @@ func TestWheelServesEveryTimerOnItsTick(t *testing.T) {
 	}
 }
 
-// TestWheelNeverLate checks that the sleep ends no later than the first timer
-// is due, and that no slot before that is passed over.
+// TestWheelNextIsNeverLate checks that the sleep ends no later than the first timer is due, and that
+// no earlier slot is skipped.
 func TestWheelNextIsNeverLate(t *testing.T) {
 	for _, delta := range []uint64{0, 1, 63, 64, 65, 4095, 4096, 4097, 1 << 18, 1<<24 + 7, 1 << 31, 1 << 40} {
 		for _, start := range []uint64{0, 5, 63, 64, 4095, 1<<18 - 1, 1<<24 + 12345} {
@@ -93,8 +93,8 @@ func TestWheelNextIsNeverLate(t *testing.T) {
 	}
 }
 
-// TestWheelRuns is the one test with real time: short timers run, not early,
-// and a stopped one does not.
+// TestWheelRuns is the only test on the real clock: short timers fire, never early, and a stopped
+// timer does not.
 func TestWheelRuns(t *testing.T) {
 	w := NewWheel(clock.System)
 	defer w.Close()
@@ -122,7 +122,8 @@ func TestWheelClosed(t *testing.T) {
 	}
 }
 
-// TestWheelFollowsItsClock: timers run when the clock says so, also those that a timer sets.
+// TestWheelFollowsItsClock checks that timers fire by the wheel's clock, including timers set by
+// another timer.
 func TestWheelFollowsItsClock(t *testing.T) {
 	c := clock.NewManual(time.Unix(1_000_000, 0))
 	w := NewWheel(c)

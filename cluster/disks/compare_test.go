@@ -29,9 +29,9 @@ func partitions(numbers ...int32) (out []engine.TopicPartition) {
 	return out
 }
 
-// image has a topic t with the id 99 and four partitions, of which the last is another broker's.
-// assigned is the directory that the metadata gives to the others, and registered are those of the
-// broker's last start.
+// image returns a topic t with id 99 and four partitions, the last of which is on another broker.
+// assigned is the directory of the other three in the metadata, and registered are the directories of
+// the broker's last start.
 func image(t *testing.T, assigned metadata.UUID, registered []metadata.UUID) *metadata.MetadataImage {
 	t.Helper()
 	d := metadata.NewDelta(metadata.NewImage("cluster"))
@@ -135,7 +135,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// No metadata makes strays of partitions.
+// Missing metadata must not turn existing partitions into strays.
 func TestCompareWithoutMetadata(t *testing.T) {
 	empty := metadata.NewImage("cluster")
 	have := Inventory{Dirs: []Dir{{Path: "/a", ID: id('a')}, {Path: "/b", ID: id('b'), Logs: 7}}, Logs: map[engine.TopicPartition]metadata.UUID{}}

@@ -2,8 +2,8 @@ package metadata
 
 import "testing"
 
-// TestChangesNameTheCluster: a node that starts from a snapshot learns the id of its cluster. A
-// controller without it would give the cluster a second one.
+// TestChangesNameTheCluster checks that a node that starts from a snapshot learns the cluster id. A
+// controller without the id would generate a second one.
 func TestChangesNameTheCluster(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{{"", "a", "a"}, {"a", "a", "a"}, {"a", "", "a"}} {
 		d := NewDelta(NewImage(c.from))

@@ -72,7 +72,7 @@ func randomMetadata(t *testing.T, rnd *rand.Rand, x *Draft, steps int) {
 	}
 }
 
-// applyRecords takes records through their encoding into a draft.
+// applyRecords encodes and decodes records, and applies them to a draft.
 func applyRecords(t *testing.T, x *Draft, records []Record) {
 	t.Helper()
 	data, err := EncodeBatches(records, x.Image().Version+1, 3, 1000)
@@ -91,7 +91,7 @@ func applyRecords(t *testing.T, x *Draft, records []Record) {
 	}
 }
 
-// state is what two images must have in common to be the same.
+// state returns the parts of an image that are compared for equality.
 func state(t *testing.T, m *MetadataImage) map[string]any {
 	t.Helper()
 	topics := map[UUID]Topic{}
@@ -126,7 +126,7 @@ func state(t *testing.T, m *MetadataImage) map[string]any {
 	}
 }
 
-// The difference of two images leads from the one to the other, and that of two equal ones is nothing.
+// Applying the difference of two images to the first gives the second. Equal images have no difference.
 func TestDifferenceLeadsFromOneImageToTheOther(t *testing.T) {
 	for seed := range uint64(200) {
 		rnd := rand.New(rand.NewPCG(seed, 5))
@@ -135,7 +135,7 @@ func TestDifferenceLeadsFromOneImageToTheOther(t *testing.T) {
 		applyRecords(t, to, Difference(NewImage("c"), from.Image())) // what both have in common
 		randomMetadata(t, rnd, to, rnd.IntN(60))
 		to.d.Next.NextProducerID = max(to.d.Next.NextProducerID, from.d.Next.NextProducerID)
-		// Partitions never go: a topic that lost some is another one.
+		// Partitions are never removed: a topic with fewer partitions is a different topic.
 		applyRecords(t, from, Difference(from.Image(), to.Image()))
 		if got, want := state(t, from.Image()), state(t, to.Image()); !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d:\ngot  %+v\nwant %+v", seed, got, want)
@@ -146,7 +146,7 @@ func TestDifferenceLeadsFromOneImageToTheOther(t *testing.T) {
 	}
 }
 
-// Records go into as few batches as the bounds allow, and their offsets follow each other.
+// Records go into as few batches as the limits allow, with consecutive offsets.
 func TestEncodeBatchesKeepsTheBounds(t *testing.T) {
 	x := NewDraft("c")
 	var records []Record

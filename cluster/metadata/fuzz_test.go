@@ -9,8 +9,8 @@ import (
 	"kserver/internal/fuzzing"
 )
 
-// FuzzDecodeRecord: a record is read whole or refused by name, in memory that follows its length, and comes out the
-// same again.
+// FuzzDecodeRecord checks that a record is fully decoded or rejected with a known error, using memory
+// proportional to its length, and that it survives a round trip.
 func FuzzDecodeRecord(f *testing.F) {
 	for _, r := range allRecords() {
 		f.Add(appendRecord(nil, r))
@@ -35,7 +35,7 @@ func FuzzDecodeRecord(f *testing.F) {
 	})
 }
 
-// cutRecords splits fuzz input into records, each behind a byte with its length.
+// cutRecords splits fuzz input into records, each preceded by a length byte.
 func cutRecords(b []byte) (records [][]byte) {
 	for len(b) > 0 {
 		n := min(int(b[0]), len(b)-1)
@@ -45,8 +45,8 @@ func cutRecords(b []byte) (records [][]byte) {
 	return records
 }
 
-// FuzzReplay: any sequence of records is applied or refused by name; what it makes has indexes that agree, and is the
-// same whether the records are applied as one change or each as one of its own.
+// FuzzReplay checks that any sequence of records is applied or rejected with a known error. The image
+// has consistent indexes, and is the same whether the records are applied together or one at a time.
 func FuzzReplay(f *testing.F) {
 	pack := func(records []Record) (b []byte) {
 		for _, r := range records {

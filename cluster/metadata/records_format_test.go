@@ -9,7 +9,7 @@ import (
 	"kserver/security/acl"
 )
 
-// allRecords has one of every type with every field set.
+// allRecords returns one record of every type, with every field set.
 func allRecords() []Record {
 	rack, text, yes, no, leader, state := "r", "x", true, false, int32(2), int8(1)
 	dirs := []UUID{{1}, {2}}
@@ -71,7 +71,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestRecordsCutShort cuts every record at every byte.
+// TestRecordsCutShort truncates every record at every byte.
 func TestRecordsCutShort(t *testing.T) {
 	for _, r := range allRecords() {
 		b := appendRecord(nil, r)
@@ -123,7 +123,7 @@ func TestFenceRecords(t *testing.T) {
 	}
 }
 
-// Partitions that are equal share their memory, and a change of one is not one of the others.
+// Equal partitions share memory, but changing one does not change the others.
 func TestEqualPartitionsShareMemory(t *testing.T) {
 	d := NewDelta(NewImage("c"))
 	id := UUID{1}

@@ -17,7 +17,7 @@ type rawRecord struct {
 	value  []byte
 }
 
-// kafkaLog are the batches of a log that Kafka wrote; see testdata/README.md.
+// kafkaLog returns the batches of a log that Kafka wrote; see testdata/README.md.
 func kafkaLog(t testing.TB) (batches []recordbatch.Batch) {
 	t.Helper()
 	data, err := os.ReadFile("testdata/kafka-4.3.1.log")
@@ -51,7 +51,7 @@ func rawRecords(t testing.TB) []rawRecord {
 	return out
 }
 
-// dumped is what Kafka's own decoder says of a record.
+// dumped is a record as printed by Kafka's own decoder.
 type dumped struct {
 	Offset  int64
 	Type    string
@@ -201,8 +201,8 @@ func TestRecordsOfKafka(t *testing.T) {
 		if !reflect.DeepEqual(got, d.Data) {
 			t.Errorf("offset %d: %s\n got %v\nwant %v", raw.offset, name, got, d.Data)
 		}
-		// Kafka writes the newest version its metadata.version allows, we the
-		// lowest that holds the fields: the third byte. All else is equal.
+		// Kafka writes the newest version that its metadata.version allows, and kserver the lowest that holds
+		// the fields. The version is the third byte; all other bytes are equal.
 		again := appendRecord(nil, r)
 		if again[2] > raw.value[2] {
 			t.Errorf("offset %d: version %d, Kafka wrote %d", raw.offset, again[2], raw.value[2])

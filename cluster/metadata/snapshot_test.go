@@ -9,7 +9,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// imageOfKafka is what the log in testdata leads to.
+// imageOfKafka returns the image that results from the log in testdata.
 func imageOfKafka(t testing.TB) *MetadataImage {
 	t.Helper()
 	data, err := os.ReadFile("testdata/kafka-4.3.1.log")
@@ -45,7 +45,7 @@ func decodeSnapshot(id SnapshotID, data []byte) (Snapshot, error) {
 	return d.End()
 }
 
-// TestSnapshot: an image comes back from its snapshot as it was, and no damaged snapshot is taken for one.
+// TestSnapshot checks that an image survives a snapshot round trip, and that damaged snapshots are rejected.
 func TestSnapshot(t *testing.T) {
 	image := imageOfKafka(t)
 	id := SnapshotID{image.Version + 1, 7}

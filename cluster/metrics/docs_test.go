@@ -59,7 +59,7 @@ func docTables(c *catalogue) string {
 	return b.String()
 }
 
-// Names are once there, and say their kind.
+// Metric names are unique and indicate their type.
 func TestNames(t *testing.T) {
 	seen := map[string]bool{}
 	for _, f := range newCatalogue(nil).families {

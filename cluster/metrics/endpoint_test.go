@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func noConditions() []Condition { return nil }
 
-// open serves an endpoint without sources, which is all but a scrape.
+// open starts an endpoint without metric sources, which supports everything except a scrape.
 func open(t *testing.T, addresses ...string) *Endpoint {
 	t.Helper()
 	e, err := Open(addresses, noConditions, slog.New(slog.DiscardHandler))
@@ -88,7 +88,8 @@ func TestAddressInUse(t *testing.T) {
 	}
 }
 
-// Beyond the bound a connection waits until another ends; one that is never closed by its client ends with Close.
+// A connection above the limit waits until another closes. Close ends connections that their clients
+// leave open.
 func TestConnectionsAreBounded(t *testing.T) {
 	e := open(t, "127.0.0.1:0")
 	address := e.listeners[0].Addr().String()
@@ -124,7 +125,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	select {
 	case err := <-late:
 		t.Fatalf("one too many was answered: %v", err)
-	case <-time.After(20 * time.Millisecond): // the test is no weaker for a slow machine
+	case <-time.After(20 * time.Millisecond): // a slow machine cannot make this fail
 	}
 	first.Close()
 	if err := <-late; err != nil {
@@ -132,7 +133,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	}
 }
 
-// What clients push is shown with who pushed it, whatever they call it.
+// Metrics that clients push are labeled with the client's identity, whatever their names.
 func TestClients(t *testing.T) {
 	m := telemetry.NewManager(1<<20, time.Now)
 	m.Update([]telemetry.Subscription{{Metrics: []string{"*"}, Interval: time.Second}})
@@ -174,7 +175,8 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// pushed is MetricsData with the gauge org.apache.kafka.g, 1: each line a message in the one before it.
+// pushed is a MetricsData with the gauge org.apache.kafka.g = 1. Each line is a message nested in the
+// previous one.
 const pushed = "\x0a\x25" + // resource_metrics
 	"\x12\x23" + // scope_metrics
 	"\x12\x21" + // metrics

@@ -13,7 +13,7 @@ import (
 	"kserver/internal/lag"
 )
 
-// Topics are told apart up to a limit, and nothing is lost beyond it.
+// Topics get their own series up to a limit, and the totals still include those beyond it.
 func TestByTopic(t *testing.T) {
 	lags := func(topics ...string) (list []lag.Lag) {
 		for _, topic := range topics {
@@ -43,7 +43,7 @@ func TestByTopic(t *testing.T) {
 	}
 }
 
-// A scrape shows the round before when the one under way takes long, and nothing when that is too old.
+// A scrape shows the previous round if the current one is slow, and nothing if the previous one is too old.
 func TestLagRounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rounds, takes := 0, time.Duration(0)
@@ -66,7 +66,7 @@ func TestLagRounds(t *testing.T) {
 		check("1")
 		takes = 3 * time.Second
 		check("1")
-		check("1") // and begins no other round meanwhile
+		check("1") // and starts no other round meanwhile
 		time.Sleep(takes)
 		synctest.Wait()
 		takes = 0

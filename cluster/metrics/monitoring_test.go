@@ -15,10 +15,10 @@ var (
 	legend   = regexp.MustCompile(`\{\{ ?(?:\$labels\.)?([a-z_]+) ?\}\}`)
 )
 
-// scraped are the labels that Prometheus adds, and that of histograms' buckets.
+// scraped are the labels that Prometheus adds, and the bucket label of histograms.
 var scraped = []string{"job", "instance", "le"}
 
-// The dashboard and the alerts name only metrics and labels that there are.
+// The dashboard and the alerts use only metrics and labels that exist.
 func TestMonitoring(t *testing.T) {
 	families := make(map[string]*family)
 	for _, f := range newCatalogue(nil).families {

@@ -22,8 +22,8 @@ import (
 
 var errRefused = errors.New("connection refused")
 
-// fakeNode is another node behind pipes. It answers each request with the function for its key, or
-// never if that returns nil, and closes the connection for a key without function.
+// fakeNode is a remote node reached through pipes. It responds to each request with the handler for
+// its API key, or never if the handler returns nil. It closes the connection if a key has no handler.
 type fakeNode struct {
 	t     *testing.T
 	known []protocol.VersionRange
@@ -48,7 +48,7 @@ func (n *fakeNode) dial(context.Context, string, string) (net.Conn, error) {
 	return ours, nil
 }
 
-// on sets the answer for a key.
+// on sets the handler for an API key.
 func (n *fakeNode) on(key int16, answer func(kmsg.Request) kmsg.Response) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -120,16 +120,16 @@ func beat(generation int32) *kmsg.HeartbeatRequest {
 	return req
 }
 
-// outcome is what a done was told, and when.
+// outcome holds the arguments and the time of a done callback.
 type outcome struct {
 	resp kmsg.Response
 	err  error
 	at   time.Time
 }
 
-// send returns where the outcome arrives.
+// send sends a request and returns the channel that receives its outcome.
 func send(c Client, class string, req kmsg.Request, timeout time.Duration) <-chan outcome {
-	out := make(chan outcome, 2) // a second one is seen at the end of the test
+	out := make(chan outcome, 2) // a duplicate outcome is detected at the end of the test
 	c.Send(Node{ID: 7, Host: "seven", Port: 9093}, class, req, timeout, func(resp kmsg.Response, err error) {
 		out <- outcome{resp, err, time.Now()}
 	})
@@ -158,7 +158,7 @@ func wantErr(t *testing.T, got outcome, want error) {
 	}
 }
 
-// TestAnswers: answers come in order, in the newest version that both know.
+// TestAnswers checks that responses arrive in order, in the highest version that both sides support.
 func TestAnswers(t *testing.T) {
 	test(t, Config{}, func(t *testing.T, c Client, n *fakeNode) {
 		var outcomes []<-chan outcome
@@ -180,7 +180,7 @@ func TestAnswers(t *testing.T) {
 	})
 }
 
-// TestUnsupported: a request that the node does not know, or only in another version, fails alone.
+// TestUnsupported checks that a request with an unsupported API or version fails without affecting others.
 func TestUnsupported(t *testing.T) {
 	test(t, Config{}, func(t *testing.T, c Client, n *fakeNode) {
 		before := send(c, "control", beat(1), time.Second)
@@ -197,8 +197,8 @@ func TestUnsupported(t *testing.T) {
 	})
 }
 
-// TestClasses: a request without answer holds up its class, and no other. When its time is over the
-// connection closes, and what came behind it fails.
+// TestClasses checks that a request without a response blocks only its own class. When it times out,
+// the connection closes and the later requests fail.
 func TestClasses(t *testing.T) {
 	test(t, Config{}, func(t *testing.T, c Client, n *fakeNode) {
 		n.on(16, silent)
@@ -241,7 +241,7 @@ func TestCrash(t *testing.T) {
 			t.Errorf("disconnected %q, want %q", disconnected, want)
 		}
 
-		// Whoever tries again without a pause is slowed down: attempts after 0, 1, 3, 7 and 11 s.
+		// A caller that retries without a pause gets a backoff: dials after 0, 1, 3, 7 and 11 s.
 		before := n.dials
 		for time.Since(began) < 10*time.Second {
 			got := <-send(c, "control", beat(2), time.Hour)
@@ -279,7 +279,7 @@ func TestQuickToClose(t *testing.T) {
 
 func empty(r kmsg.Request) kmsg.Response { return r.ResponseKind() }
 
-// TestBounds: too many waiting requests are refused, and so is an answer that is too long.
+// TestBounds checks the limits on queued requests and on the response size.
 func TestBounds(t *testing.T) {
 	test(t, Config{MaxWaiting: 2, MaxResponseBytes: 200}, func(t *testing.T, c Client, n *fakeNode) {
 		n.on(16, silent)
@@ -303,7 +303,7 @@ func TestBounds(t *testing.T) {
 	})
 }
 
-// TestClose: everything under way fails, whatever it waits for.
+// TestClose checks that Close fails all pending requests, whatever they are waiting for.
 func TestClose(t *testing.T) {
 	test(t, Config{}, func(t *testing.T, c Client, n *fakeNode) {
 		n.on(16, silent)

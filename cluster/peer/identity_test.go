@@ -24,7 +24,7 @@ const (
 	describes  = "Kafka 4.3"
 )
 
-// resident is the node that a name leads to. It answers heartbeats with code.
+// resident is the node that a host name resolves to. It responds to heartbeats with code.
 type resident struct {
 	kind    string
 	id      int32
@@ -81,7 +81,7 @@ func (n *resident) serve(conn net.Conn) {
 	}
 }
 
-// caller calls node 1 at a name that leads to at, or to a closed port.
+// caller calls node 1 by a host name that resolves to the node at, or to a closed port.
 type caller struct {
 	Client
 	at      atomic.Pointer[resident]

@@ -13,7 +13,8 @@ import (
 	"kserver/security/sasl"
 )
 
-// scripted is a mechanism with one message per answer of the server. It is done with the last one, which may be empty.
+// scripted is a SASL mechanism with one message per server response. It completes with its last
+// message, which may be empty.
 type scripted []string
 
 func (s scripted) Name() string { return "SCRIPTED" }
@@ -32,7 +33,7 @@ func (s *scripted) Challenge([]byte) (done bool, message []byte, err error) {
 	return len(*s) == 0, message, nil
 }
 
-// TestLastMessage: a mechanism that is done with a message has it sent, once.
+// TestLastMessage checks that a mechanism's final message is sent exactly once.
 func TestLastMessage(t *testing.T) {
 	known := versions{protocol.KeySaslAuthenticate: {Min: 0, Max: 2}}
 	for _, c := range []struct {

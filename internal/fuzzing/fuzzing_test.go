@@ -25,7 +25,7 @@ func TestBounded(t *testing.T) {
 			t.Errorf("limit %d: %d failures, want %d", c.limit, f.n, c.want)
 		}
 	}
-	// What is allocated once, to be kept, is no growth with the input.
+	// A one-time allocation that is kept does not count as growth with the input.
 	var f failures
 	first := true
 	Bounded(&f, 0, func() {

@@ -29,7 +29,7 @@ func TestBuckets(t *testing.T) {
 	}
 }
 
-// A snapshot of several histograms has them all, and its buckets add up.
+// A snapshot of several histograms includes all of them, and its buckets add up.
 func TestSnapshot(t *testing.T) {
 	var a, b Histogram
 	a.Observe(time.Millisecond)

@@ -10,8 +10,9 @@ var p0 = Partition{"t", 0}
 
 func at(offset int64, value string) Record { return Record{p0, offset, value} }
 
-// good is a history without a fault: a producer's transactions, one of them aborted and one of unknown
-// outcome, a consumer, and a transaction that read the first and wrote to another partition.
+// good returns a history without anomalies. It has a producer's transactions, one aborted and one with
+// an unknown outcome, a consumer, and a transaction that read the first one and wrote to another
+// partition.
 func good() *History {
 	p1 := Partition{"t", 1}
 	return &History{
@@ -39,7 +40,7 @@ func TestGoodHistory(t *testing.T) {
 	}
 }
 
-// Each fault is found under its name, and nothing else is.
+// Each anomaly is reported under its name, and nothing else is reported.
 func TestFaults(t *testing.T) {
 	for _, c := range []struct {
 		kind  string
@@ -51,7 +52,7 @@ func TestFaults(t *testing.T) {
 		{"aborted read", func(h *History) {
 			h.Polls = append(h.Polls, Poll{Reader: "s", At: 50, Records: []Record{at(3, "a3")}})
 		}},
-		{"aborted read", func(h *History) { // nobody knows what became of it, but it is not there
+		{"aborted read", func(h *History) { // its outcome is unknown, but it is not in the log
 			h.Polls = append(h.Polls, Poll{Reader: "s", At: 50, Records: []Record{at(9, "a6")}})
 		}},
 		{"early read", func(h *History) { h.Polls[0].At = 9 }},
@@ -79,7 +80,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// A long chain of transactions, each of which reads what the one before has written, costs no more than its length.
+// Checking a long chain of transactions, each reading the previous one's writes, has linear cost.
 func TestLongChain(t *testing.T) {
 	const n = 50_000
 	h := &History{Final: map[Partition][]Record{}}

@@ -11,12 +11,13 @@ import (
 	"time"
 )
 
-// TestRun: the first signal ends the context, further ones soon after it do nothing, and one after that ends Run.
+// TestRun checks that the first signal cancels the context, signals soon after it are ignored, and a
+// later signal makes Run return.
 func TestRun(t *testing.T) {
 	finished := errors.New("finished")
 	for _, c := range []struct {
 		name  string
-		after []time.Duration // signals, each so long after the one before
+		after []time.Duration // delay of each signal after the previous one
 		want  error
 	}{
 		{"none", nil, finished},
@@ -40,7 +41,7 @@ func TestRun(t *testing.T) {
 						<-ctx.Done()
 					}
 					ended <- context.Cause(ctx)
-					time.Sleep(time.Minute) // in good order
+					time.Sleep(time.Minute) // a clean shutdown
 					return finished
 				})
 				if err != c.want {
@@ -49,13 +50,13 @@ func TestRun(t *testing.T) {
 				if cause := <-ended; len(c.after) > 0 && cause != (Signal{syscall.SIGTERM}) {
 					t.Errorf("the context's end has the cause %v", cause)
 				}
-				time.Sleep(time.Minute) // for the work left behind
+				time.Sleep(time.Minute) // let the abandoned work finish
 			})
 		})
 	}
 }
 
-// TestSignals: each signal that asks to stop reaches the work.
+// TestSignals checks that each termination signal reaches the work.
 func TestSignals(t *testing.T) {
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
 		if s == syscall.SIGHUP && signal.Ignored(s) {

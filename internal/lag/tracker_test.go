@@ -18,9 +18,9 @@ var start = time.Date(2024, 5, 31, 12, 0, 0, 0, time.UTC)
 type fake struct {
 	commits map[string]map[TopicPartition]Commit
 	extents map[TopicPartition]Extent
-	marks   map[Position]bool // places that only marks of transactions follow
-	asked   []string          // positions whose time was asked for in the last round
-	down    bool              // leaders do not answer
+	marks   map[Position]bool // positions followed only by transaction markers
+	asked   []string          // positions whose timestamp was looked up in the last round
+	down    bool              // leaders do not respond
 }
 
 var errDown = errors.New("down")
@@ -95,7 +95,7 @@ func TestRead(t *testing.T) {
 		commits: map[string]map[TopicPartition]Commit{
 			"g": {a0: at(40), a1: at(50), a2: at(3), gone: at(7)},
 			"h": {a0: at(40)},
-			// A share group counts by itself what its members have acknowledged out of order.
+			// A share group reports its own record lag, because its members acknowledge out of order.
 			"s": {a0: {Offset: 10, Records: 12}, a1: {Offset: 50, Records: 0}},
 		},
 		extents: map[TopicPartition]Extent{a0: {0, 60}, a1: {0, 50}, a2: {5, 6}},
@@ -111,10 +111,10 @@ func TestRead(t *testing.T) {
 			t.Errorf("asked for %q, want %q", f.asked, asked)
 		}
 	}
-	// Partition 2 lost the records that g had not read: the first one left counts.
+	// Partition 2 lost the records that g had not read, so the first remaining record is used.
 	check("g:a-0=20/60 g:a-1=0/0 g:a-2=3/95 g:gone-0=-1/? h:a-0=20/60 s:a-0=12/90 s:a-1=0/0", "a-0@10", "a-0@40", "a-2@5")
 
-	// Nobody committed: the lag grows by the clock alone.
+	// Without commits, the time lag grows with the clock.
 	now.Advance(time.Minute)
 	check("g:a-0=20/61 g:a-1=0/0 g:a-2=3/96 g:gone-0=-1/? h:a-0=20/61 s:a-0=12/91 s:a-1=0/0")
 
@@ -126,7 +126,7 @@ func TestRead(t *testing.T) {
 	check("g:a-0=-1/? g:a-1=-1/? g:a-2=-1/? g:gone-0=-1/? h:a-0=-1/? s:a-0=12/? s:a-1=0/0")
 }
 
-// A partition that was made anew has other records at the same offsets.
+// A recreated partition has different records at the same offsets.
 func TestReadRecreated(t *testing.T) {
 	p := TopicPartition{"a", 0}
 	f := &fake{commits: map[string]map[TopicPartition]Commit{"g": {p: at(0)}}, extents: map[TopicPartition]Extent{p: {0, 9}}}
@@ -140,7 +140,7 @@ func TestReadRecreated(t *testing.T) {
 	}
 }
 
-// Marks of transactions at the end are not waited for, and what comes after them is looked up.
+// Transaction markers at the end of the log do not count as lag. Records after them are looked up.
 func TestReadMarks(t *testing.T) {
 	p := TopicPartition{"a", 0}
 	f := &fake{
@@ -157,7 +157,7 @@ func TestReadMarks(t *testing.T) {
 	}
 }
 
-// A round looks up a bounded number of times. A group that stands still gets its turn although others move on.
+// A round does a bounded number of lookups. A stalled group gets its turn even while other groups advance.
 func TestReadBound(t *testing.T) {
 	still, busy := TopicPartition{"still", 0}, TopicPartition{"busy", 0}
 	now := clock.NewManual(start.Add(time.Hour))

@@ -135,7 +135,7 @@ func plain(word *syntax.Word) string {
 	return b.String()
 }
 
-// ours reports whether a command is a program of this repository.
+// ours reports whether a command is one of this repository's programs.
 func ours(name string) bool {
 	return filepath.Base(name) == "kserver" || filepath.Base(name) == "kbench"
 }

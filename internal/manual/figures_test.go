@@ -68,7 +68,7 @@ func table(text string) (rows [][]string) {
 	return rows
 }
 
-// figure is a number without its unit: 3826 of 3,826 MB/s.
+// figure strips the unit and separators from a number: "3,826 MB/s" becomes 3826.
 func figure(cell string) string {
 	var number string
 	_, _ = fmt.Sscan(strings.ReplaceAll(cell, ",", ""), &number)

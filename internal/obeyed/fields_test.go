@@ -102,7 +102,7 @@ func wireFields(api protocol.VersionRange) map[string]field {
 	return out
 }
 
-// change gives v another value, and returns the innermost part of it.
+// change gives v a different value, and returns its innermost part.
 func change(v reflect.Value) reflect.Value {
 	switch kind := v.Kind(); {
 	case kind == reflect.Pointer:

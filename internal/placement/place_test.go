@@ -19,7 +19,7 @@ func inRacks(racks string) []Broker {
 	return brokers
 }
 
-// wanting is a topic with the given partitions and more new ones, all of which want factor replicas.
+// wanting returns a topic with the existing partitions plus more new ones, all with replication factor factor.
 func wanting(factor int, existing [][]int32, more int) []Partition {
 	topic := make([]Partition, len(existing)+more)
 	for i := range topic {

@@ -18,7 +18,7 @@ import (
 
 const module = "kserver"
 
-// pkg is what go list says of a package.
+// pkg is a package in the output of go list.
 type pkg struct {
 	ImportPath string
 	Name       string
@@ -166,8 +166,8 @@ func TestViolations(t *testing.T) {
 	}
 }
 
-// TestApart: group, transaction and metadata state never meet each other or the wire, not even through a third
-// package.
+// TestApart checks that group, transaction and metadata state import neither each other nor the
+// network code, even indirectly.
 func TestApart(t *testing.T) {
 	list := packages(t, "")
 	imports := make(map[string][]string)

@@ -11,7 +11,7 @@ func TestOrder(t *testing.T) {
 	const posters, each = 8, 1000
 	synctest.Test(t, func(t *testing.T) {
 		e := New()
-		var next [posters]int // touched by posted functions only: the race detector watches
+		var next [posters]int // accessed only by posted functions, which the race detector verifies
 		var posting sync.WaitGroup
 		for p := range posters {
 			posting.Go(func() {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newRing makes a ring for one test, which stays on its thread.
+// newRing creates a ring for one test, and locks the test to its thread.
 func newRing(t testing.TB, o Options) *Ring {
 	t.Helper()
 	runtime.LockOSThread()
@@ -99,7 +99,7 @@ func TestReasons(t *testing.T) {
 	}
 }
 
-// More operations than either queue holds, in one go.
+// Submit more operations at once than either queue holds.
 func TestQueuesWrapAround(t *testing.T) {
 	r := newRing(t, Options{Entries: 8, CQEntries: 16})
 	const n = 1000
@@ -164,7 +164,7 @@ func TestWaitTimeout(t *testing.T) {
 	if took := time.Since(start); took < 20*time.Millisecond {
 		t.Errorf("20 ms took %v", took)
 	}
-	// With something submitted the kernel reports the count, not the time.
+	// If entries were submitted, the kernel returns their count instead of a timeout error.
 	fd := eventfd(t)
 	s := sqe(t, r)
 	s.PrepPoll(fd, unix.POLLIN)
@@ -203,8 +203,8 @@ func wake(t testing.TB, fd int) {
 	}
 }
 
-// A multishot poll reports every write to an eventfd although nobody reads it:
-// what netio's mailbox relies on.
+// A multishot poll reports every write to an eventfd, even if the eventfd is never read. netio's
+// mailbox relies on this.
 func TestPollMultishotIsEdgeTriggered(t *testing.T) {
 	r := newRing(t, Options{})
 	fd := eventfd(t)
@@ -246,8 +246,8 @@ func socketPair(t testing.TB) (a, b int) {
 	return p[0], p[1]
 }
 
-// Receives go on until the buffers are gone, again once they are back, and end
-// with the stream.
+// A multishot receive runs until the buffers run out, resumes once they are returned, and stops at the
+// end of the stream.
 func TestRecvMultishot(t *testing.T) {
 	r := newRing(t, Options{})
 	b, err := r.NewBuffers(9, 4, 100)
@@ -302,7 +302,7 @@ func TestRecvMultishot(t *testing.T) {
 	}
 }
 
-// A send with MSG_WAITALL to a full socket goes on inside the kernel.
+// The kernel completes a send with MSG_WAITALL to a full socket by itself.
 func TestSendWaitAll(t *testing.T) {
 	r := newRing(t, Options{})
 	in, out := socketPair(t)

@@ -84,9 +84,8 @@ func TestEncodingsEqualGiouring(t *testing.T) {
 	}
 }
 
-// Why SQE zeroes: giouring's PrepareWrite in the slot of a poll keeps the poll
-// mask as write flags, and the kernel refuses the write. The day this fails,
-// giouring has been mended.
+// This shows why SQE zeroes its entry: giouring's PrepareWrite in the slot of a poll keeps the poll
+// mask as write flags, and the kernel rejects the write. If this test fails, giouring has been fixed.
 func TestGiouringLeavesStaleFields(t *testing.T) {
 	var s giouring.SubmissionQueueEntry
 	s.PreparePollAdd(5, unix.POLLIN)
@@ -96,7 +95,7 @@ func TestGiouringLeavesStaleFields(t *testing.T) {
 	}
 }
 
-// Constants that both sides define.
+// Constants that both packages define are equal.
 func TestConstantsEqualGiouring(t *testing.T) {
 	for name, pair := range map[string][2]uint64{
 		"SetupCQSize":       {SetupCQSize, uint64(giouring.SetupCQSize)},

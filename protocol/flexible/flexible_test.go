@@ -73,7 +73,7 @@ func TestWrittenIsRead(t *testing.T) {
 	}
 }
 
-// A length field reserves nothing: it is compared with what is left.
+// A length field allocates nothing: it is checked against the remaining bytes.
 func TestLengthsAreBounded(t *testing.T) {
 	long := []byte{0xff, 0xff, 0xff, 0xff, 0x0f, 1, 2, 3}
 	for name, f := range map[string]func(*Reader){

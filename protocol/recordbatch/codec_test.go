@@ -61,7 +61,7 @@ func TestCodecsRoundTrip(t *testing.T) {
 						t.Fatalf("%s, %d bytes, level %d: %d bytes back, %v", codec, size, level, len(got), err)
 					}
 					if n := min(len(b)-len("prefix"), 4); codec != CodecGzip {
-						// A stream that is cut must not look like one that ended.
+						// A truncated stream must not look like a complete one.
 						if got, err := decompress(codec, b[len("prefix"):len(b)-n], 0); err == nil && bytes.Equal(got, src) {
 							t.Errorf("%s, %d bytes: complete although %d bytes are missing", codec, size, n)
 						}
@@ -147,7 +147,7 @@ func TestSnappyForms(t *testing.T) {
 			t.Errorf("%s: %d bytes, %v", tt.name, len(got), err)
 		}
 	}
-	claim := binary.AppendUvarint(nil, 200<<20) // 200 MiB from nothing
+	claim := binary.AppendUvarint(nil, 200<<20) // claims 200 MiB without any data
 	if _, err := decompress(CodecSnappy, append(claim, 0, 'x'), 0); !errors.Is(err, ErrCompression) {
 		t.Errorf("claimed size: %v", err)
 	}
@@ -260,7 +260,7 @@ func TestZstdWindows(t *testing.T) {
 	}
 }
 
-// A few bytes must not make the server allocate what they claim.
+// A small input must not make the server allocate the size that it claims.
 func TestClaimsDoNotAllocate(t *testing.T) {
 	record := appendVarint(nil, 1<<30) // a record of 1 GiB that is not there
 	for codec := CodecGzip; codec <= CodecZstd; codec++ {

@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	// fuzzLimit is what a payload may decompress to.
+	// fuzzLimit is the maximum decompressed size of a payload.
 	fuzzLimit = 256 << 10
-	// codecMemory is what a decompressor takes before it has made a byte: windows and tables of its own, and the
-	// window a zstd frame announces as far as that is believed (zstdStreamWindow, twice where history is kept).
+	// codecMemory is what a decompressor allocates before it produces output: its own windows and tables,
+	// and the window that a zstd frame declares, up to zstdStreamWindow (twice that if history is kept).
 	codecMemory = 2*zstdStreamWindow + 4<<20
 )
 
-// fuzzCodec holds the decompressor of a codec against what it promises for any payload: an answer that stays the
-// same, no more bytes than allowed, no memory on a mere claim; and it reads what the compressor made of the payload.
+// fuzzCodec checks a codec's decompressor on any payload: the result is deterministic, the output is
+// within the limit, and a claimed size alone allocates nothing. The payload also survives a
+// compression round trip.
 func fuzzCodec(f *testing.F, codec Codec) {
 	for _, size := range []int{0, 1, 100, 5000} {
 		src := bytes.Repeat([]byte("seed "), size/5+1)[:size]
@@ -65,7 +66,7 @@ func FuzzSnappy(f *testing.F) { fuzzCodec(f, CodecSnappy) }
 func FuzzLZ4(f *testing.F)    { fuzzCodec(f, CodecLZ4) }
 func FuzzZstd(f *testing.F)   { fuzzCodec(f, CodecZstd) }
 
-// FuzzBuilder: what is appended to a batch of any codec is what its records say, and validation takes it.
+// FuzzBuilder checks that a batch of any codec contains the appended records and passes validation.
 func FuzzBuilder(f *testing.F) {
 	f.Add(byte(0), int64(now), []byte("key"), []byte("value"), "header", uint8(3))
 	f.Add(byte(4), int64(-1), []byte{}, []byte(nil), "", uint8(0))

@@ -69,8 +69,8 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// FuzzValidateProduce holds validation against what must follow from it, and the
-// streaming parser of compressed batches against the one for plain bytes.
+// FuzzValidateProduce checks the guarantees of validation, and compares the streaming parser of
+// compressed batches with the parser of uncompressed bytes.
 func FuzzValidateProduce(f *testing.F) {
 	addSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {

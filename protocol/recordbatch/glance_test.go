@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestGlance holds glance against Record.parse: for records of all shapes, each also cut off and with every byte changed.
+// TestGlance compares glance with Record.parse on records of all shapes, each also truncated and with
+// every byte changed.
 func TestGlance(t *testing.T) {
 	taken := 0
 	for _, size := range []int{-1, 0, 1, 63, 64, 300, 8191, 8192} {
@@ -53,7 +54,8 @@ func TestGlance(t *testing.T) {
 	}
 }
 
-// sameAsParse compares the two readers on the record at the start of b, and reports whether glance took it.
+// sameAsParse compares the two parsers on the record at the start of b, and reports whether glance
+// accepted it.
 func sameAsParse(t *testing.T, b []byte) bool {
 	t.Helper()
 	got, n := parseRecordFast(b)

@@ -80,7 +80,7 @@ func TestCapturedBatches(t *testing.T) {
 	}
 }
 
-// What kgo encodes without compression must come out of the builder byte by byte.
+// The builder must reproduce kgo's uncompressed batches byte for byte.
 func TestBuilderAgreesWithCaptured(t *testing.T) {
 	for _, name := range []string{"kgo-none", "java-none", "librdkafka-none", "kafka-python-none"} {
 		b := capturedBatches(t)[name]

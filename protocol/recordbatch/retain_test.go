@@ -97,7 +97,7 @@ func TestRetain(t *testing.T) {
 	}
 }
 
-// TestRetainHorizon: the horizon is set once, and only for tombstones and markers.
+// TestRetainHorizon checks that the delete horizon is set once, and only for tombstones and markers.
 func TestRetainHorizon(t *testing.T) {
 	var w Retainer
 	b := retainSource(t, CodecLZ4, 9, nil)

@@ -33,7 +33,7 @@ func build(t testing.TB, cfg BuilderConfig, n int) Batch {
 	return b
 }
 
-// patch changes a batch and stores the checksum of what came out.
+// patch changes a batch and updates its checksum.
 func patch(b Batch, change func(Batch)) Batch {
 	b = bytes.Clone(b)
 	change(b)

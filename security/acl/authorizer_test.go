@@ -18,7 +18,8 @@ func set(rules ...Binding) (s Set) {
 
 func asker(name, host string) *Requester { return &Requester{"User", name, netip.MustParseAddr(host)} }
 
-// rule reads "ALLOW User:ann READ TOPIC LITERAL orders 10.0.0.1"; without a host it is for all.
+// rule parses an ACL such as "ALLOW User:ann READ TOPIC LITERAL orders 10.0.0.1". Without a host, it
+// applies to all hosts.
 func rule(t testing.TB, text string) Binding {
 	f := strings.Fields(text)
 	if len(f) == 6 {
@@ -93,7 +94,7 @@ func TestOpen(t *testing.T) {
 	}
 }
 
-// naive decides as Kafka describes it: it looks at every rule.
+// naive authorizes as Kafka's documentation describes, by checking every ACL.
 func (a *Authorizer) naive(rules map[ID]Binding, who *Requester, op Operation, kind Resource, name string) bool {
 	if slices.Contains(a.SuperUsers, Principal{who.Type, who.Name}) {
 		return true
@@ -144,7 +145,8 @@ func (a *Authorizer) naiveSomewhere(rules map[ID]Binding, who *Requester, op Ope
 	})
 }
 
-// TestRandom changes sets at random and compares decisions about them with naive ones, and older sets with what they were.
+// TestRandom changes ACL sets at random. It compares their decisions with the naive ones, and checks
+// that older sets are unchanged.
 func TestRandom(t *testing.T) {
 	for seed := range uint64(60) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -248,7 +250,7 @@ func TestFilter(t *testing.T) {
 	}
 }
 
-// many has rules for as many teams, each with a prefix, a topic and a group.
+// many returns ACLs for n teams, each with a prefix, a topic and a group.
 func many(n int) (s Set) {
 	for i := range n {
 		team := i / 4

@@ -14,7 +14,7 @@ import (
 	"kserver/internal/clock"
 )
 
-// record makes a log, has f use it, and returns its lines.
+// record creates a log, passes it to f, and returns its lines.
 func record(t *testing.T, f func(*Log, *clock.Manual)) (lines []map[string]any) {
 	c := clock.NewManual(time.Unix(1_000_000, 0))
 	l := New(c, func(b []byte) {
@@ -27,7 +27,7 @@ func record(t *testing.T, f func(*Log, *clock.Manual)) (lines []map[string]any) 
 	f(l, c)
 	l.Close()
 	l.Close()
-	l.Record(Event{}) // after the end
+	l.Record(Event{}) // after the log is closed
 	return lines
 }
 
@@ -56,7 +56,7 @@ func TestEqualEventsAreCounted(t *testing.T) {
 	}
 }
 
-// Many different events are not remembered, and not written: the next line says how many.
+// Too many distinct events are neither kept nor written. The next line reports how many were dropped.
 func TestVolumeIsBounded(t *testing.T) {
 	written := make(chan struct{})
 	count, missing := 0, 0

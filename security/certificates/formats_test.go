@@ -29,7 +29,7 @@ func TestOneFileForKeysAndTrust(t *testing.T) {
 	}
 }
 
-// TestTrustedCertificates: what is trusted of a store, and what the log says about the rest.
+// TestTrustedCertificates checks which certificates of a store are trusted, and what is logged about the rest.
 func TestTrustedCertificates(t *testing.T) {
 	content := func(name string) string {
 		text, err := os.ReadFile("testdata/" + name)

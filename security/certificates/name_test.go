@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestName compares names with what Java 17 makes of them (new X500Principal(bytes).getName()).
+// TestName compares names with Java 17's output (new X500Principal(bytes).getName()).
 func TestName(t *testing.T) {
 	for _, c := range []struct{ subject, want string }{
 		{"3030310b30090603550406130244453110300e060355040a13074578616d706c65310f300d06035504031306636c69656e74", "CN=client,O=Example,C=DE"},

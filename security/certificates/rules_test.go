@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestRules compares users with those that Kafka 4.3.1 makes of the same names (SslPrincipalMapper).
+// TestRules compares principals with those that Kafka 4.3.1 derives from the same names (SslPrincipalMapper).
 func TestRules(t *testing.T) {
 	names := []string{"CN=Duke,OU=ServiceUsers,O=Org,C=US", `CN=duke@x.org,OU=Eng/Ops,L=A\, B`, "OU=x"}
 	const none = "(no rule)"
@@ -41,7 +41,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestWrongRules: what Kafka refuses is refused.
+// TestWrongRules checks that mapping rules that Kafka rejects are rejected.
 func TestWrongRules(t *testing.T) {
 	for rules, want := range map[string]string{
 		"DEFAULT,FOO": `"FOO" is not a rule`, "RULE:a/b": "too few slashes", "RULE:a/b/X": `"X" follows a rule`, "RULE:(/b/": "the pattern of",

@@ -18,7 +18,7 @@ import (
 	"kserver/security/certificates/certificatestest"
 )
 
-// settings are pairs of a key without ssl. and its value.
+// settings are pairs of a key, without the "ssl." prefix, and its value.
 type settings []string
 
 func read(t *testing.T, s settings) (*Config, error) {
@@ -46,7 +46,7 @@ func open(t *testing.T, options Options, s settings) *Store {
 	return store
 }
 
-// handshake connects two ends. Each error is what that end has seen.
+// handshake connects a client and a server, and returns the error of each side.
 func handshake(t *testing.T, server, client *tls.Config) (seen tls.ConnectionState, serverErr, clientErr error) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -80,7 +80,7 @@ func handshake(t *testing.T, server, client *tls.Config) (seen tls.ConnectionSta
 	return seen, serverErr, clientErr
 }
 
-// connect fails the test unless both ends are content.
+// connect fails the test unless the handshake succeeds on both sides.
 func connect(t *testing.T, server, client *tls.Config) tls.ConnectionState {
 	t.Helper()
 	seen, serverErr, clientErr := handshake(t, server, client)
@@ -111,7 +111,7 @@ func TestStores(t *testing.T) {
 			"keystore.certificate.chain", encrypted, "truststore.type", "PEM", "truststore.certificates", strings.ReplaceAll(content("ca.pem"), "\n", "")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			// The same store serves both ends: each wants to know who the other is.
+			// Both sides use the same store, and each authenticates the other.
 			store := open(t, Options{}, append(s, "client.auth", "required"))
 			seen := connect(t, store.Server(), store.Client("broker.example.org"))
 			if got := Name(seen.PeerCertificates[0].RawSubject); got != "CN=broker.example.org,OU=Kafka,O=Example" || len(seen.PeerCertificates) != 2 {
@@ -121,7 +121,7 @@ func TestStores(t *testing.T) {
 	}
 }
 
-// TestWrongSettings: what contradicts itself and what cannot be read is an error that names the setting.
+// TestWrongSettings checks that contradictory or unreadable settings give an error that names the setting.
 func TestWrongSettings(t *testing.T) {
 	keys, trust := filepath.Join("testdata", "keys.jks"), filepath.Join("testdata", "trust.p12")
 	for _, c := range []struct {
@@ -163,12 +163,12 @@ func TestWrongSettings(t *testing.T) {
 	}
 }
 
-// trusting are settings with a pair and the authority that is trusted.
+// trusting returns settings with a key pair and a trusted CA.
 func trusting(own certificatestest.Pair, trusted *certificatestest.Authority) settings {
 	return settings{"keystore.type", "PEM", "keystore.key", own.Key, "keystore.certificate.chain", own.Certificate, "truststore.type", "PEM", "truststore.certificates", trusted.Certificate}
 }
 
-// TestHandshakes: versions, suites, clients' certificates and the names of hosts.
+// TestHandshakes covers TLS versions, cipher suites, client certificates and host names.
 func TestHandshakes(t *testing.T) {
 	ours, strangers := certificatestest.New(t, "Ours"), certificatestest.New(t, "Strangers")
 	server := trusting(ours.Issue(t, "broker", nil, "broker", "127.0.0.1"), ours)
@@ -181,7 +181,7 @@ func TestHandshakes(t *testing.T) {
 		name           string
 		server, client settings
 		host           string
-		serverErr, err string // "" is none
+		serverErr, err string // "" means no error
 		version        uint16
 	}{
 		{"defaults", server, client, "broker", "", "", tls.VersionTLS13},
@@ -214,7 +214,7 @@ func TestHandshakes(t *testing.T) {
 	}
 }
 
-// TestAmongNodes: a node whose certificate the others would refuse is told so before it joins them.
+// TestAmongNodes checks that a node reports a certificate that other nodes would reject before it joins them.
 func TestAmongNodes(t *testing.T) {
 	ours, strangers := certificatestest.New(t, "Ours"), certificatestest.New(t, "Strangers")
 	for authority, want := range map[*certificatestest.Authority]string{ours: "", strangers: "ssl.truststore.certificates does not trust the certificate in ssl.keystore.*"} {
@@ -228,7 +228,7 @@ func TestAmongNodes(t *testing.T) {
 	}
 }
 
-// TestRefresh: a file that changes is used from the next connection on, and one that cannot be used is not.
+// TestRefresh checks that a changed file is used from the next connection on, unless it is invalid.
 func TestRefresh(t *testing.T) {
 	authority, dir := certificatestest.New(t, "Ours"), t.TempDir()
 	write := func(pair certificatestest.Pair) string {

@@ -69,8 +69,8 @@ func TestReplacementIsCheckedForEveryUse(t *testing.T) {
 	}
 }
 
-// TestConfigureAfterRestart: the authority was changed in three steps of dynamic settings. The node
-// starts with the files of its static settings, and gets only the result.
+// TestConfigureAfterRestart restarts a node after its CA was rotated in three dynamic config changes.
+// The node starts with the files of its static settings, and sees only the final state.
 func TestConfigureAfterRestart(t *testing.T) {
 	old, next := certificatestest.New(t, "Old"), certificatestest.New(t, "Next")
 	store := open(t, Options{Uses: Uses{Server: true, BetweenNodes: true, HasPeers: true}}, trusting(old.Issue(t, "node", nil), old))

@@ -9,7 +9,7 @@ import (
 	"kserver/security/certificates/certificatestest"
 )
 
-// TestLoad: each protocol with its settings, and what is wrong with others.
+// TestLoad loads valid settings for each security protocol, and checks the errors for invalid ones.
 func TestLoad(t *testing.T) {
 	authority := certificatestest.New(t, "Ours")
 	dir := t.TempDir()

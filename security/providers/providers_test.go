@@ -18,7 +18,8 @@ func open(t *testing.T, settings map[string]string) *Providers {
 	return p
 }
 
-// TestExpand: values are as Kafka 4.3.1 looks them up. Where it leaves a variable without value as it is, this is an error.
+// TestExpand checks that variables resolve as in Kafka 4.3.1, except that a variable without a value
+// is an error; Kafka leaves it unexpanded.
 func TestExpand(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{"f": "k=v\nk.2=w:x\nk=last\n", "d/s": "secret\n", "other/s": "x"} {

@@ -43,19 +43,19 @@ func writeKeytab(t testing.TB, path, principal, password string) string {
 	return path
 }
 
-// kerberosClient is a client who got a ticket from a key distribution center that has the keys of a keytab.
+// kerberosClient is a client with a ticket from a KDC that has the keys of a keytab.
 type kerberosClient struct {
 	owner, shownAs string // the name in the ticket, and the one in the authenticator; "" is the same
 	service        string
 	keytab         string
 	kind           int32 // of the ticket's key
 	begins, ends   time.Duration
-	clock          time.Duration // how far it is ahead
+	clock          time.Duration // clock skew: how far the client is ahead
 	flags          byte
 	subkey         bool
 	layer          byte
 	wants          string // the user in the last message
-	rotate         int    // moves the end of that to its front
+	rotate         int    // bytes moved from the end of the last message to its front
 
 	key types.EncryptionKey
 }
@@ -139,7 +139,7 @@ func (c *kerberosClient) last(t testing.TB, offer []byte) []byte {
 	return message
 }
 
-// login has the client log in without a proof of the server.
+// login authenticates the client without mutual authentication.
 func (c *kerberosClient) login(t testing.TB, cfg KerberosConfig) (*Identity, error) {
 	t.Helper()
 	e := NewGSSAPI(cfg)
@@ -203,7 +203,8 @@ func TestGSSAPI(t *testing.T) {
 	}
 }
 
-// TestServersProof: a client that asks for a proof gets the time of its authenticator back.
+// TestServersProof checks that a client that requests mutual authentication gets the time of its
+// authenticator back.
 func TestServersProof(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keytab")
 	cfg := newKerberosConfig(t, path)
@@ -240,7 +241,7 @@ func TestServersProof(t *testing.T) {
 	}
 }
 
-// TestReplays: what an eavesdropper has recorded is good for nothing.
+// TestReplays checks that replayed messages are rejected.
 func TestReplays(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keytab")
 	cfg := newKerberosConfig(t, path)
@@ -265,7 +266,7 @@ func TestReplays(t *testing.T) {
 	}
 }
 
-// TestNewKeys: a keytab is read again when it changes; one that is damaged changes nothing.
+// TestNewKeys checks that a keytab is reloaded when it changes, and that a damaged keytab is ignored.
 func TestNewKeys(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keytab")
 	cfg := newKerberosConfig(t, path)

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestKerberosRules has what Kafka 4.3.1 makes of the same names in realm R; "" is no user.
+// TestKerberosRules expects the users that Kafka 4.3.1 derives from the same names in realm R; ""
+// means no user.
 func TestKerberosRules(t *testing.T) {
 	const foreign = "RULE:[1:$1@$0](.*@S)s/@.*//,DEFAULT"
 	for _, c := range []struct{ rules, name, want string }{
@@ -26,7 +27,7 @@ func TestKerberosRules(t *testing.T) {
 		{"RULE:[1:$1]s/q/r/", "alice@R", "alice"},
 		{`RULE:[1:$1]s/(b)(.)/$2$1\$/g/L`, "BaBa-ba@R", "baba-ab$"},
 		{"RULE:[1:$1]s/(a)/$12/", "banana@R", "ba2nana"},
-		{"RULE:[1:$1@$0],DEFAULT", "alice@R", ""}, // the first that fits makes no user name
+		{"RULE:[1:$1@$0],DEFAULT", "alice@R", ""}, // the first matching rule gives no valid user name
 		{"RULE:[1:x$1](x)", "alice@R", ""},
 		{"RULE:[1:$1]()", "alice@R", ""},
 		{"RULE:[1:$1](ALICE)/L", "ALICE@R", "alice"},

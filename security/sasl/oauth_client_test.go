@@ -47,13 +47,13 @@ func TestTokensOfAProvider(t *testing.T) {
 		{0, `{}`, 200, "", "has no access_token", 2},
 		{0, `{"access_token":"a","expires_in":100}`, 200, "a", "", 3},
 		{79 * time.Second, `{"access_token":"b"}`, 200, "a", "", 3},
-		{time.Second, ``, 500, "a", "", 4}, // the old one is still good
+		{time.Second, ``, 500, "a", "", 4}, // the old token is still valid
 		{19 * time.Second, ``, 500, "a", "", 5},
 		{time.Second, ``, 500, "", "500", 6},
 		{0, `{"access_token":"x.` + claims + `.y"}`, 200, "x." + claims + ".y", "", 7},
 		{150 * time.Second, `{"access_token":"c"}`, 200, "x." + claims + ".y", "", 7},
 		{10 * time.Second, `{"access_token":"c"}`, 200, "c", "", 8},
-		{0, `{"access_token":"d"}`, 200, "d", "", 9}, // nobody says how long c is good
+		{0, `{"access_token":"d"}`, 200, "d", "", 9}, // the lifetime of c is unknown
 	} {
 		clock, response, status = clock.Add(step.after), step.response, step.status
 		message, err := firstMessage(t, c)

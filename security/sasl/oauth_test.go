@@ -25,7 +25,7 @@ var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 type claims map[string]any
 
-// with returns the claims with a change; a nil value takes one away.
+// with returns the claims with one change; a nil value removes the claim.
 func (c claims) with(name string, value any) claims {
 	out := claims{name: value}
 	for k, v := range c {

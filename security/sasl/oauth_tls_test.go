@@ -13,7 +13,8 @@ import (
 	"kserver/security/certificates/certificatestest"
 )
 
-// TestProviderWithPrivateCA: the trust store of the JAAS line counts for tokens and for keys.
+// TestProviderWithPrivateCA checks that the trust store in the JAAS config is used to fetch both
+// tokens and keys.
 func TestProviderWithPrivateCA(t *testing.T) {
 	provider := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"access_token":"abc"}`)

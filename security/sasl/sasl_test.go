@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// talk has a client log in, and returns the server's end of it.
+// talk runs a client's SASL exchange, and returns the server's result.
 func talk(t *testing.T, m client.Mechanism, server Exchange) (*Identity, error) {
 	t.Helper()
 	session, message, err := m.Authenticate(t.Context(), "host")
@@ -138,7 +138,7 @@ func TestExampleOfTheStandard(t *testing.T) {
 		t.Fatalf("%s, %v, %v, want %s", response, who, err, want)
 	}
 	for _, wrong := range []string{
-		strings.Replace(final, "rOprNGfwEbeRWgbNEkqO", "", 1), // ends as it should
+		strings.Replace(final, "rOprNGfwEbeRWgbNEkqO", "", 1), // the nonce has the right suffix only
 		strings.Replace(final, "p=dH", "p=dG", 1),
 		strings.Replace(final, "p=dHzb", "p=", 1),
 		strings.Replace(final, "c=biws", "c=eSws", 1),

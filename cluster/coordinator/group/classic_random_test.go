@@ -18,10 +18,9 @@ import (
 	"kserver/protocol"
 )
 
-// TestRandomWalk sends clients that behave well and badly at one partition,
-// with lost writes and restarts between. After each step the data of every
-// group is consistent; when all is quiet, every request has been answered and
-// replay gives what was there.
+// TestRandomWalk runs well-behaved and misbehaving clients against one partition, with lost writes and
+// restarts. After each step every group is consistent. At the end, every request has a response and
+// replay rebuilds the same state.
 func TestRandomWalk(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
@@ -42,7 +41,7 @@ func randomWalk(t *testing.T, r *rand.Rand) {
 	}
 	s.storage.Refuse(nil)
 	s.storage.Release()
-	s.time.Advance(time.Hour) // sessions and rebalances end
+	s.time.Advance(time.Hour) // sessions and rebalances time out
 	synctest.Wait()
 	if w.asked != w.answered {
 		t.Errorf("%d requests, %d answers", w.asked, w.answered)
@@ -56,7 +55,7 @@ func randomWalk(t *testing.T, r *rand.Rand) {
 	s.coordinator.Close()
 }
 
-// walker makes up requests and remembers just enough to make good ones likely.
+// walker generates random requests, and keeps just enough state to make valid ones likely.
 type walker struct {
 	s               *script
 	r               *rand.Rand
@@ -183,8 +182,8 @@ func (w *walker) commit() {
 	w.s.coordinator.OffsetCommit(req, func(*kmsg.OffsetCommitResponse) { w.answered++ })
 }
 
-// TestManyGroupsAtOnce runs many clients on the real timer wheel and clock,
-// each through a whole life in a group; with -race it checks the locking.
+// TestManyGroupsAtOnce runs many clients from join to leave, on the real timer wheel and clock. With
+// -race it checks the locking.
 func TestManyGroupsAtOnce(t *testing.T) {
 	const groups, membersPerGroup, partitions = 40, 4, 8
 	wheel := coordinator.NewWheel(clock.System)
@@ -245,7 +244,7 @@ func liveInGroup(t *testing.T, c *group.Coordinator, id string, partition int32)
 		})
 		member = joined.MemberID
 		if protocol.ErrorCode(joined.ErrorCode) != protocol.None {
-			continue // an id, or loading
+			continue // a member id was assigned, or the coordinator is loading
 		}
 		sync := kmsg.NewPtrSyncGroupRequest()
 		sync.Version = 4
@@ -269,7 +268,7 @@ func liveInGroup(t *testing.T, c *group.Coordinator, id string, partition int32)
 		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{part}}}
 		committed := call(func(done func(*kmsg.OffsetCommitResponse)) { c.OffsetCommit(commit, done) })
 		if code := protocol.ErrorCode(committed.Topics[0].Partitions[0].ErrorCode); code != protocol.None {
-			// Others left already: their leaving started a rebalance.
+			// Other members have already left, which started a rebalance.
 			if code != protocol.RebalanceInProgress && code != protocol.IllegalGeneration {
 				t.Errorf("%s: commit %v", id, code)
 				return

@@ -15,17 +15,17 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// crowd is a group with many members on a log that keeps nothing.
+// crowd is a group with many members, on a log that discards its records.
 type crowd struct {
 	tb          testing.TB
 	time        *coordinatortest.Time
 	coordinator *group.Coordinator
 	log         *countingLog
 	members     []*kmsg.ConsumerGroupHeartbeatRequest
-	interval    time.Duration // until the next heartbeat, by the last answer
+	interval    time.Duration // heartbeat interval from the last response
 }
 
-// countingLog is always durable at once, and forgets what it is given.
+// countingLog reports every write as durable immediately, and discards the records.
 type countingLog struct {
 	coordinatortest.Storage
 	batches, bytes int
@@ -75,7 +75,7 @@ func newCrowd(tb testing.TB, members int, partitions int32) *crowd {
 	return c
 }
 
-// beat sends a member's heartbeat, and remembers what it has to say next. It reports false for an error.
+// beat sends a member's heartbeat and prepares its next one. It returns false on an error.
 func (c *crowd) beat(req *kmsg.ConsumerGroupHeartbeatRequest) (ok bool) {
 	c.coordinator.ConsumerGroupHeartbeat(group.Client{ID: "client", Host: "/127.0.0.1"}, req, func(resp *kmsg.ConsumerGroupHeartbeatResponse) {
 		if ok = protocol.ErrorCode(resp.ErrorCode) == protocol.None; !ok {
@@ -84,7 +84,7 @@ func (c *crowd) beat(req *kmsg.ConsumerGroupHeartbeatRequest) (ok bool) {
 		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = -1, nil, nil
 		req.MemberEpoch = resp.MemberEpoch
 		c.interval = time.Duration(resp.HeartbeatIntervalMillis) * time.Millisecond
-		if resp.Assignment != nil { // it has given up what is not in there
+		if resp.Assignment != nil { // the member revokes all other partitions
 			req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 			for _, t := range resp.Assignment.Topics {
 				req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic(t))
@@ -94,7 +94,7 @@ func (c *crowd) beat(req *kmsg.ConsumerGroupHeartbeatRequest) (ok bool) {
 	return ok
 }
 
-// settle has everybody say that it is there until nothing changes.
+// settle sends heartbeats for all members until nothing changes.
 func (c *crowd) settle() (rounds int) {
 	for written := -1; written != c.log.batches; rounds++ {
 		written = c.log.batches
@@ -108,8 +108,9 @@ func (c *crowd) settle() (rounds int) {
 	return rounds
 }
 
-// TestLargeGroup has a thousand members join at once, and one of them go: others give up no partition for that. They
-// heartbeat every second until it has been quiet for a while.
+// TestLargeGroup joins a thousand members at once and then removes one, which must not revoke
+// partitions from the others. Members heartbeat every second until the group has been stable for a
+// while.
 func TestLargeGroup(t *testing.T) {
 	c := newCrowd(t, 1000, 1000)
 	defer c.coordinator.Close()
@@ -146,7 +147,8 @@ func BenchmarkConsumerHeartbeat(b *testing.B) {
 	}
 }
 
-// BenchmarkConsumerRebalance has one member of many go and come back, until all have settled.
+// BenchmarkConsumerRebalance measures how long a large group takes to stabilize when one member leaves
+// and rejoins.
 func BenchmarkConsumerRebalance(b *testing.B) {
 	for _, n := range []int{1000, 10_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -13,7 +13,8 @@ import (
 	"kserver/protocol"
 )
 
-// TestPatternOverManyTopics has a pattern searched for in parts: the first heartbeat does not wait for all of them.
+// TestPatternOverManyTopics checks that a pattern is matched in chunks, and that the first heartbeat
+// does not wait for all of them.
 func TestPatternOverManyTopics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScript(t)
@@ -48,7 +49,7 @@ func TestPatternOverManyTopics(t *testing.T) {
 	})
 }
 
-// TestPatternBounds refuses patterns that would cost too much, and too many of them.
+// TestPatternBounds checks that costly patterns, and too many patterns, are rejected.
 func TestPatternBounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScript(t)

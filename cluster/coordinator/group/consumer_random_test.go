@@ -16,9 +16,9 @@ import (
 	"kserver/protocol"
 )
 
-// TestNoPartitionHasTwoReaders sends heartbeats of consumers at a group, whose answers get lost, whose instances restart
-// and whose coordinator loses writes and fails over. At no time may two of them read the same partition, and when all is
-// quiet every partition has a reader.
+// TestNoPartitionHasTwoReaders sends consumer heartbeats to a group while responses get lost,
+// instances restart, and the coordinator loses writes and fails over. Two consumers must never read
+// the same partition at once, and in the end every partition has a reader.
 func TestNoPartitionHasTwoReaders(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
@@ -40,8 +40,9 @@ type consumers struct {
 	made int
 }
 
-// consumer is a client as the protocol wants it: it drops at once what an answer leaves out, reads what is new, and stops
-// to read when the coordinator has not answered for the session timeout.
+// consumer is a client that follows the protocol. It immediately revokes partitions that a response
+// omits, reads newly assigned ones, and stops reading when it has had no response for the session
+// timeout.
 type consumer struct {
 	id       string
 	instance *string
@@ -51,7 +52,7 @@ type consumer struct {
 	answered time.Time
 	waiting  bool
 
-	// classic clients drop everything before they join, and then sync.
+	// classic clients revoke all partitions before they join, and then sync.
 	classic bool
 	joined  *kmsg.JoinGroupResponse // to sync with
 	settled bool                    // synced, so that heartbeats are due
@@ -142,7 +143,8 @@ func (w *consumers) topics() []string {
 	return [][]string{{"t"}, {"t", "u"}, {"u"}}[w.r.IntN(3)]
 }
 
-// restart has a client go without a word; a static one comes back with its instance and another id.
+// restart stops a client without leaving the group. A static member returns with the same instance id
+// and a new member id.
 func (w *consumers) restart(i int) {
 	old := w.all[i]
 	w.all = slices.Delete(w.all, i, i+1)
@@ -161,7 +163,8 @@ func (w *consumers) restart(i int) {
 	w.all = append(w.all, &consumer{id: fmt.Sprintf("c%d", w.made), instance: old.instance, topics: old.topics, owned: make(map[partition]bool)})
 }
 
-// heartbeat says all of the consumer each time, as clients do when they are not sure that the last was heard.
+// heartbeat always sends the consumer's full state, as clients do when the previous heartbeat may have
+// been lost.
 func (w *consumers) heartbeat(c *consumer, lost bool) {
 	w.expire(c)
 	if c.waiting {
@@ -204,10 +207,10 @@ func (w *consumers) heartbeat(c *consumer, lost bool) {
 	})
 }
 
-// classicRequest sends what is next for a client of the classic protocol.
+// classicRequest sends the next request of a classic protocol client.
 func (w *consumers) classicRequest(c *consumer, lost bool) {
 	sent := w.s.time.Now()
-	// again handles an error: the client drops what it has and joins anew.
+	// again handles an error: the client revokes its partitions and rejoins.
 	again := func(code int16) bool {
 		c.waiting = false
 		switch protocol.ErrorCode(code) {
@@ -218,7 +221,7 @@ func (w *consumers) classicRequest(c *consumer, lost bool) {
 			c.id = ""
 		case protocol.IllegalGeneration, protocol.RebalanceInProgress:
 		default:
-			return true // it asks again
+			return true // the client retries
 		}
 		c.joined, c.settled = nil, false
 		clear(c.owned)
@@ -274,7 +277,8 @@ func (w *consumers) classicRequest(c *consumer, lost bool) {
 	}
 }
 
-// assignments is what a leader makes of its members: each partition goes to the next that wants it.
+// assignments computes the group leader's assignment: each partition goes to the next member that
+// subscribes to it.
 func (w *consumers) assignments(members []kmsg.JoinGroupResponseMember) (out []kmsg.SyncGroupRequestGroupAssignment) {
 	has := make([]kmsg.ConsumerMemberAssignment, len(members))
 	next := 0
@@ -297,7 +301,7 @@ func (w *consumers) assignments(members []kmsg.JoinGroupResponseMember) (out []k
 	return out
 }
 
-// expire has c stop reading if it was not answered for a session.
+// expire stops c from reading if it has had no response for the session timeout.
 func (w *consumers) expire(c *consumer) {
 	if len(c.owned) > 0 && w.s.time.Now().Sub(c.answered) >= session {
 		c.epoch, c.joined, c.settled = 0, nil, false

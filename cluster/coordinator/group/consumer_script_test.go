@@ -11,7 +11,8 @@ import (
 	"kserver/protocol"
 )
 
-// consume sends a ConsumerGroupHeartbeat. Without topics, regex or owned it says nothing new; "owned=()" owns nothing.
+// consume sends a ConsumerGroupHeartbeat. Omitting topics, regex or owned means unchanged; "owned=()"
+// owns nothing.
 func (s *script) consume(a args) {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Version = int16(a.int("v", 1))
@@ -52,7 +53,7 @@ func (s *script) consume(a args) {
 	})
 }
 
-// some is list, with nothing in it for "()".
+// some is like list, but returns an empty list for "()".
 func (a args) some(key, def string) []string {
 	return slices.DeleteFunc(slices.Clone(a.list(key, def)), func(s string) bool { return s == "" })
 }
@@ -68,7 +69,7 @@ func (s *script) partitions(topics []kmsg.ConsumerGroupHeartbeatResponseAssignme
 	return fmt.Sprint(out)
 }
 
-// describeConsumerGroup sends a ConsumerGroupDescribe.
+// describeConsumers sends a ConsumerGroupDescribe.
 func (s *script) describeConsumers(a args) {
 	req := kmsg.NewPtrConsumerGroupDescribeRequest()
 	req.Version, req.Groups = 1, a.list("groups", "g")

@@ -12,7 +12,7 @@ import (
 	"kserver/protocol"
 )
 
-// slowStates are share states that begin when the test says so.
+// slowStates are share states whose initialization completes when the test allows it.
 type slowStates struct {
 	shareStates
 	held []func(*protocol.Error)

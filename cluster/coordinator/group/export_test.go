@@ -12,14 +12,14 @@ import (
 
 // testable is a group that tests can look into.
 type testable interface {
-	// dump describes it; inMemory adds what a restart forgets.
+	// dump describes the group; inMemory adds the state that a restart loses.
 	dump(b *strings.Builder, s *shard, inMemory bool)
 	// check reports derived data that disagrees with the members.
 	check() error
 }
 
-// Dump describes all that the log should hold of a partition: groups with their
-// members, and offsets. inMemory adds what a restart forgets.
+// Dump describes the persistent state of a partition: groups with their members, and offsets. inMemory
+// adds the state that a restart loses.
 func (c *Coordinator) Dump(partition int32, inMemory bool) string {
 	var b strings.Builder
 	c.do(partition, func(_ *coordinator.Event, s *shard) {
@@ -78,7 +78,7 @@ func dumpOffsets(b *strings.Builder, s *shard, offsets topicOffsets) {
 	}
 }
 
-// CheckInvariants panics if a group's derived data disagrees with its members.
+// CheckInvariants returns an error if a group's derived data disagrees with its members.
 func (c *Coordinator) CheckInvariants(partition int32) error {
 	var err error
 	c.do(partition, func(_ *coordinator.Event, s *shard) {

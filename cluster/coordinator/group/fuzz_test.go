@@ -36,8 +36,8 @@ func goldenRecords(t testing.TB, f func(key, value []byte)) {
 	}
 }
 
-// FuzzReplay: whatever two records of the group topic say, the partition is loaded, with groups whose parts
-// agree with each other and which requests may use; and loading it again gives the same.
+// FuzzReplay checks that a partition loads with any two records of the offsets topic. Its groups are
+// consistent and can serve requests, and loading it again gives the same state.
 func FuzzReplay(f *testing.F) {
 	var keys, values [][]byte
 	goldenRecords(f, func(key, value []byte) { keys, values = append(keys, key), append(values, value) })
@@ -46,7 +46,7 @@ func FuzzReplay(f *testing.F) {
 		f.Add(keys[i], values[i], keys[next], values[next], int64(-1))
 		f.Add(keys[i], values[i], keys[i], []byte(nil), int64(7))
 	}
-	// Two members of one id, one instance twice, and a leader that is none of them.
+	// Two members with the same id, a duplicate instance id, and a leader that is not a member.
 	value := kmsg.GroupMetadataValue{
 		Version: 3, ProtocolType: "consumer", Generation: 1, Protocol: kmsg.StringPtr("range"), Leader: kmsg.StringPtr("nobody"),
 		Members: []kmsg.GroupMetadataValueMember{{MemberID: "a"}, {MemberID: "a"}, {MemberID: "b", InstanceID: kmsg.StringPtr("i")}, {MemberID: "c", InstanceID: kmsg.StringPtr("i")}},
@@ -90,8 +90,8 @@ func FuzzReplay(f *testing.F) {
 	})
 }
 
-// FuzzSubscription: reading a subscription takes no more memory than its length allows, always says the same, and
-// finds the topics that were written.
+// FuzzSubscription checks that parsing a subscription uses memory proportional to its length, is
+// deterministic, and finds the topics that were encoded.
 func FuzzSubscription(f *testing.F) {
 	goldenRecords(f, func(_, value []byte) { f.Add(value) })
 	for _, topics := range [][]string{nil, {"t"}, {"", "a", strings.Repeat("x", 300)}} {

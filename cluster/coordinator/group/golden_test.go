@@ -9,7 +9,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// loadKafkaLog loads a partition of __consumer_offsets as Apache Kafka 4.3.1 wrote it, and tells what is in it.
+// loadKafkaLog loads a partition of __consumer_offsets written by Apache Kafka 4.3.1, and describes
+// its contents.
 func loadKafkaLog(t *testing.T, file string) string {
 	t.Helper()
 	data, err := os.ReadFile(file)

@@ -9,8 +9,8 @@ import (
 	"kserver/protocol"
 )
 
-// A fetch of topics that are named answers each of them, also one whose id is
-// zero; only in a fetch of all is a topic without id left out.
+// An OffsetFetch that lists topics gets a result for each, even for a topic id of zero. Only a fetch
+// of all topics omits a topic without an id.
 func TestOffsetFetchOfZeroTopicID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScript(t)

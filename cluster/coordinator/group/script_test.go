@@ -22,7 +22,7 @@ import (
 )
 
 // TestScripts runs the scenarios in testdata. Each directive is one request or
-// one thing that happens; its output is every answer given because of it. A
+// one event; its output is every response given because of it. A
 // request's first argument names it in the output. All groups live on the one
 // partition of the topic.
 //
@@ -108,7 +108,7 @@ func (s *script) printf(format string, args ...any) {
 
 // run runs one directive.
 func (s *script) run(t *testing.T, d *datadriven.TestData) string {
-	mine := *d // answers may come later, when datadriven has gone on
+	mine := *d // responses may come later, when datadriven has moved on
 	mine.CmdArgs = slices.Clone(d.CmdArgs)
 	a := args{t, &mine}
 	switch d.Cmd {
@@ -297,7 +297,7 @@ func (s *script) heartbeat(a args) {
 	})
 }
 
-// heartbeats lets time pass with a silent heartbeat every ten minutes.
+// heartbeats advances the clock and sends a heartbeat every ten minutes, without printing the responses.
 func (s *script) heartbeats(a args) {
 	d, err := time.ParseDuration(a.name())
 	if err != nil {
@@ -465,7 +465,7 @@ func (s *script) log() {
 	}
 }
 
-// txn appends offsets as a transactional producer's would be.
+// txn appends offset commits of a transactional producer.
 func (s *script) txn(a args) {
 	b := s.producerBatch(a, false)
 	for _, x := range a.list("topics", "") {
@@ -555,8 +555,8 @@ func (a args) int(key string, def int64) int64 {
 	return n
 }
 
-// metadata is what a member says. "sub+t+u" is a consumer's subscription to t and u, "sub+t/t-0+t-1" that of one that
-// owns two partitions of t, and "has+t-0" is an assignment.
+// metadata encodes a member's metadata. "sub+t+u" is a consumer's subscription to t and u,
+// "sub+t/t-0+t-1" is a subscription that owns two partitions of t, and "has+t-0" is an assignment.
 func metadata(s string) []byte {
 	kind, rest, ok := strings.Cut(s, "+")
 	switch {
@@ -585,7 +585,7 @@ func metadata(s string) []byte {
 	return []byte(s)
 }
 
-// showAssignment shows an assignment of consumers as its partitions, others as they are.
+// showAssignment formats a consumer assignment as its partitions, and any other assignment unchanged.
 func showAssignment(b []byte) string {
 	var has kmsg.ConsumerMemberAssignment
 	if has.ReadFrom(b) != nil {
@@ -697,7 +697,7 @@ func (ts *topics) remove(name string) group.TopicInfo {
 	return info
 }
 
-// id is the topic's, or one that no topic has.
+// id returns the topic's id, or an unused id if the topic does not exist.
 func (ts *topics) id(name string) [16]byte {
 	if info, ok := ts.TopicByName(name); ok {
 		return info.ID

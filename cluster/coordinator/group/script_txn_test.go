@@ -10,7 +10,7 @@ import (
 	"kserver/protocol"
 )
 
-// txnCoordinator is the coordinator of transactions in a scenario.
+// txnCoordinator is the transaction coordinator of a scenario.
 type txnCoordinator struct {
 	hold bool
 	code protocol.ErrorCode

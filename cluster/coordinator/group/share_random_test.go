@@ -43,9 +43,9 @@ func (s *shareStates) Read(_ string, _ assign.Partition, done func(group.SharePr
 	done(group.ShareProgress{}, nil)
 }
 
-// TestShareMembers sends heartbeats of members that come and go, while writes are lost and the coordinator fails over. When
-// all is quiet each member reads something, and each partition is read; the log has all of it. Then the group is deleted,
-// and begins anew.
+// TestShareMembers sends heartbeats of members that join and leave, while writes are lost and the
+// coordinator fails over. In the end each member has a partition, each partition has a member, and the
+// log holds that state. Then the group is deleted and created again.
 func TestShareMembers(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
@@ -163,7 +163,8 @@ func (m *shareMember) heartbeat(s *script, id string) {
 	})
 }
 
-// TestFirstShareMember: the first member gets its partitions with the heartbeat after the one that begins their states.
+// TestFirstShareMember checks that the first member gets its partitions in the heartbeat after the one
+// that initializes their states.
 func TestFirstShareMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScript(t)

@@ -41,7 +41,7 @@ func TestClassicMembersAloneGetAllPartitions(t *testing.T) {
 	})
 }
 
-// The search for a new pattern does not count as a refresh of the others.
+// Resolving a new pattern does not count as a refresh of the other patterns.
 func TestNewPatternDoesNotHideNewTopics(t *testing.T) {
 	scripted(t, func(s *script) {
 		s.expect("consume a regex=orders-.*", "NONE")
@@ -67,7 +67,8 @@ func (s *unansweredStates) Initialize(id string, p assign.Partition, epoch int32
 	})
 }
 
-// Every state that may have begun is deleted with its group. One that stayed would fence the next group of that name.
+// Every state that may have been initialized is deleted with its group. A leftover state would fence
+// the next group of that name.
 func TestShareStatesThatMayHaveBegunAreDeleted(t *testing.T) {
 	scripted(t, func(s *script) {
 		states := &unansweredStates{shareStates{epoch: make(map[assign.Partition]int32)}, false}
@@ -93,7 +94,8 @@ func TestShareStatesThatMayHaveBegunAreDeleted(t *testing.T) {
 	})
 }
 
-// A member that joins while offsets are being altered does not begin their states again, which would move them to the end.
+// A member that joins while offsets are being altered does not initialize their states again, which
+// would reset them to the log end.
 func TestJoinDoesNotUndoAlteredShareOffsets(t *testing.T) {
 	scripted(t, func(s *script) {
 		states, m := &slowStates{}, &shareMember{topics: []string{"u"}}

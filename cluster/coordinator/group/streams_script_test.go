@@ -14,8 +14,9 @@ import (
 	"kserver/protocol"
 )
 
-// topology makes that of an application. "map" reads t; "count" groups what it reads from t by a new key and counts it in a
-// store; "join" reads t and u, which have different numbers of partitions, as if they had the same.
+// topology returns an application's topology. "map" reads t. "count" groups the records of t by a new
+// key and counts them in a store. "join" reads t and u as co-partitioned, although their partition
+// counts differ.
 func (s *script) topology(name string, epoch int32) *kmsg.StreamsGroupHeartbeatRequestTopology {
 	store := []kmsg.TopicInfo{{Topic: "store", Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}}}}
 	t := &kmsg.StreamsGroupHeartbeatRequestTopology{Epoch: epoch}
@@ -56,7 +57,8 @@ func (s *script) tasks(list []string) []kmsg.TaskIDs {
 	return out
 }
 
-// stream sends a StreamsGroupHeartbeat. Without owned or standby it says nothing of its tasks; "owned=()" has none.
+// stream sends a StreamsGroupHeartbeat. Without owned or standby it reports no change of tasks;
+// "owned=()" owns none.
 func (s *script) stream(a args) {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	req.Group, req.MemberID = a.str("group", "g"), a.str("member", a.name())
@@ -112,7 +114,7 @@ func showTasks(active, standby []kmsg.TaskIDs) (out []string) {
 	return out
 }
 
-// configureStreams sets what streams groups go by. "refuse" has the creation of topics fail.
+// configureStreams sets the configuration of streams groups. "refuse" makes topic creation fail.
 func (s *script) configureStreams(a args) {
 	s.coordinator.Close()
 	delay, standbys := time.Duration(a.int("delay", 0))*time.Millisecond, int(a.int("standbys", 0))
@@ -133,7 +135,7 @@ func (s *script) configureStreams(a args) {
 	s.start()
 }
 
-// describeStreamsGroup sends a StreamsGroupDescribe.
+// describeStreams sends a StreamsGroupDescribe.
 func (s *script) describeStreams(a args) {
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups = a.list("groups", "g")

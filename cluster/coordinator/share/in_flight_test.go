@@ -14,7 +14,7 @@ var (
 	noon  = time.Unix(43200, 0)
 )
 
-// batches are batches of n records each from offset first on.
+// batches returns consecutive batches of the given sizes, starting at offset first.
 func batches(first int64, n ...int64) (log []logBatch) {
 	for _, n := range n {
 		log = append(log, logBatch{first: first, last: first + n - 1})
@@ -23,14 +23,14 @@ func batches(first int64, n ...int64) (log []logBatch) {
 	return log
 }
 
-// fetch has a member get records as a client with the defaults does.
+// fetch acquires records for a member, with a client's default settings.
 func fetch(f *inFlight, member string, records int64, log []logBatch) []Acquired {
 	return f.acquire(&acquisition{
 		member: member, until: noon.Add(usual.lock), from: f.nextOffset(), log: log, records: records, batch: records,
 	}, usual)
 }
 
-// say has a member acknowledge records, and stores it.
+// say acknowledges records for a member, and stores the change.
 func say(t *testing.T, f *inFlight, member string, first, last int64, types ...int8) change {
 	t.Helper()
 	if _, err := f.acknowledge(member, []AckBatch{{first, last, types}}, noon, usual); err != nil {
@@ -75,7 +75,7 @@ func TestRunsOfBatchSize(t *testing.T) {
 	expect(t, "runs", f.acquire(&a, usual), []Acquired{{0, 7, 1}, {8, 15, 1}, {16, 19, 1}})
 }
 
-// TestHoles: what the log has no records for does not keep start from moving.
+// TestHoles checks that offsets without records do not keep the start offset from advancing.
 func TestHoles(t *testing.T) {
 	f := newInFlight(0, nil)
 	log := []logBatch{{first: 5, last: 9}, {first: 10, last: 10, hidden: true}, {first: 20, last: 24}}
@@ -86,7 +86,8 @@ func TestHoles(t *testing.T) {
 	}
 }
 
-// TestBadRecord: of 8 records that nobody acknowledges the first halves come alone, and one alone the last time.
+// TestBadRecord redelivers 8 unacknowledged records. Late deliveries hold only the first half, and the
+// last one a single record.
 func TestBadRecord(t *testing.T) {
 	f := newInFlight(0, nil)
 	log := batches(0, 8)
@@ -145,7 +146,7 @@ func TestRefusedAcknowledgements(t *testing.T) {
 	}
 }
 
-// TestLostWrite: what was not stored was not said, and the member may say it again.
+// TestLostWrite checks that an acknowledgement that was not stored has no effect, and can be repeated.
 func TestLostWrite(t *testing.T) {
 	f := newInFlight(0, nil)
 	fetch(f, "a", 10, batches(0, 10))
@@ -165,7 +166,7 @@ func TestLostWrite(t *testing.T) {
 	}
 }
 
-// TestNewLeader: records that were not acknowledged come again, and all others do not.
+// TestNewLeader checks that a new leader redelivers only the unacknowledged records.
 func TestNewLeader(t *testing.T) {
 	f := newInFlight(0, nil)
 	fetch(f, "a", 10, batches(0, 10))

@@ -10,7 +10,7 @@ import (
 	"kserver/cluster/coordinator/share/state"
 )
 
-// record is what the model knows of one offset. The model has one for each, and no spans.
+// record is the model's state of one offset. The model has one record per offset, and no spans.
 type record struct {
 	state      state.Delivery
 	deliveries int16
@@ -21,7 +21,7 @@ type record struct {
 	unsaved    bool
 }
 
-// model is a share group's partition, offset by offset, done as plainly as possible.
+// model is the simplest possible implementation of a share partition, offset by offset.
 type model struct {
 	start, end int64
 	records    map[int64]*record
@@ -58,7 +58,7 @@ func (m *model) free(o int64) bool {
 	return m.records[o] != nil && m.records[o].state == state.Available
 }
 
-// together is how many records from o on are free and were delivered as often, and saved alike.
+// together counts the consecutive records from offset o that are in exactly the same state.
 func (m *model) together(o int64) (n int64) {
 	first := *m.records[o]
 	for ; m.records[o+n] != nil && *m.records[o+n] == first; n++ {
@@ -219,7 +219,7 @@ func (m *model) endWrite(stored bool, now time.Time) {
 	m.settle()
 }
 
-// compare checks the invariants of f, and that it says of each offset what the model says.
+// compare checks the invariants of f, and that f agrees with the model on every offset.
 func (m *model) compare(f *inFlight) error {
 	if f.start != m.start || f.end != m.end || f.unsaved != m.unsaved {
 		return fmt.Errorf("in flight are [%d,%d) unsaved %t, not [%d,%d) unsaved %t", f.start, f.end, f.unsaved, m.start, m.end, m.unsaved)
@@ -246,7 +246,7 @@ func (m *model) compare(f *inFlight) error {
 	return nil
 }
 
-// randomLog is batches that follow each other, some with gaps between, some hidden.
+// randomLog returns a sequence of batches, some with gaps between them and some hidden.
 func randomLog(r *rand.Rand) (log []logBatch) {
 	at := int64(r.IntN(5))
 	for range 400 {
@@ -260,8 +260,8 @@ func randomLog(r *rand.Rand) (log []logBatch) {
 	return log
 }
 
-// TestModel runs random steps on inFlight and on the model, loses some writes, and now and then lets a new leader begin with
-// what was stored: it must know of every record whose acknowledgement was answered.
+// TestModel runs random steps on inFlight and on the model, loses some writes, and sometimes starts a
+// new leader from the stored state. The new leader must know every acknowledgement that was confirmed.
 func TestModel(t *testing.T) {
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -274,7 +274,7 @@ func TestModel(t *testing.T) {
 		writing := false
 		stored, storedStart := []state.Batch(nil), int64(0)
 		var c change
-		accepted := make(map[int64]bool) // acknowledged, and answered
+		accepted := make(map[int64]bool) // acknowledged, and confirmed to the member
 		fail := func(step int, what string, err error) {
 			t.Fatalf("seed %d, step %d, %s: %v", seed, step, what, err)
 		}

@@ -11,7 +11,7 @@ import (
 	"kserver/protocol"
 )
 
-// Dump describes all that the log should hold of a partition. inMemory adds what a restart finds out again.
+// Dump describes the persistent state of a partition. inMemory adds the state that a restart derives again.
 func (c *Coordinator) Dump(partition int32, inMemory bool) string {
 	var b strings.Builder
 	c.do(partition, func(_ *coordinator.Event, s *shard) {
@@ -36,7 +36,7 @@ func (c *Coordinator) Dump(partition int32, inMemory bool) string {
 	return b.String()
 }
 
-// StoredID makes the record of a transactional id, as version 2 of transactions stores it.
+// StoredID returns the record of a transactional id, as stored with transaction version 2.
 func StoredID(id string, state State, producerID, nextID int64, epoch, lastEpoch int16,
 	on []engine.TopicPartition, nowMs int64,
 ) coordinator.Record {

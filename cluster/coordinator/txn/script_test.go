@@ -20,8 +20,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// TestScripts runs the scenarios in testdata. Each directive is one request or one thing that happens; its output is
-// every answer and every marker that comes of it. A request's first argument names it in the output. All transactional
+// TestScripts runs the scenarios in testdata. Each directive is one request or one event; its output is
+// every response and every marker that comes of it. A request's first argument names it in the output. All transactional
 // ids live on the one partition of the topic; t has the partitions 0 to 3.
 //
 //	init a id=x [timeout= pid= epoch= v=]
@@ -157,7 +157,7 @@ func (s *script) WriteMarkers(broker int32, req *kmsg.WriteTxnMarkersRequest, do
 
 // run runs one directive.
 func (s *script) run(t *testing.T, d *datadriven.TestData) string {
-	mine := *d // answers may come later, when datadriven has gone on
+	mine := *d // responses may come later, when datadriven has moved on
 	mine.CmdArgs = slices.Clone(d.CmdArgs)
 	a := args{t, &mine}
 	switch d.Cmd {
@@ -249,7 +249,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	return strings.Join(lines, "")
 }
 
-// byBroker puts markers that leave at the same time in order: a request to each broker, in no order.
+// byBroker sorts markers that are sent together, because the requests to different brokers have no
+// fixed order.
 func byBroker(a, b string) int {
 	if strings.HasPrefix(a, "marker to") && strings.HasPrefix(b, "marker to") {
 		return strings.Compare(a, b)

@@ -15,7 +15,7 @@ import (
 	"kserver/internal/clock"
 )
 
-// cluster is nodes that write down what happens.
+// cluster is a set of nodes that record their events.
 type cluster struct {
 	*Network
 	clock *clock.Manual
@@ -85,7 +85,8 @@ func TestAnswer(t *testing.T) {
 		"20ms 100: answer of 2", "20ms 101: answer of 3", "20ms 102: answer of 2")
 }
 
-// TestCut: what was sent into a cut arrives after it, when its sender has given up.
+// TestCut checks that a request sent during a network partition arrives after it heals, when the
+// sender has given up.
 func TestCut(t *testing.T) {
 	c := newCluster(1)
 	c.Isolate(2)
@@ -97,7 +98,7 @@ func TestCut(t *testing.T) {
 	c.send(1, 2, 102, time.Second)
 	c.clock.Advance(time.Second)
 	c.want(t, "2s 2 got 100", "2s 2 got 102", "2s 102: answer of 2")
-	c.Cut(2, 1) // answers do not pass
+	c.Cut(2, 1) // responses do not get through
 	c.send(1, 2, 103, time.Second)
 	c.send(1, 2, 104, 2*time.Second)
 	c.clock.Advance(time.Second)
@@ -115,7 +116,7 @@ func TestCrash(t *testing.T) {
 	c.Crash(2)
 	c.send(2, 3, 103, time.Second)
 	c.clock.Advance(time.Second)
-	// The answer to 100 was on its way, and the connection closed behind it.
+	// The response to 100 was in flight, and the connection closed after it.
 	c.want(t, "10ms 2 got 100", "20ms 100: answer of 2", "20ms 3 got 102",
 		"20ms 101: the connection closed before the response")
 	c.send(1, 2, 104, time.Second)
@@ -130,7 +131,7 @@ func TestCrash(t *testing.T) {
 	c.want(t, "2.03s 106: closed")
 }
 
-// TestClosing: each end hears when the other one closes a connection.
+// TestClosing checks that each side is notified when the other closes a connection.
 func TestClosing(t *testing.T) {
 	c := newCluster(1)
 	c.Crash(2)
@@ -152,7 +153,7 @@ func TestClosing(t *testing.T) {
 	c.want(t, "0s port 0", "1ms 2 hears", "2ms 3 got 101", "2ms 101: answer of 3", "3ms control to 3 closed")
 }
 
-// TestSeed: a seed decides on delays and losses.
+// TestSeed checks that the seed determines delays and losses.
 func TestSeed(t *testing.T) {
 	run := func(seed uint64) []string {
 		c := newCluster(seed)
@@ -178,7 +179,7 @@ func TestSeed(t *testing.T) {
 	}
 }
 
-// TestSystemClock: answers come in order also when timers run at the same time.
+// TestSystemClock checks that responses arrive in order even when timers fire concurrently.
 func TestSystemClock(t *testing.T) {
 	n := NewNetwork(clock.System, 1)
 	n.Join(2, func(req kmsg.Request, answer func(kmsg.Response)) {

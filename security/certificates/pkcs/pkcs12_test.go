@@ -41,7 +41,7 @@ func TestKeySchemes(t *testing.T) {
 	}
 }
 
-// TestCostlyScrypt: a small N must not buy room for r and p, which cost memory and time of their own.
+// TestCostlyScrypt checks that a small N does not permit a large r or p, which cost memory and time too.
 func TestCostlyScrypt(t *testing.T) {
 	type parameters struct {
 		Salt    []byte

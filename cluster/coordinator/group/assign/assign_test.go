@@ -26,7 +26,7 @@ func members(n int, s *assign.Subscription) *assign.Group {
 	return g
 }
 
-// check fails unless every partition that has a subscriber is with exactly one.
+// check fails unless every subscribed partition is assigned to exactly one member.
 func check(t *testing.T, g *assign.Group, sets []assign.Partitions) {
 	t.Helper()
 	owner := make(map[assign.Partition]int)
@@ -57,7 +57,7 @@ func check(t *testing.T, g *assign.Group, sets []assign.Partitions) {
 	}
 }
 
-// own makes the assignment the members' present one and counts what moved.
+// own makes the assignment the members' current one, and counts the partitions that moved.
 func own(g *assign.Group, sets []assign.Partitions) (moved int) {
 	for i := range g.Members {
 		for _, p := range sets[i] {
@@ -161,7 +161,7 @@ func TestUniformWithDifferentSubscriptions(t *testing.T) {
 	}
 }
 
-// What two members seem to own, or nobody can own any more, does no harm.
+// A partition that two members claim, or that can no longer be assigned, does no harm.
 func TestUniformCorrectsWhatMembersOwn(t *testing.T) {
 	g := members(2, topics(4))
 	stale := assign.Partitions{{Topic: assign.TopicID{1}}, {Topic: assign.TopicID{1}, Index: 9}, {Topic: assign.TopicID{7}}}

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestSimple: every partition has a member, every member a partition, and equally many members share one. A member more or
-// less moves few others.
+// TestSimple checks that every partition has a member, every member has a partition, and partitions
+// are shared evenly. Adding or removing a member moves few others.
 func TestSimple(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))

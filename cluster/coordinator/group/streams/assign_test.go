@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// subtopology makes one with some tasks, and a changelog if it is stateful.
+// subtopology returns a subtopology with the given number of tasks, and a changelog if it is stateful.
 func subtopology(id string, tasks int32, stateful bool) ReadySubtopology {
 	s := ReadySubtopology{Subtopology: Subtopology{ID: id}, Tasks: tasks}
 	if stateful {
@@ -15,7 +15,7 @@ func subtopology(id string, tasks int32, stateful bool) ReadySubtopology {
 	return s
 }
 
-// again assigns with the last assignment as the previous one.
+// again returns the candidates with the last assignment as their previous one.
 func again(candidates []Candidate, assigned []Assignment) []Candidate {
 	out := append([]Candidate(nil), candidates...)
 	for i := range out {
@@ -34,8 +34,8 @@ func members(processes ...string) []Candidate {
 	return out
 }
 
-// check looks at what holds for every assignment: each task is active once, has its standbys on other processes, and
-// the members' loads are equal.
+// check verifies the invariants of an assignment: each task is active once, its standbys are on other
+// processes, and the members' loads are balanced.
 func check(t *testing.T, candidates []Candidate, subs []ReadySubtopology, standbys int, assigned []Assignment, short int) {
 	t.Helper()
 	active := make(map[TaskID]int)
@@ -100,8 +100,8 @@ func TestAssignKeepsTasks(t *testing.T) {
 	}
 }
 
-// TestAssignPromotesStandbys: the tasks of a member that is gone continue where their state is, unless that member
-// would have more to do than the others.
+// TestAssignPromotesStandbys checks that the tasks of a departed member move to their standbys, unless
+// that would unbalance the load.
 func TestAssignPromotesStandbys(t *testing.T) {
 	subs := []ReadySubtopology{subtopology("0", 6, true)}
 	three := members("a", "b", "c")

@@ -99,7 +99,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// TestPlanBounds: a short topology may ask for more than a coordinator can hold.
+// TestPlanBounds checks short topologies that require more than a coordinator can hold.
 func TestPlanBounds(t *testing.T) {
 	var wide Topology
 	for i := range 101 {
@@ -114,7 +114,7 @@ func TestPlanBounds(t *testing.T) {
 	}
 }
 
-// TestPlanRefuses: no set of topics would make these run.
+// TestPlanRefuses checks topologies that are invalid with any set of topics.
 func TestPlanRefuses(t *testing.T) {
 	for name, subs := range map[string][]Subtopology{
 		"a loop without a source": {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// tasks reads "0-1 0-2" as a set.
+// tasks parses "0-1 0-2" as a set of tasks.
 func tasks(text string) Tasks {
 	var out []Task
 	for _, word := range strings.Fields(text) {
@@ -47,7 +47,8 @@ func newScene(t *testing.T) *scene {
 	return &scene{t: t, holders: NewHolders(), members: make(map[string]Current)}
 }
 
-// step lets a member, which is a process of its own, make a step. It runs what it reports.
+// step runs one reconciliation step for a member, which is alone in its process. reported is the tasks
+// that it runs.
 func (s *scene) step(member string, target Target, reported *Assignment, want string) {
 	s.t.Helper()
 	c, ok := s.members[member]
@@ -79,7 +80,8 @@ func TestTaskMoves(t *testing.T) {
 	}
 }
 
-// TestStandbyBecomesActive: the state of a task is with the member already, so nothing is waited for but its word.
+// TestStandbyBecomesActive checks that a member that has a task's state already only needs to confirm
+// the revocation of the standby.
 func TestStandbyBecomesActive(t *testing.T) {
 	s := newScene(t)
 	s.step("a", Target{2, work("0-0", "0-1")}, nil, "epoch 2 after 0, state 1, active [0-0@2] standby [0-1@0], revoking [] []")
@@ -89,7 +91,8 @@ func TestStandbyBecomesActive(t *testing.T) {
 	s.step("a", Target{4, work("0-0", "0-1")}, &done, "epoch 4 after 3, state 1, active [0-0@2] standby [0-1@0], revoking [] []")
 }
 
-// TestStandbyAvoidsItsActive: a process waits with a copy of a task until another of its members gave the task up.
+// TestStandbyAvoidsItsActive checks that a member gets a standby task only after another member of its
+// process has revoked the active task.
 func TestStandbyAvoidsItsActive(t *testing.T) {
 	h := NewHolders()
 	h.Add("p", Current{Assigned: work("0-0", "")})

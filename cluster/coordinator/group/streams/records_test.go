@@ -36,7 +36,7 @@ func TestRecords(t *testing.T) {
 	}
 }
 
-// TestReadWithoutEpochs: records of earlier releases do not say since when a member has a task.
+// TestReadWithoutEpochs reads records of earlier releases, which have no assignment epochs for tasks.
 func TestReadWithoutEpochs(t *testing.T) {
 	old := flexible.AppendInt32(flexible.AppendInt32(nil, 7), 6)
 	old = append(old, byte(Stable))

@@ -31,7 +31,7 @@ func newBench(t *testing.T) *bench {
 	return b
 }
 
-// restart has a new coordinator read what the last one wrote.
+// restart starts a new coordinator from the log of the previous one.
 func (b *bench) restart() {
 	b.t.Helper()
 	if b.c != nil {
@@ -99,7 +99,7 @@ func (b *bench) expect(what string, got, want protocol.ErrorCode) {
 	}
 }
 
-// states is what the coordinator holds, without what a restart may change.
+// states returns the coordinator's states, without the parts that a restart may change.
 func (b *bench) states() map[Key]snapshot {
 	out := make(map[Key]snapshot)
 	b.c.runtime.Do(0, func(_ *coordinator.Event, s coordinator.State) {
@@ -113,8 +113,8 @@ func (b *bench) states() map[Key]snapshot {
 	return out
 }
 
-// A request that timed out may arrive after its retry. If it began the state again, the partition's next leader would start
-// at the end of the log, and skip what is not delivered yet.
+// A request that timed out may arrive after its retry. If it initialized the state again, the
+// partition's next leader would start at the end of the log, and skip undelivered records.
 func TestLateInitializeKeepsTheState(t *testing.T) {
 	b := newBench(t)
 	b.expect("initialize", b.initialize(0, 2, -1), protocol.None)
@@ -163,7 +163,7 @@ func TestOperations(t *testing.T) {
 	}
 }
 
-// TestLostWrite: a write that is lost is not answered with success, and has changed nothing.
+// TestLostWrite checks that a lost write returns an error and changes nothing.
 func TestLostWrite(t *testing.T) {
 	b := newBench(t)
 	b.initialize(0, 0, 0)
@@ -175,8 +175,8 @@ func TestLostWrite(t *testing.T) {
 	}
 }
 
-// TestRestart writes at random, and compares the state with that of a coordinator that reads it, which needs only what was
-// not pruned.
+// TestRestart writes at random, and compares the state with that of a new coordinator, which loads
+// only the records that were not pruned.
 func TestRestart(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -248,7 +248,7 @@ func TestLongGroupIDIsRefused(t *testing.T) {
 	b.expect("initialize", protocol.ErrorCode(<-code), protocol.InvalidRequest)
 }
 
-// A coordinator misses the deletion of a topic while it loads, or cannot write. The states go later.
+// A coordinator misses the deletion of a topic while it loads, or cannot write. The states are deleted later.
 func TestStatesOfDeletedTopicsAreSwept(t *testing.T) {
 	b := newBench(t)
 	b.expect("initialize", b.initialize(0, 1, 0), protocol.None)
