@@ -7,7 +7,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// TestPreviousBrokerEpoch: the next start knows the broker's epoch if all directories were stopped cleanly.
+// TestPreviousBrokerEpoch checks that the broker epoch is known after a clean shutdown of all directories.
 func TestPreviousBrokerEpoch(t *testing.T) {
 	fs := vfs.NewMem()
 	start := func(want int64, dirs ...string) *LogManager {
@@ -31,7 +31,7 @@ func TestPreviousBrokerEpoch(t *testing.T) {
 	m.SetBrokerEpoch(77)
 	stop(m)
 	stop(start(77, "/a", "/b"))
-	m = start(-1, "/a", "/b") // it was not registered in between
+	m = start(-1, "/a", "/b") // the broker did not register in between
 	m.SetBrokerEpoch(78)
 	stop(m)
 	stop(start(-1, "/a", "/b", "/c"))

@@ -7,7 +7,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// TestSetClusterID: a node that joins a cluster takes its id, and keeps it.
+// TestSetClusterID checks that a node that joins a cluster stores the cluster's id.
 func TestSetClusterID(t *testing.T) {
 	const id = "MkU3OEVBNTcwNTJENDM2Qg"
 	mem := vfs.NewMem()

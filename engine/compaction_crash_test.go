@@ -18,10 +18,10 @@ type compactionCrash struct {
 	clock *manualClock
 	m     *LogManager
 	l     *Log
-	// histories are what may be found: a truncation that was not finished leaves either.
+	// histories are the acceptable outcomes: an unfinished truncation may or may not take effect.
 	histories []compactionModel
 	durable   int64
-	start     int64 // largest log start asked for
+	start     int64 // highest requested log start offset
 	seq       int32
 }
 
@@ -39,7 +39,7 @@ func (c *compactionCrash) open() error {
 
 func (c *compactionCrash) append(b recordbatch.Batch, mb modelBatch, origin Origin) error {
 	mb.base = c.l.LogEndOffset()
-	c.model().batches = append(c.model().batches, mb) // also when it fails half way
+	c.model().batches = append(c.model().batches, mb) // also if the append fails halfway
 	info, err := c.l.AppendAsLeader(b, AppendOptions{LeaderEpoch: 1, Origin: origin})
 	if err != nil {
 		return errStopped
@@ -81,7 +81,7 @@ func (c *compactionCrash) put(i int) error {
 func (c *compactionCrash) compact() error { return c.m.RunCompaction() }
 
 func (c *compactionCrash) truncate() error {
-	// What lies above the watermark goes.
+	// Truncate the records above the high watermark.
 	hw := c.l.HighWatermark()
 	b := one("k1", "never read")
 	if _, err := c.l.AppendAsLeader(b.build(c.t), AppendOptions{LeaderEpoch: 1}); err != nil {
@@ -134,7 +134,7 @@ func (c *compactionCrash) closeAll() error {
 	return err
 }
 
-// check opens what is left and compares it with what may be.
+// check opens the crashed disk and compares it with the acceptable histories.
 func (c *compactionCrash) check(mem *vfs.Mem) (state map[string]string, err error) {
 	m, err := tryOpen(Config{FS: mem, Clock: c.clock, ProducerIDExpiration: 1000 * time.Hour, Cleaner: CleanerConfig{Disabled: true}})
 	if err != nil {
@@ -185,7 +185,7 @@ func compactionCrashOnce(t testing.TB, n int, seed uint64) (finished bool, err e
 	err = c.workload()
 	c.fault.CrashAfter(0)
 	if c.m != nil {
-		_ = c.m.Close() // ends the goroutines; the disk refuses everything
+		_ = c.m.Close() // stops the goroutines; all disk operations fail
 	}
 	after := mem.Crash(seed)
 	again := after.Crash(1) // a copy that keeps everything
@@ -194,7 +194,7 @@ func compactionCrashOnce(t testing.TB, n int, seed uint64) (finished bool, err e
 	if err != nil {
 		return finished, err
 	}
-	// What recovery served must survive the power going away right behind it.
+	// The records served after recovery must survive an immediate second power loss.
 	m, err := tryOpen(Config{FS: again, Clock: c.clock, ProducerIDExpiration: 1000 * time.Hour, Cleaner: CleanerConfig{Disabled: true}})
 	if err != nil {
 		return finished, err
@@ -210,7 +210,7 @@ func compactionCrashOnce(t testing.TB, n int, seed uint64) (finished bool, err e
 	return finished, err
 }
 
-// TestCrashDuringCompaction stops after every single operation, in several ways of losing what was not synced.
+// TestCrashDuringCompaction crashes after every I/O operation, with several ways of losing unsynced data.
 func TestCrashDuringCompaction(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(2) {

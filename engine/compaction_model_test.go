@@ -21,14 +21,14 @@ var compactionSeeds = flag.Int("compaction.seeds", 60, "seeds of the compaction 
 // modelBatch is a batch a model appended.
 type modelBatch struct {
 	base           int64
-	records        []kv // of a marker, none
+	records        []kv // empty for a marker
 	pid            int64
 	seq            int32
 	txn            bool
 	marker, commit bool
 }
 
-// compactionModel is what a log of keyed records should tell a reader, whatever was compacted.
+// compactionModel predicts what a reader of a keyed log sees, regardless of compaction.
 type compactionModel struct{ batches []modelBatch }
 
 // upTo is the model of a log that ends at end.
@@ -98,8 +98,9 @@ type storedRecord struct {
 	aborted bool
 }
 
-// readCommitted reads a log as a consumer does that skips aborted transactions: the index tells which began
-// where, their markers where they end. It returns all records below the log's end, too.
+// readCommitted reads a log as a read_committed consumer does: the index gives the start of each
+// aborted transaction, and its marker gives the end. It also returns all records below the log end
+// offset.
 func readCommitted(l *Log) (state map[string]string, all []storedRecord, err error) {
 	start, lso := l.LogStartOffset(), l.LastStableOffset()
 	raw, err := tryReadAll(l, start)
@@ -177,7 +178,7 @@ func (m compactionModel) check(l *Log) ([]storedRecord, error) {
 		}
 	}
 	lso, _ := m.stable(end)
-	if l.LastStableOffset() != lso && start == 0 { // what began below the log start may be forgotten
+	if l.LastStableOffset() != lso && start == 0 { // a transaction that began below the log start may be forgotten
 		return nil, fmt.Errorf("last stable offset %d, want %d", l.LastStableOffset(), lso)
 	}
 	lso = l.LastStableOffset()
@@ -209,9 +210,9 @@ type compactionWorld struct {
 	compactionModel
 	seqs map[int64]int32
 	open map[int64]bool
-	// kept is until when each tombstone must be found unless a newer record of its key was compacted.
+	// kept holds the time until which each tombstone must remain, unless a newer record of its key was compacted.
 	kept map[int64]int64
-	log  []string // what was done
+	log  []string // the operations so far
 }
 
 func (w *compactionWorld) note(format string, args ...any) {
@@ -233,7 +234,8 @@ func (w *compactionWorld) openLog() {
 	w.adoptSequences()
 }
 
-// adoptSequences learns of producers whose batches are below the log start what the log still knows of them.
+// adoptSequences takes the sequences of producers whose batches are below the log start offset from
+// the log's producer state.
 func (w *compactionWorld) adoptSequences() {
 	known := w.sequences(w.l.LogStartOffset())
 	for id := range w.seqs {
@@ -297,7 +299,7 @@ func (w *compactionWorld) restart(clean bool) {
 	w.openLog()
 }
 
-// truncate cuts off what is above the high watermark, as a follower does.
+// truncate removes the records above the high watermark, as a follower does.
 func (w *compactionWorld) truncate() {
 	hw, end := w.l.HighWatermark(), w.l.LogEndOffset()
 	if hw == end {
@@ -324,7 +326,7 @@ func (w *compactionWorld) compact() {
 	for _, b := range w.batches {
 		for i, r := range b.records {
 			if at := b.base + int64(i); r.tombstone {
-				until := now + w.cfg.DeleteRetentionMs // if it is compacted first in this round
+				until := now + w.cfg.DeleteRetentionMs // if this round is its first compaction
 				if earlier, ok := w.kept[at]; ok {
 					until = min(until, earlier)
 				}
@@ -368,7 +370,7 @@ func (w *compactionWorld) verify() {
 	}
 }
 
-// verifyTombstones: one that was the last of its key is not gone before its time.
+// verifyTombstones checks that a tombstone that is the last record of its key is not removed too early.
 func (w *compactionWorld) verifyTombstones(here map[int64]bool, cleaned int64) {
 	_, aborted := w.stable(w.l.LogEndOffset())
 	last := map[string]int64{}
@@ -387,7 +389,7 @@ func (w *compactionWorld) verifyTombstones(here map[int64]bool, cleaned int64) {
 	}
 }
 
-// verifySearch: reads and searches by time find what a scan finds.
+// verifySearch checks that reads and timestamp lookups agree with a full scan.
 func (w *compactionWorld) verifySearch(all []storedRecord) {
 	start, end := w.l.LogStartOffset(), w.l.LogEndOffset()
 	if start == end {
@@ -417,7 +419,7 @@ func (w *compactionWorld) verifySearch(all []storedRecord) {
 	}
 }
 
-// verifyConsumer: a consumer at an offset gets the first batch with records, or the last of all.
+// verifyConsumer checks that a consumer gets the first batch with records, or else the last batch.
 func (w *compactionWorld) verifyConsumer(from, end int64) {
 	got, err := readFirst(w.l, from, end, false)
 	if err != nil {
@@ -434,7 +436,7 @@ func (w *compactionWorld) verifyConsumer(from, end int64) {
 	}
 }
 
-// control says whether offset is that of a marker before want: searches by time find those, too.
+// control reports whether offset is a marker before want. Timestamp lookups find markers too.
 func (w *compactionWorld) control(offset, want int64) bool {
 	return slices.ContainsFunc(w.batches, func(b modelBatch) bool { return b.marker && b.base == offset }) && (want < 0 || offset < want)
 }
@@ -494,8 +496,8 @@ func (w *compactionWorld) step() {
 	}
 }
 
-// TestCompactionModel: random histories of keys, tombstones, transactions, codecs, restarts and crashes read
-// as if nothing had ever been compacted. -compaction.seeds=1000 is the long run.
+// TestCompactionModel checks that random histories of keys, tombstones, transactions, codecs, restarts
+// and crashes read the same as without compaction. Use -compaction.seeds=1000 for a long run.
 func TestCompactionModel(t *testing.T) {
 	t.Parallel()
 	for seed := uint64(0); seed < uint64(*compactionSeeds); seed += uint64(stride()) {

@@ -14,8 +14,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// TestCompactionRaces compacts a log without pause while it is appended to, read, cut back, shortened at the
-// front, reconfigured and at last deleted. Run it with -race.
+// TestCompactionRaces compacts a log continuously while it is appended to, read, truncated at both
+// ends, reconfigured and finally deleted. Run it with -race.
 func TestCompactionRaces(t *testing.T) {
 	m := openManager(t, Config{FS: vfs.NewMem(), Clock: newManualClock(), Cleaner: CleanerConfig{
 		Threads: 2, Backoff: time.Nanosecond, DedupeBufferBytes: 1 << 16, IOBufferBytes: 8 << 10,
@@ -36,7 +36,7 @@ func TestCompactionRaces(t *testing.T) {
 			}
 		})
 	}
-	loop(func(i int) error { // compaction by hand; the threads of a standing clock wait for each other
+	loop(func(i int) error { // compact by hand: the cleaner threads stall on a manual clock
 		if err := m.RunCompaction(); err != nil && !errors.Is(err, errCleaningAborted) && !errors.Is(err, errSegmentGone) {
 			return err
 		}
@@ -76,7 +76,7 @@ func TestCompactionRaces(t *testing.T) {
 			t.Fatal(err)
 		}
 		switch {
-		case i%40 == 39: // what is not below the watermark yet
+		case i%40 == 39: // truncate above the high watermark
 			if err := l.TruncateTo(max(l.HighWatermark(), l.LogEndOffset()-3)); err != nil && !errors.Is(err, ErrOffsetOutOfRange) {
 				t.Fatal(err)
 			}
@@ -99,7 +99,7 @@ func TestCompactionRaces(t *testing.T) {
 	l.SetConfig(cfg)
 	settle(t, l)
 	rollNow(t, l)
-	// A cleaning that is under way leaves nothing to this one, and counts when it is over.
+	// A cleaning in progress leaves no work for this call, and is counted only when it finishes.
 	for deadline := time.Now().Add(20 * time.Second); m.CleanerStats().Cleanings == 0 && time.Now().Before(deadline); {
 		compactNow(t, m)
 	}
@@ -124,7 +124,8 @@ func TestCompactionRaces(t *testing.T) {
 	info.Range.Release()
 }
 
-// TestCompactionAborts: a cleaning whose log changed before its result was in place leaves the log alone.
+// TestCompactionAborts checks that a cleaning has no effect if the log changes before the segments are
+// swapped.
 func TestCompactionAborts(t *testing.T) {
 	for name, change := range map[string]func(*LogManager, *Log) error{
 		"truncate": func(_ *LogManager, l *Log) error { return l.TruncateTo(l.LogEndOffset() - 1) },
@@ -178,7 +179,7 @@ func TestCompactionAborts(t *testing.T) {
 	}
 }
 
-// TestCompactionReadersGoOn: a range of an old segment stays what it was.
+// TestCompactionReadersGoOn checks that a range of a replaced segment keeps its contents.
 func TestCompactionReadersGoOn(t *testing.T) {
 	m, l := compactedLog(t, vfs.NewMem(), newManualClock(), compactedConfig())
 	defer m.Close()
@@ -206,8 +207,8 @@ func TestCompactionReadersGoOn(t *testing.T) {
 	info.Range.Release()
 }
 
-// TestCompactionLags: min.compaction.lag.ms protects young segments, max.compaction.lag.ms makes old ones due
-// whatever the ratio.
+// TestCompactionLags checks that min.compaction.lag.ms protects new segments, and that
+// max.compaction.lag.ms makes old ones eligible regardless of the dirty ratio.
 func TestCompactionLags(t *testing.T) {
 	clock := newManualClock()
 	cfg := compactedConfig()

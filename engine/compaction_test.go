@@ -12,7 +12,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// kv is a record of a test: no value is a tombstone, no key none.
+// kv is a test record. It can be a tombstone, or have no key.
 type kv struct {
 	key, value string
 	tombstone  bool
@@ -74,7 +74,7 @@ func txnMarker(t testing.TB, pid int64, epoch int16, commit bool, ts int64) reco
 	return append(recordbatch.Batch(nil), batch...)
 }
 
-// compactedConfig is of a log with small segments that is always due.
+// compactedConfig configures a log with small segments that is always eligible for compaction.
 func compactedConfig() LogConfig {
 	cfg := testLogConfig()
 	cfg.Compact, cfg.Delete = true, false
@@ -108,7 +108,7 @@ func settle(t testing.TB, l *Log) {
 	l.UpdateHighWatermark(l.LogEndOffset())
 }
 
-// rollNow begins a new segment, so that what is there can be compacted.
+// rollNow rolls a new segment, so that the existing records can be compacted.
 func rollNow(t testing.TB, l *Log) {
 	t.Helper()
 	settle(t, l)
@@ -129,7 +129,7 @@ func compactNow(t testing.TB, m *LogManager) {
 	}
 }
 
-// dump lists the batches of a log, one a line: offsets, flags and records.
+// dump lists the batches of a log, one per line: offsets, flags and records.
 func dump(t testing.TB, l *Log) string {
 	t.Helper()
 	var b strings.Builder
@@ -217,8 +217,8 @@ func TestCompactionOfTombstones(t *testing.T) {
 	again("1-2 horizon 2:b=1\n")
 }
 
-// TestCompactionOfTransactions: what was aborted goes, its marker stays until the data is gone and then for
-// delete.retention.ms more; a producer's last batch keeps its header.
+// TestCompactionOfTransactions checks that aborted records are removed, and that their marker stays
+// for delete.retention.ms after that. A producer's last batch keeps its header.
 func TestCompactionOfTransactions(t *testing.T) {
 	clock := newManualClock()
 	m, l := compactedLog(t, vfs.NewMem(), clock, compactedConfig())
@@ -253,7 +253,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 	if err != nil || fmt.Sprint(aborted) != "[{5 1 2 3}]" {
 		t.Fatalf("aborted %v, %v", aborted, err)
 	}
-	// The aborted record is gone, so the marker gets its horizon, and its entry goes.
+	// The aborted record is gone, so the marker gets its delete horizon, and its index entry is removed.
 	appendKeyed(t, l, one("f", "1"))
 	rollNow(t, l)
 	compactNow(t, m)
@@ -272,8 +272,8 @@ func TestCompactionOfTransactions(t *testing.T) {
 	}
 }
 
-// TestCompactionGroupsSegments: small segments become one up to segment.bytes, and the log's segments still
-// touch each other.
+// TestCompactionGroupsSegments checks that small segments are merged up to segment.bytes, and that the
+// segments stay contiguous.
 func TestCompactionGroupsSegments(t *testing.T) {
 	mem := vfs.NewMem()
 	m, l := compactedLog(t, mem, newManualClock(), compactedConfig())
@@ -319,7 +319,8 @@ func TestCompactionGroupsSegments(t *testing.T) {
 	}
 }
 
-// TestCompactionUncleanable: damage found on the way leaves the log as it is, for good.
+// TestCompactionUncleanable checks that corruption found while cleaning leaves the log unchanged and
+// uncleanable.
 func TestCompactionUncleanable(t *testing.T) {
 	mem := vfs.NewMem()
 	m, l := compactedLog(t, mem, newManualClock(), compactedConfig())
@@ -343,7 +344,7 @@ func TestCompactionUncleanable(t *testing.T) {
 	if err := m.RunCompaction(); err == nil {
 		t.Fatal("compacted a damaged log")
 	}
-	compactNow(t, m) // it is left alone now
+	compactNow(t, m) // the cleaner now skips the log
 	if stats := m.CleanerStats(); stats.Uncleanable != 1 || stats.Failed != 1 || stats.Cleanings != 0 {
 		t.Fatalf("%+v", stats)
 	}
@@ -356,7 +357,8 @@ func TestCompactionUncleanable(t *testing.T) {
 	}
 }
 
-// TestCompactionInRounds: a map too small for all keys takes several rounds and comes to the same end.
+// TestCompactionInRounds checks that an offset map too small for all keys gives the same result in
+// several rounds.
 func TestCompactionInRounds(t *testing.T) {
 	m := openManager(t, Config{FS: vfs.NewMem(), Clock: newManualClock(), Cleaner: CleanerConfig{
 		Disabled: true, DedupeBufferBytes: 10 * offsetSlotBytes, IOBufferBytes: 1,

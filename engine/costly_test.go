@@ -8,8 +8,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// An append that must not take long gives up on what decompresses to too much,
-// holds too many records or has to be compressed anew, and leaves nothing behind.
+// An append that must be fast gives up, without side effects, on a batch that decompresses to too many
+// bytes, holds too many records or needs recompression.
 func TestCostlyAppends(t *testing.T) {
 	packed := func(records, size int, codec recordbatch.Codec) []byte {
 		w := recordbatch.NewBuilder(recordbatch.BuilderConfig{Codec: codec})
@@ -57,7 +57,7 @@ func TestCostlyAppends(t *testing.T) {
 	}
 }
 
-// What a batch may grow to depends on what it has.
+// The limit on a batch's decompressed size depends on its compressed size.
 func TestDecompressionLimit(t *testing.T) {
 	cfg := DefaultLogConfig()
 	for _, tc := range []struct{ batch, max int }{{100, minDecompressedLimit}, {1 << 20, 256 << 20}, {100 << 20, 256 << 20}, {500_000, 128_000_000}} {

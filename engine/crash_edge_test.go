@@ -6,8 +6,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// A truncation into a batch ends the log below the offset asked for, and so must the recovery point, whenever the power
-// goes: else the log would count as one that lost durable records.
+// Truncating within a batch puts the log end below the requested offset. The recovery point must
+// follow, whenever the power fails, or the log would appear to have lost durable records.
 func TestCrashInTruncationWithinABatch(t *testing.T) {
 	for n := 0; ; n++ {
 		mem := vfs.NewMem()
@@ -45,7 +45,8 @@ func TestCrashInTruncationWithinABatch(t *testing.T) {
 	}
 }
 
-// A crash may forget names that are not durable in any selection, but not the first segment alone.
+// A crash may lose any subset of the unsynced file names, but must not lose the first segment and keep
+// later ones.
 func TestCrashKeepsNoSecondSegmentAlone(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem, Stepped: true})

@@ -20,36 +20,37 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// The crash suite runs a workload on the strict memory file system, stops after every single I/O operation, takes
-// the power away in several ways, and opens what is left. What was reported durable must be there, byte for byte,
-// and everything there must be something that was appended, in order and whole.
+// The crash suite runs a workload on the strict in-memory file system, stops after every I/O
+// operation, simulates a power loss in several ways, and opens the result. Everything reported
+// durable must be there, byte for byte. Everything there must have been appended, and be complete
+// and in order.
 //
-// The workload, its sizes and what a crash leaves follow from one seed, and nothing runs beside it (Config.Stepped),
-// so that a seed and a number of operations are one run for ever:
+// One seed determines the workload, its sizes and what a crash leaves, and nothing runs concurrently
+// (Config.Stepped). So a seed and an operation count always reproduce the same run:
 //
-//	KSERVER_CRASH_SEEDS=200             so many seeds instead of a few
-//	KSERVER_CRASH_SEED=17               this seed only
-//	KSERVER_CRASH_POINT=231             and this crash only
+//	KSERVER_CRASH_SEEDS=200             run this many seeds instead of a few
+//	KSERVER_CRASH_SEED=17               run only this seed
+//	KSERVER_CRASH_POINT=231             and only this crash point
 
-// modelLog is what the test knows of one partition.
+// modelLog is the expected state of one partition.
 type modelLog struct {
 	mu      sync.Mutex
-	durable int64 // largest end reported
-	start   int64 // largest log start that is promised
-	// maxStart is the largest log start that may be found.
+	durable int64 // highest end offset reported durable
+	start   int64 // highest log start offset that is guaranteed
+	// maxStart is the highest acceptable log start offset.
 	maxStart int64
 	end      int64
-	// batches that may be found at an offset: after a truncation, more than one.
+	// batches holds the acceptable batches at each offset. After a truncation there can be several.
 	batches map[int64][][]byte
 	id      [16]byte
 	deleted bool
 	created bool
-	// idLost: nothing was reported durable, and the first crash took partition.metadata; the metadata log
-	// would bring it back.
+	// idLost is set if nothing was reported durable and the first crash lost partition.metadata. The
+	// metadata log would restore the id.
 	idLost bool
 }
 
-// listen notes what l reports durable.
+// listen records the offsets that l reports durable.
 func (m *modelLog) listen(l *Log) {
 	l.SetDurableListener(DurableFuncs{OnDurable: func() {
 		m.mu.Lock()
@@ -66,16 +67,16 @@ type world struct {
 	m     *LogManager
 	model map[TopicPartition]*modelLog
 	rand  *rand.Rand
-	// journal has every second start go without a commit journal, or all or none.
+	// journal selects which starts use a commit journal: every second one, all or none.
 	journal journalUse
 	starts  int
-	// lazyKeeper has the journal's keeper work now and then only, so that the journal fills up.
+	// lazyKeeper flushes the journal only occasionally, so that the journal fills up.
 	lazyKeeper bool
 	script     func(*world) error // workload if nil
-	closing    func(*LogManager)  // told before a manager is closed
-	// again, if set, is asked about a step that failed for want of room: true tries it once more.
+	closing    func(*LogManager)  // called before a manager is closed
+	// again, if set, is called when a step fails for lack of space. Returning true retries the step.
 	again func(err error) bool
-	// startsLost: the checkpoint of log starts could not be read once, so that deleted records may be back.
+	// startsLost is set if the log start offset checkpoint was unreadable once, so deleted records may reappear.
 	startsLost bool
 }
 
@@ -92,7 +93,8 @@ const (
 	journalUses
 )
 
-// config is that of the next start: a journal of a few frames, so that all of its edges come.
+// config returns the configuration of the next start. The journal holds only a few frames, to reach
+// its edge cases.
 func (w *world) config(fsys vfs.FS) Config {
 	cfg := Config{FS: fsys, Clock: w.clock, CheckpointBytes: 6000, SyncThreads: 1, Stepped: true, JournalBytes: -1}
 	if w.journal == journalAlways || w.journal == journalByTurns && w.starts%2 == 0 {
@@ -149,7 +151,7 @@ func (w *world) append(tp TopicPartition, spec batchSpec, wait bool) error {
 	first := l.LogEndOffset()
 	stored.SetBaseOffset(first)
 	stored.SetPartitionLeaderEpoch(7)
-	model.batches[first] = append(model.batches[first], stored) // also when the append fails half way
+	model.batches[first] = append(model.batches[first], stored) // also if the append fails halfway
 	info, err := l.AppendAsLeader(spec.build(w.t), AppendOptions{LeaderEpoch: 7})
 	if err != nil {
 		return fmt.Errorf("%w: append: %w", errStopped, err)
@@ -178,13 +180,13 @@ func (w *world) idempotent(i int, seq int32) batchSpec {
 	return s
 }
 
-// workload is the script: it touches everything that writes.
+// workload is the default script. It exercises every code path that writes.
 func (w *world) workload() error {
 	a, b := TopicPartition{Topic: "a", Partition: 0}, TopicPartition{Topic: "b-x", Partition: 3}
 	seq := int32(0)
 	steps := []func() error{w.open, func() error { return w.create(a) }, func() error { return w.create(b) }}
 	for i := range 24 {
-		// Most appends leave the sync to a later one, so that several lie unsynced side by side.
+		// Most appends do not wait for the sync, so that several batches are unsynced at once.
 		wait := w.rand.IntN(3) == 0
 		spec := w.value(i)
 		if i%3 == 0 {
@@ -217,7 +219,7 @@ func (w *world) workload() error {
 	return w.do(steps)
 }
 
-// do takes the steps up to the crash.
+// do runs the steps until the crash.
 func (w *world) do(steps []func() error) error {
 	for _, step := range steps {
 		err := step()
@@ -236,7 +238,7 @@ func (w *world) do(steps []func() error) error {
 	return nil
 }
 
-// step lets the committer and the background do what is due.
+// step runs the commits and background work that are due.
 func (w *world) step() {
 	if !w.lazyKeeper || w.rand.IntN(8) == 0 {
 		w.m.Step()
@@ -248,7 +250,7 @@ func (w *world) step() {
 }
 
 func (w *world) close() error {
-	if w.m == nil { // an earlier try has closed it as far as it went
+	if w.m == nil { // an earlier attempt has already closed it
 		return nil
 	}
 	if w.closing != nil {
@@ -286,7 +288,7 @@ func (w *world) truncate(tp TopicPartition) error {
 	to := l.LogStartOffset() + 2*(l.LogEndOffset()-l.LogStartOffset())/3
 	model := w.model[tp]
 	model.mu.Lock()
-	model.durable = min(model.durable, to-2) // the batch around it may go too
+	model.durable = min(model.durable, to-2) // the batch that contains the offset may be removed too
 	model.mu.Unlock()
 	if err := l.TruncateTo(to); err != nil {
 		return err
@@ -300,7 +302,7 @@ func (w *world) delete(tp TopicPartition) error {
 	return w.m.Delete(tp)
 }
 
-// run does the workload up to a crash after n operations and returns the file system as it is found.
+// run runs the workload, crashes after n operations, and returns the file system after the crash.
 func (w *world) run(mem *vfs.Mem, n int, seed uint64) (after *vfs.Mem, finished bool) {
 	w.fault = vfs.NewFault(mem)
 	if n >= 0 {
@@ -311,9 +313,9 @@ func (w *world) run(mem *vfs.Mem, n int, seed uint64) (after *vfs.Mem, finished 
 		script = w.script
 	}
 	err := script(w)
-	w.fault.CrashAfter(0) // nothing moves any more
+	w.fault.CrashAfter(0) // all further operations fail
 	if w.m != nil {
-		_ = w.m.Close() // ends the goroutines; the disk refuses everything
+		_ = w.m.Close() // stops the goroutines; all disk operations fail
 	}
 	return mem.Crash(seed), err == nil
 }
@@ -350,7 +352,7 @@ func (w *world) checkLog(m *LogManager, tp TopicPartition, model *modelLog) erro
 	}
 	id, ok := l.TopicID()
 	if ok && id != model.id && model.durable == 0 {
-		return nil // the delete before it was forgotten; Create refuses the directory by its id
+		return nil // the crash undid the earlier delete; Create rejects the directory by its id
 	}
 	if model.durable > 0 && !model.idLost && (!ok || id != model.id) {
 		return fmt.Errorf("topic id %x, %v", id, ok)
@@ -372,7 +374,7 @@ func (w *world) checkLog(m *LogManager, tp TopicPartition, model *modelLog) erro
 	return w.checkGoesOn(l, lastSeq, next)
 }
 
-// checkContents reads the whole log: contiguous, whole, known batches.
+// checkContents reads the whole log, and checks that its batches are contiguous, complete and known.
 func (w *world) checkContents(l *Log, model *modelLog, start, end int64) (last recordbatch.Batch, next int64, err error) {
 	all, err := tryReadAll(l, start)
 	if err != nil {
@@ -409,7 +411,8 @@ func (w *world) checkContents(l *Log, model *modelLog, start, end int64) (last r
 	return last, end, nil
 }
 
-// checkGoesOn appends to the log: a repeated batch is a duplicate, the next one fits, a later one does not.
+// checkGoesOn checks the producer state by appending: a repeated batch is a duplicate, the next
+// sequence is accepted, and a later one is rejected.
 func (w *world) checkGoesOn(l *Log, last recordbatch.Batch, end int64) error {
 	o := AppendOptions{LeaderEpoch: 9}
 	if last != nil {
@@ -445,12 +448,12 @@ func newWorld(t testing.TB, seed uint64) *world {
 	}
 }
 
-// crashOnce crashes after n operations, checks, and takes the power away again right after recovery: what
-// recovery served must survive that too.
+// crashOnce crashes after n operations and checks the result. It cuts the power again right after
+// recovery, because the records served by then must survive that too.
 func crashOnce(w *world, n int, seed uint64) (finished bool, err error) {
 	mem := vfs.NewMem()
 	after, finished := w.run(mem, n, seed)
-	// Every other time only the process is killed first: then the page cache has what the disk does not.
+	// In every second run, only the process is killed first, so the page cache holds data that the disk does not.
 	recovered := after.Crash(1)
 	if n%2 == 1 {
 		recovered = mem.Kill()
@@ -514,7 +517,7 @@ func stride() int {
 	return 1
 }
 
-// envNumber is a number from the environment, def if there is none.
+// envNumber returns a number from an environment variable, or def if it is not set.
 func envNumber(t testing.TB, name string, def int) int {
 	text := os.Getenv(name)
 	if text == "" {
@@ -527,7 +530,7 @@ func envNumber(t testing.TB, name string, def int) int {
 	return n
 }
 
-// seeds are the seeds a suite runs with: few of them unless the environment asks for others.
+// seeds returns the seeds for a suite: few of them, unless the environment selects others.
 func seeds(t testing.TB, few int) []uint64 {
 	if one := envNumber(t, "KSERVER_CRASH_SEED", -1); one >= 0 {
 		return []uint64{uint64(one)}
@@ -553,7 +556,7 @@ func TestD1CrashAfterEveryOperation(t *testing.T) {
 
 var retiredID = regexp.MustCompile(`\.[0-9a-f]{32}-`)
 
-// The same seed is the same run, operation for operation; without that a found seed would be worth nothing.
+// The same seed gives the same run, operation for operation, so that a failing seed can be replayed.
 func TestCrashSuiteIsReplayable(t *testing.T) {
 	var logs [2][]string
 	for i := range logs {
@@ -563,7 +566,7 @@ func TestCrashSuiteIsReplayable(t *testing.T) {
 		if err := w.workload(); err != nil {
 			t.Fatal(err)
 		}
-		for _, line := range w.fault.Log() { // but for the random names of deleted directories
+		for _, line := range w.fault.Log() { // ignoring the random names of deleted directories
 			logs[i] = append(logs[i], retiredID.ReplaceAllString(line, "."))
 		}
 	}

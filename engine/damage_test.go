@@ -14,10 +14,11 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// The damage matrix: every file of a log directory is hurt in every way, and the directory opened again. Files that
-// follow from the log must be found out and made anew; the log itself must never lose or change a record silently.
+// The damage matrix corrupts every file of a log directory in every way, and reopens the directory.
+// Damage to derived files must be detected and the files rebuilt. The log itself must never lose or
+// change a record silently.
 
-// fileDamage is one way of damage. It returns false if it does not change this contents.
+// fileDamage is one kind of corruption. It returns false if it leaves the given contents unchanged.
 type fileDamage struct {
 	name  string
 	apply func(b []byte) ([]byte, bool)
@@ -69,7 +70,7 @@ func damages(size int) []fileDamage {
 	return list
 }
 
-// flips are all single bits of a file of size bytes.
+// flips returns every single-bit flip of a file of size bytes.
 func flips(size int) (list []fileDamage) {
 	for bit := range size * 8 {
 		list = append(list, fileDamage{fmt.Sprintf("flip bit %d at %d", bit%8, bit/8), func(b []byte) ([]byte, bool) {
@@ -80,9 +81,10 @@ func flips(size int) (list []fileDamage) {
 	return list
 }
 
-// damageDisk makes a log directory with everything in it: segments, epochs, producers, aborted transactions, one
-// of them behind the last checkpoint, a raised log start; left by a clean stop, or by a crash some appends after the last checkpoint.
-// old is the disk some appends and a checkpoint before.
+// damageDisk creates a log directory with segments, epochs, producers, a raised log start offset and
+// aborted transactions, one of them after the last checkpoint. It ends with a clean shutdown, or with
+// a crash a few appends after the last checkpoint. old is the disk a few appends and one checkpoint
+// earlier.
 func damageDisk(t testing.TB, clean bool) (mem, old *vfs.Mem) {
 	mem = vfs.NewMem()
 	m, err := tryOpen(Config{FS: mem, Stepped: true})
@@ -137,19 +139,19 @@ func damageDisk(t testing.TB, clean bool) (mem, old *vfs.Mem) {
 	return mem, old
 }
 
-// logState is everything a log shows.
+// logState is the observable state of a log.
 type logState struct {
 	start, end int64
 	id         [16]byte
 	idKnown    bool
 	batches    map[int64][]byte // what reads return, by base offset, good batches only
-	bad        int              // batches that readers see to be bad
-	readErr    error            // what ended the reading
+	bad        int              // batches that readers detect as corrupt
+	readErr    error            // the error that ended the read
 	facts      string           // epochs, producers, transactions, searches
 }
 
-// inspectLog opens the directory and looks at the log. err is that of the directory. With hurt set it looks a second
-// time, at what the open log shows after that.
+// inspectLog opens the directory and returns the log's state. err is the directory's error. If hurt is
+// set, inspectLog calls it while the log is open and reads the state again.
 func inspectLog(mem *vfs.Mem, hurt func() error) (s *logState, err error) {
 	m, err := tryOpen(Config{FS: mem, Stepped: true})
 	if err != nil {
@@ -178,7 +180,7 @@ func inspectLog(mem *vfs.Mem, hurt func() error) (s *logState, err error) {
 	return s, nil
 }
 
-// look reads all there is to see.
+// look reads the observable state of l.
 func (s *logState) look(l *Log) {
 	s.start, s.end = l.LogStartOffset(), l.LogEndOffset()
 	if s.readErr = s.readAll(l); s.readErr == nil {
@@ -186,7 +188,7 @@ func (s *logState) look(l *Log) {
 	}
 }
 
-// readAll reads batch after batch, as consumers do: from one's end to the next, none left out.
+// readAll reads every batch in order, as a consumer does.
 func (s *logState) readAll(l *Log) error {
 	for next := s.start; next < s.end; {
 		info, err := l.Read(next, 1, s.end, true)
@@ -213,7 +215,7 @@ func (s *logState) readAll(l *Log) error {
 			return fmt.Errorf("SILENT: offset %d was skipped, the next batch is at %d", next, batch.BaseOffset())
 		}
 		kept := recordbatch.Batch(bytes.Clone(batch))
-		kept.SetPartitionLeaderEpoch(0) // under no checksum, and no part of the records
+		kept.SetPartitionLeaderEpoch(0) // not covered by the checksum, and not part of the records
 		s.batches[batch.BaseOffset()] = kept
 		next = batch.NextOffset()
 	}
@@ -248,17 +250,17 @@ func logFacts(l *Log) string {
 // builtBatch is batchSpec.build where there is no test to fail.
 func builtBatch(s batchSpec) recordbatch.Batch { return s.build(panicking{}) }
 
-// panicking is a testing.TB for what cannot fail.
+// panicking is a testing.TB for code that must not fail.
 type panicking struct{ testing.TB }
 
 func (panicking) Helper()           {}
 func (panicking) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
 
-// damage hurts a file of the disk.
+// damage corrupts a file on the disk.
 func (how *fileDamage) damage(mem *vfs.Mem, path string) error {
 	if how.apply == nil {
 		err := mem.Remove(path)
-		if vfs.IsNotExist(err) { // the start has taken it away
+		if vfs.IsNotExist(err) { // the startup has removed it
 			err = nil
 		}
 		return err
@@ -277,8 +279,8 @@ func (how *fileDamage) damage(mem *vfs.Mem, path string) error {
 	return vfs.WriteFile(mem, path, b)
 }
 
-// damageCase hurts one file of a copy of the disk, before the start or while the log is open, and judges what the
-// broker makes of it.
+// damageCase corrupts one file on a copy of the disk, before startup or while the log is open, and
+// checks how the broker handles it.
 func damageCase(mem *vfs.Mem, truth *logState, path string, how fileDamage, open bool, recoveryPoint int64) error {
 	mem = mem.Kill()
 	var got *logState
@@ -291,7 +293,7 @@ func damageCase(mem *vfs.Mem, truth *logState, path string, how fileDamage, open
 	if err == nil {
 		err = got.compare(truth, filepath.Base(path), recoveryPoint)
 	} else if filepath.Base(path) == ondisk.MetaPropertiesFile {
-		err = nil // nobody else knows whose directory it is
+		err = nil // no other file records the directory's owner
 	}
 	if err != nil {
 		return fmt.Errorf("%s, %s, open %v: %w", path, how.name, open, err)
@@ -299,7 +301,7 @@ func damageCase(mem *vfs.Mem, truth *logState, path string, how fileDamage, open
 	return nil
 }
 
-// compare says what was lost, or changed without notice.
+// compare returns an error if anything was silently lost or changed.
 func (s *logState) compare(truth *logState, file string, recoveryPoint int64) error {
 	if s.readErr != nil && strings.Contains(s.readErr.Error(), "SILENT") {
 		return s.readErr
@@ -313,7 +315,7 @@ func (s *logState) compare(truth *logState, file string, recoveryPoint int64) er
 		return fmt.Errorf("topic id %x", s.id)
 	}
 	if strings.HasSuffix(file, ".log") {
-		// It may be unreadable in part or in whole, but the log must not end early as if nothing were missing.
+		// The log may be partly or fully unreadable, but it must not end early as if nothing were missing.
 		if s.readErr == nil && s.end < min(recoveryPoint, truth.end) {
 			return fmt.Errorf("ends at %d without an error, %d was durable", s.end, recoveryPoint)
 		}
@@ -325,7 +327,8 @@ func (s *logState) compare(truth *logState, file string, recoveryPoint int64) er
 	if s.readErr != nil {
 		return fmt.Errorf("a file that can be made anew: %w", s.readErr)
 	}
-	// Without log-start-offset-checkpoint deleted records come back, as in Kafka: better than the other way round.
+	// Without log-start-offset-checkpoint, deleted records reappear, as in Kafka. That is better than
+	// losing records.
 	startKnown := file != ondisk.LogStartFile
 	if startKnown && s.start != truth.start || s.start > truth.start || s.end != truth.end {
 		return fmt.Errorf("offsets [%d, %d), not [%d, %d)", s.start, s.end, truth.start, truth.end)

@@ -12,8 +12,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// The crash suite's workload on disks that fail: one that dies at the n-th operation, whatever it is, and one that
-// is full for a while from the n-th operation on that needs room.
+// These tests run the crash suite's workload on failing disks: one that fails at the n-th operation of
+// any kind, and one that is temporarily full from the n-th operation that needs space.
 
 // dieOnce lets operation n of a seed's workload fail with EIO, alone or with all after it, and checks that what was
 // reported durable is on the disk. fired is false when the workload has fewer operations.
@@ -37,13 +37,13 @@ func dieOnce(t testing.TB, n int, seed uint64, forGood bool) (fired bool, err er
 		return true, err
 	}
 	if w.m != nil {
-		_ = w.m.Close() // says what the disk says
+		_ = w.m.Close() // returns the disk's error
 	}
 	return true, w.check(mem.Crash(seed))
 }
 
-// checkOffline makes sure that a failed sync or write was final: the directory is offline, and nothing more is
-// promised although the disk may work again.
+// checkOffline checks that a failed sync or write is final: the directory is offline, and nothing more
+// is reported durable even if the disk works again.
 func (w *world) checkOffline(failed []vfs.Op) error {
 	if w.m == nil || !slices.ContainsFunc(failed, func(op vfs.Op) bool {
 		return op == vfs.OpSync || op == vfs.OpSyncDir || op == vfs.OpSyncAll || op == vfs.OpWrite
@@ -97,12 +97,12 @@ func TestF1DyingDiskAtEveryOperation(t *testing.T) {
 	}
 }
 
-// needsSpace are the operations a full disk fails.
+// needsSpace are the operations that fail on a full disk.
 var needsSpace = []vfs.Op{vfs.OpWrite, vfs.OpCreate, vfs.OpMkdir}
 
-// fullOnce makes the disk full from the n-th operation on that needs room, for count of them, and lets the workload
-// try each step again with room. All steps must succeed then, the directory must stay online, and nothing durable
-// may be missing after a crash. Of a write, part may get through.
+// fullOnce fails count operations that need space, starting at the n-th, and lets the workload retry
+// each failed step. Every step must then succeed, the directory must stay online, and nothing durable
+// may be missing after a crash. A failed write may be partial.
 func fullOnce(t testing.TB, n int, seed uint64, count int) (fired bool, err error) {
 	mem := vfs.NewMem()
 	w := newWorld(t, seed)

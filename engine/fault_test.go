@@ -23,7 +23,7 @@ func faultLog(t *testing.T) (*vfs.Mem, *vfs.Fault, *LogManager, *Log) {
 	return mem, fault, m, create(t, m, testTP, testLogConfig())
 }
 
-// failedListener keeps what it is told.
+// failedListener records the failures reported to it.
 type failedListener struct{ failed chan error }
 
 func (f *failedListener) Durable()         {}
@@ -49,7 +49,7 @@ func TestF1FailedSyncIsFinal(t *testing.T) {
 	if l.DurableEndOffset() != durable {
 		t.Fatal("the durable end moved")
 	}
-	// The disk would work again now. Nobody asks it.
+	// The disk would work again now, but the directory stays offline.
 	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrStorage) {
 		t.Fatalf("append got %v", err)
 	}
@@ -112,7 +112,7 @@ func TestF1OtherDirectoriesGoOn(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// It starts again without the bad directory.
+	// The manager restarts without the bad directory.
 	fault.AddRule(vfs.Rule{Glob: "/one/*", Err: syscall.EIO})
 	m = openManager(t, Config{FS: fault, Dirs: []string{"/one", "/two"}})
 	if b, ok := m.Log(TopicPartition{Topic: "b", Partition: 0}); !ok || b.LogEndOffset() != 1 {
@@ -163,7 +163,7 @@ func TestF2FullDiskDuringRoll(t *testing.T) {
 		waitDurable(t, l, appendBatch(t, l, batchSpec{padBytes: 150}).LastOffset+1)
 	}
 	free, _, _ := mem.FreeBytes("/")
-	mem.SetCapacity(int64(1<<50) - free + 1) // a file, but not one byte in it
+	mem.SetCapacity(int64(1<<50) - free + 1) // space for a file, but not for its first byte
 	refused := 0
 	for range 10 {
 		if _, err := l.AppendAsLeader(batchSpec{padBytes: 150}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) {
@@ -235,7 +235,7 @@ func filledLog(t *testing.T, clean bool) (*vfs.Mem, []byte) {
 	return mem, want
 }
 
-// damage is what can happen to a file.
+// damage lists the ways to corrupt a file.
 var damage = map[string]func(f vfs.File, size int64) error{
 	"truncated": func(f vfs.File, size int64) error { return f.Truncate(size / 2) },
 	"odd":       func(f vfs.File, size int64) error { return f.Truncate(max(0, size-3)) },

@@ -7,7 +7,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// TestR1OnlyTheCurrentEpochAppends: what was prepared under an older leadership stays out of the log.
+// TestR1OnlyTheCurrentEpochAppends checks that an append prepared under an older leader epoch is rejected.
 func TestR1OnlyTheCurrentEpochAppends(t *testing.T) {
 	_, _, m, l := faultLog(t)
 	lead := func(epoch int32) error {

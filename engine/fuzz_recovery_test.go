@@ -16,8 +16,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// damagedDisk is what the recovery targets start from: a directory with one partition of several segments, producers
-// and epochs, as a stop in order and as a kill leave it.
+// damagedDisk is the starting point of the recovery fuzz targets: a directory with one partition of
+// several segments, producers and epochs, after a clean shutdown and after a kill.
 type damagedDisk struct {
 	clean, killed *vfs.Mem
 	files         []string // those that may be damaged, the partition's and the directory's
@@ -71,13 +71,14 @@ var intactDisk = sync.OnceValue(func() *damagedDisk {
 	return d
 })
 
-// fakeTB lets helpers of tests make what several tests share. Their failures are panics.
+// fakeTB lets test helpers build fixtures that several tests share. It panics on failure.
 type fakeTB struct{ testing.TB }
 
 func (*fakeTB) Helper()           {}
 func (*fakeTB) Fatal(args ...any) { panic(args) }
 
-// The ways a file is damaged; an operation is seven bytes: which, two of position, two of length, two of value.
+// The kinds of file damage. An operation is seven bytes: one for the kind, and two each for position,
+// length and value.
 const (
 	damageFlip = iota
 	damageZero
@@ -106,11 +107,11 @@ func harm(b, ops []byte) []byte {
 	return b
 }
 
-// FuzzRecovery damages one file of a data directory and starts on it, after a kill and after a stop in order. The
-// start must not fail but for the file that names the directory's owner. A damaged index, snapshot, epoch file or
-// checkpoint must cost nothing; of a damaged segment, after a kill, only whole batches with good checksums may be
-// left behind the recovery point, and never may offsets go back. What is left takes appends and stays through the
-// next start.
+// FuzzRecovery corrupts one file of a data directory and starts on it, after a kill and after a clean
+// shutdown. Startup may fail only for the file that names the directory's owner. A damaged index,
+// snapshot, epoch file or checkpoint must lose nothing. After a kill, a damaged segment may keep only
+// complete batches with valid checksums past the recovery point. Offsets never decrease. The remaining
+// log accepts appends and survives the next start.
 func FuzzRecovery(f *testing.F) {
 	d := intactDisk()
 	for i := range d.files {
@@ -126,7 +127,7 @@ func FuzzRecovery(f *testing.F) {
 		}
 		b, err := vfs.ReadFile(fsys, name, math.MaxInt32)
 		if vfs.IsNotExist(err) {
-			return // only in the other one
+			return // the file exists only on the other disk
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -154,7 +155,7 @@ func FuzzRecovery(f *testing.F) {
 		defer m.Close()
 		l, _ := m.Log(testTP)
 		if err := l.Load(); errors.Is(err, ErrCorrupt) && strings.HasSuffix(name, ".log") {
-			return // a start that has a reason to check more has found what the one before believed, and says so
+			return // this start checked more than the previous one, and reports the damage
 		}
 		if l.LogEndOffset() != end {
 			t.Fatalf("%s: the log ends at %d, then at %d: %v", name, end, l.LogEndOffset(), l.Load())
@@ -162,8 +163,8 @@ func FuzzRecovery(f *testing.F) {
 	})
 }
 
-// useDamaged looks at the log after a start, appends to it, and returns where it ends. ok is false when it may not
-// be used any more.
+// useDamaged checks the log after a start, appends to it, and returns its end offset. ok is false if
+// the log is no longer usable.
 func useDamaged(t *testing.T, m *LogManager, name string, clean bool, d *damagedDisk) (end int64, ok bool) {
 	t.Helper()
 	segment := strings.HasSuffix(name, ".log")
@@ -175,7 +176,7 @@ func useDamaged(t *testing.T, m *LogManager, name string, clean bool, d *damaged
 		return 0, false
 	}
 	base, _ := ondisk.ParseOffsetFileName(filepath.Base(name), ".log")
-	trusted := segment && (clean || base < d.recoveryPoint) // nothing checks it at a start
+	trusted := segment && (clean || base < d.recoveryPoint) // not verified at startup
 	got, err := tryReadAll(l, l.LogStartOffset())
 	if err != nil {
 		if !trusted {
@@ -200,7 +201,7 @@ func useDamaged(t *testing.T, m *LogManager, name string, clean bool, d *damaged
 		next, rest = b.NextOffset(), tail
 	}
 	last := l.LogEndOffset()
-	for offset := l.LogStartOffset(); offset < last && !segment; offset++ { // each of them asks the indexes
+	for offset := l.LogStartOffset(); offset < last && !segment; offset++ { // each read uses the indexes
 		info, err := l.Read(offset, 1, last, true)
 		if err != nil || info.StartOffset > offset || info.Range == nil {
 			t.Fatalf("%s: read at %d: %+v, %v", name, offset, info, err)

@@ -10,8 +10,8 @@ import (
 	"kserver/internal/fuzzing"
 )
 
-// FuzzLeaderEpochs: a file that is taken is in order, comes out as the same entries, and answers every question about
-// epochs and offsets in order.
+// FuzzLeaderEpochs checks that an accepted file is sorted and survives a round trip, and that epoch
+// and offset lookups are monotonic.
 func FuzzLeaderEpochs(f *testing.F) {
 	f.Add([]byte("0\n3\n2 0\n5 10\n7 20\n"), int32(5), int64(12))
 	f.Add([]byte("0\n0\n"), int32(-1), int64(0))

@@ -14,7 +14,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// manualClock stands still until it is set; its timers never fire, so that tests run background work by hand.
+// manualClock advances only when it is set. Its timers never fire, so tests run background work by hand.
 type manualClock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -41,7 +41,7 @@ var (
 	testTID = [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
 )
 
-// testLogConfig has tiny segments and indexes, so that edges come early.
+// testLogConfig has tiny segments and indexes, so that tests reach their limits quickly.
 func testLogConfig() LogConfig {
 	cfg := DefaultLogConfig()
 	cfg.SegmentBytes = 1000
@@ -196,7 +196,7 @@ func batches(t testing.TB, b []byte) []recordbatch.Batch {
 	return list
 }
 
-// sealJournalHeader gives a frame at the begin of b the checksum of its header and table.
+// sealJournalHeader sets the checksum of the header and table of the frame at the start of b.
 func sealJournalHeader(b []byte) {
 	if len(b) < journal.HeaderBytes {
 		return

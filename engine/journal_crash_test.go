@@ -8,7 +8,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// newJournalWorld is a world whose workload is about the commit journal.
+// newJournalWorld returns a world whose workload exercises the commit journal.
 func newJournalWorld(t testing.TB, seed uint64) *world {
 	w := newWorld(t, seed)
 	w.lazyKeeper = true
@@ -19,8 +19,8 @@ func newJournalWorld(t testing.TB, seed uint64) *world {
 	return w
 }
 
-// journalWorkload commits several logs in most rounds, so that the journal is written, filled, flushed and used anew,
-// between everything that makes a log leave it.
+// journalWorkload commits several logs in most rounds, so that the journal is written, filled, flushed
+// and reused. In between it runs every operation that removes a log from the journal.
 func (w *world) journalWorkload() error {
 	tps := []TopicPartition{{Topic: "a", Partition: 0}, {Topic: "b-x", Partition: 3}, {Topic: "c", Partition: 1}}
 	steps := []func() error{w.open}
@@ -58,7 +58,7 @@ func (w *world) journalWorkload() error {
 			steps = append(steps, func() error { return w.create(tps[1]) })
 		}
 	}
-	// The last deletion is of a log that ends in the journal.
+	// The last deletion is of a log whose tail is in the journal.
 	steps = append(steps, func() error { return w.delete(tps[0]) }, w.close)
 	return w.do(steps)
 }
@@ -79,7 +79,7 @@ func TestD1CrashWithJournal(t *testing.T) {
 	}
 }
 
-// The workload fills the journal and uses its files again, or its crashes would say little.
+// The workload must fill the journal and reuse its files, or its crashes would prove little.
 func TestJournalWorkloadFillsJournal(t *testing.T) {
 	var rounds, refused, flushes uint64
 	for seed := range uint64(4) {

@@ -13,12 +13,12 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// journalConfig has a journal from the first round on that gains by one.
+// journalConfig enables the journal from the first round in which it saves a sync.
 func journalConfig(fsys vfs.FS) Config {
 	return Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: journal.MaxFiles * 8 * journal.BlockBytes, SyncThreads: 1}
 }
 
-// journaledLogs opens a manager with n logs, and appends rounds batches to each, one round of commits after the other.
+// journaledLogs opens a manager with n logs, and appends rounds batches to each, one per commit round.
 func journaledLogs(t testing.TB, fsys vfs.FS, n, rounds int) (*LogManager, []*Log) {
 	t.Helper()
 	return journaledLogsOf(t, journalConfig(fsys), n, rounds)
@@ -43,7 +43,8 @@ func journaledLogsOf(t testing.TB, cfg Config, n, rounds int) (*LogManager, []*L
 	return m, logs
 }
 
-// unflushed takes the power away with records that only the journal has, and returns the disk and how many each log has.
+// unflushed cuts the power while some records are durable only in the journal. It returns the disk and
+// the number of records in each log.
 func unflushed(t testing.TB, n, rounds int) (disk *vfs.Mem, each int) {
 	t.Helper()
 	mem := vfs.NewMem()
@@ -58,7 +59,7 @@ func unflushed(t testing.TB, n, rounds int) (disk *vfs.Mem, each int) {
 	return disk, int(logs[0].LogEndOffset())
 }
 
-// Rounds that save syncs go to the journal, others do not, and a power loss takes nothing of either.
+// Only commit rounds that save syncs use the journal. A power loss loses nothing, with or without it.
 func TestJournalIsReplayed(t *testing.T) {
 	disk, each := unflushed(t, 5, 6)
 	short := 0
@@ -93,13 +94,13 @@ func TestJournalIsReplayed(t *testing.T) {
 	}
 }
 
-// A frame continues bytes that were durable before it. If those are damaged, nothing of the log is a torn tail, although
-// no checkpoint knows of them.
+// A journal frame proves that the log's earlier bytes were durable. Damage to those bytes is not
+// treated as a torn tail, even if no checkpoint covers them.
 func TestF3JournalProvesEarlierBytesDurable(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 2)
 	flushed := logs[1].segmentList()[0].size.Load()
-	if err := m.dirs[0].flushJournal(false); err != nil { // the segments are synced, and their frames not needed any more
+	if err := m.dirs[0].flushJournal(false); err != nil { // syncs the segments, so their frames are no longer needed
 		t.Fatal(err)
 	}
 	for _, l := range logs {
@@ -136,7 +137,7 @@ func TestF3JournalProvesEarlierBytesDurable(t *testing.T) {
 	}
 }
 
-// Large batches go straight to their segments, and those of one log already when they are of medium size.
+// Large batches bypass the journal. So do medium-sized ones if they belong to a single log.
 func TestJournalIsForSmallWrites(t *testing.T) {
 	small := journalConfig(vfs.NewMem())
 	small.JournalBytes = journal.MaxFiles << 20
@@ -171,7 +172,7 @@ func TestJournalIsForSmallWrites(t *testing.T) {
 	}
 }
 
-// A clean stop leaves what Kafka expects, and nothing else.
+// A clean shutdown leaves only the files that Kafka expects.
 func TestJournalGoesWithACleanStop(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 5)
@@ -187,7 +188,7 @@ func TestJournalGoesWithACleanStop(t *testing.T) {
 			t.Error(name, err)
 		}
 	}
-	disk := mem.Crash(0) // everything of it was synced
+	disk := mem.Crash(0) // all of it was synced
 	m = openManager(t, Config{FS: disk, Stepped: true})
 	defer m.Close()
 	for _, l := range m.Logs() {
@@ -197,7 +198,8 @@ func TestJournalGoesWithACleanStop(t *testing.T) {
 	}
 }
 
-// A directory that was cleanly stopped by somebody else after our crash must not be written over by our journal.
+// If another program used the directory and shut down cleanly after our crash, our stale journal must
+// not overwrite it.
 func TestJournalOfAnotherTimeIsRefused(t *testing.T) {
 	disk, _ := unflushed(t, 4, 4)
 	if err := vfs.WriteFile(disk, "/data/"+ondisk.CleanShutdownFile, nil); err != nil {
@@ -211,7 +213,8 @@ func TestJournalOfAnotherTimeIsRefused(t *testing.T) {
 	}
 }
 
-// Segments sync behind the journal, so that it never fills the disk, and the recovery points follow.
+// Segments are synced after the journal, so that the journal never fills the disk and the recovery
+// points advance.
 func TestJournalIsFlushed(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 60)
@@ -237,7 +240,7 @@ func TestJournalIsFlushed(t *testing.T) {
 	}
 }
 
-// Without room beyond the reserve there is no journal, and nobody misses it.
+// Without free space beyond the reserve, the engine works without a journal.
 func TestJournalTakesNothingFromTheReserve(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(1 << 20)
@@ -262,8 +265,9 @@ func TestJournalTakesNothingFromTheReserve(t *testing.T) {
 	}
 }
 
-// Every damage to a journal is seen, or does no harm: no byte of it can make a log lose acknowledged records, but those
-// of the newest round, which nobody can tell from one that the crash cut short, or show others.
+// Any damage to a journal is detected or harmless: it cannot make a log lose acknowledged records or
+// return wrong ones. The exception is the loss of the newest round, which looks the same as a write
+// torn by the crash.
 func TestJournalDamageAtEveryByte(t *testing.T) {
 	t.Parallel()
 	if err := journalDamageFinding(t); err != nil {
@@ -299,7 +303,7 @@ func journalDamageFinding(t testing.TB) error {
 	return nil
 }
 
-// LogBytes are the contents of all logs after a replay.
+// logBytes returns the contents of all logs after a replay.
 func logBytes(t testing.TB, disk *vfs.Mem, logs int) (all [][]byte) {
 	t.Helper()
 	m := openManager(t, Config{FS: disk, Stepped: true})
@@ -324,8 +328,8 @@ func flipByte(fsys vfs.FS, path string, at int64, flip byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// journalDamageHarmless opens a disk with a damaged journal: that must be refused, or all be there. Of the newest frame
-// the round may be missing.
+// journalDamageHarmless opens a disk with a damaged journal, which must be rejected or lose nothing.
+// If the newest frame is damaged, its round may be missing.
 func journalDamageHarmless(disk *vfs.Mem, want [][]byte, each int, newest bool) error {
 	m, err := tryOpen(Config{FS: disk, Stepped: true})
 	if errors.Is(err, ErrCorrupt) && !newest {
@@ -360,7 +364,7 @@ func journalDamageHarmless(disk *vfs.Mem, want [][]byte, each int, newest bool) 
 	return nil
 }
 
-// A replay that is interrupted begins anew, and one that is over holds.
+// An interrupted replay starts over, and a completed one is durable.
 func TestCrashDuringJournalReplay(t *testing.T) {
 	t.Parallel()
 	if err := replayCrashes(t); err != nil {
@@ -390,7 +394,7 @@ func replayCrashes(t testing.TB) error {
 	}
 }
 
-// allThere opens a disk and looks for so many batches in each of so many logs.
+// allThere opens a disk and checks that each of the logs has the expected number of batches.
 func allThere(disk *vfs.Mem, logs, each int) error {
 	m, err := tryOpen(Config{FS: disk, Stepped: true})
 	if err != nil {
@@ -443,13 +447,14 @@ func FuzzJournalFrame(f *testing.F) {
 	})
 }
 
-// What only the journal has made durable is written out a little at a time, not when the journal is flushed.
+// Data that is durable only in the journal is written back gradually, not all at once when the journal
+// is flushed.
 func TestJournaledSegmentsAreWrittenBack(t *testing.T) {
 	t.Run("small rounds", func(t *testing.T) { testWriteback(t, 4<<10, journaledWriteback) })
 	t.Run("large rounds", func(t *testing.T) { testWriteback(t, 24<<10, writebackRounds*24<<10) })
 }
 
-// testWriteback appends one batch a round, and expects writeback when about enough bytes have come.
+// testWriteback appends one batch per round, and expects writeback after about enough bytes.
 func testWriteback(t *testing.T, batch, enough int64) {
 	cfg := journalConfig(vfs.NewMem())
 	cfg.JournalBytes = journal.MaxFiles << 20
@@ -481,8 +486,9 @@ func testWriteback(t *testing.T, batch, enough int64) {
 	}
 }
 
-// An append that comes when a round has taken its log, but has not looked at it yet, is part of that round and asks for
-// another. That one has nothing to sync, and what only the journal has is still known as that.
+// An append that arrives after a round has picked its log, but before the round reads it, joins that
+// round and requests another. The second round has nothing to sync, and the data must still be tracked
+// as durable only in the journal.
 func TestRoundWithoutNewBytesSyncsNothing(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 3, 2)

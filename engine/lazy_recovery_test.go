@@ -17,9 +17,9 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// lazyOnce crashes a workload after n operations and then starts several times more, each time using some of the logs
-// in some order, letting the background recover, checkpointing, stopping cleanly or not, before the next crash. What a
-// log has shown must be there in the end, whatever became of the others.
+// lazyOnce crashes a workload after n operations and then restarts several times. Each run uses some
+// logs in random order, recovers in the background, checkpoints, and shuts down cleanly or crashes.
+// Whatever a log has served must still be there at the end, regardless of the other logs.
 func lazyOnce(t testing.TB, n int, seed uint64) (finished bool, err error) {
 	w := newWorld(t, seed)
 	rng := rand.New(rand.NewPCG(seed, uint64(n)))
@@ -36,7 +36,7 @@ func lazyOnce(t testing.TB, n int, seed uint64) (finished bool, err error) {
 	return finished, w.check(disk)
 }
 
-// liveOn is one start on what a crash has left. It returns what the next one leaves.
+// liveOn runs the manager once on a crashed disk, and returns the disk after the next crash.
 func (w *world) liveOn(disk *vfs.Mem, rng *rand.Rand) (*vfs.Mem, error) {
 	m, err := tryOpen(w.config(disk))
 	if err != nil {
@@ -77,7 +77,7 @@ func (w *world) liveOn(disk *vfs.Mem, rng *rand.Rand) (*vfs.Mem, error) {
 	return after, nil
 }
 
-// use is the first use of a log, or a later one. What it shows counts as durable.
+// use accesses a log, for the first time or again. The records that it serves count as durable.
 func (w *world) use(m *LogManager, tp TopicPartition) error {
 	model := w.model[tp]
 	l, ok := m.Log(tp)
@@ -93,7 +93,7 @@ func (w *world) use(m *LogManager, tp TopicPartition) error {
 		return fmt.Errorf("%s: %w", tp, err)
 	}
 	if !known {
-		model.idLost = true // the metadata log would bring it back
+		model.idLost = true // the metadata log would restore the id
 	}
 	start, end := l.LogStartOffset(), l.DurableEndOffset()
 	if end < model.durable {
@@ -132,7 +132,7 @@ func TestD1LazyRecoveryInAnyOrder(t *testing.T) {
 	}
 }
 
-// killedLogs leaves a killed manager's disk with so many logs of 5 batches each, the last of which is torn.
+// killedLogs returns the disk of a killed manager with n logs of 5 batches each, the last of which is torn.
 func killedLogs(t testing.TB, n int) *vfs.Mem {
 	t.Helper()
 	mem := vfs.NewMem()
@@ -169,7 +169,7 @@ func killedLogs(t testing.TB, n int) *vfs.Mem {
 	return killed
 }
 
-// listGate holds back the first look into a directory until it is opened.
+// listGate blocks the first listing of a directory until the gate is opened.
 type listGate struct {
 	vfs.FS
 	dir           string
@@ -185,7 +185,8 @@ func (g *listGate) List(path string) ([]vfs.Entry, error) {
 	return g.FS.List(path)
 }
 
-// A first use waits for nothing but its own log, although the background waits for the disk on behalf of another.
+// The first use of a log waits only for that log, even while background recovery of another log is
+// blocked on the disk.
 func TestFirstUseWaitsForNoOther(t *testing.T) {
 	const logs = 40
 	gate := &listGate{FS: killedLogs(t, logs), dir: "/data/k-0", entered: make(chan struct{}), open: make(chan struct{})}
@@ -223,8 +224,8 @@ func TestFirstUseWaitsForNoOther(t *testing.T) {
 	}
 }
 
-// What was not appended to since the last checkpoint is neither written nor synced by a recovery, whether its process
-// stopped cleanly before or not.
+// Recovery neither writes nor syncs a log without appends since the last checkpoint, after a clean or
+// an unclean shutdown.
 func TestRecoveryLeavesUnchangedLogsAlone(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem, Stepped: true})
@@ -280,7 +281,8 @@ func TestRecoveryLeavesUnchangedLogsAlone(t *testing.T) {
 	}
 }
 
-// First uses, the background, deletions, retention, sizes, checkpoints and the end of the manager, all at the same time.
+// First uses, background recovery, deletions, retention, size queries, checkpoints and Close all run
+// concurrently.
 func TestRecoveryRaces(t *testing.T) {
 	const logs = 2*bulkSyncs + 10
 	disk := killedLogs(t, logs)
@@ -317,7 +319,7 @@ func TestRecoveryRaces(t *testing.T) {
 	}
 }
 
-// raceOnce does something to a log that may be gone, or closed.
+// raceOnce runs one operation on a log that may be deleted or closed.
 func raceOnce(m *LogManager, tp TopicPartition, what int) error {
 	l, ok := m.Log(tp)
 	if !ok {
@@ -356,8 +358,8 @@ func raceOnce(m *LogManager, tp TopicPartition, what int) error {
 	return err
 }
 
-// A log that cannot be recovered answers with its error, not with offsets nobody checked, and the directory does not
-// count as cleanly stopped for it.
+// A log that cannot be recovered returns its error instead of unverified offsets, and the directory is
+// not marked as cleanly shut down.
 func TestUnrecoverableLogSaysSo(t *testing.T) {
 	mem := killedLogs(t, 2)
 	points := map[TopicPartition]int64{{Topic: "k", Partition: 0}: 9}
@@ -388,8 +390,8 @@ func TestUnrecoverableLogSaysSo(t *testing.T) {
 	}
 }
 
-// A producer whose requests a crash has kept from being answered sends them all again, and none is appended twice: not
-// by a log that was recovered for its first use, nor by one that the background had recovered before.
+// A producer retries all requests that got no response before a crash, and none is appended twice.
+// This holds whether the log was recovered on first use or in the background.
 func TestF5RecoveryKnowsTheLastBatchesOfAProducer(t *testing.T) {
 	for _, background := range []bool{false, true} {
 		mem := vfs.NewMem()
@@ -433,9 +435,9 @@ func TestF5RecoveryKnowsTheLastBatchesOfAProducer(t *testing.T) {
 	}
 }
 
-// firstUseGate holds back a first use that begins between the background's recovery of a log and its lines of the
-// checkpoints. It begins with the sync of the checksums of transaction indexes, which the background has just written,
-// and has taken away a transaction index when it is held.
+// firstUseGate starts a first use after the background recovery of a log, but before its checkpoint
+// entries are written. The use starts when the new transaction index checksums are synced, and is
+// blocked once it has removed a transaction index.
 type firstUseGate struct {
 	vfs.FS
 	use        func()
@@ -461,8 +463,9 @@ func (g *firstUseGate) Remove(path string) error {
 	return err
 }
 
-// A first use makes a log's side files anew. What the background has written of the log before it no longer vouches for
-// them then, so no line of a checkpoint may: a loss of power would leave a log whose aborts nothing tells.
+// A first use rebuilds a log's auxiliary files. That invalidates what background recovery wrote
+// before, so no checkpoint entry may cover them. Otherwise a power loss would leave a log with no
+// record of its aborted transactions.
 func TestFirstUseVoidsWhatTheBackgroundWrote(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem, Stepped: true})

@@ -29,7 +29,8 @@ func readFirst(l *Log, offset, upTo int64, noWait bool) (recordbatch.Batch, erro
 	return first, err
 }
 
-// wantFirst compares readFirst with the offsets of a batch, from memory and from the disk, waiting and not.
+// wantFirst checks the offsets of the batch that readFirst returns, from memory and from disk,
+// blocking and non-blocking.
 func wantFirst(t *testing.T, l *Log, offset, upTo, base, last int64) {
 	t.Helper()
 	for _, noWait := range []bool{false, true} {
@@ -40,7 +41,7 @@ func wantFirst(t *testing.T, l *Log, offset, upTo, base, last int64) {
 	}
 }
 
-// Compaction leaves segments in which one batch is left, without records.
+// Compaction can leave segments with a single empty batch.
 func TestConsumersPassOverWhatCompactionHasEmptied(t *testing.T) {
 	mem, clock := vfs.NewMem(), newManualClock()
 	m, l := compactedLog(t, mem, clock, compactedConfig())
@@ -61,7 +62,7 @@ func TestConsumersPassOverWhatCompactionHasEmptied(t *testing.T) {
 		for offset := range int64(5) {
 			wantFirst(t, l, offset, l.LogEndOffset(), 4, 4)
 		}
-		wantFirst(t, l, 0, 4, 3, 3) // no record follows: the consumer goes on to the end
+		wantFirst(t, l, 0, 4, 3, 3) // no record follows: the consumer advances to the end
 		wantFirst(t, l, 0, 2, 1, 1)
 		wantFirst(t, l, 5, 7, 5, 5)
 	}
@@ -79,8 +80,8 @@ func TestConsumersPassOverWhatCompactionHasEmptied(t *testing.T) {
 	check(l)
 }
 
-// Markers are no records for consumers: in the newest batches, whose place is in memory, and in the others. A read
-// that must not wait leaves a long way to one that may.
+// Consumer reads skip markers, both in the newest batches, whose positions are in memory, and in older
+// ones. A non-blocking read leaves a long scan to a blocking read.
 func TestConsumersPassOverMarkers(t *testing.T) {
 	cfg := testLogConfig()
 	m := openManager(t, Config{FS: vfs.NewMem()})

@@ -8,7 +8,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// TestTailLoadsOnlyWhatItMust: after a clean stop a log's tail is known from its small files.
+// TestTailLoadsOnlyWhatItMust checks that after a clean shutdown a log's tail is read from its small files.
 func TestTailLoadsOnlyWhatItMust(t *testing.T) {
 	mem := vfs.NewMem()
 	open := func() (*LogManager, *Log) {
@@ -35,7 +35,7 @@ func TestTailLoadsOnlyWhatItMust(t *testing.T) {
 
 	m, l = open()
 	check(l, 6, 2, false)
-	if err := m.Close(); err != nil { // the unused log's lines stay
+	if err := m.Close(); err != nil { // the unused log keeps its checkpoint entries
 		t.Fatal(err)
 	}
 	m, l = open()

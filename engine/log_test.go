@@ -47,7 +47,7 @@ func TestAppendReadCommitOnDisk(t *testing.T) {
 	}
 }
 
-// A range that was released is nobody's to release again.
+// A range must not be released twice.
 func TestRangeReleasedTwice(t *testing.T) {
 	m := openManager(t, Config{Dirs: []string{t.TempDir()}})
 	l := create(t, m, testTP, testLogConfig())

@@ -8,8 +8,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// TestTruncateFully: the log goes on at the new offset, also after a crash at any step; one on the way leaves a log that
-// may begin anew once more.
+// TestTruncateFully checks that the log continues at the new offset. After a crash at any step, the
+// log can be fully truncated again.
 func TestTruncateFully(t *testing.T) {
 	t.Parallel()
 	const offset = 5000
@@ -33,7 +33,7 @@ func TestTruncateFully(t *testing.T) {
 		}
 		l.UpdateHighWatermark(20)
 	}
-	// check appends as a follower does, and reads it back.
+	// check appends a batch as a follower, and reads it back.
 	check := func(what string, l *Log) {
 		t.Helper()
 		if start, hw, end, epoch := l.LogStartOffset(), l.HighWatermark(), l.LogEndOffset(), l.LatestEpoch(); start != offset || hw != offset || end != offset || epoch != -1 {
@@ -100,7 +100,8 @@ func TestTruncateFully(t *testing.T) {
 	}
 }
 
-// TestTruncateFullyToEarlierOffset: a log that goes on before its old start keeps what it gets there over a crash.
+// TestTruncateFullyToEarlierOffset checks that records appended below the old log start offset survive
+// a crash.
 func TestTruncateFullyToEarlierOffset(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem, Stepped: true})

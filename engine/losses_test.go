@@ -7,7 +7,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// TestUnsyncedTopicsAreTracked: after a crash it counts how each topic was written, until that is reported.
+// TestUnsyncedTopicsAreTracked checks that the topics written without a sync are known after a crash,
+// until they are reported.
 func TestUnsyncedTopicsAreTracked(t *testing.T) {
 	relaxed := testLogConfig()
 	relaxed.FlushMessages = 1000
@@ -52,7 +53,8 @@ func TestUnsyncedTopicsAreTracked(t *testing.T) {
 	restart(-1)
 }
 
-// TestGivenUpUntilReported: the operator's directory outlives starts that have not reported it.
+// TestGivenUpUntilReported checks that the directory with which an operator gives up a partition is
+// kept across restarts until the loss is reported.
 func TestGivenUpUntilReported(t *testing.T) {
 	mem := vfs.NewMem()
 	oneRecord(t, mem, testTP)
@@ -67,7 +69,7 @@ func TestGivenUpUntilReported(t *testing.T) {
 		create(t, m, testTP, testLogConfig())
 		m.Step()
 		if start == 1 {
-			m.SetBrokerEpoch(1) // and the stop comes before the janitor
+			m.SetBrokerEpoch(1) // and shut down before the janitor runs
 		}
 		if err := m.Close(); err != nil {
 			t.Fatal(err)

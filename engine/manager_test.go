@@ -77,7 +77,7 @@ func TestCreateIsIdempotentPerTopicID(t *testing.T) {
 	if _, err := m.Create(TopicPartition{Topic: "late", Partition: 0}, testTID, testLogConfig()); !errors.Is(err, ErrLogClosed) {
 		t.Fatal(err)
 	}
-	// A short partition.metadata is completed, a good one is kept.
+	// A truncated partition.metadata is rewritten, and a valid one is kept.
 	if err := vfs.WriteFile(mem, "/data/t-0/"+ondisk.PartitionMetadataFile, []byte("version: 0\n")); err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func TestCreateIsIdempotentPerTopicID(t *testing.T) {
 	}
 }
 
-// A partition that cannot be opened answers with the reason, and the others are served.
+// A partition that cannot be opened returns the reason, and the others are served.
 func TestReopenServesTheOthers(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem})
@@ -200,8 +200,8 @@ func TestDeleteKeepsRangesReadable(t *testing.T) {
 	}
 }
 
-// TestRecreatedLogIsNotTrustedByOldCheckpoint: the recovery point of a deleted log must not vouch for bytes of
-// the next one of that name.
+// TestRecreatedLogIsNotTrustedByOldCheckpoint checks that the recovery point of a deleted log does not
+// apply to a new log of the same name.
 func TestRecreatedLogIsNotTrustedByOldCheckpoint(t *testing.T) {
 	mem := vfs.NewMem()
 	m := openManager(t, Config{FS: mem})
@@ -234,8 +234,8 @@ func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
 		l := create(t, m, TopicPartition{Topic: "many", Partition: int32(i)}, testLogConfig())
 		waitDurable(t, l, appendBatch(t, l, batchSpec{value: fmt.Sprint(i)}).LastOffset+1)
 	}
-	// What only the commit journal has made durable keeps its descriptor until the next flush, and others are closed when
-	// one is opened: so the count is looked at after both.
+	// A segment that is durable only in the commit journal keeps its descriptor until the next flush, and
+	// other descriptors are closed when a new one is opened. So check the count after both.
 	check := func(step int32) {
 		t.Helper()
 		if err := m.dirs[0].flushJournal(false); err != nil {
@@ -415,8 +415,8 @@ func TestRelaxedLogIsFlushedByCountAndTime(t *testing.T) {
 	}
 }
 
-// TestD6ReadsRaceWithRollRetentionTruncateAndDelete: whatever a reader gets is whole, right, and at the right
-// place.
+// TestD6ReadsRaceWithRollRetentionAndDelete checks that readers get complete, correct batches at the
+// right offsets.
 func TestD6ReadsRaceWithRollRetentionAndDelete(t *testing.T) {
 	for _, dir := range []string{"", t.TempDir()} {
 		cfg := Config{FS: vfs.NewMem(), MaxOpenFiles: 16}
@@ -480,7 +480,7 @@ func TestD6ReadsRaceWithRollRetentionAndDelete(t *testing.T) {
 	}
 }
 
-// valueBatch says in its values at which offset they belong.
+// valueBatch returns a batch whose values hold their expected offsets.
 func valueBatch(t testing.TB, base int64) recordbatch.Batch {
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{})
 	for i := range int64(3) {
@@ -535,7 +535,7 @@ func readSomewhere(l *Log, rng *rand.Rand) error {
 	return nil
 }
 
-// ignoreGone drops the errors a reader may get when the log moves on.
+// ignoreGone drops the errors that a reader may get when the log changes concurrently.
 func ignoreGone(err error) error {
 	if errors.Is(err, ErrOffsetOutOfRange) || errors.Is(err, ErrLogClosed) {
 		return nil
@@ -631,8 +631,8 @@ func (h *dirSyncHook) SyncDir(path string) error {
 	return h.FS.SyncDir(path)
 }
 
-// A manager that is being closed writes the files of its logs out under their names, and nobody may rename them: the
-// directory would count as broken.
+// A closing manager flushes the files of its logs by path, so they must not be renamed meanwhile. A
+// rename would mark the directory as failed.
 func TestNothingIsDeletedWhileTheManagerCloses(t *testing.T) {
 	hook := &dirSyncHook{FS: vfs.NewMem(), dir: "/data/" + testTP.String()}
 	m := openManager(t, Config{FS: hook, Stepped: true})

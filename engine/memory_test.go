@@ -8,11 +8,11 @@ import (
 	"kserver/internal/heaptest"
 )
 
-// What a partition of three segments may take of the heap, in bytes. Nearly all of a large node's partitions are not
-// used between two starts.
+// The heap limits for a partition of three segments, in bytes. On a large node, nearly all partitions
+// are unused between two starts.
 const (
-	maxUnusedLogBytes = 900  // nobody has used it since the start, whatever the stop before it was like
-	maxLoadedLogBytes = 2900 // somebody has read it, and its files are still open
+	maxUnusedLogBytes = 900  // unused since startup, after a clean or unclean shutdown
+	maxLoadedLogBytes = 2900 // has been read, and its files are still open
 )
 
 func TestMemoryPerLog(t *testing.T) {
@@ -24,7 +24,7 @@ func TestMemoryPerLog(t *testing.T) {
 	clean, killed := filepath.Join(dir, "clean"), filepath.Join(dir, "killed")
 	m := openManager(t, Config{Dirs: []string{clean}, Stepped: true})
 	cfg := testLogConfig()
-	cfg.FlushMessages = 1 << 40 // no sync for each
+	cfg.FlushMessages = 1 << 40 // no sync per append
 	cfg.SegmentBytes = 1500
 	for i := range logs {
 		l := create(t, m, TopicPartition{Topic: "m", Partition: int32(i)}, cfg)

@@ -23,7 +23,7 @@ func oneRecord(t *testing.T, fsys vfs.FS, tp TopicPartition) {
 	}
 }
 
-// A partition whose directory is gone is not made anew: it is offline until the directory is back.
+// A partition whose directory is missing is not recreated. It stays offline until the directory is back.
 func TestMissingDirectoryOfAPartition(t *testing.T) {
 	mem := vfs.NewMem()
 	oneRecord(t, mem, testTP)
@@ -34,7 +34,7 @@ func TestMissingDirectoryOfAPartition(t *testing.T) {
 	if err != nil || !slices.Equal(d.Missing, []string{"t-0"}) {
 		t.Errorf("an inspection misses %v, %v", d.Missing, err)
 	}
-	for range 2 { // the second start knows it, too
+	for range 2 { // the second start also reports it as missing
 		m := openManager(t, Config{FS: mem, Stepped: true})
 		l, err := m.Reopen(testTP, testTID, testLogConfig())
 		if err != nil {
@@ -66,14 +66,14 @@ func TestMissingDirectoryOfAPartition(t *testing.T) {
 	}
 }
 
-// An empty directory with the name of a deleted partition's says that the partition may begin anew.
+// An empty directory named like that of a deleted partition allows the partition to start again empty.
 func TestMissingDirectoryIsGivenUp(t *testing.T) {
 	mem := vfs.NewMem()
 	oneRecord(t, mem, testTP)
 	if err := errors.Join(mem.RemoveAll("/data/t-0"), mem.MkdirAll("/data/t-0-delete")); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the first start removes the directory that tells
+	for range 2 { // the first start removes the marker directory
 		m := openManager(t, Config{FS: mem, Stepped: true})
 		m.SetBrokerEpoch(1)
 		m.Step()
@@ -91,7 +91,7 @@ func TestMissingDirectoryIsGivenUp(t *testing.T) {
 	}
 }
 
-// A deleted partition is not missing, although a crash has kept its lines in the checkpoints.
+// A deleted partition is not missing, even if a crash left its entries in the checkpoints.
 func TestDeletedPartitionIsNotMissing(t *testing.T) {
 	for _, tp := range []TopicPartition{testTP, {Topic: strings.Repeat("long", 60), Partition: 7}} {
 		for _, aside := range []bool{false, true} {
@@ -120,7 +120,8 @@ func TestDeletedPartitionIsNotMissing(t *testing.T) {
 	}
 }
 
-// Nor is it missing when its renamed directory, which tells of the deletion, is removed before the next checkpoint.
+// A deleted partition is not missing even if its renamed directory, the evidence of the deletion, is
+// removed before the next checkpoint.
 func TestRemovedPartitionIsNotMissing(t *testing.T) {
 	mem := vfs.NewMem()
 	oneRecord(t, mem, testTP)
@@ -164,7 +165,7 @@ func TestMissingPartitionIsDeleted(t *testing.T) {
 	}
 }
 
-// The deletion of a log that never had a directory removes none that gets the same name later.
+// Deleting a log that never had a directory does not remove a later directory of the same name.
 func TestDeleteOfALogWithoutDirectory(t *testing.T) {
 	fault := vfs.NewFault(vfs.NewMem())
 	m := openManager(t, Config{FS: fault, Stepped: true})
@@ -184,7 +185,7 @@ func TestDeleteOfALogWithoutDirectory(t *testing.T) {
 	}
 }
 
-// Partitions without meta.properties are nobody's: no cluster id is made up for them.
+// Partitions without meta.properties have no known owner, and no cluster id is generated for them.
 func TestMissingMetaProperties(t *testing.T) {
 	mem := vfs.NewMem()
 	oneRecord(t, mem, testTP)
@@ -211,7 +212,7 @@ func TestMissingMetaProperties(t *testing.T) {
 	}
 }
 
-// A log that was set aside comes back when its topic does, and not for another topic of the name.
+// A stray log is restored when its topic returns, but not for another topic of the same name.
 func TestStrayLogComesBack(t *testing.T) {
 	mem := vfs.NewMem()
 	oneRecord(t, mem, testTP)

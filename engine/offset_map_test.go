@@ -10,8 +10,8 @@ import (
 
 var manyKeys = flag.Int("compaction.keys", 300_000, "distinct keys of the key map test; 10000000 is the long run")
 
-// TestOffsetMapHoldsWhatItMay: the configured memory holds as many keys as it promises, is not exceeded, and
-// finds every key again.
+// TestOffsetMapHoldsWhatItMay checks that the map holds the promised number of keys within the
+// configured memory, and finds them all.
 func TestOffsetMapHoldsWhatItMay(t *testing.T) {
 	const load = 0.9
 	memory := int64(float64(*manyKeys)*offsetSlotBytes/load) + 10*offsetSlotBytes
@@ -53,7 +53,7 @@ func TestOffsetMapHoldsWhatItMay(t *testing.T) {
 	}
 }
 
-// TestOffsetMapSize: a map is as large as the keys at hand need, and keeps its memory for the next log.
+// TestOffsetMapSize checks that a map is sized for the current keys, and keeps its memory for the next log.
 func TestOffsetMapSize(t *testing.T) {
 	var m offsetMap
 	for _, c := range []struct {

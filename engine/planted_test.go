@@ -14,8 +14,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// catchers say which test of the ordinary suites has to find each planted bug. They return what it finds: nil
-// without a bug, an error with it.
+// catchers maps each planted bug to the regular test that must find it. A catcher returns nil without
+// the bug, and an error with it.
 var catchers = map[planted.Bug]func(t testing.TB) error{
 	planted.AckBeforeSync:       crashSeeds,
 	planted.NoDirSync:           crashSeeds,
@@ -74,7 +74,7 @@ func damageFinding(t testing.TB) error {
 	return err
 }
 
-// rangeAcrossTruncation holds a Range over a truncation and appends behind it.
+// rangeAcrossTruncation holds a Range across a truncation and later appends.
 func rangeAcrossTruncation(t testing.TB) error {
 	m, err := tryOpen(Config{FS: vfs.NewMem(), Stepped: true})
 	if err != nil {
@@ -138,7 +138,8 @@ func deadDirectory(t testing.TB) error {
 	return nil
 }
 
-// compactionLosses takes the power away after each operation of a compaction and looks for the last of each key.
+// compactionLosses cuts the power after each operation of a compaction, and looks for the last record
+// of each key.
 func compactionLosses(t testing.TB) error {
 	return eachSeed(func(seed uint64) error {
 		for n := 0; ; n++ {
@@ -181,7 +182,7 @@ func compactionLoss(t testing.TB, n int, seed uint64) (finished bool, err error)
 	err = m.RunCompaction()
 	finished = err == nil && !fault.Crashed()
 	fault.CrashAfter(0)
-	_ = m.Close() // the disk refuses everything
+	_ = m.Close() // all disk operations fail
 	return finished, lastOfEachKey(mem.Crash(seed), fmt.Sprintf("compaction crashed after operation %d, seed %d", n, seed))
 }
 
@@ -253,7 +254,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 	}
 }
 
-// caught runs a catcher; an assertion of the engine that fails counts as well.
+// caught runs a catcher. A failed assertion in the engine also counts as catching the bug.
 func caught(t testing.TB, catch func(testing.TB) error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {

@@ -10,8 +10,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// Kafka has no bound on the producers of a partition: of a snapshot with more than are remembered, whatever their order
-// in it, the newest are taken and those with an open transaction.
+// Kafka does not limit the producers of a partition. From a snapshot above the engine's limit, the
+// newest producers and those with an open transaction are loaded, whatever their order in the file.
 func TestSnapshotOfMoreProducersThanRemembered(t *testing.T) {
 	const most, more = 1000, 1500
 	mem := vfs.NewMem()

@@ -8,7 +8,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// TestRangeBatches: a range tells of its whole batches, and can be cut to some of them.
+// TestRangeBatches checks that a range lists its complete batches, and can be narrowed to some of them.
 func TestRangeBatches(t *testing.T) {
 	mem, clock := vfs.NewMem(), newManualClock()
 	m, l := compactedLog(t, mem, clock, compactedConfig())

@@ -14,7 +14,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// watchedCuts is a real file system that calls before for each cut of a file. Its error fails the cut.
+// watchedCuts is a real file system that calls before ahead of each file truncation. An error from
+// before fails the truncation.
 type watchedCuts struct {
 	vfs.FS
 	vfs.Shrinker
@@ -42,7 +43,7 @@ func (f watchedFile) Truncate(n int64) error {
 	return f.File.Truncate(n)
 }
 
-// sparseFile makes a file of so many bytes, which take no space.
+// sparseFile creates a sparse file of size bytes.
 func sparseFile(t *testing.T, path string, size int64) {
 	t.Helper()
 	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size)); err != nil {
@@ -50,7 +51,7 @@ func sparseFile(t *testing.T, path string, size int64) {
 	}
 }
 
-// A large file is emptied in steps with pauses, but never under somebody who still has it.
+// A large file is truncated in steps with pauses, but never while it is open elsewhere.
 func TestRemovalOfLargeFiles(t *testing.T) {
 	size := 2*shrinkStep + 1
 	for _, c := range []struct {
@@ -105,8 +106,8 @@ func TestRemovalOfLargeFiles(t *testing.T) {
 	}
 }
 
-// A sync or a cut that fails is final for the log directory, and nothing more is removed there.
-// Without room for a cut, the file goes at once.
+// A failed sync or truncation is final for the log directory, and nothing more is removed there. If a
+// truncation fails for lack of space, the file is removed at once.
 func TestRemovalOnAFailingDisk(t *testing.T) {
 	for _, c := range []struct {
 		name      string
@@ -138,7 +139,7 @@ func TestRemovalOnAFailingDisk(t *testing.T) {
 	}
 }
 
-// A segment whose delay had not passed at a stop is freed in steps after the start.
+// A segment whose deletion delay had not expired at shutdown is freed in steps after the next start.
 func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
 	cuts, tp := 0, TopicPartition{Topic: "t"}
 	cfg := Config{FS: watchCuts(vfs.OS, func() error { cuts++; return nil }), Dirs: []string{t.TempDir()}, Stepped: true}

@@ -29,7 +29,8 @@ func flipLog(t *testing.T, mem *vfs.Mem, base, at int64) {
 	}
 }
 
-// A flipped bit in a record is found by the scrub, with its place; readers get an error there and all else.
+// The scrub finds a flipped bit in a record and reports its position. Readers get an error there, and
+// can read everything else.
 func TestF3ScrubFindsDamage(t *testing.T) {
 	mem, _ := damageDisk(t, true)
 	m := openManager(t, Config{FS: mem, Stepped: true})
@@ -75,7 +76,7 @@ func TestF3ScrubFindsDamage(t *testing.T) {
 	}
 }
 
-// A header that is no header is damage up to the next batch the index knows.
+// An invalid header marks everything up to the next indexed batch as damaged.
 func TestF3ScrubSurvivesABadHeader(t *testing.T) {
 	mem, _ := damageDisk(t, true)
 	m := openManager(t, Config{FS: mem, Stepped: true})
@@ -92,7 +93,7 @@ func TestF3ScrubSurvivesABadHeader(t *testing.T) {
 	}
 }
 
-// A pass that is interrupted goes on, after a restart, where it was.
+// An interrupted pass resumes at the same position after a restart.
 func TestScrubResumes(t *testing.T) {
 	mem, _ := damageDisk(t, true)
 	clock := newManualClock()
@@ -126,8 +127,8 @@ func TestScrubResumes(t *testing.T) {
 	}
 }
 
-// A new directory has nothing to check. That it is looked at in a week is written when the start is over, whose first syncs
-// are for its clients.
+// A new directory has nothing to scrub. The time of its first scrub is checkpointed later, so that the
+// first syncs after startup serve clients.
 func TestScrubOfANewDirectory(t *testing.T) {
 	mem, clock := vfs.NewMem(), newManualClock()
 	m := openManager(t, Config{FS: mem, Clock: clock, Stepped: true})

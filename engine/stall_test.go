@@ -13,8 +13,8 @@ import (
 type slowFS struct {
 	vfs.FS
 	mu    sync.Mutex
-	until time.Time     // no write ends before
-	each  time.Duration // every write takes so long
+	until time.Time     // no write completes before this time
+	each  time.Duration // delay of every write
 }
 
 func (s *slowFS) set(frozen, each time.Duration) {

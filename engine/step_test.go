@@ -13,7 +13,7 @@ import (
 	"kserver/internal/clock"
 )
 
-// queued keeps posted functions until run.
+// queued holds posted functions until run is called.
 type queued []func()
 
 func (q *queued) Post(f func()) { *q = append(*q, f) }
@@ -26,8 +26,8 @@ func (q *queued) run() {
 	}
 }
 
-// TestBackground: with an executor, a clock and a source of chance from outside, nothing else decides
-// what happens on the disk, and when.
+// TestBackground checks that an injected executor, clock and random source fully determine the disk
+// operations and their timing.
 func TestBackground(t *testing.T) {
 	history := func(seed uint64) []string {
 		var (

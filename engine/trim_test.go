@@ -6,7 +6,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// A log that nothing was appended to between two checkpoints lets go of what it can read again, and goes on.
+// A log without appends between two checkpoints releases the state that it can reload, and keeps working.
 func TestTrimmedLogGoesOn(t *testing.T) {
 	m := openManager(t, Config{FS: vfs.NewMem(), Stepped: true})
 	cfg := testLogConfig()

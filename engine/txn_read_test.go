@@ -13,7 +13,7 @@ import (
 // heldTxn is a transaction of the model: the offsets of its records and marker, and how it ended.
 type heldTxn struct {
 	pid                 int64
-	first, last, marker int64 // of records; of the marker
+	first, last, marker int64 // offsets of the first and last record, and of the marker
 	aborted             bool
 }
 
@@ -51,8 +51,8 @@ func txnLog(t *testing.T, l *Log, seed uint64) (txns []heldTxn) {
 	return txns
 }
 
-// Whatever a read_committed reader gets, it comes with all aborted transactions that have records in it, and with
-// none that begin behind it: in the log it was written to, and after a restart, clean or not.
+// Every read_committed read comes with all aborted transactions that have records in its range, and
+// none that start after it. This also holds after a clean or unclean restart.
 func TestRangesKnowTheirAbortedTransactions(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(5) {
@@ -109,7 +109,7 @@ func checkAborted(t *testing.T, l *Log, txns []heldTxn) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if info.Partial { // the batch it ends in is dropped by the reader, but counts
+			if info.Partial { // the reader drops the partial last batch, but it counts
 				continue
 			}
 			list := batches(t, b)
@@ -130,7 +130,7 @@ func checkAborted(t *testing.T, l *Log, txns []heldTxn) {
 	}
 }
 
-// A log without aborted transactions says so from memory.
+// A log without aborted transactions needs no disk read to report that.
 func TestCommittedTransactionsCostReadersNothing(t *testing.T) {
 	m := openManager(t, Config{FS: vfs.NewMem()})
 	defer m.Close()

@@ -11,13 +11,14 @@ import (
 	"kserver/engine/vfs"
 )
 
-// ofSegment tells a segment and its indexes from files a log can do without.
+// ofSegment reports whether a file is a segment or one of its indexes, rather than a file that a log
+// can do without.
 func ofSegment(name string) bool {
 	return slices.Contains([]string{".log", ".index", ".timeindex", ondisk.TxnIndexSuffix}, filepath.Ext(name))
 }
 
-// A file that cannot be opened or read makes its own log unusable at most: the directory stays online, the other logs
-// serve, and with the file back nothing is missing.
+// A file that cannot be opened or read affects at most its own log. The directory stays online, the
+// other logs are served, and nothing is missing once the file is back.
 func TestUnusableFileStopsOneLogAtMost(t *testing.T) {
 	t.Parallel()
 	other := TopicPartition{Topic: "other", Partition: 0}
@@ -79,7 +80,7 @@ func TestUnusableFileStopsOneLogAtMost(t *testing.T) {
 	}
 }
 
-// The same holds for a file that cannot be read from some moment on, whatever is done with its log then.
+// A file that becomes unreadable while in use also affects at most its own log, whatever the operation.
 func TestFileThatFailsInUseStopsOneLogAtMost(t *testing.T) {
 	disk, _ := damageDisk(t, true)
 	entries, err := disk.List("/data/" + testTP.String())
@@ -121,7 +122,7 @@ func TestFileThatFailsInUseStopsOneLogAtMost(t *testing.T) {
 	}
 }
 
-// A log that finds too many files open is opened when there is room for it.
+// A log that fails to open for lack of descriptors is opened once some are free.
 func TestLoadWaitsForDescriptors(t *testing.T) {
 	disk, _ := damageDisk(t, true)
 	for _, path := range []string{"/data/t-0/00000000000000000041.log", "/data/t-0/00000000000000000041.index"} {

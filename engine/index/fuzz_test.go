@@ -15,9 +15,9 @@ import (
 	"kserver/internal/fuzzing"
 )
 
-// fuzzIndex holds an index file against what it promises for any content: a file that passes the check finds for
-// every entry what a search through all of them finds, also after a truncation and an append; one that fails it says
-// ErrDamaged; and looking into a file that was not checked fails no other way.
+// fuzzIndex checks an index file with arbitrary contents. If the file passes validation, lookups agree
+// with a linear search, also after a truncation and an append. Otherwise validation returns
+// ErrDamaged. Lookups in an unvalidated file return no other error.
 func fuzzIndex[E comparable](f *testing.F, codec *Codec[E], seed []E, key func(E) int64) {
 	var file []byte
 	for _, e := range seed {

@@ -10,8 +10,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// inspectedDir makes a log directory with one log of several segments and stops cleanly or, with crash set, not
-// at all. The log ends at offset 40.
+// inspectedDir creates a log directory with one log of several segments, ending at offset 40. It shuts
+// down cleanly unless crash is set.
 func inspectedDir(t *testing.T, crash bool) *vfs.Mem {
 	t.Helper()
 	mem := vfs.NewMem()
@@ -45,7 +45,7 @@ func mustInspect(t *testing.T, fsys vfs.FS, verify bool) *Dir {
 	return d
 }
 
-// problems are the problems of everything in d, as file/severity.
+// problems lists all problems in d, as file/severity.
 func problems(d *Dir) (list []string) {
 	for _, p := range d.Problems {
 		list = append(list, p.File+" "+string(p.Severity))
@@ -186,7 +186,7 @@ func TestInspectFindsDamage(t *testing.T) {
 	}
 }
 
-// TestInspectTellsWhatRecoveryDoes compares the plan with a start on the same files.
+// TestInspectTellsWhatRecoveryDoes compares the predicted recovery with a real start on the same files.
 func TestInspectTellsWhatRecoveryDoes(t *testing.T) {
 	mem := inspectedDir(t, true)
 	change(t, mem, lastFile(t, mem, ".log"), cut(5))

@@ -11,8 +11,8 @@ import (
 	"kserver/internal/fuzzing"
 )
 
-// FuzzProducerSnapshot: a snapshot is taken as a whole or refused as corrupt, costs memory as its length allows, and
-// comes out as the same bytes again.
+// FuzzProducerSnapshot checks that a snapshot is rejected as corrupt, or is read in full and encodes
+// to the same bytes. Memory use is proportional to its length.
 func FuzzProducerSnapshot(f *testing.F) {
 	p := NewState(DefaultLimit)
 	for i := range int32(3) {

@@ -50,7 +50,7 @@ func TestProducerSnapshotKeepsTheNewestBatch(t *testing.T) {
 	}
 }
 
-// A producer is remembered as long as in Kafka, though a day of short-lived ones came after it.
+// A producer's state is kept as long as in Kafka, even after a day of short-lived producers.
 func TestLateRetryBehindManyProducers(t *testing.T) {
 	p := NewState(DefaultLimit)
 	b := batchSpec{pid: 7, ts: 1}.build(t)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A table is what a map would be, whatever the number of its producers has been.
+// A table behaves like a map as the number of producers changes.
 func TestProducerTable(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var table table

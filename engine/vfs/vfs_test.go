@@ -115,7 +115,7 @@ func TestDirectories(t *testing.T) {
 	})
 }
 
-// What a file of CreateDurable has taken is there after a loss of power, without a sync.
+// Writes to a file from CreateDurable survive a power loss without a sync.
 func TestCreateDurable(t *testing.T) {
 	b := BlockBuffer(2 * BlockBytes)
 	if at := reflect.ValueOf(b).Pointer(); at%BlockBytes != 0 || len(b) != 2*BlockBytes {
@@ -195,7 +195,8 @@ func TestCrashDropsWhatWasNotSynced(t *testing.T) {
 	}
 }
 
-// TestCrashIsUnkindInEveryWay looks for each kind of damage among many seeds, and that one seed is one crash.
+// TestCrashIsUnkindInEveryWay checks that many seeds produce every kind of damage, and that each seed
+// is deterministic.
 func TestCrashIsUnkindInEveryWay(t *testing.T) {
 	m := NewMem()
 	f := must(m.Create("/f"))
@@ -237,7 +238,7 @@ func TestCrashIsUnkindInEveryWay(t *testing.T) {
 	}
 }
 
-// A failed sync loses what was written, though reads still show it, and a later sync does not bring it back.
+// A failed sync loses the written data, although reads still return it, and a later sync does not restore it.
 func TestFailedSyncLoses(t *testing.T) {
 	m := NewMem()
 	fault := NewFault(m, Rule{Op: OpSync, Nth: 2, Count: 1, Err: syscall.EIO})
@@ -263,7 +264,7 @@ func TestFailedSyncLoses(t *testing.T) {
 	}
 }
 
-// After a kill everything is there, and a crash then still takes what was not synced.
+// A kill loses nothing, but a later crash still loses the unsynced data.
 func TestKillKeepsThePageCache(t *testing.T) {
 	m := NewMem()
 	check(t, m.MkdirAll("/d"))
@@ -291,7 +292,7 @@ func TestCapacity(t *testing.T) {
 	if n, err := f.WriteAt(make([]byte, 15), 0); n != 10 || !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(n, err)
 	}
-	must(f.WriteAt(make([]byte, 10), 0)) // rewriting needs no room
+	must(f.WriteAt(make([]byte, 10), 0)) // overwriting needs no space
 	check(t, f.Truncate(4))
 	if free, _, _ := m.FreeBytes("/"); free != 6 {
 		t.Fatal(free)
@@ -349,8 +350,8 @@ func TestFaultCrashPoint(t *testing.T) {
 	}
 }
 
-// An open file has no name of its own: its errors tell the one it has now, and once it is closed it can do no harm to
-// whoever gets its descriptor.
+// An open file does not store its name, so its errors report the current name. After Close, it cannot
+// affect a file that reuses its descriptor.
 func TestOpenFileIsItsDescriptor(t *testing.T) {
 	dir := t.TempDir()
 	path, renamed := filepath.Join(dir, "file"), filepath.Join(dir, "renamed")
@@ -362,7 +363,7 @@ func TestOpenFileIsItsDescriptor(t *testing.T) {
 		t.Errorf("write to a file opened for reading: %v", err)
 	}
 	check(t, f.Close())
-	other := must(OS.Open(renamed)) // most likely by the same descriptor
+	other := must(OS.Open(renamed)) // most likely with the same descriptor
 	defer other.Close()
 	_, rerr := f.ReadAt(make([]byte, 1), 0)
 	_, werr := f.WriteAt([]byte("x"), 0)

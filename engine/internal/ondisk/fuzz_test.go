@@ -20,7 +20,8 @@ func memFile(t testing.TB, name string, data []byte) vfs.FS {
 	return fsys
 }
 
-// FuzzOffsetCheckpoint: a checkpoint is taken as a whole or refused as corrupt, and comes out the same again.
+// FuzzOffsetCheckpoint checks that a checkpoint is rejected as corrupt, or is read in full and
+// survives a round trip.
 func FuzzOffsetCheckpoint(f *testing.F) {
 	f.Add([]byte("0\n3\na 2 0\na 10 1099511627776\nb 1 7\n"))
 	f.Add([]byte("0\n0\n"))
@@ -46,7 +47,7 @@ func FuzzOffsetCheckpoint(f *testing.F) {
 	})
 }
 
-// FuzzMetaProperties: the owner of a directory is read whole or not at all, and comes out the same again.
+// FuzzMetaProperties checks that meta.properties is rejected, or is read in full and survives a round trip.
 func FuzzMetaProperties(f *testing.F) {
 	f.Add([]byte("#\n#Mon\ncluster.id=AAAAAAAAAAAAAAAAAAAAAA\ndirectory.id=AQIDBAUGBwgJCgsMDQ4PEA\nnode.id=1\nversion=1\n"))
 	f.Add([]byte("version=1\nnode.id=-1"))
@@ -69,7 +70,7 @@ func FuzzMetaProperties(f *testing.F) {
 	})
 }
 
-// FuzzPartitionMetadata: a topic id is read, or the file counts as missing; it is never an error of the log.
+// FuzzPartitionMetadata checks that a topic id is read or the file counts as missing. It never fails the log.
 func FuzzPartitionMetadata(f *testing.F) {
 	f.Add([]byte("version: 0\ntopic_id: AQIDBAUGBwgJCgsMDQ4PEA"))
 	f.Add([]byte("version: 0\ntopic_id: AQIDBAUGBwgJCgsMDQ4PEA\n"))
@@ -92,7 +93,7 @@ func FuzzPartitionMetadata(f *testing.F) {
 	})
 }
 
-// FuzzFileNames: a name that is taken for one of ours is exactly the one we would have made.
+// FuzzFileNames checks that a file name is recognized only in exactly the form that the engine writes.
 func FuzzFileNames(f *testing.F) {
 	for _, name := range []string{"00000000000000000007.log", "99999999999999999999.log", "a-b-12", "__consumer_offsets-49", "t-01", "-1"} {
 		f.Add(name)
