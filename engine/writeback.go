@@ -16,9 +16,10 @@ const (
 	// round may wait for: at 8 MB/s in 4 KiB requests over 16 partitions, p99 was the same for 16 to
 	// 64 KiB and doubled at 256 KiB.
 	journaledWriteback = 64 << 10
-	// writebackRounds raises the threshold to this many rounds' worth of bytes, if that is larger.
-	// Fewer, larger writes leave the device more time for rounds. With 16 KiB batches at full speed, 8
-	// raised throughput by 15 % at the same p99; 32 added no throughput and nearly doubled p99.
+	// writebackRounds raises the threshold to the bytes written in this many commit rounds, if that is
+	// larger. Fewer, larger writes leave the device more time for commits. With 16 KiB batches at full
+	// speed, a value of 8 raised throughput by 15 % at the same p99. A value of 32 added no throughput and
+	// nearly doubled p99.
 	writebackRounds = 8
 	// relaxedWriteback is the threshold for topics that sync only occasionally (flush.messages,
 	// flush.ms), to keep those syncs short. Topics that never sync leave writeback to the kernel.

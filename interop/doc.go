@@ -1,13 +1,13 @@
-// Package interop holds the tests that drive a broker with clients written by others: franz-go,
-// librdkafka (through confluent-kafka-go), sarama, kafka-go, Python and JavaScript clients, kcat,
-// system loggers, Apache Kafka's own clients and command line tools, and raw requests built with
-// kmsg where a client would hide what the broker said. A client that is not installed is skipped
-// with a word on what installs it; with INTEROP_REQUIRE_ALL set, as run.sh has it, it fails.
+// Package interop tests a broker with third-party clients: franz-go, librdkafka (through
+// confluent-kafka-go), sarama, kafka-go, Python and JavaScript clients, kcat, system loggers, and Apache
+// Kafka's own clients and command line tools. Where a client would hide the broker's response, the tests
+// send raw requests built with kmsg. If a client is not installed, its tests are skipped with
+// installation instructions. They fail instead if INTEROP_REQUIRE_ALL is set, as it is in run.sh.
 //
-// The package is a module of its own, so that a build of kserver never needs these clients. It knows
-// no room of the server: everything goes through a socket, and the same tests run on any broker.
+// The package is a module of its own, so that a build of kserver never needs these clients. It imports
+// no server package: everything goes through a socket, and the same tests run on any broker.
 // Apache Kafka 4.3 is the oracle: a test that fails there is wrong, and an assertion whose value was
-// read off Kafka says so in its comment.
+// observed on Kafka says so in its comment.
 //
 // Where the broker comes from:
 //

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs the clients of others that the suite drives, each at a fixed version or as Debian has it, all below this
-# directory, and only what is not there yet:
+# Installs the third-party clients that the suite tests, each at a fixed version or at Debian's version. It installs
+# only what is missing, below this directory:
 #
 #   .venv/      Python clients (requirements.txt), from PyPI
 #   node/       JavaScript clients and a Node new enough for them (package.json), from npm
@@ -8,11 +8,11 @@
 #               installed: Debian allows one system logger, and the tests start these with files of their own.
 #
 # The Go clients come with the modules of the suite, Kafka's own with Maven when a test first needs them. Run as root
-# this installs what the suite itself needs (C compiler, Java, Maven, Python, npm); otherwise it names that.
+# this installs what the suite itself needs (C compiler, Java, Maven, Python, npm); otherwise it lists what is missing.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
-# retry COMMAND... repeats what depends on the network.
+# retry COMMAND... retries a command that depends on the network.
 retry() {
 	local attempt
 	for attempt in 1 2 3 4; do
@@ -54,7 +54,7 @@ kerberos() {
 		echo "interop/install.sh: no Kerberos server" >&2
 }
 
-# A copy of what was asked for, beside the result, tells a later run that all of it is there.
+# A copy of the requirements file marks a complete installation for later runs.
 python_clients() {
 	! cmp -s python/requirements.txt .venv/installed || return 0
 	python3 -m venv --clear .venv

@@ -12,12 +12,12 @@
 #
 # It installs what it needs (install.sh), builds kserver unless KSERVER_BINARY names one, starts the brokers on free
 # ports with fresh directories through the tests themselves, prints a table, and exits with 0 only when every test
-# passed. What is left over from a broken run is ended by process id.
+# passed. Brokers left over from an interrupted run are killed by process id.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The tests of groups, transactions and logins by real clients.
 clients='^Test(CommitAndResume|Connect|DedicatedCluster|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
-# The tests of what does not depend on how bytes come from a socket: administration, files, and clusters with brokers of Kafka.
+# The tests that do not depend on the I/O back-end: administration, files, and clusters with brokers of Kafka.
 once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|StreamsThroughCrashes|Tool|Upgrade)'
 backends=io_uring,epoll
 nodes=
@@ -25,7 +25,7 @@ server=kserver
 select=
 parts=
 [ $# -gt 0 ] || parts='clients rest'
-# For one run: the tests' own limit, and the shell's behind it.
+# Timeouts for one run: that of go test, and a longer one that the shell enforces.
 limit_seconds=900
 
 while [ $# -gt 0 ]; do

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs tests of netio in a small virtual machine with Debian's kernel, which can encrypt TLS, and prints how many bytes
-# went which way. The machine is emulated, so that it needs no rights; its speed says nothing.
+# each send path carried. The machine is emulated, so it needs no privileges; its speed is not representative.
 #
 #   netio/kerneltls.sh [PATTERN]    tests to run, as for go test -run
 #

@@ -35,7 +35,7 @@ func (s *RecordSchema) Check(value []byte) error {
 	}
 	version := int16(binary.BigEndian.Uint16(value))
 	if version < 0 || int(version) >= len(s.versions) {
-		return fmt.Errorf("%w: %s of version %d", ErrMalformed, s.name, version)
+		return fmt.Errorf("%w: %s has unsupported version %d", ErrMalformed, s.name, version)
 	}
 	l := &s.versions[version]
 	c := checker{flexible: l.flexible, longStrings: true}

@@ -189,7 +189,7 @@ func (r *result) tooSlow(median, longest time.Duration) (errs []error) {
 			errs = append(errs, fmt.Errorf("%s: partitions took no writes for %.0f ms in the median, more than %.0f", kind.name, s.MedianMs, limit))
 		}
 		if limit := float64(longest.Milliseconds()); limit > 0 && s.MaxMs > limit {
-			errs = append(errs, fmt.Errorf("%s: a partition took no writes for %.0f ms, more than %.0f", kind.name, s.MaxMs, limit))
+			errs = append(errs, fmt.Errorf("%s: a partition accepted no writes for %.0f ms (limit %.0f ms)", kind.name, s.MaxMs, limit))
 		}
 	}
 	return errs

@@ -9,7 +9,7 @@
 #   kafka.sh stop DIR                     SIGTERM and wait
 #   kafka.sh pid DIR                      its process id
 #
-# Environment: HEAP (1g), the broker's fixed heap; JAVA (java); CLUSTER_ID (by chance), of a new DIR; PEER_JARS, where the class path is kept
+# Environment: HEAP (1g), the broker's fixed heap; JAVA (java); CLUSTER_ID (random), for a new DIR; PEER_JARS, where the class path is kept
 # (default: the user's cache directory). The controller listens on PORT + 1.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

@@ -3,7 +3,7 @@
 #
 #   rabbitmq.sh setup           install the package when it is not there, as root; no service is started
 #   rabbitmq.sh version         what it is and what it runs on
-#   rabbitmq.sh run DIR PORT    become the broker on an own DIR (foreground)
+#   rabbitmq.sh run DIR PORT    run the broker with its data in DIR (foreground)
 #
 # AMQP 0.9.1 is served on PORT, the stream protocol on PORT + 1; Erlang's distribution uses PORT + 2, and its port
 # mapper, which ends with the broker's process group, PORT + 3. All listen on the loopback address only.

@@ -3,7 +3,7 @@
 #
 #   three.sh PROGRAM DIR PORT    PROGRAM is kserver, or kafka.sh of this directory
 #
-# Node 1, 2 and 3 serve clients at PORT, PORT + 2 and PORT + 4, each its controller at the port above. Both programs get
+# Nodes 1, 2 and 3 serve clients on PORT, PORT + 2 and PORT + 4; each controller uses the next port. Both programs get
 # the same settings. A topic has three replicas, of which two must have a record before acks=all is answered.
 set -euo pipefail
 [ $# -eq 3 ] || { sed -n '4s/^# *//p' "${BASH_SOURCE[0]}" >&2; exit 2; }

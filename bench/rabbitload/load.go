@@ -53,7 +53,7 @@ type producer struct {
 	publisher publisher
 	window    window
 	course    []atomic.Int64 // bytes by interval, shared by all
-	room      chan struct{}  // a token per unconfirmed message; its capacity is how many there may be
+	room      chan struct{}  // a token per unconfirmed message; its capacity is the in-flight limit
 	// sent holds the publish times of the unconfirmed messages, oldest first. It never overflows: a
 	// token is taken before a time is added, and returned after the time is removed.
 	sent chan time.Time

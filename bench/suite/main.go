@@ -6,8 +6,8 @@
 //	go run ./bench/suite --quick            everything, one short round each
 //	go run ./bench/suite ping-pong start    these scenarios; results of others stay
 //
-// Every scenario begins with brokers on empty directories. Files: main.go options and course; systems.go who is
-// compared; brokers.go their processes; memory.go what is done to the machine's memory before.
+// Every scenario begins with brokers on empty directories. main.go has the options and the main loop,
+// systems.go the compared systems, and brokers.go their processes. memory.go prepares the machine's memory.
 package main
 
 import (

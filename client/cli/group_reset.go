@@ -43,7 +43,7 @@ type resetTarget struct {
 type resetRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	// Committed is the offset before, null if there is none.
+	// Committed is the committed offset before the reset, null if there is none.
 	Committed *int64 `json:"committed"`
 	New       int64  `json:"new"`
 	// Clipped reports that the requested offset is outside the partition's range.

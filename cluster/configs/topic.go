@@ -91,8 +91,8 @@ func checkTopicRelations(value func(key string) any) error {
 type topicValue struct {
 	parsed any // nil for null
 	text   *string
-	// unreadable is true if a configured value does not parse. The other fields then hold the value
-	// without it.
+	// unreadable is true if a configured value does not parse. That value is then ignored, and the other
+	// fields hold the fallback value.
 	unreadable bool
 }
 

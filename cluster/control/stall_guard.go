@@ -65,9 +65,10 @@ func (g *StallGuard) shouldYieldLeadership() bool {
 	return g.cfg.Logs.Stalled() && replaceable(g.loader.Image(), g.cfg.Broker.NodeID)
 }
 
-// Needed reports whether other nodes have failed to replace this node, as when their disks have
-// stalled too: this node is still the active controller, or a partition with a replica here rejects
-// writes with acks=all. Keeping a recovered disk out of service would then prolong the outage.
+// Needed reports whether the other nodes have failed to take over from this node, for example because
+// their disks have stalled too. That is the case if this node is still the active controller, or if a
+// partition with a replica here rejects writes with acks=all. Keeping a recovered disk out of service
+// would then prolong the outage.
 func (g *StallGuard) Needed() bool {
 	if _, here, _ := g.quorum.activeController(); here {
 		return true

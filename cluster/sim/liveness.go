@@ -110,7 +110,7 @@ func (w *world) waitingClients() string {
 	return strings.Join(waiting, ", ")
 }
 
-// openTransactions is met when no coordinator and no replica has a transaction that has not ended.
+// openTransactions checks that no coordinator and no replica has an open transaction.
 func (w *world) openTransactions() string {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.StateFilters = []string{"Ongoing", "PrepareCommit", "PrepareAbort"}

@@ -402,7 +402,7 @@ func (t *transactor) over() {
 func (t *transactor) die() {
 	t.lives++
 	t.over()
-	t.w.note("client %d begins anew after transaction %d", t.client.id, t.number)
+	t.w.note("client %d starts again after transaction %d", t.client.id, t.number)
 	t.again(t.begin)
 }
 

@@ -160,7 +160,7 @@ func (o *consumeOptions) register(f *pflag.FlagSet) {
 	f.DurationVar(&o.maxWait, "fetch-max-wait", 500*time.Millisecond, "how long the broker waits for fetch-min-bytes")
 }
 
-// check gathers violated rules.
+// check collects validation errors.
 type check []string
 
 func (c *check) rule(ok bool, format string, args ...any) {

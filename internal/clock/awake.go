@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// Awake tells the time that has passed while this process ran. It stands still while the process is
-// frozen (SIGSTOP, a paused virtual machine, swapping), so a timeout that is measured with it does not
-// blame other nodes for messages that this one could not read. Steps of the wall clock do not move it.
+// Awake measures the time during which this process was running. It does not advance while the process
+// is frozen (SIGSTOP, a paused virtual machine, swapping), so a timeout that uses it does not blame
+// other nodes for messages that this node could not read. Changes of the wall clock do not affect it.
 //
-// It notices a pause by a periodic timer that is overdue, so up to one period of each pause counts as
+// It detects a pause when a periodic timer fires late, so up to one period of each pause counts as
 // time awake. Its times may be compared only with each other. All methods are safe for concurrent use.
 type Awake struct {
 	clock Clock
@@ -21,7 +21,7 @@ type Awake struct {
 	stop func() // of the timer; nil while there is none
 }
 
-// awakeState is replaced, never changed. Its durations are on the underlying clock.
+// awakeState is immutable. Its durations are measured on the underlying clock.
 type awakeState struct {
 	due    time.Duration // since start, when the timer should fire; 0 without a timer
 	paused time.Duration // the sum of all pauses before that
@@ -34,14 +34,14 @@ func NewAwake(c Clock) *Awake {
 	return a
 }
 
-// Now is the time without the pauses so far.
+// Now returns the current time minus all pauses so far.
 func (a *Awake) Now() time.Time {
 	s := a.state.Load()
 	elapsed := a.clock.Now().Sub(a.start)
 	return a.start.Add(elapsed - s.pausedBy(elapsed))
 }
 
-// pausedBy is the sum of all pauses, including one that the overdue timer has not told of yet.
+// pausedBy returns the sum of all pauses, including a pause that the late timer has not recorded yet.
 func (s *awakeState) pausedBy(elapsed time.Duration) time.Duration {
 	if s.due == 0 {
 		return s.paused
@@ -49,7 +49,7 @@ func (s *awakeState) pausedBy(elapsed time.Duration) time.Duration {
 	return s.paused + max(elapsed-s.due, 0)
 }
 
-// Watch starts the timer, unless it runs.
+// Watch starts the timer if it is not running.
 func (a *Awake) Watch(period time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -72,7 +72,7 @@ func (a *Awake) tick(period time.Duration) {
 	})
 }
 
-// Stop ends the timer. Watch may be called again.
+// Stop stops the timer. Watch may be called again.
 func (a *Awake) Stop() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

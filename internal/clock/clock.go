@@ -1,11 +1,10 @@
-// Package clock is where every room gets its time from, so that a test or a simulation can decide
-// when time passes: System is the machine's clock, Manual one that stands still until it is told to
-// move.
+// Package clock provides an injectable clock, so that tests and simulations can control time. System is
+// the machine's clock. Manual advances only on request.
 package clock
 
 import "time"
 
-// Clock tells the time and calls functions later. All methods are safe for concurrent use.
+// Clock provides the current time and timers. All methods are safe for concurrent use.
 type Clock interface {
 	Now() time.Time
 	// AfterFunc calls f after d on another goroutine, so its caller may hold locks that f takes.

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// Manual is a Clock that moves only when Advance is called. The goroutine that advances it runs the
-// functions that fall due: in the order of their time, and those of the same time in the order they
-// were set.
+// Manual is a Clock that moves only when Advance is called. Timer functions run on the goroutine that
+// calls Advance, ordered by their due time and then by their creation.
 type Manual struct {
 	start time.Time
 
@@ -19,7 +18,7 @@ type Manual struct {
 	timers timers
 }
 
-// NewManual returns a clock that stands at start.
+// NewManual returns a clock that is set to start.
 func NewManual(start time.Time) *Manual { return &Manual{start: start} }
 
 // Now implements Clock.
@@ -29,7 +28,7 @@ func (m *Manual) Now() time.Time {
 	return m.start.Add(m.now)
 }
 
-// in is the time in d, or the end of all time. mu is held.
+// in returns the elapsed time plus d, or the maximum duration on overflow. mu is held.
 func (m *Manual) in(d time.Duration) time.Duration {
 	if d > math.MaxInt64-m.now {
 		return math.MaxInt64
@@ -53,8 +52,8 @@ func (m *Manual) AfterFunc(d time.Duration, f func()) (stop func()) {
 	}
 }
 
-// Advance moves the time by d and runs what falls due on the way, also what that sets itself. While
-// a function runs, the clock stands at the function's time.
+// Advance moves the time forward by d and runs the timers that become due, including timers that they
+// create. While a timer's function runs, Now returns its due time.
 func (m *Manual) Advance(d time.Duration) {
 	m.mu.Lock()
 	end := m.in(d)
@@ -63,15 +62,16 @@ func (m *Manual) Advance(d time.Duration) {
 	}
 }
 
-// Pause moves the time by d and runs nothing, as in a frozen process. The next Advance runs what fell due.
+// Pause moves the time forward by d without running timers, as in a frozen process. The next Advance
+// runs the overdue timers.
 func (m *Manual) Pause(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.now = m.in(d)
 }
 
-// Step moves the time to the next function that falls due by end, and runs it. When there is none, it moves the time to end
-// and returns false.
+// Step advances to the next timer that is due at or before end, and runs it. If there is none, it
+// advances to end and returns false.
 func (m *Manual) Step(end time.Time) bool { return m.step(end.Sub(m.start)) }
 
 func (m *Manual) step(end time.Duration) bool {

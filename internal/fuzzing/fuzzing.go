@@ -1,27 +1,27 @@
-// Package fuzzing holds what fuzz targets of several rooms check about a decoder besides its answers: that the memory
-// it takes follows the bytes it was given, and not the numbers written in them.
+// Package fuzzing checks allocations in fuzz targets. A decoder's memory use must be proportional to the
+// size of its input, not to the lengths and counts that the input declares.
 package fuzzing
 
 import "runtime/metrics"
 
-// allocated is the counter of all bytes ever allocated on the heap. The runtime adds small objects to it a span at a
-// time, so differences are short or long by some spans; Slack is more than that.
+// allocated is the runtime's counter of bytes allocated on the heap. Small objects are counted one span
+// at a time, so a measurement can be off by a few spans. Slack covers that error.
 const allocated = "/gc/heap/allocs:bytes"
 
-// Slack is what a bound has to leave for the counter and for pools that are filled on first use, in bytes.
+// Slack is the allowance, in bytes, for measurement error and for pools that are filled on first use.
 const Slack = 1 << 20
 
-// attempts is how often f may run: other goroutines of the process allocate too, though hardly each time.
+// attempts is the maximum number of runs of f. Other goroutines may disturb one measurement, but rarely
+// all of them.
 const attempts = 4
 
-// TB is the part of testing.TB this package uses. A test does not have to be one to use it, and the package does not
-// import package testing.
+// TB is the subset of testing.TB that this package uses. It avoids an import of package testing.
 type TB interface {
 	Helper()
 	Errorf(format string, args ...any)
 }
 
-// Bounded fails the test when f allocates more than limit and Slack together. f may run several times.
+// Bounded fails the test if f allocates more than limit+Slack bytes. f may run several times.
 func Bounded(t TB, limit uint64, f func()) {
 	t.Helper()
 	var least uint64

@@ -1,9 +1,9 @@
-// Package heaptest measures the heap in tests of what things take of it.
+// Package heaptest measures the heap for tests of memory use.
 package heaptest
 
 import "runtime"
 
-// InUse is what is alive on the heap, in bytes. Nothing else should allocate meanwhile.
+// InUse returns the size of the live heap in bytes. No other goroutine should allocate during the call.
 func InUse() int64 {
 	runtime.GC()
 	runtime.GC() // what the first one put into the pools' second chance

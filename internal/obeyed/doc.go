@@ -18,5 +18,5 @@
 // until something other than a copy or a log line reads it. The analysis does not know whether that code runs, on
 // which request versions, or whether it does the right thing. It does not see a component that keeps the value it
 // got at start although the key is dynamic. "A test sets it" does not prove that the test would fail if the value
-// were ignored. So a pass rules out dead settings and fields; that they behave as in Kafka is up to those tests.
+// were ignored. So this package finds only unused settings and fields. Other tests must check their behaviour.
 package obeyed

@@ -24,7 +24,7 @@ import (
 // StartTimeout bounds how long a broker may take until it accepts a connection.
 const StartTimeout = 90 * time.Second
 
-// StopTimeout bounds how long a broker may take to end after SIGTERM.
+// StopTimeout bounds how long a broker may take to exit after SIGTERM.
 const StopTimeout = 60 * time.Second
 
 // Kind is a broker implementation.
@@ -36,26 +36,27 @@ const (
 	Apache  Kind = "apache"
 )
 
-// Spec says what to start.
+// Spec describes the broker to start.
 type Spec struct {
 	Kind Kind
 	// Binary is the kserver program; unused for Apache.
 	Binary string
-	// Backend is kserver's --io.backend, empty for its own choice; unused for Apache.
+	// Backend is kserver's --io.backend, or empty for the default; unused for Apache.
 	Backend string
 	// Dir holds data, log file and pid file. It is created when missing.
 	Dir string
 	// Port is where it listens; 0 finds a free one.
 	Port int
-	// Settings are further broker properties, by Kafka's names.
+	// Settings are additional broker properties, with Kafka's key names.
 	Settings map[string]string
-	// Listeners are further ones, as in SSL://127.0.0.1:9093. A port 0 finds a free one; see Broker.Listener.
+	// Listeners are additional listeners, such as SSL://127.0.0.1:9093. Port 0 selects a free port; see
+	// Broker.Listener.
 	Listeners string
 	// TLS makes the listener at Port SASL_SSL instead of PLAINTEXT, and verifies its certificate.
 	TLS *tls.Config
-	// Features are levels that an Apache Kafka is formatted with instead of its own.
+	// Features override the feature levels with which Apache Kafka is formatted.
 	Features map[string]int
-	// Heap is an Apache Kafka's, 1g if empty.
+	// Heap is the JVM heap size of Apache Kafka, 1g if empty.
 	Heap string
 }
 
@@ -64,8 +65,8 @@ type Broker struct {
 	spec Spec
 	id   int
 	role string // process.roles; empty for both
-	// port is for clients, controller for the other nodes. Of a kserver alone and of a dedicated broker, controller is 0.
-	// Of a dedicated controller both are the same.
+	// port is the client port, and controller is the port of the controller listener. controller is 0 for a
+	// standalone kserver and for a dedicated broker. For a dedicated controller, both are equal.
 	port, controller int
 	voters           string // controller.quorum.voters
 	cmd              *exec.Cmd
@@ -107,9 +108,9 @@ func (b *Broker) begin(ctx context.Context) error {
 	return b.Run(ctx)
 }
 
-// FreePort finds a port nobody listens on, below the range from which the kernel takes the ports of
-// outgoing connections: from there, a client that reconnects to a stopped broker may be given the
-// broker's own port and connect to itself.
+// FreePort finds an unused port below the kernel's ephemeral port range. With a port inside that range,
+// a client that reconnects to a stopped broker could get the broker's port as its source port and
+// connect to itself.
 func FreePort() (int, error) {
 	const first, beyond, attempts = 12000, 32000, 100
 	var err error
@@ -126,7 +127,7 @@ func FreePort() (int, error) {
 // Addr is the broker's address as host:port.
 func (b *Broker) Addr() string { return loopback(b.port) }
 
-// findPorts gives the further listeners without a port one.
+// findPorts assigns a free port to each additional listener with port 0.
 func (b *Broker) findPorts(free func() (int, error)) error {
 	for strings.Contains(b.spec.Listeners+",", ":0,") {
 		port, err := free()
@@ -148,7 +149,7 @@ func (b *Broker) Listener(name string) string {
 	return ""
 }
 
-// Port and ControllerPort are where clients and the other nodes of its cluster reach it.
+// Port and ControllerPort return the ports for clients and for the other nodes.
 func (b *Broker) Port() string           { return strconv.Itoa(b.port) }
 func (b *Broker) ControllerPort() string { return strconv.Itoa(b.controller) }
 
@@ -176,12 +177,12 @@ func (b *Broker) Run(ctx context.Context) error {
 	defer log.Close()
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir = b.spec.Dir
-	// kserver takes KSERVER_ and KAFKA_ variables for settings; those here steer the tests.
+	// kserver reads KSERVER_ and KAFKA_ variables as settings, but here they configure the tests.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "KSERVER_") || strings.HasPrefix(v, "KAFKA_")
 	})
 	cmd.Stdout, cmd.Stderr = log, log
-	// A group of its own: an interrupt typed at the test run does not reach the broker first.
+	// Use a separate process group, so that Ctrl-C in the test run does not stop the broker first.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", argv[0], err)
@@ -201,8 +202,8 @@ func (b *Broker) Run(ctx context.Context) error {
 	return nil
 }
 
-// awaitAnswer waits for the answer to a request. That something accepts connections is not enough:
-// it could be what the kernel still keeps of an earlier process.
+// awaitAnswer waits until the broker responds to a request. An accepted connection is not enough,
+// because the kernel may still hold the socket of an earlier process.
 func (b *Broker) awaitAnswer(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
 	defer cancel()
@@ -235,8 +236,8 @@ func (b *Broker) probe(ctx context.Context) error {
 	return err
 }
 
-// Terminate sends SIGTERM and waits for the end. A kserver must exit with status 0; Apache
-// Kafka's JVM reports the signal as 143.
+// Terminate sends SIGTERM and waits for the process to exit. kserver must exit with status 0; Apache
+// Kafka's JVM exits with 143.
 func (b *Broker) Terminate() error {
 	if err := b.signal(syscall.SIGTERM); err != nil {
 		return err

@@ -13,18 +13,20 @@ import (
 // The values of process.roles for dedicated nodes.
 const roleBroker, roleController = "broker", "controller"
 
-// StartCluster starts brokers 1 to size as one cluster, each also a controller, in directories of their own
-// below spec.Dir, and returns them in that order when all answer.
+// StartCluster starts a cluster of nodes 1 to size, each both broker and controller, with its own
+// directory below spec.Dir. It returns them in id order once all of them respond.
 func StartCluster(ctx context.Context, spec Spec, size int) ([]*Broker, error) {
 	return startNodes(ctx, spec, size, "", nil)
 }
 
-// StartControllers is StartCluster for dedicated controllers. Their Addr is that of the controller listener.
+// StartControllers is like StartCluster for dedicated controllers. Addr returns their controller
+// listener.
 func StartControllers(ctx context.Context, spec Spec, size int) ([]*Broker, error) {
 	return startNodes(ctx, spec, size, roleController, nil)
 }
 
-// StartBrokers starts dedicated brokers under running controllers, each in a rack of its own. Their ids follow the controllers'.
+// StartBrokers starts dedicated brokers for running controllers, each in its own rack. Their ids follow
+// the ids of the controllers.
 func StartBrokers(ctx context.Context, spec Spec, size int, controllers []*Broker) ([]*Broker, error) {
 	return startNodes(ctx, spec, size, roleBroker, controllers)
 }
@@ -70,7 +72,7 @@ func startNodes(ctx context.Context, spec Spec, size int, role string, controlle
 	var starting sync.WaitGroup
 	for i, b := range nodes {
 		b.voters = strings.Join(voters, ",")
-		// A node answers when it has found others, so none can be waited for alone.
+		// A node responds only after it has found the others, so all nodes must start concurrently.
 		starting.Go(func() { errs[i] = b.begin(ctx) })
 	}
 	starting.Wait()
@@ -80,7 +82,7 @@ func startNodes(ctx context.Context, spec Spec, size int, role string, controlle
 	return nodes, nil
 }
 
-// KillAll ends those of the brokers that run.
+// KillAll kills the brokers that are running.
 func KillAll(nodes []*Broker) error {
 	var errs []error
 	for _, b := range nodes {

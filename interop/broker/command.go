@@ -20,13 +20,14 @@ var fewPartitions = map[string]string{
 	"offsets.topic.num.partitions":     "4",
 	"offsets.topic.replication.factor": "1",
 	"group.initial.rebalance.delay.ms": "0",
-	// Members of consumer groups learn of changes by their heartbeats. It is no shorter because librdkafka says that it has no
-	// partitions until it has taken over its first ones: a change meanwhile gives those to others at once, with any broker.
+	// Members of consumer groups learn of changes from heartbeats. A shorter interval breaks librdkafka with
+	// any broker: it reports no partitions until it has applied its first assignment, so a rebalance during
+	// that time immediately gives those partitions to other members.
 	"group.consumer.min.heartbeat.interval.ms": "100",
 	"group.consumer.heartbeat.interval.ms":     "500",
 }
 
-// ClusterID is that of every Apache Kafka.
+// ClusterID is the cluster id with which Apache Kafka is formatted.
 const ClusterID = "Nk8nQm1YTEqXv0PZ0c6J3g"
 
 // command returns the program and arguments that start the broker in its directory.
@@ -38,7 +39,7 @@ func (b *Broker) command() ([]string, error) {
 		}
 		argv := java.Command("kafka.Kafka", cmp.Or(b.spec.Heap, "1g"))
 		if keys := b.spec.Settings["sasl.oauthbearer.jwks.endpoint.url"]; keys != "" {
-			// It reads keys only from where its JVM is told that it may.
+			// Apache Kafka reads keys only from locations that a JVM property allows.
 			argv = slices.Insert(argv, 1, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+keys)
 		}
 		return append(argv, b.propertiesFile()), nil
@@ -56,7 +57,7 @@ func (b *Broker) command() ([]string, error) {
 
 func (b *Broker) propertiesFile() string { return filepath.Join(b.spec.Dir, "server.properties") }
 
-// settings are the properties of this node, whichever broker it is, and those of the spec.
+// settings returns this node's properties, for either kind of broker, including those of the spec.
 func (b *Broker) settings() map[string]string {
 	settings := maps.Clone(fewPartitions)
 	settings["listeners"] = strings.Join(b.listeners(), ",")
@@ -73,7 +74,7 @@ func (b *Broker) settings() map[string]string {
 	return settings
 }
 
-// listeners are those of this node, as in PLAINTEXT://127.0.0.1:9092.
+// listeners returns this node's listeners, such as PLAINTEXT://127.0.0.1:9092.
 func (b *Broker) listeners() []string {
 	var all []string
 	switch {

@@ -29,7 +29,7 @@ func (b *builder) request(s *Step, version int16) (kmsg.Request, error) {
 	return req, b.fill(reflect.ValueOf(req).Elem(), s.fields)
 }
 
-// namedTwice are requests that take a topic's name or its id, one or the other.
+// namedTwice lists the requests that identify a topic by either name or id.
 var namedTwice = []string{"MetadataRequestTopic", "DeleteTopicsRequestTopic"}
 
 // fill sets the fields of a struct.
@@ -195,14 +195,14 @@ func (b *builder) bytes(v value) ([]byte, error) {
 	return nil, fmt.Errorf("there is no %s(...)", v.text)
 }
 
-// batchTime is the timestamp of records that are given none, a time of the past so that answers do
-// not depend on the clock.
+// batchTime is the default timestamp of records. It is fixed, so that responses do not depend on the
+// clock.
 var batchTime = time.Date(2024, 5, 17, 10, 0, 0, 0, time.UTC).UnixMilli()
 
-// batchOf makes a record batch: an item is the value of a record, or key=value; "null" is a null
-// value. Named are time (of the first record), step (milliseconds between records), pid, epoch, seq,
-// attributes, magic, base, count, last (the last offset delta), delta (that of the last record alone),
-// maxtime, leader (its epoch) and crc: bad.
+// batchOf builds a record batch. Each positional argument is a record's value, or key=value; "null" is a
+// null value. The named arguments are time (of the first record), step (milliseconds between records),
+// pid, epoch, seq, attributes, magic, base, count, last (the batch's last offset delta), delta (the
+// offset delta of the last record only), maxtime, leader (the leader epoch) and crc: bad.
 func (b *builder) batchOf(v value) (*wire.Batch, error) {
 	batch := wire.NewBatch(batchTime)
 	var step int64

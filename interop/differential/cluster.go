@@ -9,14 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// place is that of the broker that is asked, in its cluster. The scripts were recorded on one broker alone, so the
-// one that is asked gets the lead of all partitions that they use, with replicas on all others, and answers are
-// shown without the others.
+// place describes the target broker's position in its cluster. The scripts were recorded on a single
+// broker. The target is therefore made leader of all partitions that they use, with replicas on all
+// other brokers, and the other brokers are removed from the responses.
 type place struct {
 	node   int32
 	others []int32
 	ports  []int // of the others, for clients
-	// elected says that the case has a topic whose leader was another broker first.
+	// elected is true if a topic of the case first had another broker as its leader.
 	elected bool
 }
 
@@ -36,11 +36,11 @@ func findPlace(brokers []kmsg.MetadataResponseBroker, port int) (p *place, err e
 	return p, nil
 }
 
-// replicas are all brokers, the one that is asked first.
+// replicas returns all brokers, with the target first.
 func (p *place) replicas() []int32 { return append([]int32{p.node}, p.others...) }
 
-// leads reports whether the broker that is asked leads these partitions, with replicas on all others that are in
-// sync. Otherwise it is on the way.
+// leads reports whether the target leads these partitions, with in-sync replicas on all other brokers.
+// If it returns false, the change is still in progress.
 func (t *Target) leads(topic string, partitions []kmsg.MetadataResponseTopicPartition) (bool, error) {
 	p := t.env.place
 	move := kmsg.NewPtrAlterPartitionAssignmentsRequest()
@@ -62,7 +62,7 @@ func (t *Target) leads(topic string, partitions []kmsg.MetadataResponseTopicPart
 			complete = false
 		}
 	}
-	// Elections come after the moves: the preferred leader is the first replica.
+	// Elect leaders after the reassignments, which make the target the preferred leader.
 	if len(mt.Partitions) > 0 {
 		move.Topics = append(move.Topics, mt)
 		_, err := t.side.Do(move)
@@ -89,7 +89,7 @@ func (p *place) isOther(v reflect.Value) bool {
 // replicaLists are the fields with ids of brokers.
 var replicaLists = []string{"Replicas", "ISR", "OfflineReplicas"}
 
-// ids shows a list of brokers as that of the one that is asked, unless there is none.
+// ids renders a non-empty list of brokers as the target alone.
 func (p *place) ids(field string, v reflect.Value) reflect.Value {
 	if len(p.others) == 0 || v.Len() == 0 || !slices.Contains(replicaLists, field) {
 		return v
@@ -97,14 +97,14 @@ func (p *place) ids(field string, v reflect.Value) reflect.Value {
 	return reflect.ValueOf([]int32{p.node})
 }
 
-// isFirstEpoch reports whether a coordinator's epoch would be 0, had it not been elected to have the one that is asked
-// lead.
+// isFirstEpoch reports whether a coordinator's epoch would be 0 without the election that made the
+// target its leader.
 func (p *place) isFirstEpoch(field string, v reflect.Value) bool {
 	return field == "CoordinatorEpoch" && len(p.others) > 0 && v.Int() == 1
 }
 
-// number shows the id of any broker as that of the one that is asked, where a field has one, and the epoch of a
-// leader that was elected only to have the one that is asked lead as the epoch before.
+// number renders every broker id as the target's id. In leader epochs, it hides the election that made
+// the target the leader.
 func (p *place) number(field string, v int64) string {
 	switch {
 	case slices.Contains([]string{"ControllerID", "NodeID", "Leader", "LeaderID", "BrokerID"}, field) && slices.Contains(p.others, int32(v)):

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Differences are the answers of kserver that are meant to be others than Kafka's.
+// Differences lists the responses in which kserver intentionally differs from Kafka.
 //
 // The file is Markdown. A heading is a reason, and the text under it says more; the code blocks
 // under it list what differs because of it:
@@ -30,7 +30,7 @@ type Differences struct {
 	alone []string            // cases that mean a cluster of one broker
 }
 
-// textPair is a text of Kafka's and the one kserver has in its place.
+// textPair is a text from Kafka and the text that kserver sends instead.
 type textPair struct{ kafka, ours string }
 
 // LoadDifferences reads the file.
@@ -86,8 +86,9 @@ func parseTextPair(line string) (pair textPair, err error) {
 	return pair, err
 }
 
-// Compare lists what differs between the recording of a case and what was answered now: for each step
-// that differs a line "step N vV,V", then lines of Kafka's with "- " and lines of the other with "+ ".
+// Compare lists the differences between the recorded and the actual responses of a case. Each step that
+// differs has a line "step N vV,V", then Kafka's lines prefixed with "- " and the target's lines
+// prefixed with "+ ".
 func (d *Differences) Compare(c *Case, got Transcript) []string {
 	var out []string
 	for i := range c.Steps {
@@ -119,7 +120,8 @@ func (d *Differences) Compare(c *Case, got Transcript) []string {
 	return out
 }
 
-// diffAnswers compares two answers, the second also without what it has more than Kafka's.
+// diffAnswers compares two responses. It also tries the second without the fields that only kserver
+// fills.
 func (d *Differences) diffAnswers(kafka []string, got Answer) []string {
 	diff := d.diffLines(kafka, got.lines)
 	if len(diff) == 0 || got.more == "" {
@@ -170,7 +172,7 @@ func (d *Differences) diffLines(kafka, ours []string) []string {
 	return out
 }
 
-// same compares two lines; a listed text of kserver's stands for Kafka's.
+// same compares two lines. A listed kserver text matches the corresponding Kafka text.
 func (d *Differences) same(kafka, ours string) bool {
 	if kafka == ours {
 		return true
@@ -184,7 +186,7 @@ func (d *Differences) same(kafka, ours string) bool {
 	return false
 }
 
-// Alone reports whether a case means a cluster of one broker.
+// Alone reports whether a case requires a cluster of one broker.
 func (d *Differences) Alone(name string) bool {
 	alone := slices.Contains(d.alone, name)
 	if alone {
@@ -193,8 +195,8 @@ func (d *Differences) Alone(name string) bool {
 	return alone
 }
 
-// Check compares what differs in a case with what is listed for it. It returns the reason to fail,
-// or "".
+// Check compares the differences found in a case with the listed ones. It returns a failure message, or
+// "".
 func (d *Differences) Check(name string, diff []string) string {
 	listed := d.cases[name]
 	d.used[name] = true
@@ -209,7 +211,8 @@ func (d *Differences) Check(name string, diff []string) string {
 	return "differs from Kafka:\n" + formatDifference(name, diff)
 }
 
-// Unused lists what is in the file and was not met. It means something after a run of all scripts.
+// Unused returns the listed differences that did not occur. The result is valid only after all scripts
+// have run.
 func (d *Differences) Unused() (out []string) {
 	for name := range d.cases {
 		if !d.used[name] {
@@ -230,7 +233,7 @@ func (d *Differences) Unused() (out []string) {
 	return out
 }
 
-// formatDifference writes a difference as the file has it.
+// formatDifference formats a difference in the syntax of the file.
 func formatDifference(name string, diff []string) string {
 	var b strings.Builder
 	for _, line := range diff {

@@ -1,10 +1,10 @@
-// Package differential asks a broker the questions in testdata and compares its answers with those
-// Apache Kafka gave.
+// Package differential sends the requests in testdata to a broker, and compares its responses with the
+// recorded responses of Apache Kafka.
 //
 // A file in testdata holds the scripts for one API: requests as kmsg fields, and under each request,
-// on the lines that begin with "<", what Apache Kafka 4.3.1 answered. The scripts are the recording:
-// to read one is to read what Kafka does. A script runs once for each of its versions, on topics and
-// groups of its own, and answers that are the same in several versions stand there once.
+// on the lines that begin with "<", what Apache Kafka 4.3.1 answered. The scripts therefore also
+// document Kafka's behaviour. A script runs once for each of its versions, on topics and
+// groups of its own, and answers that are the same in several versions are recorded once.
 //
 //	versions 3 9 13
 //
@@ -13,12 +13,12 @@
 //	<3,9: Topics: {Topic: $t, Partitions: {ErrorCode: UNKNOWN_TOPIC_OR_PARTITION, ...}}
 //	<13: ...
 //
-// Answers are compared after what must differ has been named instead of shown: fresh names, ids,
+// Before the comparison, placeholders replace values that differ between runs: fresh names, ids,
 // times of day, ports (normalise.go has the list). Fields at their default are left out, lists whose
 // order means nothing are sorted (unordered, in render.go).
 //
-// Where kserver is meant to answer otherwise, testdata/differences.md says how, and why. The check
-// fails for a difference that is not listed, and for a listed one that no longer shows.
+// testdata/differences.md lists kserver's intentional differences, with the reasons. The check
+// fails for a difference that is not listed, and for a listed one that no longer occurs.
 //
 // Running:
 //
@@ -27,8 +27,8 @@
 //	INTEROP_SERVER=apache      go test ./differential            compare Apache Kafka: finds unstable scripts
 //	... go test ./differential -record                           write the answers into the scripts
 //
-// The scripts in testdata/acls ask a broker with an authorizer, from an address that has no rights but those that the script
-// gives. They have a list of differences of their own.
+// The scripts in testdata/acls run against a broker with an authorizer, from an address that has only the
+// permissions that the script grants. They have their own list of differences.
 //
 // The broker needs the settings in Settings. -run 'Differential/01_fetch/some_words' chooses scripts.
 //
@@ -61,9 +61,9 @@
 //	> let $x = Path.0.Field                 capture a value of the answer before
 //	> @a API ...                            on connection a instead of the script's first
 //	> client $c                             the client id of connections that are made later
-//	> allow READ TOPIC $t                   a right of the script's client; deny takes one, prefixed at the end is for
-//	                                        all names that begin so (testdata/acls only)
-//	> catchup                               wait for a broker that lags behind its own answers
+//	> allow READ TOPIC $t                   an ACL for the script's client; also deny. A final "prefixed" matches
+//	                                        all names with that prefix (testdata/acls only)
+//	> catchup                               wait until the broker has applied the changes it acknowledged
 //	> send API ... | receive | idle         write only; read; report whether an answer is there
 //	> API v7 ...                            a version of its own, instead of the script's
 //	> send API joined=1 ...                 in one write with the next request

@@ -35,8 +35,8 @@ func newNames() *names {
 // variable matches a use of a variable in a text.
 var variable = regexp.MustCompile(`\$[a-z]+[0-9]*`)
 
-// expand puts the values of variables in their places. A name without value gets a fresh one; the
-// fresh names of a case sort by first use and are equally long.
+// expand substitutes the values of variables. An unset variable gets a fresh name. The fresh names of a
+// case have equal length, and sort in order of first use.
 func (n *names) expand(text string) string {
 	return variable.ReplaceAllStringFunc(text, func(name string) string {
 		if v, ok := n.text[name]; ok {
@@ -58,7 +58,7 @@ func (n *names) bind(name, text string) {
 	n.text[name] = text
 }
 
-// hide puts variables where their values are in an answer's text.
+// hide replaces the values of variables in a response with their names.
 func (n *names) hide(text string) string {
 	return n.hideIn(text, func(v string) string { return v })
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// What two brokers, or two runs, cannot have in common is named instead of shown:
+// Placeholders replace the values that differ between brokers or between runs:
 //
 //	$t                 a value of one of the case's variables
 //	<uuid N>           any other UUID, alone or in a text, in order of appearance in the case
@@ -17,15 +17,15 @@ import (
 //	<session N>        a fetch session's id
 //	<epoch>            the epoch of finalized features
 //	<now>              a time, or a number in a text, within a day of now in milliseconds
-//	<past>             now less the longest time there is
-//	<request>          all that Kafka knows of a request, in a message about it
+//	<past>             now minus the maximum duration
+//	<request>          Kafka's dump of a request in an error message
 //	<host>, <port>     the address of the broker that is asked, or of another of its cluster; <client> the address of this end; <cluster> the cluster's id
 //	ThrottleMillis     is left out
 //
 // A topic's id in an answer is shown as its name where the answer has only the id, and left out
 // beside the right name.
 
-// environment is what the answers of a run are measured against.
+// environment holds the values of a run that placeholders replace.
 type environment struct {
 	host, cluster string
 	port          int
@@ -33,7 +33,7 @@ type environment struct {
 	topicNames    map[[16]byte]string
 }
 
-// Tokens hold the value they stand for until number numbers them.
+// A token holds its original value until number assigns it a number.
 const tokenStart, tokenEnd = "\x01", "\x02"
 
 var (
@@ -51,7 +51,7 @@ func (e *environment) counted(kind, value string) string {
 	return tokenStart + kind + "=" + value + tokenEnd
 }
 
-// id renders the id of a topic that has no name to be shown by.
+// id renders the id of a topic whose name is unknown.
 func (e *environment) id(id [16]byte) string {
 	if id == [16]byte{} {
 		return "zero"
@@ -64,10 +64,10 @@ func isNow(v int64) bool {
 	return -86400_000 < d && d < 86400_000
 }
 
-// requestText is how Kafka shows the request that a client has no right to.
+// requestText matches Kafka's dump of a request that was not authorized.
 var requestText = regexp.MustCompile(`Request Request\(.*\)`)
 
-// normal names what is particular to a run in a text.
+// normal replaces the run-specific values in a text with placeholders.
 func (r *renderer) normal(s string) string {
 	for id, name := range r.env.topicNames {
 		s = strings.ReplaceAll(s, base64.RawURLEncoding.EncodeToString(id[:]), r.env.counted("id", name))

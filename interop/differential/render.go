@@ -18,8 +18,8 @@ import (
 // lineWidth is where an answer is broken into several lines.
 const lineWidth = 110
 
-// unordered are the lists whose order means nothing, by the type of their elements: Kafka fills them
-// from hash tables, or shuffles them.
+// unordered holds the element types of lists whose order is not significant: Kafka fills them from hash
+// tables, or shuffles them.
 var unordered = []string{
 	"ProduceResponseTopic", "ProduceResponseTopicPartition", "ListOffsetsResponseTopic", "ListOffsetsResponseTopicPartition", "OffsetCommitResponseTopic", "OffsetCommitResponseTopicPartition",
 	"OffsetForLeaderEpochResponseTopic", "AddPartitionsToTxnResponseTopic", "AddPartitionsToTxnResponseTopicPartition",
@@ -41,14 +41,14 @@ var unordered = []string{
 	"IncrementalAlterConfigsResponseResource", "AlterConfigsResponseResource", "ApiVersionsResponseFinalizedFeature",
 }
 
-// listing are the lists that show everything there is on a broker, by the type of their elements:
-// only what a case has made stays in them, and what is in error.
+// listing holds the element types of lists that cover the whole broker. Only the elements that the case
+// created, and those with errors, are kept.
 var listing = []string{
 	"MetadataResponseTopic", "ListGroupsResponseGroup", "DescribeTopicPartitionsResponseTopic",
 	"ListConfigResourcesResponseConfigResource", "ElectLeadersResponseTopic",
 }
 
-// node is a part of an answer on its way to text.
+// node is a part of a response that is being rendered as text.
 type node struct {
 	text  string // of a leaf
 	names []string
@@ -82,7 +82,7 @@ func (n *node) lines(indent, prefix string) []string {
 	return bracket(append([]string{indent + prefix + string(n.open)}, n.inner(indent+"  ")...), "\n"+indent+string(n.open+2))
 }
 
-// bracket closes what lines began.
+// bracket appends a node's closing bracket to its lines.
 func bracket(lines []string, end string) []string {
 	if rest, ok := strings.CutPrefix(end, "\n"); ok {
 		return append(lines, rest)
@@ -91,8 +91,8 @@ func bracket(lines []string, end string) []string {
 	return lines
 }
 
-// inner is what stands between a node's braces: fields share a line while there is room for all that
-// are short, elements have one each.
+// inner renders the content between a node's braces. Short fields share a line as long as they fit; each
+// list element gets its own line.
 func (n *node) inner(indent string) (out []string) {
 	open := false // the last line takes more
 	for i := range n.kids {
@@ -112,11 +112,11 @@ func (n *node) inner(indent string) (out []string) {
 	return out
 }
 
-// renderer turns answers into text that is the same for the same answer.
+// renderer turns responses into deterministic text.
 type renderer struct {
 	names *names
 	env   environment
-	// omit are fields to leave out, as Type.Field; omitted are those of them an answer had.
+	// omit lists the fields to leave out, as Type.Field. omitted collects those that occurred in a response.
 	omit    []string
 	omitted []string
 }
@@ -169,7 +169,7 @@ func (r *renderer) structure(v reflect.Value) node {
 	return n
 }
 
-// knownTopic reports whether the id of a topic says no more than its name.
+// knownTopic reports whether a topic id is redundant, given the topic's name.
 func (r *renderer) knownTopic(parent, id reflect.Value) bool {
 	name, ok := r.env.topicNames[id.Interface().([16]byte)]
 	if !ok {
@@ -185,7 +185,7 @@ func (r *renderer) knownTopic(parent, id reflect.Value) bool {
 	}
 }
 
-// field renders one value; its name says what it means.
+// field renders one value, in a format that depends on the field's name.
 func (r *renderer) field(name string, v reflect.Value) node {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -236,7 +236,7 @@ func (r *renderer) list(name string, v reflect.Value) node {
 	return n
 }
 
-// bytes renders records as their batches and other bytes as text when they are.
+// bytes renders records as batches, and other bytes as text if possible.
 func (r *renderer) bytes(name string, p []byte) node {
 	if name == "RecordBatches" || name == "Records" {
 		return r.batches(p)
@@ -249,8 +249,8 @@ func (r *renderer) bytes(name string, p []byte) node {
 	return node{text: r.text(string(p))}
 }
 
-// batches shows the headers of whole batches. A partial one at the end is left out: where a broker
-// cuts is its own affair.
+// batches renders the headers of complete batches. A trailing partial batch is omitted, because brokers
+// may cut it at different positions.
 func (r *renderer) batches(p []byte) node {
 	n := node{open: '['}
 	headers, _ := wire.SplitBatches(p)
@@ -281,7 +281,7 @@ func (r *renderer) batches(p []byte) node {
 	return n
 }
 
-// number renders an integer by what its field's name says it is.
+// number renders an integer, in a format that depends on the field's name.
 func (r *renderer) number(name string, v int64) string {
 	switch {
 	case name == "ErrorCode":

@@ -9,15 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Clients of a listener without logins are all User:ANONYMOUS. Their addresses tell them apart: this machine's first may do
-// everything, so that brokers and the preparation of scripts work, and the scripts come from another one.
+// Without authentication all clients are User:ANONYMOUS, so ACLs distinguish them by address. The
+// default local address has all permissions, for the brokers and for test setup. The scripts connect
+// from another address.
 var (
 	trusted = net.IPv4(127, 0, 0, 1)
 	judged  = net.IPv4(127, 0, 0, 2)
 )
 
-// Guard has the scripts ask from an address that may do only what they allow. The broker has an authorizer that allows
-// everything as long as there are no rules.
+// Guard makes the scripts connect from an address that has only the permissions they grant. The broker
+// must have an authorizer that allows everything while there are no ACLs.
 func (t *Target) Guard() error {
 	t.from = judged
 	for kind := kmsg.ACLResourceTypeTopic; kind <= kmsg.ACLResourceTypeTransactionalId; kind++ {
@@ -51,7 +52,7 @@ func (t *Target) addRule(from net.IP, permission kmsg.ACLPermissionType, op kmsg
 	return nil
 }
 
-// rule carries out allow and deny: an operation, a kind of resource, its name.
+// rule runs an allow or deny step. Its arguments are an operation, a resource type and a resource name.
 func (r *run) rule(verb string, words []string) error {
 	if r.target.from == nil || len(words) < 3 {
 		return errors.New("allow OPERATION KIND name, in testdata/acls")
@@ -72,7 +73,7 @@ func (r *run) rule(verb string, words []string) error {
 	return r.target.addRule(judged, permission, op, kind, r.names.expand(words[2]), strings.Join(words[3:], " ") == "prefixed")
 }
 
-// disallow takes back what a script has allowed and denied.
+// disallow deletes the ACLs that a script created.
 func (t *Target) disallow() error {
 	if t.from == nil {
 		return nil

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// clientID of connections where a script names no other; Kafka makes it part of member ids.
+	// clientID is the default client id. Kafka includes it in member ids.
 	clientID = "differential"
 	// answerTimeout is how long an answer may take. No script asks for a longer wait than a few
 	// hundred milliseconds.
@@ -32,20 +32,20 @@ const (
 	settleTimeout = 20 * time.Second
 	// idleTime is how long "idle" listens for an answer that should not come.
 	idleTime = 80 * time.Millisecond
-	// lagTime is how long a lagging broker is given.
+	// lagTime is how long "catchup" waits for a lagging broker.
 	lagTime = 200 * time.Millisecond
-	// pollInterval is the pause between looks at something that has to settle.
+	// pollInterval is the time between two checks of a condition.
 	pollInterval = 10 * time.Millisecond
 )
 
-// Settings are what the broker has to be started with, on either side, besides listeners and
-// directories: the scripts meet these values.
+// Settings are the settings that both kserver and Kafka need, besides listeners and directories. The
+// scripts depend on these values.
 var Settings = map[string]string{
 	"num.partitions":                   "4",
 	"offsets.topic.num.partitions":     "4",
 	"offsets.topic.replication.factor": "1",
 	"group.initial.rebalance.delay.ms": "0",
-	// As Kafka has it; other tests want it shorter.
+	// Kafka's default; other tests use a shorter time.
 	"group.consumer.min.heartbeat.interval.ms": "5000",
 	"group.consumer.heartbeat.interval.ms":     "5000",
 	// The members of scripts do not wait for each other.
@@ -61,7 +61,7 @@ type Transcript map[int16][]Answer
 // Answer is the text of one answer; steps without answer have none.
 type Answer struct {
 	lines []string
-	// without is the text without the fields of Target.More that the answer has, which more names.
+	// without is the text without the fields of Target.More. more names the fields that were removed.
 	without []string
 	more    string
 }
@@ -75,12 +75,12 @@ func (t Transcript) answers(i int) map[int16][]string {
 	return out
 }
 
-// Target is a broker to be asked.
+// Target is the broker under test.
 type Target struct {
-	// Lagging brokers answer a change before all of them shows it, as Apache Kafka does; "catchup"
-	// waits for them.
+	// Lagging is true for a broker that acknowledges a change before it is visible everywhere, as Apache
+	// Kafka does. The "catchup" step waits only for such a broker.
 	Lagging bool
-	// More are fields, as Type.Field, without which answers are rendered too.
+	// More lists fields, as Type.Field. Each response is rendered both with and without them.
 	More []string
 
 	addr  string
@@ -120,8 +120,8 @@ func Connect(ctx context.Context, addr string) (*Target, error) {
 	return t, errors.Join(t.prepareTransactions(), t.prepareShares())
 }
 
-// prepareTransactions waits until the broker coordinates transactions, which Kafka begins with the first one, and takes
-// the first producer id: 0 is not shown in answers.
+// prepareTransactions waits for the transaction coordinator, which Kafka starts on first use. It also
+// uses up producer id 0, because rendered responses omit zero values.
 func (t *Target) prepareTransactions() error {
 	if _, err := t.side.Do(kmsg.NewPtrInitProducerIDRequest()); err != nil {
 		return err
@@ -160,7 +160,7 @@ func (t *Target) prepareShares() error {
 	})
 }
 
-// leadGroups makes the broker that is asked the coordinator of all groups.
+// leadGroups makes the target the coordinator of all groups.
 func (t *Target) leadGroups() error {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey = "any"
@@ -197,7 +197,7 @@ func (t *Target) Run(ctx context.Context, c *Case) (Transcript, error) {
 	return out, t.forget(made)
 }
 
-// forget deletes the topics of a case, so that the next meets few.
+// forget deletes the topics of a case, so that topics do not accumulate.
 func (t *Target) forget(made []string) error {
 	clear(t.env.topicNames)
 	clear(t.ids)
@@ -263,7 +263,7 @@ type run struct {
 	last    kmsg.Response // of the last answer, for let, nil when there is none
 }
 
-// play runs the steps and returns what each was answered, nil for steps without answer.
+// play runs the steps and returns their responses, nil for steps without a response.
 func (r *run) play(ctx context.Context, c *Case) (steps []Answer, err error) {
 	for i := range c.Steps {
 		s := &c.Steps[i]
@@ -400,7 +400,7 @@ func (r *run) exchange(ctx context.Context, s *Step, l *link) ([]string, error) 
 	}
 }
 
-// settling reports whether an answer only says that the coordinator is not there yet.
+// settling reports whether a response only says that the coordinator is not available yet.
 func settling(lines []string) bool {
 	text := strings.Join(lines, "\n")
 	return strings.Contains(text, "COORDINATOR_LOAD_IN_PROGRESS") || strings.Contains(text, "NOT_COORDINATOR") ||
@@ -463,7 +463,7 @@ func (r *run) receive(name string, l *link) ([]string, error) {
 
 const unsupportedVersion = 35
 
-// receiveFrame reads an answer to bytes no request stands for.
+// receiveFrame reads the response to raw bytes that were not sent as a typed request.
 func (r *run) receiveFrame(name string, l *link) ([]string, error) {
 	frame, err := l.conn.ReadFrame()
 	if err != nil {
@@ -472,7 +472,7 @@ func (r *run) receiveFrame(name string, l *link) ([]string, error) {
 	return []string{"frame " + hex.EncodeToString(frame)}, nil
 }
 
-// ended says how a connection ended.
+// ended describes how a connection was closed.
 func (r *run) ended(name string, l *link, err error) ([]string, error) {
 	if !isClosed(err) {
 		return nil, err
@@ -547,7 +547,7 @@ func (r *run) let(words []string) error {
 
 var errNotSettled = errors.New("not in time")
 
-// settle waits until a topic or group is as ready says.
+// settle waits until a topic or group satisfies ready.
 func (r *run) settle(name string, ready func(name string) (bool, error)) error {
 	return settle(r.names.expand(name), ready)
 }
@@ -561,7 +561,7 @@ func settle(name string, ready func(name string) (bool, error)) error {
 	return fmt.Errorf("%s: %w", name, errNotSettled)
 }
 
-// inState reports whether a group of any type is in a state; Dead is that of one that nobody knows.
+// inState reports whether a group of any type is in a state. An unknown group is Dead.
 func (t *Target) inState(group, state string) (bool, error) {
 	req := kmsg.NewPtrListGroupsRequest()
 	req.Version = 4
@@ -577,7 +577,7 @@ func (t *Target) inState(group, state string) (bool, error) {
 	return state == "Dead", nil
 }
 
-// inTransactionState reports whether a transactional id is in the state; "" is that of one that nobody knows.
+// inTransactionState reports whether a transactional id is in a state. An unknown id has state "".
 func (t *Target) inTransactionState(id, state string) (bool, error) {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{id}
@@ -590,14 +590,14 @@ func (t *Target) inTransactionState(id, state string) (bool, error) {
 	return found.State == state && (found.ErrorCode == 0 || found.ErrorCode == unknown), nil
 }
 
-// gone reports whether nobody knows the topic any more.
+// gone reports whether the topic no longer exists.
 func (t *Target) gone(name string) (bool, error) {
 	m, err := t.metadata(name)
 	return m.ErrorCode != 0, err
 }
 
-// usable reports whether every partition of a topic answers for itself: Kafka shows a topic before
-// it can be used.
+// usable reports whether every partition of a topic serves requests. Kafka lists a topic before it is
+// usable.
 func (t *Target) usable(name string) (bool, error) {
 	m, err := t.metadata(name)
 	if err != nil || m.ErrorCode != 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Script is one file of cases, and what it says besides them.
+// Script is one file: its cases and its file-level declarations.
 type Script struct {
 	Name  string // of the file, without its extension
 	Cases []*Case
@@ -30,8 +30,8 @@ type Case struct {
 type Step struct {
 	// conn is the connection's name, "" for the case's first.
 	conn string
-	// verb is the name of an API, or of another kind of step; send and receive are set beside
-	// an API where a line has only half of the exchange.
+	// verb is the name of an API or of another kind of step. send and receive are set if the step only sends
+	// the request or only reads the response.
 	verb          string
 	send, receive bool
 	api           int16
@@ -170,8 +170,8 @@ func parseVersions(words []string) (versions []int16, err error) {
 	return versions, nil
 }
 
-// parseStep reads one request, or another kind of step. A word of defines where the fields begin
-// stands for its text, with the rest of the line filled in.
+// parseStep parses a request or another kind of step. If the fields start with a name in defines, that
+// definition is expanded, with the rest of the line as its arguments.
 func parseStep(line string, defines map[string]string) (s Step, err error) {
 	p := &parser{in: line}
 	s.version = -1

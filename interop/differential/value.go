@@ -137,7 +137,7 @@ func (p *parser) value() (v value, err error) {
 	return v, nil
 }
 
-// arguments reads what stands in a call's parentheses: values, and named values.
+// arguments parses the positional and named values in a call's parentheses.
 func (p *parser) arguments(v *value) error {
 	for !p.accept(')') {
 		item, err := p.value()

@@ -1,4 +1,4 @@
-// Package tools finds and runs the programs of others: Apache Kafka's command line tools, which are
+// Package tools finds and runs third-party programs: Apache Kafka's command line tools, which are
 // Java classes, and what install.sh installs (programs.go).
 //
 // The jars come from Maven Central through interop/java/pom.xml and stay in Maven's own cache; the

@@ -19,7 +19,7 @@ import (
 type Driver struct {
 	java *Java
 	mu   sync.Mutex
-	// jvm is nil until the first call and after a call that did not end well.
+	// jvm is nil before the first call and after a call that failed.
 	jvm *jvm
 }
 
@@ -40,8 +40,9 @@ type Result struct {
 // Driver makes a driver; its JVM starts with the first call. Close ends it.
 func (j *Java) Driver() *Driver { return &Driver{java: j} }
 
-// Run runs a class with the given standard input to its end. timeout makes the context of the call, once
-// its turn has come; when it ends first, the JVM is killed and the next call gets a new one.
+// Run runs a class with the given standard input until it finishes. timeout creates the context of the
+// call, after earlier calls have finished. If the context expires, the JVM is killed and the next call
+// starts a new one.
 func (d *Driver) Run(timeout func() (context.Context, context.CancelFunc), stdin, class string, args ...string) (Result, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -137,7 +138,7 @@ func decodeField(field string) (string, error) {
 	return string(text), err
 }
 
-// end closes the JVM's input, which ends it, and waits.
+// end closes the JVM's standard input, and waits for it to exit.
 func (v *jvm) end() error {
 	_ = v.stdin.Close() // a JVM that was killed has closed it already
 	if err := v.cmd.Wait(); err != nil {

@@ -20,7 +20,7 @@ import (
 //go:embed log4j2.properties
 var logConfig []byte
 
-// ErrUnavailable is wrapped by what is returned for a program that is not installed on this machine.
+// ErrUnavailable means that a program is not installed on this machine.
 var ErrUnavailable = errors.New("a program is not installed")
 
 // Java runs classes of Kafka's jars and of this suite's programs. It is safe for concurrent use.
@@ -39,8 +39,8 @@ var Locate = sync.OnceValues(func() (*Java, error) {
 	})
 })
 
-// LocateClient resolves the Java client alone in one version, with the programs that use it compiled against
-// another one, and behind them those that are compiled against the newest.
+// LocateClient resolves one version of the Java client, without the tools. The class path also has the
+// test programs compiled against another version, followed by those compiled against the newest version.
 func LocateClient(version, compiledAgainst string) (*Java, error) {
 	sources := []string{"Connection.java", "JavaClient.java", "JavaRecords.java", "JavaSecured.java"}
 	program, err := locate("clients.xml", sources, "-Dkafka.version="+compiledAgainst)
@@ -64,8 +64,8 @@ func LocateClient(version, compiledAgainst string) (*Java, error) {
 // programsJar holds the compiled programs of a class path, in its directory of the cache.
 const programsJar = "programs.jar"
 
-// locate resolves the class path of a pom with Maven's options and compiles programs against it. Both are
-// kept in a directory of the user's cache that is named after what they were made from.
+// locate resolves the class path of a pom with the given Maven options, and compiles programs against
+// it. The results are kept in the user's cache, in a directory whose name is derived from the inputs.
 func locate(pom string, programs []string, options ...string) (*Java, error) {
 	for _, program := range []string{"java", "javac", "jar", "mvn"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -117,11 +117,11 @@ func locate(pom string, programs []string, options ...string) (*Java, error) {
 	return j, nil
 }
 
-// making is held while files of the cache are made: once in a process is enough.
+// making is held while cache files are created, so that a process creates each file only once.
 var making sync.Mutex
 
-// makeFile makes a file that is not there yet under a name of this process, so that two runs do not read
-// half of it.
+// makeFile creates a missing file under a temporary name first, so that a concurrent run never reads a
+// partial file.
 func makeFile(name string, make func(temporary string) error) error {
 	making.Lock()
 	defer making.Unlock()
@@ -177,8 +177,8 @@ func (j *Java) Command(class, heap string) []string {
 	}
 }
 
-// makeArchive makes a command write the class data archive when nobody has yet, and returns what puts it
-// in its place after a good end.
+// makeArchive sets up a command to write the class data archive if it does not exist yet. The caller
+// runs the returned function after the command succeeds, to install the archive.
 func (j *Java) makeArchive(argv []string) (keep func()) {
 	if _, err := os.Stat(j.archive); err == nil || !j.archiving.CompareAndSwap(false, true) {
 		return func() {}
@@ -189,7 +189,7 @@ func (j *Java) makeArchive(argv []string) (keep func()) {
 			argv[i] = "-XX:ArchiveClassesAtExit=" + temporary
 		}
 	}
-	// Without the archive the tools are slower, nothing else.
+	// The archive only makes the tools start faster.
 	return func() { _ = os.Rename(temporary, j.archive) }
 }
 
@@ -199,8 +199,8 @@ func (j *Java) Start(ctx context.Context, class string, args ...string) *exec.Cm
 	return exec.CommandContext(ctx, argv[0], argv[1:]...)
 }
 
-// Run runs a class with the given standard input to its end and returns its standard output.
-// A non-zero exit is an error that holds both streams.
+// Run runs a class with the given standard input until it exits, and returns its standard output. A
+// non-zero exit status is an error that includes both output streams.
 func (j *Java) Run(ctx context.Context, stdin, class string, args ...string) (string, error) {
 	cmd := j.Start(ctx, class, args...)
 	var stdout, stderr bytes.Buffer

@@ -32,8 +32,8 @@ type Header struct {
 	Value []byte
 }
 
-// Batch is a record batch v2 with every field open, so that a test can send one that is wrong in
-// exactly one place. Records are written uncompressed, whatever Attributes say.
+// Batch is a v2 record batch in which a test can set every field, to make exactly one of them invalid.
+// Records are always written uncompressed, regardless of Attributes.
 type Batch struct {
 	BaseOffset           int64
 	PartitionLeaderEpoch int32
@@ -46,7 +46,7 @@ type Batch struct {
 	BaseSequence         int32
 	Records              []Record
 
-	// Count and LastOffsetDelta replace what follows from Records when set.
+	// Count and LastOffsetDelta, if set, override the values computed from Records.
 	Count, LastOffsetDelta *int32
 	// CorruptCRC flips a bit of the checksum.
 	CorruptCRC bool
@@ -135,7 +135,7 @@ func appendBytes(dst, p []byte) []byte {
 	return append(dst, p...)
 }
 
-// BatchHeader is what a test looks at in a fetched batch.
+// BatchHeader holds the fields of a fetched batch that tests check.
 type BatchHeader struct {
 	BaseOffset           int64
 	Size                 int // bytes, header included

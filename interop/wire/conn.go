@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MaxFrameBytes bounds a response frame; a broker that announces more is taken to be out of step.
+// MaxFrameBytes bounds a response frame. A larger length means that the framing is broken.
 const MaxFrameBytes = 256 << 20
 
 // DefaultTimeout is how long one read or write may take before the connection fails.
@@ -45,7 +45,7 @@ func Dial(ctx context.Context, addr, clientID string) (*Conn, error) {
 	return DialFrom(ctx, nil, addr, clientID)
 }
 
-// DialFrom is Dial from an address of this machine; nil leaves the choice to the system.
+// DialFrom is like Dial with a given local address; nil lets the system choose.
 func DialFrom(ctx context.Context, from net.IP, addr, clientID string) (*Conn, error) {
 	dialer := net.Dialer{Timeout: 10 * time.Second}
 	if from != nil {
@@ -83,8 +83,8 @@ func (c *Conn) SetTimeout(d time.Duration) { c.timeout = d }
 // LocalAddr is the client's end of the connection.
 func (c *Conn) LocalAddr() net.Addr { return c.nc.LocalAddr() }
 
-// AppendFrame appends req, as version req.GetVersion(), with its length in front. The correlation
-// id is the connection's next.
+// AppendFrame appends req in version req.GetVersion(), with a length prefix and the connection's next
+// correlation id.
 func (c *Conn) AppendFrame(dst []byte, req kmsg.Request) ([]byte, Sent) {
 	c.correlation++
 	frame := c.formatter.AppendRequest(nil, req, c.correlation) // writes the length at the start of its argument
@@ -97,7 +97,7 @@ func (c *Conn) Send(req kmsg.Request) (Sent, error) {
 	return sent, c.Write(frame)
 }
 
-// Write sends bytes as they are; the caller has put the length in front.
+// Write sends raw bytes. The caller adds the length prefix.
 func (c *Conn) Write(p []byte) error {
 	if err := c.nc.SetWriteDeadline(time.Now().Add(c.timeout)); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (c *Conn) ReadFrame() ([]byte, error) {
 	return frame, nil
 }
 
-// Receive reads the response to sent, which must be the oldest request without one.
+// Receive reads the response to sent, which must be the oldest pending request.
 func (c *Conn) Receive(sent Sent) (kmsg.Response, error) {
 	frame, err := c.ReadFrame()
 	if err != nil {
@@ -145,7 +145,7 @@ func (c *Conn) Do(req kmsg.Request) (kmsg.Response, error) {
 	return c.Receive(sent)
 }
 
-// Decode parses a response frame: header, body, nothing behind it.
+// Decode parses a response frame: a header and a body, with no trailing bytes.
 func Decode(frame []byte, sent Sent) (kmsg.Response, error) {
 	name := kmsg.NameForKey(sent.Request.Key())
 	if got := int32(binary.BigEndian.Uint32(frame)); got != sent.Correlation {

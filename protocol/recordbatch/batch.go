@@ -76,7 +76,7 @@ var (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// TimestampType says who set the timestamps of a batch.
+// TimestampType says whether the producer or the broker set the timestamps of a batch.
 type TimestampType int8
 
 const (
@@ -163,7 +163,7 @@ func (b Batch) Attributes() int16 { return int16(binary.BigEndian.Uint16(b[offAt
 // numbers 5 to 7, which no codec has; see [Codec.Valid].
 func (b Batch) Codec() Codec { return Codec(b.Attributes() & attrCodecMask) }
 
-// TimestampType returns who set the timestamps.
+// TimestampType returns the batch's timestamp type.
 func (b Batch) TimestampType() TimestampType {
 	if b.Attributes()&attrLogAppendTime != 0 {
 		return LogAppendTime

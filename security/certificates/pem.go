@@ -68,7 +68,7 @@ func pemKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 		if errors.Is(err, pkcs.ErrPassword) && password == "" {
 			return nil, errors.New("the key is encrypted, and ssl.key.password is not set")
 		} else if err != nil {
-			return nil, fmt.Errorf("the encrypted key: %w", err)
+			return nil, fmt.Errorf("cannot decrypt the private key: %w", err)
 		}
 		return x509.ParsePKCS8PrivateKey(der)
 	}

@@ -151,7 +151,7 @@ func TestWrongSettings(t *testing.T) {
 		{settings{"truststore.location", filepath.Join("testdata", "ca.pem")}, "set the store type to PEM"},
 		{settings{"truststore.type", "PEM", "truststore.location", filepath.Join("testdata", "make.sh")}, "no PEM certificate"},
 		{settings{"keystore.type", "PEM", "keystore.location", filepath.Join("testdata", "encrypted.pem")}, "ssl.key.password is not set"},
-		{settings{"keystore.type", "PEM", "keystore.location", filepath.Join("testdata", "encrypted.pem"), "key.password", "x"}, "the encrypted key"},
+		{settings{"keystore.type", "PEM", "keystore.location", filepath.Join("testdata", "encrypted.pem"), "key.password", "x"}, "cannot decrypt the private key"},
 	} {
 		cfg, err := read(t, c.settings)
 		if err == nil {

@@ -40,7 +40,7 @@ const ClusterCommand = "{binary} --node.id {node} --controller.quorum.voters {vo
 // loopback is where brokers listen unless a Spec says otherwise.
 const loopback = "127.0.0.1"
 
-// metricsPlaceholder stands for the port of the metrics.
+// metricsPlaceholder is replaced with the metrics port.
 const metricsPlaceholder = "{metrics}"
 
 // pollInterval is the time between two attempts to connect to a broker that is starting.

@@ -113,7 +113,7 @@ func (s *shard) completeJoin(ev *coordinator.Event, g *classicGroup) {
 			// After a restart the last stored generation would come back, with
 			// members that then time out. The expiry check tries again.
 			g.unstored = true
-			s.log.Warn("cannot store that a group is empty", "group", g.id, "err", err)
+			s.log.Warn("cannot write the metadata of an empty group", "group", g.id, "err", err)
 		}
 		return
 	}

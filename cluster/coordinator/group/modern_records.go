@@ -84,7 +84,7 @@ func newValue() []byte { return flexible.AppendInt16(nil, valueVersion) }
 func openValue(b []byte) (*flexible.Reader, error) {
 	r := flexible.NewReader(b)
 	if version := r.Int16(); r.Err() == nil && version != valueVersion {
-		return nil, fmt.Errorf("group: record value of version %d", version)
+		return nil, fmt.Errorf("group: unsupported record value version %d", version)
 	}
 	return r, r.Err()
 }

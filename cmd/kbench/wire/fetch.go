@@ -93,8 +93,8 @@ type FetchReader struct {
 // NewFetchReader returns a reader of the responses to a FetchWriter's requests.
 func (c *Conn) NewFetchReader() *FetchReader { return &FetchReader{c: c} }
 
-// Next reads the next response. The returned slice is valid until the next call. The error of the whole response is a
-// *kerr.Error; everything else that fails leaves the connection unusable.
+// Next reads the next response. The returned slice is valid until the next call. A top-level error code
+// is returned as a *kerr.Error. After any other error, the connection is unusable.
 func (f *FetchReader) Next() (corr int32, parts []FetchedPartition, err error) {
 	_, corr, err = f.c.frameHead()
 	if err != nil {

@@ -86,7 +86,7 @@ func consumeKgo(ctx context.Context, o *ConsumeOptions, m *Meter, index int) err
 	return nil
 }
 
-// consumePolled counts and visits what one poll brought.
+// consumePolled counts and visits the records that one poll returned.
 func consumePolled(o *ConsumeOptions, m *Meter, index int, fetches kgo.Fetches, positions map[int32]*position, now int64) error {
 	var records, bytes int64
 	var failed error

@@ -270,7 +270,7 @@ func (p *rawProducer) send(ctx context.Context) error {
 		}
 		f, fl := p.next(corr, due)
 		if p.o.Acks != 0 {
-			link.flying <- fl // has room: see its declaration
+			link.flying <- fl // never blocks: see its declaration
 		}
 		if err := link.conn.WriteFrame(f.Bytes(), corr); err != nil {
 			if ctx.Err() != nil {
