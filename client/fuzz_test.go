@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// FuzzPosition: a position that was read lies, in any partition, between its ends.
+// FuzzPosition checks that a parsed position resolves to an offset between the start and end of any partition.
 func FuzzPosition(f *testing.F) {
 	for _, text := range []string{
 		"start", "end", "7", "-7", "@2024-05-31", "@90m", "@1717113600000",

@@ -59,7 +59,7 @@ func connect(t *testing.T, address string, opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// A client finds the lag of groups from records in small, large and compressed batches, and in transactions.
+// A client computes group lag over small, large and compressed batches, and over transactions.
 func TestSource(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -109,7 +109,7 @@ func TestSource(t *testing.T) {
 	if err := admin.CommitAllOffsets(ctx, "g", offsets); err != nil {
 		t.Fatal(err)
 	}
-	// The same partition at two places.
+	// A second group, at another offset of the same partition.
 	if err := admin.CommitAllOffsets(ctx, "h", kadm.OffsetsFromRecords(kgo.Record{Topic: "t", Offset: 7, LeaderEpoch: -1})); err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +130,7 @@ func TestSource(t *testing.T) {
 		"g t-0 4 of 10: 6, 56m0s",
 		"g t-1 5 of 10: 5, 55m0s",
 		"g t-2 6 of 10: 4, 54m0s",
-		"g t-3 10 of 11: 1, 0s", // the mark of the transaction counts as one, as in Kafka's tools; no record waits
+		"g t-3 10 of 11: 1, 0s", // the transaction marker counts as lag, as in Kafka's tools; no record waits
 		"g t-4 7 of 10: 3, 53m0s",
 		"g t-5 0 of 0: 0, 0s",
 		"h t-0 8 of 10: 2, 52m0s",
@@ -142,7 +142,7 @@ func TestSource(t *testing.T) {
 		t.Errorf("%d times are missing", report.MissingTimes)
 	}
 
-	// A topic that is gone leaves no lag, and does not hide the others.
+	// A deleted topic has no lag, and does not hide the lag of other topics.
 	if _, err := admin.DeleteTopics(ctx, "gone"); err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestSource(t *testing.T) {
 	}
 }
 
-// A share group's own count of its lag is taken.
+// The lag of a share group is the value that the broker reports.
 func TestShareGroup(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

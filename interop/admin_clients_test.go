@@ -9,10 +9,10 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// adminClients are the clients with administrators of their own. Each gets a topic with two partitions, 30 records in
-// the first of them, and a group that has committed offset 12 there. It reads all of this in every way it has, moves
-// the offset, deletes records and the group, and creates, changes and deletes a topic of its own. JavaClient.java does
-// the same for the Java client.
+// adminClients are the clients that have an admin API. Each gets a topic with two partitions, 30 records
+// in the first partition, and a group that has committed offset 12 there. The client reads this state
+// with every call it has, moves the offset, deletes records and the group, and creates, alters and
+// deletes another topic. JavaClient.java does the same for the Java client.
 var adminClients = []struct {
 	name       string
 	administer func(t *testing.T, topic, group string)
@@ -43,17 +43,18 @@ func TestAdminClients(t *testing.T) {
 	}
 }
 
-// administerByProgram runs the verb admin of a program.
+// administerByProgram runs the admin verb of a client program.
 func administerByProgram(l launcher) func(t *testing.T, topic, group string) {
 	return func(t *testing.T, topic, group string) {
 		l.run(t, nil, "admin", suite.endpoint, topic, group)
 	}
 }
 
-// admin is the administrator of a Go library. What a library cannot do returns errors.ErrUnsupported.
+// admin is the admin client of a Go library. Unsupported operations return errors.ErrUnsupported.
 type admin interface {
 	brokers() (int, error)
-	// allTopics returns the number of partitions of every topic, partitions that of one; 0 when it is not there.
+	// allTopics returns the partition count of every topic. partitions returns the count of one topic, or 0
+	// if the topic does not exist.
 	allTopics() (map[string]int, error)
 	partitions(topic string) (int, error)
 	createTopic(topic, config, value string) error
@@ -61,7 +62,7 @@ type admin interface {
 	deleteTopic(topic string) error
 	config(topic, name string) (string, error)
 	setConfig(topic, name, value string) error
-	// offsets returns the first offset of partition 0 and the one after its last.
+	// offsets returns the log start offset and the end offset of partition 0.
 	offsets(topic string) ([2]int64, error)
 	deleteRecords(topic string, before int64) error
 	groups() ([]string, error)
@@ -71,7 +72,7 @@ type admin interface {
 	deleteGroup(group string) error
 }
 
-// administerBy drives the administrator of a library.
+// administerBy runs the steps described at adminClients with a library's admin client.
 func administerBy(connect func(t *testing.T) admin) func(t *testing.T, topic, group string) {
 	return func(t *testing.T, topic, group string) {
 		a := connect(t)
@@ -101,7 +102,7 @@ func administerTopics(t *testing.T, a admin, topic string) {
 	if err := a.createTopic(own, "retention.ms", "7654321"); err == nil {
 		t.Error("the topic was created twice")
 	}
-	// Apache Kafka answers before each of its requests sees a change.
+	// Apache Kafka responds before the change is visible to all later requests.
 	eventually(t, "the new topic", func() error { return answer(a.partitions(own)).differs(1) })
 	answer(a.config(own, "retention.ms")).is(t, "config", "7654321")
 	if err := a.setConfig(own, "retention.ms", "1234567"); err != nil {
@@ -138,7 +139,7 @@ func administerGroup(t *testing.T, a admin, topic, group string) {
 	answer(slices.Contains(groups, group), err).is(t, "the deleted group is listed", false)
 }
 
-// answered is what a call returned.
+// answered holds the value and the error that a call returned.
 type answered[T comparable] struct {
 	got T
 	err error

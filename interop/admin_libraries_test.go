@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// The administrators of four Go libraries, for administerBy.
+// The admin clients of four Go libraries, for administerBy.
 
 type franzAdmin struct {
 	*kadm.Client
@@ -122,7 +122,7 @@ func newRdAdmin(t *testing.T) admin {
 	return rdAdmin{client, testContext(t)}
 }
 
-// rdError is the error of the first result.
+// rdError returns err, or else the error of the first result.
 func rdError[T any](results []T, err error, of func(T) kafka.Error) error {
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func (a rdAdmin) brokers() (int, error) {
 	return len(cluster.Nodes), err
 }
 
-// allTopics sends three bytes more than the request has, as all users of librdkafka do.
+// allTopics sends a request with three trailing bytes, as all librdkafka clients do.
 func (a rdAdmin) allTopics() (map[string]int, error) {
 	counts := make(map[string]int)
 	metadata, err := a.GetMetadata(nil, true, int(testTimeout.Milliseconds()))
@@ -260,7 +260,7 @@ func (a rdAdmin) deleteGroup(group string) error {
 
 type saramaAdmin struct{ sarama.ClusterAdmin }
 
-// newSaramaAdmin connects as to a broker of the version, which sets the versions of requests.
+// newSaramaAdmin configures sarama for a Kafka version, which determines the request versions.
 func newSaramaAdmin(version sarama.KafkaVersion) func(t *testing.T) admin {
 	return func(t *testing.T) admin {
 		config := sarama.NewConfig()
@@ -371,7 +371,7 @@ type kafkaGoAdmin struct {
 
 func newKafkaGoAdmin(t *testing.T) admin {
 	transport := kafkaGoTransport(t)
-	transport.MetadataTTL = 2 * time.Second // it waits to see its changes
+	transport.MetadataTTL = 2 * time.Second // kafka-go waits until its cached metadata shows a change
 	return kafkaGoAdmin{&segmentio.Client{Addr: segmentio.TCP(seeds()...), Timeout: testTimeout, Transport: transport}, testContext(t)}
 }
 

@@ -16,7 +16,8 @@ import (
 	"kserver/interop/wire"
 )
 
-// TestTopicLife creates, describes, widens, deletes and recreates a topic, with data in between.
+// TestTopicLife creates and describes a topic, adds partitions, then deletes and recreates it, producing
+// records between the steps.
 func TestTopicLife(t *testing.T) {
 	t.Parallel()
 	admin, ctx := newAdmin(t), testContext(t)
@@ -25,7 +26,7 @@ func TestTopicLife(t *testing.T) {
 
 	details := func() kadm.TopicDetail {
 		t.Helper()
-		found, err := newAdmin(t).ListTopics(ctx, topic) // a used client answers from its cache
+		found, err := newAdmin(t).ListTopics(ctx, topic) // an existing client would use its metadata cache
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +55,7 @@ func TestTopicLife(t *testing.T) {
 		}
 		return nil
 	})
-	eventually(t, "the new partition's leader", func() error { // the clients' metadata may be behind
+	eventually(t, "the new partition's leader", func() error { // the clients' metadata may be stale
 		ends, err := admin.ListEndOffsets(ctx, topic)
 		return errors.Join(err, ends.Error())
 	})
@@ -81,7 +82,7 @@ func TestTopicLife(t *testing.T) {
 	}
 	wantRecords(t, librdkafkaConsume(t, consumeOptions{topic: topic, from: startOffset, count: 5}), produced)
 
-	// The old id leads nowhere.
+	// The old topic id is no longer valid.
 	conn := newConn(t)
 	req := fetchRequest(13, "", map[int32]int64{0: 0})
 	req.Topics[0].TopicID = first.ID
@@ -92,9 +93,9 @@ func TestTopicLife(t *testing.T) {
 	wantCode(t, "fetch by the old topic id", p.ErrorCode, 100)
 }
 
-// TestReadYourOwnWrite asks for more than Apache Kafka keeps, which answers admin requests before all
-// of the broker knows: here a topic can be used by the next request on another connection, and what
-// was deleted is gone.
+// TestReadYourOwnWrite checks that a new topic is usable, and a deleted topic is gone, for the very next
+// request on another connection. Apache Kafka does not guarantee this: it responds to admin requests
+// before the whole broker has applied the change.
 func TestReadYourOwnWrite(t *testing.T) {
 	if suite.spec.Kind == broker.Apache || suite.spec.Kind == "" {
 		t.Skip("Apache Kafka does not promise this")
@@ -121,7 +122,7 @@ func TestReadYourOwnWrite(t *testing.T) {
 	}
 }
 
-// kgoTopic asks for a topic's metadata without creating it.
+// kgoTopic requests a topic's metadata without creating the topic.
 func kgoTopic(t *testing.T, conn *wire.Conn, topic string) kmsg.MetadataResponseTopic {
 	t.Helper()
 	req := at(kmsg.NewPtrMetadataRequest(), 9)
@@ -129,7 +130,7 @@ func kgoTopic(t *testing.T, conn *wire.Conn, topic string) kmsg.MetadataResponse
 	return ask[*kmsg.MetadataResponse](t, conn, req).Topics[0]
 }
 
-// TestCreateTopicErrors asks for topics that cannot be. Codes as Apache Kafka 4.3.1 gives them.
+// TestCreateTopicErrors tries to create invalid topics. The error codes are those of Apache Kafka 4.3.1.
 func TestCreateTopicErrors(t *testing.T) {
 	t.Parallel()
 	conn := newConn(t)
@@ -192,7 +193,7 @@ func TestCreateTopicErrors(t *testing.T) {
 	newTopicAt(t, suite.endpoint, dotted, 1)
 	wantCode(t, "colliding name", create(name("dotted_name-"+dotted[len("dotted.name-"):])), 17)
 
-	// A name twice in one request is refused for both.
+	// If a request names a topic twice, both entries are rejected.
 	req := at(kmsg.NewPtrCreateTopicsRequest(), 7)
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = uniqueName(t), 1, 1
@@ -208,8 +209,8 @@ func kgoTopicLeader(t *testing.T, conn *wire.Conn, topic string) int32 {
 	return kgoTopic(t, conn, topic).Partitions[0].Leader
 }
 
-// TestCreateTopicResponse checks what CreateTopics tells beyond the code: id, counts and the
-// effective configs (KIP-525).
+// TestCreateTopicResponse checks the other fields of a CreateTopics response besides the error code:
+// topic id, counts and effective configs (KIP-525).
 func TestCreateTopicResponse(t *testing.T) {
 	t.Parallel()
 	conn := newConn(t)
@@ -236,7 +237,7 @@ func TestCreateTopicResponse(t *testing.T) {
 	}
 }
 
-// TestCreatePartitionsErrors asks for counts that cannot be.
+// TestCreatePartitionsErrors requests invalid partition counts.
 func TestCreatePartitionsErrors(t *testing.T) {
 	t.Parallel()
 	conn := newConn(t)
@@ -391,7 +392,7 @@ func TestMetadataForms(t *testing.T) {
 	}
 }
 
-// TestAutoCreate lets producers and metadata requests create topics, and consumers not.
+// TestAutoCreate checks that producers and Metadata requests auto-create topics, and consumers do not.
 func TestAutoCreate(t *testing.T) {
 	t.Parallel()
 	conn := newConn(t)
@@ -405,7 +406,8 @@ func TestAutoCreate(t *testing.T) {
 	byMetadata := uniqueName(t)
 	wantCode(t, "without leave", ask9(byMetadata, false).ErrorCode, 3)
 	wantCode(t, "still without", ask9(byMetadata, false).ErrorCode, 3)
-	// Apache Kafka says 3 to the request that creates, and 5 to one in between; kserver answers with the topic.
+	// Apache Kafka returns error 3 to the request that creates the topic, and error 5 while the creation is
+	// in progress. kserver returns the topic.
 	if code := ask9(byMetadata, true).ErrorCode; code != 0 && (code != 3 && code != 5 || suite.spec.Kind == broker.Kserver) {
 		t.Errorf("the creating request: code %d", code)
 	}

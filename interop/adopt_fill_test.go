@@ -15,18 +15,18 @@ import (
 	"kserver/interop/broker"
 )
 
-// What lies in the Kafka directory that TestAdopt and cluster/adopt read.
+// The contents of the Kafka data directory that TestAdopt and cluster/adopt read.
 const (
 	adoptCodecs    = "codecs"    // two partitions, batches of all codecs, several segments
 	adoptTxns      = "txns"      // committed and aborted transactions, interleaved
 	adoptCompacted = "compacted" // compacted at least once
-	adoptDeleted   = "deleted"   // records deleted at its front
+	adoptDeleted   = "deleted"   // its first records are deleted
 	adoptEmptied   = "emptied"   // all records deleted, so that no leader epoch has any
 	adoptGroup     = "readers"
 	adoptTxnGroup  = "txn-readers"
 )
 
-// adoptSettings make Kafka compact at once, and its metadata a log that begins behind a snapshot.
+// adoptSettings make Kafka compact immediately, and make its metadata log start after a snapshot.
 var adoptSettings = map[string]string{
 	"metadata.log.max.record.bytes.between.snapshots": "2000", "internal.metadata.log.segment.bytes": "3000",
 	"internal.metadata.max.batch.size.in.bytes": "3000", "metadata.max.retention.bytes": "8000",
@@ -34,8 +34,8 @@ var adoptSettings = map[string]string{
 	"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2", "num.partitions": "1",
 }
 
-// fillForAdoption writes what an adoption has to bring over, with two restarts between, so that there are several
-// leader epochs.
+// fillForAdoption writes the data that an adoption must preserve. It restarts the broker twice to get
+// several leader epochs.
 func fillForAdoption(t *testing.T, kafka *broker.Broker) {
 	t.Helper()
 	addr := kafka.Addr()
@@ -99,7 +99,7 @@ func readText(name string) string {
 	return string(b)
 }
 
-// createForAdoption is newTopicAt for a topic that stays.
+// createForAdoption is like newTopicAt, but does not delete the topic when the test ends.
 func createForAdoption(t *testing.T, addr, name string, partitions int, settings ...string) {
 	t.Helper()
 	configs := make(map[string]*string)
@@ -124,8 +124,8 @@ func restartForAdoption(t *testing.T, b *broker.Broker) {
 	awaitTopic(t, b, adoptCodecs, 2)
 }
 
-// writeTransactions lets two producers write transactions that overlap: of each three, one is aborted, and one commits
-// the offset of a group.
+// writeTransactions writes overlapping transactions from two producers. Of every three transactions, one
+// is aborted and one commits a group's offset.
 func writeTransactions(t *testing.T, addr string, round int) {
 	t.Helper()
 	ctx := testContext(t)

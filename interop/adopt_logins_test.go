@@ -13,9 +13,9 @@ import (
 	"kserver/interop/broker"
 )
 
-// adoptedLogins are the users and delegation tokens that an adoption has to bring over.
+// adoptedLogins are the users and delegation tokens that an adoption must preserve.
 type adoptedLogins struct {
-	address string // of a listener with SCRAM, which all brokers have in turn
+	address string // of the SCRAM listener; each broker reuses it in turn
 	all     []scram.Auth
 }
 
@@ -28,7 +28,7 @@ func newAdoptedLogins(t *testing.T) *adoptedLogins {
 	return &adoptedLogins{address: "127.0.0.1:" + strconv.Itoa(port)}
 }
 
-// listen gives a broker the listener.
+// listen adds the SCRAM listener to a broker's spec.
 func (l *adoptedLogins) listen(spec *broker.Spec) {
 	spec.Listeners = "SASL_PLAINTEXT://" + l.address
 	spec.Settings = maps.Clone(spec.Settings)
@@ -38,7 +38,7 @@ func (l *adoptedLogins) listen(spec *broker.Spec) {
 	})
 }
 
-// add gives a user a password by the broker's other listener, and has the user make a token.
+// add sets a user's password through the broker's other listener, and creates a token as that user.
 func (l *adoptedLogins) add(t *testing.T, addr, user string) {
 	t.Helper()
 	ctx, password := testContext(t), "password of "+user
@@ -61,7 +61,7 @@ func (l *adoptedLogins) try(t *testing.T, login scram.Auth) error {
 	return client.Ping(testContext(t))
 }
 
-// check has everybody log in.
+// check logs in with every user and token.
 func (l *adoptedLogins) check(t *testing.T) {
 	t.Helper()
 	for _, login := range l.all {

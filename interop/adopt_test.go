@@ -22,11 +22,11 @@ import (
 	"kserver/interop/broker"
 )
 
-// goldenKafka makes the directory that cluster/adopt is tested with: see TestWriteAdoptionGolden.
+// goldenKafka names the output file for the test data of cluster/adopt; see TestWriteAdoptionGolden.
 var goldenKafka = flag.String("adopt.golden", "", "write the data directory of a filled Kafka to this `file`, a tar.gz")
 
-// TestWriteAdoptionGolden makes cluster/adopt/testdata/kafka-4.3.1.tar.gz when it is asked to; make.sh beside that file
-// does.
+// TestWriteAdoptionGolden writes cluster/adopt/testdata/kafka-4.3.1.tar.gz if -adopt.golden is set.
+// make.sh in that directory runs it.
 func TestWriteAdoptionGolden(t *testing.T) {
 	if *goldenKafka == "" {
 		t.Skip("-adopt.golden names no file")
@@ -52,9 +52,10 @@ func TestWriteAdoptionGolden(t *testing.T) {
 	}
 }
 
-// TestAdopt takes a directory from Kafka to kserver and back, twice, with changes made by both: whoever has it serves
-// the same records at the same offsets and epochs, producer states, committed offsets, topics and settings, the same users and tokens log in, and Kafka's
-// own tool finds nothing wrong with any file.
+// TestAdopt moves a data directory from Kafka to kserver and back, twice, and both brokers change it.
+// After each move the broker must serve the same records at the same offsets and epochs, and the same
+// producer states, committed offsets, topics and configs. The same users and tokens must log in, and
+// Kafka's dump tool must accept every file.
 func TestAdopt(t *testing.T) {
 	t.Parallel()
 	if suite.spec.Kind != broker.Kserver {
@@ -105,8 +106,9 @@ func TestAdopt(t *testing.T) {
 	dumpAll(t, kafka.DataDir())
 }
 
-// TestAdoptOpenTransactions: transactions that Kafka left open come along with their coordinator's state, and end there: by
-// their producer, or by their timeout. Kafka finds them ended when the directory goes back.
+// TestAdoptOpenTransactions checks that transactions left open by Kafka are adopted with their
+// coordinator state, and are completed on kserver by their producer or by their timeout. Kafka sees them
+// as completed when it gets the directory back.
 func TestAdoptOpenTransactions(t *testing.T) {
 	t.Parallel()
 	if suite.spec.Kind != broker.Kserver {
@@ -217,7 +219,7 @@ func startAdopted(t *testing.T, dir string, changes ...func(*broker.Spec)) *brok
 	return b
 }
 
-// adoptCommand runs kserver adopt, which has to succeed.
+// adoptCommand runs kserver adopt and fails the test on an error.
 func adoptCommand(t *testing.T, dir string, flags ...string) {
 	t.Helper()
 	cmd := exec.Command(suite.spec.Binary, append([]string{"adopt", dir}, flags...)...)
@@ -228,7 +230,8 @@ func adoptCommand(t *testing.T, dir string, flags ...string) {
 	t.Logf("%s", out)
 }
 
-// changeWhileAway changes what the other one has to hear of.
+// changeWhileAway changes topics, records, offsets and configs. The other broker must see the changes
+// when it takes over the directory.
 func changeWhileAway(t *testing.T, addr, by string) {
 	t.Helper()
 	ctx := testContext(t)
@@ -263,8 +266,9 @@ func changeWhileAway(t *testing.T, addr, by string) {
 	}
 }
 
-// allServed describes all that a broker serves, as text: records as the Java consumer sees them in both isolations,
-// offsets, where leader epochs end, producer states, committed offsets, topics with ids and settings.
+// allServed returns a text description of everything that a broker serves: records as the Java consumer
+// sees them at both isolation levels, offsets, end offsets of leader epochs, producer states, committed
+// offsets, and topics with ids and configs.
 func allServed(t *testing.T, addr string) string {
 	t.Helper()
 	ctx := testContext(t)
@@ -314,7 +318,7 @@ func describeTopics(t *testing.T, ctx context.Context, admin *kadm.Client, topic
 		}
 		sort.Slice(resource.Configs, func(i, j int) bool { return resource.Configs[i].Key < resource.Configs[j].Key })
 		for _, c := range resource.Configs {
-			// Kafka shows settings of tests, kserver does not.
+			// Kafka lists internal test configs; kserver does not.
 			if c.Source == kmsg.ConfigSourceDynamicTopicConfig && !strings.HasPrefix(c.Key, "internal.") {
 				fmt.Fprintf(out, "  %s=%s\n", c.Key, c.MaybeValue())
 			}
@@ -346,12 +350,13 @@ func sorted(offsets kadm.ListedOffsets) (list []kadm.ListedOffset) {
 	return list
 }
 
-// describeEpochs asks where each leader epoch ends, and names those that end behind the one before. An epoch without
-// records, as each start brings one, ends where its predecessor does.
+// describeEpochs requests the end offset of each leader epoch, and lists the epochs that end after their
+// predecessor. An epoch without records, which every start creates, ends at the same offset as its
+// predecessor.
 func describeEpochs(t *testing.T, ctx context.Context, client *kgo.Client, topics kadm.TopicDetails, out *strings.Builder) {
 	t.Helper()
 	for _, name := range topics.Names() {
-		ends := make(map[int32]int64) // by partition, of the epoch before
+		ends := make(map[int32]int64) // end offset of the previous epoch, by partition
 		for epoch := range int32(60) {
 			req := at(kmsg.NewPtrOffsetForLeaderEpochRequest(), 4)
 			req.ReplicaID = -1
@@ -445,7 +450,7 @@ func same(t *testing.T, what, got, want string) {
 	}
 }
 
-// dumpAll lets Kafka's tool look at every file of every partition.
+// dumpAll runs Kafka's dump tool on every file of every partition.
 func dumpAll(t *testing.T, data string) {
 	t.Helper()
 	entries, err := os.ReadDir(data)
@@ -491,7 +496,7 @@ func dumpAll(t *testing.T, data string) {
 	}
 }
 
-// openTransaction names a transaction that is open on a partition of the topics.
+// openTransaction returns an error if a transaction is open on any partition of the topics.
 func openTransaction(ctx context.Context, admin *kadm.Client, topics ...string) error {
 	m, err := admin.Metadata(ctx, topics...)
 	if err != nil {

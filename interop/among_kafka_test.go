@@ -28,12 +28,11 @@ var mixedSeed = flag.Uint64("mixed.seed", 1, "chooses when and in which order Te
 // mixedTimeout bounds TestAmongKafkaBrokers. Like testTimeout it is far above what the test needs.
 const mixedTimeout = 8 * time.Minute
 
-// The brokers of a mixed cluster. The controller is a process of its own.
+// The node ids of a mixed cluster. The controller is a separate process.
 const (
 	mixedController int32 = 100
 	mixedKserver    int32 = 3
-	// mixedReplaced is Kafka's until it is killed. Then a kserver goes on with its directory, and at last
-	// Kafka again.
+	// mixedReplaced runs Kafka until it is killed. Then kserver runs on its directory, and finally Kafka again.
 	mixedReplaced int32 = 1
 )
 
@@ -48,10 +47,11 @@ type mixedCluster struct {
 	admin *kadm.Client
 }
 
-// TestAmongKafkaBrokers has kserver stand in a cluster of Apache Kafka's: replicas move to it and away
-// again under load, it leads and it follows, and each broker is killed once. Every acknowledged record
-// is then in each replica, once and in order, and all replicas of a partition are the same bytes. Groups
-// keep their offsets while coordinators move between kserver and Kafka, and read on to the end.
+// TestAmongKafkaBrokers runs kserver as a broker in an Apache Kafka cluster. Replicas move to it and
+// away again under load, it acts as leader and as follower, and each broker is killed once. Afterwards
+// every replica must have every acknowledged record, once and in order, and all replicas of a partition
+// must be byte-identical. Groups keep their offsets while coordinators move between kserver and Kafka,
+// and consume to the end.
 func TestAmongKafkaBrokers(t *testing.T) {
 	t.Parallel()
 	if suite.spec.Kind != broker.Kserver {
@@ -118,8 +118,8 @@ func TestAmongKafkaBrokers(t *testing.T) {
 	}
 }
 
-// TestKafkaBrokerUnderKserver has an Apache Kafka broker follow a kserver's controller: it leads, it stops
-// and others take over, it comes back and copies what it missed.
+// TestKafkaBrokerUnderKserver runs an Apache Kafka broker under a kserver controller. The broker leads
+// partitions, stops so that other brokers take over, then restarts and catches up.
 func TestKafkaBrokerUnderKserver(t *testing.T) {
 	t.Parallel()
 	if suite.spec.Kind != broker.Kserver {
@@ -170,7 +170,7 @@ func TestKafkaBrokerUnderKserver(t *testing.T) {
 	}
 }
 
-// newMixedCluster makes a cluster without nodes, which the test's end cleans up.
+// newMixedCluster returns a cluster without nodes, which is cleaned up when the test ends.
 func newMixedCluster(t *testing.T) *mixedCluster {
 	t.Helper()
 	javaTools(t)
@@ -188,14 +188,14 @@ func newMixedCluster(t *testing.T) *mixedCluster {
 	return c
 }
 
-// spec is that of an Apache Kafka without settings, or of a kserver if its Kind is changed.
+// spec returns the spec of an Apache Kafka node without settings. Change its Kind to get a kserver.
 func (c *mixedCluster) spec(id int32) broker.Spec {
 	return broker.Spec{
 		Kind: broker.Apache, Heap: "400m", Binary: suite.spec.Binary, Backend: suite.spec.Backend, Dir: filepath.Join(c.dir, fmt.Sprint(id)),
 	}
 }
 
-// logf says what happens, and after how many seconds.
+// logf logs an event with the elapsed seconds.
 func (c *mixedCluster) logf(format string, args ...any) {
 	c.t.Helper()
 	c.t.Logf("%3.0f s: %s", time.Since(c.begin).Seconds(), fmt.Sprintf(format, args...))
@@ -243,7 +243,7 @@ func (c *mixedCluster) startAll() {
 	})
 }
 
-// start starts a node that the end of the test ends.
+// start starts a node that is stopped when the test ends.
 func (c *mixedCluster) start(id int32, spec broker.Spec) {
 	c.t.Helper()
 	b, err := broker.Start(c.ctx, spec)
@@ -291,7 +291,7 @@ func (c *mixedCluster) awaitRecords(w *writer, more int) {
 	})
 }
 
-// reassign has Kafka's tool move replicas: partition p gets those of replicas[p%3].
+// reassign moves replicas with Kafka's reassignment tool: partition p gets replicas[p%3].
 func (c *mixedCluster) reassign(topic string, replicas [][]int32) {
 	c.t.Helper()
 	type partition struct {
@@ -321,7 +321,7 @@ func (c *mixedCluster) reassign(topic string, replicas [][]int32) {
 	}, expressions...)
 }
 
-// awaitPartitions waits until all partitions of a topic are as they should be.
+// awaitPartitions waits until ok is true for all partitions of a topic.
 func (c *mixedCluster) awaitPartitions(topic, what string, ok func(kadm.PartitionDetail) bool) {
 	c.t.Helper()
 	eventually(c.t, what, func() error {
@@ -341,7 +341,7 @@ func (c *mixedCluster) awaitPartitions(topic, what string, ok func(kadm.Partitio
 	})
 }
 
-// elect waits until all replicas are in sync, and has the preferred ones lead.
+// elect waits until all replicas are in sync, then elects the preferred leaders.
 func (c *mixedCluster) elect(topic string, replicas [][]int32) {
 	c.t.Helper()
 	c.awaitPartitions(topic, "all replicas in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
@@ -351,7 +351,7 @@ func (c *mixedCluster) elect(topic string, replicas [][]int32) {
 	c.awaitPartitions(topic, "preferred leaders", func(p kadm.PartitionDetail) bool { return p.Leader == replicas[p.Partition%3][0] })
 }
 
-// kill kills a broker under load, and sees that others take over.
+// kill kills a broker under load, and checks that other brokers take over.
 func (c *mixedCluster) kill(id int32, topic string, w *writer) {
 	c.t.Helper()
 	c.logf("killing broker %d after %d records", id, w.acked())
@@ -364,7 +364,7 @@ func (c *mixedCluster) kill(id int32, topic string, w *writer) {
 	c.awaitRecords(w, 300)
 }
 
-// commit commits offsets of some groups, whose coordinators are on all brokers, and returns them.
+// commit commits offsets for several groups, with coordinators on all brokers, and returns the offsets.
 func (c *mixedCluster) commit(topic string) map[string]int64 {
 	c.t.Helper()
 	groups := map[string]int64{}
@@ -422,8 +422,8 @@ func (c *mixedCluster) wantReplicas(topic string, partition int32, values []stri
 	}
 }
 
-// readReplica reads a partition from the replica of one broker, whether it leads or follows, until it
-// has the number of records that were acknowledged and nothing behind them.
+// readReplica reads one broker's replica of a partition, leader or follower, until the replica holds
+// exactly the acknowledged number of records.
 func (c *mixedCluster) readReplica(id int32, topic string, partition int32, count int, each func(batches []byte)) (records []*kgo.Record) {
 	c.t.Helper()
 	conn := newConnAt(c.t, c.nodes[id].Addr())

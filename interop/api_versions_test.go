@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestApiVersions asks at every version and compares the lists.
+// TestApiVersions sends ApiVersions at every version and compares the responses.
 func TestApiVersions(t *testing.T) {
 	t.Parallel()
 	conn := newConn(t)
@@ -42,8 +42,8 @@ func TestApiVersions(t *testing.T) {
 	}
 }
 
-// TestApiVersionsFallback asks with a version the broker cannot know: the answer is a body of version
-// 0 with code 35 and the range of ApiVersions alone, and the connection lives on (KIP-511).
+// TestApiVersionsFallback sends an unsupported version. The response must be a version 0 body with error
+// 35 and only the version range of ApiVersions, and the connection must stay open (KIP-511).
 func TestApiVersionsFallback(t *testing.T) {
 	t.Parallel()
 	conn := newConn(t)
@@ -69,7 +69,7 @@ func TestApiVersionsFallback(t *testing.T) {
 	wantCode(t, "afterwards", ask[*kmsg.ApiVersionsResponse](t, conn, at(kmsg.NewPtrApiVersionsRequest(), 0)).ErrorCode, 0)
 }
 
-// TestApiVersionsSoftwareName checks the names a client may give itself (KIP-511).
+// TestApiVersionsSoftwareName checks which client software names are valid (KIP-511).
 func TestApiVersionsSoftwareName(t *testing.T) {
 	t.Parallel()
 	conn := newConn(t)

@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// commitSteps is how a library commits, and resumes, in TestCommitAndResume: it reads count records
-// of partition 0 as a member of the group, commits in the given manner, leaves, and returns them.
+// commitSteps holds one step of TestCommitAndResume for each library. A step reads count records of
+// partition 0 as a group member, commits synchronously or asynchronously, leaves the group, and returns
+// the records.
 var commitSteps = map[string]func(t *testing.T, group, topic string, count int, async bool) []record{
 	"franz-go":   franzCommitStep,
 	"librdkafka": librdkafkaCommitStep,
@@ -91,8 +92,8 @@ func librdkafkaCommitStep(t *testing.T, group, topic string, count int, async bo
 	return got
 }
 
-// TestCommitAndResume reads a partition in portions, each by a new member that resumes where the last
-// one of either library committed, synchronously and asynchronously.
+// TestCommitAndResume reads a partition in chunks. Each chunk is read by a new member, of either
+// library, that resumes at the previous member's commit. It covers synchronous and asynchronous commits.
 func TestCommitAndResume(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"sync", "async"} {
@@ -159,8 +160,7 @@ func TestCommitMetadata(t *testing.T) {
 	}
 }
 
-// TestCommitErrors checks the codes of commits that must not be stored. Codes as Apache Kafka 4.3.1
-// gives them.
+// TestCommitErrors checks the error codes of rejected commits. They are those of Apache Kafka 4.3.1.
 func TestCommitErrors(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)
@@ -184,7 +184,7 @@ func TestCommitErrors(t *testing.T) {
 	wantCode(t, "generation of an unknown group", commit(unknownGroup(t), 5, "someone", topic, 0), 22)
 	wantCode(t, "unknown member", commit(group, 1, "someone", topic, 0), 25)
 
-	// Fetching what nobody committed is no error.
+	// Fetching an offset that was never committed is not an error.
 	req := at(kmsg.NewPtrOffsetFetchRequest(), 7)
 	req.Group = unknownGroup(t)
 	req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}
@@ -195,7 +195,7 @@ func TestCommitErrors(t *testing.T) {
 	}
 }
 
-// TestDeleteGroup removes an empty group with its offsets and refuses one with members.
+// TestDeleteGroup deletes an empty group with its offsets, and checks that a group with members is not deleted.
 func TestDeleteGroup(t *testing.T) {
 	t.Parallel()
 	topic, group := newTopic(t, groupPartitions), uniqueName(t)

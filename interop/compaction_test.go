@@ -16,9 +16,9 @@ import (
 
 const classCompactionTester = "org.apache.kafka.tools.LogCompactionTester"
 
-// TestKafkaLogCompactionTester lets Kafka's own test of compaction write keys again and again, wait, and read
-// back what is left, against a broker that compacts all the time. Then Kafka's tool reads the
-// compacted segments and their indexes.
+// TestKafkaLogCompactionTester runs Kafka's LogCompactionTester against a broker that compacts
+// continuously. The tester writes keys repeatedly, waits, and reads back what is left. Then Kafka's dump
+// tool reads the compacted segments and their indexes.
 func TestKafkaLogCompactionTester(t *testing.T) {
 	t.Parallel()
 	if suite.spec.Kind != broker.Kserver {
@@ -47,8 +47,8 @@ func TestKafkaLogCompactionTester(t *testing.T) {
 	checkSegments(t, b.DataDir())
 }
 
-// TestCompactedSegmentsHideNothing runs the tester where compaction leaves whole segments without records at the
-// beginning of the topic. The tester takes the first empty poll for the end.
+// TestCompactedSegmentsHideNothing runs the tester when compaction leaves empty segments at the start of
+// the topic. The tester treats the first empty poll as the end of the log.
 func TestCompactedSegmentsHideNothing(t *testing.T) {
 	t.Parallel()
 	if suite.spec.Kind != broker.Kserver {
@@ -58,8 +58,8 @@ func TestCompactedSegmentsHideNothing(t *testing.T) {
 	newCompactionTester(t, b)("--messages", "200000", "--duplicates", "100")
 }
 
-// newCompactionTester returns a function that lets the tester write to a topic of its own, and read back what is left.
-// It has a JVM for itself: the tester waits 20 seconds for records behind the last one, and other tools go on meanwhile.
+// newCompactionTester returns a function that runs the tester on a new topic. The tester gets a separate
+// JVM so that other tools can run while it waits 20 seconds after the last record.
 func newCompactionTester(t *testing.T, b *broker.Broker) (run func(args ...string)) {
 	t.Helper()
 	driver := javaTools(t).Driver()
@@ -85,7 +85,7 @@ func newCompactionTester(t *testing.T, b *broker.Broker) (run func(args ...strin
 	}
 }
 
-// checkSegments has Kafka's DumpLogSegments read the segments of the tester's topics.
+// checkSegments runs Kafka's DumpLogSegments on the segments of the tester's topics.
 func checkSegments(t *testing.T, dir string) {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "log-cleaner-test-*", "*.log"))
@@ -113,8 +113,9 @@ func checkSegments(t *testing.T, dir string) {
 	}
 }
 
-// TestGroupOffsetsAreCompacted commits offsets until segments of __consumer_offsets have been compacted, deletes
-// a group, and finds after a restart what was committed last, and nothing of the deleted group.
+// TestGroupOffsetsAreCompacted commits offsets until segments of __consumer_offsets have been compacted,
+// and deletes a group. After a restart, the latest commits must be there and the deleted group must be
+// gone.
 func TestGroupOffsetsAreCompacted(t *testing.T) {
 	t.Parallel()
 	if suite.spec.Kind != broker.Kserver {
@@ -185,7 +186,7 @@ func TestGroupOffsetsAreCompacted(t *testing.T) {
 	}
 }
 
-// startWith starts a broker of its own for a test, with settings.
+// startWith starts a separate broker with the given settings for one test.
 func startWith(t *testing.T, settings map[string]string) *broker.Broker {
 	t.Helper()
 	spec := suite.spec

@@ -45,8 +45,8 @@ func writeProperties(path string, settings map[string]string) error {
 	return os.WriteFile(path, []byte(text.String()), 0o644)
 }
 
-// startConnect starts a worker with these settings beside the common ones, and connectors for the
-// standalone kind, and waits for its REST interface.
+// startConnect starts a worker with the common settings plus the given ones, and waits for its REST
+// interface. connectors are for a standalone worker.
 func startConnect(t *testing.T, class string, settings map[string]string, connectors ...string) *connectWorker {
 	t.Helper()
 	port, err := broker.FreePort()
@@ -78,7 +78,7 @@ func startConnect(t *testing.T, class string, settings map[string]string, connec
 	ended := make(chan error, 1)
 	go func() { ended <- w.cmd.Wait() }()
 	t.Cleanup(func() {
-		_ = w.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+		_ = w.cmd.Process.Signal(syscall.SIGTERM) // it may have exited
 		<-ended
 		if t.Failed() {
 			t.Logf("%s said:\n%s", class, w.log)
@@ -112,7 +112,7 @@ func (w *connectWorker) get(path string, answer any) error {
 	return json.Unmarshal(text, answer)
 }
 
-// awaitRunning waits until a connector and its task run, awaitState until they are in another state.
+// awaitRunning waits until a connector and its task are running. awaitState waits for any given state.
 func (w *connectWorker) awaitRunning(t *testing.T, connector string) {
 	t.Helper()
 	w.awaitState(t, connector, "RUNNING")
@@ -135,7 +135,7 @@ func (w *connectWorker) awaitState(t *testing.T, connector, state string) {
 	})
 }
 
-// awaitOffset waits until a connector has committed what lies behind it: a file position, or an offset.
+// awaitOffset waits until a connector has committed its progress: a file position or an offset.
 func (w *connectWorker) awaitOffset(t *testing.T, connector, key string, want int64) {
 	t.Helper()
 	eventually(t, "committed offset of "+connector, func() error {
@@ -238,9 +238,10 @@ func TestConnectStandalone(t *testing.T) {
 	w.stop(t)
 }
 
-// TestConnectDistributed does so with a distributed worker, which keeps connectors, offsets and status in
-// topics of its own, and writes lines and their positions in the same transactions. It is killed in the middle and started
-// again: each line is in the topic once, and the sink, which was paused, goes on where it was.
+// TestConnectDistributed copies a file with a distributed worker, which stores connectors, offsets and
+// status in internal topics, and writes lines and their positions in the same transaction. The worker is
+// killed midway and restarted. Each line must be in the topic once, and the paused sink must resume
+// where it stopped.
 func TestConnectDistributed(t *testing.T) {
 	t.Parallel()
 	p, name := newPipeline(t), uniqueName(t)
@@ -255,7 +256,7 @@ func TestConnectDistributed(t *testing.T) {
 		"offset.storage.partitions":         "3",
 		"status.storage.partitions":         "2",
 		"scheduled.rebalance.max.delay.ms":  "0",
-		"session.timeout.ms":                "6000", // for so long its group waits for the killed worker
+		"session.timeout.ms":                "6000", // how long the group waits for the killed worker
 		"heartbeat.interval.ms":             "1000",
 		"exactly.once.source.support":       "enabled",
 		"consumer.isolation.level":          "read_committed",
@@ -270,7 +271,7 @@ func TestConnectDistributed(t *testing.T) {
 	source, sink := p.connectors()
 	source["exactly.once.support"] = "required"
 	for connector, config := range map[string]map[string]string{p.source: source, p.sink: sink} {
-		// Until the worker has joined its group it answers 409 or 503.
+		// The worker returns 409 or 503 until it has joined its group.
 		eventually(t, "PUT "+connector, func() error { return w.put("/connectors/"+connector+"/config", config) })
 	}
 	w.awaitRunning(t, p.source)
@@ -310,7 +311,7 @@ func TestConnectDistributed(t *testing.T) {
 	w.stop(t)
 }
 
-// copied checks that the topic has each line once, and returns the offset behind the last one.
+// copied checks that the topic has each line once, and returns the offset after the last line.
 func (p *pipeline) copied(t *testing.T) int64 {
 	t.Helper()
 	client := newKgo(t, kgo.ConsumeTopics(p.topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))

@@ -19,7 +19,7 @@ import (
 	"kserver/interop/broker"
 )
 
-// dedicated says whether the suite runs on dedicated controllers and brokers, with TLS, SCRAM and ACLs.
+// dedicated reports whether the suite runs on dedicated controllers and brokers, with TLS, SCRAM and ACLs.
 func dedicated() bool { return os.Getenv("INTEROP_NODES") == "dedicated" }
 
 // dedicatedSize is the number of controllers, of brokers and of racks.
@@ -28,10 +28,10 @@ const dedicatedSize = 3
 // initialUsers have SCRAM credentials from the first start. The first two are super users.
 var initialUsers = []string{"controller", "admin", "broker", "client"}
 
-// initialACLs are all that the other two may do. Each is about another resource.
+// initialACLs are the permissions of the users "broker" and "client". Each ACL names a different resource.
 var initialACLs = []kmsg.CreateACLsRequestCreation{
 	allow("broker", kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, kmsg.ACLResourcePatternTypeLiteral, "kafka-cluster"),
-	// For the lag of a share group its coordinator sends ListOffsets, as in Kafka.
+	// To compute a share group's lag, its coordinator sends ListOffsets, as in Kafka.
 	allow("broker", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypePrefixed, "TestShareGroups"),
 	allow("client", kmsg.ACLOperationAll, kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, "*"),
 	allow("client", kmsg.ACLOperationAll, kmsg.ACLResourceTypeGroup, kmsg.ACLResourcePatternTypeLiteral, "*"),
@@ -79,7 +79,8 @@ func startDedicatedSuite(spec broker.Spec) ([]*broker.Broker, error) {
 	return nodes, err
 }
 
-// javaSecurity are the settings with which Java clients of all versions log in at the brokers under test; none for plaintext.
+// javaSecurity returns the settings with which Java clients of all versions log in to the brokers under
+// test, or none for plaintext.
 func javaSecurity() map[string]string {
 	a := suite.account
 	if a == nil {
@@ -91,8 +92,9 @@ func javaSecurity() map[string]string {
 	}
 }
 
-// startDedicated starts the controllers, creates the ACLs there, and then starts the brokers, which could not register without.
-// The listeners and settings of spec are further ones of the brokers. It returns the brokers, followed by the controllers.
+// startDedicated starts the controllers, creates the ACLs, and then starts the brokers, which need the
+// ACLs to register. The listeners and settings in spec are added to the brokers. It returns the brokers,
+// followed by the controllers.
 func (s *secured) startDedicated(ctx context.Context, spec broker.Spec) ([]*broker.Broker, error) {
 	spec.TLS = s.trust()
 	control := spec
@@ -120,8 +122,8 @@ func (s *secured) startDedicated(ctx context.Context, spec broker.Spec) ([]*brok
 	return slices.Concat(s.nodes, controllers), nil
 }
 
-// dedicatedSettings are those of a node that logs in at the controllers as user. They override the further ones, except for the
-// enabled mechanisms.
+// dedicatedSettings returns the settings of a node that authenticates to the controllers as user. They
+// override the settings in further, except for the enabled mechanisms.
 func (s *secured) dedicatedSettings(user string, further map[string]string) map[string]string {
 	settings := map[string]string{"sasl.enabled.mechanisms": wayScram}
 	for _, more := range []map[string]string{further, replicated, s.nodeSettings(), {
@@ -135,7 +137,7 @@ func (s *secured) dedicatedSettings(user string, further map[string]string) map[
 	return settings
 }
 
-// createInitialACLs asks the controllers in turn, as "admin", until the active one has created the ACLs.
+// createInitialACLs tries each controller in turn, as "admin", until the active controller has created the ACLs.
 func (s *secured) createInitialACLs(ctx context.Context, controllers []*broker.Broker) error {
 	admin, err := s.newAccount("admin")
 	if err != nil {
@@ -168,7 +170,7 @@ func (s *secured) createInitialACLs(ctx context.Context, controllers []*broker.B
 	}
 }
 
-// TestDedicatedCluster checks that the cluster on which the clients run is what it is meant to be.
+// TestDedicatedCluster checks that the suite's dedicated cluster is set up as intended.
 func TestDedicatedCluster(t *testing.T) {
 	if suite.account == nil {
 		t.Skip("needs INTEROP_NODES=dedicated")

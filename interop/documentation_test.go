@@ -11,8 +11,8 @@ import (
 	"kserver/interop/tools"
 )
 
-// TestToolExamplesOfDocumentation runs the examples of the documentation again, now also those with tools of others:
-// internal/manual leaves them out where the tools are not installed.
+// TestToolExamplesOfDocumentation runs the documentation's examples, including those that need
+// third-party tools. internal/manual skips those examples if the tools are not installed.
 func TestToolExamplesOfDocumentation(t *testing.T) {
 	java := javaTools(t)
 	kcat, err := tools.Unpacked("usr/bin/kcat")

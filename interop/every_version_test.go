@@ -13,7 +13,7 @@ import (
 	"kserver/interop/wire"
 )
 
-// sweep is what the requests of TestEveryVersion are about.
+// sweep holds the topic and group that the requests of TestEveryVersion use.
 type sweep struct {
 	t     *testing.T
 	topic string // one partition, one record
@@ -22,11 +22,11 @@ type sweep struct {
 	txn   string
 }
 
-// fresh makes a name nobody used.
+// fresh returns an unused name.
 func (s *sweep) fresh() string { return uniqueName(s.t) }
 
-// plausible says, by API key, how to make a request that a client could send, and which error codes
-// may stand anywhere in its answer; no codes means that none may.
+// plausible holds, by API key, a builder for a realistic request and the error codes allowed anywhere in
+// its response. Without codes, no error is allowed.
 var plausible = map[int16]struct {
 	request func(s *sweep, version int16) kmsg.Request
 	codes   []int16
@@ -219,7 +219,7 @@ var plausible = map[int16]struct {
 		req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: s.topic, Partitions: []int32{0}}}
 		return req
 	}},
-	37: {codes: []int16{37}, request: func(s *sweep, _ int16) kmsg.Request { // not more than there are
+	37: {codes: []int16{37}, request: func(s *sweep, _ int16) kmsg.Request { // does not increase the count
 		req := kmsg.NewPtrCreatePartitionsRequest()
 		req.TimeoutMillis, req.ValidateOnly = 30_000, true
 		req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: s.topic, Count: 1}}
@@ -243,7 +243,7 @@ var plausible = map[int16]struct {
 		req.ValidateOnly = true
 		return req
 	}},
-	45: {codes: []int16{85}, request: func(s *sweep, _ int16) kmsg.Request { // cancels what does not run
+	45: {codes: []int16{85}, request: func(s *sweep, _ int16) kmsg.Request { // cancels a reassignment that is not running
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 		req.TimeoutMillis = 30_000
 		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: s.topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{}}}}
@@ -324,9 +324,8 @@ var plausible = map[int16]struct {
 	}},
 }
 
-// unasked are APIs that TestEveryVersion leaves out: brokers speak them among themselves, they need
-// what a plaintext broker does not have, they would change the cluster, or a later test of their own
-// subject has them.
+// unasked lists the APIs that TestEveryVersion skips: they are inter-broker APIs, need more than a
+// plaintext broker, would change the cluster, or are covered by another test.
 var unasked = []int16{
 	17, 36, // SASL
 	27,             // WriteTxnMarkers
@@ -351,7 +350,7 @@ func TestEveryVersion(t *testing.T) {
 	mustProduce(t, conn, s.topic, 0, wire.NewBatch(time.Now().UnixMilli(), []byte("v")))
 	coordinatorConn(t, suite.endpoint, s.group)
 	newProducerID(t, conn) // waits for a first block of ids
-	if served(t, 24) {     // makes the transactions' topic where there is one
+	if served(t, 24) {     // creates the transaction state topic, if supported
 		eventually(t, "transaction coordinator", func() error {
 			req := at(kmsg.NewPtrFindCoordinatorRequest(), 3)
 			req.CoordinatorKey, req.CoordinatorType = s.txn, 1
@@ -380,7 +379,7 @@ func TestEveryVersion(t *testing.T) {
 			}
 			conn := newConn(t)
 			for version := versions.MinVersion; version <= versions.MaxVersion; version++ {
-				s.commit(conn) // OffsetDelete took it away
+				s.commit(conn) // OffsetDelete removed the offset
 				resp, err := conn.Do(at(p.request(s, version), version))
 				if err != nil {
 					t.Errorf("v%d: %v", version, err)

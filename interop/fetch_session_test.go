@@ -11,7 +11,7 @@ import (
 	"kserver/interop/wire"
 )
 
-// session is a fetch session of one topic, held by hand (KIP-227).
+// session is a manually driven fetch session for one topic (KIP-227).
 type session struct {
 	t     *testing.T
 	conn  *wire.Conn
@@ -21,7 +21,7 @@ type session struct {
 	epoch int32
 }
 
-// open starts a session with partitions at offsets.
+// openSession starts a session with partitions at the given offsets.
 func openSession(t *testing.T, conn *wire.Conn, topic string, offsets map[int32]int64) *session {
 	t.Helper()
 	s := &session{t: t, conn: conn, topic: topic}
@@ -56,7 +56,7 @@ func (s *session) ask(req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	return ask[*kmsg.FetchResponse](s.t, s.conn, req)
 }
 
-// step sends an incremental request and returns the partitions of the answer in order.
+// step sends an incremental request and returns the partitions of the response in order.
 func (s *session) step(what string, offsets map[int32]int64, forgotten ...int32) []kmsg.FetchResponseTopicPartition {
 	s.t.Helper()
 	resp := s.ask(s.request(offsets, forgotten...))
@@ -80,7 +80,7 @@ func partitionsOf(all []kmsg.FetchResponseTopicPartition) []int32 {
 	return ids
 }
 
-// TestFetchSession walks through a session's life: only changes are answered, partitions are added,
+// TestFetchSession covers a session's life cycle: responses hold only changes, and partitions are added,
 // moved and forgotten.
 func TestFetchSession(t *testing.T) {
 	t.Parallel()
@@ -167,11 +167,11 @@ func TestFetchSessionErrors(t *testing.T) {
 	req.SessionEpoch = 1
 	wantCode(t, "session epoch of the past", s.ask(req).ErrorCode, 71)
 
-	// A session belongs to no connection.
+	// A session is not tied to a connection.
 	s.conn = newConn(t)
 	s.step("another connection", nil)
 
-	// Named with epoch 0 it is closed and a new one begins.
+	// A request with the session's id and epoch 0 closes the session and creates a new one.
 	req = s.request(offsets)
 	req.SessionEpoch = 0
 	resp = s.ask(req)
@@ -180,7 +180,7 @@ func TestFetchSessionErrors(t *testing.T) {
 	}
 	wantCode(t, "the closed session", s.ask(s.request(nil)).ErrorCode, 70)
 
-	// With epoch -1 it is closed and none begins.
+	// Epoch -1 closes the session without creating a new one.
 	s.sid, s.epoch = resp.SessionID, -1
 	resp = s.ask(s.request(offsets))
 	if resp.ErrorCode != 0 || resp.SessionID != 0 || len(resp.Topics) != 1 {
@@ -189,14 +189,14 @@ func TestFetchSessionErrors(t *testing.T) {
 	s.epoch = 1
 	wantCode(t, "the session closed by -1", s.ask(s.request(nil)).ErrorCode, 70)
 
-	// A session made by names does not take ids.
+	// A session created with topic names does not accept topic ids.
 	s = openSession(t, conn, topic, offsets)
 	s.id = topicID(t, conn, topic)
 	wantCode(t, "ids in a session of names", s.ask(s.request(map[int32]int64{0: 0})).ErrorCode, 106)
 }
 
-// TestFetchSessionFairness checks that partitions which returned data go behind the others: with
-// room for one batch per response, all partitions have their turn.
+// TestFetchSessionFairness checks that partitions which returned data move to the end of the session's
+// order. When only one batch fits in a response, every partition gets its turn.
 func TestFetchSessionFairness(t *testing.T) {
 	t.Parallel()
 	const partitions = 4
@@ -211,8 +211,8 @@ func TestFetchSessionFairness(t *testing.T) {
 	}
 	s := &session{t: t, conn: conn, topic: topic}
 	served := make(map[int32]int)
-	// The full request that opens the session moves nothing in its order (Apache Kafka), so it is
-	// not counted; the incremental ones name nothing.
+	// In Apache Kafka the full request that opens the session does not change the order, so it is not
+	// counted. The incremental requests list no partitions.
 	for turn := range partitions + 1 {
 		named := offsets
 		if turn > 0 {

@@ -64,7 +64,7 @@ func TestFetchLimits(t *testing.T) {
 			}
 		}
 	}
-	// The exception goes to the first partition that has data, not to the first.
+	// The exception applies to the first partition that has data, not to the first one requested.
 	req := fetchRequest(12, topic, map[int32]int64{0: perPartition, 1: 0, 2: 0})
 	req.MaxBytes = 1
 	resp := ask[*kmsg.FetchResponse](t, conn, req)
@@ -79,8 +79,8 @@ func TestFetchLimits(t *testing.T) {
 	}
 }
 
-// TestFetchFields checks what a response says besides records: watermarks, log start, aborted
-// transactions (null for read_uncommitted, empty for read_committed), no preferred replica.
+// TestFetchFields checks the response fields besides records: watermarks, log start offset, aborted
+// transactions (null for read_uncommitted, empty for read_committed), and no preferred replica.
 func TestFetchFields(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)
@@ -146,8 +146,8 @@ func TestFetchErrors(t *testing.T) {
 	}
 }
 
-// TestFetchDivergingEpoch gives the epoch of the last record the client has: one that the broker
-// never had leads to a diverging epoch and no data (KIP-595 field, used by consumers since v12).
+// TestFetchDivergingEpoch sends a last fetched epoch that the broker never had. The response must have a
+// diverging epoch and no data (a KIP-595 field, used by consumers since v12).
 func TestFetchDivergingEpoch(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)
@@ -161,8 +161,8 @@ func TestFetchDivergingEpoch(t *testing.T) {
 	}
 }
 
-// TestLongPoll checks when a fetch that finds too little is answered: not before min_bytes are there or
-// max_wait is over, and at once when they are. The test allows a late answer, never an early one.
+// TestLongPoll checks when a delayed fetch completes: as soon as min_bytes are available or max_wait
+// expires, and not before. The test tolerates a late response, but never an early one.
 func TestLongPoll(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 2)
@@ -177,7 +177,7 @@ func TestLongPoll(t *testing.T) {
 	}
 	both := map[int32]int64{0: 0, 1: 0}
 
-	// Nothing there: the whole wait, then an empty answer.
+	// No data: the fetch waits for max_wait, then returns an empty response.
 	start := time.Now()
 	resp := ask[*kmsg.FetchResponse](t, conn, request(1, 400, both))
 	if waited := time.Since(start); waited < 390*time.Millisecond {
@@ -187,12 +187,11 @@ func TestLongPoll(t *testing.T) {
 		t.Errorf("%d bytes out of empty partitions", got)
 	}
 
-	// No wait asked for, and no partition to wait on.
+	// A fetch does not wait if max_wait is 0 or if it has no partition to wait on.
 	start = time.Now()
 	ask[*kmsg.FetchResponse](t, conn, request(1, 0, both))
 	ask[*kmsg.FetchResponse](t, conn, request(1, 60_000, nil))
-	// An error of the log does not wait either; an unknown partition beside a good one would,
-	// in Apache Kafka.
+	// A log error also returns at once. In Apache Kafka, an unknown partition next to a valid one would wait.
 	ask[*kmsg.FetchResponse](t, conn, request(1, 60_000, map[int32]int64{0: 0, 1: 5}))
 	ask[*kmsg.FetchResponse](t, conn, request(1, 60_000, map[int32]int64{9: 0}))
 	// min_bytes 0 never waits.
@@ -219,7 +218,7 @@ func TestLongPoll(t *testing.T) {
 		t.Errorf("the woken fetch has %d bytes, want %d", n, size)
 	}
 
-	// Three batches wanted over both partitions: two are not enough, the third is.
+	// min_bytes is three batches across both partitions: the fetch completes only with the third.
 	sent, err = conn.Send(request(3*size, 60_000, both))
 	if err != nil {
 		t.Fatal(err)
@@ -239,7 +238,7 @@ func TestLongPoll(t *testing.T) {
 		t.Errorf("%d bytes, want %d", n, 3*size)
 	}
 
-	// Never reached: what is there at the end of the wait.
+	// min_bytes is never reached: the fetch returns what is available after max_wait.
 	start = time.Now()
 	resp = ask[*kmsg.FetchResponse](t, conn, request(1<<20, 300, both))
 	if waited := time.Since(start); waited < 290*time.Millisecond {
@@ -260,7 +259,7 @@ func recordBytes(resp *kmsg.FetchResponse) int {
 	return n
 }
 
-// TestDeletedTopicWakesFetch checks that a waiting fetch does not sleep on when its topic goes.
+// TestDeletedTopicWakesFetch checks that a delayed fetch completes when its topic is deleted.
 func TestDeletedTopicWakesFetch(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)

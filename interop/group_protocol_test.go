@@ -11,7 +11,7 @@ import (
 	"kserver/interop/wire"
 )
 
-// joinRequest asks to join with the protocols named, "range" when none are; the version is to be set.
+// joinRequest builds a JoinGroup request with the given protocols, or "range". The caller sets the version.
 func joinRequest(group, memberID, instance string, protocols ...string) *kmsg.JoinGroupRequest {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.MemberID, req.ProtocolType = group, memberID, "consumer"
@@ -30,8 +30,8 @@ func joinRequest(group, memberID, instance string, protocols ...string) *kmsg.Jo
 	return req
 }
 
-// subscription is a consumer's metadata for a protocol. Apache Kafka parses what members of protocol
-// type "consumer" send, and never answers a join whose metadata it cannot parse.
+// subscription returns a consumer's metadata for a protocol. Apache Kafka parses the metadata of
+// protocol type "consumer", and never responds to a join whose metadata it cannot parse.
 func subscription(protocol string) []byte {
 	m := kmsg.NewConsumerMemberMetadata()
 	m.Version = 1
@@ -48,8 +48,7 @@ type joined struct {
 	generation int32
 }
 
-// join joins as the only member, with the two steps of KIP-394 from version 4 on, and syncs with
-// itself as leader.
+// joinAlone joins as the only member, in the two steps of KIP-394 from version 4 on, and syncs as the leader.
 func joinAlone(t *testing.T, conn *wire.Conn, group, instance string, joinVersion, syncVersion int16) *joined {
 	t.Helper()
 	resp := ask[*kmsg.JoinGroupResponse](t, conn, at(joinRequest(group, "", instance), joinVersion))
@@ -103,8 +102,8 @@ func (m *joined) leave(t *testing.T, version int16) []int16 {
 	return errorCodes(ask[*kmsg.LeaveGroupResponse](t, m.conn, req))
 }
 
-// TestGroupProtocolVersions lives a member's whole life at every version: flow i takes the i-th version of
-// each API of the classic group protocol, or its last.
+// TestGroupProtocolVersions runs a member's life cycle at every version. Flow i uses the i-th version of
+// each API of the classic group protocol, or its latest version.
 func TestGroupProtocolVersions(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)
@@ -188,7 +187,7 @@ func fetchOffset(t *testing.T, conn *wire.Conn, group, topic string, id [16]byte
 	return resp.Groups[0].Topics[0].Partitions[0].Offset
 }
 
-// TestGroupProtocolErrors makes the mistakes a member can make. Codes as Apache Kafka 4.3.1 gives them.
+// TestGroupProtocolErrors sends invalid group requests. The error codes are those of Apache Kafka 4.3.1.
 func TestGroupProtocolErrors(t *testing.T) {
 	t.Parallel()
 	group := uniqueName(t)
@@ -225,7 +224,7 @@ func TestGroupProtocolErrors(t *testing.T) {
 	nobody.id = "nobody"
 	wantCode(t, "heartbeat of nobody", nobody.heartbeat(t, 4), 25)
 
-	// A second member makes the first one's heartbeat say that a rebalance is on.
+	// When a second member joins, the first member's heartbeat reports a rebalance in progress.
 	second := coordinatorConn(t, suite.endpoint, group)
 	id := ask[*kmsg.JoinGroupResponse](t, second, at(joinRequest(group, "", ""), 9)).MemberID
 	waiting, err := second.Send(at(joinRequest(group, id, ""), 9))
@@ -278,9 +277,9 @@ func TestGroupProtocolErrors(t *testing.T) {
 	}
 }
 
-// TestStaticMemberFencing replaces a static member by a new one of the same instance id: the
-// generation stays, the old member id is fenced, and an administrator removes the instance by
-// name alone (KIP-345).
+// TestStaticMemberFencing replaces a static member with a new one that has the same instance id. The
+// generation is unchanged, the old member id is fenced, and an admin removes the member by instance id
+// alone (KIP-345).
 func TestStaticMemberFencing(t *testing.T) {
 	t.Parallel()
 	group := uniqueName(t)

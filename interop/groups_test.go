@@ -32,7 +32,7 @@ func newStream(t *testing.T, addr, topic string) *stream {
 	go func() {
 		defer close(s.done)
 		for n := 0; ctx.Err() == nil; n++ {
-			// The batch in flight at the end is awaited: the promise's context never ends.
+			// This context is never cancelled, so that stop waits for the in-flight batch.
 			result := client.ProduceSync(context.Background(), &kgo.Record{Partition: int32(n % groupPartitions), Value: fmt.Appendf(nil, "%d", n)})
 			s.mu.Lock()
 			if s.err = result.FirstErr(); s.err == nil {
@@ -71,9 +71,9 @@ func (s *stream) ackedSoFar() int {
 	return s.acked
 }
 
-// TestGroupRebalance lets members of one library join and leave under load, for every assignor:
-// every record is delivered, exactly once because members commit when they give partitions up, and
-// no partition has two owners.
+// TestGroupRebalance adds and removes members of one library under load, for every assignor. Every
+// record must be delivered exactly once, because members commit on revocation, and no partition may have
+// two owners.
 func TestGroupRebalance(t *testing.T) {
 	eachLibrary(t, func(t *testing.T, l library) {
 		for _, strategy := range l.strategies {
@@ -88,7 +88,7 @@ func TestGroupRebalance(t *testing.T) {
 	})
 }
 
-// TestGroupOfTwoLibraries is the same with members of both libraries in one group.
+// TestGroupOfTwoLibraries is TestGroupRebalance with members of both libraries in one group.
 func TestGroupOfTwoLibraries(t *testing.T) {
 	t.Parallel()
 	for _, strategy := range []string{"range", "roundrobin"} {
@@ -99,8 +99,8 @@ func TestGroupOfTwoLibraries(t *testing.T) {
 	}
 }
 
-// TestGroupChangesProtocol is the same with members that change one after the other to being assigned to by the broker, and
-// with some that change back.
+// TestGroupChangesProtocol is TestGroupRebalance with members that migrate one by one to broker-side
+// assignment, and some that migrate back.
 func TestGroupChangesProtocol(t *testing.T) {
 	if !served(t, 68) {
 		t.Skip("this broker has classic groups only")
@@ -120,7 +120,7 @@ func TestGroupChangesProtocol(t *testing.T) {
 	})
 }
 
-// rebalanceScenario has four members come and go, each with its library and its strategy.
+// rebalanceScenario adds and removes four members, each with its own library and strategy.
 func rebalanceScenario(t *testing.T, strategies []string, libs []library) {
 	topic := newTopic(t, groupPartitions)
 	group := uniqueName(t)
@@ -137,7 +137,7 @@ func rebalanceScenario(t *testing.T, strategies []string, libs []library) {
 	three := join(2)
 	book.awaitOwners(t, groupPartitions, "member-0", "member-1", "member-2")
 	book.awaitDelivered(t, load.ackedSoFar())
-	one.close() // the leader goes
+	one.close() // the leader leaves
 	book.awaitOwners(t, groupPartitions, "member-1", "member-2")
 	four := join(3)
 	book.awaitOwners(t, groupPartitions, "member-1", "member-2", "member-3")
@@ -154,7 +154,7 @@ func rebalanceScenario(t *testing.T, strategies []string, libs []library) {
 	wantCommitted(t, group, topic, total)
 }
 
-// TestSubscribeByPattern has consumers find a topic among all there are.
+// TestSubscribeByPattern subscribes consumers to a topic by regular expression.
 func TestSubscribeByPattern(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)
@@ -196,9 +196,9 @@ func wantCommitted(t *testing.T, group, topic string, total int) {
 	}
 }
 
-// TestStaticMembers restarts static members, the group's leader among them, and adds that the others
-// see no rebalance: they keep their partitions without a single call of the rebalance callbacks
-// (KIP-345), and the restarted one gets the partitions it had.
+// TestStaticMembers restarts static members, including the group leader, and checks that the others see
+// no rebalance. They keep their partitions without any rebalance callback (KIP-345), and the restarted
+// member gets its previous partitions.
 func TestStaticMembers(t *testing.T) {
 	eachLibrary(t, func(t *testing.T, l library) {
 		topic := newTopic(t, groupPartitions)

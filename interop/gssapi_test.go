@@ -15,10 +15,10 @@ import (
 	"kserver/interop/tools"
 )
 
-// kerberosRealm is a key distribution center of MIT Kerberos on the loopback, which ends with the test.
+// kerberosRealm is an MIT Kerberos KDC on the loopback interface. It stops when the test ends.
 type kerberosRealm struct {
 	dir string
-	// env are the variables with which programs find it.
+	// env holds the environment variables that point programs to the KDC.
 	env []string
 }
 
@@ -93,14 +93,14 @@ func (r *kerberosRealm) keytab(principal string) string {
 	return filepath.Join(r.dir, strings.ReplaceAll(principal, "/", "-")+".keytab")
 }
 
-// jaas is the line by which Java, and kserver, use those keys.
+// jaas returns the JAAS line with which Java and kserver use a principal's keytab.
 func (r *kerberosRealm) jaas(principal string) string {
 	return fmt.Sprintf(`com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true keyTab="%s" principal="%s@%s";`,
 		r.keytab(principal), principal, realmName)
 }
 
-// TestGSSAPI: alice, the only one who may do anything, logs in by Kerberos from Kafka's tools, kserver's and kcat. Java asks for no proof
-// of the server, and kcat for one.
+// TestGSSAPI logs in with Kerberos as alice, the only authorized user, from Kafka's tools, kserver's CLI
+// and kcat. kcat requests mutual authentication; Java does not.
 func TestGSSAPI(t *testing.T) {
 	t.Parallel()
 	java, realm := javaTools(t), startRealm(t)

@@ -40,9 +40,8 @@ func TestProducerIDs(t *testing.T) {
 	}
 }
 
-// TestIdempotence walks through the sequence checks of one producer on one partition (broker
-// semantics as in Kafka's ProducerAppendInfo and ProducerStateEntry). Every answer here was
-// compared with Apache Kafka 4.3.1.
+// TestIdempotence covers the sequence checks of one producer on one partition (the semantics of Kafka's
+// ProducerAppendInfo and ProducerStateEntry). Every response was compared with Apache Kafka 4.3.1.
 func TestIdempotence(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)
@@ -100,8 +99,8 @@ func TestIdempotence(t *testing.T) {
 	}
 }
 
-// TestSequenceWrap lets the sequence go over 2^31-1, between two batches and inside one. An unknown
-// producer id may begin anywhere.
+// TestSequenceWrap wraps the sequence past 2^31-1, between two batches and inside one batch. An unknown
+// producer id may start at any sequence.
 func TestSequenceWrap(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)

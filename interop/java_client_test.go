@@ -7,12 +7,12 @@ import (
 	"kserver/interop/tools"
 )
 
-// javaVersions are the Java clients tried: the oldest that brokers of Kafka 4 take (KIP-896), one of
-// each series since, and the newest.
+// javaVersions are the tested Java clients: the oldest that Kafka 4 brokers support (KIP-896), one from
+// each later series, and the newest.
 var javaVersions = []string{"2.1.1", "3.0.2", "3.9.1", "4.3.1"}
 
-// TestJavaClient runs a program that was compiled against the oldest client with each, in the classic group
-// protocol and, where client and broker have it, the new one.
+// TestJavaClient runs a program, compiled against the oldest client, with each client version. It uses
+// the classic group protocol and, if client and broker support it, the consumer protocol.
 func TestJavaClient(t *testing.T) {
 	t.Parallel()
 	javaTools(t)

@@ -14,7 +14,7 @@ import (
 	"kserver/interop/tools"
 )
 
-// kcat runs kcat to its end and returns its standard output.
+// kcat runs kcat to completion and returns its standard output.
 func kcat(t *testing.T, stdin []byte, args ...string) []byte {
 	t.Helper()
 	return kcatAt(t, suite.endpoint, stdin, args...)
@@ -34,7 +34,7 @@ func kcatAt(t *testing.T, addr string, stdin []byte, args ...string) []byte {
 	return stdout.Bytes()
 }
 
-// runWithin runs a command that ends with the context at the latest.
+// runWithin runs a command and stops it when the context is done.
 func runWithin(ctx context.Context, cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return err
@@ -47,7 +47,7 @@ func runWithin(ctx context.Context, cmd *exec.Cmd) error {
 // kcatHeaders are the headers of all records kcat writes: it takes them once per run.
 var kcatHeaders = []header{{"h", []byte("v")}, {"twice", []byte("1")}, {"twice", []byte("2")}}
 
-// kcatWrite writes by one kcat per codec. Times are kcat's own, and with -Z what is empty becomes null.
+// kcatWrite runs one kcat per codec. kcat sets the timestamps, and -Z turns empty keys and values into null.
 func kcatWrite(t *testing.T, topics map[string]string, records []record) []record {
 	t.Helper()
 	const keyEnd, recordEnd = "<key>", "<record>"
@@ -92,7 +92,7 @@ type kcatMessage struct {
 	record
 }
 
-// parseKcat reads what kcatFormat printed. The headers are one header without a name, as kcatSees has it.
+// parseKcat parses output in kcatFormat. It returns all headers as one unnamed header, like kcatSees.
 func parseKcat(t *testing.T, out []byte) []kcatMessage {
 	t.Helper()
 	var messages []kcatMessage
@@ -201,7 +201,7 @@ func TestKcatOffsets(t *testing.T) {
 	}
 }
 
-// TestKcatGroup reads a topic in two sittings of a group.
+// TestKcatGroup reads a topic in two consecutive runs of the same group.
 func TestKcatGroup(t *testing.T) {
 	t.Parallel()
 	topic, group := newTopic(t, 1), uniqueName(t)

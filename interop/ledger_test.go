@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// ledger is what all members of a group wrote down: who owns a partition now, what was delivered.
-// A member enters an assignment before it fetches and a revocation before it gives the
-// partitions up, so two owners at one moment mean that the coordinator handed a partition out
-// twice. Safe for concurrent use.
+// ledger records, for all members of a group, the current owner of each partition and the delivered
+// records. A member records an assignment before it fetches, and a revocation before it releases the
+// partitions. So two simultaneous owners mean that the coordinator assigned a partition twice. It is
+// safe for concurrent use.
 type ledger struct {
 	mu         sync.Mutex
 	owners     map[int32]string
@@ -31,7 +31,7 @@ func newLedger() *ledger {
 	}
 }
 
-// assigned enters partitions a member got; generation is -1 when its library does not tell.
+// assigned records the partitions assigned to a member. generation is -1 if the library does not expose it.
 func (l *ledger) assigned(member string, generation int32, partitions []int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +76,7 @@ func (l *ledger) delivered(member string, partition int32, offset int64) {
 	}
 }
 
-// complain enters something that must not happen; note something that may.
+// complain records a failure. note records an event that is allowed.
 func (l *ledger) complain(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,7 +89,7 @@ func (l *ledger) note(format string, args ...any) {
 	l.notes = append(l.notes, fmt.Sprintf(format, args...))
 }
 
-// awaitOwners waits until exactly these members share all partitions and nobody is idle.
+// awaitOwners waits until exactly these members own all partitions and no member is idle.
 func (l *ledger) awaitOwners(t *testing.T, partitions int, members ...string) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("%v to own %d partitions", members, partitions), func() error {
@@ -150,7 +150,7 @@ func (l *ledger) repeats() int {
 	return repeated
 }
 
-// check fails the test for everything that was complained about.
+// check fails the test for every failure that complain recorded.
 func (l *ledger) check(t *testing.T) {
 	t.Helper()
 	l.mu.Lock()

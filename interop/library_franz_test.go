@@ -89,7 +89,7 @@ var franzBalancers = map[string]func() kgo.GroupBalancer{
 	"sticky": kgo.StickyBalancer, "cooperative-sticky": kgo.CooperativeStickyBalancer, byBroker: kgo.StickyBalancer,
 }
 
-// franzMember polls on a goroutine of its own until close.
+// franzMember polls on a separate goroutine until close is called.
 type franzMember struct {
 	client *kgo.Client
 	cancel context.CancelFunc
@@ -151,7 +151,7 @@ func (m *franzMember) close() {
 	m.client.CloseAllowingRebalance()
 }
 
-// franzAutoProduce produces to a topic that is not there yet and lets the broker create it.
+// franzAutoProduce produces to a missing topic, which the broker auto-creates.
 func franzAutoProduce(t *testing.T, topic string, records []record) []record {
 	t.Helper()
 	client := newKgo(t, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))

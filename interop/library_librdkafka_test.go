@@ -17,7 +17,7 @@ var librdkafka = library{
 	join:       librdkafkaJoin,
 }
 
-// rdConfig is the configuration common to all librdkafka clients, changed by pairs of name and value.
+// rdConfig returns the common librdkafka configuration, overridden by name and value pairs.
 func rdConfig(addr string, pairs ...any) *kafka.ConfigMap {
 	config := kafka.ConfigMap{
 		"bootstrap.servers":                       firstOf(addr, suite.endpoint),
@@ -163,7 +163,7 @@ func rdMessages(t *testing.T, consumer *kafka.Consumer, count int) []*kafka.Mess
 	return got
 }
 
-// rdMember polls on a goroutine of its own until close; librdkafka runs the rebalance callback
+// rdMember polls on a separate goroutine until close is called. librdkafka runs the rebalance callback
 // inside Poll.
 type rdMember struct {
 	consumer *kafka.Consumer
@@ -175,11 +175,11 @@ func librdkafkaJoin(t *testing.T, o memberOptions) member {
 	t.Helper()
 	pairs := []any{
 		"group.id", o.group, "max.poll.interval.ms", 60000,
-		// Offsets are stored by hand: Close takes messages off the queue and drops them, and
-		// stored by itself they would be committed although nobody saw them.
+		// Store offsets manually. Close drops queued messages, and automatic storing would commit their offsets
+		// although they were never delivered.
 		"enable.auto.offset.store", false,
 	}
-	if o.strategy == byBroker { // which also says how long a session is
+	if o.strategy == byBroker { // the broker also sets the session timeout
 		pairs = append(pairs, "group.protocol", "consumer")
 	} else {
 		pairs = append(pairs, "partition.assignment.strategy", o.strategy, "session.timeout.ms", 30000, "heartbeat.interval.ms", 200)
@@ -214,7 +214,7 @@ func librdkafkaJoin(t *testing.T, o memberOptions) member {
 	return m
 }
 
-// rebalance follows the assignment for eager and cooperative strategies and keeps the ledger.
+// rebalance applies an assignment change, eager or cooperative, and updates the ledger.
 func (o memberOptions) rebalance(c *kafka.Consumer, event kafka.Event) error {
 	cooperative := c.GetRebalanceProtocol() == "COOPERATIVE"
 	switch event := event.(type) {

@@ -7,7 +7,7 @@ import (
 // codecs are the values of the producers' compression setting in the order of their wire codes.
 var codecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// produceOptions say how a library produces.
+// produceOptions configure a library's producer.
 type produceOptions struct {
 	addr       string // empty: the suite's endpoint
 	codec      string // one of codecs, empty is none
@@ -16,7 +16,7 @@ type produceOptions struct {
 	maxBytes   int    // largest request, 0 for the library's default
 }
 
-// consumeOptions say what a library reads: count records of one partition, assigned by hand.
+// consumeOptions select count records of one manually assigned partition.
 type consumeOptions struct {
 	addr      string
 	topic     string
@@ -27,8 +27,7 @@ type consumeOptions struct {
 
 const startOffset = -2
 
-// memberOptions describe a member of a consumer group that commits what it has processed whenever
-// it gives partitions up.
+// memberOptions describe a consumer group member that commits its processed offsets on every revocation.
 type memberOptions struct {
 	addr     string
 	group    string
@@ -39,12 +38,12 @@ type memberOptions struct {
 	name     string // in the ledger
 }
 
-// member is a running group member; close leaves the group, or for a static member only stops.
+// member is a running group member. close leaves the group; a static member stops without leaving.
 type member interface {
 	close()
 }
 
-// byBroker is the strategy of members that the broker assigns to (KIP-848).
+// byBroker is the strategy of members that use broker-side assignment (KIP-848).
 const byBroker = "by broker"
 
 // library is one client library as the tests use it. Its functions fail the test on errors.

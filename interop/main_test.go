@@ -31,15 +31,14 @@ const testTimeout = 4 * time.Minute
 var suite struct {
 	// endpoint is where the tests find the broker, or the brokers of a cluster: "host:port,host:port".
 	endpoint string
-	// spec starts further brokers of the kind under test; Kind is empty when the tests
-	// were pointed at a running broker.
+	// spec is for starting more brokers of the kind under test. Kind is empty when the tests use an external broker.
 	spec broker.Spec
 	work string
-	// account is what clients log in with at endpoint, by SCRAM over TLS; nil where they connect in plaintext.
+	// account holds the credentials for endpoint (SCRAM over TLS), or nil for plaintext.
 	account *account
 }
 
-// suiteContext is for what outlives a single test.
+// suiteContext is for work that outlives a single test.
 var suiteContext = context.Background()
 
 func TestMain(m *testing.M) {
@@ -55,7 +54,7 @@ func runSuite(m *testing.M) int {
 	}
 	suite.work = work
 	if os.Getenv("INTEROP_REQUIRE_ALL") != "" {
-		// The first time this downloads Kafka's jars, which no test's deadline is for.
+		// The first run downloads Kafka's jars, which must not count against a test's deadline.
 		if err := locateJava(); err != nil {
 			fmt.Fprintln(os.Stderr, "interop:", err)
 			return 2
@@ -128,7 +127,7 @@ func startSuite(dir string) ([]*broker.Broker, error) {
 	return []*broker.Broker{b}, nil
 }
 
-// clusterSize is what INTEROP_NODES says, 1 without it.
+// clusterSize returns the value of INTEROP_NODES, or 1 if it is not set.
 func clusterSize() (int, error) {
 	n := os.Getenv("INTEROP_NODES")
 	if n == "" {
@@ -141,14 +140,14 @@ func clusterSize() (int, error) {
 	return size, nil
 }
 
-// replicated are the settings of clusters whose topics outlive a node.
+// replicated holds the settings of clusters whose topics survive the loss of a node.
 var replicated = map[string]string{
 	"offsets.topic.replication.factor": "3", "default.replication.factor": "3", "min.insync.replicas": "2",
 	"transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2",
 	"share.coordinator.state.topic.replication.factor": "3", "share.coordinator.state.topic.min.isr": "2",
 }
 
-// addresses lists brokers as clients take them.
+// addresses returns the nodes as a bootstrap server list.
 func addresses(nodes []*broker.Broker) string {
 	var all []string
 	for _, b := range nodes {
@@ -157,10 +156,11 @@ func addresses(nodes []*broker.Broker) string {
 	return strings.Join(all, ",")
 }
 
-// seeds are the addresses of the brokers under test, one by one.
+// seeds returns the addresses of the brokers under test as a slice.
 func seeds() []string { return strings.Split(suite.endpoint, ",") }
 
-// toolDrivers are the JVMs that most tools run in, as many as there are tools at a time; the first test that needs one makes them.
+// toolDrivers are the JVMs that run most tools, one per concurrent tool. The first test that needs one
+// creates them.
 var toolDrivers struct {
 	once sync.Once
 	idle chan *tools.Driver
@@ -199,7 +199,7 @@ func buildKserver(source, dir string) (binary string, err error) {
 	return binary, nil
 }
 
-// workDir is where brokers live: INTEROP_WORK, or a fresh temporary directory.
+// workDir returns the parent of the brokers' directories: INTEROP_WORK, or a new temporary directory.
 func workDir() (string, error) {
 	if dir := os.Getenv("INTEROP_WORK"); dir != "" {
 		return dir, os.MkdirAll(dir, 0o755)
@@ -223,7 +223,7 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// eventually polls until ok returns nil and fails the test with the last reason otherwise.
+// eventually polls until ok returns nil. On timeout it fails the test with the last error.
 func eventually(t *testing.T, what string, ok func() error) {
 	t.Helper()
 	deadline := time.Now().Add(testTimeout)
@@ -239,7 +239,8 @@ func eventually(t *testing.T, what string, ok func() error) {
 	}
 }
 
-// accountAt is what clients log in with at these brokers; nil for plaintext, and for the brokers of a single test.
+// accountAt returns the credentials for these brokers. It returns nil for plaintext, and for brokers
+// that a single test started.
 func accountAt(addr string) *account {
 	if addr != suite.endpoint {
 		return nil
@@ -247,7 +248,7 @@ func accountAt(addr string) *account {
 	return suite.account
 }
 
-// franzConnection are the options with which franz-go reaches these brokers.
+// franzConnection returns the options with which franz-go connects to these brokers.
 func franzConnection(addr string) []kgo.Opt {
 	options := []kgo.Opt{kgo.SeedBrokers(strings.Split(addr, ",")...)}
 	if a := accountAt(addr); a != nil {
@@ -294,9 +295,9 @@ func uniqueName(t *testing.T) string {
 	return fmt.Sprintf("%.180s-%x", name, time.Now().UnixNano())
 }
 
-// newTopic creates a topic with settings given as "name=value", deleted with the test, and waits
-// until it can be used: Apache Kafka answers CreateTopics before its own metadata cache shows the
-// topic. TestReadYourOwnWrite holds kserver to more.
+// newTopic creates a topic with configs given as "name=value" and deletes it when the test ends. It
+// waits until the topic is usable, because Apache Kafka responds to CreateTopics before its metadata
+// cache has the topic. TestReadYourOwnWrite checks that kserver needs no such wait.
 func newTopic(t *testing.T, partitions int, settings ...string) string {
 	t.Helper()
 	name := uniqueName(t)
@@ -329,7 +330,7 @@ func newTopicAt(t *testing.T, addr, name string, partitions int, settings ...str
 	})
 }
 
-// deleteTopics is only a courtesy to a broker that stays: the test has its verdict.
+// deleteTopics cleans up for a broker that keeps running. Errors do not affect the test's result.
 func deleteTopics(addr string, names ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -341,14 +342,14 @@ func deleteTopics(addr string, names ...string) {
 	_, _ = kadm.NewClient(client).DeleteTopics(ctx, names...)
 }
 
-// restartable starts a broker of its own for a test that stops it, or skips the test when the
-// suite was pointed at somebody's broker.
+// restartable starts a separate broker for a test that stops it. It skips the test if the suite uses an
+// external broker.
 func restartable(t *testing.T) *broker.Broker {
 	t.Helper()
 	return restartableWith(t, func(*broker.Spec) {})
 }
 
-// restartableWith is restartable for a broker that is started in another way.
+// restartableWith is like restartable, but applies change to the broker's spec.
 func restartableWith(t *testing.T, change func(*broker.Spec)) *broker.Broker {
 	t.Helper()
 	if suite.spec.Kind == "" {

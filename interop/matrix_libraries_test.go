@@ -97,7 +97,7 @@ func saramaCodec(name string) sarama.CompressionCodec {
 func saramaReadTopics(t *testing.T, topics []string, count int) map[string][]record {
 	t.Helper()
 	config := saramaConfig()
-	config.Consumer.MaxWaitTime = 50 * time.Millisecond // a partition joins the fetches when one ends
+	config.Consumer.MaxWaitTime = 50 * time.Millisecond // a partition is added only when the current fetch ends
 	consumer, err := sarama.NewConsumer(seeds(), config)
 	if err != nil {
 		t.Fatal(err)
@@ -133,7 +133,7 @@ func fromSarama(m *sarama.ConsumerMessage) record {
 	return out
 }
 
-// kafkaGoProduce sends all records as one batch; kafka-go has no idempotence and does not tell the offsets.
+// kafkaGoProduce sends all records as one batch. kafka-go has no idempotence and does not return offsets.
 func kafkaGoProduce(t *testing.T, topic string, o produceOptions, records []record) []record {
 	t.Helper()
 	w := &kafka.Writer{Addr: kafka.TCP(seeds()...), Topic: topic, RequiredAcks: kafka.RequireAll, BatchTimeout: time.Millisecond,
@@ -176,7 +176,7 @@ func kafkaGoReadTopics(t *testing.T, topics []string, count int) map[string][]re
 	return got
 }
 
-// kafkaGoSees is a record as kafka-go's Reader gives it: what is empty is nil.
+// kafkaGoSees returns a record as kafka-go's Reader reports it: empty fields become nil.
 func kafkaGoSees(r record) record {
 	if len(r.Key) == 0 {
 		r.Key = nil

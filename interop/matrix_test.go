@@ -15,13 +15,13 @@ import (
 // is not installed.
 type matrixClient struct {
 	name string
-	// write sends the records to partition 0 of each topic with the codec the topic is for, and
-	// returns what a reader has to find: the records, but for what the client cannot express.
+	// write sends the records to partition 0 of each topic, with that topic's codec. It returns the records
+	// that a reader must find, without the parts that the client cannot express.
 	write func(t *testing.T, topics map[string]string, records []record) []record
 	// read reads count records from the start of partition 0 of each topic; nil for a client that
 	// only writes.
 	read func(t *testing.T, topics []string, count int) map[string][]record
-	// sees turns a record into what read can tell of it; nil when that is everything.
+	// sees reduces a record to the parts that read can report. It is nil if read reports everything.
 	sees func(record) record
 }
 
@@ -42,9 +42,10 @@ var matrixClients = []matrixClient{
 	{name: "syslog-ng", write: syslogNGWrite},
 }
 
-// matrixRecords is what the clients write. It holds what all libraries can express: the Python ones
-// refuse a record with neither key nor value, and some refuse null headers; TestCodecs has those. The first
-// record shrinks under every codec even in a batch of its own.
+// matrixRecords returns the records that the clients write. They use only what all libraries support:
+// the Python libraries reject a record with neither key nor value, and some libraries reject null
+// headers. TestCodecs covers those cases. The first record shrinks under every codec, even alone in a
+// batch.
 func matrixRecords() []record {
 	every := make([]byte, 256)
 	for i := range every {
@@ -61,7 +62,7 @@ func matrixRecords() []record {
 		{Key: []byte("large"), Value: bytes.Repeat(every, 80), Headers: []header{{"h", []byte("v")}}},
 		{Key: []byte("last"), Value: []byte("last")},
 	}
-	// Times go back and forth, and are young enough for no retention to take the records away.
+	// The timestamps are out of order, and recent enough that retention does not delete the records.
 	now := time.Now().UnixMilli()
 	for i := range records {
 		records[i].Offset, records[i].Timestamp = int64(i), now-int64(i%3)*1000
@@ -69,14 +70,14 @@ func matrixRecords() []record {
 	return records
 }
 
-// matrixTopic is a topic somebody wrote.
+// matrixTopic is a topic that one client wrote with one codec.
 type matrixTopic struct {
 	name, writer, codec string
 	want                []record
 }
 
-// TestCodecMatrix lets every client write with every codec, looks at the stored batches, and lets every
-// client read all of it. A client starts twice: once to write all its topics, once to read all topics.
+// TestCodecMatrix writes with every client and codec, checks the stored batches, and reads all topics
+// with every client. Each client starts twice: once to write and once to read.
 func TestCodecMatrix(t *testing.T) {
 	t.Parallel()
 	records := matrixRecords()
@@ -137,8 +138,9 @@ func TestCodecMatrix(t *testing.T) {
 	})
 }
 
-// wantStored checks that the broker keeps a topic's batches in the writer's codec. A client may leave a batch
-// that would not shrink uncompressed, but not the one of the first record.
+// wantStored checks that the broker stores a topic's batches with the producer's codec. A client may
+// leave a batch uncompressed if it would not shrink, but the batch with the first record must be
+// compressed.
 func wantStored(t *testing.T, topic, codec string) {
 	t.Helper()
 	for i, b := range fetchBatches(t, newConn(t), topic, 0, 0) {
@@ -174,7 +176,7 @@ func newTopics(t *testing.T, names ...string) {
 	})
 }
 
-// eachTopic makes a matrix client's write of a library's produce.
+// eachTopic adapts a library's produce function to matrixClient.write.
 func eachTopic(produce func(*testing.T, string, produceOptions, []record) []record) func(*testing.T, map[string]string, []record) []record {
 	return func(t *testing.T, topics map[string]string, records []record) []record {
 		var done []record

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Monitoring programs cannot be had as packages here: kafka_exporter and kminion are no modules of Go's proxy.
-// These tests ask what the two ask, by the libraries they are built on, and compute what they export.
+// kafka_exporter and kminion are not available from the Go module proxy. These tests send the same
+// requests with the same libraries, and compute the metrics that the two programs export.
 
 // monitored makes a topic of 30 records and a group that has committed up to 12.
 func monitored(t *testing.T) (topic, group string) {
@@ -20,8 +20,8 @@ func monitored(t *testing.T) (topic, group string) {
 	return topic, group
 }
 
-// TestMonitorByOldVersions asks as kafka_exporter does: sarama at Kafka 2.0, groups by the first versions,
-// and OffsetFetch for all topics of a group by naming none.
+// TestMonitorByOldVersions imitates kafka_exporter: sarama set to Kafka 2.0, the earliest versions of
+// the group APIs, and OffsetFetch without topics to get all offsets of a group.
 func TestMonitorByOldVersions(t *testing.T) {
 	t.Parallel()
 	topic, group := monitored(t)
@@ -68,7 +68,7 @@ func TestMonitorByOldVersions(t *testing.T) {
 	}
 }
 
-// TestMonitorByAdmin asks as kminion does when it reads groups from the administrator's requests.
+// TestMonitorByAdmin imitates kminion when it reads groups through the admin API.
 func TestMonitorByAdmin(t *testing.T) {
 	t.Parallel()
 	topic, group := monitored(t)
@@ -127,7 +127,7 @@ func TestMonitorByOffsetsTopic(t *testing.T) {
 		for _, r := range fetches.Records() {
 			key, value := kmsg.NewOffsetCommitKey(), kmsg.NewOffsetCommitValue()
 			if len(r.Key) < 2 || r.Key[1] > 1 || key.ReadFrom(r.Key) != nil || key.Group != group || len(r.Value) == 0 {
-				continue // a group's own record, another group, or a tombstone
+				continue // group metadata, another group, or a tombstone
 			}
 			if err := value.ReadFrom(r.Value); err != nil {
 				t.Fatal(err)

@@ -96,8 +96,9 @@ func TestSarama(t *testing.T) {
 	wantRecords(t, franzConsume(t, consumeOptions{topic: topic, from: startOffset, count: len(written)}), written)
 }
 
-// kafkaGoTransport makes kafka-go ask for topics anew: its shared transport goes by what it knows for six seconds. So does this one; a
-// shorter MetadataTTL would also be the time that a broker has to answer.
+// kafkaGoTransport returns a new transport, so that kafka-go fetches fresh metadata. The shared
+// transport caches metadata for six seconds, and so does this one: a shorter MetadataTTL would also
+// shorten the request timeout.
 func kafkaGoTransport(t *testing.T) *kafka.Transport {
 	transport := new(kafka.Transport)
 	if a := suite.account; a != nil {
@@ -107,7 +108,7 @@ func kafkaGoTransport(t *testing.T) *kafka.Transport {
 	return transport
 }
 
-// TestKafkaGo does the same with segmentio's kafka-go, which frames requests by its own tables.
+// TestKafkaGo produces and consumes with segmentio's kafka-go, which has its own protocol encoder.
 func TestKafkaGo(t *testing.T) {
 	t.Parallel()
 	topic, group := newTopic(t, 1), uniqueName(t)
@@ -147,9 +148,9 @@ func TestKafkaGo(t *testing.T) {
 	wantCommitted(t, group, topic, total)
 }
 
-// TestKafkaGoBeforeItsTopic starts a member of a group on a topic that its first request creates. The member asks for
-// the partitions twice, to assign them and to watch for new ones: it never reads a topic that is there only the second
-// time.
+// TestKafkaGoBeforeItsTopic starts a group member on a topic that its first request auto-creates. The
+// member requests the partitions twice: to assign them, and to watch for new ones. It never reads a
+// topic that appears only in the second response.
 func TestKafkaGoBeforeItsTopic(t *testing.T) {
 	if suite.spec.Kind != broker.Kserver {
 		t.Skip("with Apache Kafka it depends on which request the new topic meets")

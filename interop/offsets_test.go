@@ -11,8 +11,8 @@ import (
 	"kserver/interop/wire"
 )
 
-// timedTopic has one partition of ten batches of ten records; record i has the time base+10*i, but
-// for record 47, which has the largest time of all, base+5000.
+// timedTopic creates one partition with ten batches of ten records. Record i has the timestamp
+// base+10*i, except record 47, which has the largest timestamp, base+5000.
 func timedTopic(t *testing.T) (topic string, base int64) {
 	t.Helper()
 	topic = newTopic(t, 1)
@@ -88,8 +88,7 @@ func TestListOffsets(t *testing.T) {
 	}
 }
 
-// TestListOffsetsErrors asks with epochs of the past and the future, for an unknown partition and
-// twice for the same one.
+// TestListOffsetsErrors sends a stale and a future leader epoch, an unknown partition, and a duplicate partition.
 func TestListOffsetsErrors(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)
@@ -114,8 +113,8 @@ func TestListOffsetsErrors(t *testing.T) {
 	}
 }
 
-// TestOffsetForLeaderEpoch asks for the only epoch of a new topic, for a later one, and with a
-// current epoch of the future.
+// TestOffsetForLeaderEpoch requests the only epoch of a new topic and a later epoch, and sends a current
+// leader epoch that is too high.
 func TestOffsetForLeaderEpoch(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)
@@ -176,11 +175,11 @@ func TestSeekFranz(t *testing.T) {
 			t.Errorf("%s: first offset %d, want %d", c.name, got, c.want)
 		}
 	}
-	// A time after all records, and the end, wait for the next record.
+	// A consumer that starts at the end, or at a time after all records, waits for the next record.
 	for name, o := range map[string]kgo.Offset{"end": kgo.NewOffset().AtEnd(), "time after all": kgo.NewOffset().AfterMilli(base + 10_000)} {
 		client := newKgo(t, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: o}}))
 		ctx := testContext(t)
-		// The client looks the end up in the background: records are written until it sees one.
+		// The client resolves the end offset in the background, so produce until it receives a record.
 		fetched := make(chan *kgo.Record, 1)
 		go func() {
 			for _, r := range client.PollRecords(ctx, 1).Records() {

@@ -36,7 +36,7 @@ func TestPipelining(t *testing.T) {
 			add(fetchRequest(12, topic, map[int32]int64{0: 0}))
 		case 2:
 			waiting := fetchRequest(12, topic, map[int32]int64{0: int64(i + 1)})
-			waiting.MaxWaitMillis = 20 // nothing follows on this connection before its answer
+			waiting.MaxWaitMillis = 20 // later responses on this connection wait for this one
 			add(waiting)
 		case 3:
 			add(at(kmsg.NewPtrApiVersionsRequest(), 0))
@@ -93,8 +93,7 @@ func TestPartialWrites(t *testing.T) {
 	}
 }
 
-// TestBrokenFrames sends what no client sends; the broker closes the connection and goes on
-// serving others.
+// TestBrokenFrames sends malformed frames. The broker must close the connection and keep serving other clients.
 func TestBrokenFrames(t *testing.T) {
 	t.Parallel()
 	header := []byte{0, 3, 0, 9, 0, 0, 0, 1, 0, 1, 'c', 0} // Metadata v9, correlation 1, client "c"
@@ -122,7 +121,7 @@ func TestBrokenFrames(t *testing.T) {
 	ask[*kmsg.MetadataResponse](t, newConn(t), at(kmsg.NewPtrMetadataRequest(), 9))
 }
 
-// TestClientEndsEarly closes connections with requests unanswered.
+// TestClientEndsEarly closes connections that have requests in flight.
 func TestClientEndsEarly(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)

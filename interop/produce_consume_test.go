@@ -49,7 +49,7 @@ func TestCodecs(t *testing.T) {
 	})
 }
 
-// TestOffsetsAreDense checks that acknowledged offsets have no gap and continue over producers.
+// TestOffsetsAreDense checks that acknowledged offsets have no gaps, also from one producer to the next.
 func TestOffsetsAreDense(t *testing.T) {
 	eachLibrary(t, func(t *testing.T, l library) {
 		topic := newTopic(t, 1)
@@ -81,8 +81,8 @@ func TestLargeRecords(t *testing.T) {
 			}
 			written := writer.produce(t, topic, produceOptions{acks: "all", idempotent: true, maxBytes: room}, records)
 			for _, reader := range libraries {
-				// The readers keep their default limits, 1 MiB a partition: the first batch of a
-				// response comes whole all the same (KIP-74).
+				// The consumers keep their default limit of 1 MiB per partition. The first batch of a response is still
+				// returned whole (KIP-74).
 				got := reader.consume(t, consumeOptions{topic: topic, partition: int32(p), from: startOffset, count: len(records)})
 				wantRecords(t, got, written)
 			}
@@ -90,7 +90,7 @@ func TestLargeRecords(t *testing.T) {
 	})
 }
 
-// TestConsumeFromOffset assigns by hand and starts in the middle of a batch.
+// TestConsumeFromOffset assigns a partition manually and starts in the middle of a batch.
 func TestConsumeFromOffset(t *testing.T) {
 	eachLibrary(t, func(t *testing.T, l library) {
 		topic := newTopic(t, 1)
@@ -102,8 +102,9 @@ func TestConsumeFromOffset(t *testing.T) {
 	})
 }
 
-// TestLogAppendTime checks that a LogAppendTime topic replaces the producer's times by the time of
-// the append, the same for all records of a batch, and says so in the batch and to the producer.
+// TestLogAppendTime checks that a LogAppendTime topic replaces the producer's timestamps with the append
+// time, which is the same for all records of a batch. Both the batch and the Produce response must show
+// this.
 func TestLogAppendTime(t *testing.T) {
 	eachLibrary(t, func(t *testing.T, l library) {
 		topic := newTopic(t, 1, "message.timestamp.type=LogAppendTime")

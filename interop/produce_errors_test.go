@@ -41,7 +41,7 @@ func TestProduceErrors(t *testing.T) {
 		{"count below the records", topic, with(func(b *wire.Batch) { b.Count = &one }), 87, 0},
 		{"last offset delta above", topic, with(func(b *wire.Batch) { b.LastOffsetDelta = &three }), 87, 0},
 		{"control batch", topic, with(func(b *wire.Batch) { b.Attributes |= wire.AttrControl }), 87, 0},
-		// On a CreateTime topic Kafka overlooks the bit, so nothing is asked for there.
+		// Kafka ignores this bit on a CreateTime topic, so that case is not tested.
 		{"log append time set by the client", appendTime, with(func(b *wire.Batch) { b.Attributes |= wire.AttrLogAppendTime }), 32, 2},
 		{"producer id without sequence", topic, with(func(b *wire.Batch) { b.ProducerID, b.ProducerEpoch, b.BaseSequence = 1<<40, 0, -1 }), 87, 0},
 		{"two batches", topic, append(good().Encode(), good().Encode()...), 87, 0},
@@ -136,8 +136,8 @@ func TestProduceAcksZeroError(t *testing.T) {
 	}
 }
 
-// TestProduceSeveralPartitions checks that a refused partition does not touch its neighbours and that
-// the answer lists every partition.
+// TestProduceSeveralPartitions checks that a rejected partition does not affect the others in the
+// request, and that the response lists every partition.
 func TestProduceSeveralPartitions(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 3)
@@ -161,8 +161,8 @@ func TestProduceSeveralPartitions(t *testing.T) {
 	}
 }
 
-// TestMagic checks that batches of other formats than v2 are refused: by Apache Kafka 4.3.1 with 87
-// for the older ones, and with 2 for a magic that never was.
+// TestMagic checks that batch formats other than v2 are rejected. Apache Kafka 4.3.1 returns error 87
+// for the older formats, and error 2 for an undefined magic.
 func TestMagic(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 1)

@@ -58,7 +58,7 @@ func nodeProgram(name string) launcher {
 	return func() ([]string, error) { return tools.Node(name) }
 }
 
-// javaProgram is a program of java/ with the client of a version.
+// javaProgram returns a launcher for a program in java/ with the given client version.
 func javaProgram(version, class string) launcher {
 	return func() ([]string, error) {
 		java, err := tools.LocateClient(version, javaVersions[0])
@@ -69,7 +69,7 @@ func javaProgram(version, class string) launcher {
 	}
 }
 
-// run runs a program to its end and returns what it printed before its "ok", and the number there.
+// run runs a program to completion. It returns the lines before the final "ok", and the number after it.
 func (l launcher) run(t *testing.T, stdin []byte, args ...string) (lines []string, total int) {
 	t.Helper()
 	return l.runWith(t, nil, stdin, args...)
@@ -100,7 +100,7 @@ func (l launcher) runWith(t *testing.T, environment []string, stdin []byte, args
 	return lines, total
 }
 
-// programClient makes a matrix client of a program.
+// programClient wraps a program as a matrixClient.
 func programClient(name string, l launcher) matrixClient {
 	return matrixClient{
 		name: name,
@@ -175,7 +175,7 @@ func parseRecord(line string) (topic string, r record, err error) {
 	return fields[0], r, errors.Join(err, err1, err2)
 }
 
-// TestPythonGroup and TestNodeGroup let a program write, read back as a group, and commit.
+// TestPythonGroup and TestNodeGroup run a program that produces, consumes as a group, and commits.
 func TestPythonGroup(t *testing.T) {
 	t.Parallel()
 	for _, client := range []string{"confluent_kafka", "kafka_python", "aiokafka"} {

@@ -25,10 +25,10 @@ type header struct {
 	Value []byte // nil is null
 }
 
-// anyTime is the Timestamp of a wanted record whose time the test does not know.
+// anyTime is the Timestamp of an expected record whose time the test does not know.
 const anyTime = -1
 
-// same says whether two records are equal but for Offset, and how they differ.
+// same returns an error that describes how two records differ, ignoring Offset.
 func (r record) same(o record) error {
 	switch {
 	case r.Partition != o.Partition:
@@ -45,7 +45,7 @@ func (r record) same(o record) error {
 	return nil
 }
 
-// sameBytes tells null from empty.
+// sameBytes compares two slices, distinguishing null from empty.
 func sameBytes(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
 
 func show(p []byte) string {
@@ -67,7 +67,7 @@ func wantRecords(t *testing.T, got, want []record) {
 	}
 }
 
-// sameRecords says how two lists of records differ.
+// sameRecords returns an error that describes how two lists of records differ.
 func sameRecords(got, want []record) error {
 	if len(got) != len(want) {
 		return fmt.Errorf("%d records, want %d", len(got), len(want))
@@ -83,9 +83,9 @@ func sameRecords(got, want []record) error {
 	return nil
 }
 
-// oddRecords are n records of partition p that hold what encoders like to get wrong: null and empty
-// keys and values, repeated, empty, null and binary headers, times that go back, bytes that do
-// not compress and bytes that do.
+// oddRecords returns n records for partition p with the edge cases of encoders: null and empty keys and
+// values; repeated, empty, null and binary headers; decreasing timestamps; and both compressible and
+// incompressible bytes.
 func oddRecords(p int32, n int) []record {
 	now := time.Now().UnixMilli()
 	noise := rand.New(rand.NewPCG(7, 11))

@@ -17,8 +17,8 @@ import (
 	"kserver/interop/wire"
 )
 
-// TestRestart stops a broker by SIGTERM and starts it again: topics with their ids and configs,
-// records, committed offsets and producer state are what they were.
+// TestRestart stops a broker with SIGTERM and restarts it. Topics with their ids and configs, records,
+// committed offsets and producer state must be unchanged.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	b := restartable(t)
@@ -61,7 +61,7 @@ func TestRestart(t *testing.T) {
 		if got := fetchOffset(t, coordinator, group, topic, id, 7); got != 42 {
 			t.Errorf("committed offset %d, want 42", got)
 		}
-		// The producer's last batch is known, its next one continues.
+		// A retry of the producer's last batch is deduplicated, and its next batch is accepted.
 		if again := mustProduce(t, conn, topic, 1, first); again != at {
 			t.Errorf("repeated batch got offset %d, want %d", again, at)
 		}
@@ -118,15 +118,15 @@ func commitAt(t *testing.T, addr, group, topic string, offset int64) {
 	})
 }
 
-// TestImmediateRestart starts a broker again the moment its process has ended, by SIGTERM and by
-// SIGKILL, with clients connected: the port has to be free, whatever the kernel still does for the
-// ended process.
+// TestImmediateRestart restarts a broker as soon as its process has exited, after SIGTERM and after
+// SIGKILL, with clients connected. The port must be free even if the kernel is still cleaning up the old
+// process.
 func TestImmediateRestart(t *testing.T) {
 	t.Parallel()
 	b := restartable(t)
 	rounds := 10
 	if suite.spec.Kind == broker.Apache {
-		rounds = 1 // seconds each
+		rounds = 1 // each round takes seconds
 	}
 	for range rounds {
 		for _, end := range []func() error{b.Terminate, b.Kill} {
@@ -143,9 +143,9 @@ func TestImmediateRestart(t *testing.T) {
 	}
 }
 
-// TestRestartUnderLoad stops the broker, once by SIGTERM and twice by SIGKILL, while an idempotent producer
-// writes and groups of both libraries and protocols read: every acknowledged record is there afterwards, once and
-// in order, and both groups read on to the end.
+// TestRestartUnderLoad stops the broker, once with SIGTERM and twice with SIGKILL, while an idempotent
+// producer writes and groups of both libraries and protocols read. Afterwards every acknowledged record
+// must be in the log, once and in order, and the groups must consume to the end.
 func TestRestartUnderLoad(t *testing.T) {
 	t.Parallel()
 	b := restartable(t)
@@ -173,7 +173,7 @@ func TestRestartUnderLoad(t *testing.T) {
 	for _, book := range books {
 		book.awaitDelivered(t, total)
 	}
-	// What was acknowledged is in the log exactly once, in the order of each partition's producer.
+	// Each acknowledged record is in the log exactly once, in the order it was produced to its partition.
 	for p := range int32(groupPartitions) {
 		want := w.ackedOf(p)
 		got := franz.consume(t, consumeOptions{addr: b.Addr(), topic: topic, partition: p, from: startOffset, count: len(want)})
@@ -214,7 +214,7 @@ type writer struct {
 	count  int
 	values [groupPartitions][]string
 	err    error
-	// last is when a record of a partition was acknowledged, pause the longest time between two.
+	// last is the time of each partition's latest acknowledgement. pause is the longest gap between two.
 	last  [groupPartitions]time.Time
 	pause time.Duration
 }
@@ -238,7 +238,7 @@ func newWriter(t *testing.T, ctx context.Context, addr, topic string, opts ...kg
 			default:
 			}
 			r := &kgo.Record{Partition: int32(n % groupPartitions), Value: fmt.Appendf(nil, "%d", n)}
-			w.client.Produce(ctx, r, func(r *kgo.Record, err error) { // blocks when 64 wait
+			w.client.Produce(ctx, r, func(r *kgo.Record, err error) { // blocks when 64 records are buffered
 				if err != nil {
 					w.fail(err)
 					return
@@ -270,7 +270,7 @@ func (w *writer) acked() int {
 	return w.count
 }
 
-// longestPause returns the longest time that a partition took no records, and begins anew.
+// longestPause returns the longest time that a partition accepted no records, and resets the measurement.
 func (w *writer) longestPause() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -13,13 +13,14 @@ import (
 	"kserver/interop/broker"
 )
 
-// startCluster starts nodes 1 to size of a cluster that ends with the test. settings are beside those of replicated.
+// startCluster starts a cluster of nodes 1 to size that stops when the test ends. settings are added to
+// replicated.
 func startCluster(t *testing.T, size int, settings map[string]string) []*broker.Broker {
 	t.Helper()
 	return startClusterWith(t, size, func(spec *broker.Spec) { maps.Copy(spec.Settings, settings) })
 }
 
-// startClusterWith is startCluster for nodes that are started in another way.
+// startClusterWith is like startCluster, but applies change to the nodes' spec.
 func startClusterWith(t *testing.T, size int, change func(*broker.Spec)) []*broker.Broker {
 	t.Helper()
 	if suite.spec.Kind == "" {
@@ -36,7 +37,7 @@ func startClusterWith(t *testing.T, size int, change func(*broker.Spec)) []*brok
 	return nodes
 }
 
-// killWithTest ends the nodes when the test ends, and removes their directory unless it failed.
+// killWithTest kills the nodes when the test ends, and removes their directory unless the test failed.
 func killWithTest(t *testing.T, nodes []*broker.Broker, dir string) {
 	t.Cleanup(func() {
 		if err := broker.KillAll(nodes); err != nil {
@@ -48,10 +49,11 @@ func killWithTest(t *testing.T, nodes []*broker.Broker, dir string) {
 	})
 }
 
-// TestRollingRestart stops the nodes of a cluster by SIGTERM and starts them again, one after the other, while an
-// idempotent producer writes with acks=all and groups of both libraries and protocols read. No client gets an error, every record is
-// there once and in order, and no partition stands still for long: a session of a broker lasts an hour here, so a node
-// that left without giving away what it leads would hold up the test.
+// TestRollingRestart stops each node of a cluster with SIGTERM and restarts it, one at a time, while an
+// idempotent producer writes with acks=all and groups of both libraries and protocols read. No client
+// may get an error, every record must be stored once and in order, and no partition may stall for long.
+// The broker session timeout is one hour here, so a node that exits without handing over leadership
+// would block the test.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	restartUnderLoad(t, startCluster(t, 3, map[string]string{"broker.session.timeout.ms": "3600000"}), func(*broker.Broker) {})
@@ -102,7 +104,7 @@ func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stopped func(*broker
 	}
 }
 
-// inSync says which partition of a topic lacks an in-sync replica.
+// inSync returns an error if a partition of the topic is under-replicated.
 func inSync(admin *kadm.Client, t *testing.T, topic string, replicas int) error {
 	m, err := admin.Metadata(testContext(t), topic)
 	if err != nil {

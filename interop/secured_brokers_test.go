@@ -31,25 +31,25 @@ import (
 	"kserver/interop/broker"
 )
 
-// secured is a broker or a cluster that lets in whom it knows, and the provider of its users' tokens.
+// secured is a broker or cluster that requires authentication, with the token provider for its users.
 type secured struct {
 	nodes     []*broker.Broker // without dedicated controllers
 	dir       string
 	authority tls.Certificate
 	signer    *rsa.PrivateKey
-	provider  string // where clients fetch tokens that cannot be given one
+	provider  string // token endpoint for clients that cannot be given a token directly
 }
 
 func (s *secured) file(name string) string { return filepath.Join(s.dir, name) }
 
-// account is what a client connects with.
+// account holds a client's credentials.
 type account struct {
 	*secured
 	name, password, token string
 	pair                  tls.Certificate
 }
 
-// addresses are the brokers' for a way to connect.
+// addresses returns the brokers' addresses for an authentication method.
 func (a *account) addresses(way string) []string {
 	listener := "SASL_SSL"
 	if way == waySSL {
@@ -62,7 +62,7 @@ func (a *account) addresses(way string) []string {
 	return all
 }
 
-// tls is the configuration of a Go client, which shows its certificate where the brokers ask for one.
+// tls returns the TLS config of a Go client that presents its certificate if the broker requests one.
 func (a *account) tls() *tls.Config {
 	config := a.trust()
 	config.Certificates = []tls.Certificate{a.pair}
@@ -76,7 +76,8 @@ func (s *secured) trust() *tls.Config {
 	return &tls.Config{RootCAs: roots}
 }
 
-// newAccount gives a user a certificate, a password and a token. The certificate is in PEM form, and for Java as it was before 2.7.
+// newAccount gives a user a certificate, a password and a token. The certificate is written as PEM, and
+// as a keystore for Java clients before 2.7.
 func (s *secured) newAccount(name string) (*account, error) {
 	a := &account{secured: s, name: name, password: passwordOf(name)}
 	var err error
@@ -99,7 +100,7 @@ func (s *secured) newAccount(name string) (*account, error) {
 
 func passwordOf(user string) string { return "secret of " + user }
 
-// environment is how the programs in other languages are told what to connect with.
+// environment returns the variables that pass the credentials to programs in other languages.
 func (a *account) environment() []string {
 	return []string{
 		"INTEROP_USER=" + a.name, "INTEROP_PASSWORD=" + a.password, "INTEROP_TOKEN=" + a.token,
@@ -108,7 +109,7 @@ func (a *account) environment() []string {
 	}
 }
 
-// securityPackage is where Kafka's login modules are.
+// securityPackage is the Java package prefix of Kafka's login modules.
 const securityPackage = "org.apache.kafka.common.security."
 
 const tokenIssuer, tokenAudience = "https://issuer.example.org", "kafka"
@@ -142,7 +143,7 @@ func newSecured(dir string) (*secured, error) {
 	return s, err
 }
 
-// nodeSettings are the certificates and the authorizer, which every node has.
+// nodeSettings returns the certificate and authorizer settings that all nodes share.
 func (s *secured) nodeSettings() map[string]string {
 	return map[string]string{
 		"ssl.keystore.type": "PEM", "ssl.keystore.location": s.file("broker.pem"),
@@ -151,8 +152,9 @@ func (s *secured) nodeSettings() map[string]string {
 	}
 }
 
-// startSecured starts brokers with an SSL listener that wants a certificate and a SASL_SSL one with all mechanisms. The passwords of
-// PLAIN stand in their settings, the others are for Kafka's tools to set.
+// startSecured starts brokers with an SSL listener that requires a client certificate, and a SASL_SSL
+// listener with all mechanisms. The PLAIN passwords are in the broker settings; Kafka's tools set the
+// other passwords.
 func startSecured(t *testing.T) *secured {
 	t.Helper()
 	s, err := newSecured(t.TempDir())
@@ -230,7 +232,7 @@ func (s *secured) serveTokens(t *testing.T, accounts map[string]*account) {
 	s.provider = server.URL
 }
 
-// properties are those of Kafka's tools for a user who logs in.
+// properties returns the client properties with which Kafka's tools log in as a user.
 func (s *secured) properties(mechanism, module, user, password string) string {
 	return fmt.Sprintf("security.protocol=SASL_SSL\nsasl.mechanism=%s\nssl.truststore.type=PEM\nssl.truststore.location=%s\n"+
 		"sasl.jaas.config=%s%s required username=\"%s\" password=\"%s\";\n", mechanism, s.file("ca.pem"), securityPackage, module, user, password)
@@ -245,7 +247,7 @@ func issue(file, name string, by *tls.Certificate) (tls.Certificate, error) {
 	c := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name, Organization: []string{"Example"}},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		DNSNames: []string{"localhost"}, // old Java clients ask for the address's name
+		DNSNames: []string{"localhost"}, // old Java clients verify the address's host name
 		IsCA:     by == nil, BasicConstraintsValid: true,
 	}
 	issuer, signer := c, any(key)

@@ -27,7 +27,7 @@ import (
 	"kserver/interop/tools"
 )
 
-// franzSecurity are the options of franz-go for a way to connect.
+// franzSecurity returns the franz-go options for an authentication method.
 func franzSecurity(a *account, way string) []kgo.Opt {
 	options := []kgo.Opt{kgo.DialTLSConfig(a.tls())}
 	switch way {
@@ -58,7 +58,7 @@ func franzSecured(t *testing.T, a *account, way, other string) (string, error) {
 	return string(fetches.Records()[0].Value), client.ProduceSync(ctx, &kgo.Record{Topic: other, Value: []byte(way)}).FirstErr()
 }
 
-// rdSecurity are the settings of librdkafka for a way to connect. It fetches its tokens itself.
+// rdSecurity returns the librdkafka settings for an authentication method. librdkafka fetches its own tokens.
 func rdSecurity(a *account, way string) map[string]string {
 	settings := map[string]string{"ssl.ca.location": a.file("ca.pem"), "security.protocol": "sasl_ssl", "sasl.mechanism": way}
 	switch way {
@@ -143,7 +143,7 @@ func kcatSecured(t *testing.T, a *account, way, other string) (string, error) {
 	return strings.TrimSpace(read), refusal
 }
 
-// saramaScram is the SCRAM that users of sarama bring along.
+// saramaScram is a SCRAM client, which sarama requires the application to provide.
 type saramaScram struct{ *xdg.ClientConversation }
 
 func (s *saramaScram) Begin(user, password, authorization string) error {
@@ -154,12 +154,12 @@ func (s *saramaScram) Begin(user, password, authorization string) error {
 	return err
 }
 
-// Token makes an account sarama's source of tokens.
+// Token implements sarama's AccessTokenProvider.
 func (a *account) Token() (*sarama.AccessToken, error) {
 	return &sarama.AccessToken{Token: a.token}, nil
 }
 
-// saramaSecurity sets a way to connect in sarama's configuration.
+// saramaSecurity configures sarama for an authentication method.
 func saramaSecurity(config *sarama.Config, a *account, way string) {
 	config.Net.TLS.Enable, config.Net.TLS.Config = true, a.tls()
 	config.Net.SASL.Enable = way != waySSL
@@ -199,7 +199,7 @@ func saramaSecured(t *testing.T, a *account, way, other string) (string, error) 
 	return string(reader.got[0].Value), refusal
 }
 
-// kafkaGoToken is the mechanism that users of kafka-go bring along for tokens.
+// kafkaGoToken is an OAUTHBEARER mechanism, which kafka-go requires the application to provide.
 type kafkaGoToken string
 
 func (kafkaGoToken) Name() string { return wayToken }
@@ -215,7 +215,7 @@ func (kafkaGoToken) Next(_ context.Context, challenge []byte) (done bool, respon
 	return true, nil, nil
 }
 
-// kafkaGoMechanism is how kafka-go logs in for a way to connect; nil for SSL.
+// kafkaGoMechanism returns kafka-go's SASL mechanism for an authentication method, or nil for SSL.
 func kafkaGoMechanism(t *testing.T, a *account, way string) sasl.Mechanism {
 	t.Helper()
 	switch way {
@@ -252,7 +252,8 @@ func kafkaGoSecured(t *testing.T, a *account, way, other string) (string, error)
 	if err != nil {
 		t.Fatalf("%s: %v", way, err)
 	}
-	// The Writer goes by the list of all topics, where those are missing that it may not see. A connection for writing asks for its topic.
+	// The Writer uses the list of all topics, which omits unauthorized topics. A leader connection requests
+	// its topic by name.
 	conn, refusal := dialer.DialLeader(ctx, "tcp", a.addresses(way)[0], other, 0)
 	if refusal == nil {
 		conn.Close()

@@ -14,20 +14,22 @@ import (
 	"kserver/interop/broker"
 )
 
-// ways are the ways to connect that clients try: SSL with a certificate, and SASL_SSL with each mechanism.
+// ways are the authentication methods that clients try: SSL with a certificate, and SASL_SSL with each mechanism.
 var ways = []string{waySSL, wayPlain, wayScram, wayToken}
 
 const waySSL, wayPlain, wayScram, wayToken = "SSL", "PLAIN", "SCRAM-SHA-512", "OAUTHBEARER"
 
-// securedClient is a client with a user, a topic and a group of its name. try connects in every way: it writes the way's name to the
-// topic, reads the record as a member of the group and commits, and writes to the topic of another.
+// securedClient is a client with a user, a topic and a group named after it. For each authentication
+// method, try writes the method's name to the topic, reads the record as a group member, commits, and
+// tries to write to another user's topic.
 type securedClient struct {
 	name string
 	ways []string
 	try  tryWays
 }
 
-// attempt is how one way to connect went: what was read, and the error of the write to the topic of another.
+// attempt is the result for one authentication method: the value read, and the error from writing to
+// another user's topic.
 type attempt struct{ way, read, refusal string }
 
 var securedClients = []securedClient{
@@ -45,8 +47,8 @@ var securedClients = []securedClient{
 	{"platformatic-kafka", ways, securedProgram(nodeProgram("platformatic_client.js"))},
 }
 
-// TestSecuredClients: Kafka's tools make users and say what each may do, and every client connects in every way it has, does what it may
-// and is refused the rest.
+// TestSecuredClients creates users and ACLs with Kafka's tools. Every client then connects with each
+// method it supports. Authorized operations must succeed and the others must be denied.
 func TestSecuredClients(t *testing.T) {
 	t.Parallel()
 	javaTools(t)
@@ -128,7 +130,7 @@ func TestSecuredClients(t *testing.T) {
 	})
 }
 
-// awaitUsers waits until every node has heard of the users and of what they may do.
+// awaitUsers waits until every node has the users and their ACLs.
 func (s *secured) awaitUsers(t *testing.T, client *kgo.Client, users int) {
 	t.Helper()
 	ctx := testContext(t)
@@ -158,10 +160,10 @@ func (s *secured) awaitUsers(t *testing.T, client *kgo.Client, users int) {
 	})
 }
 
-// tryWays is the try of a securedClient.
+// tryWays is the type of securedClient.try.
 type tryWays func(t *testing.T, a *account, ways []string, other string) []attempt
 
-// eachWay makes a client's try of what it does by one way to connect.
+// eachWay builds a tryWays from a function that tries one authentication method.
 func eachWay(try func(t *testing.T, a *account, way, other string) (read string, refusal error)) tryWays {
 	return func(t *testing.T, a *account, ways []string, other string) []attempt {
 		var done []attempt
@@ -173,7 +175,7 @@ func eachWay(try func(t *testing.T, a *account, way, other string) (read string,
 	}
 }
 
-// securedProgram runs a program's verb secured, which tries all ways.
+// securedProgram runs a program's secured verb, which tries all authentication methods.
 func securedProgram(l launcher) tryWays {
 	return func(t *testing.T, a *account, ways []string, other string) []attempt {
 		args := []string{"secured", a.name, other}

@@ -16,8 +16,8 @@ const (
 	classShareGroups          = "org.apache.kafka.tools.consumer.group.ShareGroupCommand"
 )
 
-// TestToolsShareGroups has Apache Kafka's share consumer read a topic, goes on where it stopped, and moves, shows and deletes
-// the group with Kafka's tools.
+// TestToolsShareGroups reads a topic with Apache Kafka's share consumer and resumes where it stopped. It
+// also resets, describes and deletes the group with Kafka's tools.
 func TestToolsShareGroups(t *testing.T) {
 	t.Parallel()
 	topic, group := newTopic(t, 1), uniqueName(t)
@@ -60,14 +60,15 @@ func TestToolsShareGroups(t *testing.T) {
 	}
 }
 
-// shareOptions say what a member of a share group reads: count records of a topic with one partition. It releases each third
-// record when that comes for the first time, rejects the ones behind those, and accepts the others.
+// shareOptions tell a share group member to read count records of a single-partition topic. The member
+// releases every third record on its first delivery, rejects the record after each of those, and accepts
+// the rest.
 type shareOptions struct {
 	count        int
 	topic, group string
 }
 
-// sharers are the clients that have share groups.
+// sharers are the clients that support share groups.
 var sharers = map[string]func(t *testing.T, o shareOptions){
 	"franz-go": franzShare,
 	"java 4.3.1": func(t *testing.T, o shareOptions) {
@@ -84,7 +85,8 @@ var sharers = map[string]func(t *testing.T, o shareOptions){
 	},
 }
 
-// TestShareGroups has every client take records, give some back and refuse others, until the group is done with all.
+// TestShareGroups accepts, releases and rejects records with every client, until the group has finished
+// all records.
 func TestShareGroups(t *testing.T) {
 	t.Parallel()
 	servedRange(t, 78)

@@ -22,8 +22,8 @@ type wordCount struct {
 	stderr *strings.Builder
 }
 
-// startWordCount starts the application with an empty directory, so that its store comes back from the
-// changelog, and waits until it runs. settings are of Kafka Streams, as name=value.
+// startWordCount starts the application with an empty directory, so that its store is restored from the
+// changelog, and waits until it runs. settings are Kafka Streams properties, as name=value.
 func startWordCount(t *testing.T, endpoint, app, input, output string, settings ...string) *wordCount {
 	t.Helper()
 	argv := append(javaTools(t).Command("WordCount", "256m"), endpoint, app, input, output, t.TempDir())
@@ -49,7 +49,7 @@ func (w *wordCount) expect(t *testing.T, want string) {
 	t.Helper()
 	if line, err := w.stdout.ReadString('\n'); err != nil || strings.TrimSpace(line) != want {
 		_ = w.cmd.Process.Kill()
-		_ = w.cmd.Wait() // what it said matters more
+		_ = w.cmd.Wait() // its output matters more than its exit status
 		t.Fatalf("the application said %q, want %q: %v\n%s", line, want, err, w.stderr)
 	}
 }
@@ -65,9 +65,10 @@ func (w *wordCount) close(t *testing.T) {
 	}
 }
 
-// TestStreams counts words with Kafka Streams, stops the application, and lets it go on with its store
-// restored from the changelog: no word may be missing. Its tasks are assigned by itself, or by the broker. The application
-// that assigns them itself changes from at least once to exactly once when it starts again.
+// TestStreams counts words with Kafka Streams, stops the application, and restarts it with its store
+// restored from the changelog. No word may be missing. Tasks are assigned by the client or by the
+// broker. With client-side assignment, the application switches from at-least-once to exactly-once at
+// the restart.
 func TestStreams(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -122,7 +123,7 @@ func testStreams(t *testing.T, protocol string, guarantees [2]string) {
 				}
 				var sum int64
 				starts.Each(func(o kadm.ListedOffset) { sum += o.Offset })
-				if sum < words*3*rounds*2 { // transactions have their markers, too
+				if sum < words*3*rounds*2 { // transaction markers take offsets too
 					return fmt.Errorf("the starts add up to %d, want %d", sum, words*3*rounds*2)
 				}
 				return nil
@@ -134,8 +135,8 @@ func testStreams(t *testing.T, protocol string, guarantees [2]string) {
 	wantTopicConfigs(t, repartition, 3, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "segment.bytes": "52428800", "message.timestamp.type": "CreateTime"})
 }
 
-// TestStreamsThroughCrashes kills one of two instances of an application, and the broker that assigns their tasks. The
-// other instance goes on with the state of both, and no word is missing.
+// TestStreamsThroughCrashes kills one of two instances of an application, and the broker that assigns
+// their tasks. The other instance continues with the state of both, and no word may be missing.
 func TestStreamsThroughCrashes(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, map[string]string{
@@ -185,7 +186,7 @@ func TestStreamsThroughCrashes(t *testing.T) {
 	second.close(t)
 }
 
-// wantTopicConfigs checks a topic that a client made for itself.
+// wantTopicConfigs checks the partition count and configs of a topic that a client created.
 func wantTopicConfigs(t *testing.T, topic string, partitions int, want map[string]string) {
 	t.Helper()
 	admin := newAdmin(t)
@@ -204,7 +205,7 @@ func wantTopicConfigs(t *testing.T, topic string, partitions int, want map[strin
 	}
 }
 
-// counts follows the output of WordCount.
+// counts consumes the output of WordCount.
 type counts struct {
 	client *kgo.Client
 	last   map[string]int64
@@ -215,7 +216,7 @@ func newCounts(t *testing.T, addr, topic string) *counts {
 	return &counts{client: newKgoAt(t, addr, kgo.ConsumeTopics(topic)), last: make(map[string]int64)}
 }
 
-// await reads until each of n words is counted total times; at least once means no fewer.
+// await reads until each of n words has the count total. With at-least-once, a higher count is allowed.
 func (c *counts) await(t *testing.T, ctx context.Context, n int, total int64) {
 	t.Helper()
 	for {

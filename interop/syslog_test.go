@@ -17,8 +17,9 @@ import (
 	"kserver/interop/tools"
 )
 
-// System loggers write text: a line is a record's value, the program that logged it the key. The lines have
-// the compressible record's length, so that each shrinks in a batch of its own.
+// logLines returns log lines and their expected records: the line is the value, and the name of the
+// logging program is the key. Each line is as long as the compressible record, so that it shrinks even
+// alone in a batch.
 func logLines(count int) (lines []string, want []record) {
 	for i := range count {
 		line := fmt.Sprintf("%d %s", i, strings.Repeat("compressible ", 60))
@@ -80,7 +81,7 @@ func syslogNGWrite(t *testing.T, topics map[string]string, records []record) []r
 	})
 }
 
-// shortDir is a directory whose path leaves room for a socket's name in the 108 bytes of a socket address.
+// shortDir returns a directory whose path, plus a socket name, fits in the 108 bytes of a socket address.
 func shortDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "log")
@@ -91,8 +92,8 @@ func shortDir(t *testing.T) string {
 	return dir
 }
 
-// logThrough starts a logger, logs count lines at its socket, waits until they are in every topic, and ends
-// it. It returns the records that the lines are to be.
+// logThrough starts a logger, writes count lines to its socket, waits until they are in every topic, and
+// stops the logger. It returns the expected records.
 func logThrough(t *testing.T, dir, socket, config string, topics map[string]string, count int, command func(file string) *exec.Cmd) []record {
 	t.Helper()
 	ctx := testContext(t)

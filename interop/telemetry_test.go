@@ -21,14 +21,13 @@ import (
 	"kserver/interop/broker"
 )
 
-// TestTelemetry has clients push their metrics, as they do by themselves when a subscription asks for it
-// (KIP-714), and finds them at the broker's metrics endpoint: counters that grow, and nothing once the
-// client has ended.
+// TestTelemetry creates a subscription so that clients push their metrics (KIP-714). The broker's
+// metrics endpoint must show growing counters, and nothing after the client has closed.
 func TestTelemetry(t *testing.T) {
 	t.Parallel()
 	addr, metrics := telemetryBroker(t)
 	newTopicAt(t, addr, "t", 1)
-	// Not *, which is all for Java and librdkafka but the beginning of a name for franz-go.
+	// Not "*": it matches all metrics in Java and librdkafka, but franz-go treats it as a name prefix.
 	subscribe(t, addr, "all", "metrics", "org.apache.kafka.", "interval.ms", "200")
 
 	t.Run("librdkafka", func(t *testing.T) {
@@ -80,14 +79,14 @@ func TestTelemetry(t *testing.T) {
 		if err := cmd.Process.Signal(os.Interrupt); err != nil {
 			t.Fatal(err)
 		}
-		cmd.Wait() // ends by the signal
+		cmd.Wait() // the signal ends it
 		eventually(t, "no metrics of a client that has ended", func() error {
 			return wantNoText(readMetrics(t, metrics), `client_id="telemetry-java"`)
 		})
 	})
 }
 
-// TestToolClientMetricsTelemetry has Kafka's own tool make a subscription for one of two clients.
+// TestToolClientMetricsTelemetry creates a subscription for one of two clients with Kafka's tool.
 func TestToolClientMetricsTelemetry(t *testing.T) {
 	t.Parallel()
 	addr, metrics := telemetryBroker(t)
@@ -105,7 +104,7 @@ func TestToolClientMetricsTelemetry(t *testing.T) {
 	}
 }
 
-// telemetryBroker starts a kserver with a metrics endpoint and returns its address and that of the metrics.
+// telemetryBroker starts a kserver and returns its address and the address of its metrics endpoint.
 func telemetryBroker(t *testing.T) (addr, metrics string) {
 	t.Helper()
 	if suite.spec.Kind != broker.Kserver {
@@ -137,7 +136,7 @@ func telemetryBroker(t *testing.T) (addr, metrics string) {
 	return b.Addr(), metrics + "/metrics"
 }
 
-// subscribe makes a client metrics subscription of pairs of key and value.
+// subscribe creates a client metrics subscription from key and value pairs.
 func subscribe(t *testing.T, addr, name string, pairs ...string) {
 	t.Helper()
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -158,7 +157,7 @@ func subscribe(t *testing.T, addr, name string, pairs ...string) {
 	}
 }
 
-// readMetrics is what the endpoint shows now.
+// readMetrics scrapes the metrics endpoint.
 func readMetrics(t *testing.T, url string) string {
 	t.Helper()
 	resp, err := http.Get(url)
@@ -173,7 +172,7 @@ func readMetrics(t *testing.T, url string) string {
 	return string(text)
 }
 
-// awaitMetrics reads the metrics until they match all expressions; between two reads it does some work.
+// awaitMetrics scrapes the metrics until they match all expressions. It calls work between scrapes.
 func awaitMetrics(t *testing.T, url string, work func() error, expressions ...string) (text string) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); ; time.Sleep(50 * time.Millisecond) {
@@ -198,7 +197,7 @@ func awaitMetrics(t *testing.T, url string, work func() error, expressions ...st
 	}
 }
 
-// number is the first group of an expression.
+// number parses the first capture group of a regular expression as a number.
 func number(t *testing.T, text, expression string) float64 {
 	t.Helper()
 	n, err := strconv.ParseFloat(regexp.MustCompile(expression).FindStringSubmatch(text)[1], 64)

@@ -21,9 +21,9 @@ import (
 
 var recordTools = flag.Bool("record", false, "write what the tools answer on three Apache Kafka nodes into testdata/three_nodes")
 
-// TestToolsOnThreeNodes gives the commands in testdata/three_nodes to Kafka's tools on a cluster of three, and
-// compares what they print with what they printed on three nodes of Apache Kafka 4.3.1. README.md there has the
-// language of the files.
+// TestToolsOnThreeNodes runs the commands in testdata/three_nodes with Kafka's tools on a three-node
+// cluster, and compares their output with the output recorded on Apache Kafka 4.3.1. The README.md in
+// that directory describes the file format.
 func TestToolsOnThreeNodes(t *testing.T) {
 	javaTools(t)
 	if *recordTools && suite.spec.Kind != broker.Apache {
@@ -42,12 +42,12 @@ func TestToolsOnThreeNodes(t *testing.T) {
 	}
 }
 
-// toolScript plays the commands of one file.
+// toolScript runs the commands of one file.
 type toolScript struct {
 	nodes  []*broker.Broker
 	dir    string // of the files that the commands name
 	record bool
-	// transcript is the file as it would be with the answers given now.
+	// transcript is the file's text with the output of this run.
 	transcript strings.Builder
 }
 
@@ -86,7 +86,7 @@ func (s *toolScript) run(t *testing.T, path string) {
 	}
 }
 
-// step plays one command, with the answer that the file has for it.
+// step runs one command. answer is the output recorded in the file.
 func (s *toolScript) step(t *testing.T, command string, answer []string) {
 	t.Helper()
 	fmt.Fprintln(&s.transcript, command)
@@ -139,7 +139,7 @@ func (s *toolScript) step(t *testing.T, command string, answer []string) {
 	}
 }
 
-// until repeats a tool until it prints what is wanted, or for a recording until it prints the same for a while.
+// until repeats a tool until it prints want or, when recording, until its output is stable.
 func (s *toolScript) until(t *testing.T, line, want string) string {
 	t.Helper()
 	got, same := s.tool(t, line), 0
@@ -158,7 +158,8 @@ func (s *toolScript) until(t *testing.T, line, want string) string {
 	return got
 }
 
-// expected is the answer of one kind of broker: lines with "-" are Apache Kafka's alone, those with "+" kserver's.
+// expected returns the expected output for one broker kind. Lines with "-" apply only to Apache Kafka,
+// and lines with "+" only to kserver.
 func expected(answer []string, kind broker.Kind) string {
 	var text strings.Builder
 	for _, line := range answer {
@@ -169,7 +170,7 @@ func expected(answer []string, kind broker.Kind) string {
 	return text.String()
 }
 
-// tool runs a line such as "kafka-topics --list" and returns what it prints, made comparable.
+// tool runs a line such as "kafka-topics --list" and returns its normalized output.
 func (s *toolScript) tool(t *testing.T, line string) string {
 	t.Helper()
 	line, input, _ := strings.Cut(line, " < ")
@@ -192,7 +193,7 @@ func (s *toolScript) tool(t *testing.T, line string) string {
 	return s.comparable(text)
 }
 
-// first runs a tool that does not end by itself in a JVM of its own, and returns its first lines.
+// first runs a tool that never exits in a separate JVM, and returns its first n lines.
 func (s *toolScript) first(t *testing.T, n int, line string) string {
 	t.Helper()
 	ctx, cancel := context.WithCancel(testContext(t))
@@ -215,7 +216,7 @@ func (s *toolScript) first(t *testing.T, n int, line string) string {
 	return s.comparable(text.String())
 }
 
-// command is the main class and the arguments of a line, with the paths of files and the cluster's addresses.
+// command returns a line's main class and arguments, with file paths and cluster addresses filled in.
 func (s *toolScript) command(t *testing.T, line string) (class string, args []string) {
 	t.Helper()
 	words := strings.Fields(line)
@@ -250,7 +251,7 @@ func fileExists(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// toolClasses are the tools by the names of their scripts.
+// toolClasses maps the script names of the tools to their main classes.
 var toolClasses = map[string]string{
 	"kafka-broker-api-versions":  classAPIVersions,
 	"kafka-cluster":              classCluster,
@@ -268,7 +269,7 @@ var toolClasses = map[string]string{
 	"kafka-topics":               classTopics,
 }
 
-// chance is what two clusters never have in common, and what is shown instead.
+// chance lists the patterns of output that differs between any two clusters, with their replacements.
 var chance = []struct {
 	pattern *regexp.Regexp
 	shown   string
@@ -276,23 +277,23 @@ var chance = []struct {
 	{regexp.MustCompile(`\b((?:Topic|Cluster) ?I[dD]: +)[\w-]{22}`), "$1<id>"},
 	{regexp.MustCompile(`((?:Leader(?:Id|Epoch)|HighWatermark|MaxFollowerLagTimeMs): +)-?\d+`), "$1<n>"},
 	{regexp.MustCompile(`(\bEpoch: )\d+`), "$1<n>"},
-	// Rows of kafka-metadata-quorum. Which voter leads the controllers is chance, too.
+	// Rows of kafka-metadata-quorum. The quorum leader is arbitrary too.
 	{regexp.MustCompile(`(?m)^(\d+ +\t)[\w-]{22}\t\d+ *\t(\d+) *\t\d+ *\t\d+ *\t(?:Leader|Follower) *\t`), "$1<id>\t<n>\t$2\t<time>\t<time>\t<role>"},
 	{regexp.MustCompile(`(?m)^(\d+ +\t)[\w-]{22}\t-1 *\t\d+ *\t-1 *\t-1 *\t(?:Leader|Follower) *\t`), "$1<id>\t-1\t<n>\t-1\t-1\t<role>"},
-	// kserver knows the directories of some controllers of a fixed list, Apache Kafka those of none.
+	// With a static voter list, kserver knows the directory ids of some controllers; Apache Kafka knows none.
 	{regexp.MustCompile(`"directoryId": "[\w-]{22}", `), ""},
 	// The coordinator of a group.
 	{regexp.MustCompile(`127\.0\.0\.1:port\d *\(\d\)`), "<broker>"},
 	{regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\S*`), "<time>"},
-	// Which APIs there are is tested with one node.
+	// The single-node tests cover the list of APIs.
 	{regexp.MustCompile(`(?m)^\t\w+\(\d+\): .*\n`), ""},
 	{regexp.MustCompile(`(?m)^\)\n`), ""},
 	// Stack traces name lines of the tool.
 	{regexp.MustCompile(`(?m)^\tat .*\n`), ""},
 }
 
-// isrs finds the in-sync replicas, whose order means nothing, and nodes the lines of brokers and controllers,
-// which come as they answer.
+// isrs matches ISR lists, whose order is arbitrary. nodes matches the lines of brokers and controllers,
+// which are printed in the order of their responses.
 var (
 	isrs  = regexp.MustCompile(`Isr: [\d,]+`)
 	nodes = regexp.MustCompile(`(?m)(?:^(?:\d +\t<id>|127\.0\.0\.1:port\d).*\n)+`)

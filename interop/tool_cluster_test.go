@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestToolAPIVersions lets kafka-broker-api-versions read the list; it marks what it cannot use.
+// TestToolAPIVersions runs kafka-broker-api-versions, which marks the APIs that it cannot use.
 func TestToolAPIVersions(t *testing.T) {
 	t.Parallel()
 	out := tool(t, classAPIVersions)

@@ -10,8 +10,8 @@ type configsTool struct {
 	entity []string
 }
 
-// describe returns what the tool prints, in a mistake, too: while it describes all topics, another test's
-// topic may vanish.
+// describe returns the tool's output even on an error: another test's topic may be deleted while the
+// tool describes all topics.
 func (c configsTool) describe(args ...string) string {
 	c.t.Helper()
 	return toolSays(c.t, classConfigs, append(append([]string{"--describe"}, c.entity...), args...)...)
@@ -58,8 +58,7 @@ func TestToolConfigsTopics(t *testing.T) {
 	configsTool{t, []string{"--entity-type", "topics"}}.shows(`^Dynamic configs for topic ` + topic + ` are:`)
 }
 
-// TestToolConfigsBrokers changes settings of the broker and of all brokers. The keys are such that no
-// other test minds.
+// TestToolConfigsBrokers alters per-broker and cluster-wide configs. It uses keys that affect no other test.
 func TestToolConfigsBrokers(t *testing.T) {
 	t.Parallel()
 	c := configsTool{t, []string{"--entity-type", "brokers", "--entity-name", brokerID(t)}}
@@ -81,8 +80,7 @@ func TestToolConfigsBrokers(t *testing.T) {
 	wantLines(t, "absent", configsTool{t, []string{"--broker", "77"}}.describe(), `doesn't exist and doesn't have dynamic config`)
 }
 
-// TestToolConfigsQuotas sets quotas of users, clients and pairs of them, which no connection of this
-// suite has.
+// TestToolConfigsQuotas sets quotas for users, client ids and pairs of both that no other test uses.
 func TestToolConfigsQuotas(t *testing.T) {
 	t.Parallel()
 	user, client := "alice-"+uniqueName(t), "app-"+uniqueName(t)
@@ -103,7 +101,7 @@ func TestToolConfigsQuotas(t *testing.T) {
 	c.lacks("producer_byte_rate")
 }
 
-// TestToolConfigsRates sets the quotas on connections and on changes of the metadata.
+// TestToolConfigsRates sets the connection rate and controller mutation rate quotas.
 func TestToolConfigsRates(t *testing.T) {
 	t.Parallel()
 	ip := configsTool{t, []string{"--entity-type", "ips", "--entity-name", "127.0.0.77"}}
@@ -128,8 +126,7 @@ func TestToolConfigsGroups(t *testing.T) {
 	c.lacks("50000")
 }
 
-// TestToolClientMetrics keeps a subscription to clients' metrics by kafka-configs and by
-// kafka-client-metrics.
+// TestToolClientMetrics manages a client metrics subscription with kafka-configs and kafka-client-metrics.
 func TestToolClientMetrics(t *testing.T) {
 	t.Parallel()
 	name := uniqueName(t)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestToolDriver checks what the other tests of tools stand on: status and streams of each call are its
-// own, and a call that outlives its time costs a JVM only.
+// TestToolDriver checks what the other tool tests rely on: each call has its own exit status and output,
+// and a call that times out only costs a JVM restart.
 func TestToolDriver(t *testing.T) {
 	t.Parallel()
 	driver := javaTools(t).Driver()

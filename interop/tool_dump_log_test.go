@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestToolDumpLog stops a broker that stored batches of every codec and lets kafka-dump-log look at
-// all its segments, indexes and snapshots.
+// TestToolDumpLog stops a broker that stored batches of every codec, and runs kafka-dump-log on all its
+// segments, indexes and snapshots.
 func TestToolDumpLog(t *testing.T) {
 	t.Parallel()
 	b := restartable(t)
@@ -95,7 +95,7 @@ func TestToolDumpLog(t *testing.T) {
 	}
 }
 
-// filesOf lists the non-empty files of a directory with these endings, in order.
+// filesOf lists the non-empty files of a directory that have these suffixes, in order.
 func filesOf(t *testing.T, dir string, endings ...string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)

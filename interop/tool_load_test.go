@@ -4,8 +4,7 @@ import (
 	"testing"
 )
 
-// TestToolPerf runs both performance tools on one topic. What they measure is not looked at, only what
-// they counted.
+// TestToolPerf runs both performance tools on one topic. It checks their record counts, not their timings.
 func TestToolPerf(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 3)
@@ -25,7 +24,7 @@ func TestToolEndToEndLatency(t *testing.T) {
 	wantLines(t, "records", tool(t, classGetOffsets, "--topic", topic), topic+`:0:1001`)
 }
 
-// TestToolCompatibility runs Kafka's own check of what a client finds in a broker.
+// TestToolCompatibility runs Kafka's own client compatibility test.
 func TestToolCompatibility(t *testing.T) {
 	t.Parallel()
 	has := func(key int16) string {

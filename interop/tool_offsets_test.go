@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestToolGetOffsets asks kafka-get-offsets for every special time that a single node can answer.
+// TestToolGetOffsets runs kafka-get-offsets with every special timestamp that a single node supports.
 func TestToolGetOffsets(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 2, "retention.ms=-1")
@@ -43,7 +43,7 @@ func TestToolGetOffsets(t *testing.T) {
 	wantLines(t, "no such topic", toolSays(t, classGetOffsets, "--topic", topic+"-absent"), `Could not match any topic-partitions`)
 }
 
-// TestToolDeleteRecords cuts partitions at an offset and at the end with kafka-delete-records.
+// TestToolDeleteRecords deletes records up to an offset and up to the end with kafka-delete-records.
 func TestToolDeleteRecords(t *testing.T) {
 	t.Parallel()
 	topic := newTopic(t, 2)
@@ -54,7 +54,7 @@ func TestToolDeleteRecords(t *testing.T) {
 		text := fmt.Sprintf(`{"partitions":[{"topic":%q,"partition":0,"offset":%d},{"topic":%[1]q,"partition":1,"offset":%[3]d}],"version":1}`, topic, p0, p1)
 		return toolSays(t, classDeleteRecords, "--offset-json-file", writeFile(t, "offsets.json", text))
 	}
-	for range 2 { // again is no mistake
+	for range 2 { // repeating the command is not an error
 		wantLines(t, "delete", run(13, -1), `partition: `+topic+`-0\s+low_watermark: 13$`, `partition: `+topic+`-1\s+low_watermark: 12$`)
 	}
 	for time, want := range map[string]string{"earliest": ":0:13\n:1:12\n", "earliest-local": ":0:13\n:1:12\n", "latest": ":0:30\n:1:12\n"} {

@@ -4,8 +4,8 @@ import (
 	"testing"
 )
 
-// TestToolTopics creates, lists, describes, widens and deletes topics with kafka-topics, and reads what
-// it says of what is refused.
+// TestToolTopics creates, lists, describes, expands and deletes topics with kafka-topics, and checks its
+// error messages.
 func TestToolTopics(t *testing.T) {
 	t.Parallel()
 	topic := uniqueName(t)
@@ -55,7 +55,7 @@ func TestToolTopics(t *testing.T) {
 	refused(`does not exist as expected`, "--delete", "--topic", topic)
 }
 
-// TestToolTopicAssignment places replicas by hand.
+// TestToolTopicAssignment uses a manual replica assignment.
 func TestToolTopicAssignment(t *testing.T) {
 	t.Parallel()
 	topic, id := uniqueName(t), brokerID(t)

@@ -48,7 +48,7 @@ const (
 	classTransactions        = "org.apache.kafka.tools.TransactionsCommand"
 )
 
-// runDriver runs a tool in a JVM of the suite and returns how it ended.
+// runDriver runs a tool in one of the suite's JVMs and returns the result.
 func runDriver(t *testing.T, stdin, class string, args ...string) tools.Result {
 	t.Helper()
 	java := javaTools(t)
@@ -95,16 +95,16 @@ func tool(t *testing.T, class string, args ...string) string {
 	return runTool(t, "", class, atBroker(class, args)...)
 }
 
-// toolSays runs a tool on the broker under test and returns all it printed, for refusals: some tools
-// then exit with 1, some with 0.
+// toolSays runs a tool that may fail on the broker under test, and returns all its output. It ignores
+// the exit status: after an error some tools exit with 1, others with 0.
 func toolSays(t *testing.T, class string, args ...string) string {
 	t.Helper()
 	r := runDriver(t, "", class, atBroker(class, args)...)
 	return r.Out + r.Err
 }
 
-// eventuallyLines repeats a tool until its output matches every expression: Apache Kafka answers a change
-// before all its caches show it.
+// eventuallyLines repeats a tool until its output matches every expression. Apache Kafka acknowledges a
+// change before all its caches show it.
 func eventuallyLines(t *testing.T, what string, run func() string, expressions ...string) {
 	t.Helper()
 	eventually(t, what, func() error {
@@ -118,7 +118,7 @@ func eventuallyLines(t *testing.T, what string, run func() string, expressions .
 	})
 }
 
-// wantNoText says what should not be in a tool's output.
+// wantNoText returns an error if a tool's output contains text.
 func wantNoText(out, text string) error {
 	if strings.Contains(out, text) {
 		return fmt.Errorf("%q is in\n%s", text, out)
@@ -203,7 +203,7 @@ type event struct {
 	} `json:"offsets"`
 }
 
-// parseEvents reads the lines of a verifiable client and passes them on; other lines are left out.
+// parseEvents calls each for every event that a verifiable client prints, and skips other lines.
 func parseEvents(t *testing.T, r io.Reader, each func(event)) {
 	scanner := bufio.NewScanner(r)
 	scanner.Buffer(nil, 1<<20)
@@ -226,7 +226,7 @@ func TestVerifiableClients(t *testing.T) {
 	java := javaTools(t)
 	topic, group := newTopic(t, 4), uniqueName(t)
 
-	// It prints acknowledgements and sums up while its JVM ends.
+	// The producer prints acknowledgements, and a summary while its JVM shuts down.
 	out, err := java.Run(testContext(t), "", classVerifiableProducer, "--bootstrap-server", suite.endpoint, "--topic", topic,
 		"--max-messages", strconv.Itoa(total), "--throughput", "-1", "--acks", "-1", "--command-config", commandConfig(t))
 	if err != nil {
@@ -322,7 +322,7 @@ func verifiableConsumers(t *testing.T, java *tools.Java, topic, group string, n,
 				t.Errorf("%d records of %d: %v", sum, total, said)
 				closing++
 			}
-			ctx = context.WithoutCancel(ctx) // what remains is the orderly end
+			ctx = context.WithoutCancel(ctx) // only the clean shutdown remains
 		}
 	}
 	return consumed

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// transactionSize is how many records at most the Go clients copy in a transaction.
+// transactionSize is the maximum number of records that the Go clients copy in one transaction.
 const transactionSize = 20
 
 func franzCopy(t *testing.T, o copyOptions) {
@@ -108,10 +108,10 @@ func librdkafkaCopy(t *testing.T, o copyOptions) {
 	}
 }
 
-// saramaCopier copies what each partition has at the moment.
+// saramaCopier copies the records that are currently available in each partition.
 type saramaCopier struct {
 	o        copyOptions
-	mu       sync.Mutex // over a transaction: both partitions share the producer
+	mu       sync.Mutex // held during a transaction: both partitions share the producer
 	producer sarama.SyncProducer
 	copied   int
 	err      error

@@ -12,16 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// copyOptions say what a client copies: count committed records of a topic to another, as a member of a group. It copies a few
-// records in each transaction and commits them with the offsets behind them. Then it copies the same records again, with offsets
-// that lead back, and aborts.
+// copyOptions tell a client to copy count committed records from one topic to another, as a group
+// member. Each transaction copies a few records and commits the offsets after them. Then the client
+// copies the same records again, with earlier offsets, and aborts.
 type copyOptions struct {
 	count           int
 	from, to, group string
 }
 
-// copiers are the clients that have transactions. Those that are no newer than Kafka 3.9, librdkafka among them, tell the
-// coordinator themselves which partitions and groups take part (version 1 of transactions).
+// copiers are the clients that support transactions. Clients up to Kafka 3.9, including librdkafka,
+// explicitly add partitions and groups to a transaction (transaction version 1).
 var copiers = map[string]func(t *testing.T, o copyOptions){
 	"franz-go":        franzCopy,
 	"librdkafka":      librdkafkaCopy,
@@ -35,7 +35,7 @@ var copiers = map[string]func(t *testing.T, o copyOptions){
 	"platformatic":    programCopy(nodeProgram("platformatic_client.js")),
 }
 
-// programCopy runs the verb copy of a program.
+// programCopy runs the copy verb of a client program.
 func programCopy(l launcher) func(t *testing.T, o copyOptions) {
 	return func(t *testing.T, o copyOptions) {
 		if _, total := l.run(t, nil, "copy", suite.endpoint, strconv.Itoa(o.count), o.from, o.to, o.group); total != o.count {
@@ -44,7 +44,7 @@ func programCopy(l launcher) func(t *testing.T, o copyOptions) {
 	}
 }
 
-// javaCopy does so with the newest Java client, whose group is assigned to by the broker, in the JVM of the tools.
+// javaCopy copies with the newest Java client and broker-side assignment, in the tools' JVM.
 func javaCopy(t *testing.T, o copyOptions) {
 	args := []string{"copy", suite.endpoint, strconv.Itoa(o.count), o.from, o.to, o.group}
 	if served(t, 68) {
@@ -55,8 +55,9 @@ func javaCopy(t *testing.T, o copyOptions) {
 	}
 }
 
-// TestTransactions has every client copy a topic that holds aborted records, too. Of the copy, readers of what is committed see
-// each record once, other readers also what was aborted, and the group's offsets are those that were committed.
+// TestTransactions copies a topic that includes aborted records with every client. In the copy,
+// read_committed consumers must see each record once, and read_uncommitted consumers also the aborted
+// records. The group's offsets must be those of the committed transactions.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	const partitions, records = 2, 60
@@ -107,8 +108,8 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-// readToEnd returns the values in a topic, sorted: those that readers of committed records see, and all. It writes a record to
-// the end of each partition, to know when they have seen what was before.
+// readToEnd returns a topic's sorted values at read_committed and at read_uncommitted. It appends a
+// sentinel record to each partition to detect the end.
 func readToEnd(t *testing.T, topic string, partitions int) (committed, all []string) {
 	t.Helper()
 	const end = "end"

@@ -58,7 +58,7 @@ func buildRelease(t *testing.T, commit string) string {
 // transactor writes numbered transactions, each with one record in every partition, and aborts every third.
 type transactor struct {
 	addr, topic string
-	stop        func() // ends the writing, and waits for that
+	stop        func() // stops the producer and waits for it
 	commits     atomic.Int64
 	failed      atomic.Bool
 	committed   []string // read it after stop
@@ -75,7 +75,7 @@ func startTransactor(t *testing.T, addr string) *transactor {
 	var stopped atomic.Bool
 	var writing sync.WaitGroup
 	writing.Go(func() {
-		// The last transaction is committed, so a reader that has it has passed all aborted ones.
+		// The last transaction is committed, so a consumer that sees it has passed all aborted transactions.
 		for n, commit := 0, false; !stopped.Load() || !commit; n++ {
 			commit = n%3 != 0
 			if err := tx.write(ctx, client, strconv.Itoa(n), commit); err != nil {

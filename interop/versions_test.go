@@ -10,7 +10,7 @@ import (
 	"kserver/interop/wire"
 )
 
-// advertised asks the broker once what it serves.
+// advertised fetches the broker's API versions once.
 var advertised = sync.OnceValues(func() (map[int16]kmsg.ApiVersionsResponseApiKey, error) {
 	var config *tls.Config
 	if suite.account != nil {
@@ -34,7 +34,7 @@ var advertised = sync.OnceValues(func() (map[int16]kmsg.ApiVersionsResponseApiKe
 	return keys, nil
 })
 
-// served says whether the broker advertises an API.
+// served reports whether the broker advertises an API.
 func served(t *testing.T, key int16) bool {
 	t.Helper()
 	keys, err := advertised()
@@ -45,8 +45,8 @@ func served(t *testing.T, key int16) bool {
 	return ok
 }
 
-// servedRange returns the versions of an API that the broker advertises, skipping the test when it
-// does not, and leaving out those newer than the schema library.
+// servedRange returns the advertised versions of an API, up to the newest that kmsg knows. It skips the
+// test if the API is not advertised.
 func servedRange(t *testing.T, key int16) kmsg.ApiVersionsResponseApiKey {
 	t.Helper()
 	if !served(t, key) {

@@ -70,7 +70,7 @@ func produceRequest(version int16, topic string, partition int32, batch []byte) 
 	return req
 }
 
-// produceBatch sends one batch with acks=all and returns the partition's answer.
+// produceBatch sends one batch with acks=all and returns the partition's response.
 func produceBatch(t *testing.T, conn *wire.Conn, topic string, partition int32, batch []byte) kmsg.ProduceResponseTopicPartition {
 	t.Helper()
 	return onlyProduced(t, ask[*kmsg.ProduceResponse](t, conn, produceRequest(9, topic, partition, batch)))
@@ -157,8 +157,8 @@ func fetchBatches(t *testing.T, conn *wire.Conn, topic string, partition int32, 
 	}
 }
 
-// coordinatorConn opens a raw connection to the coordinator of a group, once it has loaded the group.
-// (Apache Kafka answers FindCoordinator before.)
+// coordinatorConn opens a raw connection to a group's coordinator, and waits until the coordinator has
+// loaded the group. Apache Kafka responds to FindCoordinator before that.
 func coordinatorConn(t *testing.T, addr, group string) *wire.Conn {
 	t.Helper()
 	conn := newConnAt(t, addr)
@@ -174,7 +174,7 @@ func coordinatorConn(t *testing.T, addr, group string) *wire.Conn {
 			coordinator.Close()
 		}
 		coordinator = newConnAt(t, net.JoinHostPort(resp.Host, strconv.Itoa(int(resp.Port))))
-		// Not a heartbeat, which is answered well while the coordinator loads.
+		// Probe with OffsetFetch: a heartbeat gets no error while the coordinator is loading.
 		probe := at(kmsg.NewPtrOffsetFetchRequest(), 6)
 		probe.Group = group
 		return kerr.ErrorForCode(ask[*kmsg.OffsetFetchResponse](t, coordinator, probe).ErrorCode)
@@ -182,7 +182,7 @@ func coordinatorConn(t *testing.T, addr, group string) *wire.Conn {
 	return coordinator
 }
 
-// unknownGroup names a group that nobody used and whose coordinator is ready.
+// unknownGroup returns the name of an unused group whose coordinator is ready.
 func unknownGroup(t *testing.T) string {
 	t.Helper()
 	group := uniqueName(t)

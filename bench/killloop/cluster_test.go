@@ -33,7 +33,8 @@ func TestParseEffect(t *testing.T) {
 	}
 }
 
-// TestWaits: a partition has resumed with a record that was sent after the fault, not with one that was on its way.
+// TestWaits checks that a partition counts as resumed only with a record sent after the fault, not with
+// an in-flight record.
 func TestWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := new(load)

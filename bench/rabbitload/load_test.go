@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// fakePublisher confirms at once, in groups, and can be told to refuse, to stop confirming or to break.
+// fakePublisher confirms immediately, in groups. It can be set to reject messages, stop confirming, or fail.
 type fakePublisher struct {
 	out       chan confirm
 	published atomic.Int64
@@ -46,7 +46,7 @@ func quick() *options {
 	return &options{kind: kindClassic, duration: 30 * time.Millisecond, queues: 1, producers: 1, pipeline: 1, batchRecords: 1, recordSize: 10}
 }
 
-// Messages that are refused are failures; the others count, with their bytes and their latencies.
+// Rejected messages count as failures. The others are counted with their bytes and latencies.
 func TestTake(t *testing.T) {
 	o := quick()
 	f := &fakePublisher{refuse: true}
@@ -107,7 +107,7 @@ func TestTakeGivesUp(t *testing.T) {
 	}
 }
 
-// A whole run against a publisher that breaks ends with its error.
+// A run returns the error of a publisher that fails.
 func TestRunReportsABrokenPublisher(t *testing.T) {
 	broken := errors.New("broken")
 	if _, err := run(t.Context(), quick(), fake(&fakePublisher{broken: broken})); !errors.Is(err, broken) {

@@ -24,7 +24,7 @@ func testRow(latency time.Duration, n int64) row {
 	return w
 }
 
-// goodResult is of a run of twelve rows in which nothing changed and nothing went wrong.
+// goodResult returns the result of a stable run of twelve rows without failures.
 func goodResult() *result {
 	o := &options{}
 	r := &result{report: integrity.Report{Records: 1, Acked: 1}, catchUp: &catchUp{o: o}, churn: newChurn(o, ""), deletedTo: 1}
@@ -84,7 +84,7 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// Without bounds nothing is too much, and a broker without metrics has no goroutines to grow.
+// Without bounds no value fails the run, and goroutine growth is not checked for a broker without metrics.
 func TestUnbounded(t *testing.T) {
 	r := goodResult()
 	r.rows[11] = testRow(time.Minute, 1<<40)
@@ -130,7 +130,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// The reader notices every kind of record that is not what was written.
+// The reader detects every way in which a record can differ from what was written.
 func TestVisitor(t *testing.T) {
 	const run, partition = 7, 3
 	batch := func(edit func(i int, s *integrity.Stamp), damage bool) []byte {
@@ -192,7 +192,7 @@ func TestPositions(t *testing.T) {
 	}
 }
 
-// The pace adds up what was read, forgets what a stall has cost, and ends with its context.
+// The pacer accumulates what was read, does not catch up after a stall, and stops when its context is done.
 func TestPace(t *testing.T) {
 	p := pace{rate: 1, began: time.Now().Add(-time.Hour)}
 	if err := p.wait(t.Context(), 60); err != nil || time.Since(p.began) > time.Minute {
@@ -220,7 +220,7 @@ func TestParseMetrics(t *testing.T) {
 	}
 }
 
-// A failure is told, and what comes of being stopped is none.
+// A failure is reported, but an error caused by stopping is not.
 func TestGroup(t *testing.T) {
 	g := newGroup(t.Context())
 	g.start(func(ctx context.Context) error { <-ctx.Done(); return errors.New("cut off") })

@@ -15,7 +15,7 @@ import (
 
 const scenarios = "../scenarios"
 
-// Every scenario can be read, names systems there are, and begins with ours.
+// Every scenario parses, names only known systems, and lists kserver first.
 func TestScenarios(t *testing.T) {
 	list, err := readScenarios(scenarios, nil)
 	if err != nil {
@@ -45,7 +45,7 @@ func TestReadScenariosRefuses(t *testing.T) {
 	}
 }
 
-// Every system says what its acknowledgement promises and lives on a broker there is.
+// Every system documents what its acknowledgement guarantees, and refers to a known broker.
 func TestSystems(t *testing.T) {
 	for name, s := range systems {
 		b, ok := brokers[s.broker]
@@ -94,7 +94,7 @@ func TestLocate(t *testing.T) {
 	}
 }
 
-// A broker that does not start is reported with its last words, and nothing is left running.
+// A broker that fails to start is reported with its last output, and no process is left running.
 func TestBrokerThatFails(t *testing.T) {
 	script := filepath.Join(t.TempDir(), kafkaScript)
 	if err := os.WriteFile(script, []byte("#!/bin/sh\necho no room at all\nexit 3\n"), 0o755); err != nil {

@@ -34,7 +34,7 @@ func code(err error) int {
 	return -1
 }
 
-// TestUsage: a wrong command line is told as such, whether a broker answers or not.
+// TestUsage checks that a wrong command line is a usage error, whether or not a broker is reachable.
 func TestUsage(t *testing.T) {
 	for line, want := range map[string]string{
 		"topic nope":                         "unknown command",
@@ -100,7 +100,7 @@ func TestUsage(t *testing.T) {
 		"cluster nope":                                       "unknown command",
 		"cluster features nope":                              "give it as NAME=LEVEL",
 
-		// What Kafka's own tools take.
+		// Syntax that Kafka's own tools accept.
 		"produce t hello world":                    `--value "hello world" sends it`,
 		"produce t --request-required-acks 1":      "use --acks",
 		"consume t --from-beginning":               "consume starts at the beginning",
@@ -182,7 +182,7 @@ func TestSelectEntries(t *testing.T) {
 	value := "1"
 	entries := []configEntry{
 		{Name: "a", Value: &value, source: kmsg.ConfigSourceDefaultConfig},
-		{Name: "b", Value: &value, source: kmsg.ConfigSourceDynamicTopicConfig}, // own of whatever has it
+		{Name: "b", Value: &value, source: kmsg.ConfigSourceDynamicTopicConfig}, // set on the resource itself
 		{Name: "c", source: kmsg.ConfigSourceStaticBrokerConfig},
 	}
 	for _, c := range []struct {

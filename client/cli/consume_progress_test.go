@@ -29,7 +29,7 @@ func TestProgressEnds(t *testing.T) {
 	}
 }
 
-// TestProgressGap: the last records may be gone, so that one behind the end is the first to be seen.
+// TestProgressGap covers missing last records: the first record consumed is then past the end offset.
 func TestProgressGap(t *testing.T) {
 	p := newProgress(true)
 	p.add("t", 0, 0, 10)
@@ -40,7 +40,7 @@ func TestProgressGap(t *testing.T) {
 
 func TestProgressOfGroup(t *testing.T) {
 	p := newProgress(true)
-	p.saw("t", 0, 7) // arrives before it is known how far to read
+	p.saw("t", 0, 7) // arrives before the end offset is known
 	p.retain(map[partitionID]bool{{"t", 0}: true, {"t", 1}: true})
 	if !p.add("t", 0, 3, 9) || !p.add("t", 1, 0, 4) || p.done() {
 		t.Error("nothing left to read")
@@ -48,7 +48,7 @@ func TestProgressOfGroup(t *testing.T) {
 	if p.add("t", 0, 3, 8) {
 		t.Error("what was seen before does not count")
 	}
-	p.retain(map[partitionID]bool{{"t", 0}: true}) // another member reads the other one now
+	p.retain(map[partitionID]bool{{"t", 0}: true}) // the other partition moved to another member
 	if p.has("t", 1) || !p.done() {
 		t.Error("waits for a partition of another member")
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// FuzzScope: the partitions of a scope are those that were written.
+// FuzzScope checks that a parsed scope has the partitions given in the input.
 func FuzzScope(f *testing.F) {
 	f.Add("orders")
 	f.Add("orders:0, 3,2147483647")
@@ -31,7 +31,7 @@ func FuzzScope(f *testing.F) {
 	})
 }
 
-// FuzzQuotas: a quota that was read is one there is, with a number a broker can be sent.
+// FuzzQuotas checks that a parsed quota has a known name and a value that can be sent to a broker.
 func FuzzQuotas(f *testing.F) {
 	f.Add("producer_byte_rate=1024", "request_percentage=12.5")
 	f.Add("producer_byte_rate=NaN", "")
@@ -51,7 +51,7 @@ func FuzzQuotas(f *testing.F) {
 	})
 }
 
-// FuzzConfigChange: every setting is changed once, to what was written.
+// FuzzConfigChange checks that every config is changed once, to the given value.
 func FuzzConfigChange(f *testing.F) {
 	f.Add("a=1", "b=x=y", "c")
 	f.Add("a=", "a=1", "a")

@@ -12,7 +12,7 @@ import (
 	"kserver/client"
 )
 
-// planText prints a plan, one partition a word: topic/partition:committed>new.
+// noon is a fixed time in a zone other than UTC.
 var noon = time.Date(2024, 5, 31, 12, 0, 0, 0, time.FixedZone("", 2*3600))
 
 func planText(rows []resetRow) string {

@@ -33,14 +33,16 @@ func wantMoves(t *testing.T, moves []move, want string) {
 	}
 }
 
-// TestPlanDrain: replicas go to another rack, then to the broker with the fewest; the order of the others stays.
+// TestPlanDrain checks that a moved replica prefers another rack, then the broker with the fewest
+// replicas. The other replicas keep their order.
 func TestPlanDrain(t *testing.T) {
 	topic := []string{"t"}
 	wantMoves(t, twoRacks([]int32{1, 4}, []int32{4, 1}, []int32{2, 3}, []int32{4}).place(topic, 0, 4), "t/0:1,3 t/1:3,1 t/3:2")
 	wantMoves(t, twoRacks([]int32{1, 2, 3, 4}).place(topic, 0, 4), "t/0:1,2,3")
 }
 
-// While a partition moves, the metadata lists its old and new replicas. A repeated command must not take that for its size.
+// During a reassignment, the metadata lists both old and new replicas. A repeated command must not take
+// their count as the replication factor.
 func TestPlanDuringReassignment(t *testing.T) {
 	l, topic := twoRacks([]int32{1, 3, 4}), []string{"t"}
 	l.moving = map[topicPartition][]int32{{"t", 0}: {1, 3}}

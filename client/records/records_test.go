@@ -26,7 +26,7 @@ func TestPlace(t *testing.T) {
 	}
 }
 
-// TestMatchKey: a key is found as people see it, however a producer has written it.
+// TestMatchKey checks that a key matches by its displayed form, regardless of how the producer encoded it.
 func TestMatchKey(t *testing.T) {
 	named := string(binary.BigEndian.AppendUint32([]byte{0}, 7))
 	for _, c := range []struct {

@@ -39,7 +39,7 @@ func FuzzParseJSON(f *testing.F) {
 	})
 }
 
-// oneByte hands out its text a byte at a time.
+// oneByte is a reader that returns one byte per call.
 type oneByte struct{ rest []byte }
 
 func (r *oneByte) Read(p []byte) (int, error) {
@@ -50,8 +50,8 @@ func (r *oneByte) Read(p []byte) (int, error) {
 	return 1, nil
 }
 
-// FuzzReader: the records of a stream are the same however its bytes arrive, none is longer than allowed, and, joined
-// by delimiter and separator, they are the text of the stream again.
+// FuzzReader checks that the records of a stream do not depend on how reads split it, and that none
+// exceeds the size limit. Joining them with delimiter and separator must reproduce the stream.
 func FuzzReader(f *testing.F) {
 	f.Add([]byte("a:1\nb:2\n\nc"), "\n", ":", "NULL", uint16(100))
 	f.Add([]byte("\x00x\x00"), "\x00", "", "x", uint16(1))
@@ -103,8 +103,8 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// sent is the part of a stream that has to reach the records: all but byte order marks, the end of the last record, and
-// blank records where each has a key.
+// sent returns the part of a stream that must appear in the records. It excludes byte order marks, the
+// last record's delimiter, and blank records when records have keys.
 func sent(t *testing.T, stream []byte, in Input) []byte {
 	text, err := io.ReadAll(newUTF8Text(bytes.NewReader(stream)))
 	if err != nil {
@@ -119,7 +119,8 @@ func sent(t *testing.T, stream []byte, in Input) []byte {
 	}), in.Delimiter)
 }
 
-// FuzzReadJSON: JSON values are the same however their bytes arrive, and none is longer than allowed.
+// FuzzReadJSON checks that JSON values do not depend on how reads split the input, and that none exceeds
+// the size limit.
 func FuzzReadJSON(f *testing.F) {
 	f.Add([]byte("[{\"key\":1},\n{}] {}"), uint16(20))
 	f.Add([]byte("\ufeff{}\n{"), uint16(3))
@@ -145,8 +146,8 @@ func FuzzReadJSON(f *testing.F) {
 	})
 }
 
-// FuzzFormat: a format is refused as a whole, or prints every record, the same each time, without touching what stood
-// before.
+// FuzzFormat checks that a format is either rejected or prints every record deterministically, without
+// changing the bytes already in the buffer.
 func FuzzFormat(f *testing.F) {
 	f.Add(`%t/%p@%o %T %d %k=%s %K %S %R %h %%\n\x00`, "null", []byte("k"), []byte(nil))
 	f.Add(`%`, "", []byte{}, []byte("v"))

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// show prints what matters of a record, telling null from empty.
+// show formats the relevant fields of a record, distinguishing null from empty.
 func show(r *kgo.Record) string {
 	text := func(b []byte) string {
 		if b == nil {
@@ -32,7 +32,7 @@ func show(r *kgo.Record) string {
 	return out
 }
 
-// read returns what a reader gives, its error last.
+// read returns a reader's records, followed by its error.
 func read(text string, in Input) []string {
 	in.Name = "input"
 	if in.MaxBytes == 0 {
@@ -52,7 +52,7 @@ func read(text string, in Input) []string {
 	}
 }
 
-// utf16Text encodes text after the mark that says how.
+// utf16Text encodes text as UTF-16, prefixed with a byte order mark that selects the byte order.
 func utf16Text(mark, text string) string {
 	out := []byte(mark)
 	for _, unit := range utf16.Encode([]rune(text)) {
@@ -140,7 +140,7 @@ func TestReadJSON(t *testing.T) {
 	}
 }
 
-// TestJSONBound: a record may be as long as allowed, whatever white space is around it, and no longer.
+// TestJSONBound checks that the record size limit is exact and ignores surrounding white space.
 func TestJSONBound(t *testing.T) {
 	record := `{"value":"` + strings.Repeat("x", 50000) + `"}`
 	text := "[" + record + ",\n\n" + record + "]" + record
@@ -167,7 +167,7 @@ func (r repeat) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestReadAtOnce: a record is there as soon as its last byte is, for whoever types it.
+// TestReadAtOnce checks that a record is returned as soon as its last byte arrives, for interactive input.
 func TestReadAtOnce(t *testing.T) {
 	for text, in := range map[string]Input{"a\n": {}, "{}": {JSON: true}, "\ufeff\n": {}} {
 		typed, typing := io.Pipe()
@@ -180,7 +180,7 @@ func TestReadAtOnce(t *testing.T) {
 	}
 }
 
-// TestJSONThereAndBack: what AppendJSON prints is read back without loss.
+// TestJSONThereAndBack checks that the output of AppendJSON is read back without loss.
 func TestJSONThereAndBack(t *testing.T) {
 	for _, r := range []*kgo.Record{
 		{},
@@ -198,7 +198,7 @@ func TestJSONThereAndBack(t *testing.T) {
 			t.Errorf("not one line: %q", line)
 		}
 		if r.Timestamp.IsZero() {
-			r.Timestamp = time.UnixMilli(r.Timestamp.UnixMilli()) // what a record without one is printed as
+			r.Timestamp = time.UnixMilli(r.Timestamp.UnixMilli()) // how a record without a timestamp is printed
 		}
 		got := read(text, Input{JSON: true})
 		if len(got) != 1 || got[0] != show(r) {

@@ -17,7 +17,7 @@ import (
 	"kserver/security/certificates/certificatestest"
 )
 
-// startKserver starts a broker in this process, with settings besides those of every test: name and value by turns.
+// startKserver starts a broker in this process, with extra settings as alternating names and values.
 func startKserver(t *testing.T, settings ...string) (address string) {
 	t.Helper()
 	slowtest.SkipIfShort(t)
@@ -82,7 +82,7 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-// TestCommandConfig: both drivers, and members of a group, connect to a listener with TLS and a login.
+// TestCommandConfig checks that both drivers and group members connect to a listener with TLS and SASL.
 func TestCommandConfig(t *testing.T) {
 	settings, file := certificatestest.Listener(t)
 	common := []string{"-b", startKserver(t, settings...), "--command-config", file, "--warm-up", "0s", "-d", "100ms", "-t", "t", "-p", "3"}
@@ -96,7 +96,7 @@ func TestCommandConfig(t *testing.T) {
 	}
 }
 
-// TestRebalance has a member come and go in groups of every kind, until everybody has new partitions.
+// TestRebalance adds and removes a member in groups of every type, and waits for the new assignments.
 func TestRebalance(t *testing.T) {
 	address := startKserver(t, "group.consumer.min.heartbeat.interval.ms", "20", "group.consumer.heartbeat.interval.ms", "20",
 		"group.consumer.assignment.interval.ms", "0")

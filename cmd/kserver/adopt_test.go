@@ -61,7 +61,7 @@ func TestAdoptCommandJSON(t *testing.T) {
 	}
 }
 
-// A start on a directory that is still Kafka's says what to do.
+// Starting on a Kafka directory that has not been adopted prints what to do.
 func TestStartOnKafkasDirectory(t *testing.T) {
 	dir := kafkaDirectory(t)
 	var out, errs bytes.Buffer

@@ -65,7 +65,7 @@ type user struct {
 	environ []string
 }
 
-// run runs a command line and returns what it printed. It has to end with the code.
+// run runs a command line, checks its exit code, and returns its output.
 func (u user) run(code int, args ...string) (stdout, stderr string) {
 	u.t.Helper()
 	got, stdout, stderr := execute(u.t, u.environ, args...)
@@ -83,7 +83,7 @@ func (u user) prints(want string, args ...string) {
 	}
 }
 
-// fails runs a command line that has to end with a code and a message that holds want.
+// fails runs a command line that must exit with code and print an error that contains want.
 func (u user) fails(code int, want string, args ...string) {
 	u.t.Helper()
 	if _, stderr := u.run(code, args...); !strings.Contains(stderr, want) {
@@ -100,7 +100,7 @@ func (u user) file(text string) string {
 	return name
 }
 
-// TestCommandConfig: the commands connect as a file for Kafka's clients says.
+// TestCommandConfig checks that commands connect with the settings in a Kafka client properties file.
 func TestCommandConfig(t *testing.T) {
 	pairs, file := certificatestest.Listener(t)
 	var settings []configs.Setting
@@ -172,7 +172,7 @@ func TestProduceAndConsume(t *testing.T) {
 	u.fails(client.ExitFailed, "no such file", "produce", "t", "--file", "missing")
 }
 
-// TestConsumeUntilInterrupted: whoever follows a topic ends it by a signal, with code 0.
+// TestConsumeUntilInterrupted checks that a signal ends a consume that follows a topic, with exit code 0.
 func TestConsumeUntilInterrupted(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "produce", "t", "-v", "first")
@@ -198,7 +198,7 @@ func TestConsumeUntilInterrupted(t *testing.T) {
 	}
 }
 
-// lines takes output piece by piece.
+// lines is a writer that sends each write to a channel.
 type lines chan string
 
 func (l lines) Write(p []byte) (int, error) {
@@ -206,7 +206,7 @@ func (l lines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// fullDisk takes no output.
+// fullDisk is a writer that always fails.
 type fullDisk struct{}
 
 func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
@@ -224,7 +224,7 @@ func TestGroupCommands(t *testing.T) {
 
 	plan := "TOPIC  PARTITION  COMMITTED  NEW\nt      0          5          %d\n"
 	u.prints(fmt.Sprintf(plan, 3), "group", "reset-offsets", "g", "--topic", "t", "--shift-by", "-2")
-	u.prints("", "consume", "t", "-g", "g", "-e") // that was the plan only
+	u.prints("", "consume", "t", "-g", "g", "-e") // the previous command only printed a plan
 	u.prints(fmt.Sprintf(plan, 3), "group", "reset-offsets", "g", "--all-topics", "--shift-by", "-2", "--execute")
 	if text, _ := u.run(exitOK, "group", "describe", "g"); !strings.Contains(text, "lag          2\n") || !regexp.MustCompile(`t +0 +3 +5 +2 +\d+s +-`).MatchString(text) {
 		t.Error(text)
@@ -323,8 +323,8 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// TestCommandVariables: a broker does not take the commands' variables for settings, and the commands are there for
-// whoever does not just serve.
+// TestCommandVariables checks that a broker does not treat the CLI's environment variables as settings,
+// and that the commands are available unless the program only serves.
 func TestCommandVariables(t *testing.T) {
 	withNode(t, &fakeNode{started: raise(syscall.SIGTERM)}, nil)
 	if code, _, stderr := execute(t, []string{cli.EnvBootstrap + "=x:1", cli.EnvPassword + "=secret"}); code != exitOK {
@@ -340,7 +340,7 @@ func TestCommandVariables(t *testing.T) {
 	}
 }
 
-// A topic that the broker cannot create is not one that it does not want to.
+// The commands distinguish a topic that the broker cannot create from one that it refuses to create.
 func TestTopicsThatCannotBeCreated(t *testing.T) {
 	address := startBroker(t, configs.FlagSetting("default.replication.factor", "3"))
 	u := user{t, []string{cli.EnvBootstrap + "=" + address}}

@@ -76,7 +76,7 @@ func TestDiagnoseRunningBroker(t *testing.T) {
 	wants(t, files, "log.txt", "the log\n")
 }
 
-// TestDiagnoseWithLogin: a broker that asks everybody who they are answers a client's properties file.
+// TestDiagnoseWithLogin checks that diagnose authenticates to a broker with a client properties file.
 func TestDiagnoseWithLogin(t *testing.T) {
 	pairs, client := certificatestest.Listener(t)
 	var settings []configs.Setting
@@ -116,7 +116,8 @@ func TestDiagnoseKeepsFiles(t *testing.T) {
 	u.fails(exitFailed, "is not a regular file", "diagnose", "--force", "-f", t.TempDir())
 }
 
-// TestDiagnoseWithoutVariables: a variable that only the service has keeps nothing else out of the archive.
+// TestDiagnoseWithoutVariables checks that the rest of the archive is written when a variable is set
+// only in the service's environment.
 func TestDiagnoseWithoutVariables(t *testing.T) {
 	u := user{t, nil}
 	path := filepath.Join(t.TempDir(), "report.tar.gz")
@@ -134,7 +135,7 @@ func TestDiagnoseWithoutVariables(t *testing.T) {
 	wants(t, files, "log.txt", "the log\n")
 }
 
-// TestDiagnoseJournal: without --log the log is that of the service.
+// TestDiagnoseJournal checks that without --log the log comes from the service's journal.
 func TestDiagnoseJournal(t *testing.T) {
 	bin, path := t.TempDir(), filepath.Join(t.TempDir(), "report.tar.gz")
 	if err := os.WriteFile(filepath.Join(bin, "journalctl"), []byte("#!/bin/sh\necho \"journalctl $*\"\necho password=planted\n"), 0o755); err != nil {

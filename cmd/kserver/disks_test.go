@@ -64,7 +64,7 @@ func TestCommandsOnAFullDisk(t *testing.T) {
 	}
 }
 
-// Commands say what is offline with a broken disk, and go on with the rest.
+// With a failed disk, commands report what is offline and continue with the rest.
 func TestCommandsWithABrokenDisk(t *testing.T) {
 	good, bad := t.TempDir(), filepath.Join(t.TempDir(), "bad")
 	dirs := []string{"log.dirs", good + "," + bad}

@@ -17,7 +17,7 @@ func TestHealth(t *testing.T) {
 	free := unusedAddress(t)
 	startBroker(t, configs.FlagSetting("metrics.listeners", "http://"+free))
 	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
-	secure.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12} // says so in the handshake
+	secure.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12} // TLS 1.2 rejects the client during the handshake
 	secure.StartTLS()
 	defer secure.Close()
 	tlsAddress, err := url.Parse(secure.URL)
@@ -55,7 +55,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// unusedAddress is one of this machine that nobody listens at.
+// unusedAddress returns a local address without a listener.
 func unusedAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -195,7 +195,7 @@ func startTogether(ctx context.Context, t *testing.T, brokers []*configs.Broker)
 		starting.Go(func() {
 			n, err := composeCluster(ctx, b, slog.New(slog.DiscardHandler))
 			if err == nil {
-				t.Cleanup(func() { _ = n.Stop(expired()) }) // the last nodes have no quorum to hand anything over to
+				t.Cleanup(func() { _ = n.Stop(expired()) }) // the last nodes have no quorum for a controlled shutdown
 				err = n.Start()
 			}
 			if err != nil {

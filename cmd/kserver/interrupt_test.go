@@ -17,7 +17,7 @@ import (
 	"kserver/cluster/configs"
 )
 
-// relay is the address that a broker advertises. Once it is silent, no byte passes any more, as with a broker that hangs.
+// relay is a proxy at the broker's advertised address. Once silent, it forwards nothing, like a broker that hangs.
 type relay struct {
 	net.Listener
 	mu     sync.RWMutex
@@ -93,8 +93,8 @@ func (u user) follow(args ...string) (reader *os.File, done <-chan int) {
 	return reader, ended
 }
 
-// TestConsumeForNobody: consume ends when nobody reads its output, without a record that would tell it, and a member
-// leaves its group first.
+// TestConsumeForNobody checks that consume exits when its output pipe is closed, even if no further
+// record arrives. A group member leaves its group first.
 func TestConsumeForNobody(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "produce", "t", "-v", "first")
@@ -110,9 +110,10 @@ func TestConsumeForNobody(t *testing.T) {
 	}
 }
 
-// TestInterruptWhileBrokerHangs: a signal ends consume within its bound, and a second one at once.
+// TestInterruptWhileBrokerHangs checks that a signal ends consume within its timeout, and a second
+// signal ends it immediately.
 func TestInterruptWhileBrokerHangs(t *testing.T) {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT) // those after the end shall not end the tests
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT) // late signals must not kill the test binary
 	defer signal.Reset(syscall.SIGINT)
 	for _, c := range []struct {
 		line  string
@@ -150,9 +151,10 @@ func TestInterruptWhileBrokerHangs(t *testing.T) {
 	}
 }
 
-// TestInterruptWhileConnecting: a signal ends a command whose broker takes connections and never answers.
+// TestInterruptWhileConnecting checks that a signal ends a command whose broker accepts connections but
+// never responds.
 func TestInterruptWhileConnecting(t *testing.T) {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT) // those after the end shall not end the tests
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT) // late signals must not kill the test binary
 	defer signal.Reset(syscall.SIGINT)
 	broker, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

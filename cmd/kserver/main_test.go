@@ -23,7 +23,7 @@ import (
 	"kserver/engine"
 )
 
-// fakeNode is a node whose steps a test decides.
+// fakeNode is a node whose behaviour the test controls.
 type fakeNode struct {
 	startErr error
 	started  func()
@@ -62,7 +62,7 @@ func execute(t *testing.T, environ []string, args ...string) (code int, stdout, 
 	t.Helper()
 	t.Chdir(t.TempDir())
 	var out, errOut bytes.Buffer
-	code = run(append([]string{}, args...), environ, &out, &errOut) // cobra takes the test's own arguments for nil
+	code = run(append([]string{}, args...), environ, &out, &errOut) // with nil args, cobra would parse the test's arguments
 	return code, out.String(), errOut.String()
 }
 
@@ -99,7 +99,7 @@ func TestServeUntilSignal(t *testing.T) {
 	}
 }
 
-// TestSignalDuringStart stops a broker that waits for controllers which do not answer.
+// TestSignalDuringStart stops a broker that is waiting for unresponsive controllers.
 func TestSignalDuringStart(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -120,12 +120,12 @@ func TestSignalDuringStart(t *testing.T) {
 }
 
 func TestSecondSignalEndsAtOnce(t *testing.T) {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM) // those after the end shall not end the tests
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM) // late signals must not kill the test binary
 	defer signal.Reset(syscall.SIGTERM)
 	release, stopped := make(chan struct{}), make(chan struct{})
 	withNode(t, &fakeNode{started: raise(syscall.SIGINT), stop: func(context.Context) error {
 		defer close(stopped)
-		for { // until one of them does not belong to the first
+		for { // until a signal counts as a second one, not as part of the first
 			select {
 			case <-release:
 				return nil
@@ -248,7 +248,7 @@ func TestPrintConfig(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, stdout)
 		}
 	}
-	// A setting that has no effect is best looked for here.
+	// --print-config also warns about a setting that has no effect.
 	_, changed, warned := execute(t, []string{"KSERVER_NUM_PARTITION=5"}, "--print-config=changed")
 	if want := "kserver: KSERVER_NUM_PARTITION matches no configuration key and is ignored; did you mean KSERVER_NUM_PARTITIONS?\n"; changed != "" || warned != want {
 		t.Errorf("a wrong variable: %q, %q", changed, warned)
@@ -353,7 +353,7 @@ func TestServeEndsWithTheBroker(t *testing.T) {
 	}
 }
 
-// A directory that cannot be used ends the start only if it is the first.
+// An unusable directory fails the start only if it is the first directory.
 func TestPrepareDirs(t *testing.T) {
 	good, bad := t.TempDir(), filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(bad, nil, 0o644); err != nil {

@@ -22,7 +22,8 @@ func TestHeapLimit(t *testing.T) {
 	}
 }
 
-// The limit is low as long as little is alive, leaves garbage a third of it at least, and follows what stays.
+// The memory limit is low while the live heap is small, leaves at least a third for garbage, and follows
+// the live heap.
 func TestHeapFollows(t *testing.T) {
 	h := &heap{most: 100 * minHeap}
 	for _, tc := range []struct{ live, beside, want int64 }{
@@ -42,7 +43,7 @@ func TestHeapFollows(t *testing.T) {
 	}
 }
 
-// However little is alive, there is room for some garbage; from there on there is as much as is alive.
+// A small live heap still gets a minimum allowance for garbage. Above that, the allowance equals the live heap.
 func TestGarbagePercent(t *testing.T) {
 	for _, tc := range []struct {
 		live int64
@@ -54,10 +55,10 @@ func TestGarbagePercent(t *testing.T) {
 	}
 }
 
-// Every collection sets the limit anew, not only the first.
+// Every garbage collection updates the limit, not only the first.
 func TestHeapWatched(t *testing.T) {
 	h := &heap{most: 1 << 40}
-	h.watch() // and it goes on: the limit of the other tests is one that follows
+	h.watch() // keeps running, so the limit also adapts during the other tests
 	for range 3 {
 		debug.SetMemoryLimit(math.MaxInt64)
 		for debug.SetMemoryLimit(-1) > h.most {

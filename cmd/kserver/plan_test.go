@@ -19,7 +19,7 @@ func (u user) plans(want string, args ...string) {
 	}
 }
 
-// TestPlans: --dry-run tells what a command would change, and changes nothing.
+// TestPlans checks that --dry-run prints what a command would change, and changes nothing.
 func TestPlans(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.plans("topic t could be created, 2 partitions, 1 replica each\n  retention.ms  604800000 -> 1000\n", "topic", "create", "t", "-p", "2", "-c", "retention.ms=1000")

@@ -17,7 +17,7 @@ import (
 	"kserver/client/records/payload"
 )
 
-// reader looks for records in a broker of this process.
+// reader searches for records in an in-process broker.
 type reader struct {
 	*testing.T
 	client *kgo.Client
@@ -47,7 +47,7 @@ func (r reader) produce(list ...*kgo.Record) {
 	}
 }
 
-// find searches and returns the keys that it finds, and "|" where a new search goes on.
+// find runs a query and returns the keys found, with "|" between pages.
 func (r reader) find(q records.Query) string {
 	r.Helper()
 	var found []string
@@ -69,7 +69,7 @@ func (r reader) find(q records.Query) string {
 	return ""
 }
 
-// TestSearch: records of several partitions are found in the order of time, on and back, a few at a time.
+// TestSearch pages through the records of several partitions in timestamp order, forward and backward.
 func TestSearch(t *testing.T) {
 	r := newReader(t)
 	r.create("t", 3)
@@ -117,7 +117,7 @@ func TestSearch(t *testing.T) {
 	}
 }
 
-// TestSearchKey: the partition that a producer chooses for a key comes first.
+// TestSearchKey checks that the partition that a producer would choose for a key is searched first.
 func TestSearchKey(t *testing.T) {
 	r := newReader(t)
 	r.create("t", 4)
@@ -135,7 +135,7 @@ func TestSearchKey(t *testing.T) {
 	}
 }
 
-// TestSearchTransactions: markers are never found, aborted records only if they are asked for.
+// TestSearchTransactions checks that a search never returns markers, and returns aborted records only on request.
 func TestSearchTransactions(t *testing.T) {
 	r := newReader(t, kgo.TransactionalID("x"))
 	r.create("t", 1)
@@ -174,7 +174,7 @@ func TestSearchTransactions(t *testing.T) {
 	}
 }
 
-// TestSearchLarge: a search back through large and compressed batches finds everything once.
+// TestSearchLarge checks that a backward search through large and compressed batches finds each record once.
 func TestSearchLarge(t *testing.T) {
 	r := newReader(t, kgo.ProducerBatchCompression(kgo.GzipCompression()))
 	r.create("t", 1)
@@ -183,7 +183,7 @@ func TestSearchLarge(t *testing.T) {
 	for i := range 3000 {
 		size := 10
 		if i >= 2990 {
-			size = 200 << 10 // records become larger than a search back expects
+			size = 200 << 10 // larger than a backward search expects
 		}
 		batch = append(batch, &kgo.Record{Topic: "t", Key: fmt.Append(nil, i), Value: []byte(strings.Repeat("x", size)), Timestamp: time.UnixMilli(int64(i))})
 		want = append(want, fmt.Sprint(i))
@@ -207,7 +207,7 @@ func TestSearchLarge(t *testing.T) {
 	}
 }
 
-// TestSchemas: schemas are read from the topic where registries keep them, with those that they refer to.
+// TestSchemas checks that schemas, and the schemas they reference, are read from the schema registry's topic.
 func TestSchemas(t *testing.T) {
 	r := newReader(t)
 	var schemas records.Schemas

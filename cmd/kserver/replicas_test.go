@@ -9,7 +9,8 @@ import (
 	"kserver/cluster/configs"
 )
 
-// A node gets a second broker. The commands warn about its single replicas until topic alter has added more.
+// A second broker joins a single node. The commands warn about partitions with one replica until topic
+// alter adds more.
 func TestAlterReplicas(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// A service manager hears when clients are served and how long a stop may take, in this order.
+// The service manager is notified first that the broker is ready, then how long the shutdown may take.
 func TestServiceManager(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
@@ -52,7 +52,7 @@ func TestServiceManager(t *testing.T) {
 	}
 }
 
-// Every line is an object with --log-format=json: the log, what was started, and the error at the end.
+// With --log-format=json every line is a JSON object: log entries, the startup summary, and the final error.
 func TestLogAsJSON(t *testing.T) {
 	lines := func(code int, args ...string) (messages []string, last map[string]any) {
 		t.Helper()
@@ -103,7 +103,7 @@ func TestLogForTheJournal(t *testing.T) {
 	}
 }
 
-// A start says when it begins with an empty data directory, which may not be the one that was meant.
+// The broker reports when it starts with an empty data directory, because the path may be wrong.
 func TestNewDirectoryIsSaid(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "lost+found"), 0o700); err != nil {

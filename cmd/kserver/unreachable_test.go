@@ -10,7 +10,7 @@ import (
 	"kserver/client/cli"
 )
 
-// listen opens a port that nobody accepts on: connections succeed and get no response, as from a process that hangs.
+// listen opens a port and never accepts. Connections succeed but get no response, as with a process that hangs.
 func listen(t *testing.T) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

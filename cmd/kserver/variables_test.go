@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestVariables: settings take values from the environment and from files, and are printed as they were written.
+// TestVariables checks that settings take values from the environment and from files, and are printed unexpanded.
 func TestVariables(t *testing.T) {
 	file := func(text string) string {
 		path := t.TempDir() + "/server.properties"

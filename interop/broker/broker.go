@@ -41,22 +41,22 @@ type Spec struct {
 	Kind Kind
 	// Binary is the kserver program; unused for Apache.
 	Binary string
-	// Backend is kserver's --io.backend, or empty for the default; unused for Apache.
+	// Backend is kserver's --io.backend, empty for the default; unused for Apache.
 	Backend string
 	// Dir holds data, log file and pid file. It is created when missing.
 	Dir string
-	// Port is where it listens; 0 finds a free one.
+	// Port is the client port; 0 selects a free port.
 	Port int
-	// Settings are additional broker properties, with Kafka's key names.
+	// Settings are additional broker properties, by their Kafka names.
 	Settings map[string]string
 	// Listeners are additional listeners, such as SSL://127.0.0.1:9093. Port 0 selects a free port; see
 	// Broker.Listener.
 	Listeners string
 	// TLS makes the listener at Port SASL_SSL instead of PLAINTEXT, and verifies its certificate.
 	TLS *tls.Config
-	// Features override the feature levels with which Apache Kafka is formatted.
+	// Features override the feature levels with which Apache Kafka's storage is formatted.
 	Features map[string]int
-	// Heap is the JVM heap size of Apache Kafka, 1g if empty.
+	// Heap is Apache Kafka's JVM heap size, 1g if empty.
 	Heap string
 }
 
@@ -65,16 +65,16 @@ type Broker struct {
 	spec Spec
 	id   int
 	role string // process.roles; empty for both
-	// port is the client port, and controller is the port of the controller listener. controller is 0 for a
-	// standalone kserver and for a dedicated broker. For a dedicated controller, both are equal.
+	// port is the client port and controller is the controller listener's port. controller is 0 for a
+	// standalone kserver and for a dedicated broker. For a dedicated controller the two are equal.
 	port, controller int
 	voters           string // controller.quorum.voters
 	cmd              *exec.Cmd
-	done             chan struct{} // closed when the process has ended and exit is set
+	done             chan struct{} // closed when the process has exited and exit is set
 	exit             error
 }
 
-// Start starts a broker on the loopback and waits until it answers.
+// Start starts a broker on the loopback interface and waits until it responds.
 func Start(ctx context.Context, spec Spec) (*Broker, error) {
 	b := &Broker{spec: spec, id: 1, port: spec.Port}
 	err := b.findPorts(FreePort)
@@ -95,7 +95,7 @@ func Start(ctx context.Context, spec Spec) (*Broker, error) {
 	return b, b.begin(ctx)
 }
 
-// begin makes the broker's directory and starts it there.
+// begin creates the broker's directory and starts the broker in it.
 func (b *Broker) begin(ctx context.Context) error {
 	if err := os.MkdirAll(b.spec.Dir, 0o755); err != nil {
 		return err
@@ -108,9 +108,8 @@ func (b *Broker) begin(ctx context.Context) error {
 	return b.Run(ctx)
 }
 
-// FreePort finds an unused port below the kernel's ephemeral port range. With a port inside that range,
-// a client that reconnects to a stopped broker could get the broker's port as its source port and
-// connect to itself.
+// FreePort finds an unused port below the kernel's ephemeral port range. Within that range, a client
+// that reconnects to a stopped broker could be assigned the broker's port and connect to itself.
 func FreePort() (int, error) {
 	const first, beyond, attempts = 12000, 32000, 100
 	var err error
@@ -127,7 +126,7 @@ func FreePort() (int, error) {
 // Addr is the broker's address as host:port.
 func (b *Broker) Addr() string { return loopback(b.port) }
 
-// findPorts assigns a free port to each additional listener with port 0.
+// findPorts assigns a free port to each additional listener that has port 0.
 func (b *Broker) findPorts(free func() (int, error)) error {
 	for strings.Contains(b.spec.Listeners+",", ":0,") {
 		port, err := free()
@@ -149,7 +148,7 @@ func (b *Broker) Listener(name string) string {
 	return ""
 }
 
-// Port and ControllerPort return the ports for clients and for the other nodes.
+// Port and ControllerPort return the ports for clients and for the other nodes of the cluster.
 func (b *Broker) Port() string           { return strconv.Itoa(b.port) }
 func (b *Broker) ControllerPort() string { return strconv.Itoa(b.controller) }
 
@@ -164,7 +163,7 @@ func (b *Broker) LogFile() string { return filepath.Join(b.spec.Dir, "server.log
 // SetBinary chooses the kserver program that the next Run starts.
 func (b *Broker) SetBinary(path string) { b.spec.Binary = path }
 
-// Run starts the process of a broker that is not running and waits until it answers.
+// Run starts the process of a stopped broker and waits until it responds.
 func (b *Broker) Run(ctx context.Context) error {
 	argv, err := b.command()
 	if err != nil {
@@ -182,7 +181,7 @@ func (b *Broker) Run(ctx context.Context) error {
 		return strings.HasPrefix(v, "KSERVER_") || strings.HasPrefix(v, "KAFKA_")
 	})
 	cmd.Stdout, cmd.Stderr = log, log
-	// Use a separate process group, so that Ctrl-C in the test run does not stop the broker first.
+	// Use a separate process group, so that Ctrl-C in the test run does not reach the broker first.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", argv[0], err)
@@ -202,8 +201,8 @@ func (b *Broker) Run(ctx context.Context) error {
 	return nil
 }
 
-// awaitAnswer waits until the broker responds to a request. An accepted connection is not enough,
-// because the kernel may still hold the socket of an earlier process.
+// awaitAnswer waits until the broker responds to a request. A successful connect is not enough: the
+// kernel may still hold the listening socket of an earlier process.
 func (b *Broker) awaitAnswer(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
 	defer cancel()
@@ -224,7 +223,7 @@ func (b *Broker) awaitAnswer(ctx context.Context) error {
 	}
 }
 
-// probe asks for the API versions.
+// probe sends an ApiVersions request.
 func (b *Broker) probe(ctx context.Context) error {
 	conn, err := wire.DialTLS(ctx, b.spec.TLS, b.Addr(), "interop-probe")
 	if err != nil {
@@ -237,7 +236,7 @@ func (b *Broker) probe(ctx context.Context) error {
 }
 
 // Terminate sends SIGTERM and waits for the process to exit. kserver must exit with status 0; Apache
-// Kafka's JVM exits with 143.
+// Kafka's JVM reports the signal as 143.
 func (b *Broker) Terminate() error {
 	if err := b.signal(syscall.SIGTERM); err != nil {
 		return err
@@ -263,7 +262,7 @@ func (b *Broker) Kill() error {
 	return nil
 }
 
-// Running says whether the process is alive.
+// Running reports whether the process is alive.
 func (b *Broker) Running() bool {
 	if b.cmd == nil {
 		return false

@@ -13,8 +13,8 @@ import (
 // The values of process.roles for dedicated nodes.
 const roleBroker, roleController = "broker", "controller"
 
-// StartCluster starts a cluster of nodes 1 to size, each both broker and controller, with its own
-// directory below spec.Dir. It returns them in id order once all of them respond.
+// StartCluster starts a cluster of nodes 1 to size, each both broker and controller, in separate
+// directories under spec.Dir. It returns the nodes in id order once all of them respond.
 func StartCluster(ctx context.Context, spec Spec, size int) ([]*Broker, error) {
 	return startNodes(ctx, spec, size, "", nil)
 }
@@ -25,8 +25,8 @@ func StartControllers(ctx context.Context, spec Spec, size int) ([]*Broker, erro
 	return startNodes(ctx, spec, size, roleController, nil)
 }
 
-// StartBrokers starts dedicated brokers for running controllers, each in its own rack. Their ids follow
-// the ids of the controllers.
+// StartBrokers starts dedicated brokers for running controllers, each in a separate rack. Broker ids
+// follow the controller ids.
 func StartBrokers(ctx context.Context, spec Spec, size int, controllers []*Broker) ([]*Broker, error) {
 	return startNodes(ctx, spec, size, roleBroker, controllers)
 }
@@ -72,7 +72,7 @@ func startNodes(ctx context.Context, spec Spec, size int, role string, controlle
 	var starting sync.WaitGroup
 	for i, b := range nodes {
 		b.voters = strings.Join(voters, ",")
-		// A node responds only after it has found the others, so all nodes must start concurrently.
+		// A node responds only after it has found other nodes, so all must start concurrently.
 		starting.Go(func() { errs[i] = b.begin(ctx) })
 	}
 	starting.Wait()
@@ -82,7 +82,7 @@ func startNodes(ctx context.Context, spec Spec, size int, role string, controlle
 	return nodes, nil
 }
 
-// KillAll kills the brokers that are running.
+// KillAll kills the nodes that are still running.
 func KillAll(nodes []*Broker) error {
 	var errs []error
 	for _, b := range nodes {

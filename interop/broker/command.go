@@ -20,14 +20,14 @@ var fewPartitions = map[string]string{
 	"offsets.topic.num.partitions":     "4",
 	"offsets.topic.replication.factor": "1",
 	"group.initial.rebalance.delay.ms": "0",
-	// Members of consumer groups learn of changes from heartbeats. A shorter interval breaks librdkafka with
-	// any broker: it reports no partitions until it has applied its first assignment, so a rebalance during
-	// that time immediately gives those partitions to other members.
+	// Consumer group members learn of changes through heartbeats. The interval must not be shorter:
+	// librdkafka reports no owned partitions until it has applied its first assignment, so with any broker a
+	// change during that time gives those partitions to other members immediately.
 	"group.consumer.min.heartbeat.interval.ms": "100",
 	"group.consumer.heartbeat.interval.ms":     "500",
 }
 
-// ClusterID is the cluster id with which Apache Kafka is formatted.
+// ClusterID is the cluster id of every Apache Kafka that this package starts.
 const ClusterID = "Nk8nQm1YTEqXv0PZ0c6J3g"
 
 // command returns the program and arguments that start the broker in its directory.
@@ -39,7 +39,7 @@ func (b *Broker) command() ([]string, error) {
 		}
 		argv := java.Command("kafka.Kafka", cmp.Or(b.spec.Heap, "1g"))
 		if keys := b.spec.Settings["sasl.oauthbearer.jwks.endpoint.url"]; keys != "" {
-			// Apache Kafka reads keys only from locations that a JVM property allows.
+			// Kafka reads keys only from URLs that this JVM property allows.
 			argv = slices.Insert(argv, 1, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+keys)
 		}
 		return append(argv, b.propertiesFile()), nil
@@ -57,7 +57,7 @@ func (b *Broker) command() ([]string, error) {
 
 func (b *Broker) propertiesFile() string { return filepath.Join(b.spec.Dir, "server.properties") }
 
-// settings returns this node's properties, for either kind of broker, including those of the spec.
+// settings returns this node's properties, common to both broker kinds, plus the spec's settings.
 func (b *Broker) settings() map[string]string {
 	settings := maps.Clone(fewPartitions)
 	settings["listeners"] = strings.Join(b.listeners(), ",")

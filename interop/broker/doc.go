@@ -1,6 +1,7 @@
-// Package broker starts, stops and kills one broker process for the tests: kserver from its binary,
-// or Apache Kafka from the jars that package tools resolves.
+// Package broker starts, stops and kills broker processes for the tests, singly or as a cluster: kserver
+// from its binary, or Apache Kafka from the jars that package tools resolves.
 //
-// A Broker owns a directory and a port; both stay the same over restarts, so clients reconnect. It
-// ends only the process it started, by its process handle. A Broker is for one goroutine at a time.
+// A Broker owns a directory and a port. Both stay the same across restarts, so clients can reconnect. A
+// Broker signals only the process it started, through its process handle. It is not safe for concurrent
+// use.
 package broker

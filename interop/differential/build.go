@@ -18,18 +18,18 @@ import (
 // builder turns the literals of a step into a request.
 type builder struct {
 	names *names
-	// topicID finds the id of a topic, zero when there is no such topic.
+	// topicID returns the id of a topic, or zero if the topic does not exist.
 	topicID func(name string) ([16]byte, error)
 }
 
-// request makes the request of a step in a version.
+// request builds a step's request at the given version.
 func (b *builder) request(s *Step, version int16) (kmsg.Request, error) {
 	req := kmsg.RequestForKey(s.api)
 	req.SetVersion(version)
 	return req, b.fill(reflect.ValueOf(req).Elem(), s.fields)
 }
 
-// namedTwice lists the requests that identify a topic by either name or id.
+// namedTwice lists the request types that take either a topic name or a topic id, but not both.
 var namedTwice = []string{"MetadataRequestTopic", "DeleteTopicsRequestTopic"}
 
 // fill sets the fields of a struct.
@@ -141,7 +141,7 @@ func (b *builder) id(v value) (id [16]byte, err error) {
 	return id, err
 }
 
-// bytes makes a text or bytes.
+// bytes evaluates a literal as a string or byte slice.
 func (b *builder) bytes(v value) ([]byte, error) {
 	if v.kind == atom {
 		if p, ok := b.names.bytes[v.text]; ok {
@@ -159,7 +159,7 @@ func (b *builder) bytes(v value) ([]byte, error) {
 			return nil, err
 		}
 		return batch.Encode(), nil
-	case "batches": // one after the other
+	case "batches": // concatenated
 		var out []byte
 		for _, item := range v.items {
 			p, err := b.bytes(item)
@@ -176,7 +176,7 @@ func (b *builder) bytes(v value) ([]byte, error) {
 		}
 		n, err := b.names.integer(v.items[1].text)
 		return p[:len(p)-int(n)], err
-	case "subscription": // what members of type consumer send, in version 0
+	case "subscription": // metadata of a member of protocol type "consumer", version 0
 		out := binary.BigEndian.AppendUint32([]byte{0, 0}, uint32(len(v.items)))
 		for _, item := range v.items {
 			topic := b.names.expand(item.text)
@@ -195,14 +195,13 @@ func (b *builder) bytes(v value) ([]byte, error) {
 	return nil, fmt.Errorf("there is no %s(...)", v.text)
 }
 
-// batchTime is the default timestamp of records. It is fixed, so that responses do not depend on the
-// clock.
+// batchTime is the default record timestamp. It is fixed so that responses do not depend on the clock.
 var batchTime = time.Date(2024, 5, 17, 10, 0, 0, 0, time.UTC).UnixMilli()
 
-// batchOf builds a record batch. Each positional argument is a record's value, or key=value; "null" is a
-// null value. The named arguments are time (of the first record), step (milliseconds between records),
-// pid, epoch, seq, attributes, magic, base, count, last (the batch's last offset delta), delta (the
-// offset delta of the last record only), maxtime, leader (the leader epoch) and crc: bad.
+// batchOf builds a record batch. Each item is a record value or key=value; "null" is a null value. The
+// named arguments are time (of the first record), step (milliseconds between records), pid, epoch, seq,
+// attributes, magic, base, count, last (the batch's last offset delta), delta (the last record's offset
+// delta), maxtime, leader (the leader epoch) and crc: bad.
 func (b *builder) batchOf(v value) (*wire.Batch, error) {
 	batch := wire.NewBatch(batchTime)
 	var step int64

@@ -10,17 +10,17 @@ import (
 )
 
 // place describes the target broker's position in its cluster. The scripts were recorded on a single
-// broker. The target is therefore made leader of all partitions that they use, with replicas on all
-// other brokers, and the other brokers are removed from the responses.
+// broker. So the target is made leader of all partitions that they use, with replicas on all other
+// brokers, and the other brokers are left out of rendered responses.
 type place struct {
 	node   int32
 	others []int32
-	ports  []int // of the others, for clients
-	// elected is true if a topic of the case first had another broker as its leader.
+	ports  []int // client ports of the other brokers
+	// elected is true if a topic of the current case was first led by another broker.
 	elected bool
 }
 
-// findPlace finds the broker with this port among those of a cluster.
+// findPlace finds the broker with this port in a cluster's broker list.
 func findPlace(brokers []kmsg.MetadataResponseBroker, port int) (p *place, err error) {
 	p = &place{node: -1}
 	for _, b := range brokers {
@@ -36,11 +36,11 @@ func findPlace(brokers []kmsg.MetadataResponseBroker, port int) (p *place, err e
 	return p, nil
 }
 
-// replicas returns all brokers, with the target first.
+// replicas returns the ids of all brokers, the target first.
 func (p *place) replicas() []int32 { return append([]int32{p.node}, p.others...) }
 
 // leads reports whether the target leads these partitions, with in-sync replicas on all other brokers.
-// If it returns false, the change is still in progress.
+// If not, it starts the reassignments or elections that are needed.
 func (t *Target) leads(topic string, partitions []kmsg.MetadataResponseTopicPartition) (bool, error) {
 	p := t.env.place
 	move := kmsg.NewPtrAlterPartitionAssignmentsRequest()
@@ -62,7 +62,7 @@ func (t *Target) leads(topic string, partitions []kmsg.MetadataResponseTopicPart
 			complete = false
 		}
 	}
-	// Elect leaders after the reassignments, which make the target the preferred leader.
+	// Reassign before electing: the preferred leader is the first replica.
 	if len(mt.Partitions) > 0 {
 		move.Topics = append(move.Topics, mt)
 		_, err := t.side.Do(move)
@@ -77,7 +77,7 @@ func (t *Target) leads(topic string, partitions []kmsg.MetadataResponseTopicPart
 	return complete, nil
 }
 
-// isOther reports whether an element of a list is about another broker.
+// isOther reports whether a list element describes a broker other than the target.
 func (p *place) isOther(v reflect.Value) bool {
 	if v.Kind() != reflect.Struct {
 		return false
@@ -86,10 +86,10 @@ func (p *place) isOther(v reflect.Value) bool {
 	return id.IsValid() && slices.Contains(p.others, int32(id.Int()))
 }
 
-// replicaLists are the fields with ids of brokers.
+// replicaLists names the fields that hold lists of broker ids.
 var replicaLists = []string{"Replicas", "ISR", "OfflineReplicas"}
 
-// ids renders a non-empty list of brokers as the target alone.
+// ids replaces a non-empty list of broker ids with just the target's id.
 func (p *place) ids(field string, v reflect.Value) reflect.Value {
 	if len(p.others) == 0 || v.Len() == 0 || !slices.Contains(replicaLists, field) {
 		return v
@@ -97,14 +97,14 @@ func (p *place) ids(field string, v reflect.Value) reflect.Value {
 	return reflect.ValueOf([]int32{p.node})
 }
 
-// isFirstEpoch reports whether a coordinator's epoch would be 0 without the election that made the
-// target its leader.
+// isFirstEpoch reports whether a coordinator epoch would be 0 without the election that made the target
+// the leader.
 func (p *place) isFirstEpoch(field string, v reflect.Value) bool {
 	return field == "CoordinatorEpoch" && len(p.others) > 0 && v.Int() == 1
 }
 
-// number renders every broker id as the target's id. In leader epochs, it hides the election that made
-// the target the leader.
+// number renders any broker id as the target's id. It renders leader epoch 1 as 0 if the election only
+// served to make the target the leader.
 func (p *place) number(field string, v int64) string {
 	switch {
 	case slices.Contains([]string{"ControllerID", "NodeID", "Leader", "LeaderID", "BrokerID"}, field) && slices.Contains(p.others, int32(v)):

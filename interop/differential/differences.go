@@ -26,11 +26,11 @@ type Differences struct {
 	more  []string // fields as Type.Field
 	texts []textPair
 	cases map[string][]string // by "file/case", lines as of Compare
-	used  map[string]bool     // cases and texts that were met
-	alone []string            // cases that mean a cluster of one broker
+	used  map[string]bool     // cases and texts seen in this run
+	alone []string            // cases that need a single-broker cluster
 }
 
-// textPair is a text from Kafka and the text that kserver sends instead.
+// textPair is a Kafka message and the message that kserver returns instead.
 type textPair struct{ kafka, ours string }
 
 // LoadDifferences reads the file.
@@ -86,9 +86,9 @@ func parseTextPair(line string) (pair textPair, err error) {
 	return pair, err
 }
 
-// Compare lists the differences between the recorded and the actual responses of a case. Each step that
-// differs has a line "step N vV,V", then Kafka's lines prefixed with "- " and the target's lines
-// prefixed with "+ ".
+// Compare lists the differences between a case's recording and got. For each step that differs it
+// returns a line "step N vV,V", then Kafka's lines prefixed with "- " and the target's lines prefixed
+// with "+ ".
 func (d *Differences) Compare(c *Case, got Transcript) []string {
 	var out []string
 	for i := range c.Steps {
@@ -120,8 +120,7 @@ func (d *Differences) Compare(c *Case, got Transcript) []string {
 	return out
 }
 
-// diffAnswers compares two responses. It also tries the second without the fields that only kserver
-// fills.
+// diffAnswers compares two responses. It also tries got without the fields that only kserver sets.
 func (d *Differences) diffAnswers(kafka []string, got Answer) []string {
 	diff := d.diffLines(kafka, got.lines)
 	if len(diff) == 0 || got.more == "" {
@@ -139,7 +138,7 @@ func (d *Differences) diffAnswers(kafka []string, got Answer) []string {
 	return diff
 }
 
-// diffLines compares two answers by their longest common subsequence of lines.
+// diffLines compares two responses by their longest common subsequence of lines.
 func (d *Differences) diffLines(kafka, ours []string) []string {
 	n, m := len(kafka), len(ours)
 	common := make([][]int, n+1)
@@ -172,7 +171,7 @@ func (d *Differences) diffLines(kafka, ours []string) []string {
 	return out
 }
 
-// same compares two lines. A listed kserver text matches the corresponding Kafka text.
+// same compares two lines, treating a listed kserver message as equal to Kafka's.
 func (d *Differences) same(kafka, ours string) bool {
 	if kafka == ours {
 		return true
@@ -186,7 +185,7 @@ func (d *Differences) same(kafka, ours string) bool {
 	return false
 }
 
-// Alone reports whether a case requires a cluster of one broker.
+// Alone reports whether a case needs a single-broker cluster.
 func (d *Differences) Alone(name string) bool {
 	alone := slices.Contains(d.alone, name)
 	if alone {
@@ -195,8 +194,7 @@ func (d *Differences) Alone(name string) bool {
 	return alone
 }
 
-// Check compares the differences found in a case with the listed ones. It returns a failure message, or
-// "".
+// Check compares a case's differences with the listed ones. It returns a failure message, or "".
 func (d *Differences) Check(name string, diff []string) string {
 	listed := d.cases[name]
 	d.used[name] = true
@@ -211,8 +209,7 @@ func (d *Differences) Check(name string, diff []string) string {
 	return "differs from Kafka:\n" + formatDifference(name, diff)
 }
 
-// Unused returns the listed differences that did not occur. The result is valid only after all scripts
-// have run.
+// Unused lists the entries of the file that were not seen. It is meaningful only after all scripts have run.
 func (d *Differences) Unused() (out []string) {
 	for name := range d.cases {
 		if !d.used[name] {

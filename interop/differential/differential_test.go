@@ -17,7 +17,7 @@ var (
 // TestDifferential compares a broker with the recording.
 func TestDifferential(t *testing.T) { play(t, "testdata", endpoint(t, nil), nil) }
 
-// TestDifferentialACLs does so with a broker that has an authorizer.
+// TestDifferentialACLs compares a broker that has an authorizer with the recording.
 func TestDifferentialACLs(t *testing.T) {
 	if os.Getenv("KSERVER_ENDPOINT") != "" && os.Getenv("KSERVER_AUTHORIZER") == "" {
 		t.Skip("KSERVER_AUTHORIZER=1 says that the broker has an authorizer")
@@ -27,7 +27,7 @@ func TestDifferentialACLs(t *testing.T) {
 	}), (*Target).Guard)
 }
 
-// play asks a broker the scripts of a directory.
+// play runs the scripts of a directory against a broker.
 func play(t *testing.T, dir, address string, prepare func(*Target) error) {
 	scripts, err := LoadScripts(dir)
 	if err != nil {
@@ -98,7 +98,7 @@ func play(t *testing.T, dir, address string, prepare func(*Target) error) {
 
 func isApache() bool { return os.Getenv("INTEROP_SERVER") == string(broker.Apache) }
 
-// endpoint is the broker to ask: the one that runs, or one that is started here, with more settings than Settings.
+// endpoint returns the address of the target broker: a running one, or one started here with Settings plus more.
 func endpoint(t *testing.T, more map[string]string) string {
 	t.Helper()
 	if addr := os.Getenv("KSERVER_ENDPOINT"); addr != "" {

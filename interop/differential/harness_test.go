@@ -29,7 +29,7 @@ versions 4
 < Topics: []
 `
 
-// A script that is read and written is the same, with the answers that were not given anew.
+// Parsing and writing a script preserves it, including the responses that were not recorded again.
 func TestScriptRoundTrip(t *testing.T) {
 	s, err := parseScript(sampleScript)
 	if err != nil {
@@ -54,7 +54,7 @@ func TestScriptRoundTrip(t *testing.T) {
 	}
 }
 
-// Mistakes in a script are told, not played.
+// A script with a mistake is reported as an error and is not run.
 func TestScriptMistakes(t *testing.T) {
 	for _, text := range []string{
 		"case a\nversions 1\n> NoSuchAPI Topics: []\n",
@@ -72,7 +72,7 @@ func TestScriptMistakes(t *testing.T) {
 	}
 }
 
-// The fields of a request come from its literals, over kmsg's defaults.
+// A step's literals override kmsg's defaults in the request.
 func TestBuildRequest(t *testing.T) {
 	s, err := parseStep(`Fetch v12 cut=1 MinBytes: 5, Topics: [{Topic: "$t-x", Partitions: {Partition: 3, FetchOffset: $n+1}}]`, nil)
 	if err != nil {
@@ -107,7 +107,7 @@ func TestNumbering(t *testing.T) {
 	}
 }
 
-// A difference is a failure unless it is listed, and a listed one that does not show is one too.
+// An unlisted difference is a failure, and so is a listed difference that does not occur.
 func TestDifferences(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "differences.md")
 	text := "# Title\n\n## Reason\nwords\n```\nmore X.Y\ntext \"theirs\" = \"ours\"\ncase f/c: step 1 v1,4\n- a\n+ b\n```\n"

@@ -25,7 +25,7 @@ import (
 // A topic's id in an answer is shown as its name where the answer has only the id, and left out
 // beside the right name.
 
-// environment holds the values of a run that placeholders replace.
+// environment holds the run-specific values that are replaced in rendered responses.
 type environment struct {
 	host, cluster string
 	port          int
@@ -33,7 +33,7 @@ type environment struct {
 	topicNames    map[[16]byte]string
 }
 
-// A token holds its original value until number assigns it a number.
+// A token holds its original value until number replaces the value with a sequence number.
 const tokenStart, tokenEnd = "\x01", "\x02"
 
 var (
@@ -41,12 +41,12 @@ var (
 	uuidText  = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`)
 	clockText = regexp.MustCompile(`\b1[0-9]{12}\b`)
 	beforeAll = regexp.MustCompile(`-92233[0-9]{14}`)
-	// controllerText names the active controller.
+	// controllerText matches a message that names the active controller.
 	controllerText = regexp.MustCompile(`(Local controller )\d+`)
 	localAddr      = regexp.MustCompile(`/?127\.0\.0\.1(:[0-9]+)?`)
 )
 
-// counted makes a token for the n-th different value of a kind.
+// counted returns a token that is later numbered among the distinct values of its kind.
 func (e *environment) counted(kind, value string) string {
 	return tokenStart + kind + "=" + value + tokenEnd
 }
@@ -64,10 +64,10 @@ func isNow(v int64) bool {
 	return -86400_000 < d && d < 86400_000
 }
 
-// requestText matches Kafka's dump of a request that was not authorized.
+// requestText matches the dump of a request in Kafka's authorization error messages.
 var requestText = regexp.MustCompile(`Request Request\(.*\)`)
 
-// normal replaces the run-specific values in a text with placeholders.
+// normal replaces the run-specific parts of a text with placeholders.
 func (r *renderer) normal(s string) string {
 	for id, name := range r.env.topicNames {
 		s = strings.ReplaceAll(s, base64.RawURLEncoding.EncodeToString(id[:]), r.env.counted("id", name))
@@ -109,7 +109,7 @@ func (r *renderer) normal(s string) string {
 	})
 }
 
-// blank takes the values out of tokens, so that texts can be sorted.
+// blank removes the values from tokens, so that texts can be sorted.
 func blank(s string) string { return token.ReplaceAllString(s, "<$1>") }
 
 // numbering gives tokens their numbers, by first appearance within a run of a case.

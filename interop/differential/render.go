@@ -15,10 +15,10 @@ import (
 	"kserver/interop/wire"
 )
 
-// lineWidth is where an answer is broken into several lines.
+// lineWidth is the column at which a response is wrapped.
 const lineWidth = 110
 
-// unordered holds the element types of lists whose order is not significant: Kafka fills them from hash
+// unordered lists the element types of lists whose order is arbitrary: Kafka fills them from hash
 // tables, or shuffles them.
 var unordered = []string{
 	"ProduceResponseTopic", "ProduceResponseTopicPartition", "ListOffsetsResponseTopic", "ListOffsetsResponseTopicPartition", "OffsetCommitResponseTopic", "OffsetCommitResponseTopicPartition",
@@ -41,14 +41,14 @@ var unordered = []string{
 	"IncrementalAlterConfigsResponseResource", "AlterConfigsResponseResource", "ApiVersionsResponseFinalizedFeature",
 }
 
-// listing holds the element types of lists that cover the whole broker. Only the elements that the case
-// created, and those with errors, are kept.
+// listing holds the element types of lists that cover the whole broker. Only elements that the case
+// created, or that have an error, are rendered.
 var listing = []string{
 	"MetadataResponseTopic", "ListGroupsResponseGroup", "DescribeTopicPartitionsResponseTopic",
 	"ListConfigResourcesResponseConfigResource", "ElectLeadersResponseTopic",
 }
 
-// node is a part of a response that is being rendered as text.
+// node is part of a response in the tree from which text is rendered.
 type node struct {
 	text  string // of a leaf
 	names []string
@@ -56,7 +56,7 @@ type node struct {
 	open  byte   // '{', '[' or 0 for a leaf
 }
 
-// flat is the node on one line.
+// flat renders the node on one line.
 func (n *node) flat() string {
 	if n.open == 0 {
 		return n.text
@@ -71,7 +71,7 @@ func (n *node) flat() string {
 	return string(n.open) + strings.Join(parts, ", ") + string(n.open+2)
 }
 
-// lines is the node on as many lines as it needs.
+// lines renders the node on as many lines as it needs.
 func (n *node) lines(indent, prefix string) []string {
 	if one := indent + prefix + n.flat(); n.open == 0 || len(one) <= lineWidth {
 		return []string{one}
@@ -82,7 +82,7 @@ func (n *node) lines(indent, prefix string) []string {
 	return bracket(append([]string{indent + prefix + string(n.open)}, n.inner(indent+"  ")...), "\n"+indent+string(n.open+2))
 }
 
-// bracket appends a node's closing bracket to its lines.
+// bracket appends the closing bracket to lines.
 func bracket(lines []string, end string) []string {
 	if rest, ok := strings.CutPrefix(end, "\n"); ok {
 		return append(lines, rest)
@@ -91,10 +91,10 @@ func bracket(lines []string, end string) []string {
 	return lines
 }
 
-// inner renders the content between a node's braces. Short fields share a line as long as they fit; each
-// list element gets its own line.
+// inner renders the content between a node's brackets. Short fields share a line while they fit; list
+// elements get one line each.
 func (n *node) inner(indent string) (out []string) {
-	open := false // the last line takes more
+	open := false // more fields may be added to the last line
 	for i := range n.kids {
 		name := ""
 		if n.names != nil {
@@ -116,12 +116,12 @@ func (n *node) inner(indent string) (out []string) {
 type renderer struct {
 	names *names
 	env   environment
-	// omit lists the fields to leave out, as Type.Field. omitted collects those that occurred in a response.
+	// omit lists the fields to leave out, as Type.Field. omitted lists those that a response contained.
 	omit    []string
 	omitted []string
 }
 
-// response renders a whole answer.
+// response renders a whole response.
 func (r *renderer) response(resp kmsg.Response) []string {
 	n := r.structure(reflect.ValueOf(resp).Elem())
 	if len(n.kids) == 0 {
@@ -162,14 +162,14 @@ func (r *renderer) structure(v reflect.Value) node {
 		}
 		kid := r.field(name, f)
 		if f.Kind() == reflect.Slice && len(kid.kids) == 0 && slices.Contains(listing, f.Type().Elem().Name()) {
-			continue // only others are in the list
+			continue // the list holds only other brokers
 		}
 		n.names, n.kids = append(n.names, name), append(n.kids, kid)
 	}
 	return n
 }
 
-// knownTopic reports whether a topic id is redundant, given the topic's name.
+// knownTopic reports whether a topic id is redundant because the matching name is next to it.
 func (r *renderer) knownTopic(parent, id reflect.Value) bool {
 	name, ok := r.env.topicNames[id.Interface().([16]byte)]
 	if !ok {
@@ -185,7 +185,7 @@ func (r *renderer) knownTopic(parent, id reflect.Value) bool {
 	}
 }
 
-// field renders one value, in a format that depends on the field's name.
+// field renders one value. The field's name determines the format.
 func (r *renderer) field(name string, v reflect.Value) node {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -215,7 +215,7 @@ func (r *renderer) field(name string, v reflect.Value) node {
 	}
 }
 
-// list renders a list: sorted when its order means nothing.
+// list renders a list, sorted if its order is arbitrary.
 func (r *renderer) list(name string, v reflect.Value) node {
 	n := node{open: '['}
 	element := v.Type().Elem().Name()
@@ -236,7 +236,7 @@ func (r *renderer) list(name string, v reflect.Value) node {
 	return n
 }
 
-// bytes renders records as batches, and other bytes as text if possible.
+// bytes renders records as batches, and other bytes as text if they are text.
 func (r *renderer) bytes(name string, p []byte) node {
 	if name == "RecordBatches" || name == "Records" {
 		return r.batches(p)
@@ -249,8 +249,8 @@ func (r *renderer) bytes(name string, p []byte) node {
 	return node{text: r.text(string(p))}
 }
 
-// batches renders the headers of complete batches. A trailing partial batch is omitted, because brokers
-// may cut it at different positions.
+// batches renders the headers of complete batches. It omits a trailing partial batch, because brokers
+// may truncate at any point.
 func (r *renderer) batches(p []byte) node {
 	n := node{open: '['}
 	headers, _ := wire.SplitBatches(p)
@@ -281,7 +281,7 @@ func (r *renderer) batches(p []byte) node {
 	return n
 }
 
-// number renders an integer, in a format that depends on the field's name.
+// number renders an integer in the format that its field name implies.
 func (r *renderer) number(name string, v int64) string {
 	switch {
 	case name == "ErrorCode":
@@ -289,7 +289,7 @@ func (r *renderer) number(name string, v int64) string {
 			return e.Message
 		}
 	case name == "ProducerID" && v >= 0:
-		return r.env.counted("pid", fmt.Sprintf("%04d", v)) // of one length, on which the layout depends
+		return r.env.counted("pid", fmt.Sprintf("%04d", v)) // fixed width, because line wrapping depends on it
 	case name == "FinalizedFeaturesEpoch" && v >= 0:
 		return "<epoch>"
 	case name == "SessionID" && v != 0:

@@ -9,16 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Without authentication all clients are User:ANONYMOUS, so ACLs distinguish them by address. The
-// default local address has all permissions, for the brokers and for test setup. The scripts connect
-// from another address.
+// All clients of an unauthenticated listener are User:ANONYMOUS, so the ACLs distinguish them by
+// address. The trusted address may do everything, so that brokers and script setup work. Scripts connect
+// from the judged address.
 var (
 	trusted = net.IPv4(127, 0, 0, 1)
 	judged  = net.IPv4(127, 0, 0, 2)
 )
 
-// Guard makes the scripts connect from an address that has only the permissions they grant. The broker
-// must have an authorizer that allows everything while there are no ACLs.
+// Guard makes scripts connect from an address that has only the permissions they grant. The broker's
+// authorizer must allow everything while there are no ACLs.
 func (t *Target) Guard() error {
 	t.from = judged
 	for kind := kmsg.ACLResourceTypeTopic; kind <= kmsg.ACLResourceTypeTransactionalId; kind++ {
@@ -52,7 +52,7 @@ func (t *Target) addRule(from net.IP, permission kmsg.ACLPermissionType, op kmsg
 	return nil
 }
 
-// rule runs an allow or deny step. Its arguments are an operation, a resource type and a resource name.
+// rule runs an allow or deny step. words are the operation, the resource type and the resource name.
 func (r *run) rule(verb string, words []string) error {
 	if r.target.from == nil || len(words) < 3 {
 		return errors.New("allow OPERATION KIND name, in testdata/acls")
@@ -73,7 +73,7 @@ func (r *run) rule(verb string, words []string) error {
 	return r.target.addRule(judged, permission, op, kind, r.names.expand(words[2]), strings.Join(words[3:], " ") == "prefixed")
 }
 
-// disallow deletes the ACLs that a script created.
+// disallow deletes the ACLs that a script has created.
 func (t *Target) disallow() error {
 	if t.from == nil {
 		return nil

@@ -23,50 +23,50 @@ import (
 )
 
 const (
-	// clientID is the default client id. Kafka includes it in member ids.
+	// clientID is the default client id of a script's connections. Kafka includes it in member ids.
 	clientID = "differential"
-	// answerTimeout is how long an answer may take. No script asks for a longer wait than a few
-	// hundred milliseconds.
+	// answerTimeout is the timeout for one response. No script requests a wait of more than a few hundred
+	// milliseconds.
 	answerTimeout = 10 * time.Second
-	// settleTimeout bounds waiting for a topic to be usable, and for a coordinator to be there.
+	// settleTimeout bounds the wait for a topic to become usable or a coordinator to become available.
 	settleTimeout = 20 * time.Second
-	// idleTime is how long "idle" listens for an answer that should not come.
+	// idleTime is how long "idle" waits for a response that should not arrive.
 	idleTime = 80 * time.Millisecond
-	// lagTime is how long "catchup" waits for a lagging broker.
+	// lagTime is how long to wait for a lagging broker to apply a change.
 	lagTime = 200 * time.Millisecond
-	// pollInterval is the time between two checks of a condition.
+	// pollInterval is the pause between checks of a condition.
 	pollInterval = 10 * time.Millisecond
 )
 
-// Settings are the settings that both kserver and Kafka need, besides listeners and directories. The
-// scripts depend on these values.
+// Settings are the properties that both brokers must be started with, besides listeners and directories.
+// The scripts depend on these values.
 var Settings = map[string]string{
 	"num.partitions":                   "4",
 	"offsets.topic.num.partitions":     "4",
 	"offsets.topic.replication.factor": "1",
 	"group.initial.rebalance.delay.ms": "0",
-	// Kafka's default; other tests use a shorter time.
+	// Kafka's defaults; other tests use shorter intervals.
 	"group.consumer.min.heartbeat.interval.ms": "5000",
 	"group.consumer.heartbeat.interval.ms":     "5000",
-	// The members of scripts do not wait for each other.
+	// Assign immediately: members in scripts do not wait for each other.
 	"group.consumer.assignment.interval.ms":    "0",
 	"group.streams.initial.rebalance.delay.ms": "0",
 	"group.streams.assignment.interval.ms":     "0",
 	"group.share.assignment.interval.ms":       "0",
 }
 
-// Transcript is what a broker answered to one case: the answer of each step, by version.
+// Transcript holds a broker's responses for one case: one per step, by version.
 type Transcript map[int16][]Answer
 
-// Answer is the text of one answer; steps without answer have none.
+// Answer is the rendered text of one response. It is empty for a step without a response.
 type Answer struct {
 	lines []string
-	// without is the text without the fields of Target.More. more names the fields that were removed.
+	// without is the text without the fields in Target.More. more names the fields that were left out.
 	without []string
 	more    string
 }
 
-// answers are the answers to step i, by version.
+// answers returns the responses to step i, by version.
 func (t Transcript) answers(i int) map[int16][]string {
 	out := make(map[int16][]string)
 	for v, steps := range t {
@@ -75,20 +75,20 @@ func (t Transcript) answers(i int) map[int16][]string {
 	return out
 }
 
-// Target is the broker under test.
+// Target is the broker that scripts run against.
 type Target struct {
-	// Lagging is true for a broker that acknowledges a change before it is visible everywhere, as Apache
-	// Kafka does. The "catchup" step waits only for such a broker.
+	// Lagging is set for a broker that responds before a change is visible everywhere, as Apache Kafka does.
+	// The "catchup" step waits for such a broker.
 	Lagging bool
-	// More lists fields, as Type.Field. Each response is rendered both with and without them.
+	// More lists fields, as Type.Field. Each response is also rendered without them.
 	More []string
 
 	addr  string
 	env   environment
 	ids   map[string][16]byte // the last known id of a topic of the case
-	side  *wire.Conn          // for what is not part of a script
-	from  net.IP              // of the connections of scripts; nil leaves the choice to the system
-	ruled bool                // a script has changed its rights since the last request
+	side  *wire.Conn          // for requests that are not part of a script
+	from  net.IP              // source address of script connections; nil lets the system choose
+	ruled bool                // a script has changed its ACLs since the last request
 }
 
 // Connect prepares a broker for scripts.
@@ -120,8 +120,8 @@ func Connect(ctx context.Context, addr string) (*Target, error) {
 	return t, errors.Join(t.prepareTransactions(), t.prepareShares())
 }
 
-// prepareTransactions waits for the transaction coordinator, which Kafka starts on first use. It also
-// uses up producer id 0, because rendered responses omit zero values.
+// prepareTransactions waits until the transaction coordinator is ready; Kafka starts it on first use. It
+// also uses up the first producer id, because 0 is not rendered in responses.
 func (t *Target) prepareTransactions() error {
 	if _, err := t.side.Do(kmsg.NewPtrInitProducerIDRequest()); err != nil {
 		return err
@@ -140,7 +140,7 @@ func (t *Target) prepareTransactions() error {
 	return settle("any", func(id string) (bool, error) { return t.inTransactionState(id, "") })
 }
 
-// prepareShares waits until the broker keeps the state of share groups, if it can.
+// prepareShares waits until the share coordinator is ready, if the broker has one.
 func (t *Target) prepareShares() error {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version, find.CoordinatorType, find.CoordinatorKeys = 6, 2, []string{"any:AAAAAAAAAAAAAAAAAAAAAQ:0"}
@@ -197,18 +197,18 @@ func (t *Target) Run(ctx context.Context, c *Case) (Transcript, error) {
 	return out, t.forget(made)
 }
 
-// forget deletes the topics of a case, so that topics do not accumulate.
+// forget deletes the topics of a case, so that the next case sees few topics.
 func (t *Target) forget(made []string) error {
 	clear(t.env.topicNames)
 	clear(t.ids)
 	t.env.place.elected = false
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.Version, req.TimeoutMillis, req.TopicNames = 4, 10_000, made
-	_, err := t.side.Do(req) // most of the names were not those of topics
+	_, err := t.side.Do(req) // most of the names are not topics
 	return err
 }
 
-// topicID finds the id of a topic, zero when there is none.
+// topicID returns the id of a topic, or zero if the topic does not exist.
 func (t *Target) topicID(name string) (id [16]byte, err error) {
 	if id, ok := t.ids[name]; ok {
 		return id, nil
@@ -243,7 +243,7 @@ func (t *Target) metadata(name string) (topic kmsg.MetadataResponseTopic, err er
 	return m.Topics[0], nil
 }
 
-// link is a connection of a run and the requests on it that wait for their answers.
+// link is a connection of a run, with its in-flight requests.
 type link struct {
 	conn    *wire.Conn
 	waiting []wire.Sent
@@ -260,10 +260,10 @@ type run struct {
 	numbers numbering
 	client  string // client id of the connections made from now on
 	conns   map[string]*link
-	last    kmsg.Response // of the last answer, for let, nil when there is none
+	last    kmsg.Response // the last response, for let; nil if there is none
 }
 
-// play runs the steps and returns their responses, nil for steps without a response.
+// play runs the steps and returns the response to each, empty for steps without a response.
 func (r *run) play(ctx context.Context, c *Case) (steps []Answer, err error) {
 	for i := range c.Steps {
 		s := &c.Steps[i]
@@ -283,7 +283,7 @@ func (r *run) play(ctx context.Context, c *Case) (steps []Answer, err error) {
 	return steps, nil
 }
 
-// without renders an answer again, without the fields of Target.More.
+// without renders a response again, without the fields in Target.More.
 func (r *run) without(resp kmsg.Response) (lines []string, more string) {
 	less := r.render
 	less.omit, less.omitted = append(slices.Clone(r.target.More), r.render.omit...), nil
@@ -345,15 +345,15 @@ func (r *run) step(ctx context.Context, s *Step) ([]string, error) {
 		} else if strings.Contains(err.Error(), "still open") {
 			return []string{"waiting"}, nil
 		}
-		l.conn.Close() // a part of the answer has been read
+		l.conn.Close() // part of the response has been read
 		delete(r.conns, s.conn)
 		return []string{"answered"}, nil
 	}
 	return r.exchange(ctx, s, l)
 }
 
-// link is the connection of a name; it is made when it is first needed, and again when the broker
-// has closed it.
+// link returns the named connection. It connects on first use, and again after the broker has closed the
+// connection.
 func (r *run) link(ctx context.Context, name string) (*link, error) {
 	if l, ok := r.conns[name]; ok {
 		return l, nil
@@ -367,8 +367,8 @@ func (r *run) link(ctx context.Context, name string) (*link, error) {
 	return r.conns[name], nil
 }
 
-// exchange sends a request and reads the answer, or does one of the two. A coordinator that is not
-// there yet is asked again.
+// exchange sends a request and reads the response, or does only one of the two. It retries while the
+// coordinator is not available.
 func (r *run) exchange(ctx context.Context, s *Step, l *link) ([]string, error) {
 	if r.target.Lagging && r.target.ruled {
 		time.Sleep(lagTime)
@@ -434,10 +434,10 @@ func (r *run) send(s *Step, l *link) error {
 	return nil
 }
 
-// receive reads the answer to the oldest request that waits.
+// receive reads the response to the oldest in-flight request.
 func (r *run) receive(name string, l *link) ([]string, error) {
 	if len(l.waiting) == 0 {
-		return []string{"closed"}, nil // before this answer: the connection is a new one
+		return []string{"closed"}, nil // closed before this response; l is a new connection
 	}
 	sent := l.waiting[0]
 	l.waiting = l.waiting[1:]
@@ -463,7 +463,7 @@ func (r *run) receive(name string, l *link) ([]string, error) {
 
 const unsupportedVersion = 35
 
-// receiveFrame reads the response to raw bytes that were not sent as a typed request.
+// receiveFrame reads the response to raw bytes, which have no request to decode it by.
 func (r *run) receiveFrame(name string, l *link) ([]string, error) {
 	frame, err := l.conn.ReadFrame()
 	if err != nil {
@@ -482,7 +482,7 @@ func (r *run) ended(name string, l *link, err error) ([]string, error) {
 	return []string{"closed"}, nil
 }
 
-// isClosed reports whether the broker has ended the connection: with or without a reset.
+// isClosed reports whether the broker has closed the connection, with or without a reset.
 func isClosed(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, net.ErrClosed)
 }
@@ -507,7 +507,7 @@ func (r *run) learn(resp kmsg.Response) error {
 	return nil
 }
 
-// let captures a value of the last answer: let $x = Topics.0.Partitions.0.Offset.
+// let captures a value from the last response: let $x = Topics.0.Partitions.0.Offset.
 func (r *run) let(words []string) error {
 	if len(words) != 3 {
 		return errors.New("let $name = Path")
@@ -547,7 +547,7 @@ func (r *run) let(words []string) error {
 
 var errNotSettled = errors.New("not in time")
 
-// settle waits until a topic or group satisfies ready.
+// settle waits until ready returns true for a topic or group.
 func (r *run) settle(name string, ready func(name string) (bool, error)) error {
 	return settle(r.names.expand(name), ready)
 }
@@ -561,7 +561,7 @@ func settle(name string, ready func(name string) (bool, error)) error {
 	return fmt.Errorf("%s: %w", name, errNotSettled)
 }
 
-// inState reports whether a group of any type is in a state. An unknown group is Dead.
+// inState reports whether a group of any type is in the state. An unknown group is Dead.
 func (t *Target) inState(group, state string) (bool, error) {
 	req := kmsg.NewPtrListGroupsRequest()
 	req.Version = 4
@@ -577,7 +577,7 @@ func (t *Target) inState(group, state string) (bool, error) {
 	return state == "Dead", nil
 }
 
-// inTransactionState reports whether a transactional id is in a state. An unknown id has state "".
+// inTransactionState reports whether a transactional id is in the state. An unknown id has the state "".
 func (t *Target) inTransactionState(id, state string) (bool, error) {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{id}
@@ -596,8 +596,8 @@ func (t *Target) gone(name string) (bool, error) {
 	return m.ErrorCode != 0, err
 }
 
-// usable reports whether every partition of a topic serves requests. Kafka lists a topic before it is
-// usable.
+// usable reports whether every partition of a topic serves requests. Kafka lists a topic in its metadata
+// before the topic can be used.
 func (t *Target) usable(name string) (bool, error) {
 	m, err := t.metadata(name)
 	if err != nil || m.ErrorCode != 0 {
@@ -693,7 +693,7 @@ func (r *run) produce(words []string) error {
 	return nil
 }
 
-// sharer joins a share group that begins with the first records, and waits for partitions: sharer $m of $g $t.
+// sharer joins a share group that starts at the earliest offset, and waits for an assignment: sharer $m of $g $t.
 func (r *run) sharer(ctx context.Context, words []string) error {
 	id := sha256.Sum256([]byte(r.names.expand(words[2]) + words[0]))
 	r.names.bind(words[0], base64.RawURLEncoding.EncodeToString(id[:16])) // as Kafka writes a UUID

@@ -11,12 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Script is one file: its cases and its file-level declarations.
+// Script is one file of cases.
 type Script struct {
 	Name  string // of the file, without its extension
 	Cases []*Case
 	path  string
-	lines []string // of the file, without the answers
+	lines []string // of the file, without the responses
 }
 
 // Case is one script of a file, run once for each of its versions.
@@ -30,25 +30,25 @@ type Case struct {
 type Step struct {
 	// conn is the connection's name, "" for the case's first.
 	conn string
-	// verb is the name of an API or of another kind of step. send and receive are set if the step only sends
-	// the request or only reads the response.
+	// verb is the name of an API or of another kind of step. For an API, send and receive say which halves
+	// of the exchange the line performs.
 	verb          string
 	send, receive bool
 	api           int16
-	version       int16  // -1: that of the run
+	version       int16  // -1 for the run's version
 	cut, pad      int    // bytes cut from or added to the end of the frame
 	joined        bool   // sent in one write with the next request of the connection
-	hide          string // a field of the answer that is not recorded
-	until         string // the request is repeated until its answer has this word
+	hide          string // a response field that is not recorded
+	until         string // the request is repeated until its response contains this word
 	words         []string
 	fields        []field
 	line          int // index of its last line in Script.lines
 
-	// Answers are what Kafka answered, by version, in the form of render.
+	// Answers are Kafka's rendered responses, by version.
 	Answers map[int16][]string
 }
 
-// apiKeys finds APIs by name.
+// apiKeys maps API names to keys.
 var apiKeys = func() map[string]int16 {
 	keys := make(map[string]int16)
 	for k := int16(0); k < 128; k++ {
@@ -170,8 +170,8 @@ func parseVersions(words []string) (versions []int16, err error) {
 	return versions, nil
 }
 
-// parseStep parses a request or another kind of step. If the fields start with a name in defines, that
-// definition is expanded, with the rest of the line as its arguments.
+// parseStep parses a request or another kind of step. If the fields begin with a name in defines, that
+// macro is expanded with the rest of the line as its arguments.
 func parseStep(line string, defines map[string]string) (s Step, err error) {
 	p := &parser{in: line}
 	s.version = -1
@@ -226,8 +226,7 @@ func parseStep(line string, defines map[string]string) (s Step, err error) {
 	}
 }
 
-// substitute puts the rest of a line into a defined text: its words in place of "%1", "%2"..., or all of
-// it in place of "%".
+// substitute expands a macro: the words of rest replace "%1", "%2"..., or all of rest replaces "%".
 func substitute(text, rest string) string {
 	if !strings.Contains(text, "%1") {
 		return strings.ReplaceAll(text, "%", rest)
@@ -238,10 +237,10 @@ func substitute(text, rest string) string {
 	return text
 }
 
-// records reports whether the step has an answer to record.
+// records reports whether the step has a response to record.
 func (s *Step) records() bool { return s.receive || s.verb == "idle" }
 
-// addAnswer takes a line that begins with "<" into the recording.
+// addAnswer adds a line that begins with "<" to the recording.
 func (s *Step) addAnswer(line string, versions []int16) error {
 	if s.Answers == nil {
 		s.Answers = make(map[int16][]string)
@@ -262,7 +261,7 @@ func (s *Step) addAnswer(line string, versions []int16) error {
 	return nil
 }
 
-// formatAnswers is the inverse of addAnswer: versions with the same answer share it.
+// formatAnswers is the inverse of addAnswer. Versions with the same response share one entry.
 func formatAnswers(answers map[int16][]string, versions []int16) (lines []string) {
 	done := make(map[string]bool)
 	for _, v := range versions {
@@ -288,7 +287,7 @@ func formatAnswers(answers map[int16][]string, versions []int16) (lines []string
 	return lines
 }
 
-// Write puts the answers of got, by case name, into the file. Cases that are not in got keep theirs.
+// Write stores the responses in got, keyed by case name, in the file. Other cases keep their recording.
 func (s *Script) Write(got map[string]Transcript) error {
 	after := make(map[int][]string)
 	for _, c := range s.Cases {

@@ -137,7 +137,7 @@ func (p *parser) value() (v value, err error) {
 	return v, nil
 }
 
-// arguments parses the positional and named values in a call's parentheses.
+// arguments parses the positional and named arguments of a call.
 func (p *parser) arguments(v *value) error {
 	for !p.accept(')') {
 		item, err := p.value()

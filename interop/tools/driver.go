@@ -19,7 +19,7 @@ import (
 type Driver struct {
 	java *Java
 	mu   sync.Mutex
-	// jvm is nil before the first call and after a call that failed.
+	// jvm is nil before the first call and after a failed call.
 	jvm *jvm
 }
 
@@ -28,10 +28,10 @@ type jvm struct {
 	cmd    *exec.Cmd
 	stdin  io.WriteCloser
 	stdout *bufio.Reader
-	keep   func() // its class data archive, after a good end
+	keep   func() // installs the class data archive after a clean exit
 }
 
-// Result is what a tool did: its exit status and all it printed.
+// Result holds a tool's exit status and output.
 type Result struct {
 	Status   int
 	Out, Err string
@@ -40,8 +40,8 @@ type Result struct {
 // Driver makes a driver; its JVM starts with the first call. Close ends it.
 func (j *Java) Driver() *Driver { return &Driver{java: j} }
 
-// Run runs a class with the given standard input until it finishes. timeout creates the context of the
-// call, after earlier calls have finished. If the context expires, the JVM is killed and the next call
+// Run runs a class to completion with the given standard input. It calls timeout to create the call's
+// context after earlier calls have finished. If the context expires, the JVM is killed and the next call
 // starts a new one.
 func (d *Driver) Run(timeout func() (context.Context, context.CancelFunc), stdin, class string, args ...string) (Result, error) {
 	d.mu.Lock()
@@ -54,14 +54,14 @@ func (d *Driver) Run(timeout func() (context.Context, context.CancelFunc), stdin
 			return Result{}, err
 		}
 	}
-	// Only the call's own process is killed, and only while it is waited for.
+	// Kill only this call's process, and only while the call is waiting for it.
 	running := d.jvm.cmd
 	stop := context.AfterFunc(ctx, func() { _ = running.Process.Kill() })
 	result, err := d.jvm.call(stdin, class, args)
 	if stop() && err == nil {
 		return result, nil
 	}
-	// A tool may have ended the JVM by itself.
+	// The tool may have exited the JVM itself.
 	_ = running.Process.Kill()
 	err = fmt.Errorf("%s %s: no result: %w", class, strings.Join(args, " "), errors.Join(err, ctx.Err(), d.jvm.end()))
 	d.jvm = nil
@@ -130,7 +130,7 @@ func (v *jvm) call(stdin, class string, args []string) (Result, error) {
 	return r, nil
 }
 
-// A field ends in a dot, so that an empty one is still a field.
+// encodeField encodes text as base64 with a trailing dot, so that an empty field is not lost.
 func encodeField(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) + "." }
 
 func decodeField(field string) (string, error) {
@@ -138,7 +138,7 @@ func decodeField(field string) (string, error) {
 	return string(text), err
 }
 
-// end closes the JVM's standard input, and waits for it to exit.
+// end closes the JVM's standard input, which makes it exit, and waits for it.
 func (v *jvm) end() error {
 	_ = v.stdin.Close() // a JVM that was killed has closed it already
 	if err := v.cmd.Wait(); err != nil {

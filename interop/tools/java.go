@@ -20,7 +20,7 @@ import (
 //go:embed log4j2.properties
 var logConfig []byte
 
-// ErrUnavailable means that a program is not installed on this machine.
+// ErrUnavailable is wrapped by the errors returned for a program that is not installed.
 var ErrUnavailable = errors.New("a program is not installed")
 
 // Java runs classes of Kafka's jars and of this suite's programs. It is safe for concurrent use.
@@ -28,7 +28,7 @@ type Java struct {
 	classPath string
 	logConfig string
 	archive   string      // class data archive, which halves a tool's start; the first Driver makes it
-	archiving atomic.Bool // one Driver makes it
+	archiving atomic.Bool // only one Driver creates the archive
 }
 
 // Locate finds Java, resolves the class path of pom.xml and compiles the programs that need it, once per
@@ -39,8 +39,8 @@ var Locate = sync.OnceValues(func() (*Java, error) {
 	})
 })
 
-// LocateClient resolves one version of the Java client, without the tools. The class path also has the
-// test programs compiled against another version, followed by those compiled against the newest version.
+// LocateClient resolves one version of the Java client library. Its class path has the programs compiled
+// against version compiledAgainst, followed by the programs compiled against the newest version.
 func LocateClient(version, compiledAgainst string) (*Java, error) {
 	sources := []string{"Connection.java", "JavaClient.java", "JavaRecords.java", "JavaSecured.java"}
 	program, err := locate("clients.xml", sources, "-Dkafka.version="+compiledAgainst)
@@ -64,8 +64,8 @@ func LocateClient(version, compiledAgainst string) (*Java, error) {
 // programsJar holds the compiled programs of a class path, in its directory of the cache.
 const programsJar = "programs.jar"
 
-// locate resolves the class path of a pom with the given Maven options, and compiles programs against
-// it. The results are kept in the user's cache, in a directory whose name is derived from the inputs.
+// locate resolves the class path of a pom with the given Maven options and compiles programs against it.
+// Both results are kept in the user's cache, in a directory whose name is derived from the inputs.
 func locate(pom string, programs []string, options ...string) (*Java, error) {
 	for _, program := range []string{"java", "javac", "jar", "mvn"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -120,8 +120,8 @@ func locate(pom string, programs []string, options ...string) (*Java, error) {
 // making is held while cache files are created, so that a process creates each file only once.
 var making sync.Mutex
 
-// makeFile creates a missing file under a temporary name first, so that a concurrent run never reads a
-// partial file.
+// makeFile creates a missing file under a temporary name and renames it, so that a concurrent run never
+// reads a partial file.
 func makeFile(name string, make func(temporary string) error) error {
 	making.Lock()
 	defer making.Unlock()
@@ -172,13 +172,13 @@ func SourceDir() string {
 func (j *Java) Command(class, heap string) []string {
 	return []string{
 		"java", "-Xmx" + heap, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xlog:disable",
-		"-Xshare:auto", "-XX:SharedArchiveFile=" + j.archive, // used when it is there and fits
+		"-Xshare:auto", "-XX:SharedArchiveFile=" + j.archive, // used if it exists and matches
 		"-Dlog4j2.configurationFile=" + j.logConfig, "-cp", j.classPath, class,
 	}
 }
 
-// makeArchive sets up a command to write the class data archive if it does not exist yet. The caller
-// runs the returned function after the command succeeds, to install the archive.
+// makeArchive changes argv to write the class data archive, unless one exists or is being written. It
+// returns a function that installs the archive after a clean exit.
 func (j *Java) makeArchive(argv []string) (keep func()) {
 	if _, err := os.Stat(j.archive); err == nil || !j.archiving.CompareAndSwap(false, true) {
 		return func() {}
@@ -189,7 +189,7 @@ func (j *Java) makeArchive(argv []string) (keep func()) {
 			argv[i] = "-XX:ArchiveClassesAtExit=" + temporary
 		}
 	}
-	// The archive only makes the tools start faster.
+	// Ignore errors: without the archive the tools are only slower.
 	return func() { _ = os.Rename(temporary, j.archive) }
 }
 
@@ -199,8 +199,8 @@ func (j *Java) Start(ctx context.Context, class string, args ...string) *exec.Cm
 	return exec.CommandContext(ctx, argv[0], argv[1:]...)
 }
 
-// Run runs a class with the given standard input until it exits, and returns its standard output. A
-// non-zero exit status is an error that includes both output streams.
+// Run runs a class to completion with the given standard input and returns its standard output. A
+// non-zero exit status returns an error that includes stdout and stderr.
 func (j *Java) Run(ctx context.Context, stdin, class string, args ...string) (string, error) {
 	cmd := j.Start(ctx, class, args...)
 	var stdout, stderr bytes.Buffer

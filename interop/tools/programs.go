@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// installer is the script that installs the programs of this file.
+// installer tells the user how to install the programs of this file.
 const installer = "run interop/install.sh"
 
 // root is the directory of the suite, below which install.sh puts everything.
@@ -30,8 +30,7 @@ func Python(program string) ([]string, error) {
 	return []string{interpreter, filepath.Join(root(), "python", program)}, err
 }
 
-// Node returns the argv that runs a program in node/, with the Node.js that was installed with the
-// packages.
+// Node returns the argv that runs a program of node/ with the Node.js installed next to its packages.
 func Node(program string) ([]string, error) {
 	if _, err := installed("node", "node_modules", "installed"); err != nil {
 		return nil, err

@@ -32,8 +32,8 @@ type Header struct {
 	Value []byte
 }
 
-// Batch is a v2 record batch in which a test can set every field, to make exactly one of them invalid.
-// Records are always written uncompressed, regardless of Attributes.
+// Batch is a v2 record batch with every field exported, so that a test can make exactly one field
+// invalid. Records are always written uncompressed, regardless of Attributes.
 type Batch struct {
 	BaseOffset           int64
 	PartitionLeaderEpoch int32
@@ -46,7 +46,7 @@ type Batch struct {
 	BaseSequence         int32
 	Records              []Record
 
-	// Count and LastOffsetDelta, if set, override the values computed from Records.
+	// Count and LastOffsetDelta, if set, override the values derived from Records.
 	Count, LastOffsetDelta *int32
 	// CorruptCRC flips a bit of the checksum.
 	CorruptCRC bool

@@ -13,14 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MaxFrameBytes bounds a response frame. A larger length means that the framing is broken.
+// MaxFrameBytes bounds a response frame. A larger length is treated as a framing error.
 const MaxFrameBytes = 256 << 20
 
 // DefaultTimeout is how long one read or write may take before the connection fails.
 const DefaultTimeout = 45 * time.Second
 
-// ErrCorrelation is returned when a response does not carry the correlation id of the request it
-// is expected to answer: the broker answered out of order or lost a response.
+// ErrCorrelation is returned when a response has an unexpected correlation id: the broker responded out
+// of order or lost a response.
 var ErrCorrelation = errors.New("response carries another correlation id")
 
 // ErrNotCanonical is returned when a decoded response does not encode to the bytes it came from.
@@ -45,7 +45,7 @@ func Dial(ctx context.Context, addr, clientID string) (*Conn, error) {
 	return DialFrom(ctx, nil, addr, clientID)
 }
 
-// DialFrom is like Dial with a given local address; nil lets the system choose.
+// DialFrom is like Dial, with a local source address. If from is nil, the system chooses one.
 func DialFrom(ctx context.Context, from net.IP, addr, clientID string) (*Conn, error) {
 	dialer := net.Dialer{Timeout: 10 * time.Second}
 	if from != nil {
@@ -83,7 +83,7 @@ func (c *Conn) SetTimeout(d time.Duration) { c.timeout = d }
 // LocalAddr is the client's end of the connection.
 func (c *Conn) LocalAddr() net.Addr { return c.nc.LocalAddr() }
 
-// AppendFrame appends req in version req.GetVersion(), with a length prefix and the connection's next
+// AppendFrame appends req at version req.GetVersion(), with a length prefix and the connection's next
 // correlation id.
 func (c *Conn) AppendFrame(dst []byte, req kmsg.Request) ([]byte, Sent) {
 	c.correlation++
@@ -97,7 +97,7 @@ func (c *Conn) Send(req kmsg.Request) (Sent, error) {
 	return sent, c.Write(frame)
 }
 
-// Write sends raw bytes. The caller adds the length prefix.
+// Write sends raw bytes. The caller must include the length prefix.
 func (c *Conn) Write(p []byte) error {
 	if err := c.nc.SetWriteDeadline(time.Now().Add(c.timeout)); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (c *Conn) Do(req kmsg.Request) (kmsg.Response, error) {
 	return c.Receive(sent)
 }
 
-// Decode parses a response frame: a header and a body, with no trailing bytes.
+// Decode parses a response frame: a header and a body, without trailing bytes.
 func Decode(frame []byte, sent Sent) (kmsg.Response, error) {
 	name := kmsg.NameForKey(sent.Request.Key())
 	if got := int32(binary.BigEndian.Uint32(frame)); got != sent.Correlation {

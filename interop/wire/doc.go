@@ -1,9 +1,8 @@
-// Package wire speaks the Kafka protocol over one plain TCP connection without a client in between.
+// Package wire speaks the Kafka protocol over one TCP or TLS connection, without a client library.
 //
-// Requests and responses are kmsg messages. A response is accepted only when encoding it again
-// gives the same bytes, so a surplus byte or a field in the wrong form is an error and not a value
-// nobody looks at. The package also builds record batches field by field, broken ones included.
+// Requests and responses are kmsg messages. A response is accepted only if re-encoding it gives the same
+// bytes, so an extra byte or a wrongly encoded field is an error. The package also builds record batches
+// field by field, including invalid ones.
 //
-// A Conn is for one goroutine at a time; requests may be pipelined by calling Send several times
-// before Receive.
+// A Conn is not safe for concurrent use. To pipeline requests, call Send several times before Receive.
 package wire

@@ -106,7 +106,7 @@ func (b *browser) get(status int, path string) string {
 	return b.read(status, path, func(at string) (*http.Response, error) { return b.client.Get(at) })
 }
 
-// post sends a form and follows where it leads, to a page with this status.
+// post submits a form and follows the redirect. The final page must have this status.
 func (b *browser) post(status int, path string, form url.Values) string {
 	b.t.Helper()
 	return b.read(status, path, func(at string) (*http.Response, error) { return b.client.PostForm(at, form) })

@@ -15,13 +15,13 @@ import (
 	"kserver/client/cli"
 )
 
-// noForm says why a command that changes something has no form.
+// noForm lists the commands that change the cluster but have no form, each with the reason.
 var noForm = map[string]string{
 	"produce": "the pages with messages send records",
 	"consume": "it moves a group only to show records, which the pages with messages do without one",
 }
 
-// reading are the commands that change nothing in the cluster.
+// reading lists the read-only commands.
 var reading = strings.Fields(`topic-list topic-describe group-list group-describe transaction-list transaction-describe config-get quota-list
 	user-list acl-list cluster cluster-apis cluster-log-dirs cluster-controllers`)
 

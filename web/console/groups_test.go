@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestGroups: the lag of a group in records and in time, whatever its name is.
+// TestGroups checks that a group's lag is shown in records and in time, for any group name.
 func TestGroups(t *testing.T) {
 	b := open(t)
 	admin := b.admin()

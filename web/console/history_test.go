@@ -12,7 +12,7 @@ import (
 	"kserver/internal/lag"
 )
 
-// steadyNode writes 1,000 bytes a second, each write within 16 us, and has a group that is a minute behind.
+// steadyNode writes 1,000 bytes a second, each write within 16 us, and has a group with one minute of lag.
 type steadyNode struct {
 	began time.Time
 	looks atomic.Int64
@@ -34,7 +34,7 @@ func (n *steadyNode) GroupLag(context.Context) (lag.Report, error) {
 	return lag.Report{Groups: map[string][]lag.Lag{"billing": {{Records: 10, Behind: time.Minute}}}}, nil
 }
 
-// TestHistory: the console remembers an hour, and no more.
+// TestHistory checks that the console keeps one hour of history and no more.
 func TestHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := &steadyNode{began: time.Now()}
@@ -67,7 +67,7 @@ func TestHistory(t *testing.T) {
 	})
 }
 
-// TestRing: the newest values stay, in their order.
+// TestRing checks that the ring keeps the newest values, in order.
 func TestRing(t *testing.T) {
 	r := newRing[int](3)
 	for i := range 5 {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// produce sends records to the broker of a browser. Topics are made when they are first used.
+// produce sends records to the browser's broker. Topics are created on first use.
 func (b *browser) produce(list ...*kgo.Record) {
 	b.t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.AllowAutoTopicCreation())

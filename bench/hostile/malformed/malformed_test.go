@@ -24,7 +24,7 @@ func TestRequests(t *testing.T) {
 			continue
 		}
 		switch req.(type) {
-		case *kmsg.ProduceRequest, *kmsg.FetchRequest: // batches carry the time
+		case *kmsg.ProduceRequest, *kmsg.FetchRequest: // their batches have timestamps
 		default:
 			if one, two := Encode(req, 1), Encode(Request(source(i)), 1); !bytes.Equal(one, two) {
 				t.Errorf("input %d differs: key %d version %d", i, req.Key(), req.GetVersion())
@@ -42,7 +42,7 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// The attacker leaves alone what is not its own.
+// Generated requests do not touch resources that belong to other clients.
 func TestTame(t *testing.T) {
 	for i := range 2000 {
 		switch r := Request(rand.New(rand.NewPCG(7, uint64(i)))).(type) {
@@ -77,7 +77,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// Batches that are wrong differ from those that are not, and bombs are small for what they hold.
+// Invalid batches differ from valid ones, and compression bombs are much smaller than their content.
 func TestBatches(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	kinds := make(map[string]bool)

@@ -13,14 +13,14 @@ import (
 	"kserver/internal/slowtest"
 )
 
-// The test's program is the one that Start runs.
+// TestMain lets the test binary act as the program that Start runs.
 func TestMain(m *testing.M) {
 	if len(os.Args) < 2 || os.Args[1] != "echo" {
 		os.Exit(m.Run())
 	}
 	root := &cobra.Command{Use: "test"}
 	root.AddCommand(Command("echo WORD", cobra.ExactArgs(1), func(cmd *cobra.Command, args []string) error {
-		priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0) // 20 less the niceness
+		priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0) // 20 minus the nice value
 		if err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 
 func TestStart(t *testing.T) {
 	slowtest.SkipIfShort(t)
-	p, err := Start(19, "echo", "-7") // looks like a flag, and is none
+	p, err := Start(19, "echo", "-7") // looks like a flag, but is an argument
 	if err != nil {
 		t.Fatal(err)
 	}

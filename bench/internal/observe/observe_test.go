@@ -19,7 +19,7 @@ func TestSearchLog(t *testing.T) {
 	}
 }
 
-// A process has what it has opened, and what it has closed is no longer there.
+// The descriptor counts include open files and exclude closed ones.
 func TestDescriptors(t *testing.T) {
 	before, err := ReadDescriptors(os.Getpid())
 	if err != nil {

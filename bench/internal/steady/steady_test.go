@@ -27,7 +27,8 @@ func stamped(offset, seq int64, due time.Duration) *kgo.Record {
 	return &kgo.Record{Offset: offset, Value: value}
 }
 
-// Latencies count from when a record was due, and belong to the phase in which it was answered or arrived.
+// Latency is measured from a record's scheduled time, and counts in the phase in which the record was
+// acknowledged or consumed.
 func TestPhase(t *testing.T) {
 	c := newTestClient()
 	c.arrived(fetched(nil, stamped(0, 0, time.Second), stamped(1, 1, 2*time.Second)), 3*time.Second)
@@ -52,7 +53,7 @@ func TestPhase(t *testing.T) {
 	}
 }
 
-// The first failure is kept, of either side; what is wrong with records is the checker's to tell.
+// The first producer or consumer failure is kept. Faults in records are left to the integrity checker.
 func TestFailures(t *testing.T) {
 	c := newTestClient()
 	c.arrived(fetched(errors.New("broken")), 0)

@@ -12,7 +12,7 @@ import (
 	library "github.com/twmb/avro"
 )
 
-// TestApache: what Apache Avro for Python has written; testdata/make.py says how.
+// TestApache decodes data written by Apache Avro for Python; see testdata/make.py.
 func TestApache(t *testing.T) {
 	schemaText, err := os.ReadFile("testdata/all.avsc")
 	if err != nil {
@@ -124,7 +124,7 @@ func TestWrongSchemas(t *testing.T) {
 	}
 }
 
-// TestBounds: a few bytes cannot ask for much.
+// TestBounds checks that a small input cannot cause unbounded work or memory use.
 func TestBounds(t *testing.T) {
 	for _, c := range []struct{ schema, in, want string }{
 		{`{"type":"array","items":"null"}`, "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01", "text is too long"},
@@ -145,7 +145,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// FuzzSchema compares fingerprints and values with the library for programs.
+// FuzzSchema compares fingerprints and values with those of a third-party Avro library.
 func FuzzSchema(f *testing.F) {
 	all, err := os.ReadFile("testdata/all.avsc")
 	if err != nil {
@@ -169,7 +169,7 @@ func FuzzSchema(f *testing.F) {
 		}
 		theirs, invalid := library.Parse(schema)
 		if invalid != nil {
-			return // it is stricter
+			return // the library is stricter
 		}
 		if got, want := fmt.Sprintf("%x", ours.Fingerprint()), theirs.Fingerprint(library.NewRabin()); got != fmt.Sprintf("%x", reversed(want)) {
 			t.Errorf("fingerprint %s, want the reverse of %x", got, want)

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// FuzzShow: whatever the bytes are, a page can show them, and soon.
+// FuzzShow checks that any bytes are rendered quickly, in a form that a page can show.
 func FuzzShow(f *testing.F) {
 	schemas := testRegistry(f)
 	order := encodeOrder(f)

@@ -10,7 +10,7 @@ import (
 	"kserver/client/records/avro"
 )
 
-// registry is a registry for tests.
+// registry is an in-memory schema registry.
 type registry map[int32]*Schema
 
 func (r registry) ByID(id int32) (*Schema, error) { return r[id], nil }
@@ -45,7 +45,7 @@ func testRegistry(t testing.TB) registry {
 	}
 }
 
-// named puts the header of a registry before a payload.
+// named prefixes a payload with the schema registry header for a schema id.
 func named(id uint32, payload string) string {
 	return string(binary.BigEndian.AppendUint32([]byte{0}, id)) + payload
 }

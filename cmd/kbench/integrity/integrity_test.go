@@ -88,7 +88,7 @@ func TestRangeSetBound(t *testing.T) {
 	}
 }
 
-// TestPlantedFaults shows the checker one healthy stream with one fault each and expects that fault and no other.
+// TestPlantedFaults injects one fault at a time into a healthy stream. The checker must report only that fault.
 func TestPlantedFaults(t *testing.T) {
 	type rec struct {
 		partition int32
@@ -165,7 +165,7 @@ func TestCheckerWithoutManifest(t *testing.T) {
 	}
 }
 
-// TestGapsOfTransactions: gaps between offsets are counted, and described only where they mean something.
+// TestGapsOfTransactions checks that offset gaps are always counted, but described only where they are unexpected.
 func TestGapsOfTransactions(t *testing.T) {
 	for _, transactions := range []bool{false, true} {
 		c := NewChecker(testRun)

@@ -10,7 +10,7 @@ import (
 	"kserver/internal/slowtest"
 )
 
-// allowed are the processors this test may run on.
+// allowed returns the CPUs that this test may run on, and the first of them.
 func allowed(t *testing.T) (set unix.CPUSet, first int) {
 	t.Helper()
 	if err := unix.SchedGetaffinity(0, &set); err != nil {
@@ -22,11 +22,12 @@ func allowed(t *testing.T) (set unix.CPUSet, first int) {
 	return set, first
 }
 
-// A process and its child are bound to one processor and get back what each had.
+// A process and its child are pinned to one CPU, and then get their previous affinity back.
 func TestPin(t *testing.T) {
 	slowtest.SkipIfShort(t)
 	all, first := allowed(t)
-	// The child reads what the test keeps open, so that both live on: a shell gives /dev/null to what it runs beside itself.
+	// The child reads a pipe that the test keeps open, so that both processes stay alive. It uses descriptor
+	// 3 because a shell gives /dev/null to background jobs as standard input.
 	cmd := exec.Command("sh", "-c", "exec 3<&0; cat <&3 & echo $!; wait")
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -39,7 +40,7 @@ func TestPin(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := out.Read(make([]byte, 1)); err != nil { // the child is there
+	if _, err := out.Read(make([]byte, 1)); err != nil { // the child has started
 		t.Fatal(err)
 	}
 	pids := append(children(cmd.Process.Pid), cmd.Process.Pid) // the kernel may not list children
@@ -77,7 +78,7 @@ func TestPin(t *testing.T) {
 	}
 }
 
-// A processor that the machine does not have leaves everything as it was.
+// Pinning to a CPU that does not exist changes nothing.
 func TestPinRefuses(t *testing.T) {
 	slowtest.SkipIfShort(t)
 	all, _ := allowed(t)

@@ -59,14 +59,14 @@ func TestReadSelfWithChild(t *testing.T) {
 	}
 }
 
-// A process that works gains run time; one that does not exist has none.
+// A busy process accumulates run time. A process that does not exist has none.
 func TestRunTime(t *testing.T) {
 	before, err := RunTime(os.Getpid())
 	if err != nil {
 		t.Fatal(err)
 	}
 	after := before
-	for x := uint64(1); after <= before; x = x*2862933555777941757 + 3037000493 { // works until it shows
+	for x := uint64(1); after <= before; x = x*2862933555777941757 + 3037000493 { // spins until the run time increases
 		if x%4096 == 0 {
 			if after, err = RunTime(os.Getpid()); err != nil {
 				t.Fatal(err)

@@ -65,7 +65,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// Without its targets a scenario is what its file would be without their lines.
+// Removing a scenario's targets gives the same result as removing their lines from the file.
 func TestWithoutTargets(t *testing.T) {
 	s, err := Parse("catch-up", whole)
 	if err != nil {

@@ -137,7 +137,7 @@ func TestNextSequenceWraps(t *testing.T) {
 	}
 }
 
-// fakeBroker serves one connection: ApiVersions itself, everything else by answer.
+// fakeBroker serves one connection. It handles ApiVersions and passes all other requests to answer.
 func fakeBroker(t *testing.T, produceMax int16, answer func(req kmsg.Request) kmsg.Response) *Conn {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

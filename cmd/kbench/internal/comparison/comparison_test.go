@@ -64,7 +64,7 @@ func pair() []System {
 	}
 }
 
-// options returns options whose programs are run by exec; the calls of everything are written into log, one a line.
+// options returns options that run programs with exec and append every call to log, one per line.
 func options(t *testing.T, log *[]string, exec Exec) *Options {
 	var mu sync.Mutex
 	note := func(format string, args ...any) {
@@ -88,7 +88,7 @@ func good(context.Context, []string) (json.RawMessage, string, error) {
 	return json.RawMessage(`{"produce":{"bytes_per_second":1e6},"args":["secret"],"integrity":{"acked":3}}`), "", nil
 }
 
-// The systems take turns, round by round, with everything a run asks for around it.
+// The systems alternate in each round, and each run gets its setup and teardown steps.
 func TestCompareInterleaves(t *testing.T) {
 	var log []string
 	o, err := Compare(t.Context(), options(t, &log, good))
@@ -128,7 +128,7 @@ func TestCompareInterleaves(t *testing.T) {
 		}
 		want = append(append(want, first...), second...)
 	}
-	// What runs beside another begins before or after it.
+	// Concurrent programs may start in either order.
 	for i := range log[:len(log)-1] {
 		if strings.Contains(log[i+1], "consume") && strings.Contains(log[i], "e2e") && strings.Contains(log[i+1], "h:1") {
 			log[i], log[i+1] = log[i+1], log[i]
@@ -186,7 +186,7 @@ func TestCompareFailures(t *testing.T) {
 		}
 	}
 
-	// Records that failed and faults of integrity are findings, not the end.
+	// Failed records and integrity faults are reported, but do not stop the comparison.
 	var log []string
 	o, err := Compare(t.Context(), options(t, &log, on("tail-0", `{"integrity":{"acked":3,"lost":1}}`, "1 record failed", nil)))
 	if err != nil {
@@ -202,7 +202,7 @@ func TestCompareFailures(t *testing.T) {
 		t.Errorf("found %q", found)
 	}
 
-	// Who interrupts gets no outcome of runs that were cut off.
+	// An interrupted comparison returns no outcome for the incomplete runs.
 	ctx, cancel := context.WithCancel(t.Context())
 	_, err = Compare(ctx, options(t, &log, func(ctx context.Context, program []string) (json.RawMessage, string, error) {
 		if slices.Contains(program, "tail-1") {
@@ -215,11 +215,11 @@ func TestCompareFailures(t *testing.T) {
 	}
 }
 
-// A run that others disturbed is run again, twice at most, unless something is meant to run beside it; what counts is
-// the last, and the disturbance is told.
+// A run that other processes disturbed is repeated at most twice, unless it has intended background
+// load. The last attempt counts, and the disturbance is reported.
 func TestDisturbedRunsAreRepeated(t *testing.T) {
 	var log []string
-	disturbed := 1 // runs of quiet that are disturbed, by what came before
+	disturbed := 1 // how many runs of quiet are disturbed
 	o := options(t, &log, func(_ context.Context, program []string) (json.RawMessage, string, error) {
 		cores := 0.1
 		if slices.Contains(program, "tail-2") || slices.Contains(program, "tail-1") && disturbed > 0 {
@@ -241,7 +241,8 @@ func TestDisturbedRunsAreRepeated(t *testing.T) {
 			}
 		}
 	}
-	// Round 1: quiet twice. Round 2: quiet three times. Loaded, with readers beside it, once each.
+	// quiet runs twice in round 1 and three times in round 2. The loaded case, with concurrent readers, runs
+	// once per round.
 	if diff := cmp.Diff(map[string]int{"tail-0": 2, "tail-1": 3, "tail-2": 4}, count); diff != "" {
 		t.Error(diff)
 	}
@@ -295,7 +296,7 @@ func TestNumber(t *testing.T) {
 	}
 }
 
-// Every figure is found in what kbench writes.
+// Every metric can be extracted from kbench's output.
 func TestFiguresOfAResult(t *testing.T) {
 	raw := json.RawMessage(`{"produce":{"latency":{"p99_ns":2500000},"records_per_second":null},"broker":{"max_rss_bytes":3145728},"consume":3}`)
 	for name, want := range map[string]float64{"produce.p99": 2.5, "broker.rss": 3} {
@@ -358,7 +359,7 @@ func TestSystems(t *testing.T) {
 	}
 }
 
-// outcome is one with figures for everything the scenario shows.
+// outcome returns an Outcome with values for every metric that the scenario shows.
 func outcome(t *testing.T) *Outcome {
 	o := &Outcome{
 		Scenario: "tail", Text: text, Started: time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC), Version: "v1", Rounds: 3, Duration: 4 * time.Second, WarmUp: time.Second,
@@ -507,7 +508,7 @@ func TestResultsGather(t *testing.T) {
 	}
 }
 
-// The helper process plays a program that takes part.
+// TestMain lets the test binary act as a program in a comparison.
 func TestMain(m *testing.M) {
 	if mode := os.Getenv("COMPARISON_HELPER"); mode != "" {
 		os.Exit(helper(mode, os.Args[len(os.Args)-1]))

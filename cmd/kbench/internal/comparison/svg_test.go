@@ -50,7 +50,7 @@ func TestPlace(t *testing.T) {
 	}
 }
 
-// A place without a value is a gap in the line, and texts are escaped.
+// A missing value leaves a gap in the line, and text is escaped.
 func TestPlotGaps(t *testing.T) {
 	p := plot{title: "a < b", log: true, xNames: []string{"x", "", "&"}, curves: []curve{{y: []float64{1, 0, 10}}}}
 	got := string(p.svg())

@@ -63,7 +63,7 @@ func frame(t *testing.T, c *wire.Conn, partition int32, records int, value byte)
 	return f
 }
 
-// What is produced, several requests in flight, gets offsets in order and comes back the same, by both clients.
+// Pipelined produce requests get offsets in order, and both clients fetch the same records back.
 func TestProduceAndFetch(t *testing.T) {
 	t.Run("page cache", func(t *testing.T) { testProduceAndFetch(t, false) })
 	t.Run("durable", func(t *testing.T) { testProduceAndFetch(t, true) })
@@ -140,7 +140,7 @@ func testProduceAndFetch(t *testing.T, durable bool) {
 	}
 }
 
-// A fetch that finds nothing waits for the next append, and no longer than it says.
+// An empty fetch waits for the next append, but no longer than its maximum wait.
 func TestFetchWaits(t *testing.T) {
 	address, _ := serve(t, false)
 	producer, consumer := dial(t, address), dial(t, address)
@@ -170,7 +170,7 @@ func TestFetchWaits(t *testing.T) {
 	}
 }
 
-// When a batch is acknowledged, the journal's file has it.
+// An acknowledged batch is in the journal file.
 func TestDurable(t *testing.T) {
 	address, dir := serve(t, true)
 	if err := dial(t, address).CreateTopic("t", 1); err != nil {

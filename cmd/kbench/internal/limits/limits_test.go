@@ -44,7 +44,8 @@ func TestMeasureErrors(t *testing.T) {
 	}
 }
 
-// TestAnswerServerCountsEndsOnce: a client that has ended its side may cause more events, and counts once.
+// TestAnswerServerCountsEndsOnce checks that a half-closed client is counted once, although it may cause
+// more events.
 func TestAnswerServerCountsEndsOnce(t *testing.T) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK, 0)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"kserver/cmd/kbench/wire"
 )
 
-// fakeBroker keeps batches in memory, enough for the raw driver, and can be told to cheat.
+// fakeBroker keeps batches in memory and serves the raw driver. It can be set to lose or duplicate batches.
 type fakeBroker struct {
 	ln net.Listener
 	wg sync.WaitGroup
@@ -167,8 +167,8 @@ func (b *fakeBroker) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	return resp
 }
 
-// TestRawEndToEnd produces to a fake broker that keeps, loses or repeats batches, reads everything back and expects
-// the integrity check to say exactly that.
+// TestRawEndToEnd produces to a fake broker that keeps, loses or duplicates batches, and reads
+// everything back. The integrity check must report exactly those faults.
 func TestRawEndToEnd(t *testing.T) {
 	const partitions, size = 3, 64
 	tests := []struct {
@@ -213,7 +213,7 @@ func TestRawEndToEnd(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// 4000 records a second for 0.2 s are 800; a batch more or less per producer.
+			// 4000 records a second for 0.2 s are 800, plus or minus one batch per producer.
 			if c := m.Counts(); c.AllRecords != manifest.Acked() || c.Failed != 0 || c.AllRecords < 800-2*perBatch || c.AllRecords > 800+2*perBatch {
 				t.Errorf("counts %+v, ledger %d", c, manifest.Acked())
 			}
@@ -265,7 +265,7 @@ func TestRawProducerReportsLostConnection(t *testing.T) {
 	}
 }
 
-// Every connection of a producer has its turn, and all that is sent is answered and kept.
+// A producer uses all its connections, and every batch is acknowledged and stored.
 func TestRawConnections(t *testing.T) {
 	const connections = 20
 	b := newFakeBroker(t)

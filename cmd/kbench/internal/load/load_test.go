@@ -98,9 +98,9 @@ func TestAtEnd(t *testing.T) {
 func TestMeterWindow(t *testing.T) {
 	m := NewMeter(Window{Start: 0, From: 100, End: 200}, 1)
 	m.Done(0, 50, 50, 60, 1, 10)    // warm-up
-	m.Done(0, 90, 95, 110, 2, 20)   // due before, answered inside: counts for the rate only
+	m.Done(0, 90, 95, 110, 2, 20)   // due before the window, done inside: counts for the rate only
 	m.Done(0, 150, 150, 160, 4, 40) // inside
-	m.Done(0, 199, 199, 300, 8, 80) // due inside, answered after: counts for the latency only
+	m.Done(0, 199, 199, 300, 8, 80) // due inside the window, done after: counts for the latency only
 	m.Fail(3, fmt.Errorf("broken"))
 	c := m.Counts()
 	if c.Records != 6 || c.Bytes != 60 || c.AllRecords != 15 || c.Failed != 3 || c.Errors["broken"] != 3 || c.Last != 300 {
@@ -119,7 +119,7 @@ func TestMeterCourse(t *testing.T) {
 	m.Done(0, i, i, 2*i-1, 1, 4)      // last of the first interval
 	m.Done(0, 2*i, 2*i, 2*i+3, 1, 8)  // second
 	m.Took(0, 2*i, 2*i+9)             // a request without records
-	m.Done(0, 3*i, 3*i, 3*i, 1, 16)   // the window's last, begun interval
+	m.Done(0, 3*i, 3*i, 3*i, 1, 16)   // the window's last, partial interval
 	m.Done(0, 3*i, 3*i, 3*i+1, 1, 32) // after the end
 	bytes, worst := m.Course()
 	if diff := cmp.Diff([]int64{6, 8, 16}, bytes); diff != "" {

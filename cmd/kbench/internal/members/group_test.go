@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestSettled: a group has settled when all of its members have what the newest assignment gives them, and together all
-// partitions.
+// TestSettled checks that a group is settled when every member has applied the newest assignment and all
+// partitions are owned.
 func TestSettled(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -42,7 +42,7 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// TestJoinNobody: a coordinator that is not there is an error, not a wait.
+// TestJoinNobody checks that an unreachable coordinator causes an error instead of a wait.
 func TestJoinNobody(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// fakeClock moves only when slept on or pushed.
+// fakeClock advances only when a caller sleeps or the test moves it.
 type fakeClock struct {
 	now   int64
 	slept int
@@ -104,7 +104,7 @@ func TestThreadClockSleeps(t *testing.T) {
 	}
 }
 
-// A thread that sleeps in the kernel must not take the place of those that have work.
+// A thread that sleeps in the kernel must not use up a GOMAXPROCS slot of runnable goroutines.
 func TestLockThreadAddsAPlace(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(before)

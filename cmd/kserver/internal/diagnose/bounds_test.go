@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// TestLogEnd: of a long log come the last lines, and none whose beginning was not read.
+// TestLogEnd checks that only the last lines of a long log are kept, without a partial first line.
 func TestLogEnd(t *testing.T) {
 	write := func(text string) string {
 		file := filepath.Join(t.TempDir(), "log")
@@ -35,7 +35,7 @@ func TestLogEnd(t *testing.T) {
 	}
 }
 
-// TestPartBounds: a part that hangs is left behind, and one that is too long is cut.
+// TestPartBounds checks that a part that hangs is abandoned, and a part that is too long is truncated.
 func TestPartBounds(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
@@ -54,7 +54,7 @@ func TestPartBounds(t *testing.T) {
 	}
 }
 
-// TestDirBounds: of many partitions the largest are listed.
+// TestDirBounds checks that only the largest partitions are listed when there are many.
 func TestDirBounds(t *testing.T) {
 	dir := t.TempDir()
 	for i := range maxPartitions + 5 {

@@ -33,7 +33,8 @@ func examine(t *testing.T, settings ...string) []Finding {
 	return Examine(t.Context(), b)
 }
 
-// What would keep a broker from starting or from being reached is a problem, and nothing is written.
+// Anything that would stop a broker from starting or being reached is reported as a problem. The checks
+// write nothing.
 func TestProblems(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
@@ -51,7 +52,7 @@ func TestProblems(t *testing.T) {
 	free.Close()
 	missing := filepath.Join(dir, "a", "b")
 
-	// Without an endpoint for metrics whoever takes a connection counts as the broker.
+	// Without a metrics endpoint, any process that accepts the connection is assumed to be the broker.
 	findings := examine(t, "listeners", "PLAINTEXT://"+free.Addr().String(), "metrics.listeners", "http://"+taken.Addr().String(), "log.dirs", missing+","+file)
 	taken.Close()
 	if got := find(findings, "directory"); len(got) != 2 || got[0].Level != OK || got[0].Result != "will be created" || got[1].Level != Problem {

@@ -14,7 +14,7 @@ import (
 	"kserver/security/certificates/certificatestest"
 )
 
-// Mistakes that would keep the nodes of a new cluster apart are problems before any of them runs.
+// Mistakes that would stop the nodes of a new cluster from connecting are reported before any node runs.
 func TestMistakesBetweenNodes(t *testing.T) {
 	ca := certificatestest.New(t, "ca")
 	tls := func(host string) []string {
