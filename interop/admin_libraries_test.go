@@ -122,7 +122,7 @@ func newRdAdmin(t *testing.T) admin {
 	return rdAdmin{client, testContext(t)}
 }
 
-// rdError returns err, or else the error of the first result.
+// rdError returns err, or else the error of the only result.
 func rdError[T any](results []T, err error, of func(T) kafka.Error) error {
 	if err != nil {
 		return err

@@ -22,19 +22,20 @@ import (
 //	group TOPIC GROUP         writes 50 records with each codec, reads them back as a member of a group,
 //	                          and commits
 //	write CODEC=TOPIC...      writes the records on standard input to partition 0 of each topic with its codec
-//	admin TOPIC GROUP         does what adminClients says with a topic and a group
+//	admin TOPIC GROUP         runs the steps described at adminClients
 //	read COUNT TOPIC...       prints COUNT records from the start of partition 0 of each topic
-//	copy COUNT FROM TO GROUP  copies in transactions, as copyOptions tells
-//	share COUNT TOPIC GROUP   reads as a member of a share group, as shareOptions tells
+//	copy COUNT FROM TO GROUP  copies in transactions, as described at copyOptions
+//	share COUNT TOPIC GROUP   reads as a member of a share group, as described at shareOptions
 //
-// The verb secured takes no address but TOPIC OTHER WAY=BROKERS... For each way to connect (see ways) it does what securedClient tells,
-// and prints the way, what it read, and why it may not write to OTHER. It finds what to connect with in the environment (see
-// account.environment). The other verbs connect in the way that INTEROP_WAY names, in plaintext without it; Java programs add the
-// settings of the file INTEROP_PROPERTIES.
+// The verb secured takes TOPIC OTHER WAY=BROKERS... instead of an address. For each authentication
+// method (see ways) it runs the steps described at securedClient, and prints the method, the value it
+// read, and the error from writing to OTHER. It reads its credentials from the environment (see
+// account.environment). The other verbs use the method in INTEROP_WAY, or plaintext if that is not
+// set. Java programs also read settings from the file named by INTEROP_PROPERTIES.
 //
-// and print "ok <number of records>" at the end, or exit with another status than 0. A record is a line of
-// topic, offset, time in ms, key, value, and name and value of each header, with tabs between, bytes in
-// hexadecimal, "-" for null.
+// The programs print "ok <number of records>" at the end, or exit with a non-zero status. A record is
+// a line of tab-separated fields: topic, offset, time in ms, key, value, and the name and value of
+// each header. Bytes are in hexadecimal, and "-" is null.
 
 // available skips the test for a client that is not installed, unless INTEROP_REQUIRE_ALL is set.
 func available(t *testing.T, err error) {

@@ -15,6 +15,7 @@ import (
 // noon is a fixed time in a zone other than UTC.
 var noon = time.Date(2024, 5, 31, 12, 0, 0, 0, time.FixedZone("", 2*3600))
 
+// planText formats a plan as one word per partition: topic/partition:committed>new.
 func planText(rows []resetRow) string {
 	var words []string
 	for _, r := range rows {

@@ -285,7 +285,6 @@ func TestClusterCommands(t *testing.T) {
 	u.fails(client.ExitNotFound, "there is no topic nope", "config", "get", "topic", "nope", "-b", address)
 }
 
-// TestCompletion: a shell gets the names of topics, and nothing at all when no broker answers.
 func TestUserCommands(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.prints("USER  MECHANISM  ITERATIONS\n", "user", "list")
@@ -311,6 +310,7 @@ func TestUserCommands(t *testing.T) {
 	u.fails(exitUsage, "the first line of standard input", "user", "add", "alice")
 }
 
+// TestCompletion checks that a shell gets topic names, and no output when no broker responds.
 func TestCompletion(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "topic", "create", "orders")
@@ -323,8 +323,8 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// TestCommandVariables checks that a broker does not treat the CLI's environment variables as settings,
-// and that the commands are available unless the program only serves.
+// TestCommandVariables checks that a broker does not treat the CLI's environment variables as
+// settings, which command lines start a broker, and that --help lists the CLI commands.
 func TestCommandVariables(t *testing.T) {
 	withNode(t, &fakeNode{started: raise(syscall.SIGTERM)}, nil)
 	if code, _, stderr := execute(t, []string{cli.EnvBootstrap + "=x:1", cli.EnvPassword + "=secret"}); code != exitOK {

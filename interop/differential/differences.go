@@ -8,24 +8,24 @@ import (
 	"strings"
 )
 
-// Differences lists the responses in which kserver intentionally differs from Kafka.
+// Differences lists the intended differences between kserver's and Kafka's responses.
 //
-// The file is Markdown. A heading is a reason, and the text under it says more; the code blocks
-// under it list what differs because of it:
+// The file is Markdown. Each heading gives a reason, the text under it explains the reason, and the
+// code blocks list the resulting differences:
 //
 //	## Reason
 //	```
 //	more ProduceResponseTopicPartition.ErrorMessage   a field kserver fills where Kafka leaves it empty
-//	text "Kafka's words" = "kserver's words"     wherever an answer has exactly this text
-//	case 19_create_topics/a name: step 1 v4,5     and then what differs there
-//	- line of Kafka's answer
-//	+ line of kserver's
-//	alone 19_create_topics/another name          not played where there are several brokers
+//	text "Kafka's words" = "kserver's words"     wherever a response has exactly this text
+//	case 19_create_topics/a name: step 1 v4,5     followed by the lines that differ
+//	- line of Kafka's response
+//	+ line of kserver's response
+//	alone 19_create_topics/another name          skipped on a cluster with several brokers
 //	```
 type Differences struct {
 	more  []string // fields as Type.Field
 	texts []textPair
-	cases map[string][]string // by "file/case", lines as of Compare
+	cases map[string][]string // by "file/case", lines in the format of Compare
 	used  map[string]bool     // cases and texts seen in this run
 	alone []string            // cases that need a single-broker cluster
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Placeholders replace the values that differ between brokers or between runs:
+// Values that differ between brokers or between runs are replaced with placeholders:
 //
 //	$t                 a value of one of the case's variables
 //	<uuid N>           any other UUID, alone or in a text, in order of appearance in the case
@@ -17,13 +17,15 @@ import (
 //	<session N>        a fetch session's id
 //	<epoch>            the epoch of finalized features
 //	<now>              a time, or a number in a text, within a day of now in milliseconds
-//	<past>             now minus the maximum duration
+//	<past>             now minus the longest possible duration
 //	<request>          Kafka's dump of a request in an error message
-//	<host>, <port>     the address of the broker that is asked, or of another of its cluster; <client> the address of this end; <cluster> the cluster's id
+//	<host>, <port>     the address of any broker of the target cluster
+//	<client>           the client's address
+//	<cluster>          the cluster id
 //	ThrottleMillis     is left out
 //
-// A topic's id in an answer is shown as its name where the answer has only the id, and left out
-// beside the right name.
+// If a response has only a topic's id, the id is rendered as the topic's name. An id next to the
+// matching name is left out.
 
 // environment holds the run-specific values that are replaced in rendered responses.
 type environment struct {
