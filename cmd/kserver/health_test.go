@@ -17,7 +17,7 @@ func TestHealth(t *testing.T) {
 	free := unusedAddress(t)
 	startBroker(t, configs.FlagSetting("metrics.listeners", "http://"+free))
 	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
-	secure.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12} // TLS 1.2 rejects the client during the handshake
+	secure.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12} // rejects during the handshake
 	secure.StartTLS()
 	defer secure.Close()
 	tlsAddress, err := url.Parse(secure.URL)
