@@ -34,7 +34,7 @@ func readCleanShutdown(fsys vfs.FS, dir string) (epoch int64, found bool) {
 	return s.BrokerEpoch, true
 }
 
-// writeCleanShutdown marks a clean stop.
+// writeCleanShutdown writes the file that marks a clean shutdown.
 func writeCleanShutdown(fsys vfs.FS, dir string, epoch int64) error {
 	b, err := json.Marshal(cleanShutdown{BrokerEpoch: epoch})
 	if err != nil {
@@ -44,8 +44,8 @@ func writeCleanShutdown(fsys vfs.FS, dir string, epoch int64) error {
 }
 
 // SetBrokerEpoch records the epoch of this broker's registration for the next startup. Call it only
-// after the controller knows which logs have lost records, because it discards that evidence. It does
-// not wait for the disk.
+// after the controller knows which logs have lost records, because the call discards the evidence of
+// those losses. It does not wait for the disk.
 func (m *LogManager) SetBrokerEpoch(epoch int64) {
 	m.brokerEpoch.Store(epoch)
 	for _, d := range m.dirs {
@@ -54,7 +54,8 @@ func (m *LogManager) SetBrokerEpoch(epoch int64) {
 }
 
 // PreviousBrokerEpoch returns the broker epoch of the last registration before this startup. It
-// returns -1 if a directory was not shut down cleanly or the operator has since given up a log.
+// returns -1 if a directory was not shut down cleanly or the operator has since marked a log as lost
+// (see GivenUp).
 func (m *LogManager) PreviousBrokerEpoch() int64 {
 	epoch := m.partitionDirs()[0].previousEpoch
 	for _, d := range m.partitionDirs() {

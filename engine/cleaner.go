@@ -28,7 +28,7 @@ type logCleaner struct {
 	m        *LogManager
 	throttle throttle.Throttle
 
-	pickMu sync.Mutex // held while the next log is chosen; before a directory's checkpointMu
+	pickMu sync.Mutex // held while the next log is chosen; take it before a directory's checkpointMu
 
 	mu          sync.Mutex // leaf lock
 	cfg         CleanerConfig
@@ -60,7 +60,7 @@ type CleanerStats struct {
 	BytesWritten uint64
 	RecordsRead  uint64
 	RecordsKept  uint64
-	// InvalidRecords had no key and were dropped.
+	// InvalidRecords counts the records that were dropped because they had no key.
 	InvalidRecords uint64
 	// InProgress and Uncleanable are current numbers of logs. An uncleanable log has a corrupt batch;
 	// its data is kept, and it is not compacted again until a restart.
@@ -79,7 +79,7 @@ func newLogCleaner(m *LogManager) *logCleaner {
 	return c
 }
 
-// start brings the threads to the configured number.
+// start starts cleaner threads until the configured number is running.
 func (c *logCleaner) start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -209,7 +209,7 @@ func (c *logCleaner) done(t logToClean, err error) {
 }
 
 // noteHeld records how many expired tombstones and markers a cleaning has kept. They accumulate for as
-// long as a replica stays away, so each such cleaning warns.
+// long as a replica is out of sync, so each such cleaning logs a warning.
 func (c *logCleaner) noteHeld(l *Log, records int) {
 	c.mu.Lock()
 	delete(c.held, l)
@@ -239,7 +239,7 @@ func (c *logCleaner) checkDone(t *logToClean) error {
 	return t.log.dir.offline()
 }
 
-// SetCleanerConfig changes how logs are compacted; Disabled stays as it was at the start.
+// SetCleanerConfig changes how logs are compacted; Disabled keeps the value that it had at startup.
 func (m *LogManager) SetCleanerConfig(cfg CleanerConfig) error {
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {

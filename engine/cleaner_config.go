@@ -25,7 +25,7 @@ type CleanerConfig struct {
 	// MaxBytesPerSecond limits the combined read and write rate of all threads
 	// (log.cleaner.io.max.bytes.per.second); default unlimited.
 	MaxBytesPerSecond float64
-	// Backoff is how long a thread that finds nothing to do waits (log.cleaner.backoff.ms); default 15 s.
+	// Backoff is how long a thread waits when no log needs compaction (log.cleaner.backoff.ms); default 15 s.
 	Backoff time.Duration
 }
 
@@ -64,7 +64,7 @@ const maxCleanerThreads = 64
 // IOBufferBytes.
 const minCleanerBuffer = 4096
 
-// bufferBytes is one thread's share for reading, and as much for writing.
+// bufferBytes is the size of one thread's read buffer, and also of its write buffer.
 func (c *CleanerConfig) bufferBytes() int {
 	return max(minCleanerBuffer, c.IOBufferBytes/c.Threads/2)
 }

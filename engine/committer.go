@@ -38,13 +38,13 @@ type committer struct {
 
 	rounds, logs, files, failures atomic.Uint64
 	began                         atomic.Int64        // start of the current round in Unix ns; 0 if none
-	took                          histogram.Histogram // of rounds
+	took                          histogram.Histogram // durations of the rounds
 }
 
 func newCommitter(d *logDir, syncer roundSyncer) *committer {
 	var device *pagecache.Commits
 	if warm := d.m.cfg.Warm; warm != nil {
-		device, _ = warm.Commits(d.path) // a directory in memory has none
+		device, _ = warm.Commits(d.path) // an in-memory directory has no device
 	}
 	return &committer{dir: d, syncer: syncer, device: device, wake: make(chan struct{}, 1), done: make(chan struct{})}
 }
@@ -217,7 +217,7 @@ type CommitStats struct {
 	Logs   uint64             // logs committed in them
 	Files  uint64             // files and directories synced in them
 	Took   histogram.Snapshot // how long rounds took
-	// Running is how long the round under way has taken so far, 0 when none is.
+	// Running is how long the current round has taken so far, or 0 if no round is running.
 	Running time.Duration
 	Journal JournalStats
 }

@@ -37,11 +37,11 @@ type cleaning struct {
 	c        *logCleaner
 	cfg      LogConfig
 	settings CleanerConfig
-	now      int64 // ms, of the whole cleaning
+	now      int64 // time in ms, fixed for the whole cleaning
 	segments []*LogSegment
-	end      int64 // the map knows all keys from firstDirty up to here
-	// lastOf is the last batch of each producer, whose header outlives its records so that sequences and
-	// fencing survive.
+	end      int64 // the offset map has all keys from firstDirty up to this offset
+	// lastOf is the last batch of each producer. Its header is kept even if its records are removed, to
+	// preserve the producer's sequence number and epoch.
 	lastOf map[int64]producer.LastBatch
 	txns   cleanedTxns
 	// held counts the expired tombstones and markers that stay because a replica may not have them.
@@ -84,7 +84,7 @@ func (w *cleaner) clean(c *logCleaner, t logToClean) error {
 	return nil
 }
 
-// count adds what was done to the cleaner's counters.
+// count adds this cleaning's statistics to the cleaner's counters.
 func (g *cleaning) count() {
 	s := &g.c.stats
 	s.bytesRead.Add(uint64(g.reader.allBytes))

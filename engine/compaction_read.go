@@ -21,7 +21,7 @@ type batchReader struct {
 
 	s         *LogSegment
 	f         vfs.File
-	pos, size int64 // of the next batch; end of the segment
+	pos, size int64 // position of the next batch; size of the segment
 	at        int64 // position of the batch read last
 	expect    int64 // minimum base offset of the next batch
 	chunkAt   int64
@@ -137,7 +137,7 @@ func (r *batchReader) fill(n int64) error {
 	return err
 }
 
-// drop takes the chunk out of the page cache if it was not there before.
+// drop evicts the chunk from the page cache, unless it was cached before this read.
 func (r *batchReader) drop() {
 	if r.cold && len(r.chunk) > 0 {
 		_ = pagecache.Drop(r.f.Fd(), r.chunkAt, int64(len(r.chunk))) // a hint

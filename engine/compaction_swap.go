@@ -12,7 +12,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// cleanedFiles are the files a compacted segment may have, its log last: it is renamed last.
+// cleanedFiles lists the files that a compacted segment may have. The log file comes last, because it
+// must be renamed last.
 var cleanedFiles = []string{".index", ".timeindex", ondisk.TxnIndexSuffix, ".log"}
 
 // swapIn durably replaces the consecutive segments in old with a compacted segment, which must be

@@ -12,7 +12,7 @@ import (
 // CleanedTransactionMetadata. All these transactions are complete, because compaction stops at the
 // last stable offset.
 type cleanedTxns struct {
-	aborted []index.AbortedTxn // not begun yet, by first offset
+	aborted []index.AbortedTxn // aborted transactions that have not begun yet, sorted by first offset
 	// running holds the aborted transactions that have begun, by producer id.
 	running map[int64]*runningAbort
 	// committed holds the producers that have batches of a committed transaction since their last
@@ -31,7 +31,7 @@ func (c *cleanedTxns) begin(aborted []index.AbortedTxn) {
 	*c = cleanedTxns{aborted: aborted, running: map[int64]*runningAbort{}, committed: map[int64]bool{}}
 }
 
-// advance begins the aborted transactions up to offset.
+// advance moves the aborted transactions that begin at or before offset to running.
 func (c *cleanedTxns) advance(offset int64) {
 	for len(c.aborted) > 0 && c.aborted[0].FirstOffset <= offset {
 		t := c.aborted[0]

@@ -32,7 +32,7 @@ type Config struct {
 	FS vfs.FS
 	// Clock is the source of time; default the system's.
 	Clock Clock
-	// Logger gets lifecycle and damage reports; default discards.
+	// Logger receives lifecycle events and reports of corruption; by default they are discarded.
 	Logger *slog.Logger
 
 	// OnOffline, if not nil, is called once for each directory that fails after the manager was
@@ -46,7 +46,7 @@ type Config struct {
 	StallTimeout time.Duration
 	// OnStalled is called several times in each StallTimeout while a directory is stalled, on any goroutine. It must not block.
 	OnStalled func()
-	// Needed reports whether no other node can replace this one. If so, a directory that has stalled
+	// Needed returns true if no other node can replace this node. If so, a directory that has stalled
 	// repeatedly recovers as quickly as after its first stall. It is called like OnStalled; nil means
 	// false.
 	Needed func() bool
@@ -71,7 +71,8 @@ type Config struct {
 	// (log.flush.offset.checkpoint.interval.ms); default 60 s. Appending CheckpointBytes triggers an
 	// earlier checkpoint.
 	CheckpointInterval time.Duration
-	// CheckpointBytes bounds what an unclean start re-reads per directory; default 256 MiB.
+	// CheckpointBytes limits the bytes per directory that recovery reads after an unclean shutdown;
+	// default 256 MiB.
 	CheckpointBytes int64
 	// RetentionCheckInterval is how often retention runs (log.retention.check.interval.ms); default 5
 	// min.
@@ -95,7 +96,7 @@ type Config struct {
 	// Cleaner configures log compaction; LogManager.SetCleanerConfig changes it at run time.
 	Cleaner CleanerConfig
 
-	// Warm brings cold ranges into the page cache; nil means ranges are never probed and always ready.
+	// Warm loads uncached ranges into the page cache; nil means ranges are never probed and always ready.
 	Warm *pagecache.Warmer
 	// DisableUring makes the committer sync with goroutines even if the kernel supports io_uring.
 	DisableUring bool
@@ -189,7 +190,7 @@ func (c *Config) Validate() error {
 // LogConfig holds one topic's settings, by Kafka's names. Times are milliseconds, because they are compared
 // with record timestamps and because Kafka's "never" (2^63-1) does not fit a time.Duration.
 // A LogConfig is a value: the log keeps its own copy. The log works with every value that Kafka's
-// topic keys accept, so a topic's settings never keep its logs from being opened.
+// topic keys accept, so a topic's settings never prevent its logs from being opened.
 type LogConfig struct {
 	SegmentBytes       int   // segment.bytes; default 1 GiB
 	SegmentMs          int64 // segment.ms; default 7 days
@@ -203,15 +204,15 @@ type LogConfig struct {
 	Delete            bool  // cleanup.policy has delete
 	Compact           bool  // cleanup.policy has compact
 
-	// MinCleanableRatio (min.cleanable.dirty.ratio) is the share of bytes not compacted yet at which a log is
-	// compacted; default 0.5, range 0..1.
+	// MinCleanableRatio (min.cleanable.dirty.ratio) is the fraction of uncompacted bytes at which a log
+	// becomes eligible for compaction; default 0.5, range 0..1.
 	MinCleanableRatio  float64
 	MinCompactionLagMs int64 // min.compaction.lag.ms; default 0
 	MaxCompactionLagMs int64 // max.compaction.lag.ms; default never; it also bounds segment.ms of a compacted log
 	DeleteRetentionMs  int64 // delete.retention.ms, for tombstones and markers; default 24 h
 
 	MaxMessageBytes int   // max.message.bytes, of a whole batch; default 1048588
-	FlushMessages   int64 // flush.messages; 1 (our default) syncs before the ack; above 1 the log is "relaxed" and does not
+	FlushMessages   int64 // flush.messages; 1 (our default) syncs before the ack; above 1 ("relaxed") acks do not wait
 	FlushMs         int64 // flush.ms; syncs a relaxed log at least this often; default never
 
 	LogAppendTime bool  // message.timestamp.type is LogAppendTime
@@ -243,7 +244,8 @@ func foundLogConfig() LogConfig {
 	return cfg
 }
 
-// newUUID makes a random (version 4) id that Kafka does not reserve and whose text begins with no dash.
+// newUUID returns a random (version 4) UUID. It avoids the ids that Kafka reserves and ids whose text
+// begins with a dash.
 func (c *Config) newUUID() [16]byte {
 	for {
 		var id [16]byte

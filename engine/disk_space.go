@@ -22,11 +22,11 @@ type diskSpace struct {
 }
 
 const (
-	// spaceCheckBytes and spaceCheckInterval are the most appended bytes and the longest time between
-	// two free space checks. The interval catches other programs that fill the disk.
+	// spaceCheckBytes and spaceCheckInterval limit the appended bytes and the time between two free space
+	// checks. The interval detects other programs that fill the disk.
 	spaceCheckBytes    = 16 << 20
 	spaceCheckInterval = 5 * time.Second
-	// refusalLogInterval is the least time between two log lines about refused appends of one directory.
+	// refusalLogInterval is the minimum time between two log lines about rejected appends in one directory.
 	refusalLogInterval = 10 * time.Second
 )
 
@@ -42,8 +42,9 @@ func (d *logDir) checkSpace() {
 	}
 }
 
-// belowReserve reports whether client appends must be rejected to protect the reserve. While they are,
-// every call checks again, so that appends resume as soon as there is space.
+// belowReserve reports whether client appends must be rejected to protect the reserve. While appends
+// are rejected, every call checks the free space again, so that appends resume as soon as there is
+// space.
 func (d *logDir) belowReserve() bool {
 	if d.space.full.Load() {
 		d.checkSpace()

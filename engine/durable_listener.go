@@ -5,8 +5,8 @@ type DurableListener interface {
 	// Durable signals that the durable end offset has advanced; read it with DurableEndOffset. The
 	// offset is not passed, because a truncation may already have lowered it.
 	Durable()
-	// Failed: nothing more becomes durable, because the log's directory is offline (ErrStorage), or the log
-	// was deleted or closed (ErrLogClosed).
+	// Failed signals that no more records will become durable, because the log's directory is offline
+	// (ErrStorage), or the log was deleted or closed (ErrLogClosed).
 	Failed(err error)
 }
 
@@ -45,7 +45,7 @@ func (l *Log) fullyReplicated() bool {
 	return !ok || listener.FullyReplicated()
 }
 
-// DurableFuncs makes a DurableListener of two functions; either may be nil.
+// DurableFuncs adapts two functions to a DurableListener; either may be nil.
 type DurableFuncs struct {
 	OnDurable func()
 	OnFailed  func(err error)

@@ -17,7 +17,7 @@ var (
 	// ErrOutOfOrderSequence: the batch does not continue its producer's sequence. Kafka code 45.
 	ErrOutOfOrderSequence = producer.ErrOutOfOrderSequence
 
-	// ErrInvalidProducerEpoch: the producer's epoch is older than the one known here. Kafka code 47.
+	// ErrInvalidProducerEpoch: the producer's epoch is older than its latest epoch in this log. Kafka code 47.
 	ErrInvalidProducerEpoch = producer.ErrInvalidProducerEpoch
 
 	// ErrInvalidTxnState: a producer with an open transaction sent a non-transactional batch. Kafka
@@ -61,7 +61,7 @@ var (
 	// ErrUnexpectedOffset: AppendAsFollower got batches that do not continue the log.
 	ErrUnexpectedOffset = errors.New("batch does not continue the log")
 
-	// ErrCostly: validating the batch takes more than AppendOptions.MaxDecompressed allows. Nothing was
+	// ErrCostly: validating the batch needs more work than AppendOptions.MaxDecompressed allows. Nothing was
 	// appended; without the limit the same append may succeed.
 	ErrCostly = errors.New("batch is too expensive to validate")
 

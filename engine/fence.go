@@ -9,16 +9,16 @@ import (
 // epoch. An append prepared before a leadership change is rejected, so no race in the caller can add a
 // record that the partition's leader does not have.
 //
-// The value is the epoch plus 1, negated for a follower; 0 is unfenced. One word keeps thousands of
-// logs small.
+// The value is the epoch plus 1, negated for a follower; 0 is unfenced. A single integer saves memory
+// when there are thousands of logs.
 type fence struct{ value atomic.Int32 }
 
 type fenceRole int8
 
 const (
-	unfenced  fenceRole = iota // not replicated: the metadata log, or one that a tool uses
-	leading                    // takes AppendAsLeader
-	following                  // takes AppendAsFollower
+	unfenced  fenceRole = iota // not replicated: the metadata log, or a log opened by a tool
+	leading                    // accepts AppendAsLeader
+	following                  // accepts AppendAsFollower
 )
 
 func (r fenceRole) String() string {

@@ -11,7 +11,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// noFirstCopy is Log.firstCopy of a log without a mark.
+// noFirstCopy is the value of Log.firstCopy for a log without a first-copy mark (ondisk.FirstCopyFile).
 const noFirstCopy = -2
 
 // UnknownCopyEpoch marks a copy that cannot rely on any leader to have kept tombstones for it.
@@ -27,7 +27,7 @@ func (l *Log) FirstCopy() (epoch int32, marked bool) {
 	return max(epoch, UnknownCopyEpoch), epoch != noFirstCopy
 }
 
-// BeginFirstCopy marks the log, durably, as an unfinished copy from the leader of an epoch.
+// BeginFirstCopy durably marks the log as an unfinished copy from the leader of the given epoch.
 //
 // Errors: ErrStorage, ErrLogClosed.
 func (l *Log) BeginFirstCopy(epoch int32) error {
@@ -46,8 +46,8 @@ func (l *Log) BeginFirstCopy(epoch int32) error {
 	})
 }
 
-// EndFirstCopy removes the mark durably, if there is one. It syncs the log first, whatever flush.messages says:
-// a power loss must not leave a part of the copy without the mark.
+// EndFirstCopy removes the mark durably, if there is one. It syncs the log first, regardless of
+// flush.messages: a power loss must not leave a part of the copy without the mark.
 //
 // Errors: ErrStorage, ErrLogClosed.
 func (l *Log) EndFirstCopy() error {
@@ -65,8 +65,8 @@ func (l *Log) EndFirstCopy() error {
 	})
 }
 
-// syncUncommitted syncs the segments that have bytes which no commit round has made durable, and their names.
-// appendMu is held.
+// syncUncommitted syncs the segments with bytes that no commit round has made durable yet. It also
+// syncs their directory entries. appendMu is held.
 func (l *Log) syncUncommitted() error {
 	l.viewMu.Lock()
 	segments := slices.DeleteFunc(slices.Clone(l.segments), func(s *LogSegment) bool { return s.committed >= s.size.Load() })
@@ -82,7 +82,7 @@ func (l *Log) syncUncommitted() error {
 	return l.m.cfg.FS.SyncDir(l.path)
 }
 
-// setFirstCopy changes the mark: on disk with write, then in memory.
+// setFirstCopy changes the mark, first on disk by calling write, then in memory.
 func (l *Log) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) error) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
@@ -102,7 +102,8 @@ func (l *Log) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) err
 	return nil
 }
 
-// readFirstCopy reads the epoch of a mark that exists, UnknownCopyEpoch if it cannot be read. appendMu is held.
+// readFirstCopy returns the epoch stored in an existing mark, or UnknownCopyEpoch if the mark cannot
+// be read. appendMu is held.
 func (l *Log) readFirstCopy() int32 {
 	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, ondisk.FirstCopyFile), ondisk.MaxPropertiesBytes)
 	if err != nil {

@@ -34,7 +34,7 @@ type commitJournal struct {
 	current         int // index of the file being written
 	next            journal.Writer
 
-	mu          sync.Mutex // a leaf
+	mu          sync.Mutex // leaf lock
 	files       []*journalFile
 	wanted      int    // target number of files
 	seq         uint64 // of the newest durable frame
@@ -55,7 +55,7 @@ type commitJournal struct {
 type journalFile struct {
 	f      vfs.File
 	used   int64  // bytes written since the file was last reused
-	newest uint64 // the newest frame in it; 0 none
+	newest uint64 // the newest frame in the file; 0 if none
 }
 
 // maxJournalFrame limits the size of a frame, which is built in memory. A larger frame would be no
@@ -256,7 +256,7 @@ func (j *commitJournal) abandon() {
 
 // JournalStats holds the counters of a log directory's commit journal.
 type JournalStats struct {
-	Rounds uint64 // rounds made durable by it
+	Rounds uint64 // rounds made durable by the journal
 	Bytes  uint64 // bytes written, including frame headers and padding
 	// Refused counts the rounds that did not fit in the journal and synced their segments instead.
 	Refused uint64

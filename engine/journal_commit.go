@@ -77,8 +77,8 @@ func (c *committer) awaitInvalidations(invalidations []invalidation) error {
 	return nil
 }
 
-// makeDurable makes the captured commits durable, by the journal or in their segments. It returns how many files it
-// wrote or synced for that.
+// makeDurable makes the captured commits durable, in the journal or in their segments. It returns the
+// number of files that it wrote or synced.
 func (c *committer) makeDurable(commits []commit) (files int, err error) {
 	if files, err = c.writeJournal(commits); err != nil {
 		return 0, err

@@ -15,7 +15,7 @@ import (
 // up. It has one goroutine, run.
 type journalKeeper struct {
 	d       *logDir
-	flushMu sync.Mutex    // one flush at a time; before any lock of a log
+	flushMu sync.Mutex    // serializes flushes; take it before any lock of a log
 	wake    chan struct{} // capacity 1
 	done    chan struct{}
 	stopped atomic.Bool
@@ -156,7 +156,7 @@ func (d *logDir) flushJournal(alone bool) error {
 	return nil
 }
 
-// freed notes that no frame up to seq is needed any more.
+// freed records that the frames up to seq are no longer needed.
 func (j *commitJournal) freed(seq uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

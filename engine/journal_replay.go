@@ -128,8 +128,8 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 //
 // Either a log's first bytes are in the journal, or its directory was synced before it was journaled.
 // So if the directory is missing and the entry starts after position 0, the log was deleted. If the
-// directory has another topic id, it is the older of the two, because a name's journal entries are
-// invalidated before the name is reused.
+// directory has another topic id, the directory is older than the entry, because a name's journal
+// entries are invalidated before the name is reused.
 func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 	if there, known := r.dirs[e.Name]; known {
 		return there, nil
@@ -172,7 +172,7 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 	return true, nil
 }
 
-// open opens a segment's log file, making it if the journal has its first byte.
+// open opens a segment's log file. It creates the file if the journal has the segment's first byte.
 func (r *journalReplay) open(path string, create bool) (vfs.File, error) {
 	if f := r.files[path]; f != nil {
 		return f, nil

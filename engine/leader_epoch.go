@@ -10,8 +10,8 @@ import (
 	"kserver/engine/internal/ondisk"
 )
 
-// leaderEpochs remembers where each leader epoch of a log began; both fields strictly increase from entry to
-// entry. Kafka's LeaderEpochFileCache. Safe for concurrent use.
+// leaderEpochs stores the start offset of each leader epoch of a log. Epoch and offset strictly
+// increase from entry to entry. Kafka's LeaderEpochFileCache. Safe for concurrent use.
 //
 // Batches carry their epoch, so the file only has to be as new as the recovery point: it is written by
 // checkpoints, not by appends.
@@ -119,7 +119,8 @@ func (c *leaderEpochs) truncateFromEnd(end int64) {
 	}
 }
 
-// truncateFromStart drops the epochs that ended at or before start; the one that covers start begins there.
+// truncateFromStart drops the epochs that ended at or before start; the epoch that contains start then
+// begins at start.
 func (c *leaderEpochs) truncateFromStart(start int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,7 +155,7 @@ func (c *leaderEpochs) failed() {
 	c.changed = true
 }
 
-// parse replaces the cache by a file's contents.
+// parse replaces the cache with a file's contents.
 func (c *leaderEpochs) parse(b []byte) error {
 	entries, err := ondisk.ParseLeaderEpochs(b)
 	if err != nil {

@@ -69,7 +69,7 @@ type Log struct {
 
 	// viewMu guards what readers and the committer need besides the offsets.
 	viewMu      sync.Mutex
-	segments    []*LogSegment // by base offset, never empty once loaded; replaced, not changed, on delete
+	segments    []*LogSegment // sorted by base offset, never empty once loaded; a delete replaces the slice
 	recent      recentBatches
 	openTxn     int64               // first offset of the oldest open transaction, MaxInt64 none
 	endedTxns   []producer.EndedTxn // transactions whose marker is not yet below the high watermark
@@ -98,7 +98,8 @@ type Log struct {
 	topicIDRead atomic.Bool
 	// dirPending is set until the log's directory is created, which a full disk can delay.
 	dirPending atomic.Bool
-	// FirstCopy is the leader epoch in ondisk.FirstCopyFile, or noFirstCopy, once loaded. Changed under appendMu.
+	// firstCopy is the leader epoch in ondisk.FirstCopyFile, or noFirstCopy, once loaded. Changed under
+	// appendMu.
 	firstCopy atomic.Int32
 	// unrecovered is set after an unclean shutdown until the log is recovered. Cleared under loadMu.
 	unrecovered atomic.Bool
@@ -120,7 +121,7 @@ const recentBatchCount = 32
 // recentBatch is where one of the newest batches begins.
 type recentBatch struct {
 	base     int64
-	position int32 // as in an index
+	position int32 // byte position in the segment, as in an offset index
 	delta    int32 // last offset minus base; bitwise complement if the batch is empty
 }
 
@@ -185,7 +186,7 @@ func (l *Log) TopicID() (id [16]byte, ok bool) {
 	return id, false
 }
 
-// ondisk.ReadTopicID reads partition.metadata. The file counts as missing if it is unreadable or the log was
+// readTopicID reads partition.metadata. The file counts as missing if it is unreadable or the log was
 // deleted. It takes no lock, because startup reads all topic ids while recovery runs in the
 // background.
 func (l *Log) readTopicID() {
@@ -205,8 +206,8 @@ func (l *Log) Dir() string { return l.dir.path }
 // Config returns the log's current settings.
 func (l *Log) Config() LogConfig { return *l.cfg.Load() }
 
-// SetConfig replaces the settings; they apply from the next append, read or retention check on. Offsets that
-// were reported durable under a relaxed flush.messages are not taken back.
+// SetConfig replaces the settings; they apply from the next append, read or retention check on.
+// Offsets that were reported as durable while flush.messages was above 1 still count as durable.
 func (l *Log) SetConfig(cfg LogConfig) {
 	l.dir.noteFlushPolicy(l.tp.Topic, &cfg)
 	old := l.cfg.Swap(l.m.shareConfig(cfg))
@@ -288,7 +289,8 @@ func (l *Log) SetDurableListener(d DurableListener) {
 	}
 }
 
-// WaitDurable blocks until everything below end is durable. Errors: ErrStorage, ErrLogClosed, the context's.
+// WaitDurable blocks until everything below end is durable. Errors: ErrStorage, ErrLogClosed, or the
+// context's error.
 func (l *Log) WaitDurable(ctx context.Context, end int64) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
@@ -314,7 +316,7 @@ func (l *Log) WaitDurable(ctx context.Context, end int64) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return ctx.Err() // the waiter leaves the list with the next round
+		return ctx.Err() // the next commit round removes the waiter from the list
 	}
 }
 
@@ -394,8 +396,8 @@ func (l *Log) LatestEpoch() int32 {
 	return l.epochs.latest()
 }
 
-// EpochForOffset is the leader epoch of the record at offset, or of the next one at the log's end; -1 if it
-// is not known.
+// EpochForOffset is the leader epoch of the record at offset, or of the next record if offset is the
+// log end offset; -1 if it is not known.
 func (l *Log) EpochForOffset(offset int64) int32 {
 	if l.ensureLoaded() != nil {
 		return -1

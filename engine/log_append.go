@@ -159,8 +159,8 @@ func (l *Log) validate(b []byte, cfg *LogConfig, now int64, a *AppendOptions) (c
 	return checkedBatches(v.Batch), err
 }
 
-// appendLocked does the part of a leader's append that needs the log's lock. relaxedEnd is the new durable
-// end when the topic asks for no sync, else -1.
+// appendLocked does the part of a leader's append that needs the log's lock. relaxedEnd is the new
+// durable end offset if the topic's flush policy requires no sync, otherwise -1.
 func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (info AppendInfo, relaxedEnd int64, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -231,8 +231,8 @@ func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producer.B
 // be below the log end offset. leaderEpoch is the epoch of the leader that b was fetched from; no
 // batch may have a newer one.
 //
-// Errors: ErrFencedEpoch, ErrUnexpectedOffset, *recordbatch.InvalidError, ErrStorage, ErrLogClosed. On an error nothing of b
-// is in the log.
+// Errors: ErrFencedEpoch, ErrUnexpectedOffset, *recordbatch.InvalidError, ErrStorage, ErrLogClosed. On
+// error, no part of b is in the log.
 func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) {
 	l.dir.watch.appends.begin(l.m)
 	defer l.dir.watch.appends.end(l.m)

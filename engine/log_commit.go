@@ -9,7 +9,7 @@ import (
 	"kserver/internal/planted"
 )
 
-// commit is one log's share of a commit round.
+// commit is one log's part of a commit round.
 type commit struct {
 	log        *Log
 	end        int64         // the log end offset when the round began; the round makes it durable
@@ -33,8 +33,9 @@ type dirtyRange struct {
 // Log.viewMu.
 type journalOnlyData struct {
 	segments []*LogSegment // no duplicates; their files stay open
-	// names is the newest frame that replaced a sync of the partition directory. parent is the same
-	// for partition.metadata and the directory's own entry. Each is 0 once the real sync is done.
+	// names is the newest journal frame that was written instead of syncing the partition directory.
+	// parent is the same for partition.metadata and the directory's own entry. Each is 0 once the real
+	// sync is done.
 	names, parent uint64
 	newest        uint64 // the newest frame with data of this log
 	listed        bool   // the log is listed for the next journal flush
@@ -132,7 +133,7 @@ func (c *commit) direct() {
 	}
 }
 
-// targets appends what the round has to sync for this log.
+// targets appends the sync targets that the round needs for this log.
 func (c *commit) targets(t []syncTarget) []syncTarget {
 	for _, s := range c.segments {
 		if c.err != nil {
@@ -229,7 +230,7 @@ func (c *commit) noteJournaled(seq uint64) {
 // Errors: ErrStorage, ErrLogClosed.
 func (l *Log) suspendJournal() (resume func(), err error) { return l.dir.suspendJournal([]*Log{l}) }
 
-// suspendJournal is suspendJournal for several logs, in one round.
+// suspendJournal is like Log.suspendJournal for several logs, in one round.
 func (d *logDir) suspendJournal(logs []*Log) (resume func(), err error) {
 	for _, l := range logs {
 		l.journalSuspensions.Add(1)

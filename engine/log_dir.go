@@ -30,10 +30,10 @@ type logDir struct {
 	losses        lossEvidence
 
 	failure atomic.Pointer[error]
-	// failedAt is when a write or sync failed, in ms since 1970; 0 never.
+	// failedAt is when a write or sync failed, in Unix ms; 0 if none has failed.
 	failedAt atomic.Int64
 
-	// written counts appended bytes; checkpointAt is what it was at the last checkpoint.
+	// written counts appended bytes; checkpointAt is its value at the last checkpoint.
 	written, checkpointAt atomic.Int64
 	space                 diskSpace
 	watch                 stallWatch
@@ -49,7 +49,7 @@ type logDir struct {
 	recovery     map[TopicPartition]int64 // contents of the files on disk
 	starts       map[TopicPartition]int64
 	watermarks   map[TopicPartition]int64
-	cleaned      map[TopicPartition]int64 // up to where each log has been compacted
+	cleaned      map[TopicPartition]int64 // the offset up to which each log has been compacted
 }
 
 // newLogDir returns a logDir that is not opened yet.
@@ -85,7 +85,7 @@ func (d *logDir) checkpointed(tp TopicPartition) checkpointedOffsets {
 	return checkpointedOffsets{d.recovery[tp], d.starts[tp], max(d.watermarks[tp], d.cleaned[tp])}
 }
 
-// offline is why the directory cannot be used any more, or nil.
+// offline returns the error that took the directory offline, or nil.
 func (d *logDir) offline() error {
 	if p := d.failure.Load(); p != nil {
 		return *p
@@ -144,8 +144,8 @@ func (d *logDir) appended(n int) {
 	}
 }
 
-// readCheckpoints reads the three checkpoint files. One that is damaged or cannot be read counts as empty: everything is
-// recovered.
+// readCheckpoints reads the three checkpoint files. A damaged or unreadable file counts as empty, and
+// all logs are then recovered.
 func (d *logDir) readCheckpoints() error {
 	read := func(name string) (map[TopicPartition]int64, error) {
 		offsets, err := ondisk.ReadOffsetCheckpoint(d.m.cfg.FS, filepath.Join(d.path, name))

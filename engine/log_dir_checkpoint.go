@@ -75,18 +75,18 @@ func (w *checkpointWork) add(other *checkpointWork) {
 
 // tempFile is a file of a partition that was written under a temporary name.
 type tempFile struct {
-	path   string // the final one
+	path   string // the final path
 	dir    string
 	failed func() // called if the rename fails: the file must be rewritten
 }
 
-// replace notes that the file at path+ondisk.TmpSuffix is to replace the one at path.
+// replace schedules the rename of path+ondisk.TmpSuffix to path.
 func (w *checkpointWork) replace(path, dir string, failed func()) {
 	w.files = append(w.files, syncTarget{path: path + ondisk.TmpSuffix, optional: true})
 	w.renames = append(w.renames, tempFile{path, dir, failed})
 }
 
-// bulkSyncs is how many files are synced one by one before one sync of the whole file system is cheaper.
+// bulkSyncs is the number of files above which one file system sync is cheaper than syncing each file.
 const bulkSyncs = 32
 
 // finish syncs the files, renames the temporary files, and syncs their directories. It ignores files
@@ -123,7 +123,7 @@ func (w *checkpointWork) sync(d *logDir) error {
 	return w.syncEach(d)
 }
 
-// syncEach syncs the files one by one, however many they are.
+// syncEach syncs the files one by one, regardless of their number.
 func (w *checkpointWork) syncEach(d *logDir) error {
 	files := w.files
 	w.files = nil

@@ -28,7 +28,7 @@ import (
 // unrecovered, so using it checks it again.
 type recoverer struct {
 	d    *logDir
-	logs []*Log // found unrecovered, by name
+	logs []*Log // logs that needed recovery at startup, sorted by name
 
 	// durable maps a log's directory name to the position up to which the commit journal proves the
 	// log durable: all earlier bytes were durable when the log's newest frame was written. It does not
@@ -252,8 +252,8 @@ func (d *logDir) unrecovered() (n int) {
 	return n
 }
 
-// stillUnrecovered is unrecovered for frequent callers: once the count reaches 0, it stops scanning
-// the logs. It may miss a stray log that is restored at that moment.
+// stillUnrecovered is a cheaper form of unrecovered, for frequent callers: once the count reaches 0,
+// it stops scanning the logs. It may miss a stray log that is restored at that moment.
 func (d *logDir) stillUnrecovered() int {
 	if d.allRecovered.Load() {
 		return 0

@@ -8,7 +8,7 @@ import (
 	"kserver/internal/planted"
 )
 
-// flush is one log's share of a flush of the commit journal.
+// flush is one log's part of a commit journal flush.
 type flush struct {
 	log        *Log
 	segments   []*LogSegment // pinned
@@ -17,7 +17,7 @@ type flush struct {
 	dir        string        // the partition's directory
 	syncNames  bool          // sync dir
 	syncParent bool          // sync partition.metadata, and the log directory once for all logs
-	names      [2]uint64     // behindJournal.names and parent when the flush began
+	names      [2]uint64     // journalOnly.names and parent when the flush began
 	err        error
 }
 
@@ -44,7 +44,7 @@ func (l *Log) beginFlush() (f flush) {
 	return f
 }
 
-// targets appends what is to be synced for this log.
+// targets appends this log's sync targets.
 func (f *flush) targets(t []syncTarget) []syncTarget {
 	for _, s := range f.segments {
 		t = append(t, syncTarget{segment: s})

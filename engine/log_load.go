@@ -77,7 +77,8 @@ func (l *Log) load() error {
 	return nil
 }
 
-// readFiles is load without making the log usable. loadMu and appendMu are held.
+// readFiles reads the log's files as load does, but does not make the log usable. loadMu and appendMu
+// are held.
 func (l *Log) readFiles() error {
 	if err := l.dir.offline(); err != nil {
 		return err
@@ -204,7 +205,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	return nil
 }
 
-// openSegments makes the segments of the files found; there is always at least one.
+// openSegments creates a LogSegment for each segment file found. A log always has at least one segment.
 func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment, error) {
 	if len(bases) == 0 {
 		// Nothing was ever appended, or no segment survived: never reuse offsets that were durable.

@@ -106,9 +106,9 @@ func (l *Log) reportEvicted() {
 		"topic", l.tp.Topic, "partition", l.tp.Partition, "remembered", l.producers.Len(), "forgotten", evicted)
 }
 
-// A checkpoint writes a producer snapshot after snapshotBytes of appends, or snapshotFactor times the
-// snapshot's size if that is more. This way, loading a log does not read the headers of a whole
-// segment.
+// A checkpoint writes a producer snapshot once the appended bytes reach snapshotBytes or
+// snapshotFactor times the snapshot's size, whichever is larger. This way, loading a log does not read
+// the headers of a whole segment.
 const (
 	snapshotBytes  = 8 << 20
 	snapshotFactor = 8

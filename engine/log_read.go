@@ -18,8 +18,9 @@ import (
 type ReadInfo struct {
 	// Range holds the bytes; nil when there is nothing to read. The caller releases it exactly once.
 	Range *Range
-	// StartOffset is the base offset of the first batch of the range, which holds the offset asked for (or,
-	// in a compacted log, is the first above it). Without a range it is the offset asked for.
+	// StartOffset is the base offset of the range's first batch. That batch contains the requested offset
+	// or, in a compacted log, is the first batch after it. Without a range, StartOffset is the requested
+	// offset.
 	StartOffset int64
 	// Size is the range's length in bytes.
 	Size int
@@ -44,8 +45,8 @@ func (l *Log) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (Re
 	return l.read(offset, maxBytes, upTo, minOneBatch, false)
 }
 
-// ReadNoWait is Read that returns ErrWouldBlock instead of waiting for the disk. Offsets near the log end
-// never do.
+// ReadNoWait is like Read, but returns ErrWouldBlock instead of waiting for the disk. Reads near the
+// log end never need the disk.
 func (l *Log) ReadNoWait(offset int64, maxBytes int, upTo int64, minOneBatch bool) (ReadInfo, error) {
 	return l.read(offset, maxBytes, upTo, minOneBatch, true)
 }
@@ -85,7 +86,7 @@ type readPositions struct {
 	startBase  int64       // base offset of that batch
 	firstBatch int64       // size of that batch
 	empty      bool        // whether that batch has no records for consumers
-	end        int64       // position of the bound
+	end        int64       // position of the read's upper bound
 	cut        int64       // a batch boundary at or below start+maxBytes
 }
 
@@ -209,8 +210,8 @@ func (p *readPositions) holds(b recentBatch) bool {
 	return b.base >= p.segment.base && (p.next == nil || b.base < p.next.base)
 }
 
-// boundary is the highest start of one of the newest batches at or below limit in the segment of p, -1 if there is
-// none. viewMu is held.
+// boundary returns the highest position at or below limit at which a recent batch starts in p's
+// segment, or -1 if there is none. viewMu is held.
 func (l *Log) boundary(p *readPositions, limit int64) int64 {
 	for i := range l.recent.ring {
 		if b := l.recent.at(i); p.holds(b) && int64(b.position) <= limit {
@@ -220,7 +221,7 @@ func (l *Log) boundary(p *readPositions, limit int64) int64 {
 	return -1
 }
 
-// segmentFor is the number of the last segment whose base offset is not above offset.
+// segmentFor returns the index of the last segment whose base offset is not above offset.
 func segmentFor(segments []*LogSegment, offset int64) int {
 	return max(0, sort.Search(len(segments), func(i int) bool { return segments[i].base > offset })-1)
 }
@@ -329,7 +330,7 @@ func (l *Log) BytesAvailable(offset, upTo int64) (bytes int64, olderSegment bool
 	return max(0, p.end-p.start), false
 }
 
-// positionHint is the position of an index entry at or below offset that memory knows, else 0.
+// positionHint returns the position of a cached index entry at or below offset, or 0 if there is none.
 func (s *LogSegment) positionHint(offset int64) int64 {
 	e, ok := s.offsets.FindCached(func(e index.OffsetEntry) bool { return s.base+int64(e.RelOffset) <= offset })
 	if !ok {
@@ -384,9 +385,9 @@ const hotTailBytes = 1 << 20
 // keptTailBytes is the size of the log's tail that catch-up reads do not evict from the page cache.
 const keptTailBytes = 64 << 20
 
-// Ready reports whether the n bytes at position off can be sent without waiting for the disk. If not, reading
-// them has begun and wake is called exactly once, from any goroutine, when they are there; the range may be
-// released before that.
+// Ready reports whether the n bytes at position off can be sent without waiting for the disk. If not,
+// Ready starts loading them, and wake is called exactly once, from any goroutine, when loading ends.
+// The range may be released before that.
 func (r *Range) Ready(off int64, n int, wake func()) bool {
 	warm, s := r.log.m.cfg.Warm, r.segment
 	if warm == nil {
@@ -409,7 +410,7 @@ func (r *Range) Missed(int64, int) {
 	}
 }
 
-// pagedSegment is the log file of a segment as the page cache sees it.
+// pagedSegment adapts a segment's log file to pagecache.File.
 type pagedSegment LogSegment
 
 // Pin implements pagecache.File.

@@ -44,8 +44,8 @@ const maxNoWaitSkips = 64
 
 // recordSearch looks for a batch with records for consumers.
 type recordSearch struct {
-	// at is the base offset of the batch seen last: the first with records at the end of the search, or the last
-	// below upTo.
+	// at is the base offset of the last batch examined. When the search ends, that is the first batch with
+	// records, or else the last batch below upTo.
 	at       int64
 	upTo     int64
 	maxSkips int // how many more batches may be skipped
@@ -71,7 +71,7 @@ func (q *recordSearch) run(segments []*LogSegment) error {
 	return nil
 }
 
-// searchSegment is run in one segment; done is false if the search goes on in the next one.
+// searchSegment searches one segment. done is false if the search continues in the next segment.
 func (q *recordSearch) searchSegment(s *LogSegment) (done bool, err error) {
 	f, err := s.acquire()
 	if err != nil {

@@ -110,7 +110,7 @@ func (l *Log) recoverSegment(s *LogSegment, recoveryPoint int64) (end int64, tor
 		return 0, false, err
 	}
 	if pos < size {
-		// After a failed sync the page cache may hold what the disk does not. Read what the disk has.
+		// After a failed sync, the page cache may hold data that is not on disk, so read from the disk.
 		if fd := f.Fd(); fd >= 0 {
 			if err := pagecache.Drop(fd, pos, size-pos); err != nil {
 				return 0, false, err
@@ -166,8 +166,8 @@ func (l *Log) trustedStart(s *LogSegment, f vfs.File, recoveryPoint int64) (ix i
 	return ix, 0, end, s.dropIndexes()
 }
 
-// trustedEntry loads the indexes and cuts them back to the last entry below the recovery point, whose batch is
-// returned. ok is false when they cannot be used.
+// trustedEntry loads the indexes and truncates them to the last entry below the recovery point. It
+// returns that entry's batch. ok is false when they cannot be used.
 func (l *Log) trustedEntry(s *LogSegment, f vfs.File, recoveryPoint int64) (at ondisk.BatchInfo, ok bool, err error) {
 	err = errors.Join(s.offsets.Load(true), s.times.Load(true))
 	if errors.Is(err, index.ErrDamaged) || vfs.IsNotExist(err) {

@@ -36,7 +36,8 @@ func (l *Log) maybeRoll(cfg *LogConfig, sum batchSummary, n int64) error {
 	return l.roll(base)
 }
 
-// tooOld applies segment.ms: by record time where the segment's first append had one, else by the clock.
+// tooOld applies segment.ms: by record timestamps if the segment's first append had a timestamp,
+// otherwise by the clock.
 func (l *Log) tooOld(s *LogSegment, cfg *LogConfig, maxTimestamp int64) bool {
 	var age int64
 	if s.firstTimestamp >= 0 {
@@ -51,8 +52,8 @@ func (l *Log) tooOld(s *LogSegment, cfg *LogConfig, maxTimestamp int64) bool {
 	return age > limit-l.jitter(min(cfg.SegmentJitterMs, limit), s.base)
 }
 
-// jitter is below bound and spreads the rolls of logs that began at the same time. It depends only on the
-// segment's name, so that it needs neither state nor a random source.
+// jitter returns a value below bound, so that logs created together do not roll at the same time. It
+// depends only on the segment's name, so that it needs neither state nor a random source.
 func (l *Log) jitter(bound, base int64) int64 {
 	if bound == 0 {
 		return 0
@@ -102,7 +103,8 @@ func (l *Log) syncFirstSegmentEntry() error {
 	return l.m.cfg.FS.SyncDir(l.path)
 }
 
-// createSegment makes the log file of a new segment. Its name becomes durable with the next commit round.
+// createSegment makes the log file of a new segment. Its directory entry becomes durable with the next
+// commit round.
 func (l *Log) createSegment(base int64) (*LogSegment, error) {
 	s := newSegment(l.m.pool, l.path, base)
 	f, err := l.m.cfg.FS.Create(s.prefix() + segmentSuffix[logFile])

@@ -11,7 +11,7 @@ import (
 // a follower sends both values for each of possibly thousands of logs, so Tail reads no segments of a
 // cleanly closed log. Any other log is loaded.
 //
-// Errors: as Load's.
+// Errors: the same as Load.
 func (l *Log) Tail() (end int64, epoch int32, err error) {
 	if end, epoch, ok := l.cleanTail(); ok {
 		return end, epoch, nil

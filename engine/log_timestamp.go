@@ -59,7 +59,8 @@ type foundRecord struct {
 
 var notFound = foundRecord{offset: -1, timestamp: -1, epoch: -1}
 
-// searchSegments looks for the first record of ts or later in the segments that may hold one.
+// searchSegments looks for the first record with timestamp ts or later, in the segments that may
+// contain such a record.
 func (l *Log) searchSegments(ts, upTo int64, may func(*LogSegment) (bool, error)) (foundRecord, error) {
 	for _, s := range l.segmentList() {
 		hit, err := may(s)
@@ -79,7 +80,7 @@ func (l *Log) searchSegments(ts, upTo int64, may func(*LogSegment) (bool, error)
 	return notFound, nil
 }
 
-// searchSegment looks for the first record of ts or later, at or above the log start.
+// searchSegment looks for the first record with timestamp ts or later, at or above the log start.
 func (l *Log) searchSegment(s *LogSegment, ts int64) (foundRecord, error) {
 	f, err := s.acquire()
 	if err != nil {

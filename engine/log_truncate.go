@@ -18,8 +18,8 @@ import (
 // Errors: ErrOffsetOutOfRange (offset below the log start), ErrStorage, ErrLogClosed.
 func (l *Log) TruncateTo(offset int64) error { return l.m.Truncate(map[*Log]int64{l: offset})[l] }
 
-// Truncate does for many logs what Log.TruncateTo does for one, with one commit round and one write of
-// the checkpoints for each directory. It returns the errors of the logs that have one.
+// Truncate is like Log.TruncateTo for many logs, with one commit round and one checkpoint write per
+// directory. It returns an error for each log that failed.
 func (m *LogManager) Truncate(to map[*Log]int64) map[*Log]error {
 	failed := make(map[*Log]error)
 	byDir := make(map[*logDir][]*Log)
@@ -200,8 +200,8 @@ func (l *Log) truncateLocked(offset int64) error {
 	return l.m.cfg.FS.SyncDir(l.path)
 }
 
-// hideFrom hides all offsets from end on from readers and keeps only the segments in left. appendMu is
-// held.
+// hideFrom makes the offsets at or after end invisible to readers, and keeps only the segments in
+// left. appendMu is held.
 func (l *Log) hideFrom(left []*LogSegment, end int64) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()

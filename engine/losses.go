@@ -15,7 +15,7 @@ import (
 // the controller before it is unfenced. This file keeps the evidence, and keeps it across crashes until
 // the report is committed (SetBrokerEpoch):
 //
-//   - A log that the operator gave up has a directory <topic>-<partition>-delete.
+//   - A log that the operator marked as lost has a directory <topic>-<partition>-delete.
 //   - unsyncedFile lists the topics that a run has written without syncing. Its absence means "any log
 //     may be short", so removing it is always safe. Recovery does that before it cuts a log.
 
@@ -23,7 +23,8 @@ import (
 const unsyncedFile = "kserver-unsynced"
 
 const (
-	// maxUnsyncedTopics bounds the list, and so how often a run rewrites it. With more, the file is removed.
+	// maxUnsyncedTopics limits the length of the list, and therefore how often a run rewrites it. With
+	// more topics, the file is removed.
 	maxUnsyncedTopics = 64
 	// maxUnsyncedBytes bounds the file read.
 	maxUnsyncedBytes = 32 << 10
@@ -39,12 +40,12 @@ type unsyncedList struct {
 
 // lossEvidence holds a log directory's evidence of lost records.
 type lossEvidence struct {
-	previous unsyncedList // as found at the start; BrokerEpoch is -1 without one
+	previous unsyncedList // the list found at startup; BrokerEpoch is -1 if there was none
 
 	mu      sync.Mutex       // leaf lock, held while the files are written
 	current unsyncedList     // of this run; BrokerEpoch is -1 until the losses are reported
 	onDisk  bool             // unsyncedFile may exist
-	givenUp []TopicPartition // whose -delete directories are still there
+	givenUp []TopicPartition // partitions whose -delete directories still exist
 }
 
 // readUnsynced reads the list that the previous run wrote. A file that cannot be used counts as absent.
@@ -80,7 +81,7 @@ func (d *logDir) writeUnsyncedLocked() {
 	e := &d.losses
 	if len(e.current.Topics) <= maxUnsyncedTopics {
 		e.onDisk = true
-		b, _ := json.Marshal(e.current) // numbers and strings
+		b, _ := json.Marshal(e.current) // cannot fail: only numbers and strings
 		err := vfs.ReplaceFileDurably(d.m.cfg.FS, d.path, filepath.Join(d.path, unsyncedFile), b)
 		if err == nil {
 			return
@@ -137,7 +138,7 @@ func (d *logDir) lossesReported() {
 	d.writeUnsyncedLocked()
 }
 
-// retireGivenUpLocked gives the operator's -delete directories the names of deleted logs, durably.
+// retireGivenUpLocked durably renames the operator's -delete directories as deleted logs are renamed.
 func (d *logDir) retireGivenUpLocked() error {
 	for _, tp := range d.losses.givenUp {
 		path := filepath.Join(d.path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
@@ -153,7 +154,7 @@ func (d *logDir) retireGivenUpLocked() error {
 	return nil
 }
 
-// givenUpLogs lists the logs that the operator has given up and that are not reported yet.
+// givenUpLogs lists the logs that the operator has marked as lost and that are not reported yet.
 func (d *logDir) givenUpLogs() []TopicPartition {
 	d.losses.mu.Lock()
 	defer d.losses.mu.Unlock()
@@ -180,7 +181,8 @@ func (m *LogManager) CrashedUnsynced() bool {
 	})
 }
 
-// GivenUp reports whether the operator has given up a log with a directory <topic>-<partition>-delete.
+// GivenUp reports whether the operator has marked a log as lost by creating a directory named
+// <topic>-<partition>-delete.
 func (m *LogManager) GivenUp(tp TopicPartition) bool {
 	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return slices.Contains(d.givenUpLogs(), tp) })
 }

@@ -17,7 +17,8 @@ import (
 
 // LogManager owns the logs of all log directories. All methods are safe for concurrent use.
 //
-// Lock order: a directory's checkpointMu, then a log's locks, then mu, the committer's and the janitor's.
+// Lock order: a directory's checkpointMu, then a log's locks, then mu, the committer's lock and the
+// janitor's lock.
 type LogManager struct {
 	cfg       Config
 	logger    *slog.Logger
@@ -40,7 +41,7 @@ type LogManager struct {
 	producerExpiry atomic.Int64 // a time.Duration
 	lastConfig     atomic.Pointer[LogConfig]
 	clusterID      atomic.Pointer[string]
-	brokerEpoch    atomic.Int64 // of this broker's registration, -1 before it
+	brokerEpoch    atomic.Int64 // epoch of this broker's registration; -1 until it registers
 }
 
 // OpenLogManager locks the directories, reads their checkpoints and lists their logs. Logs are loaded
@@ -151,7 +152,8 @@ func (m *LogManager) openDirs() error {
 	return nil
 }
 
-// usable reports whether a directory for partitions is online, and Config.MetadataDir if that is set.
+// usable reports whether at least one directory for partitions is online. If Config.MetadataDir is
+// set, that directory must be online too.
 func (m *LogManager) usable() bool {
 	online := slices.ContainsFunc(m.partitionDirs(), func(d *logDir) bool { return d.offline() == nil })
 	return online && (m.cfg.MetadataDir == "" || m.metadataDir().offline() == nil)
@@ -396,7 +398,7 @@ type DirInfo struct {
 	// FailedAt is when a write or sync failed and took the directory offline; zero while it is in use.
 	FailedAt time.Time
 	Commits  CommitStats
-	// AppendedBytes were written to logs since the start.
+	// AppendedBytes counts the bytes written to logs since startup.
 	AppendedBytes int64
 	// RecoveredLogs counts the logs recovered since startup after an unclean shutdown. UnrecoveredLogs
 	// counts those still to be recovered, on first use or in the background. RecoveryTime is the
@@ -407,7 +409,7 @@ type DirInfo struct {
 	// counts the appends rejected for that reason or because a write found no space.
 	Full           bool
 	RefusedAppends uint64
-	// Stalled means that the disk hangs or did so recently; see Config.StallTimeout.
+	// Stalled means that the disk is hanging or was hanging recently; see Config.StallTimeout.
 	Stalled bool
 }
 
@@ -453,7 +455,7 @@ func (m *LogManager) Delete(tp TopicPartition) error {
 // renames the directory to <topic>-<partition>.<id>-stray, which startup does not load, and returns
 // the new path, or "" if the log has no directory.
 //
-// Errors: as Delete's.
+// Errors: the same as Delete.
 func (m *LogManager) SetAside(tp TopicPartition) (dir string, err error) {
 	_, dir, err = m.retire(tp, ondisk.StrayDirSuffix)
 	return dir, err

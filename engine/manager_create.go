@@ -106,7 +106,7 @@ func (m *LogManager) AllFound() {
 // if the log is not found while a directory that may hold it is offline, or if a metadata-only
 // directory holds any other log.
 //
-// Errors: as Create's.
+// Errors: the same as Create.
 func (m *LogManager) CreateMetadataLog(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
 	home := m.metadataDir()
 	if !slices.Contains(m.partitionDirs(), home) {
@@ -226,7 +226,7 @@ func (m *LogManager) removeCheckpointEntries(tp TopicPartition, dir *logDir) err
 	return dir.removeCheckpointEntries(tp)
 }
 
-// adoptID checks that an existing log belongs to the topic, completing partition.metadata if need be.
+// adoptID checks that an existing log belongs to the topic, and writes partition.metadata if needed.
 func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 	if err := l.dir.offline(); err != nil {
 		return err

@@ -3,7 +3,7 @@ package engine
 // Counts holds the numbers of logs, segments and open files.
 type Counts struct {
 	Logs int
-	// Loaded logs have been used since the start; only their segments are known.
+	// Loaded counts the logs that have been used since startup. Only their segments are counted.
 	Loaded, Segments int
 	OpenFiles        int
 }

@@ -60,7 +60,7 @@ func (m *offsetMap) hash(key []byte) (h [16]byte) {
 	return h
 }
 
-// slot is where hash h is, or belongs.
+// slot returns the slot that holds hash h, or the free slot where h belongs.
 func (m *offsetMap) slot(h *[16]byte) *offsetSlot {
 	high, _ := bits.Mul64(binary.LittleEndian.Uint64(h[:]), uint64(len(m.slots)))
 	for i := int(high); ; {
@@ -74,8 +74,8 @@ func (m *offsetMap) slot(h *[16]byte) *offsetSlot {
 	}
 }
 
-// put notes that key occurs at offset, which is larger than those before. It returns false, changing nothing,
-// if the key is new and the map is full.
+// put records that key occurs at offset, which must be larger than all earlier offsets. It returns
+// false, changing nothing, if the key is new and the map is full.
 func (m *offsetMap) put(key []byte, offset int64) bool {
 	h := m.hash(key)
 	s := m.slot(&h)
@@ -90,7 +90,7 @@ func (m *offsetMap) put(key []byte, offset int64) bool {
 	return true
 }
 
-// get returns the offset noted last for key, -1 if there is none.
+// get returns the latest offset of key, or -1 if there is none.
 func (m *offsetMap) get(key []byte) int64 {
 	h := m.hash(key)
 	return m.slot(&h).next - 1

@@ -9,7 +9,8 @@ import (
 )
 
 // shrinkStep is how much of a large file is freed at once: 8 MiB with pages of 4 KiB. No folio of the
-// page cache is larger. A cut through a folio would zero bytes that a socket may still have to send.
+// page cache is larger. Truncating in the middle of a folio would zero bytes that a socket may still
+// have to send.
 var shrinkStep = int64(os.Getpagesize()) << 11
 
 // remover removes deleted segments and partitions. It truncates large files in steps and pauses for as

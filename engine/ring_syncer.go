@@ -22,7 +22,7 @@ func newRoundSyncer(cfg *Config) roundSyncer {
 // the file system commits together if they are issued concurrently.
 type ringSyncer struct {
 	threads *threadSyncer
-	ring    *uring.Ring // made by the first round that needs it
+	ring    *uring.Ring // created by the first round that needs it
 	refused bool        // the kernel refused to create a ring
 	fds     []int
 	errs    []error

@@ -38,7 +38,7 @@ type scrubber struct {
 
 // ScrubStats holds the scrubber's counters since startup.
 type ScrubStats struct {
-	Passes  uint64 // over all logs
+	Passes  uint64 // completed passes over all logs
 	Bytes   uint64 // read
 	Damaged uint64 // corrupt batches and ranges, each counted once
 }
@@ -54,8 +54,8 @@ const (
 	scrubCheckpointFile = "scrub-offset-checkpoint"
 	// scrubCheckpointInterval is how often it is written during a pass.
 	scrubCheckpointInterval = 30 * time.Second
-	// scrubLoadBytes is what loading a log costs against the throttle; a load reads a few scattered
-	// pages.
+	// scrubLoadBytes is the number of bytes charged to the throttle for loading a log; a load reads a few
+	// scattered pages.
 	scrubLoadBytes = 64 << 10
 	// maxDamaged limits the corrupt ranges recorded per segment. At the limit, the rest of the segment
 	// counts as corrupt.
@@ -113,7 +113,7 @@ func (s *scrubber) due(d *logDir) time.Duration {
 	switch {
 	case vfs.IsNotExist(statErr): // a new directory has no old data to verify
 		if early := s.began.Add(scrubCheckpointInterval).Sub(s.m.cfg.Clock.Now()); early > 0 {
-			return early // leave the first syncs after startup to clients
+			return early // do not compete with client syncs right after startup
 		}
 		s.checkpoint(d, nil)
 		return s.m.cfg.ScrubInterval
@@ -123,7 +123,7 @@ func (s *scrubber) due(d *logDir) time.Duration {
 	return info.ModTime.Add(s.m.cfg.ScrubInterval).Sub(s.m.cfg.Clock.Now())
 }
 
-// checkpoint checkpoints the progress of a pass; nil means that the pass is complete. A failure is only
+// checkpoint saves the progress of a pass; nil means that the pass is complete. A failure is only
 // logged.
 func (s *scrubber) checkpoint(d *logDir, at map[TopicPartition]int64) {
 	if err := ondisk.WriteOffsetCheckpoint(s.m.cfg.FS, d.path, scrubCheckpointFile, at); err != nil && d.offline() == nil {

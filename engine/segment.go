@@ -127,8 +127,8 @@ func (s *LogSegment) locateOnce(f vfs.File, offset, size int64, useIndex, noWait
 	return s.walkTo(f, offset, size, useIndex, noWait)
 }
 
-// walkTo is locate without loading or rebuilding the indexes. It returns index.ErrDamaged if the offset
-// index contradicts the log.
+// walkTo is like locate, but does not load or rebuild the indexes. It returns index.ErrDamaged if the
+// offset index contradicts the log.
 func (s *LogSegment) walkTo(f vfs.File, offset, size int64, useIndex, noWait bool) (b ondisk.BatchInfo, found bool, err error) {
 	var entry index.OffsetEntry
 	var indexed bool
@@ -254,7 +254,7 @@ func (s *LogSegment) checkTimes(f vfs.File) error {
 		}
 	})
 	if errors.Is(err, ErrCorrupt) {
-		err = index.ErrDamaged // the position may be wrong; the rebuild will show
+		err = index.ErrDamaged // the position may be wrong; the rebuild checks it
 	}
 	return errors.Join(err, later)
 }
@@ -411,8 +411,8 @@ func (s *LogSegment) lastWrite() (time.Time, error) {
 	return info.ModTime, err
 }
 
-// flushIndexes writes what the indexes hold in memory to their files, which exist afterwards. The segment is
-// pinned.
+// flushIndexes writes the buffered index entries to the index files, creating the files if needed. The
+// segment is pinned.
 func (s *LogSegment) flushIndexes() error {
 	return errors.Join(s.offsets.Flush(), s.times.Flush())
 }

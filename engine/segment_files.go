@@ -27,7 +27,7 @@ type handlePool struct {
 	hand     int           // where the next eviction looks first
 }
 
-// opened notes one more open file of s; first is set when it is the only one. s.mu is held.
+// opened records that s has opened a file. first is set if it is the only open file of s. s.mu is held.
 func (p *handlePool) opened(s *LogSegment, first bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,7 +117,7 @@ var segmentSuffix = [segmentFileCount]string{".log", ".index", ".timeindex"}
 // renamed or removed. It returns errSegmentGone if the segment was deleted and is already closed.
 func (s *LogSegment) acquire() (vfs.File, error) { return s.pin(false) }
 
-// acquireForAppend is acquire for the appender, whose first append makes the file.
+// acquireForAppend is like acquire, but creates the log file on the first append.
 func (s *LogSegment) acquireForAppend() (vfs.File, error) { return s.pin(true) }
 
 func (s *LogSegment) pin(create bool) (vfs.File, error) {
@@ -152,7 +152,7 @@ func (s *LogSegment) file(which segmentFile, create bool) (vfs.File, error) {
 	return s.fileLocked(which, create)
 }
 
-// indexedSegment is a segment as the owner of its index files.
+// indexedSegment adapts a segment to index.Owner.
 type indexedSegment LogSegment
 
 // OpenIndex implements index.Owner. The segment must be pinned.

@@ -17,11 +17,12 @@ const probeFile = "kserver-probe"
 // stallWatch counts time in ticks, so that a pause of the whole process is not mistaken for a disk
 // stall.
 const (
-	// stallTicks make one Config.StallTimeout. A probe that takes slowTicks is too slow for a recovery.
+	// stallTicks is the number of ticks in Config.StallTimeout. A probe that takes slowTicks counts as
+	// slow, and keeps a stalled directory from recovering.
 	stallTicks, slowTicks = 5, 3
 	// A stalled directory recovers after minHoldTicks without a slow probe. The time doubles, up to
-	// maxHoldTicks, with each stall that comes within resetHoldTicks of the last recovery. Config.Needed
-	// cuts it back to minHoldTicks.
+	// maxHoldTicks, with each stall that comes within resetHoldTicks of the last recovery. If
+	// Config.Needed returns true, the time is reset to minHoldTicks.
 	minHoldTicks, maxHoldTicks, resetHoldTicks = 2, 128, 300
 )
 
@@ -88,7 +89,8 @@ func (m *LogManager) DiskWait() (appends, commits time.Duration) {
 	return appends, commits
 }
 
-// Stalled reports whether the disk of any log directory hangs, or did a moment ago. It never blocks.
+// Stalled reports whether the disk of any log directory is hanging or was hanging recently. It never
+// blocks.
 func (m *LogManager) Stalled() bool {
 	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return d.watch.stalled.Load() })
 }
@@ -134,7 +136,7 @@ func (w *stallWatch) tick() {
 	if is && m.cfg.OnStalled != nil {
 		m.cfg.OnStalled()
 	}
-	// Logging comes last: the log of the process may be on the same disk.
+	// Log last, because the broker's own log output may go to the stalled disk.
 	switch {
 	case is && !was:
 		m.logger.Error("log directory is stalled: writes to its disk do not complete. Partitions with other in-sync replicas fail over",

@@ -7,7 +7,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// syncTarget is one thing to make durable: an open file, a pinned segment, a file by path, or the names of a directory.
+// syncTarget is one thing to make durable: an open file, a pinned segment, a file by path, or the
+// entries of a directory.
 type syncTarget struct {
 	file     vfs.File
 	segment  *LogSegment // its syncMu is taken
@@ -39,7 +40,8 @@ func (t *syncTarget) unlessMissing(err error) error {
 	return err
 }
 
-// roundSyncer syncs the segments of one commit round, and their names (here and in ring_syncer.go).
+// roundSyncer syncs the segments of one commit round, and their directory entries. The implementations
+// are here and in ring_syncer.go.
 type roundSyncer interface {
 	// syncRound returns nil once all targets are durable, or else the first error. It does not access
 	// a target after it returns. Calls must not overlap.
@@ -50,7 +52,8 @@ type roundSyncer interface {
 	close()
 }
 
-// threadSyncer syncs on a few goroutines that live for the round; a single target on the caller's.
+// threadSyncer syncs the targets on a few goroutines that it starts for the round. It syncs a single
+// target on the caller's goroutine.
 type threadSyncer struct {
 	fs      vfs.FS
 	threads int

@@ -81,7 +81,7 @@ func (x *TransactionIndex) flushLocked(fsys vfs.FS) error {
 	return nil
 }
 
-// read returns what the file holds, and its entries; index.ErrDamaged if it is damaged. mu is held.
+// read returns the file's contents and its entries, or index.ErrDamaged if the file is damaged. mu is held.
 func (x *TransactionIndex) read(fsys vfs.FS) (b []byte, txns []index.AbortedTxn, err error) {
 	b, err = vfs.ReadFile(fsys, x.path(), index.MaxTxnFileBytes(x.segment.size.Load()))
 	switch {
@@ -152,7 +152,7 @@ func (x *TransactionIndex) toSync(fsys vfs.FS) (bool, error) {
 	if err := x.flushLocked(fsys); err != nil || !x.unsynced {
 		return false, err
 	}
-	if !x.sum.Known { // a file written by Kafka, with an entry of ours
+	if !x.sum.Known { // a file written by Kafka, to which kserver added an entry
 		b, _, err := x.read(fsys)
 		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return false, err

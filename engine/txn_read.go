@@ -19,8 +19,8 @@ func (l *Log) noteAborted(marker int64) {
 	}
 }
 
-// noteTxnIndexes sets lastAborted of a log that ends at end from the bases of the segments that have a transaction
-// index, without reading one. The log is being loaded.
+// noteTxnIndexes sets lastAborted without reading any transaction index. It uses the base offsets of
+// the segments that have such an index, and the log end offset, end. The log is being loaded.
 func (l *Log) noteTxnIndexes(bases []int64, end int64) {
 	for _, base := range bases {
 		i := segmentFor(l.segments, base)
@@ -62,8 +62,8 @@ func (r *Range) endOffset() (int64, error) {
 	return r.endFrom(r.offset, noOffset)
 }
 
-// endFrom is endOffset found by walking from the batch at a position. If first is not noOffset, that batch must end
-// there, or the index that named it is damaged.
+// endFrom computes endOffset by scanning from the batch at a position. If first is not noOffset, that
+// batch must end at offset first; otherwise the index that gave the position is damaged.
 func (r *Range) endFrom(pos, first int64) (next int64, err error) {
 	f, err := r.segment.file(logFile, false)
 	if err != nil {

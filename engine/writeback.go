@@ -26,8 +26,9 @@ const (
 	relaxedWriteback = 8 << 20
 )
 
-// scheduleWriteback queues a segment for writeback if at least enough bytes are waiting. The keeper makes the
-// system call because it can block, which appends and commit rounds must not.
+// scheduleWriteback queues a segment for writeback if the waiting bytes have reached the threshold,
+// enough. The keeper makes the system call because it can block, which appends and commit rounds must
+// not.
 func (k *journalKeeper) scheduleWriteback(s *LogSegment, enough int64) {
 	if s.size.Load()-s.writtenBack.Load() < enough || s.writebackDue.Swap(true) {
 		return

@@ -29,8 +29,8 @@ type Commits struct {
 	pace    pacer
 }
 
-// Begin records the start of a commit that has already been queued for waited. The caller must call
-// End afterwards with the returned time.
+// Begin records the start of a commit. waited is how long the commit has already been queued. The
+// caller must call End afterwards with the returned time.
 func (c *Commits) Begin(waited time.Duration) (began time.Time) {
 	if c == nil {
 		return began

@@ -85,7 +85,7 @@ type passedPiece struct {
 // passedQueue is a FIFO queue of the pieces that wait to be dropped.
 type passedQueue struct {
 	all  []passedPiece
-	head int // index of the first entry of all that is still queued
+	head int // index in the field "all" of the first entry that is still queued
 }
 
 func (q *passedQueue) len() int { return len(q.all) - q.head }

@@ -70,7 +70,7 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 		p.narrow = ended
 	}
 	switch {
-	case reading && ended.Sub(p.narrow) < blameTime: // the reads may be to blame
+	case reading && ended.Sub(p.narrow) < blameTime: // the reads may be the cause
 		p.baseline -= p.baseline / forgetStep
 	case took > p.baseline:
 		p.baseline += p.baseline / baselineStep

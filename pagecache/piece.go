@@ -27,11 +27,11 @@ func (k pieceKey) offset() int64 { return k.index << pieceShift }
 // pieceState is the state of a tracked piece. An untracked piece is shown as (unknown).
 //
 //	(unknown) --found--> cached
-//	(unknown) --queue--> coming --loaded--> cached
+//	(unknown) --queue--> loading --loaded--> cached
 //	cached    --pass---> passed --drop----> (unknown)
 //	passed    --touch--> cached
 //
-// A coming piece becomes unknown if its read fails. Cached and passed pieces become unknown when
+// A loading piece becomes unknown if its read fails. Cached and passed pieces become unknown when
 // the table forgets them.
 type pieceState uint8
 
@@ -48,7 +48,7 @@ type piece struct {
 	state      pieceState
 	warmed     bool      // loaded by the Warmer, so it may be dropped
 	keep       bool      // in the tail of a log or in a frequently read file: never dropped
-	waiters    []*waiter // while coming
+	waiters    []*waiter // only while the piece is loading
 }
 
 // waiter is a range that waits for its pieces to be loaded; left counts those still missing.
@@ -57,7 +57,7 @@ type waiter struct {
 	wake func()
 }
 
-// pieceTable tracks all coming pieces and a bounded LRU list of cached pieces. The kernel may evict
+// pieceTable tracks all loading pieces and a bounded LRU list of cached pieces. The kernel may evict
 // a piece that is still in the table; see Warmer.Missed.
 type pieceTable struct {
 	index  map[pieceKey]*piece

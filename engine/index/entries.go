@@ -60,7 +60,7 @@ var TimeCodec = Codec[TimeEntry]{
 	},
 }
 
-// Kind tells the two indexes of a segment apart.
+// Kind distinguishes a segment's offset index from its time index.
 type Kind int
 
 // The kinds of index files.

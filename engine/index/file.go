@@ -75,8 +75,8 @@ func (x *File[E]) LastEntry() (e E, ok bool) {
 	return x.last, x.countLocked() > 0
 }
 
-// Append adds e if it continues the order, and writes the tail when it is long enough. A full disk is not an
-// error: the entries stay in memory and are written later.
+// Append adds e if it is in order, and writes the buffered entries once there are enough. A full disk
+// is not an error: the entries stay in memory and are written later.
 func (x *File[E]) Append(e E) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -191,7 +191,8 @@ func (x *File[E]) Clear() {
 	x.reset(0)
 }
 
-// Truncate drops every entry for which keep is false; keep is monotone (true first).
+// Truncate drops every entry for which keep is false; keep must be true for a prefix of the entries
+// and false for the rest.
 func (x *File[E]) Truncate(keep func(E) bool) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -250,8 +251,9 @@ func (x *File[E]) read(f vfs.File, first, n int, noWait bool) ([]byte, error) {
 	return b, nil
 }
 
-// Find returns the last entry for which before is true; before is monotone (true first). found is false when
-// there is no such entry. With noWait it returns ErrWouldBlock instead of waiting for the disk.
+// Find returns the last entry for which before is true; before must be true for a prefix of the
+// entries and false for the rest. found is false when there is no such entry. With noWait it returns
+// ErrWouldBlock instead of waiting for the disk.
 func (x *File[E]) Find(before func(E) bool, noWait bool) (e E, found bool, err error) {
 	x.mu.Lock()
 	if e, found = x.lastTrue(x.tail, before); found {
@@ -341,7 +343,7 @@ func (x *File[E]) searchFile(f vfs.File, n int, before func(E) bool, noWait bool
 	return first + i, x.entry(entries, i), true, nil
 }
 
-// FindCached is Find among the entries that are in memory.
+// FindCached is like Find, but searches only the entries that are in memory.
 func (x *File[E]) FindCached(before func(E) bool) (e E, found bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -46,7 +46,7 @@ type Problem struct {
 // Dir describes the on-disk state of a log directory.
 type Dir struct {
 	Path        string `json:"path"`
-	NodeID      int32  `json:"node_id"` // -1 if meta.properties does not say
+	NodeID      int32  `json:"node_id"` // -1 if meta.properties does not contain it
 	ClusterID   string `json:"cluster_id"`
 	DirectoryID string `json:"directory_id"`
 	// Clean means that the last shutdown was clean, so the next startup needs no recovery.
@@ -59,11 +59,11 @@ type Dir struct {
 	// Missing lists the partitions that had durable records but whose directories are gone. Unless
 	// another log directory has them, they are offline until the directories are restored.
 	Missing []string `json:"missing"`
-	// SetAside are directories of deleted and stray partitions and unfinished moves.
+	// SetAside lists the directories of deleted partitions, stray partitions and unfinished moves.
 	SetAside []string `json:"set_aside"`
 }
 
-// Damaged reports whether anything in the directory is Damage.
+// Damaged reports whether any problem in the directory has severity Damage.
 func (d *Dir) Damaged() bool {
 	if damaged(d.Problems) {
 		return true
@@ -88,7 +88,7 @@ func damaged(problems []Problem) bool {
 // LogDir describes the log directory at path, which may also be one written by Kafka. It opens
 // files read-only and takes no lock, so the writes of a running broker may look torn.
 //
-// An error means that the directory cannot be read at all; whatever is wrong inside is a Problem.
+// An error means that the directory cannot be read at all; any defect inside it is reported as a Problem.
 func LogDir(fsys vfs.FS, path string, o Options) (*Dir, error) {
 	entries, err := fsys.List(path)
 	if err != nil {
@@ -179,7 +179,8 @@ func (d *Dir) inspectJournal(fsys vfs.FS) {
 	}
 }
 
-// ClusterID returns the cluster id in a log directory's meta.properties, "" if there is none that can be read.
+// ClusterID returns the cluster id in a log directory's meta.properties, or "" if the id is missing or
+// unreadable.
 func ClusterID(fsys vfs.FS, path string) string {
 	d := &Dir{Path: path}
 	d.identify(fsys)

@@ -14,14 +14,14 @@ import (
 type Partition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	TopicID   string `json:"topic_id"` // empty if partition.metadata does not say
+	TopicID   string `json:"topic_id"` // empty if partition.metadata does not contain it
 
 	LogStartOffset int64 `json:"log_start_offset"`
 	LogEndOffset   int64 `json:"log_end_offset"` // offset after the last valid batch
 	// RecoveryPoint and HighWatermark are those of the checkpoint files.
 	RecoveryPoint int64 `json:"recovery_point"`
 	HighWatermark int64 `json:"high_watermark"`
-	// CompactedTo is up to where the log has been compacted, 0 if it never was.
+	// CompactedTo is the offset up to which the log has been compacted, or 0 if it was never compacted.
 	CompactedTo int64 `json:"compacted_to"`
 	Size        int64 `json:"size"` // bytes of the segments, indexes not counted
 
@@ -58,7 +58,7 @@ type RecoveryPlan struct {
 	DropSegments int   `json:"drop_segments"`
 }
 
-// inspector looks at one partition.
+// inspector inspects one partition.
 type inspector struct {
 	fsys          vfs.FS
 	dir           string
@@ -70,7 +70,7 @@ func (in inspector) problem(file string, position int64, s Severity, format stri
 	in.p.Problems = append(in.p.Problems, Problem{file, position, s, fmt.Sprintf(format, args...)})
 }
 
-// inspect completes p, which has its name and the offsets of the checkpoint files.
+// inspect fills in p. The caller has already set its name and its checkpointed offsets.
 func (in inspector) inspect(p *Partition) {
 	in.p = p
 	p.Segments, p.Epochs, p.Snapshots, p.Problems = []Segment{}, []LeaderEpochStart{}, []Snapshot{}, []Problem{}
@@ -105,7 +105,7 @@ func (in inspector) topicID() {
 	}
 }
 
-// segments looks at all segments, oldest first, and sets LogEndOffset, Size and Recovery.
+// segments inspects all segments, oldest first, and sets LogEndOffset, Size and Recovery.
 func (in inspector) segments(bases []int64) {
 	p := in.p
 	if len(bases) == 0 {
@@ -148,7 +148,7 @@ func (in inspector) segments(bases []int64) {
 	p.LogEndOffset = end
 }
 
-// TxnChecksums reads the transaction index checksums that still apply to the current segments.
+// txnSums reads the transaction index checksums that still apply to the current segments.
 func (in inspector) txnSums() map[int64]index.TxnChecksum {
 	b, err := vfs.ReadFile(in.fsys, filepath.Join(in.dir, ondisk.TxnChecksumsFile), ondisk.MaxCheckpointBytes)
 	if vfs.IsNotExist(err) {

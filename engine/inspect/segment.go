@@ -21,7 +21,7 @@ type Segment struct {
 	Batches      int   `json:"batches"`
 	Records      int64 `json:"records"`
 	LastOffset   int64 `json:"last_offset"`
-	MaxTimestamp int64 `json:"max_timestamp"` // ms; by the time index unless verifying; -1 unknown
+	MaxTimestamp int64 `json:"max_timestamp"` // ms; from the time index unless Verify is set; -1 if unknown
 	// OffsetIndexEntries and TimeIndexEntries count the entries of the files.
 	OffsetIndexEntries int `json:"offset_index_entries"`
 	TimeIndexEntries   int `json:"time_index_entries"`
@@ -31,10 +31,10 @@ type Segment struct {
 	endOffset int64 // after the last valid batch read, or else the next segment's base offset
 }
 
-// segmentInspector looks at one segment.
+// segmentInspector inspects one segment.
 type segmentInspector struct {
 	inspector
-	active    bool // the last one
+	active    bool // it is the last segment of the log
 	recovered bool // recovery validates the segment
 	minOffset int64
 	nextBase  int64             // base offset of the next segment; 0 if active
@@ -259,7 +259,7 @@ func (c *batchCheck) finish(in inspector) {
 	}
 }
 
-// badOffset and badTime report each file once.
+// badOffset and badTime report at most one problem for each index file.
 func (c *batchCheck) badOffset(in inspector) {
 	if !c.offsetsBad {
 		c.offsetsBad = true

@@ -21,7 +21,7 @@ const (
 	DirName = "commit-journal"
 	// DeletedDirName is the directory's name while it is being deleted. Startup removes any remains.
 	DeletedDirName = DirName + ondisk.DeleteDirSuffix
-	// MaxFiles is how many files a journal has at most, each of 1/MaxFiles of its bytes.
+	// MaxFiles is the maximum number of files in a journal. Each has 1/MaxFiles of the maximum journal size.
 	MaxFiles = 8
 )
 

@@ -16,7 +16,7 @@ import (
 //
 //	offset  bytes
 //	     0      8  magic "ksjourn1"
-//	     8     16  id of the journal, random; frames of another id are not of this journal
+//	     8     16  id of the journal, random; frames with another id belong to another journal
 //	    24      8  sequence number of the frame, from 1
 //	    32      8  tail: frames below this sequence number are not needed any more
 //	    40      4  number of entries
@@ -45,7 +45,8 @@ const (
 	// HeaderBytes is the size of a frame's header, and entryBytes of an entry without its name.
 	HeaderBytes = 60
 	entryBytes  = 42
-	// maxTableBytes bounds a table: ten thousand partitions with names of 60 bytes.
+	// maxTableBytes limits the size of a frame's table; it allows ten thousand partitions with names of 60
+	// bytes.
 	maxTableBytes = 1<<20 - HeaderBytes
 	// MaxNameBytes is the longest name of a partition's directory that an entry can hold; Linux has the same limit.
 	MaxNameBytes = 255

@@ -91,7 +91,8 @@ func Read(fsys vfs.FS, logDir string) (j Contents, err error) {
 	return j, err
 }
 
-// neededFrames picks the frames from the newest one's tail on, and checks that none is missing or damaged.
+// neededFrames selects the frames starting at the tail recorded in the newest frame, and checks that
+// none is missing or damaged.
 func neededFrames(fsys vfs.FS, dir string, all []StoredFrame, newest *StoredFrame) (frames []StoredFrame, err error) {
 	want := min(newest.Tail, newest.Seq)
 	for i := range all {

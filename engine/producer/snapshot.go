@@ -16,7 +16,7 @@ import (
 )
 
 // Kafka's producer snapshot, version 1: int16 version, uint32 CRC-32C of what follows, int32 count, then per
-// producer the fields of snapshotEntryBytes. Only the newest batch of a producer survives.
+// producer the fields of snapshotEntryBytes. Only the newest batch of each producer is stored.
 const (
 	snapshotVersion    = 1
 	snapshotHeadBytes  = 2 + 4 + 4

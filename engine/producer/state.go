@@ -31,7 +31,7 @@ type Batch struct {
 // FirstOffset returns the offset of the batch's first record.
 func (b Batch) FirstOffset() int64 { return b.LastOffset - int64(b.offsetDelta) }
 
-// firstSeq undoes the sequence's wraparound at 2^31.
+// firstSeq returns the batch's first sequence number, allowing for wraparound at 2^31.
 func (b Batch) firstSeq() int32 { return recordbatch.AddSequence(b.lastSeq, -b.offsetDelta) }
 
 // entry is the state of one producer id. Kafka's ProducerStateEntry.
@@ -42,7 +42,7 @@ type entry struct {
 	older            *[cachedBatches - 1]Batch // the newest first; nil before the second batch
 	coordinatorEpoch int32                     // -1 unknown
 	epoch            int16                     // -1 unknown
-	n                int8                      // batches remembered of this epoch
+	n                int8                      // number of cached batches of this epoch
 }
 
 func (e *entry) lastSeq() int32 {
@@ -52,7 +52,7 @@ func (e *entry) lastSeq() int32 {
 	return e.newest.lastSeq
 }
 
-// batch is the i-th newest of the n batches remembered.
+// batch returns the i-th newest of the n cached batches.
 func (e *entry) batch(i int) Batch {
 	if i == 0 {
 		return e.newest

@@ -5,7 +5,7 @@ import "iter"
 // table maps producer ids to entries. Most partitions have at most one producer, which is
 // stored without a map.
 type table struct {
-	id   int64  // producer id of the field one
+	id   int64  // producer id of the entry in the field "one"
 	one  *entry // the only producer, or nil
 	many map[int64]*entry
 }

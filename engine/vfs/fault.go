@@ -45,13 +45,13 @@ func (o Op) changes() bool {
 
 // Rule makes operations fail.
 type Rule struct {
-	// Op is the operation; empty is any.
+	// Op is the operation to match; empty matches any operation.
 	Op Op
-	// Glob matches the whole path or its last element (path.Match); empty is any.
+	// Glob matches the whole path or its last element (path.Match); empty matches any path.
 	Glob string
-	// Nth is the first matching operation that fails, counted from 1; 0 is 1.
+	// Nth is the first matching operation that fails, counted from 1; 0 means 1.
 	Nth int
-	// Count is how many fail from then on; 0 is all.
+	// Count is how many matching operations fail, starting with the Nth; 0 means all.
 	Count int
 	// Err is the error; required.
 	Err error
@@ -77,8 +77,8 @@ type Fault struct {
 
 	mu      sync.Mutex
 	rules   []*Rule
-	ops     int // changing operations so far
-	crashAt int // the last one that happens; -1 none
+	ops     int // number of modifying operations so far
+	crashAt int // it is the last segment of the log that happens; -1 none
 	crashed bool
 	log     []string
 	logging bool
@@ -86,7 +86,7 @@ type Fault struct {
 
 var _ FS = (*Fault)(nil)
 
-// NewFault wraps fs, following rules in order: the first that applies decides.
+// NewFault wraps fs. The rules are checked in order, and the first matching rule applies.
 func NewFault(fs FS, rules ...Rule) *Fault {
 	f := &Fault{fs: fs, crashAt: -1}
 	for _, r := range rules {
@@ -109,7 +109,7 @@ func (f *Fault) ClearRules() {
 	f.rules = nil
 }
 
-// CrashAfter lets n changing operations happen from now on; every later operation fails with ErrCrashed.
+// CrashAfter allows n more modifying operations; every later operation fails with ErrCrashed.
 func (f *Fault) CrashAfter(n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -124,14 +124,14 @@ func (f *Fault) Crashed() bool {
 	return f.crashed
 }
 
-// Ops is the number of changing operations so far.
+// Ops returns the number of modifying operations so far.
 func (f *Fault) Ops() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.ops
 }
 
-// StartLog begins to record changing operations; Log returns them, one line each.
+// StartLog starts recording modifying operations; Log returns them, one line each.
 func (f *Fault) StartLog() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -145,7 +145,7 @@ func (f *Fault) Log() []string {
 	return append([]string(nil), f.log...)
 }
 
-// do runs one operation. partial, for writes, does the first n bytes of it.
+// do runs one operation. For a write, partial writes only the first n bytes.
 func (f *Fault) do(op Op, name string, run func() error, partial func(n int)) error {
 	rule, err := f.decide(op, name)
 	if err != nil {
@@ -155,7 +155,7 @@ func (f *Fault) do(op Op, name string, run func() error, partial func(n int)) er
 		return run()
 	}
 	if rule.After {
-		_ = run() // its own failure is no worse than the one to report
+		_ = run() // the injected error is returned in any case
 	} else if rule.Bytes > 0 && partial != nil {
 		partial(rule.Bytes)
 	}

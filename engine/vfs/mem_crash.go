@@ -87,7 +87,7 @@ func (c copier) node(n memNode) memNode {
 type crash struct {
 	mode  crashMode
 	rand  *rand.Rand
-	files map[*memFile]*memFile // survivors, so that a node with two names stays one
+	files map[*memFile]*memFile // copies made so far, so that a file with two names is copied once
 	dirs  map[*memDir]*memDir
 }
 

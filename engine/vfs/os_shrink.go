@@ -12,7 +12,7 @@ import (
 // finds the files that can be truncated in steps before removal. Neither method follows symbolic
 // links.
 type Shrinker interface {
-	// LargeFiles lists the files at or below path whose size in bytes is least or more.
+	// LargeFiles lists the files at or below path whose size in bytes is not below the parameter least.
 	LargeFiles(path string, least int64) []string
 	// OpenUnshared opens a file for writing if it has no other name and is open nowhere else.
 	OpenUnshared(path string) (f File, ok bool)

@@ -19,7 +19,8 @@ import (
 	"time"
 )
 
-// ErrLocked is what FS.Lock returns when another process (or another Lock of this one) holds the lock.
+// ErrLocked is returned by FS.Lock if another process, or another Lock call in this process, holds the
+// lock.
 var ErrLocked = errors.New("vfs: locked by another process")
 
 // File is an open regular file. Close ends its use; every other method may run concurrently.
@@ -55,7 +56,7 @@ type Entry struct {
 // FS is a file system. Errors satisfy errors.Is with fs.ErrNotExist, fs.ErrExist and syscall.ENOSPC where
 // those apply. Paths use the slash of the platform (Linux only).
 type FS interface {
-	// Create makes the file, or empties the one that is there, and opens it for reading and writing.
+	// Create creates or truncates the file, and opens it for reading and writing.
 	Create(path string) (File, error)
 	// CreateDurable is Create for a file that is repeatedly overwritten in place. Each WriteAt is
 	// durable when it returns, without a Sync. Offsets, lengths and buffer addresses (see BlockBuffer)
@@ -63,13 +64,14 @@ type FS interface {
 	CreateDurable(path string) (File, error)
 	// Open opens an existing file for reading.
 	Open(path string) (File, error)
-	// OpenReadWrite opens a file for reading and writing, making it first if create is set and it is absent.
+	// OpenReadWrite opens a file for reading and writing, creating it first if create is set and the file
+	// does not exist.
 	OpenReadWrite(path string, create bool) (File, error)
-	// MkdirAll makes a directory and its missing parents; no error if it is there.
+	// MkdirAll creates a directory and its missing parents. An existing directory is not an error.
 	MkdirAll(path string) error
 	// Remove removes a file or an empty directory.
 	Remove(path string) error
-	// RemoveAll removes a directory with all it holds; no error if it is absent.
+	// RemoveAll removes a directory and its contents. A missing directory is not an error.
 	RemoveAll(path string) error
 	// Rename gives a file or directory a new name, replacing a file of that name atomically.
 	Rename(oldPath, newPath string) error
@@ -127,7 +129,7 @@ func ChangedNothing(err error) bool {
 // harmlessOps are the PathError.Op values of those operations, in package os and in this package.
 var harmlessOps = []string{"open", "create", "read", "list", "readdirent", "stat", "lstat", "fstat"}
 
-// ReadFile reads a whole file of at most limit bytes; a larger one is ErrTooLarge.
+// ReadFile reads a whole file of at most limit bytes; it returns ErrTooLarge for a larger file.
 func ReadFile(fsys FS, path string, limit int64) ([]byte, error) {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -149,7 +151,7 @@ func ReadFile(fsys FS, path string, limit int64) ([]byte, error) {
 	return b[:n], err
 }
 
-// WriteFile makes or empties the file and writes b to it, without making anything durable.
+// WriteFile creates or truncates the file and writes b to it, without making anything durable.
 func WriteFile(fsys FS, path string, b []byte) error {
 	f, err := fsys.Create(path)
 	if err != nil {

@@ -18,7 +18,7 @@ type Awake struct {
 	state atomic.Pointer[awakeState]
 
 	mu   sync.Mutex
-	stop func() // of the timer; nil while there is none
+	stop func() // stops the timer; nil while there is no timer
 }
 
 // awakeState is immutable. Its durations are measured on the underlying clock.

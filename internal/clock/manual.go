@@ -14,7 +14,7 @@ type Manual struct {
 
 	mu     sync.Mutex
 	now    time.Duration // since start
-	set    uint64        // timers that were ever set
+	set    uint64        // number of timers created so far
 	timers timers
 }
 
@@ -103,7 +103,7 @@ type timer struct {
 	due    time.Duration // as Manual.now
 	number uint64        // orders timers that are due at the same time
 	f      func()
-	index  int // in timers; -1 once it is out
+	index  int // position in timers; -1 after removal
 }
 
 // timers is a heap, the next due timer first.

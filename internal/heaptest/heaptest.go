@@ -6,7 +6,7 @@ import "runtime"
 // InUse returns the size of the live heap in bytes. No other goroutine should allocate during the call.
 func InUse() int64 {
 	runtime.GC()
-	runtime.GC() // what the first one put into the pools' second chance
+	runtime.GC() // frees what the first collection moved to the sync.Pool victim caches
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)
 	return int64(s.HeapAlloc)

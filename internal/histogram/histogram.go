@@ -97,7 +97,7 @@ func (s *Snapshot) Count() (n int64) {
 	return n
 }
 
-// Sum is all durations together.
+// Sum is the total of all durations.
 func (s *Snapshot) Sum() time.Duration { return s.sum }
 
 // Buckets yields the upper bounds in ascending order, each with its cumulative count. Durations

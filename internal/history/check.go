@@ -8,7 +8,7 @@ import (
 // maxFindings limits the findings of one kind that Check reports.
 const maxFindings = 10
 
-// checker is one judgement.
+// checker holds the state of one call of Check.
 type checker struct {
 	h *History
 	// writer maps a value to the transaction that wrote it, as an index into h.Txns.

@@ -44,7 +44,7 @@ type Poll struct {
 	// Reader identifies a consumer and its assignment. A consumer that is assigned a partition
 	// again is a new reader.
 	Reader  string
-	At      int64 // when the answer was there
+	At      int64 // when the poll returned
 	Records []Record
 }
 
@@ -59,9 +59,9 @@ type History struct {
 	Finished map[string]string
 }
 
-// Finding is a broken promise.
+// Finding is a violation of a transactional guarantee.
 type Finding struct {
-	Kind string // as in the package's list
+	Kind string // one of the anomalies listed in the package comment
 	Text string
 }
 

@@ -1,5 +1,5 @@
 // Package interrupt ends work when the process is asked to stop, by SIGINT (Ctrl-C), SIGTERM or SIGHUP (the terminal was
-// closed): in good order at the first signal, at once at the second.
+// closed): gracefully at the first signal, immediately at the second.
 package interrupt
 
 import (
@@ -11,23 +11,23 @@ import (
 	"time"
 )
 
-// sameRequest is how long after the first signal others count as part of the same request to stop: timeout(1) sends a
-// signal to its command and then to the command's group, and what runs a command may pass on what the terminal has
-// sent to both.
+// sameRequest is the period after the first signal in which further signals count as the same request
+// to stop. timeout(1) signals its command and then the command's process group. A parent process may
+// also forward a signal that the terminal has already sent to both processes.
 const sameRequest = 500 * time.Millisecond
 
-// Signal is the signal that asked to stop. It is the cause of the context's end after the first one, and the error of
-// Run after the second.
+// Signal is the signal that requested the stop. After the first signal, it is the cause of the
+// context's cancellation. After the second signal, Run returns it as the error.
 type Signal struct{ syscall.Signal }
 
 func (s Signal) Error() string { return fmt.Sprintf("signal: %s", s.Signal) }
 
 // Run calls work with a context that ends at the first signal, and returns its error. After a second signal it returns
-// a Signal without waiting for work, which the end of the process cuts off.
+// a Signal without waiting for work, which ends when the process exits.
 func Run(parent context.Context, work func(ctx context.Context) error) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // as nohup(1) wants it
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup(1), SIGHUP must stay ignored
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	defer signal.Stop(signals)

@@ -16,9 +16,9 @@
 //	for _, l := range report.Groups["billing"] { ... l.Records, l.Behind }  // per partition
 //	sum := lag.Sum(report.Groups["billing"])                                // for the whole group
 //
-// A round looks up at most [Config.MaxTimes] timestamps, the longest missing first. The others are
-// [Unknown] until a later round. If part of the cluster does not respond, Read returns an error
-// together with the partial report.
+// A round looks up at most [Config.MaxTimes] timestamps, starting with those that have waited longest.
+// The others are [Unknown] until a later round. If part of the cluster does not respond, Read returns
+// an error together with the partial report.
 //
 // # Sources
 //

@@ -27,7 +27,7 @@ const (
 	batchGrowth   = 16
 	// maxFetches bounds the fetches from one broker in a round.
 	maxFetches = 100
-	// maxDecompressed bounds the records that are decompressed to find one.
+	// maxDecompressed limits the bytes that are decompressed to find one record.
 	maxDecompressed = 16 << 20
 )
 
@@ -130,7 +130,7 @@ type fetched struct {
 	partition int32
 }
 
-// fetch makes a request for the first searches, one of each partition.
+// fetch builds a Fetch request for the first searches in the list, at most one per partition.
 func fetch(open []*search, topics map[string]Topic) (*kmsg.FetchRequest, map[fetched]*search) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 0, 0, fetchBytes, -1

@@ -11,7 +11,7 @@ import (
 
 const (
 	defaultInterval = time.Minute
-	// maxSubjects bounds the subjects in one interval, and so both the memory and the lines.
+	// maxSubjects limits the subjects in one interval, and therefore both memory use and the number of lines.
 	maxSubjects = 256
 )
 

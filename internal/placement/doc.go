@@ -18,7 +18,7 @@
 // # Differences from Kafka
 //
 // Kafka's StripedReplicaPlacer has goals 2 and 3 in the same order, so a rack with few brokers gets more
-// replicas per broker in both. It goes round the racks from a random start and does not look at existing
-// partitions. Place counts them, so added partitions and small topics fill the gaps. It also spreads
-// leaders evenly over brokers, where Kafka spreads them evenly over racks.
+// replicas per broker in both. It assigns racks round-robin from a random start and does not look at
+// existing partitions. Place counts them, so added partitions and small topics fill the gaps. It also
+// spreads leaders evenly over brokers, where Kafka spreads them evenly over racks.
 package placement

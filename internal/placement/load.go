@@ -12,7 +12,7 @@ type succession struct{ first, second int32 }
 // Add counts a partition with these replicas.
 func (l *Load) Add(replicas []int32) { l.count(replicas, 1) }
 
-// Move counts a partition that was added with the replicas before as having those after.
+// Move updates the counts for a partition whose replica list changes from before to after.
 func (l *Load) Move(before, after []int32) {
 	l.count(before, -1)
 	l.count(after, 1)

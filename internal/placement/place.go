@@ -15,7 +15,7 @@ type State int8
 const (
 	// Active brokers get new replicas.
 	Active State = iota
-	// Fenced brokers get a new replica only where no active broker spreads the partition as well over the racks.
+	// Fenced brokers get a new replica only if no active broker gives an equally good spread over the racks.
 	Fenced
 	// Closed brokers keep their replicas and get no new ones. A broker that is not listed is closed and has no rack.
 	Closed
@@ -23,7 +23,7 @@ const (
 	Leaving
 )
 
-// Partition is a partition as it is, and the number of replicas that it should have.
+// Partition holds a partition's current replicas and its desired replication factor.
 type Partition struct {
 	// Replicas is empty for a new partition.
 	Replicas []int32
@@ -35,10 +35,10 @@ type Partition struct {
 
 // Place returns the replicas for each partition of one topic. Pass the partitions that need no change
 // as well: the others are placed around them. A list is shorter than wanted if too few brokers can take
-// a replica. Of equally good brokers, the earlier one in brokers is chosen.
+// a replica. If brokers are equally good, the one listed first in brokers is chosen.
 //
-// Place changes and keeps none of its arguments; the caller adds the result to cluster if it goes on to
-// another topic. It takes time in proportion to the number of brokers for each new replica.
+// Place does not modify or retain its arguments. The caller must add the result to cluster before it
+// places another topic. Each new replica takes time proportional to the number of brokers.
 func Place(brokers []Broker, cluster Load, topic []Partition) [][]int32 {
 	p := newPlacer(brokers, cluster)
 	rows := make([]row, len(topic))
@@ -52,7 +52,8 @@ func Place(brokers []Broker, cluster Load, topic []Partition) [][]int32 {
 		}
 		widest = max(widest, len(rows[i]))
 	}
-	// All leaders are placed first, then all second replicas, and so on: the later ones even out the earlier ones.
+	// All leaders are placed first, then all second replicas, and so on: later replicas compensate for any
+	// imbalance in the earlier ones.
 	for at := range widest {
 		for _, r := range rows {
 			if at < len(r) && r[at].node == nil {
@@ -128,7 +129,7 @@ func newPlacer(brokers []Broker, cluster Load) *placer {
 	return p
 }
 
-// node returns the node with the id of b, and makes it from b if there is none.
+// node returns the node with the id of b, and creates it from b if there is none.
 func (p *placer) node(b Broker) *node {
 	if p.nodes[b.ID] == nil {
 		if _, ok := p.racks[b.Rack]; !ok {
@@ -219,7 +220,7 @@ func (p *placer) cost(r row, at int, n *node) score {
 	return score{inRack, fenced, n.replicas, n.clusterReplicas}
 }
 
-// best returns the cheapest broker for a position among those that accept allows, or nil.
+// best returns the lowest-cost broker for a position among those for which accept is true, or nil.
 func (p *placer) best(r row, at int, accept func(*node) bool) (best *node) {
 	p.mark(r, at, 1)
 	defer p.mark(r, at, -1)
@@ -254,10 +255,10 @@ func (p *placer) fill(r row, at int) {
 	}
 }
 
-// level moves added followers to brokers that have at least two replicas fewer, where that is no worse
-// for the racks and keeps the second replicas spread. Filling slots one by one leaves such gaps when the
-// emptiest broker is already in the last partitions. It reports whether it moved any; each move makes
-// the spread more even, so repeating it ends.
+// level moves newly added followers to brokers that have at least two fewer replicas. A move must not
+// worsen the spread over racks or the spread of second replicas. Filling slots one by one leaves such
+// gaps when the emptiest broker is already in the last partitions. level reports whether it moved a
+// replica. Each move improves the balance, so repeated calls terminate.
 func (p *placer) level(rows []row, widest int) (moved bool) {
 	for at := widest - 1; at > 0; at-- {
 		for _, r := range rows {
@@ -286,8 +287,8 @@ func (p *placer) takesOver(r row, n *node) int {
 	return p.successors[succession{r[0].node.ID, n.ID}]
 }
 
-// chooseSuccessor puts second the added follower that takes over the fewest partitions of the leader.
-// Levelling may have moved the one that was chosen for this.
+// chooseSuccessor picks the second replica among the newly added followers: the one that takes over
+// the fewest partitions if the leader fails. level may have moved the original choice.
 func (p *placer) chooseSuccessor(r row) {
 	if len(r) < 3 || r[0].node == nil || !r[1].added {
 		return

@@ -9,7 +9,7 @@ package planted
 // Bug identifies a deliberate bug.
 type Bug int32
 
-// The bugs of a cluster. The comment of each is the rule that it breaks.
+// Cluster bugs. Each comment states the rule that the bug breaks.
 const (
 	None Bug = iota
 
@@ -51,11 +51,11 @@ const (
 	TaskTwice    // a task of a streams group has one owner at a time
 	TakenAndLost // a share group stores an acknowledgement before it confirms it
 
-	// FirstStorage is the first bug of the storage engine. The bugs below it are those of a cluster.
+	// FirstStorage is the first bug of the storage engine. Lower values are cluster bugs.
 	FirstStorage
 )
 
-// The bugs of the storage engine. The comment of each is what goes wrong.
+// Storage engine bugs. Each comment states what goes wrong.
 const (
 	AckBeforeSync       = FirstStorage + iota // records are reported as durable before the sync
 	NoDirSync                                 // a commit round does not sync the directory entries of new segments

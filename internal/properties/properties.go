@@ -20,8 +20,8 @@ type Entry struct {
 // the next one, and \t \n \r \f \uXXXX mean what they mean in Java. One difference: the text is UTF-8, with or without
 // a byte order mark, where Java takes it as Latin-1.
 //
-// A key that comes twice is returned twice, in order. Errors name the file and the line: text in UTF-16, malformed \u
-// escapes, and a continuation that a trailing blank breaks.
+// A key that appears twice is returned twice, in order. Errors name the file and the line: text in
+// UTF-16, malformed \u escapes, and a continuation that a trailing blank breaks.
 func Parse(file, text string) ([]Entry, error) {
 	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") || strings.Contains(text, "\x00") {
 		return nil, fmt.Errorf("%s: the file is binary or in UTF-16, which some Windows editors use; save it as UTF-8", file)

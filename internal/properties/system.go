@@ -17,7 +17,8 @@ var jvmVariables = []string{
 }
 
 // System returns the system properties that Kafka would run with in an environment, by name.
-// environ is as os.Environ returns it. Kafka's scripts split the options at white space, so no value has any.
+// environ has the format of os.Environ. Kafka's scripts split the options at white space, so no value
+// contains white space.
 func System(environ []string) map[string]SystemProperty {
 	found := make(map[string]SystemProperty)
 	for _, variable := range jvmVariables {

@@ -14,7 +14,7 @@ import (
 	"kserver/internal/planted"
 )
 
-// MaxCheckpointBytes bounds a checkpoint file: some hundred thousand partitions.
+// MaxCheckpointBytes limits the size of a checkpoint file; it allows several hundred thousand partitions.
 const MaxCheckpointBytes = 64 << 20
 
 // CheckpointLines splits a checkpoint file of version 0 into its entries: a line with the version, one with
@@ -80,7 +80,8 @@ func ReadOffsetCheckpoint(fsys vfs.FS, path string) (map[TopicPartition]int64, e
 	return offsets, nil
 }
 
-// WriteOffsetCheckpoint replaces the file durably; entries are sorted, so that equal states make equal files.
+// WriteOffsetCheckpoint replaces the file durably; entries are sorted, so that the same offsets always
+// produce the same file.
 func WriteOffsetCheckpoint(fsys vfs.FS, dir, name string, offsets map[TopicPartition]int64) error {
 	tps := SortedPartitions(offsets)
 	var b bytes.Buffer

@@ -1,4 +1,4 @@
-// Package ondisk knows the names and formats of the files in a log directory: partition directories,
+// Package ondisk defines the names and formats of the files in a log directory: partition directories,
 // checkpoints, meta.properties, partition.metadata, and the batch headers of a segment. It also has
 // the errors and the read helper that the engine and its other packages share. FORMAT.md in package
 // engine describes every file.

@@ -11,13 +11,13 @@ import (
 
 // LogFiles are the names found in a partition's directory.
 type LogFiles struct {
-	Bases        []int64 // of segments, sorted
+	Bases        []int64 // base offsets of the segments, sorted
 	Snapshots    []int64 // sorted
-	TxnBases     []int64 // of segments with a transaction index
+	TxnBases     []int64 // base offsets of the segments with a transaction index
 	TxnChecksums bool    // TxnChecksumsFile exists
 	FirstCopy    bool    // FirstCopyFile exists
 	Leftovers    []string
-	Swaps        []string // of compactions that were interrupted
+	Swaps        []string // files left by interrupted compactions
 }
 
 // ListLogFiles lists a partition's directory and classifies its files by name.

@@ -15,7 +15,7 @@ import (
 // PartitionMetadataFile is Kafka's name of the file that ties a directory to its topic id.
 const PartitionMetadataFile = "partition.metadata"
 
-// MaxPropertiesBytes bounds the two small property files read here.
+// MaxPropertiesBytes limits the size of meta.properties and partition.metadata.
 const MaxPropertiesBytes = 64 << 10
 
 // UUIDText is Kafka's text form of a Uuid: base64 for URLs, without padding.
@@ -47,7 +47,7 @@ func ReadTopicID(fsys vfs.FS, dir string) (id [16]byte, ok bool, err error) {
 	if id, err = parseUUID(strings.TrimSpace(text)); !found || err != nil {
 		return id, false, nil
 	}
-	if len(lines) == 3 && lines[2] != topicIDChecksum(id) { // Kafka writes none
+	if len(lines) == 3 && lines[2] != topicIDChecksum(id) { // Kafka writes no checksum line
 		return [16]byte{}, false, nil
 	}
 	return id, true, nil

@@ -20,8 +20,9 @@ const SwapSuffix = ".swap"
 // behind before the swap is committed, the next load removes them.
 const CleanedSuffix = ".cleaned"
 
-// FirstCopyFile marks a log that a follower began empty and has not finished copying. It holds the leader
-// epoch in which the copy began, or UnknownCopyEpoch for a log that may have lost records in a crash.
+// FirstCopyFile marks a follower's log that started empty and has not finished its first copy from the
+// leader. It holds the leader epoch in which the copy began, or UnknownCopyEpoch for a log that may
+// have lost records in a crash.
 const FirstCopyFile = "first-copy"
 
 // OffsetFileName is Kafka's name for an offset: 20 decimal digits.

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	maxDirName     = 255      // bytes of a name in a directory
+	maxDirName     = 255      // maximum length of a file name, in bytes
 	retiredIDBytes = 1 + 2*16 // a dot and the id of a retired directory's name
 )
 
