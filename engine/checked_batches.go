@@ -25,7 +25,7 @@ func checkBatches(b []byte) (checkedBatches, error) {
 			err = batch.CheckCRC()
 		}
 		if err == nil && (batch.LastOffsetDelta() < 0 || batch.Count() < 0) {
-			err = fmt.Errorf("%w: negative count", ErrCorrupt)
+			err = fmt.Errorf("%w: batch has a negative record count or last offset delta", ErrCorrupt)
 		}
 		if err != nil {
 			return nil, corruptBatch(err)

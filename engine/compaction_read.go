@@ -65,12 +65,12 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 		return nil, err
 	}
 	if left < recordbatch.HeaderSize {
-		return nil, r.corrupt(fmt.Errorf("%d bytes are too few for a batch", left))
+		return nil, r.corrupt(fmt.Errorf("the remaining %d bytes are too few for a batch", left))
 	}
 	size, err := recordbatch.PeekSize(head)
 	switch {
 	case head[ondisk.MagicOffset] != recordbatch.Magic:
-		return nil, r.corrupt(fmt.Errorf("magic %d", head[ondisk.MagicOffset]))
+		return nil, r.corrupt(fmt.Errorf("batch has unsupported magic %d", head[ondisk.MagicOffset]))
 	case err != nil:
 		return nil, r.corrupt(err)
 	case int64(size) > left:
@@ -132,7 +132,7 @@ func (r *batchReader) fill(n int64) error {
 		r.chunk = nil
 	}
 	if err == io.ErrUnexpectedEOF {
-		return r.corrupt(errors.New("the file is shorter than its batches"))
+		return r.corrupt(errors.New("the file ends before the end of its last batch"))
 	}
 	return err
 }

@@ -182,8 +182,8 @@ func (c *Config) Validate() error {
 	check(c.RetentionCheckInterval > 0, "engine: log.retention.check.interval.ms must be positive")
 	check(c.ProducerIDExpiration > 0, "engine: producer.id.expiration.ms must be positive")
 	check(c.ProducerIDExpirationCheckInterval > 0, "engine: producer.id.expiration.check.interval.ms must be positive")
-	check(c.MaxOpenFiles >= 16, "engine: at least 16 open files are needed, not %d", c.MaxOpenFiles)
-	check(c.SyncThreads >= 1 && c.SyncThreads <= 64, "engine: sync threads %d is not in 1..64", c.SyncThreads)
+	check(c.MaxOpenFiles >= 16, "engine: the limit of open files must be at least 16, not %d", c.MaxOpenFiles)
+	check(c.SyncThreads >= 1 && c.SyncThreads <= 64, "engine: number of sync threads %d is not in 1..64", c.SyncThreads)
 	return errors.Join(append(errs, c.Cleaner.Validate())...)
 }
 

@@ -15,7 +15,7 @@ type janitor struct {
 	mu      sync.Mutex
 	tasks   taskHeap
 	seq     uint64 // sequence number, to order tasks with the same due time
-	cancel  func() // of the timer
+	cancel  func() // stops the timer
 	stopped bool
 	wake    chan struct{} // capacity 1
 	done    chan struct{}

@@ -102,7 +102,7 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 	path := filepath.Join(r.d.path, e.Name, ondisk.OffsetFileName(e.Base)+segmentSuffix[logFile])
 	f, err := r.open(path, e.Position == 0)
 	if vfs.IsNotExist(err) {
-		return fmt.Errorf("%w: %s is missing, but the journal continues it at position %d", ErrCorrupt, path, e.Position)
+		return fmt.Errorf("%w: %s is missing, but the journal has data for it starting at position %d", ErrCorrupt, path, e.Position)
 	}
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 		return err
 	}
 	if size < e.Position {
-		return fmt.Errorf("%w: %s has %d bytes, but the journal continues it at position %d", ErrCorrupt, path, size, e.Position)
+		return fmt.Errorf("%w: %s has %d bytes, but the journal's data for it starts at position %d", ErrCorrupt, path, size, e.Position)
 	}
 	if _, err := f.WriteAt(b, e.Position); err != nil {
 		return err

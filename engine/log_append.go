@@ -272,10 +272,11 @@ func (l *Log) appendFollowerLocked(b checkedBatches, leaderEpoch int32, cfg *Log
 	info = AppendInfo{FirstOffset: -1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch}
 	for _, batch := range b.all() {
 		if batch.BaseOffset() < next {
-			return info, -1, fmt.Errorf("%w: %s: batch at offset %d, log end %d", ErrUnexpectedOffset, l.tp, batch.BaseOffset(), next)
+			return info, -1, fmt.Errorf("%w: %s: batch starts at offset %d, but the log end offset is %d",
+				ErrUnexpectedOffset, l.tp, batch.BaseOffset(), next)
 		}
 		if batch.PartitionLeaderEpoch() > leaderEpoch {
-			return info, -1, fmt.Errorf("%w: %s: batch of leader epoch %d from the leader of epoch %d",
+			return info, -1, fmt.Errorf("%w: %s: batch has leader epoch %d, which is newer than the leader's epoch %d",
 				ErrFencedEpoch, l.tp, batch.PartitionLeaderEpoch(), leaderEpoch)
 		}
 		if info.FirstOffset < 0 {

@@ -127,7 +127,7 @@ func (l *Log) recoverSegment(s *LogSegment, recoveryPoint int64) (end int64, tor
 				ErrCorrupt, s.prefix(), pos, end, recoveryPoint)
 		}
 		if l.dir.recoverer.knownDurable(l, s.base, pos) {
-			return 0, false, fmt.Errorf("%w: %s.log: no valid batch at position %d, offset %d, durable according to the commit journal",
+			return 0, false, fmt.Errorf("%w: %s.log: no valid batch at position %d, offset %d, which the commit journal shows was durable",
 				ErrCorrupt, s.prefix(), pos, end)
 		}
 		if err := l.cutTorn(s, f, pos, end); err != nil {

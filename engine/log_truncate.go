@@ -119,7 +119,8 @@ func (l *Log) truncateTo(offset int64) error {
 		return err
 	}
 	if offset < l.logStart.Load() {
-		return fmt.Errorf("%w: %s: truncation to %d below the log start %d", ErrOffsetOutOfRange, l.tp, offset, l.logStart.Load())
+		return fmt.Errorf("%w: %s: cannot truncate to offset %d, which is below the log start offset %d",
+			ErrOffsetOutOfRange, l.tp, offset, l.logStart.Load())
 	}
 	if offset >= l.logEnd.Load() {
 		return nil
@@ -304,7 +305,7 @@ func (l *Log) raiseStart(offset int64) error {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	if hw := l.highWatermark.Load(); offset > hw || offset < 0 {
-		return fmt.Errorf("%w: %s: log start %d, high watermark %d", ErrOffsetOutOfRange, l.tp, offset, hw)
+		return fmt.Errorf("%w: %s: new log start offset %d is above the high watermark %d", ErrOffsetOutOfRange, l.tp, offset, hw)
 	}
 	if offset > l.logStart.Load() {
 		l.publishOffsets(offset, l.highWatermark.Load(), l.logEnd.Load())

@@ -74,7 +74,7 @@ func (r *remover) step() {
 	}
 	switch {
 	case isDiskFailure(err):
-		next.dir.fail(fmt.Errorf("free %s: %w", next.path, err))
+		next.dir.fail(fmt.Errorf("truncation of the deleted file %s: %w", next.path, err))
 	case err != nil:
 		r.m.logger.Warn("could not shrink a deleted file in steps: removing it at once", "path", next.path, "err", err)
 		r.closeFile()

@@ -52,7 +52,7 @@ func (r *ringSyncer) syncRound(targets []syncTarget) error {
 	}
 	for i, err := range r.errs {
 		if err != nil {
-			return fmt.Errorf("sync of file %d of a round: %w", i, err)
+			return fmt.Errorf("sync of file %d in a commit round: %w", i, err)
 		}
 	}
 	return nil

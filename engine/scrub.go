@@ -39,7 +39,7 @@ type scrubber struct {
 // ScrubStats holds the scrubber's counters since startup.
 type ScrubStats struct {
 	Passes  uint64 // completed passes over all logs
-	Bytes   uint64 // read
+	Bytes   uint64 // bytes read
 	Damaged uint64 // corrupt batches and ranges, each counted once
 }
 

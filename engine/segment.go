@@ -185,7 +185,7 @@ func (s *LogSegment) walkTo(f vfs.File, offset, size int64, useIndex, noWait boo
 func (s *LogSegment) checkGap(b ondisk.BatchInfo, noWait bool) error {
 	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return s.base+int64(e.RelOffset) <= b.LastOffset }, noWait)
 	if err == nil && found && int64(e.Position) > b.Position {
-		err = fmt.Errorf("%w: offset %d is stored after offset %d", index.ErrDamaged, s.base+int64(e.RelOffset), b.BaseOffset)
+		err = fmt.Errorf("%w: the index places offset %d after the batch at offset %d", index.ErrDamaged, s.base+int64(e.RelOffset), b.BaseOffset)
 	}
 	return err
 }

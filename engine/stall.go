@@ -39,7 +39,7 @@ type stallWatch struct {
 	probes           sync.WaitGroup // the goroutine of a probe
 
 	mu      sync.Mutex
-	cancel  func() // of the timer
+	cancel  func() // stops the timer
 	stopped bool
 	probing bool
 	age     int // ticks since the last probe began

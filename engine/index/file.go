@@ -244,7 +244,7 @@ func (x *File[E]) read(f vfs.File, first, n int, noWait bool) ([]byte, error) {
 	b := make([]byte, n*x.codec.Size)
 	if err := ondisk.ReadFull(f, b, int64(first)*int64(x.codec.Size), noWait); err != nil {
 		if err == io.ErrUnexpectedEOF {
-			err = fmt.Errorf("%w: file is shorter than its entries", ErrDamaged)
+			err = fmt.Errorf("%w: file ends before its last entry", ErrDamaged)
 		}
 		return nil, err
 	}

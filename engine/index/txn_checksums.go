@@ -59,7 +59,7 @@ func ParseTxnChecksums(b []byte) ([]TxnChecksumLine, error) {
 		return nil, err
 	}
 	if len(lines) == 0 {
-		return nil, fmt.Errorf("%w: no checksum", ondisk.ErrCorrupt)
+		return nil, fmt.Errorf("%w: the checksum line is missing", ondisk.ErrCorrupt)
 	}
 	var sums []TxnChecksumLine
 	for i, line := range lines {

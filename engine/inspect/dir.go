@@ -107,7 +107,7 @@ func LogDir(fsys vfs.FS, path string, o Options) (*Dir, error) {
 	durable := maps.Clone(recovery) // partitions whose directories were not seen yet
 	compacted, err := ondisk.ReadCleanedOffsets(fsys, path)
 	if err != nil {
-		d.problem(ondisk.CleanerCheckpointFile, Repairable, fmt.Sprintf("%v: without it, logs are compacted from their start", err))
+		d.problem(ondisk.CleanerCheckpointFile, Repairable, fmt.Sprintf("%v: without this checkpoint, logs are compacted from their start", err))
 	}
 	var retired ondisk.RetiredNames
 	for _, e := range entries {
@@ -169,7 +169,7 @@ func (d *Dir) inspectJournal(fsys vfs.FS) {
 		return
 	case d.Clean:
 		d.problem(journal.DirName, Damage,
-			"left by a crash, after which another program used the directory: move the journal away before the next startup")
+			"left by a crash, and another program has used the directory since then: move the journal away before the next startup")
 	case j.Torn > 0:
 		d.problem(journal.DirName, Repairable, fmt.Sprintf("frame %d, the newest, is incomplete because of a crash", j.Torn))
 	}

@@ -159,7 +159,7 @@ func parseTable(b []byte, count int, payload int64) ([]Entry, error) {
 	entries := make([]Entry, 0, count)
 	for range count {
 		if len(b) < entryBytes || len(b) < entryBytes+int(b[1]) {
-			return nil, fmt.Errorf("%w: its table is too short", errNoFrame)
+			return nil, fmt.Errorf("%w: the frame's entry table is too short", errNoFrame)
 		}
 		e := Entry{
 			Kind: b[0], TopicID: [16]byte(b[2:]),
@@ -176,7 +176,7 @@ func parseTable(b []byte, count int, payload int64) ([]Entry, error) {
 		entries = append(entries, e)
 	}
 	if len(b) > 0 || payload != 0 {
-		return nil, fmt.Errorf("%w: its sizes are inconsistent", errNoFrame)
+		return nil, fmt.Errorf("%w: the frame's entry sizes do not match its header", errNoFrame)
 	}
 	return entries, nil
 }

@@ -108,18 +108,18 @@ const snapshotReadBytes = 64 << 10
 // checkSnapshot reads a snapshot of size bytes once and returns how many producers it holds.
 func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 	if size < snapshotHeadBytes {
-		return 0, fmt.Errorf("%w: producer snapshot has only %d bytes", ondisk.ErrCorrupt, size)
+		return 0, fmt.Errorf("%w: producer snapshot is too short: %d bytes", ondisk.ErrCorrupt, size)
 	}
 	var head [snapshotHeadBytes]byte
 	if _, err := io.ReadFull(io.NewSectionReader(r, 0, size), head[:]); err != nil {
 		return 0, err
 	}
 	if v := binary.BigEndian.Uint16(head[:]); v != snapshotVersion {
-		return 0, fmt.Errorf("%w: producer snapshot has version %d", ondisk.ErrCorrupt, v)
+		return 0, fmt.Errorf("%w: producer snapshot has unsupported version %d", ondisk.ErrCorrupt, v)
 	}
 	producers = int64(binary.BigEndian.Uint32(head[6:]))
 	if size != snapshotHeadBytes+producers*snapshotEntryBytes {
-		return 0, fmt.Errorf("%w: producer snapshot of %d producers has %d bytes", ondisk.ErrCorrupt, producers, size)
+		return 0, fmt.Errorf("%w: producer snapshot has the wrong size for %d producers: %d bytes", ondisk.ErrCorrupt, producers, size)
 	}
 	crc := crc32.New(ondisk.Castagnoli)
 	if _, err := io.CopyBuffer(crc, io.NewSectionReader(r, 6, size-6), make([]byte, min(size, snapshotReadBytes))); err != nil {

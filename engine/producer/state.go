@@ -143,7 +143,7 @@ func (p *State) Check(b recordbatch.Batch, produceVersion int16) error {
 	e := p.entries.get(id)
 	if e == nil || e.epoch == recordbatch.NoProducerEpoch {
 		if seq != 0 && b.IsTransactional() && produceVersion >= startsAtZeroVersion {
-			return fmt.Errorf("%w: producer %d epoch %d starts a transaction with sequence %d", ErrOutOfOrderSequence, id, epoch, seq)
+			return fmt.Errorf("%w: producer %d epoch %d starts a transaction with sequence %d instead of 0", ErrOutOfOrderSequence, id, epoch, seq)
 		}
 		return nil
 	}
@@ -166,7 +166,7 @@ func (p *State) Check(b recordbatch.Batch, produceVersion int16) error {
 // CheckEpoch rejects a batch of a fenced producer.
 func (p *State) CheckEpoch(b recordbatch.Batch) error {
 	if e := p.entries.get(b.ProducerID()); e != nil && b.ProducerEpoch() < e.epoch {
-		return fmt.Errorf("%w: producer %d has epoch %d, the last known is %d",
+		return fmt.Errorf("%w: producer %d has epoch %d, but its current epoch is %d",
 			ErrInvalidProducerEpoch, b.ProducerID(), b.ProducerEpoch(), e.epoch)
 	}
 	return nil
@@ -229,11 +229,11 @@ func (p *State) CheckMarker(b recordbatch.Batch) error {
 		return nil
 	}
 	if b.ProducerEpoch() < e.epoch {
-		return fmt.Errorf("%w: marker of producer %d has epoch %d, the last known is %d",
+		return fmt.Errorf("%w: marker of producer %d has epoch %d, but its current epoch is %d",
 			ErrInvalidProducerEpoch, b.ProducerID(), b.ProducerEpoch(), e.epoch)
 	}
 	if m.CoordinatorEpoch < e.coordinatorEpoch {
-		return fmt.Errorf("%w: marker of producer %d has coordinator epoch %d, the last known is %d",
+		return fmt.Errorf("%w: marker of producer %d has coordinator epoch %d, but the current coordinator epoch is %d",
 			ErrTransactionCoordinatorFenced, b.ProducerID(), m.CoordinatorEpoch, e.coordinatorEpoch)
 	}
 	return nil

@@ -78,7 +78,7 @@ type Fault struct {
 	mu      sync.Mutex
 	rules   []*Rule
 	ops     int // number of modifying operations so far
-	crashAt int // it is the last segment of the log that happens; -1 none
+	crashAt int // the last operation before the crash; -1 for no crash
 	crashed bool
 	log     []string
 	logging bool

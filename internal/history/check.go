@@ -57,12 +57,12 @@ func (c *checker) index() {
 	for _, records := range c.h.Final {
 		for _, r := range records {
 			if first, twice := c.final[r.Value]; twice {
-				c.find("duplicate", "%v, and at offset %d", first, r.Offset)
+				c.find("duplicate", "%v appears again at offset %d", first, r.Offset)
 				continue
 			}
 			c.final[r.Value] = r
 			if _, known := c.writer[r.Value]; !known {
-				c.find("changed record", "%v was written by nobody", r)
+				c.find("changed record", "%v was not written by any producer", r)
 			}
 		}
 	}
@@ -80,18 +80,18 @@ func (c *checker) writes(i int) {
 			missing = w
 			continue
 		case r.Partition != w.Partition || w.Offset >= 0 && r.Offset != w.Offset:
-			c.find("changed record", "%v, its producer was told of %v", r, w)
+			c.find("changed record", "the log has %v, but the write was acknowledged as %v", r, w)
 		}
 		there++
 	}
 	c.visible[i] = there > 0 || len(t.Writes) == 0 && t.Outcome == Committed
 	switch {
 	case t.Outcome == Aborted && there > 0:
-		c.find("aborted read", "%d records of a transaction that %s aborted are there", there, t.Producer)
+		c.find("aborted read", "%d records of a transaction that %s aborted are visible in the log", there, t.Producer)
 	case t.Outcome == Committed && there < len(t.Writes):
 		c.find("lost write", "%v, committed by %s", missing, t.Producer)
 	case there > 0 && there < len(t.Writes):
-		c.find("torn transaction", "%d of %d records of %s are there, and not %v", there, len(t.Writes), t.Producer, missing)
+		c.find("torn transaction", "only %d of %d records of %s are in the log; missing: %v", there, len(t.Writes), t.Producer, missing)
 	}
 }
 
@@ -141,14 +141,14 @@ func (c *checker) polls() {
 func (c *checker) polled(p *Poll, r Record) {
 	if now, ok := c.final[r.Value]; !ok {
 		if i, known := c.writer[r.Value]; !known {
-			c.find("changed record", "%s got %v, which nobody wrote", p.Reader, r)
+			c.find("changed record", "%s got %v, which no producer wrote", p.Reader, r)
 		} else if c.h.Txns[i].Outcome == Committed {
-			c.find("lost write", "%s got %v, which is gone", p.Reader, r)
+			c.find("lost write", "%s got %v, which is not in the final log", p.Reader, r)
 		} else {
 			c.find("aborted read", "%s got %v", p.Reader, r)
 		}
 	} else if now.Offset != r.Offset || now.Partition != r.Partition {
-		c.find("changed record", "%s got %v, now it is %v", p.Reader, r, now)
+		c.find("changed record", "%s got %v, but the final log has %v", p.Reader, r, now)
 	}
 	if i, known := c.writer[r.Value]; known && c.h.Txns[i].CommitAsked > p.At {
 		c.find("early read", "%s got %v before %s asked to commit it", p.Reader, r, c.h.Txns[i].Producer)
@@ -243,7 +243,7 @@ func (c *checker) cycles() {
 					stack, onStack[member] = stack[:len(stack)-1], false
 				}
 				if size > 1 {
-					c.find("cycle", "%d transactions have read from each other in a circle, one of them of %s", size, c.h.Txns[i].Producer)
+					c.find("cycle", "%d transactions have read each other's writes in a cycle, including a transaction of %s", size, c.h.Txns[i].Producer)
 				}
 			}
 		}

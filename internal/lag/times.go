@@ -98,7 +98,7 @@ func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]To
 				}
 				ms, done, err := s.read(p)
 				if err != nil && failed == nil {
-					failed = fmt.Errorf("time of record %d in partition %s-%d: %w", s.next, s.asked.Topic, s.asked.Partition, err)
+					failed = fmt.Errorf("timestamp of the record at offset %d in partition %s-%d: %w", s.next, s.asked.Topic, s.asked.Partition, err)
 				}
 				switch {
 				case !done || err != nil:

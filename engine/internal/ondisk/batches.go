@@ -129,7 +129,7 @@ func (w *HeaderWalk) At(pos int64) (BatchInfo, recordbatch.Batch, error) {
 		return BatchInfo{}, nil, fmt.Errorf("%w: position %d: %w", ErrCorrupt, pos, err)
 	}
 	if magic := h[MagicOffset]; magic != recordbatch.Magic {
-		return BatchInfo{}, nil, fmt.Errorf("%w: position %d: magic %d", ErrCorrupt, pos, magic)
+		return BatchInfo{}, nil, fmt.Errorf("%w: position %d: batch has unsupported magic %d", ErrCorrupt, pos, magic)
 	}
 	b := BatchInfoOf(h, pos, int64(size))
 	if b.End() > w.end || b.LastOffset < b.BaseOffset {

@@ -22,7 +22,7 @@ const MaxCheckpointBytes = 64 << 20
 func CheckpointLines(b []byte) ([]string, error) {
 	lines := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
 	if len(lines) < 2 || lines[0] != "0" {
-		return nil, fmt.Errorf("%w: checkpoint does not have version 0", ErrCorrupt)
+		return nil, fmt.Errorf("%w: checkpoint has a missing or unsupported version (expected 0)", ErrCorrupt)
 	}
 	n, err := strconv.Atoi(lines[1])
 	if err != nil || n != len(lines)-2 {
