@@ -47,7 +47,7 @@ const (
 	busyWithTLS
 )
 
-// ErrCrowdedOut closes a connection in favour of one of another listener.
+// ErrCrowdedOut closes a connection to free its slot for a connection on another listener.
 var ErrCrowdedOut = errors.New("netio: connection limit reached: closed to admit a connection on another listener")
 
 // maxLingering bounds the rejected sockets per listener that wait for a delayed close. Further

@@ -11,7 +11,7 @@ import (
 const (
 	minBlockBytes  = 512       // smallest block
 	slabBlockBytes = 64 << 10  // largest block cut from a slab
-	slabBytes      = 256 << 10 // address space taken for a size class at a time
+	slabBytes      = 256 << 10 // address space mapped at a time for a size class
 	slabClasses    = 8         // number of size classes: 512 B, 1 KiB, ... 64 KiB
 	bigUnitBytes   = 64 << 10  // blocks above slabBlockBytes are multiples of this
 	pageBytes      = 4 << 10
@@ -110,7 +110,7 @@ func (a *arena) put(b []byte) {
 		return
 	}
 	if len(b) != cap(b) || len(b) < minBlockBytes {
-		panic(fmt.Sprintf("netio: block with len %d, cap %d released", len(b), cap(b)))
+		panic(fmt.Sprintf("netio: released an invalid block: len %d, cap %d", len(b), cap(b)))
 	}
 	poison(b)
 	a.inUse -= int64(len(b))

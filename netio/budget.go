@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// inputBudget tracks, over all loops, the memory of received bytes, of what handlers allocate for
-// requests, and of unsent responses. It limits growth and reserves nothing, so usage can exceed it:
-// by the data already in receive buffers when it ran out, by one frame per loop (see Loop.budgetExempt) and
-// by the responses to delivered requests. Loops update it in batches (see Loop.charge).
+// inputBudget tracks memory use over all loops: received bytes, handlers' allocations for requests,
+// and unsent responses. It limits growth but reserves nothing, so usage can exceed the budget. The
+// excess is the data already in receive buffers when the budget ran out, one frame per loop (see
+// Loop.budgetExempt), and the responses to delivered requests. Loops update it in batches (see
+// Loop.charge).
 type inputBudget struct {
 	limit int64
 	used  atomic.Int64
@@ -195,9 +196,9 @@ func (l *Loop) resumeStarved() {
 	l.wantsMemory.Store(len(l.starved) > 0)
 }
 
-// onBudgetTimer runs periodically while the budget is exhausted or connections are starved. It hands
-// out free memory that caused no wake-up, and tells every loop to shed memory and close stalled
-// connections.
+// onBudgetTimer runs periodically while the budget is exhausted or connections are starved. It
+// resumes starved connections if memory was freed without a wake-up. It also tells every loop to
+// shed memory and close stalled connections.
 func (l *Loop) onBudgetTimer() {
 	l.budgetTimer = nil
 	l.resumeStarved()

@@ -52,8 +52,8 @@ type Config struct {
 	// socket.request.max.bytes. Default 104857600, at most 2147483647.
 	MaxFrameBytes int
 
-	// Admission decides which accepted sockets become connections. By default all are admitted, as
-	// long as file descriptors last.
+	// Admission decides which accepted sockets become connections. By default all are admitted, until
+	// the process runs out of file descriptors.
 	Admission Admission
 
 	// HandshakeTimeout is how long a TLS handshake may take. Default 10 seconds.

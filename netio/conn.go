@@ -207,7 +207,7 @@ func (l *Loop) onDetached(c *Conn) {
 	l.srv.leave(c.ln, c.remote.Addr())
 }
 
-// conn finds the connection of a handle, nil when it is gone.
+// conn returns the connection for a handle, or nil if the connection no longer exists.
 func (l *Loop) conn(h handle) *Conn {
 	if int(h.slot) >= len(l.conns) || l.gens[h.slot] != h.gen {
 		return nil

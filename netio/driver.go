@@ -67,7 +67,7 @@ type connIO struct {
 // table and the slot's generation, so that a late event for an earlier connection matches nothing.
 type handle struct {
 	slot uint32
-	gen  uint32 // genMask bits
+	gen  uint32 // limited to the bits of genMask
 }
 
 // genMask keeps a generation within the 24 bits it has in user_data.

@@ -28,7 +28,7 @@ var (
 	ErrDrained = errors.New("netio: server draining")
 )
 
-// FrameLengthError is ErrFrameTooLarge with the length.
+// FrameLengthError wraps ErrFrameTooLarge and holds the invalid length.
 type FrameLengthError int32
 
 func (e FrameLengthError) Error() string {

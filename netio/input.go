@@ -12,12 +12,12 @@ const (
 	// blocked (for example by Hold or by too many pending requests). It is small enough to bound
 	// memory, and large enough that a short pause needs no system call.
 	readAheadBytes = 64 << 10
-	// minReadAheadBytes replaces readAheadBytes while the peer is slow to read its responses: such a
-	// peer gains nothing if more of its requests are read. It applies to all connections while an
+	// minReadAheadBytes replaces readAheadBytes while the peer is slow to read its responses, because
+	// reading more of its requests would not help that peer. It also applies to all connections while an
 	// eighth of the budget is in use.
 	minReadAheadBytes = 4 << 10
-	// directBytes is the number of missing bytes of a frame at which epoll and TLS reads go
-	// straight into the frame's buffer.
+	// directBytes is a threshold: if at least this many bytes of a frame are missing, epoll and TLS read
+	// directly into the frame's buffer.
 	directBytes = 16 << 10
 )
 
@@ -41,7 +41,7 @@ type input struct {
 
 func (in *input) buffered() int { return in.end - in.start }
 
-// blocked reports that no frame may be delivered now.
+// blocked reports whether the delivery of frames is currently blocked.
 func (c *Conn) blocked() bool {
 	return c.state != connOpen || c.ending || c.input.held != nil || c.input.delivering || c.loop.draining ||
 		c.slots.len >= c.loop.srv.cfg.MaxPendingRequests || c.unread()
@@ -66,12 +66,12 @@ const (
 	typicalInFlight = 5 // the clients' default limit of in-flight requests
 )
 
-// shareExhausted reports that no further frame may be delivered in this turn.
+// shareExhausted reports whether the connection has used up its share of this turn.
 func (c *Conn) shareExhausted() bool {
 	return c.turn == c.loop.turnNo && c.delivered >= c.share
 }
 
-// mayDeliver reports that a frame may be delivered now.
+// mayDeliver reports whether a frame may be delivered now.
 func (c *Conn) mayDeliver() bool { return !c.blocked() && !c.late && !c.shareExhausted() }
 
 // beginShare computes the connection's share, once per turn. b holds the connection's undelivered

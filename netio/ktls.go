@@ -216,7 +216,7 @@ func (t *tlsSession) offload(fd int) error {
 func sendAlert(fd int, level, description byte) error {
 	head := unix.CmsgLen(0)
 	control := make([]byte, unix.CmsgSpace(1))
-	if head == 16 { // 64 bits
+	if head == 16 { // on 64-bit platforms
 		binary.NativeEndian.PutUint64(control, uint64(unix.CmsgLen(1)))
 	} else {
 		binary.NativeEndian.PutUint32(control, uint32(unix.CmsgLen(1)))

@@ -197,7 +197,7 @@ func (l *Loop) long() bool {
 	return l.shares > fullShares && time.Since(l.start)-time.Duration(l.nowNs) >= turnTime
 }
 
-// postpone queues a connection that has used up its share for a later turn.
+// postpone defers a connection to a later turn, because it has used up its share of this turn.
 func (l *Loop) postpone(c *Conn) {
 	if !c.queued {
 		c.queued, c.late, c.lateAt = true, true, l.turnNo
@@ -303,8 +303,8 @@ func (l *Loop) shutdown() {
 		l.log.Error("cannot close the eventfd", "err", err)
 	}
 	if l.kept > 0 || l.failed != nil {
-		// A worker may still be reading a kept frame, or the kernel a buffer:
-		// the memory stays mapped until the process ends.
+		// A worker may still be reading a kept frame, or the kernel may still be using a buffer. The memory
+		// therefore stays mapped until the process exits.
 		l.log.Warn("requests still pending at shutdown", "requests", l.kept)
 		return
 	}

@@ -220,7 +220,7 @@ func (d *epollDriver) listen(ln *listener) {
 	d.queueAccept(ln)
 }
 
-func (d *epollDriver) unlisten(ln *listener) { d.loop.onUnlistened(ln) } // close removes it
+func (d *epollDriver) unlisten(ln *listener) { d.loop.onUnlistened(ln) } // close removes the socket from epoll
 
 func (d *epollDriver) attach(c *Conn) error {
 	return d.add(c.fd, epollConn, c.handle.slot, c.handle.gen)

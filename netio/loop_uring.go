@@ -123,7 +123,7 @@ func (d *uringDriver) wait(timeout time.Duration) error {
 	return d.err
 }
 
-// count adds the growth of the ring's counters to the loop's statistics.
+// count adds the increase in the ring's counters to the loop's statistics.
 func (d *uringDriver) count() {
 	now, was, s := d.ring.Counters(), d.before, &d.loop.stats
 	s.enters.Add(int64(now.Enters - was.Enters))
@@ -147,7 +147,7 @@ func (d *uringDriver) dispatch(e uring.CQE) {
 	case opSend, opPoll:
 		c := d.loop.conn(h)
 		if c == nil {
-			panic(fmt.Sprintf("netio: completion of kind %d for %+v, which is closed", k, h))
+			panic(fmt.Sprintf("netio: completion of kind %d for closed connection %+v", k, h))
 		}
 		if k == opSend {
 			d.sent(c, e)
@@ -157,7 +157,7 @@ func (d *uringDriver) dispatch(e uring.CQE) {
 		d.ended(c)
 	case opCancel: // the cancelled operation has its own completion
 	default:
-		panic(fmt.Sprintf("netio: completion with user data %#x", e.UserData))
+		panic(fmt.Sprintf("netio: completion of unknown kind, user data %#x", e.UserData))
 	}
 }
 
@@ -181,7 +181,7 @@ func (d *uringDriver) received(h handle, e uring.CQE) {
 	c := d.loop.conn(h)
 	if c == nil {
 		// Impossible: the slot is not freed until the receive has ended.
-		panic(fmt.Sprintf("netio: receive for %+v, which is closed", h))
+		panic(fmt.Sprintf("netio: receive completed for closed connection %+v", h))
 	}
 	if id, ok := e.Buffer(); ok {
 		group := d.buffers.group(c.io.large)
@@ -211,7 +211,7 @@ func (d *uringDriver) received(h handle, e uring.CQE) {
 		c.onReadEnd(err)
 	}
 	if c.io.reading && c.state == connOpen {
-		// Arm it just before the next wait, when the buffers now in use have been returned.
+		// Arm the receive just before the next wait, after the buffers now in use have been returned.
 		d.rearm = append(d.rearm, c.handle)
 	}
 	d.ended(c)

@@ -47,7 +47,7 @@ type Stats struct {
 	ArenaBytes      int64 // now: loop memory in use, for input and output
 	BufferExhausted int64 // receives that found no provided buffer (io_uring)
 
-	Turns      int64 // of all loops
+	Turns      int64 // iterations of all loops
 	Wakeups    int64 // eventfd writes by Post
 	Enters     int64 // io_uring_enter or epoll_wait calls
 	Submitted  int64 // SQEs

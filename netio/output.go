@@ -49,14 +49,14 @@ type output struct {
 	buf    []byte   // memory to send
 	sealed bool     // buf already holds TLS records
 	more   bool     // a file range of the same response follows directly
-	blocks [][]byte // memory to release once buf and file are done
+	blocks [][]byte // memory to release once buf and file have been sent
 
 	gather []byte // block into which the next parts are copied (left counts them), or nil
 	filled int
 	left   int
 	warm   bool // the next part's range has just been loaded into the page cache
 
-	file     part // range to send; n is what is left
+	file     part // file range to send; its n is the number of bytes left
 	ready    int  // bytes at the start of file that are known to be cached
 	asked    int  // length of the window passed to Source.Ready
 	copyOnly bool // the range is copied through memory: sendfile is disabled, unusable or has failed
@@ -70,8 +70,8 @@ func (o *output) busy() bool {
 }
 
 // backedUp reports whether the output is backed up in the given turn: the socket is full, or staged
-// data is still unsent. An asynchronous send counts only if it is late. With enough socket space,
-// it completes in the wait that submits it, which belongs to the next turn.
+// data is still unsent. An asynchronous send counts only if it is late. If the socket has enough
+// space, a send completes during the wait that submits it, and that wait belongs to the next turn.
 func (o *output) backedUp(turn uint64) bool {
 	switch o.wait {
 	case waitNothing:

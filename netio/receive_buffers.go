@@ -15,7 +15,8 @@ const (
 )
 
 const (
-	// Large buffers are largeFactor times the size of small buffers, and fewerLarge times fewer.
+	// A large buffer is largeFactor times the size of a small buffer. The number of large buffers is the
+	// number of small buffers divided by fewerLarge.
 	largeFactor = 16
 	fewerLarge  = 32
 	// maxSmallReceives is the number of consecutive small receives after which a connection switches

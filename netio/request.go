@@ -71,7 +71,7 @@ func (r *Request) Keep() []byte {
 	}
 	c := r.conn
 	if !c.input.delivering {
-		panic("netio: Keep outside Handler.Request: the frame is gone")
+		panic("netio: Keep called outside Handler.Request: the frame is no longer valid")
 	}
 	c.loop.kept++
 	if c.input.whole {
@@ -108,7 +108,7 @@ func (r *Request) ChargeNow(n int64) {
 func (r *Request) Hold() {
 	r.mustBe(requestOpen, "Hold")
 	if !r.conn.input.delivering {
-		panic("netio: Hold outside Handler.Request: later frames may have been delivered")
+		panic("netio: Hold called outside Handler.Request: later frames may have been delivered")
 	}
 	r.conn.input.held = r
 }
@@ -182,7 +182,7 @@ func (r *Request) dropFrame() {
 
 func (r *Request) mustBe(s requestState, call string) {
 	if r.state != s {
-		panic(fmt.Sprintf("netio: %s on a request in state %d, want %d", call, r.state, s))
+		panic(fmt.Sprintf("netio: %s called on a request in state %d, want %d", call, r.state, s))
 	}
 }
 

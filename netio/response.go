@@ -64,7 +64,7 @@ func (w *Response) Write(p []byte) {
 func (w *Response) File(src sendfile.Source, off int64, n int) {
 	w.request.mustBe(requestOpen, "Response.File")
 	if n <= 0 || off < 0 || off > math.MaxInt64-int64(n) {
-		panic(fmt.Sprintf("netio: file range of %d bytes at %d", n, off))
+		panic(fmt.Sprintf("netio: invalid file range: %d bytes at offset %d", n, off))
 	}
 	if w.request.gone {
 		src.Release()
@@ -117,7 +117,7 @@ func (w *Response) seal(l *Loop) {
 	}
 	w.begin(l, 0)
 	if w.Len() > math.MaxInt32 {
-		panic(fmt.Sprintf("netio: response of %d bytes", w.Len()))
+		panic(fmt.Sprintf("netio: response is too large: %d bytes", w.Len()))
 	}
 	binary.BigEndian.PutUint32(w.parts[0].p, uint32(w.Len()))
 }

@@ -14,8 +14,8 @@ import (
 	"kserver/internal/loglimit"
 )
 
-// Server owns the listeners and the loops. Its methods may be called from any
-// goroutine but a loop's.
+// Server owns the listeners and the loops. Its methods may be called from any goroutine except a
+// loop's goroutine.
 //
 // The caller should ensure GOMAXPROCS >= 2: a loop that sleeps in the kernel keeps its P until the
 // scheduler notices.
@@ -135,9 +135,9 @@ func (s *Server) Accept(name string) error {
 // Start starts accepting on every listener.
 func (s *Server) Start() error { return s.accept(func(*listener) bool { return true }) }
 
-// accept starts accepting on the listeners that on selects. The first call starts the loops. With
-// BackendAuto, it falls back to epoll if io_uring cannot be set up (for lack of memory or
-// descriptors).
+// accept starts accepting on the listeners for which the function on returns true. The first call
+// starts the loops. With BackendAuto, it falls back to epoll if io_uring cannot be set up (for lack
+// of memory or descriptors).
 func (s *Server) accept(on func(*listener) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,10 +188,10 @@ func (s *Server) startLoops() error {
 	for _, l := range s.loops {
 		<-l.done
 	}
-	return fmt.Errorf("netio: starting %d of %d loops on %s: %w", len(errs), len(s.loops), s.backend, errs[0])
+	return fmt.Errorf("netio: %d of %d loops failed to start on %s: %w", len(errs), len(s.loops), s.backend, errs[0])
 }
 
-// Backend is the back-end in use and why it was chosen.
+// Backend returns the back-end in use and the reason why it was chosen.
 func (s *Server) Backend() (backend Backend, reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

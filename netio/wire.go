@@ -51,7 +51,7 @@ type wire struct {
 	notices []byte // control records written by crypto/tls: alerts and replies to key updates
 
 	// For the kernel's TLS.
-	keys           bool   // the handshake must record secret and last
+	keys           bool   // the handshake must fill the fields secret and last
 	secret         []byte // traffic secret for sending
 	last           []byte // latest record sent
 	kernel         bool   // the kernel encrypts, and crypto/tls no longer sends
@@ -109,7 +109,7 @@ func (w *wire) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lastRecord returns a copy of the last of the whole records in p.
+// lastRecord returns a copy of the last complete record in p.
 func lastRecord(p []byte) []byte {
 	for {
 		n := recordHeadBytes + int(binary.BigEndian.Uint16(p[3:]))

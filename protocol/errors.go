@@ -34,8 +34,8 @@ func (c ErrorCode) String() string {
 	return "ERROR_" + strconv.Itoa(int(c))
 }
 
-// Message returns the text a client shows for the code when the response
-// carries none. It is empty for None.
+// Message returns the default message of the code, which a client shows if the response has no
+// message. It is empty for None.
 func (c ErrorCode) Message() string {
 	info, _ := c.info()
 	return info.message

@@ -49,7 +49,7 @@ type FetchRequestPartition struct {
 	CurrentLeaderEpoch int32 // -1: unknown
 	Offset             int64
 	LastFetchedEpoch   int32 // -1: unknown
-	LogStartOffset     int64 // a follower's, -1: unknown
+	LogStartOffset     int64 // set by followers; -1: unknown
 	MaxBytes           int32
 }
 
@@ -67,14 +67,14 @@ type ForgottenTopic struct {
 // Errors: ErrMalformed, which leaves r partly filled.
 func (r *FetchRequest) Decode(version int16, body []byte) error {
 	if version < FetchMinVersion || version > FetchMaxVersion {
-		panic(fmt.Sprintf("protocol: Fetch request of version %d", version))
+		panic(fmt.Sprintf("protocol: unsupported Fetch request version %d", version))
 	}
 	*r = FetchRequest{Version: version, ReplicaID: -1, ReplicaEpoch: -1, SessionEpoch: -1, Topics: r.Topics[:0], Forgotten: r.Forgotten[:0]}
 	d := fetchDecoder{newDecoder(version >= fetchFlexible, MaxElements, body)}
 	d.request(r)
 	r.Elements = d.elements
 	if !d.ok {
-		return fmt.Errorf("%w: body of key %d version %d", ErrMalformed, keyFetch, version)
+		return fmt.Errorf("%w: invalid body for API key %d version %d", ErrMalformed, keyFetch, version)
 	}
 	return nil
 }

@@ -55,8 +55,8 @@ type NodeEndpoint struct {
 	Rack   *string
 }
 
-// FetchPartition is one partition of a Fetch response without its records.
-// Fields a version does not have are left out.
+// FetchPartition is one partition of a Fetch response, without its records. Fields that the response
+// version does not have are not encoded.
 type FetchPartition struct {
 	Index          int32
 	Code           ErrorCode
@@ -68,10 +68,10 @@ type FetchPartition struct {
 	Aborted []AbortedTxn
 	// PreferredReadReplica is a node id, -1 for none (KIP-392).
 	PreferredReadReplica int32
-	// Diverging, if not nil, tells the fetcher where its log diverges from the leader's (KIP-595);
-	// versions from 12 on.
+	// Diverging, if not nil, tells the fetcher where its log diverges from the leader's (KIP-595). It is
+	// sent from version 12 on.
 	Diverging *EpochEndOffset
-	// CurrentLeader, if not nil, is the hint of KIP-951; versions from 12 on.
+	// CurrentLeader, if not nil, tells the client the current leader (KIP-951). It is sent from version 12 on.
 	CurrentLeader *LeaderIDAndEpoch
 	// UnderReplicated tells a follower that the partition is under-replicated; versions from 12 on.
 	// It is sent as an empty kserver-specific tagged field, which Kafka brokers skip.
@@ -107,7 +107,7 @@ type FetchEncoder struct {
 // outside FetchMinVersion..FetchMaxVersion.
 func (e *FetchEncoder) Begin(dst []byte, version int16, correlationID, throttleMs int32, code ErrorCode, sessionID int32, topics int) []byte {
 	if version < FetchMinVersion || version > FetchMaxVersion {
-		panic(fmt.Sprintf("protocol: Fetch response of version %d", version))
+		panic(fmt.Sprintf("protocol: unsupported Fetch response version %d", version))
 	}
 	e.version, e.flexible = version, version >= fetchFlexible
 	dst = AppendResponseHeader(dst, keyFetch, version, correlationID)
@@ -137,7 +137,7 @@ func (e *FetchEncoder) Topic(dst []byte, name string, id [16]byte, partitions in
 // records, which must follow: recordsLen bytes, 0 for none.
 func (e *FetchEncoder) PartitionHead(dst []byte, p *FetchPartition, recordsLen int) []byte {
 	if recordsLen < 0 || recordsLen > math.MaxInt32-1 {
-		panic(fmt.Sprintf("protocol: %d bytes of records in a Fetch response", recordsLen))
+		panic(fmt.Sprintf("protocol: invalid records length %d in a Fetch response", recordsLen))
 	}
 	dst = kbin.AppendInt32(dst, p.Index)
 	dst = kbin.AppendInt16(dst, int16(p.Code))

@@ -17,9 +17,9 @@ func JavaHash(s string) int32 {
 	return h
 }
 
-// CoordinatorPartition returns the partition of an internal topic with n > 0
-// partitions that is responsible for a group or transactional id: abs(hash) % n,
-// where the absolute value of the smallest integer is 0 (Kafka's Utils.abs).
+// CoordinatorPartition returns the partition of an internal topic that owns a group id or
+// transactional id. n > 0 is the topic's partition count. The result is abs(hash) % n, where the
+// absolute value of the smallest integer is 0 (Kafka's Utils.abs).
 func CoordinatorPartition(id string, n int32) int32 {
 	h := JavaHash(id)
 	if h == -1<<31 {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Versions of Produce that ProduceRequest and AppendProduceResponse know.
+// The Produce versions that ProduceRequest and AppendProduceResponse support.
 const (
 	ProduceMinVersion int16 = 3
 	ProduceMaxVersion int16 = 13
@@ -58,7 +58,7 @@ type ProducePartition struct {
 // Errors: ErrMalformed, or ErrElements if there are more than limit elements. Both leave r partly filled.
 func (r *ProduceRequest) Decode(version int16, body []byte, limit int) error {
 	if version < ProduceMinVersion || version > ProduceMaxVersion {
-		panic(fmt.Sprintf("protocol: Produce request of version %d", version))
+		panic(fmt.Sprintf("protocol: unsupported Produce request version %d", version))
 	}
 	r.Version, r.Topics = version, r.Topics[:0]
 	d := produceDecoder{newDecoder(version >= produceFlexible, limit, body)}
@@ -68,7 +68,7 @@ func (r *ProduceRequest) Decode(version int16, body []byte, limit int) error {
 	case d.elements > limit && limit < MaxElements:
 		return fmt.Errorf("%w: more than %d", ErrElements, limit)
 	case !d.ok:
-		return fmt.Errorf("%w: body of key %d version %d", ErrMalformed, keyProduce, version)
+		return fmt.Errorf("%w: invalid body for API key %d version %d", ErrMalformed, keyProduce, version)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 func AppendProduceResponse(dst []byte, correlationID int32, resp *kmsg.ProduceResponse) []byte {
 	e := produceEncoder{version: resp.Version, flexible: resp.Version >= produceFlexible}
 	if e.version < ProduceMinVersion || e.version > ProduceMaxVersion {
-		panic(fmt.Sprintf("protocol: Produce response of version %d", e.version))
+		panic(fmt.Sprintf("protocol: unsupported Produce response version %d", e.version))
 	}
 	dst = AppendResponseHeader(dst, keyProduce, e.version, correlationID)
 	dst = e.arrayLen(dst, len(resp.Topics))

@@ -23,9 +23,9 @@ type RaftMessagesRequest struct {
 	Forgot bool
 	// Messages holds the encoded messages of the Raft library, in the order they were sent.
 	Messages [][]byte
-	// With Ask, Members holds only the sender. Otherwise it is empty, or lists all controllers
-	// after the membership change at entry Index of the metadata log. Index is 0 if the sender is
-	// not the leader.
+	// If Ask is set, Members holds only the sender. Otherwise Members is empty, or lists all controllers
+	// after the membership change at entry Index of the metadata log. Index is 0 if the sender is not
+	// the leader.
 	Index   int64
 	Members []RaftMember
 	// ClaimedServers holds the addresses of the controllers with which the sender offers to form a

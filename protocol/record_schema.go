@@ -31,7 +31,7 @@ func NewRecordSchema(name string, last, flexible int16, fields string) *RecordSc
 // readable. The error wraps ErrMalformed.
 func (s *RecordSchema) Check(value []byte) error {
 	if len(value) < 2 {
-		return fmt.Errorf("%w: %s of %d bytes", ErrMalformed, s.name, len(value))
+		return fmt.Errorf("%w: %s is too short: %d bytes", ErrMalformed, s.name, len(value))
 	}
 	version := int16(binary.BigEndian.Uint16(value))
 	if version < 0 || int(version) >= len(s.versions) {
@@ -40,7 +40,7 @@ func (s *RecordSchema) Check(value []byte) error {
 	l := &s.versions[version]
 	c := checker{flexible: l.flexible, longStrings: true}
 	if _, ok := c.fields(l.fields, value[2:]); !ok {
-		return fmt.Errorf("%w: %s of version %d, %d bytes", ErrMalformed, s.name, version, len(value))
+		return fmt.Errorf("%w: %s does not match the schema of version %d (%d bytes)", ErrMalformed, s.name, version, len(value))
 	}
 	return nil
 }

@@ -56,12 +56,12 @@ func (h *RequestHeader) Parse(frame []byte) (body []byte, err error) {
 	previous := h.ClientID
 	*h = RequestHeader{}
 	if len(frame) < 4 {
-		return nil, fmt.Errorf("%w: header of %d bytes", ErrMalformed, len(frame))
+		return nil, fmt.Errorf("%w: header is too short: %d bytes", ErrMalformed, len(frame))
 	}
 	h.Key = int16(binary.BigEndian.Uint16(frame))
 	h.Version = int16(binary.BigEndian.Uint16(frame[2:]))
 	if len(frame) < 8 {
-		return nil, fmt.Errorf("%w: header of %d bytes", ErrMalformed, len(frame))
+		return nil, fmt.Errorf("%w: header is too short: %d bytes", ErrMalformed, len(frame))
 	}
 	h.CorrelationID = int32(binary.BigEndian.Uint32(frame[4:]))
 	l := layoutOf(h.Key, h.Version)
@@ -73,7 +73,7 @@ func (h *RequestHeader) Parse(frame []byte) (body []byte, err error) {
 		body, ok = skipTags(body)
 	}
 	if !ok {
-		return nil, fmt.Errorf("%w: header of key %d version %d", ErrMalformed, h.Key, h.Version)
+		return nil, fmt.Errorf("%w: invalid header for API key %d version %d", ErrMalformed, h.Key, h.Version)
 	}
 	return body, nil
 }
@@ -185,7 +185,7 @@ func Check(key, version int16, body []byte) (Checked, error) {
 	}
 	c, ok := l.check(body)
 	if !ok {
-		return Checked{}, fmt.Errorf("%w: body of key %d version %d", ErrMalformed, key, version)
+		return Checked{}, fmt.Errorf("%w: invalid body for API key %d version %d", ErrMalformed, key, version)
 	}
 	checked := Checked{Elements: c.elements, Memory: int64(c.held), hasBytes: l.hasBytes || c.unknownTags > 0}
 	if checked.hasBytes {
@@ -242,5 +242,5 @@ func decodeError(key, version int16, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: body of key %d version %d: %w", ErrMalformed, key, version, err)
+	return fmt.Errorf("%w: invalid body for API key %d version %d: %w", ErrMalformed, key, version, err)
 }

@@ -285,7 +285,7 @@ func (c *checker) addElements(count int) bool {
 // check reports whether body matches l within the request limits, and returns the checker with its
 // counts. Bytes after the last field are ignored.
 func (l *layout) check(body []byte) (c checker, ok bool) {
-	c = checker{flexible: l.flexible, held: allocated(wordBytes + l.fields[0].held)} // with the version
+	c = checker{flexible: l.flexible, held: allocated(wordBytes + l.fields[0].held)} // includes the version field
 	_, ok = c.fields(l.fields, body)
 	return c, ok
 }

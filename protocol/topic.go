@@ -21,9 +21,9 @@ func IsInternalTopic(name string) bool {
 	return name == ConsumerOffsetsTopic || name == TransactionStateTopic || name == ShareGroupStateTopic
 }
 
-// ValidateTopicName returns nil or an *Error with InvalidTopicException and
-// Kafka's message for the first rule the name breaks: it must not be empty, "."
-// or "..", not be longer than MaxTopicNameLength, and consist of ASCII letters,
+// ValidateTopicName returns nil if the name is valid. Otherwise it returns an *Error with
+// InvalidTopicException and Kafka's message for the first violated rule. A name must not be empty,
+// "." or "..", must not be longer than MaxTopicNameLength, and must consist of ASCII letters,
 // digits, '.', '_' and '-'.
 func ValidateTopicName(name string) error {
 	switch {
@@ -59,8 +59,8 @@ func TopicNamesCollide(a, b string) bool {
 	return true
 }
 
-// CollisionKey returns the form of a topic name that is the same for all names
-// that collide with it, to find collisions in a map.
+// CollisionKey returns a normalized topic name, which is equal for all names that collide. Use it as
+// a map key to find collisions.
 func CollisionKey(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
 func unified(c byte) byte {

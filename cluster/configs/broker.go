@@ -82,8 +82,8 @@ type Network struct {
 	// InterBroker is the name of the inter-broker listener, one of Listeners. It is "" on a
 	// dedicated controller.
 	InterBroker string
-	// ToController names the listener by which this node reaches controllers: the first of
-	// controller.listener.names.
+	// ToController is the name of the listener that this node uses to connect to controllers: the first
+	// name in controller.listener.names.
 	ToController string
 	// Security holds the security settings of Listeners and Controller, by listener name. On a
 	// broker-only node it also has an entry for ToController.
@@ -95,15 +95,15 @@ type Network struct {
 	Workers            int           // num.io.threads: threads for requests that may wait for the disk
 	MaxRequestBytes    int           // socket.request.max.bytes
 	RequestMemoryBytes int64         // queued.max.request.bytes, resolved: always positive
-	IdleTimeout        time.Duration // connections.max.idle.ms; negative never closes
+	IdleTimeout        time.Duration // connections.max.idle.ms; negative disables the timeout
 	OutputStallTimeout time.Duration // connection.output.stall.timeout.ms
 	InputStallTimeout  time.Duration // connection.input.stall.timeout.ms
-	RequestTimeout     time.Duration // connection.request.timeout.ms; negative never closes
+	RequestTimeout     time.Duration // connection.request.timeout.ms; negative disables the timeout
 	RequestMinRate     int           // connection.request.min.bytes.per.second
 	MaxPending         int           // connection.max.pending.requests
 	MaxQueuedOutput    int           // connection.max.queued.output.bytes
-	SendBufferBytes    int           // socket.send.buffer.bytes; 0 leaves it to the system
-	ReceiveBufferBytes int           // socket.receive.buffer.bytes; 0 leaves it to the system
+	SendBufferBytes    int           // socket.send.buffer.bytes; 0 uses the OS default
+	ReceiveBufferBytes int           // socket.receive.buffer.bytes; 0 uses the OS default
 	ListenBacklog      int           // socket.listen.backlog.size
 	FetchMaxBytes      int           // fetch.max.bytes
 	FetchSessions      int           // max.incremental.fetch.session.cache.slots
@@ -126,7 +126,7 @@ type Storage struct {
 	PaceColdReads           bool                 // log.cold.read.pacing.enable
 	JournalBytes            int64                // log.journal.max.bytes; negative disables the journal
 	StallTimeout            time.Duration        // log.dir.stall.timeout.ms
-	ReserveBytes            int64                // log.dir.reserve.bytes; 0 is the default, negative no reserve
+	ReserveBytes            int64                // log.dir.reserve.bytes; 0 selects the default, negative disables the reserve
 	RetentionCheckInterval  time.Duration        // log.retention.check.interval.ms
 	RecoveryPointInterval   time.Duration        // log.flush.offset.checkpoint.interval.ms
 	Cleaner                 engine.CleanerConfig // log.cleaner.*
@@ -153,7 +153,7 @@ type Scrub struct {
 type Topics struct {
 	NumPartitions     int32 // num.partitions
 	ReplicationFactor int16 // default.replication.factor
-	// Internal has the replication of each of InternalTopics, by name.
+	// Internal holds the replication settings of each topic in InternalTopics, by topic name.
 	Internal          map[string]InternalReplication
 	AutoCreate        bool // auto.create.topics.enable
 	Delete            bool // delete.topic.enable

@@ -288,7 +288,8 @@ func (p *parser) checkRelations() {
 		}
 	}
 	if least, most := p.long("group.min.session.timeout.ms"), p.long("group.max.session.timeout.ms"); least > most {
-		p.fail("group.min.session.timeout.ms", fmt.Sprintf("is more than group.max.session.timeout.ms=%d", most), "lower it, or raise the other")
+		p.fail("group.min.session.timeout.ms", fmt.Sprintf("is more than group.max.session.timeout.ms=%d", most),
+			"lower it, or raise the other setting")
 	}
 	if p.long("connections.max.idle.ms") == 0 {
 		p.fail("connections.max.idle.ms", "would close every connection at once", "set a timeout, or -1 to keep idle connections open")

@@ -11,7 +11,7 @@ func (p *parser) buildListeners(b *Broker) {
 	n := &b.Network
 	items := p.list("listeners")
 	if !b.Roles.Broker && !p.isSet("listeners") {
-		items = nil // the default is a client listener
+		items = nil // the default value is a client listener
 	}
 	all, err := parseListeners(items, true)
 	if err != nil {
@@ -147,7 +147,8 @@ func (p *parser) buildInterBroker(n *Network, protocols map[string]Protocol) {
 		p.fail("security.inter.broker.protocol", "is set together with inter.broker.listener.name", "delete one of them")
 	case name != "":
 		if !slices.Contains(names(n.Listeners), name) {
-			p.fail("inter.broker.listener.name", "is not a listener for brokers", "use one of "+strings.Join(names(n.Listeners), ", "))
+			p.fail("inter.broker.listener.name", "is not one of the broker's listeners",
+				"use one of "+strings.Join(names(n.Listeners), ", "))
 		}
 		n.InterBroker = name
 	default:

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Roles are what a node does (process.roles). At least one is set.
+// Roles holds the roles of a node (process.roles). At least one role is set.
 type Roles struct{ Broker, Controller bool }
 
 // Quorum holds the addresses of the controllers and the settings of the metadata quorum.
@@ -24,7 +24,8 @@ type Quorum struct {
 	// controller without data contacts them to join a cluster. If Others and Voters are empty, it
 	// forms a new cluster alone.
 	Others []Address
-	// Own is this node's entry in Bootstrap if it may form a new cluster with Others, else zero.
+	// Own is this node's entry in Bootstrap. It is set only if this node may form a new cluster with the
+	// controllers in Others.
 	Own Address
 	// These come from cluster.initial.controllers. InitialVoters is true if that key filled Voters.
 	// Standalone lets this node form a cluster alone despite Others. JoinOnly forbids it to form a
@@ -103,8 +104,8 @@ const (
 // leastTimeout is the minimum of the election, quorum request and broker session timeouts.
 const leastTimeout = 100 * time.Millisecond
 
-// longestBackoff caps the backoff before a controller request is retried, since an election does
-// not cut it short.
+// longestBackoff caps the backoff before a controller request is retried. The cap is needed because
+// the backoff does not end early when a new controller is elected.
 const longestBackoff = time.Second
 
 // rackAware reports whether consumers read from the replica in their rack.
@@ -142,7 +143,7 @@ func (p *parser) buildCluster(b *Broker) {
 	if m.SnapshotInterval == 0 {
 		m.SnapshotInterval = math.MaxInt64
 	}
-	if m.RetentionBytes == 0 { // nothing but the newest snapshot
+	if m.RetentionBytes == 0 { // keep only the newest snapshot
 		m.RetentionBytes = 1
 	}
 	if m.Retention == 0 {
@@ -176,7 +177,8 @@ func (p *parser) buildCluster(b *Broker) {
 	}
 	for _, most := range []string{"replica.socket.timeout.ms", "replica.lag.time.max.ms"} {
 		if wait := p.long("replica.fetch.wait.max.ms"); wait > p.long(most) {
-			p.fail("replica.fetch.wait.max.ms", fmt.Sprintf("is more than %s=%d", most, p.long(most)), "lower it, or raise the other")
+			p.fail("replica.fetch.wait.max.ms", fmt.Sprintf("is more than %s=%d", most, p.long(most)),
+				"lower it, or raise the other setting")
 		}
 	}
 	if s := &b.Session; s.HeartbeatInterval <= 0 {
@@ -223,7 +225,7 @@ func (p *parser) bootstrap() []Address {
 	return out
 }
 
-// parseAddress splits host:port, an IPv6 address in brackets.
+// parseAddress splits host:port. An IPv6 address must be in brackets.
 func parseAddress(text string) (a Address, ok bool) {
 	host, port, err := net.SplitHostPort(text)
 	n, portErr := strconv.ParseUint(port, 10, 16)
@@ -242,7 +244,8 @@ func (p *parser) checkQuorum(b *Broker) {
 		p.fail("controller.quorum.voters", fmt.Sprintf("includes node.id=%d, but this node is not a controller", b.NodeID),
 			"set process.roles=broker,controller, or remove the entry on all nodes")
 	case !b.Roles.Controller && len(q.Voters) == 0 && len(q.Bootstrap) == 0:
-		p.fail("process.roles", "this broker does not know the controllers", "name them in controller.quorum.voters as ID@HOST:PORT, separated by commas")
+		p.fail("process.roles", "no controllers are configured for this broker",
+			"name them in controller.quorum.voters as ID@HOST:PORT, separated by commas")
 	}
 }
 
@@ -288,7 +291,8 @@ func (p *parser) findOthers(b *Broker) {
 	}
 }
 
-// isOwnController reports whether the settings alone show that an address is that of this node's controller listener.
+// isOwnController reports whether a is the address of this node's controller listener, judging only
+// from the settings.
 func (n *Network) isOwnController(a Address) bool {
 	self := n.ControllerAddress
 	same := func(l Listener) bool { return strings.EqualFold(l.Host, a.Host) }
@@ -299,7 +303,7 @@ func (n *Network) isOwnController(a Address) bool {
 	if bound.Port != int(a.Port) && self.Port != int(a.Port) {
 		return false
 	}
-	if (Listener{Host: a.Host}).local() { // nodes on one machine may have a loopback address each
+	if (Listener{Host: a.Host}).local() { // each node on one machine may have its own loopback address
 		ip, boundIP := net.ParseIP(a.Host), net.ParseIP(bound.Host)
 		return ip == nil || !boundIP.IsLoopback() || ip.Equal(boundIP) || differentFamilies(a.Host, bound.Host) || same(self)
 	}
@@ -310,8 +314,9 @@ func (n *Network) isOwnController(a Address) bool {
 	return same(self) || same(bound) || qualified || slices.ContainsFunc(n.Advertised, same)
 }
 
-// advertiseController advertises a, the address that the other controllers have for this node, if
-// the advertised address would otherwise default to the machine's host name.
+// advertiseController sets the advertised controller address to a, which is the address that the
+// other controllers use for this node. It does so only if the address would otherwise default to the
+// machine's host name.
 func (p *parser) advertiseController(n *Network, a Address) {
 	advertised, _ := parseListeners(p.list("advertised.listeners"), false)
 	if l := n.Controller[0]; l.everywhere() && !slices.Contains(names(advertised), l.Name) {

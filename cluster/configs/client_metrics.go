@@ -18,7 +18,7 @@ const (
 	keyClientMatch  = "match"
 )
 
-// clientMetricsTable are the keys of a client metrics subscription (resource type 16, KIP-714).
+// clientMetricsTable holds the keys of a client metrics subscription (resource type 16, KIP-714).
 var clientMetricsTable = newTable([]*Def{
 	obeyed(Int, keyPushInterval, "300000", nil, ClusterWide,
 		"Interval at which a client pushes metrics, in milliseconds."),
@@ -28,7 +28,7 @@ var clientMetricsTable = newTable([]*Def{
 		"Name prefixes of the metrics to push, separated by commas; * means all metrics."),
 })
 
-// matchNames are the properties of a client a subscription can select by.
+// matchNames are the client properties that a subscription can match on.
 var matchNames = []string{
 	"client_id", "client_instance_id", "client_software_name", "client_software_version", "client_source_address", "client_source_port",
 }
@@ -58,7 +58,8 @@ func ValidateClientMetrics(name string, overrides map[string]string) error {
 	return err
 }
 
-// ParseClientMetrics reads the configuration of a client metrics subscription, as ValidateClientMetrics checks it.
+// ParseClientMetrics parses the configuration of a client metrics subscription, with the same checks
+// as ValidateClientMetrics.
 func ParseClientMetrics(name string, overrides map[string]string) (ClientMetrics, error) {
 	m := ClientMetrics{Interval: defaultPushInterval}
 	if name == "" {

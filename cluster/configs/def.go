@@ -62,11 +62,11 @@ func (s Support) String() string {
 type UpdateMode int8
 
 const (
-	// ReadOnly keys are set at start only.
+	// ReadOnly keys can be set only at startup.
 	ReadOnly UpdateMode = iota
 	// PerBroker keys may be changed for one broker.
 	PerBroker
-	// ClusterWide keys may be changed for one broker or as the default of all.
+	// ClusterWide keys may be changed for one broker, or as the default for all brokers.
 	ClusterWide
 )
 
@@ -85,7 +85,7 @@ type Def struct {
 	Valid Validator
 	// Update says whether Kafka can change the key at run time. Topic and group keys always can be.
 	Update UpdateMode
-	// Support says what kserver does with the key, and Note why when that is not Obeyed.
+	// Support says what kserver does with the key. If it is not Obeyed, Note gives the reason.
 	Support Support
 	Note    string
 	// Doc explains the key in one or two sentences, with the unit of the value.
@@ -95,7 +95,7 @@ type Def struct {
 	Synonyms []Synonym
 	// Internal keys are tuning knobs Kafka does not show in DescribeConfigs.
 	Internal bool
-	// ControllerOnly keys are obeyed by controllers; a node that is only a broker ignores them, as in Kafka.
+	// ControllerOnly keys take effect only on controllers. A broker-only node ignores them, as in Kafka.
 	ControllerOnly bool
 	// Ours is true for keys that exist only in kserver.
 	Ours bool
@@ -117,33 +117,36 @@ type Synonym struct {
 	Factor int64
 }
 
-// TopicDefs returns the keys a topic can override, by name. The slice is shared: do not change it.
+// TopicDefs returns the keys that a topic can override, sorted by name. The slice is shared: do not
+// change it.
 func TopicDefs() []*Def { return topicTable.sorted }
 
-// BrokerDefs returns the keys of a broker, by name. The slice is shared: do not change it.
+// BrokerDefs returns the broker keys, sorted by name. The slice is shared: do not change it.
 func BrokerDefs() []*Def { return brokerTable.sorted }
 
-// GroupDefs returns the keys a group can override (resource type 32), by name. The slice is shared: do not
-// change it.
+// GroupDefs returns the keys that a group can override (resource type 32), sorted by name. The slice
+// is shared: do not change it.
 func GroupDefs() []*Def { return groupTable.sorted }
 
-// AuthorizerDefs returns the keys of the authorizer, by name. The slice is shared: do not change it.
+// AuthorizerDefs returns the authorizer's keys, sorted by name. The slice is shared: do not change it.
 func AuthorizerDefs() []*Def { return authorizerTable.sorted }
 
-// ClientMetricsDefs returns the keys of a client metrics subscription, by name. The slice is shared: do not change it.
+// ClientMetricsDefs returns the keys of a client metrics subscription, sorted by name. The slice is
+// shared: do not change it.
 func ClientMetricsDefs() []*Def { return clientMetricsTable.sorted }
 
-// TopicDef returns the topic key of that name.
+// TopicDef returns the definition of the named topic key.
 func TopicDef(name string) (*Def, bool) { d, ok := topicTable.byName[name]; return d, ok }
 
-// BrokerDef returns the broker key of that name. Keys with a free part (listener.name.<name>.<key>) are not in
-// the table.
+// BrokerDef returns the definition of the named broker key. Keys with a variable part
+// (listener.name.<name>.<key>) are not in the table.
 func BrokerDef(name string) (*Def, bool) { d, ok := brokerTable.byName[name]; return d, ok }
 
-// NearestBrokerKey returns the broker key most like a misspelt one, or "" when none is close.
+// NearestBrokerKey returns the broker key that is most similar to a misspelled key, or "" if no key
+// is similar.
 func NearestBrokerKey(key string) string { return brokerTable.nearest(key) }
 
-// table is a set of keys, by name and in order of name.
+// table is a set of keys, both indexed and sorted by name.
 type table struct {
 	byName map[string]*Def
 	sorted []*Def
@@ -177,19 +180,19 @@ func row(t Type, name, def string, valid Validator, update UpdateMode, doc strin
 	return d
 }
 
-// obeyed makes the Def of a key kserver acts on.
+// obeyed makes the Def of a key that kserver implements.
 func obeyed(t Type, name, def string, valid Validator, update UpdateMode, doc string) *Def {
 	return row(t, name, def, valid, update, doc)
 }
 
-// inert makes the Def of a key kserver accepts without effect, for the reason note.
+// inert makes the Def of a key that kserver accepts but ignores. note gives the reason.
 func inert(t Type, name, def string, valid Validator, update UpdateMode, note, doc string) *Def {
 	d := row(t, name, def, valid, update, doc)
 	d.Support, d.Note = Inert, note
 	return d
 }
 
-// refused makes the Def of a key of which kserver accepts only the default, for the reason note.
+// refused makes the Def of a key for which kserver accepts only the default. note gives the reason.
 func refused(t Type, name, def string, valid Validator, update UpdateMode, note, doc string) *Def {
 	d := row(t, name, def, valid, update, doc)
 	d.Support, d.Note = Refused, note
@@ -202,7 +205,7 @@ func internal(d *Def) *Def {
 	return d
 }
 
-// controllerOnly marks a key that only controllers obey.
+// controllerOnly marks a key that takes effect only on controllers.
 func controllerOnly(d *Def) *Def {
 	d.ControllerOnly = true
 	return d

@@ -107,7 +107,7 @@ func DescribeBrokerDefaults(b *Broker) []Entry {
 	for _, key := range sortedKeys(b.shared) {
 		d, ok := dynamicDef(key)
 		if !ok {
-			panic("configs: " + key + " was set and is unknown")
+			panic("configs: " + key + " is set dynamically but has no definition")
 		}
 		value := b.shared[key]
 		e := Entry{

@@ -8,7 +8,7 @@ import (
 // Deviation is a key whose default is not Kafka's.
 type Deviation struct {
 	Key    string
-	Topic  bool   // a topic key, else a broker key
+	Topic  bool   // true for a topic key, false for a broker key
 	Ours   string // our default
 	Rule   string // how the default depends on the machine, if it does
 	Kafka  string // Kafka's default; "" where Kafka requires the key to be set
@@ -72,7 +72,7 @@ func deviate(t *table, topic bool) *table {
 		}
 		d, ok := t.byName[v.Key]
 		if !ok {
-			panic("configs: deviation of an unknown key: " + v.Key)
+			panic("configs: deviation defined for an unknown key: " + v.Key)
 		}
 		d.Default = &v.Ours
 	}

@@ -160,8 +160,8 @@ func needsRestart(key string) error {
 	return protocol.Errorf(protocol.InvalidConfig, "%s cannot be changed while the broker runs: set it in the broker's own configuration and restart the broker", key)
 }
 
-// changeable reports whether the key may be set at run time. That holds for the defaults of topics
-// and groups, for liveKeys and for some per-listener keys. Keys without effect are accepted too,
+// changeable reports whether the key may be set at run time. This is true for topic and group
+// defaults, for liveKeys and for some per-listener keys. Keys without effect are accepted too,
 // except secrets, which should not be stored needlessly.
 func (d *Def) changeable() bool {
 	switch {
@@ -179,8 +179,8 @@ func changeablePerListener(key string) bool {
 	return key == maxConnections || key == maxCreationRate || slices.Contains(listenerOnlyKeys, key)
 }
 
-// liveKeys are the keys whose changes reach their components at run time. refresh copies them into
-// the Broker.
+// liveKeys are the keys whose changes take effect at run time. refresh copies their values into the
+// Broker.
 var liveKeys = []string{
 	maxConnections, maxPerIP, maxPerIPOverrides, maxCreationRate, workerThreads, replicaFetchers, producerIDExpiration, verifyTxns, leaderThrottle, followerThrottle,
 	cleanerThreads, cleanerDedupe, cleanerLoadFactor, cleanerIOBuffer, cleanerRate, cleanerBackoff,
@@ -302,7 +302,7 @@ var dynamicTable = newTable([]*Def{
 		"Bytes per second at which replicas move between log directories."),
 })
 
-// DynamicDefs returns the keys of a broker that exist at run time only, by name. The slice is shared: do not change it.
+// DynamicDefs returns the dynamic-only broker keys, sorted by name. The slice is shared: do not change it.
 func DynamicDefs() []*Def { return dynamicTable.sorted }
 
 // dynamicDef returns the definition of a key named in a dynamic update. The key may be read-only.

@@ -8,8 +8,9 @@ import (
 	"kserver/protocol"
 )
 
-// ValidateGroup checks the configuration given for a group against the bounds of each key and those this broker
-// sets (Kafka's GroupConfig.validate). The error is a *protocol.Error of code INVALID_CONFIG with Kafka's message.
+// ValidateGroup checks a group's configuration against the range of each key and against this
+// broker's limits (Kafka's GroupConfig.validate). The error is a *protocol.Error of code
+// INVALID_CONFIG with Kafka's message.
 func ValidateGroup(b *Broker, overrides map[string]string) error {
 	keys := sortedKeys(overrides)
 	for _, key := range keys {
@@ -40,7 +41,8 @@ func ValidateGroup(b *Broker, overrides map[string]string) error {
 	return nil
 }
 
-// checkGroupBounds checks a number against groupBounds, where the broker has such keys.
+// checkGroupBounds checks a number against the broker's limits for the key (see groupBounds), if
+// there are any.
 func (b *Broker) checkGroupBounds(key string, n int64) error {
 	least, most := groupBounds(key)
 	if bound, ok := b.values[least].parsed.(int64); ok && n < bound {
@@ -125,7 +127,8 @@ func (b *Broker) groupNumber(key string, overrides map[string]string) int64 {
 	return n
 }
 
-// groupBounds names the broker's bounds for a setting of groups: group.<kind>.min.<rest> and group.<kind>.max.<rest>.
+// groupBounds returns the broker keys that limit a group setting: group.<kind>.min.<rest> and
+// group.<kind>.max.<rest>.
 func groupBounds(key string) (least, most string) {
 	kind, rest, _ := strings.Cut(key, ".")
 	if rest == "num.standby.replicas" {

@@ -11,8 +11,8 @@ import (
 	"kserver/security/sasl"
 )
 
-// The keys that replace the options of kafka-storage.sh format, besides cluster.id. They apply only
-// to a new cluster.
+// These keys and cluster.id replace the options of kafka-storage.sh format. They apply only to a new
+// cluster.
 const (
 	initialControllersKey = "cluster.initial.controllers"
 	initialUsersKey       = "cluster.initial.scram.users"
@@ -78,7 +78,7 @@ type ScramUser struct {
 	Name       string
 	Mechanism  sasl.ScramMechanism
 	Iterations int
-	// Either Password or SaltedPassword is set. Salt is nil for a random one.
+	// Either Password or SaltedPassword is set. If Salt is nil, a random salt is used.
 	Password             string
 	Salt, SaltedPassword []byte
 }
@@ -178,7 +178,7 @@ func (u *ScramUser) set(field, value string) (err error) {
 		u.Password = value
 	case "iterations":
 		if u.Iterations, err = strconv.Atoi(value); err != nil || u.Iterations < sasl.MinIterations || u.Iterations > sasl.MaxIterations {
-			return fmt.Errorf("needs iterations from %d to %d", sasl.MinIterations, sasl.MaxIterations)
+			return fmt.Errorf("needs an iteration count from %d to %d", sasl.MinIterations, sasl.MaxIterations)
 		}
 	case "salt", "saltedpassword":
 		decoded, err := base64.StdEncoding.DecodeString(value)

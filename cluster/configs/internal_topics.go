@@ -17,7 +17,7 @@ var InternalTopics = []InternalTopic{
 	{protocol.ShareGroupStateTopic, "share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"},
 }
 
-// InternalReplication is how this broker wants an internal topic to be replicated.
+// InternalReplication holds this broker's replication settings for an internal topic.
 type InternalReplication struct {
 	InternalTopic
 	Factor int16

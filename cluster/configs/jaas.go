@@ -20,10 +20,10 @@ type loginModule struct {
 	section sasl.JAASSection // the file section with the module; nil for a JAAS line
 }
 
-// jaas finds the login module of a mechanism. As in Kafka,
-// listener.name.NAME.MECHANISM.sasl.jaas.config comes first, then the JAAS file. Last is a line
-// without the mechanism in its key, which Kafka ignores. jaas returns an error if the file is
-// needed but cannot be used.
+// jaas finds the login module of a mechanism. As in Kafka, it looks first at
+// listener.name.NAME.MECHANISM.sasl.jaas.config, then at the JAAS file. Finally it tries a
+// sasl.jaas.config without the mechanism in its key, which Kafka ignores. jaas returns an error if
+// the file is needed but cannot be used.
 func (p *parser) jaas(listener, mechanism string) (loginModule, error) {
 	s := forListener(p.values, listener).forMechanism(mechanism)
 	line := p.jaasLine(s, mechanism)
@@ -60,7 +60,7 @@ func (p *parser) jaasLine(s scope, mechanism string) loginModule {
 	case j.Serves(mechanism):
 		return loginModule{JAAS: j, setting: v.setting}
 	case strings.HasPrefix(v.setting.Key, s.prefixes[0]):
-		p.problem(v.setting, "has the login module of "+j.Mechanism, "use the login module of "+mechanism)
+		p.problem(v.setting, "uses the login module for "+j.Mechanism, "use the login module for "+mechanism)
 	}
 	return loginModule{}
 }

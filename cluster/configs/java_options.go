@@ -31,8 +31,8 @@ var unusedProperties = []struct{ prefix, hint string }{
 
 const noJVM = "kserver does not run on a JVM"
 
-// javaSettings returns the settings that Kafka takes as system properties, from KAFKA_OPTS and the
-// like. Notices name the other properties that matter for security, without their values.
+// javaSettings returns the settings that Kafka reads as system properties, from KAFKA_OPTS and
+// similar variables. The notices list the other security-related properties, without their values.
 func javaSettings(environ []string) (settings []Setting, notices []string) {
 	system := properties.System(environ)
 	for _, name := range sortedKeys(system) {

@@ -1,6 +1,6 @@
 package configs
 
-// logKeys are the broker keys of log segments, retention, flushing, compaction and what a batch may hold.
+// logKeys are the broker keys for log segments, retention, flushing, compaction and batch validation.
 var logKeys = []*Def{
 	obeyed(List, "log.dir", "/tmp/kafka-logs", fullList(), ReadOnly,
 		"Log directory used when log.dirs is not set."),

@@ -63,7 +63,7 @@ func removedType(key string) Type {
 	return String
 }
 
-// family is a set of keys that share a prefix. The values of a family without define may hold secrets and are
+// family is a set of keys that share a prefix. If define is nil, the values may hold secrets and are
 // never shown.
 type family struct {
 	prefix string
@@ -80,7 +80,8 @@ var families = []family{
 	{prefix: "zookeeper.", note: noteRemoved + "; ZooKeeper is no longer used; delete the key"},
 }
 
-// providerKey defines config.providers.NAME.class and config.providers.NAME.param.PARAMETER. Others of that prefix may be secrets.
+// providerKey defines config.providers.NAME.class and config.providers.NAME.param.PARAMETER. Other
+// keys with that prefix may hold secrets.
 func providerKey(key string) (*Def, bool) {
 	_, rest, _ := strings.Cut(strings.TrimPrefix(key, "config.providers."), ".")
 	if rest != "class" && !strings.HasPrefix(rest, "param.") {

@@ -18,7 +18,7 @@ type Listener struct {
 	Port int
 }
 
-// Addr returns host:port as net.Listen takes it.
+// Addr returns host:port in the format of net.Listen.
 func (l Listener) Addr() string { return net.JoinHostPort(l.Host, strconv.Itoa(l.Port)) }
 
 // String returns NAME://host:port.
@@ -40,8 +40,8 @@ func (l Listener) local() bool {
 
 var endpoint = regexp.MustCompile(`^(.+)://(?:\[([0-9a-fA-F:.%]*)\]|([0-9a-zA-Z._%-]*)):([0-9]+)$`)
 
-// parseListeners reads the items of a listeners key. unique refuses a port that two listeners use, unless it is
-// 0 or one is an IPv4 and the other an IPv6 address.
+// parseListeners parses the items of a listeners key. If unique is true, two listeners must not use
+// the same port, unless the port is 0 or one has an IPv4 and the other an IPv6 address.
 func parseListeners(items []string, unique bool) ([]Listener, error) {
 	var out []Listener
 	for _, item := range items {

@@ -46,7 +46,8 @@ func (d *Def) freeText() bool {
 // a no-break space or a byte order mark.
 func invisible(r rune) bool { return r > unicode.MaxASCII && unicode.In(r, unicode.Zs, unicode.Cf) }
 
-// foreignSyntax explains the syntax in a value, or in an item of a list, that is not interpreted. It returns "" if there is none.
+// foreignSyntax returns a hint if a value or list item contains syntax that kserver does not
+// interpret, such as quotes or a shell variable. Otherwise it returns "".
 func (d *Def) foreignSyntax(text string) string {
 	text = trim(text)
 	path := d.namesPath()
@@ -98,7 +99,7 @@ func (d *Def) misread(text string) (cause string, inUse bool) {
 	return cause, inUse
 }
 
-// explain names the likely cause of a value that does not parse, "" if none is known.
+// explain returns the likely reason why a value does not parse, or "" if no reason is known.
 func (d *Def) explain(text string) string {
 	if cause, _ := d.misread(text); cause != "" || d.freeText() {
 		return cause

@@ -124,12 +124,12 @@ func logConfig(v topicValues) engine.LogConfig {
 	return c
 }
 
-// compression returns the codec of stored batches and the level it is used with.
+// compression returns the codec and the compression level of stored batches.
 func compression(v topicValues) (recordbatch.CompressionType, int) {
 	name := v.text("compression.type")
 	t, ok := recordbatch.ParseCompressionType(name)
 	if !ok {
-		panic("configs: compression.type " + name + " passed its check and is unknown")
+		panic("configs: compression.type " + name + " passed validation but has no codec")
 	}
 	level, hasLevel := v["compression."+name+".level"]
 	if !hasLevel || level.parsed.(int64) == -1 && name == "gzip" {

@@ -1,7 +1,7 @@
 package configs
 
-// Why a key is accepted without effect, or refused. The text continues "KEY=VALUE has no effect: ..."
-// and "KEY=VALUE is not supported: ...".
+// These notes explain why a key is ignored or refused. Each note follows the text "KEY=VALUE has no
+// effect: " or "KEY=VALUE is not supported: ".
 const (
 	noteElection       = "a candidate waits a random time of one to two times controller.quorum.election.timeout.ms"
 	noteFetchTimeout   = "controller.quorum.election.timeout.ms sets how long a controller waits for the quorum leader"

@@ -18,8 +18,7 @@ type value struct {
 	setting Setting
 	text    *string
 	parsed  any
-	// unreadable is true if a dynamic value does not parse. The other fields then hold the value
-	// without it.
+	// unreadable is true if a dynamic value does not parse. The other fields then hold the fallback value.
 	unreadable bool
 }
 
@@ -76,14 +75,15 @@ func (p *parser) take(settings []Setting) {
 	}
 }
 
-// comparePlace orders settings by layer and place, the lines of a file by number.
+// comparePlace orders settings by layer, then by origin. Settings from one file are ordered by line
+// number.
 func comparePlace(a, b Setting) int {
 	fileA, lineA := place(a.Where)
 	fileB, lineB := place(b.Where)
 	return cmp.Or(cmp.Compare(a.Layer, b.Layer), strings.Compare(fileA, fileB), cmp.Compare(lineA, lineB))
 }
 
-// place splits file:line; the line of anything else is 0.
+// place splits file:line. For any other text, line is 0.
 func place(where string) (file string, line int) {
 	if i := strings.LastIndex(where, ":"); i >= 0 {
 		if n, err := strconv.Atoi(where[i+1:]); err == nil {
@@ -203,7 +203,7 @@ func (p *parser) fillDefaults() {
 		if d.Default != nil {
 			parsed, problem := parse(d.Type, *d.Default)
 			if problem != "" {
-				panic("configs: default of " + d.Name + ": " + problem)
+				panic("configs: invalid default for " + d.Name + ": " + problem)
 			}
 			v.parsed, v.setting.Value = parsed, *d.Default
 		}
@@ -248,5 +248,5 @@ func (p *parser) text(key string) string {
 	return text
 }
 
-// hostname is the machine's name as clients may know it.
+// hostname returns the machine's host name, to be advertised to clients.
 func hostname() (string, error) { return os.Hostname() }

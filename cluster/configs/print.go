@@ -34,12 +34,13 @@ func (b *Broker) Effective() []Effective {
 	return out
 }
 
-// isDefault reports whether the key means the same when it is left out.
+// isDefault reports whether omitting the key would have the same effect.
 func (e *Effective) isDefault() bool {
 	return e.Layer == FromDefault || e.Def.Default != nil && e.Value == *e.Def.Default && !slices.Contains(countIfSet, e.Def.Name)
 }
 
-// countIfSet are the keys that exclude other keys when they are set, even to their default.
+// countIfSet are the keys that conflict with other keys whenever they are set, even to their default
+// value.
 var countIfSet = []string{"security.inter.broker.protocol"}
 
 // Print writes the effective configuration as a properties file that starts an identical broker,

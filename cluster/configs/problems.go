@@ -7,7 +7,7 @@ import (
 
 // Problem is one mistake in a broker's configuration.
 type Problem struct {
-	// Setting is what was given. Its Key is empty when the mistake is not in one value.
+	// Setting is the invalid setting. Its Key is empty if the problem is not caused by a single value.
 	Setting Setting
 	// Message says what is wrong, and Hint what to do.
 	Message string

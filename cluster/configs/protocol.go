@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Protocol is the security protocol of a listener, by its code in broker registrations.
+// Protocol is the security protocol of a listener. Its values are the codes used in broker registrations.
 type Protocol int16
 
 // Kafka's security protocols.

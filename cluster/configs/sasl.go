@@ -29,7 +29,7 @@ type Mechanism struct {
 	Kerberos *Kerberos // for GSSAPI
 }
 
-// Credential is a user with a password; both are "" for none.
+// Credential is a user name and password. Both are "" if there is no credential.
 type Credential struct{ User, Password string }
 
 // Kerberos holds the settings for validating tickets and for mapping their principals to users.
@@ -169,7 +169,7 @@ func (p *parser) buildKerberos(s scope, jaas sasl.JAAS) *Kerberos {
 	}
 	service, other := s.text(serviceKey), jaas.Options["serviceName"]
 	if service != "" && other != "" && service != other {
-		p.problem(s.value(serviceKey).setting, fmt.Sprintf("sasl.jaas.config has the serviceName %q", other), "delete one of them")
+		p.problem(s.value(serviceKey).setting, fmt.Sprintf("differs from serviceName %q in sasl.jaas.config", other), "delete one of them")
 	}
 	if service = cmp.Or(service, other); service != "" && k.Principal != "" && !strings.HasPrefix(k.Principal, service+"/") {
 		p.notices = append(p.notices, fmt.Sprintf("%s: clients with this service name cannot authenticate: the principal is %s", s.value(serviceKey).setting.Where, k.Principal))
@@ -227,7 +227,7 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 	if text := jaas.Options[option+"AllowableClockSkewMs"]; text != "" {
 		n, problem := parse(Int, text)
 		if problem != "" || n.(int64) < 0 {
-			p.problem(jaas.setting, "has an invalid number in "+option+"AllowableClockSkewMs", "give milliseconds")
+			p.problem(jaas.setting, "has an invalid number in "+option+"AllowableClockSkewMs", "give a number of milliseconds")
 			return o
 		}
 		skew = n.(int64)

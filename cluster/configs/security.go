@@ -14,8 +14,8 @@ type Security struct {
 	Protocol Protocol
 	TLS      *TLS  // nil without TLS
 	SASL     *SASL // nil without SASL
-	// Login is the SASL client for the same listener of other nodes, or nil if this node does not
-	// log in there.
+	// Login is the SASL client for connecting to this listener on other nodes. It is nil if this node
+	// does not log in there.
 	Login sasl.Client
 }
 
@@ -38,7 +38,8 @@ func (p *parser) buildSecurity(b *Broker, controllers []string, protocols map[st
 		protocol, mapped := protocols[name]
 		if !mapped && protected {
 			p.fail("controller.listener.names", fmt.Sprintf("listener %s has no security protocol", name),
-				fmt.Sprintf("add %s:SSL to listener.security.protocol.map, or %s:PLAINTEXT if only this cluster reaches its port", name, name))
+				fmt.Sprintf("add %s:SSL to listener.security.protocol.map, or %s:PLAINTEXT "+
+					"if only this cluster's nodes can reach its port", name, name))
 		}
 		n.Security[name] = Security{Protocol: protocol}
 	}
@@ -85,7 +86,7 @@ func (p *parser) tellUnused(n *Network, controllers []string, protocols map[stri
 // scope looks up values for one listener: listener.name.NAME.KEY overrides KEY.
 type scope struct {
 	values   map[string]value
-	prefixes []string // of the overriding keys, highest precedence first
+	prefixes []string // prefixes of the overriding keys, highest precedence first
 }
 
 // forListener returns the values for a listener.

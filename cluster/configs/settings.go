@@ -65,9 +65,9 @@ func FlagSetting(key, value string) Setting {
 	return Setting{Key: key, Value: value, Layer: FromFlag, Where: "--" + key}
 }
 
-// The prefixes of environment variables that hold settings. KafkaEnvPrefix is that of Kafka's
-// container image, so that an environment written for the image starts kserver. If both set a key,
-// EnvPrefix wins.
+// The prefixes of environment variables that hold settings. Kafka's container image uses
+// KafkaEnvPrefix, so an environment written for that image also works for kserver. If a key is set
+// with both prefixes, EnvPrefix wins.
 const (
 	EnvPrefix      = "KSERVER_"
 	KafkaEnvPrefix = "KAFKA_"
@@ -88,9 +88,9 @@ var otherVariables = []string{
 
 var serviceVariable = pattern(`(^|_)(SERVICE_(HOST|PORT)|PORT_[0-9]+_(TCP|UDP|SCTP))(_|$)`)
 
-// ofService reports whether a variable, after the prefix, is one that Kubernetes puts into every container for a
-// Service: for one called kserver these are KSERVER_SERVICE_HOST, KSERVER_PORT=tcp://10.0.0.1:9092,
-// KSERVER_PORT_9092_TCP and more.
+// ofService reports whether a variable (name is without the prefix) is among those that Kubernetes
+// sets in every container for a Service. For a Service called kserver, these include
+// KSERVER_SERVICE_HOST, KSERVER_PORT=tcp://10.0.0.1:9092 and KSERVER_PORT_9092_TCP.
 func ofService(name, value string) bool {
 	return strings.HasSuffix("_"+name, "_PORT") && strings.Contains(value, "://") || serviceVariable().MatchString(name)
 }
@@ -135,7 +135,7 @@ func envKey(rest string) string {
 	return strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(rest))
 }
 
-// isKnown reports whether a key is one ParseBroker accepts.
+// isKnown reports whether ParseBroker accepts the key.
 func isKnown(key string) bool {
 	_, ok := findDef(key)
 	return ok

@@ -40,8 +40,8 @@ var topicSynonyms = map[string][]Synonym{
 	"unclean.leader.election.enable":  {{"unclean.leader.election.enable", 1}},
 }
 
-// groupSynonyms are the broker keys a group key's default comes from: group.<key> for every group key that has
-// a broker key of that name.
+// groupSynonyms returns the broker keys that supply the defaults of group keys. The synonym of a
+// group key is the broker key group.<key>, if that key exists.
 func groupSynonyms() map[string][]Synonym {
 	names := make(map[string][]Synonym)
 	for _, d := range groupKeys {
@@ -58,7 +58,7 @@ func withSynonyms(t *table, names map[string][]Synonym) *table {
 	for name, synonyms := range names {
 		d, ok := t.byName[name]
 		if !ok {
-			panic("configs: synonyms of an unknown key: " + name)
+			panic("configs: synonyms defined for an unknown key: " + name)
 		}
 		d.Synonyms = synonyms
 	}

@@ -43,12 +43,13 @@ func kafkaDefault(d *Def) any {
 	}
 	v, problem := parse(d.Type, *d.Default)
 	if problem != "" {
-		panic("configs: default of " + d.Name + ": " + problem)
+		panic("configs: invalid default for " + d.Name + ": " + problem)
 	}
 	return v
 }
 
-// parseTopic parses what a topic sets; names are checked before values, both in order of name.
+// parseTopic parses a topic's overrides. It checks all names first and then all values, both sorted
+// by name.
 func parseTopic(overrides map[string]string) (map[string]any, error) {
 	keys := sortedKeys(overrides)
 	for _, key := range keys {

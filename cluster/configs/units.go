@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Numbers have no units, as in Kafka. This file works out the number to write for a value such as 7d or 1GB.
+// As in Kafka, numeric values must be written without units. This file computes the number to
+// suggest for a value such as 7d or 1GB.
 
 // unit is the unit of a numeric key.
 type unit struct {
@@ -58,11 +59,13 @@ var (
 	// quantities is one or more numbers, each with a unit: 7d, 1.5 GB, 1h30m.
 	quantities = pattern(`^(\s*[0-9]+(\.[0-9]+)?\s*[a-z]+)+$`)
 	quantity   = pattern(`([0-9.]+)\s*([a-z]+)`)
-	// decorated is a whole number as programs and people print it: 1.073741824e+09, 1,000, 1_000, 1000L.
+	// decorated matches a whole number with an exponent, separators or a suffix: 1.073741824e+09, 1,000,
+	// 1_000, 1000L.
 	decorated = pattern(`^([0-9]+(\.[0-9]+)?e\+?[0-9]+|[0-9]{1,3}([, ][0-9]{3})+|[0-9_]*_[0-9_]+l?|[0-9]+l)$`)
 )
 
-// plainNumberHint says what to write for a number with a unit or with separators, "" for any other text.
+// plainNumberHint suggests the plain number to write instead of a number with a unit or separators.
+// It returns "" for any other text.
 func (d *Def) plainNumberHint(text string) string {
 	text = strings.TrimSuffix(strings.ToLower(text), "/s")
 	if decorated().MatchString(text) {
@@ -89,7 +92,8 @@ func (d *Def) plainNumberHint(text string) string {
 	return hint + d.suggest(total/u.size)
 }
 
-// suggest continues a hint with the number to write, or with the reason why the key cannot take it.
+// suggest returns the end of a hint: the number to write, or the reason why the number is invalid
+// for the key.
 func (d *Def) suggest(n float64) string {
 	const exact = 1 << 53 // the largest float64 below which all whole numbers are exact
 	if n > exact {

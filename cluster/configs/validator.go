@@ -17,7 +17,7 @@ type Validator interface {
 	check(key string, v any) string
 }
 
-// interval bounds a number, both ends inclusive. A nil high end is open.
+// interval bounds a number, both ends inclusive. If high is nil, there is no upper bound.
 type interval struct {
 	low  float64
 	high *float64
@@ -68,7 +68,7 @@ func (gzipLevels) check(key string, v any) string {
 	return invalidValue(key, strconv.FormatInt(n, 10), "Value must be between 1 and 9 or equal to -1")
 }
 
-// oneOf accepts the listed strings; with fold in any letter case.
+// oneOf accepts the listed strings. If fold is set, the comparison ignores case.
 type oneOf struct {
 	values []string
 	fold   bool
@@ -176,7 +176,7 @@ func (notEmpty) check(key string, v any) string {
 	return ""
 }
 
-// notNull accepts every string; Kafka names it so because the key has no null.
+// notNull accepts every string. The name is Kafka's, and means that the key cannot be null.
 type notNull struct{}
 
 func (notNull) String() string { return "non-null string" }

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// ValueError says why a value does not suit its key.
+// ValueError explains why a value is invalid for its key.
 type ValueError struct {
 	Key   string
 	Value string
-	// Message is the one that Kafka's ConfigException has for the same mistake.
+	// Message is the message of Kafka's ConfigException for the same mistake.
 	Message string
 	// Hint names the likely cause, such as a comment or a unit; "" if none is known.
 	Hint string
@@ -72,7 +72,7 @@ func once(items []string) (out []string) {
 // trim removes what Java's String.trim does: blanks and control characters around the text.
 func trim(text string) string { return strings.TrimFunc(text, func(r rune) bool { return r <= ' ' }) }
 
-// parse follows Kafka's ConfigDef.parseType; problem is empty when the text is of the type.
+// parse follows Kafka's ConfigDef.parseType. problem is empty if text is a valid value of the type.
 func parse(t Type, text string) (v any, problem string) {
 	text = trim(text)
 	switch t {
@@ -160,7 +160,7 @@ func javaDouble(f float64) string {
 	}
 	n, err := strconv.Atoi(exponent)
 	if err != nil {
-		panic("configs: exponent of a formatted float: " + err.Error())
+		panic("configs: cannot parse the exponent of a formatted float: " + err.Error())
 	}
 	return mantissa + "E" + strconv.Itoa(n)
 }

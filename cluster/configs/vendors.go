@@ -41,10 +41,11 @@ var safeguards = []struct {
 	{pattern(`^confluent\.tier\.(enable|feature)$|^elasticstream\.enable$`), "records in remote storage could not be read"},
 }
 
-// auxiliary matches the keys of a vendor's side services, which do not run here and so have nothing to protect.
+// auxiliary matches the keys of a vendor's auxiliary services. These services do not run in kserver,
+// so ignoring their keys loses no protection.
 var auxiliary = pattern(`^(kafka\.rest|cruise\.control|client\.quota|confluent\.(metadata\.server|http|telemetry|license|balancer))\.|metrics\.`)
 
-// vendorKey defines a key of another vendor, also one for a single listener. Its value may be a secret.
+// vendorKey defines a key of another vendor, with or without a listener prefix. Its value may be a secret.
 func vendorKey(key string) (*Def, bool) {
 	base := key
 	if rest, ok := strings.CutPrefix(key, listenerPrefix); ok {

@@ -81,7 +81,7 @@ type CQE struct {
 	Flags    uint32
 }
 
-// More reports that further completions of the same operation follow.
+// More reports whether further completions of the same operation follow.
 func (c CQE) More() bool { return c.Flags&CQEMore != 0 }
 
 // Buffer is the provided buffer that holds the bytes; ok is false when none was

@@ -27,7 +27,7 @@ func (e *UnavailableError) Error() string {
 	return fmt.Sprintf("%s: %v (%s)", e.Step, e.Err, e.Reason)
 }
 
-// Unwrap is the errno of the failed call.
+// Unwrap returns the errno of the failed call.
 func (e *UnavailableError) Unwrap() error { return e.Err }
 
 // disabledFile holds the sysctl kernel.io_uring_disabled: 1 denies io_uring to unprivileged
@@ -112,7 +112,7 @@ func (r *Ring) tryNop() error {
 		return unavailable("waiting for a completion", err)
 	}
 	if c, ok := r.Next(); !ok || c.Res != 0 || c.UserData != 1 {
-		return &UnavailableError{Step: "running an operation", Reason: fmt.Sprintf("completion %+v, present %v", c, ok)}
+		return &UnavailableError{Step: "running an operation", Reason: fmt.Sprintf("wrong or missing completion %+v (received: %v)", c, ok)}
 	}
 	return nil
 }

@@ -36,7 +36,8 @@ func (o *Options) ensureDefaults() error {
 		o.CQEntries = max(DefaultCQEntries, o.Entries)
 	}
 	if o.Entries > maxEntries || o.CQEntries < o.Entries || o.CQEntries > 2*maxEntries {
-		return fmt.Errorf("uring: %d and %d entries: want at most %d, and no fewer completions than submissions",
+		return fmt.Errorf("uring: invalid queue sizes (%d submissions, %d completions): "+
+			"want at most %d submissions, and no fewer completions",
 			o.Entries, o.CQEntries, maxEntries)
 	}
 	return nil

@@ -134,7 +134,7 @@ func (r *Ring) registerSelf() error {
 func (r *Ring) Close() error {
 	var errs []error
 	if r.enterReg != 0 {
-		// Until it is unregistered the thread would keep the ring alive.
+		// The thread keeps the ring alive until the ring is unregistered.
 		up := ringFDUpdate{offset: uint32(r.enterFd)}
 		if _, err := r.register(unregisterRingFDs, unsafe.Pointer(&up), 1); err != nil {
 			errs = append(errs, err)
@@ -264,7 +264,7 @@ func (r *Ring) unregisterBuffers(reg *bufferRingReg) error {
 	return err
 }
 
-// supports reports that the kernel knows all of the operations.
+// supports reports whether the kernel supports all of the operations.
 func (r *Ring) supports(ops ...Op) (bool, error) {
 	var p probe
 	if _, err := r.register(registerProbe, unsafe.Pointer(&p), probeOps); err != nil {

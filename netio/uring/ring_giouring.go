@@ -29,8 +29,8 @@ type Ring struct {
 	count Counters
 }
 
-// Layouts must agree: entries are filled through our type, and the parameters
-// are private fields of giouring's.
+// The struct layouts must match giouring's: entries are filled through our type, and the parameters
+// are private fields in giouring.
 var (
 	_ [unsafe.Sizeof(SQE{})]byte    = [unsafe.Sizeof(giouring.SubmissionQueueEntry{})]byte{}
 	_ [unsafe.Sizeof(params{})]byte = [unsafe.Sizeof(giouring.Params{})]byte{}
@@ -166,7 +166,7 @@ func (r *Ring) unregisterBuffers(reg *bufferRingReg) error {
 	return err
 }
 
-// supports reports that the kernel knows all of the operations.
+// supports reports whether the kernel supports all of the operations.
 func (r *Ring) supports(ops ...Op) (bool, error) {
 	p, err := r.g.GetProbeRing()
 	if err != nil {

@@ -2,8 +2,8 @@ package uring
 
 import "unsafe"
 
-// The helpers below fill an entry that Ring.SQE has zeroed. None keeps a Go
-// pointer: buffers are named by address, so their owner keeps them mapped.
+// The helpers below fill an entry that Ring.SQE has zeroed. They store only a buffer's address, not
+// a Go pointer, so the owner of the buffer must keep it mapped.
 
 // PrepNop completes at once with 0.
 func (s *SQE) PrepNop() { s.Op, s.Fd = OpNop, -1 }

@@ -16,7 +16,7 @@ import (
 // result.
 func (r *Ring) SyncAll(fds []int, errs []error) error {
 	if len(errs) != len(fds) {
-		panic(fmt.Sprintf("uring: %d descriptors, %d results", len(fds), len(errs)))
+		panic(fmt.Sprintf("uring: SyncAll got %d descriptors but %d result slots", len(fds), len(errs)))
 	}
 	for first := 0; first < len(fds); first += DefaultEntries {
 		last := min(first+DefaultEntries, len(fds))
@@ -31,7 +31,7 @@ func (r *Ring) SyncAll(fds []int, errs []error) error {
 }
 
 // errPending marks a sync that has not completed yet.
-var errPending = fmt.Errorf("uring: no result")
+var errPending = fmt.Errorf("uring: the sync has not completed")
 
 func (r *Ring) syncSome(fds []int, errs []error) (err error) {
 	left := 0
@@ -63,7 +63,7 @@ func (r *Ring) syncSome(fds []int, errs []error) (err error) {
 		}
 		for c, ok := r.Next(); ok; c, ok = r.Next() {
 			if c.UserData >= uint64(len(errs)) || errs[c.UserData] != errPending {
-				return fmt.Errorf("uring: completion %d during a sync of %d files", c.UserData, len(fds))
+				return fmt.Errorf("uring: unexpected completion %d during a sync of %d files", c.UserData, len(fds))
 			}
 			errs[c.UserData] = nil
 			if c.Res < 0 {

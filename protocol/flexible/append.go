@@ -42,7 +42,7 @@ func AppendNullableString(dst []byte, s *string) []byte {
 // longer than 32767 bytes; callers must reject such names first.
 func AppendClassicString(dst []byte, s string) []byte {
 	if len(s) > math.MaxInt16 {
-		panic("flexible: a string of more than 32767 bytes in a classic field")
+		panic("flexible: a string in a non-flexible field is longer than 32767 bytes")
 	}
 	return append(AppendInt16(dst, int16(len(s))), s...)
 }

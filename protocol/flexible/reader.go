@@ -47,7 +47,7 @@ func (r *Reader) Fail(format string, args ...any) {
 // in error messages.
 func (r *Reader) Take(n uint64, what string) []byte {
 	if n > uint64(len(r.b)) {
-		r.Fail("%s of %d bytes with %d left", what, n, len(r.b))
+		r.Fail("%s needs %d bytes, but only %d remain", what, n, len(r.b))
 		return nil
 	}
 	p := r.b[:n]
@@ -154,7 +154,7 @@ func (r *Reader) Array(size int) (n int, ok bool) {
 		return 0, false
 	}
 	if v-1 > uint64(len(r.b)/size) {
-		r.Fail("array of %d with %d bytes left", v-1, len(r.b))
+		r.Fail("array of %d elements does not fit in the remaining %d bytes", v-1, len(r.b))
 		return 0, false
 	}
 	return int(v - 1), true
@@ -221,7 +221,7 @@ func (r *Reader) Tags(known func(tag uint64, f *Reader) bool) {
 		tag := r.Uvarint()
 		f := &Reader{b: r.Take(r.Uvarint(), "tagged field")}
 		if r.err == nil && int(tag) <= last {
-			r.Fail("tag %d after %d", tag, last)
+			r.Fail("tag %d follows tag %d: tags must be in ascending order", tag, last)
 		}
 		last = int(tag)
 		if r.err != nil || known == nil || !known(tag, f) {

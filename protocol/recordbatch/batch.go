@@ -13,8 +13,8 @@ const (
 	// HeaderSize is the size of a batch without its records, and so the size of
 	// the smallest batch.
 	HeaderSize = 61
-	// LengthOverhead is the size of the two fields the batch length does not
-	// count: base offset and the length itself.
+	// LengthOverhead is the size of the two fields that the batch length excludes: the base offset and
+	// the length itself.
 	LengthOverhead = 12
 	// MinRecordSize is the size of the smallest record: length, attributes,
 	// timestamp delta, offset delta, null key, null value and no headers take
@@ -137,8 +137,8 @@ func Next(b []byte) (batch Batch, rest []byte, err error) {
 	return Batch(b[:size:size]), b[size:], nil
 }
 
-// BaseOffset returns the offset of the first record the batch was made with
-// (compaction may have removed that record).
+// BaseOffset returns the offset of the batch's original first record. Compaction may have removed
+// that record.
 func (b Batch) BaseOffset() int64 { return int64(binary.BigEndian.Uint64(b[offBaseOffset:])) }
 
 // LastOffset returns the offset of the last record, inclusive.
@@ -159,8 +159,8 @@ func (b Batch) CRC() uint32 { return binary.BigEndian.Uint32(b[offCRC:]) }
 // Attributes returns the raw attribute bits.
 func (b Batch) Attributes() int16 { return int16(binary.BigEndian.Uint16(b[offAttributes:])) }
 
-// Codec returns how the records are compressed. The value may be one of the
-// numbers 5 to 7, which no codec has; see [Codec.Valid].
+// Codec returns the compression codec of the records. The value may be 5, 6 or 7, which are not
+// valid codecs; see [Codec.Valid].
 func (b Batch) Codec() Codec { return Codec(b.Attributes() & attrCodecMask) }
 
 // TimestampType returns the batch's timestamp type.
@@ -205,8 +205,8 @@ func (b Batch) ProducerEpoch() int16 {
 // BaseSequence returns the producer's sequence number of the first record.
 func (b Batch) BaseSequence() int32 { return b.int32(offBaseSequence) }
 
-// LastSequence returns the sequence number of the last record. Sequence numbers
-// wrap from 2^31-1 to 0. It is NoSequence if BaseSequence is.
+// LastSequence returns the sequence number of the last record, or NoSequence if BaseSequence is
+// NoSequence. Sequence numbers wrap from 2^31-1 to 0.
 func (b Batch) LastSequence() int32 {
 	if b.BaseSequence() == NoSequence {
 		return NoSequence

@@ -15,11 +15,11 @@ import (
 // DefaultLevel selects each codec's default level: gzip 6, lz4 fast, zstd 3. Snappy has no levels.
 const DefaultLevel = 0
 
-// snappyBlockSize is the size of the blocks in a snappy-java stream, in bytes
-// before compression: what Java's producer uses.
+// snappyBlockSize is the uncompressed size in bytes of a block in a snappy-java stream. The Java
+// producer uses the same size.
 const snappyBlockSize = 32 << 10
 
-// lz4BlockSize is what Java's producer uses (KafkaLZ4BlockOutputStream).
+// lz4BlockSize is the block size that the Java producer uses (KafkaLZ4BlockOutputStream).
 const lz4BlockSize = lz4.Block64Kb
 
 // CheckLevel returns an error if level is not valid for the codec. The valid levels are
@@ -113,7 +113,7 @@ func appendLZ4(dst []byte, level int, src []byte) ([]byte, error) {
 	defer lz4Writers.Put(w)
 	out := bytes.NewBuffer(dst)
 	w.Reset(out)
-	// Blocks of this writer are independent of each other, as Java demands.
+	// This writer produces independent blocks, as the Java client requires.
 	err := w.Apply(
 		lz4.BlockSizeOption(lz4BlockSize),
 		lz4.ChecksumOption(false),
@@ -135,8 +135,8 @@ func appendLZ4(dst []byte, level int, src []byte) ([]byte, error) {
 // compressor, and every other level selects the high-compression one.
 const lz4DefaultLevel = 9
 
-// lz4Level maps Kafka's levels 1..17 to the library's: 1..9 are its powers of
-// two, higher ones its maximum.
+// lz4Level maps Kafka's levels 1..17 to the library's levels. Levels 1..9 map to the library's
+// constants, which are powers of two. Higher levels map to its maximum.
 func lz4Level(level int) lz4.CompressionLevel {
 	if level == DefaultLevel || level == lz4DefaultLevel {
 		return lz4.Fast
@@ -144,7 +144,7 @@ func lz4Level(level int) lz4.CompressionLevel {
 	return lz4.CompressionLevel(1 << (8 + min(level, 9)))
 }
 
-// zstdEncoders has one pool per speed of the library, 1..4.
+// zstdEncoders has one pool for each of the library's speed levels, 1..4.
 var zstdEncoders [5]sync.Pool
 
 func appendZstd(dst []byte, level int, src []byte) ([]byte, error) {

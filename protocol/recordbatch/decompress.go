@@ -80,9 +80,9 @@ func (d *gzipDecompressor) release() {
 
 // ---- snappy ----
 
-// snappy-java ("xerial") wraps blocks in a stream of its own: this magic, two
-// version numbers, then blocks with an int32 length before each. Java, sarama
-// and kafka-python send it; librdkafka and franz-go send one bare block.
+// snappy-java ("xerial") wraps blocks in its own stream format: this magic, two version numbers,
+// then blocks that each start with an int32 length. Java, sarama and kafka-python send this format;
+// librdkafka and franz-go send a single unframed block.
 var xerialMagic = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
 
 const (
@@ -96,7 +96,7 @@ type snappyDecompressor struct {
 	framed bool
 	limit  int64
 	block  []byte // memory for a decoded block
-	unread []byte // part of block
+	unread []byte // the part of block that has not been read yet
 }
 
 var snappyPool = sync.Pool{New: func() any { return new(snappyDecompressor) }}
@@ -129,7 +129,7 @@ func (d *snappyDecompressor) xerialHeader() error {
 		return io.ErrUnexpectedEOF
 	}
 	if v := int32(binary.BigEndian.Uint32(d.src[8:])); v < xerialVersion {
-		return fmt.Errorf("snappy stream version %d", v)
+		return fmt.Errorf("invalid snappy stream version %d", v)
 	}
 	d.src = d.src[xerialHeaderSize:]
 	return nil
@@ -239,7 +239,7 @@ const (
 	lz4FlagVersionMask    = 0xC0
 	lz4FlagVersion1       = 0x40
 	lz4BlockUncompressed  = 1 << 31
-	lz4ErrNotOneFrame     = lz4Error("not exactly one frame")
+	lz4ErrNotOneFrame     = lz4Error("the data is not exactly one frame")
 	lz4ErrDependentBlocks = lz4Error("dependent blocks")
 	lz4ErrFlags           = lz4Error("unsupported frame flags")
 )
@@ -336,7 +336,7 @@ func (d *zstdDecompressor) release() {
 	zstdPool.Put(d)
 }
 
-// zstdWhole serves a batch that was decompressed as a whole.
+// zstdWhole reads from a batch that was decompressed all at once.
 type zstdWhole struct{ bytes.Reader }
 
 func (*zstdWhole) release() {}

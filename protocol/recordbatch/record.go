@@ -143,8 +143,8 @@ func (r *Record) parseBody(b []byte) error {
 	return nil
 }
 
-// nullableBytes splits off a varint length and as many bytes; nil for a
-// negative length. Kafka reads every negative length as null.
+// nullableBytes splits off a varint length and that many bytes. It returns nil for a negative
+// length, because Kafka reads every negative length as null.
 func nullableBytes(b []byte) (p, rest []byte, err error) {
 	n, w := varint(b)
 	if w <= 0 {
@@ -234,7 +234,7 @@ func (b Batch) compressedRecords(limit int64, yield func(Record, error) bool) {
 	}
 }
 
-// checkCount refuses a record count that size bytes of records cannot hold.
+// checkCount returns an error if count records cannot fit in size bytes.
 func checkCount(count int32, size int64) error {
 	if count < 0 || int64(count) > size/MinRecordSize {
 		return errRecordCount

@@ -5,7 +5,7 @@ import "encoding/binary"
 // TxnMarker ends a producer's transaction on one partition (Kafka's EndTransactionMarker). It is
 // the only record of a control batch, whose header identifies the producer.
 type TxnMarker struct {
-	Commit           bool // else abort
+	Commit           bool // true to commit, false to abort
 	CoordinatorEpoch int32
 }
 

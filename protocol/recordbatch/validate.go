@@ -60,7 +60,7 @@ const MaxRecordErrors = 1000
 // recordErrorsShown is how many bad records the error message names.
 const recordErrorsShown = 3
 
-// ValidateOptions says what to check a batch against.
+// ValidateOptions holds the limits and settings against which a batch is validated.
 type ValidateOptions struct {
 	// Topic and Partition appear in error messages only.
 	Topic     string
@@ -173,14 +173,14 @@ func ValidateProduce(b []byte, o *ValidateOptions) (Validated, error) {
 // partition returns the name of the partition as Kafka writes it.
 func (o *ValidateOptions) partition() string { return fmt.Sprintf("%s-%d", o.Topic, o.Partition) }
 
-// single returns the one batch b holds.
+// single returns the batch in b, which must hold exactly one batch.
 func (o *ValidateOptions) single(b []byte) (Batch, error) {
 	batch, rest, err := Next(b)
 	switch {
 	case errors.Is(err, ErrTruncated):
 		return nil, wrapInvalid(KindInvalidRecord, err,
 			"Produce requests with version %d must have at least one record batch per partition", o.ProduceVersion)
-	case errors.Is(err, ErrMagic) && b[offMagic] > 2: // no format Kafka ever had
+	case errors.Is(err, ErrMagic) && b[offMagic] > 2: // not a magic value of any Kafka version
 		return nil, wrapInvalid(KindCorruptMessage, err, "Invalid magic found in record: %d", int8(b[offMagic]))
 	case errors.Is(err, ErrMagic):
 		return nil, wrapInvalid(KindInvalidRecord, err,

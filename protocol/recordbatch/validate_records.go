@@ -147,8 +147,8 @@ func (v *validation) compressed() error {
 	return nil
 }
 
-// recordView consumes one record: the same grammar as Record.parse, but the
-// record need not fit the buffer.
+// recordView consumes one record. It accepts the same format as Record.parse, but the record may be
+// larger than the buffer.
 func (s *stream) recordView() (r recordView, err error) {
 	length, err := s.varint()
 	if err != nil {

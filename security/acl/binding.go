@@ -12,7 +12,7 @@ type Binding struct {
 	// Name is the resource name or prefix. "*" with Literal matches all names.
 	Name    string
 	Pattern Pattern
-	// Principal is Type:Name; User:* is everybody.
+	// Principal has the form Type:Name. User:* matches all clients.
 	Principal string
 	// Host is the client's address, or "*".
 	Host       string

@@ -9,8 +9,8 @@ import (
 // new tree that shares all nodes with the old tree, except those on the path to the key.
 type tree[T any] struct{ root *node[T] }
 
-// node is one node of a tree. No two edges begin with the same byte, and a node without value has at least two of them,
-// unless it is the root.
+// node is one node of a tree. No two of its edges begin with the same byte. A node without a value
+// has at least two edges, unless it is the root.
 type node[T any] struct {
 	label string // the part of the key that follows the parent's key
 	edges []*node[T]

@@ -136,7 +136,7 @@ func (l *Log) write(e Event, repeated int) {
 	}
 	b, err := json.Marshal(line{l.clock.Now().UTC(), e, repeated, l.missing})
 	if err != nil {
-		panic("audit: " + err.Error()) // strings and numbers only
+		panic("audit: " + err.Error()) // cannot happen: a line holds only strings and numbers
 	}
 	l.lines <- append(b, '\n') // does not block: every sender holds l.mu
 	l.missing = 0

@@ -21,13 +21,15 @@ const (
 	typeJKS    = "JKS"
 )
 
-// jksMagic begins a file of type JKS. As in Java, the contents decide between JKS and PKCS12, and
-// not the declared type: keytool has written PKCS12 for years, whatever the name of the file.
+// jksMagic is the start of a JKS file. As in Java, the file's contents, not the declared type,
+// determine whether it is JKS or PKCS12. This matters because keytool has written PKCS12 for years,
+// regardless of the file name.
 var jksMagic = []byte{0xfe, 0xed, 0xfe, 0xed}
 
 var errNoKey = errors.New("it contains no private key")
 
-// entry is a private key with certificates in any order, in DER. Some may belong to other keys.
+// entry is a private key with DER-encoded certificates in any order. Some of the certificates may
+// belong to other keys.
 type entry struct {
 	key          crypto.PrivateKey
 	certificates [][]byte
@@ -96,12 +98,13 @@ func (t *Trust) read() (trusted []*x509.Certificate, skipped []error, err error)
 	return trusted, skipped, err
 }
 
-// parseCertificates skips those that crypto/x509 does not support, such as one with a Brainpool key
-// in a bundle of authorities. Data without the outer structure of a certificate is an error.
+// parseCertificates parses certificates and skips any that crypto/x509 does not support, such as a
+// certificate with a Brainpool key in a CA bundle. Data without the outer structure of a certificate
+// is an error.
 func parseCertificates(found [][]byte) (parsed []*x509.Certificate, skipped []error, err error) {
 	for i, der := range found {
 		var outer struct{ Contents, Algorithm, Signature asn1.RawValue }
-		rest, err := asn1.Unmarshal(der, &outer) // OpenSSL's TRUSTED CERTIFICATE has more after it
+		rest, err := asn1.Unmarshal(der, &outer) // OpenSSL's TRUSTED CERTIFICATE has trailing data
 		if err != nil {
 			return nil, nil, fmt.Errorf("certificate %d is damaged", i+1)
 		}
@@ -146,19 +149,21 @@ func pkcs12Entries(data []byte, password, keyPassword string) (entries []entry, 
 	return entries, nil
 }
 
-// newEntry parses a key in the form of PKCS #8, unless decrypting it has failed with err.
+// newEntry parses a PKCS #8 key. err is the result of decrypting the key; if it is not nil, the key
+// is not parsed.
 func newEntry(name string, der []byte, err error, certificates [][]byte) entry {
 	e := entry{certificates: certificates}
 	if err == nil {
 		e.key, err = x509.ParsePKCS8PrivateKey(der)
 	}
 	if err != nil {
-		e.err = fmt.Errorf("the key %s: %w", name, err)
+		e.err = fmt.Errorf("cannot read the key %s: %w", name, err)
 	}
 	return e
 }
 
-// pkcs12Trust returns what Java trusts: marked certificates and those of keys, but not the rest of their chains.
+// pkcs12Trust returns the certificates that Java trusts: those marked as trusted, and each private
+// key's own certificate, but not the rest of its chain.
 func pkcs12Trust(data []byte, password string) (trusted [][]byte, skipped []error, err error) {
 	store, err := openPKCS12(data, password)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"kserver/security/certificates/pkcs"
 )
 
-// jksPassword encodes a password for the library, which takes each byte for one of Java's characters.
+// jksPassword encodes a password for the JKS library, which treats each byte as one Java character.
 func jksPassword(password string) []byte {
 	var latin1 []byte
 	for _, r := range password {
@@ -25,7 +25,7 @@ func isWrongDigest(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "invalid digest")
 }
 
-// openJKS reads a store. Like Java, it does not check the integrity without a password.
+// openJKS reads a JKS store. Like Java, it skips the integrity check if there is no password.
 func openJKS(data []byte, password string) (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
 	err := store.Load(bytes.NewReader(data), jksPassword(password))
@@ -60,7 +60,8 @@ func jksEntries(data []byte, password, keyPassword string) (entries []entry, err
 	return entries, nil
 }
 
-// jksTrust returns what Java trusts: trusted entries and the certificates of keys, but not the rest of their chains.
+// jksTrust returns the certificates that Java trusts: the trusted entries, and each private key's
+// own certificate, but not the rest of its chain.
 func jksTrust(data []byte, password string) (trusted [][]byte, err error) {
 	store, err := openJKS(data, password)
 	if err != nil {

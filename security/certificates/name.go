@@ -14,7 +14,7 @@ type attribute struct {
 	Value asn1.RawValue
 }
 
-type attributeSET []attribute // asn1 takes a type whose name ends in SET for a set
+type attributeSET []attribute // asn1 treats a type whose name ends in SET as a set
 
 // keywords are the attributes that RFC 2253 has a short name for.
 var keywords = map[string]string{

@@ -13,10 +13,11 @@ import (
 	"kserver/security/certificates/pkcs"
 )
 
-// pemBlock finds one block of a text in PEM form, if it has no headers.
+// pemBlock matches one PEM block that has no headers.
 var pemBlock = regexp.MustCompile(`(-----BEGIN [A-Z0-9 ]+-----)([^-]*)(-----END [A-Z0-9 ]+-----)`)
 
-// pemBlocks decodes a text. A value from a properties file may lack the line breaks, and a byte order mark may come before a block.
+// pemBlocks decodes the PEM blocks in data. It tolerates missing line breaks, as in a value from a
+// properties file, and a byte order mark before a block.
 func pemBlocks(data []byte) (blocks []*pem.Block) {
 	data = pemBlock.ReplaceAllFunc(data, func(block []byte) []byte {
 		part := pemBlock.FindSubmatch(block)

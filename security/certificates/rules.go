@@ -32,7 +32,7 @@ func ParseRules(text string) (Rules, error) {
 		after = strings.TrimSpace(after)
 		next, separated := strings.CutPrefix(after, ",")
 		if after != "" && !separated {
-			return nil, fmt.Errorf("%q follows a rule; separate rules by commas", after)
+			return nil, fmt.Errorf("unexpected text %q after a rule; separate rules by commas", after)
 		}
 		rest = strings.TrimSpace(next)
 	}
@@ -58,7 +58,7 @@ func cutRule(text string) (r *rule, rest string, err error) {
 	}
 	r = &rule{replacement: replacement}
 	if r.part, err = regexp.Compile(pattern); err != nil {
-		return nil, "", fmt.Errorf("the pattern of %q: %w", text, err)
+		return nil, "", fmt.Errorf("invalid pattern in %q: %w", text, err)
 	}
 	r.whole = regexp.MustCompile(`\A(?:` + pattern + `)\z`)
 	r.last = regexp.MustCompile(`\A((?s:.*))(?:` + pattern + `)\z`)
@@ -70,7 +70,7 @@ func cutRule(text string) (r *rule, rest string, err error) {
 	return r, rest, nil
 }
 
-// cutPart cuts at the first slash that no backslash precedes.
+// cutPart splits text at the first unescaped slash.
 func cutPart(text string) (part, rest string, found bool) {
 	for i := 0; i < len(text); i++ {
 		switch text[i] {

@@ -44,8 +44,8 @@ func TestRules(t *testing.T) {
 // TestWrongRules checks that mapping rules that Kafka rejects are rejected.
 func TestWrongRules(t *testing.T) {
 	for rules, want := range map[string]string{
-		"DEFAULT,FOO": `"FOO" is not a rule`, "RULE:a/b": "too few slashes", "RULE:a/b/X": `"X" follows a rule`, "RULE:(/b/": "the pattern of",
-		"DEFAULTx": `"x" follows a rule`, "RULE:a/$1/L RULE:.*/b/": "separate rules by commas",
+		"DEFAULT,FOO": `"FOO" is not a rule`, "RULE:a/b": "too few slashes", "RULE:a/b/X": `"X" after a rule`, "RULE:(/b/": "invalid pattern in",
+		"DEFAULTx": `"x" after a rule`, "RULE:a/$1/L RULE:.*/b/": "separate rules by commas",
 	} {
 		if _, err := ParseRules(rules); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", rules, err, want)

@@ -45,7 +45,7 @@ type contents struct {
 	issuers []*x509.Certificate // all certificates stored with the key, including own.Certificate
 	trusted []*x509.Certificate
 	skipped []error        // why other certificates of the trust store are not trusted
-	roots   *x509.CertPool // pool of trusted; nil for the system's CAs
+	roots   *x509.CertPool // pool of the trusted certificates; nil for the system's CAs
 	server  *tls.Config
 }
 
@@ -104,7 +104,7 @@ func (s *Store) Server() *tls.Config {
 }
 
 func (s *Store) serverConfig(c *contents) *tls.Config {
-	least, newest, _ := c.cfg.versions() // they were checked
+	least, newest, _ := c.cfg.versions() // already validated
 	suites, _ := c.cfg.suites()
 	config := &tls.Config{MinVersion: least, MaxVersion: newest, CipherSuites: suites, ClientCAs: c.roots, Time: s.options.Clock.Now}
 	if c.own != nil {
@@ -122,7 +122,7 @@ func (s *Store) serverConfig(c *contents) *tls.Config {
 // Client returns the configuration of a connection to a host, with the certificates that are current.
 func (s *Store) Client(host string) *tls.Config {
 	c := s.current.Load()
-	least, newest, _ := c.cfg.versions() // they were checked
+	least, newest, _ := c.cfg.versions() // already validated
 	suites, _ := c.cfg.suites()
 	config := &tls.Config{
 		ServerName: host, MinVersion: least, MaxVersion: newest, CipherSuites: suites, Time: s.options.Clock.Now,
@@ -191,8 +191,8 @@ func (s *Store) Close() {
 	}
 }
 
-// Refresh reads the files again if they have changed. It also retries files that it has refused: a
-// certificate may have become valid, or the one in use may have expired.
+// Refresh reloads the files if they have changed. It also retries files that were rejected earlier:
+// their certificate may have become valid, or the current certificate may have expired.
 func (s *Store) Refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -261,7 +261,7 @@ func (s *Store) next(cfg *Config) (*contents, error) {
 	return next, cmp.Or(c.checkReplacement(next, s.options.Uses, s.options.Clock.Now()), cfg.checkChange(c.own, next.own))
 }
 
-// replace uses next from now on. The caller holds s.mu.
+// replace makes next the current contents of the store. The caller holds s.mu.
 func (s *Store) replace(next *contents) {
 	s.use(next)
 	s.options.Logger.Info("certificates reloaded", "for", s.options.Name, "own", next.describe())

@@ -143,7 +143,7 @@ func TestWrongSettings(t *testing.T) {
 		{settings{"cipher.suites", "TLS_FOO"}, "ssl.cipher.suites has no supported cipher suite"},
 		{settings{"endpoint.identification.algorithm", "LDAPS"}, "ssl.endpoint.identification.algorithm is"},
 		{settings{"keystore.location", keys, "keystore.password", "wrong"}, "ssl.keystore.location cannot be used: the password is wrong"},
-		{settings{"keystore.location", keys, "keystore.password", "store secret"}, "ssl.keystore.location cannot be used: the key server: the password is wrong"},
+		{settings{"keystore.location", keys, "keystore.password", "store secret"}, "ssl.keystore.location cannot be used: cannot read the key server: the password is wrong"},
 		{settings{"keystore.location", filepath.Join("testdata", "trust.jks"), "keystore.password", "store secret"}, "it contains no private key"},
 		{settings{"keystore.location", "missing.jks", "keystore.password", "x"}, "no such file"},
 		{settings{"truststore.location", trust, "truststore.password", "wrong"}, "ssl.truststore.location cannot be used: the password is wrong"},

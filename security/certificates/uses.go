@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Uses says what a node does with the certificates of a listener. The zero value is for a client program.
+// Uses describes how a node uses the certificates of a listener. Client programs use the zero value.
 type Uses struct {
 	// Server means that the node opens the listener.
 	Server bool
-	// Host is the advertised host of the listener, "" without one.
+	// Host is the advertised host of the listener, or "" if there is none.
 	Host string
-	// BetweenNodes means that nodes connect to each other by this listener. They are assumed to
-	// trust the same authorities, so a node's certificate must pass its own trust store.
+	// BetweenNodes means that nodes connect to each other through this listener. All nodes are assumed
+	// to trust the same CAs, so a node's own trust store must accept its certificate.
 	BetweenNodes bool
-	// HasPeers means that the node's settings name other nodes. It adds to BetweenNodes.
+	// HasPeers means that the node's settings name other nodes. It enables extra checks for BetweenNodes.
 	HasPeers bool
 }
 
@@ -25,10 +25,11 @@ type Uses struct {
 // nil.
 type useCheck func(c *contents, u Uses, now time.Time) error
 
-// useChecks are separate so that a fault of the certificate in use excuses only the same fault in its replacement.
+// useChecks lists the checks separately, so that a new certificate may fail only those checks that
+// the current certificate also fails.
 var useChecks = []useCheck{checkDates, checkSigning, checkServerUse, checkClientUse, checkHostName, checkTrusted}
 
-// checkStart refuses certificates with which the node could not be part of its cluster.
+// checkStart rejects certificates that would prevent the node from being part of its cluster.
 func (c *contents) checkStart(u Uses, now time.Time) error {
 	if c.own == nil || !u.BetweenNodes || !u.HasPeers {
 		return nil
@@ -46,7 +47,7 @@ func (c *contents) checkReplacement(next *contents, u Uses, now time.Time) error
 	case c.own == nil:
 		return nil
 	case next.own == nil:
-		return settingErrorf("ssl.keystore.location", "is missing, and a certificate is in use")
+		return settingErrorf("ssl.keystore.location", "is missing: the certificate in use cannot be removed")
 	}
 	for _, check := range useChecks {
 		if err := check(next, u, now); err != nil && check(c, u, now) == nil {
@@ -56,7 +57,8 @@ func (c *contents) checkReplacement(next *contents, u Uses, now time.Time) error
 	return nil
 }
 
-// checkPeers refuses next if it locks out nodes that still have certificates like the one in use.
+// checkPeers rejects next if it would lock out nodes whose certificates are from the same CA as the
+// current certificate.
 func (c *contents) checkPeers(next *contents, u Uses, now time.Time) error {
 	mixed := &contents{cfg: next.cfg, own: c.own, issuers: c.issuers, roots: next.roots}
 	if u.HasPeers && c.own != nil && checkTrusted(c, u, now) == nil && checkTrusted(mixed, u, now) != nil {
@@ -77,7 +79,7 @@ func checkDates(c *contents, _ Uses, now time.Time) error {
 	return nil
 }
 
-// checkSigning is for peers in Java, which check the key usage.
+// checkSigning checks that the key usage allows signing, because Java peers require it.
 func checkSigning(c *contents, _ Uses, _ time.Time) error {
 	if usage := c.own.Leaf.KeyUsage; usage != 0 && usage&x509.KeyUsageDigitalSignature == 0 {
 		return settingErrorf(c.cfg.Keys.setting(), "has a certificate without the key usage digitalSignature, which TLS needs")
@@ -92,7 +94,8 @@ func checkServerUse(c *contents, u Uses, now time.Time) error {
 	return nil
 }
 
-// checkClientUse assumes that a listener asks for certificates if only other nodes open it.
+// checkClientUse checks that the certificate is usable as a client certificate. If only other nodes
+// open the listener, it assumes that they request client certificates.
 func checkClientUse(c *contents, u Uses, now time.Time) error {
 	if u.BetweenNodes && (c.cfg.ClientAuth != "none" || !u.Server) && !c.allows(x509.ExtKeyUsageClientAuth, now) {
 		return settingErrorf(c.cfg.Keys.setting(), "has a certificate without the extended key usage clientAuth, which this node needs to connect to others")

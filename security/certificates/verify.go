@@ -69,12 +69,13 @@ func (c *contents) verify(leaf *x509.Certificate, issuers []*x509.Certificate, u
 	}
 	options := x509.VerifyOptions{Roots: c.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
 	if _, err := leaf.Verify(options); err != nil {
-		return fmt.Errorf("the certificate of %s: %w", Name(leaf.RawSubject), err)
+		return fmt.Errorf("cannot verify the certificate of %s: %w", Name(leaf.RawSubject), err)
 	}
 	return nil
 }
 
-// checkChange refuses a certificate with other names than the one in use, unless the settings allow it.
+// checkChange rejects a certificate whose names differ from those of the current certificate, unless
+// the settings allow the change.
 func (c *Config) checkChange(now, next *tls.Certificate) error {
 	if now == nil || next == nil {
 		return nil
@@ -105,7 +106,7 @@ func alternatives(c *x509.Certificate) map[string]bool {
 	return names
 }
 
-// expiresSoon is how long before its expiry a warning about the store's certificate is logged.
+// expiresSoon is how long before the store's certificate expires that a warning is logged.
 const expiresSoon = 14 * 24 * time.Hour
 
 // warnAboutValidity logs one warning for each certificate that is expired, not yet valid, or about to

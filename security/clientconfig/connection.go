@@ -28,8 +28,8 @@ type Connection struct {
 	certificates *certificates.Store // nil without TLS
 }
 
-// Load reads a properties file. environ is as os.Environ returns it, for ${env:NAME} and KAFKA_OPTS. Errors name the file,
-// the line and the setting.
+// Load reads a properties file. environ has the format of os.Environ, and supplies ${env:NAME} and
+// KAFKA_OPTS. Errors name the file, the line and the setting.
 func Load(path string, environ []string) (*Connection, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -55,7 +55,7 @@ const protocolKey, jaasKey = "security.protocol", "sasl.jaas.config"
 type settings struct {
 	file    string
 	entries map[string]properties.Entry
-	system  map[string]properties.SystemProperty // of KAFKA_OPTS and the like
+	system  map[string]properties.SystemProperty // from KAFKA_OPTS and similar variables
 }
 
 func (s settings) get(key string) (string, bool) {
@@ -152,7 +152,7 @@ func (s settings) login(c *Connection) (err error) {
 // Encrypted reports whether the client uses TLS.
 func (c *Connection) Encrypted() bool { return c.certificates != nil }
 
-// Dial returns a function that connects, by TLS if the settings say so.
+// Dial returns a dial function, which uses TLS if it is configured.
 func (c *Connection) Dial(d *net.Dialer) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	if c.certificates == nil {
 		return d.DialContext

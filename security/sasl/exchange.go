@@ -25,7 +25,7 @@ type Exchange interface {
 // Refuser is an Exchange that sends a refusal as a response, and fails only when the client
 // acknowledges it.
 type Refuser interface {
-	// Refusal returns nil until such a response has been returned.
+	// Refusal returns the refusal that was sent as a response, or nil if none was sent yet.
 	Refusal() *Refusal
 }
 

@@ -27,7 +27,7 @@ type KerberosConfig struct {
 	Rules  KerberosRules
 	// Replays is the replay cache, shared by all listeners of a node.
 	Replays *Replays
-	// Now is the time; default time.Now.
+	// Now returns the current time. The default is time.Now.
 	Now func() time.Time
 }
 
@@ -42,10 +42,10 @@ const clockSkew = 5 * time.Minute
 //	client: the chosen layer and the authorization id
 type gssapiServer struct {
 	cfg KerberosConfig
-	// next takes the client's next message.
+	// next processes the client's next message.
 	next func(message []byte) ([]byte, *Identity, error)
 
-	principal string // the client's, as in alice@EXAMPLE.ORG
+	principal string // the client's principal, such as alice@EXAMPLE.ORG
 	user      string // principal after the mapping rules
 	key       types.EncryptionKey
 	sequence  int64
@@ -78,7 +78,7 @@ var (
 	apRepStart = []byte("\x06\x09\x2a\x86\x48\x86\xf7\x12\x01\x02\x02\x02\x00")
 )
 
-// accept takes the client's ticket and authenticator.
+// accept processes the client's ticket and authenticator.
 func (s *gssapiServer) accept(message []byte) ([]byte, *Identity, error) {
 	var token asn1.RawValue
 	rest, err := asn1.Unmarshal(message, &token)
@@ -139,7 +139,7 @@ func (s *gssapiServer) verify(req *messages.APReq) error {
 	case now.Sub(t.EndTime) > clockSkew:
 		return refuse("the ticket of %s has expired", s.principal)
 	case made.Sub(now).Abs() > clockSkew:
-		return refuse("the clock of %s differs by %v", s.principal, made.Sub(now).Abs().Round(time.Second))
+		return refuse("the clock of %s differs from the broker's clock by %v", s.principal, made.Sub(now).Abs().Round(time.Second))
 	case !s.cfg.Replays.add(req.EncryptedAuthenticator.Cipher, now):
 		return refuse("the authenticator of %s was already used: possible replay attack", s.principal)
 	}
@@ -210,7 +210,7 @@ func (s *gssapiServer) choose(message []byte) ([]byte, *Identity, error) {
 	choice, err := unwrap(message, s.key)
 	switch {
 	case err != nil:
-		return nil, nil, refuse("the last message of %s: %v", s.principal, err)
+		return nil, nil, refuse("the last message of %s is invalid: %v", s.principal, err)
 	case len(choice) < 4 || choice[0] != noLayer:
 		return nil, nil, refuse("%s requested a Kerberos security layer, which is not supported: use SASL_SSL", s.principal)
 	}
@@ -226,14 +226,14 @@ const (
 	encrypted    = 2
 )
 
-// unwrap returns what a client has signed.
+// unwrap verifies a message that the client has signed, and returns its payload.
 func unwrap(message []byte, key types.EncryptionKey) ([]byte, error) {
 	var t gssapi.WrapToken
 	if err := t.Unmarshal(message, false); err != nil {
 		return nil, err
 	}
 	if t.Flags&encrypted != 0 {
-		return nil, errors.New("it is encrypted, and must only be signed")
+		return nil, errors.New("it is encrypted, but must only be signed")
 	}
 	// Some clients rotate the message; RRC is the number of bytes.
 	if body := message[gssapi.HdrLen:]; t.RRC > 0 && len(body) > 0 {

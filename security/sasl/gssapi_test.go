@@ -185,7 +185,7 @@ func TestGSSAPI(t *testing.T) {
 		"a foreign realm":       {func(c *kerberosClient) { c.owner = "alice@S" }, "matches alice@S"},
 		"an old ticket":         {func(c *kerberosClient) { c.ends = -time.Hour }, "has expired"},
 		"an early ticket":       {func(c *kerberosClient) { c.begins = time.Hour }, "not valid yet"},
-		"a clock that is ahead": {func(c *kerberosClient) { c.clock = 10 * time.Minute }, "the clock of alice@R differs by 10m"},
+		"a clock that is ahead": {func(c *kerberosClient) { c.clock = 10 * time.Minute }, "the clock of alice@R differs from the broker's clock by 10m"},
 		"a false ticket":        {func(c *kerberosClient) { c.keytab = other }, "cannot be decrypted"},
 		"another service":       {func(c *kerberosClient) { c.keytab, c.service = elsewhere, "http/h@R" }, "is for http/h@R, not for kafka/h@R"},
 		"an old kind of key":    {func(c *kerberosClient) { c.kind = etypeID.RC4_HMAC }, "only AES"},

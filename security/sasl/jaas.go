@@ -12,15 +12,16 @@ import (
 //
 //	org.apache.kafka.common.security.plain.PlainLoginModule required username="broker" password="..." user_alice="...";
 type JAAS struct {
-	// Mechanism is GSSAPI, PLAIN or OAUTHBEARER; for SCRAM it is "SCRAM", whose module serves both hashes.
+	// Mechanism is GSSAPI, PLAIN, OAUTHBEARER or "SCRAM". SCRAM-SHA-256 and SCRAM-SHA-512 share one
+	// login module.
 	Mechanism string
 	Options   map[string]string
 }
 
-// Scram is the Mechanism of a JAAS for SCRAM.
+// Scram is the value of JAAS.Mechanism for the SCRAM login module.
 const Scram = "SCRAM"
 
-// modules are the Java classes that the lines name, by mechanism.
+// modules associates the Java classes of the supported login modules with their mechanisms.
 var modules = map[string]string{
 	"org.apache.kafka.common.security.plain.PlainLoginModule":             Plain,
 	"org.apache.kafka.common.security.scram.ScramLoginModule":             Scram,
@@ -58,7 +59,7 @@ func parseModule(tokens []jaasToken) (j JAAS, rest []jaasToken, err error) {
 	for tokens = tokens[1:]; len(tokens) > 0 && !tokens[0].is(";"); tokens = tokens[3:] {
 		key := tokens[0]
 		if key.quoted && !isOptionName(key.text) || key.is("=") {
-			return JAAS{}, nil, errors.New("has a value without the name of its option")
+			return JAAS{}, nil, errors.New("has a value without an option name")
 		}
 		if len(tokens) < 3 || !tokens[1].is("=") || tokens[2].is(";") || tokens[2].is("=") {
 			return JAAS{}, nil, fmt.Errorf("has no value for the option %s", key.text)
@@ -75,7 +76,7 @@ func parseModule(tokens []jaasToken) (j JAAS, rest []jaasToken, err error) {
 // users such as "user_alice@example.org". Any other text may be a misplaced password.
 func isOptionName(quoted string) bool { return strings.HasPrefix(quoted, "user_") }
 
-// Serves reports whether the module is the one for a mechanism.
+// Serves reports whether the login module implements the mechanism.
 func (j JAAS) Serves(mechanism string) bool {
 	return j.Mechanism == mechanism || j.Mechanism == Scram && strings.HasPrefix(mechanism, Scram)
 }
@@ -121,7 +122,7 @@ func jaasTokens(text, signs string) ([]jaasToken, error) {
 	}
 }
 
-// unquote takes a quoted text from the start, with Java's escapes.
+// unquote parses the quoted string at the start of text, with Java's escape sequences.
 func unquote(text string) (value, rest string, ok bool) {
 	var b strings.Builder
 	for i := 1; i < len(text); i++ {

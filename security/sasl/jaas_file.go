@@ -33,7 +33,8 @@ type jaasEntry struct {
 
 const maxJAASFileBytes = 16 << 20
 
-// systemProperty is what Java replaces in the values of a JAAS file.
+// systemProperty matches a reference to a system property, which Java expands in the values of a
+// JAAS file.
 var systemProperty = regexp.MustCompile(`\$\{[^{}]+\}`)
 
 // ReadJAASSection returns the first of the named sections that a JAAS file has. As in Java, the
@@ -94,7 +95,8 @@ func parseJAASFile(text string) (map[string]JAASSection, error) {
 	return sections, nil
 }
 
-// parseJAASSection reads from after the opening brace to the semicolon after the closing one.
+// parseJAASSection parses one section. It starts after the opening brace and ends at the semicolon
+// that follows the closing brace.
 func parseJAASSection(tokens []jaasToken) (section JAASSection, rest []jaasToken, err error) {
 	end := slices.IndexFunc(tokens, func(t jaasToken) bool { return t.is("}") })
 	if end < 0 || end+1 == len(tokens) || !tokens[end+1].is(";") {
@@ -123,8 +125,9 @@ func (s JAASSection) Module(mechanism string) JAAS {
 	return joined
 }
 
-// ClientModule is Module for logging in. Kafka's modules for PLAIN and SCRAM share the name and the
-// password, so a module without them takes the first ones of the section.
+// ClientModule is like Module, but for logging in as a client. In Kafka, the PLAIN and SCRAM modules
+// share the user name and password. A module that lacks them therefore uses the first user name and
+// password in the section.
 func (s JAASSection) ClientModule(mechanism string) JAAS {
 	j := s.Module(mechanism)
 	if j.Mechanism != Plain && j.Mechanism != Scram {

@@ -24,7 +24,8 @@ var obeyedOptions = map[string][]string{
 	},
 }
 
-// kerberosFixed are options of Krb5LoginModule with the value that describes what kserver does.
+// kerberosFixed maps the Krb5LoginModule options that cannot be changed to the value that matches
+// kserver's behavior.
 var kerberosFixed = map[string]string{
 	"useKeyTab": "true", "storeKey": "true", "doNotPrompt": "true", "isInitiator": "true",
 	"useTicketCache": "false", "renewTGT": "false", "debug": "false", "refreshKrb5Config": "false",
@@ -40,9 +41,9 @@ func (j JAAS) Unused() (notices []string) {
 	return notices
 }
 
-// whyUnused returns "" for an option that is obeyed.
+// whyUnused returns the reason why an option has no effect, or "" if it has an effect.
 func (j JAAS) whyUnused(option string) string {
-	reason := "kserver does not know it"
+	reason := "kserver does not know this option"
 	for _, known := range obeyedOptions[j.Mechanism] {
 		if option == known || strings.HasSuffix(known, "_") && strings.HasPrefix(option, known) {
 			return ""
@@ -55,7 +56,7 @@ func (j JAAS) whyUnused(option string) string {
 	case j.Mechanism == GSSAPI && isFixed && strings.EqualFold(j.Options[option], fixed):
 		return ""
 	case j.Mechanism == GSSAPI && isFixed:
-		return "it is always " + fixed
+		return "kserver always uses the value " + fixed
 	case j.Mechanism == Scram && strings.HasPrefix(option, "user_"):
 		return "add SCRAM users with kserver user add"
 	case j.Mechanism == OAuthBearer && strings.HasPrefix(option, "unsecuredLogin"):
@@ -66,7 +67,7 @@ func (j JAAS) whyUnused(option string) string {
 	return reason
 }
 
-// withPrefix returns the options that begin with a prefix, by the rest of their names.
+// withPrefix returns the options that begin with prefix, keyed by their name without the prefix.
 func (j JAAS) withPrefix(prefix string) map[string]string {
 	found := make(map[string]string)
 	for option, value := range j.Options {

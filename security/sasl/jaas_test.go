@@ -42,7 +42,7 @@ func TestWrongJAAS(t *testing.T) {
 		module + ` required username="u`:               "has an unterminated quoted value",
 		module + ` required username;`:                 "has no value for the option username",
 		module + ` required username=;`:                "has no value for the option username",
-		module + ` required "s3" = "x";`:               "has a value without the name",
+		module + ` required "s3" = "x";`:               "has a value without an option name",
 		module + ` required; ` + module + ` required;`: "has more than one login module",
 		module + ` required /* x`:                      "has an unterminated comment",
 	} {

@@ -16,7 +16,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// Keytab is a file with the keys of a service, which decrypt the tickets of its clients. The file is read again when it changes.
+// Keytab is a file with a service's keys, which are used to decrypt the tickets of its clients. The
+// file is reloaded when it changes.
 type Keytab struct {
 	path  string
 	name  types.PrincipalName
@@ -94,7 +95,7 @@ var errNoKeytab = errors.New("is not a keytab, or is damaged")
 type Replays struct {
 	mu          sync.Mutex
 	recent, old map[[32]byte]struct{}
-	since       time.Time // when recent began
+	since       time.Time // when the generation in recent was started
 }
 
 // maxReplays is the capacity of each of the cache's two generations. A client with a valid ticket
@@ -117,8 +118,8 @@ func (r *Replays) add(authenticator []byte, now time.Time) bool {
 	return !old && !recent
 }
 
-// DefaultRealm returns the default_realm of krb5.conf, "" without one. conf is the path of that
-// file, or "" for KRB5_CONFIG or /etc/krb5.conf.
+// DefaultRealm returns the default_realm of krb5.conf, or "" if there is none. conf is the path of
+// that file; if it is "", KRB5_CONFIG or /etc/krb5.conf is used.
 func DefaultRealm(conf string) string {
 	c, _ := config.Load(krb5Conf(conf)) // an error may concern only a line that is irrelevant here
 	if c == nil {

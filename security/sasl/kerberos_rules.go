@@ -55,12 +55,12 @@ func parseKerberosRule(text string) (r kerberosRule, err error) {
 		return r, errors.New("is not a rule; write DEFAULT or RULE:[n:format](match)s/from/to/")
 	}
 	if r.components, err = strconv.Atoi(m[1]); err != nil {
-		return r, errors.New("has no number of components")
+		return r, errors.New("does not have a valid component count")
 	}
 	r.format = m[2]
 	for _, p := range parameter.FindAllString(r.format, -1) {
 		if n, err := strconv.Atoi(p[1:]); err != nil || n > r.components {
-			return r, fmt.Errorf("has %s in a format for $0 to $%d", p, r.components)
+			return r, fmt.Errorf("uses %s in its format, but only $0 to $%d exist", p, r.components)
 		}
 	}
 	if m[3] != "" {
@@ -75,7 +75,7 @@ func parseKerberosRule(text string) (r kerberosRule, err error) {
 			return r, err
 		}
 		if r.all = m[7] != ""; r.all && r.from.MatchString("") {
-			return r, errors.New("has the flag g and a pattern that matches the empty string")
+			return r, errors.New("combines the flag g with a pattern that matches the empty string")
 		}
 		if r.to, err = javaReplacement(m[6], r.from.NumSubexp()); err != nil {
 			return r, err
@@ -100,7 +100,7 @@ func javaReplacement(text string, groups int) (string, error) {
 				group, digits = 10*group+int(text[i+1]-'0'), digits+1
 			}
 			if digits == 0 {
-				return "", errors.New("has a $ in its replacement that names no group")
+				return "", errors.New("has a $ in its replacement that does not refer to an existing group")
 			}
 			fmt.Fprintf(&out, "${%d}", group)
 		default:
@@ -130,7 +130,7 @@ func (r KerberosRules) User(name []string, realm string) (string, error) {
 	return "", fmt.Errorf("no rule of sasl.kerberos.principal.to.local.rules matches %s; the default realm is %q", full, r.realm)
 }
 
-// apply takes the realm and the components of a name.
+// apply applies the rule to a principal. params holds the realm, followed by the name components.
 func (r *kerberosRule) apply(params []string, defaultRealm string) (user string, fits bool) {
 	if r.isDefault {
 		return params[1], params[0] == defaultRealm

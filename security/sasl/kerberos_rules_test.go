@@ -46,15 +46,15 @@ func TestKerberosRules(t *testing.T) {
 	for rule, want := range map[string]string{
 		"default":                 "is not a rule",
 		"RULE:[1:$1]x":            "is not a rule",
-		"RULE:[:$1]":              "no number",
-		"RULE:[1:$2]":             "has $2 in a format for $0 to $1",
-		"RULE:[1:$]":              "has $ in a format",
+		"RULE:[:$1]":              "valid component count",
+		"RULE:[1:$2]":             "uses $2 in its format, but only $0 to $1 exist",
+		"RULE:[1:$]":              "uses $ in its format",
 		"RULE:[1:$1]((?=a)":       "unsupported",
 		"RULE:[1:$1]([a)":         "missing closing",
 		"RULE:[1:$1]s/*/x/":       "missing argument",
-		"RULE:[1:$1]s/.*/x/g":     "has the flag g",
-		"RULE:[1:$1]s/(a)/$2/":    "names no group",
-		"RULE:[1:$1]s/(a)/${nm}/": "names no group",
+		"RULE:[1:$1]s/.*/x/g":     "combines the flag g",
+		"RULE:[1:$1]s/(a)/$2/":    "does not refer to an existing group",
+		"RULE:[1:$1]s/(a)/${nm}/": "does not refer to an existing group",
 	} {
 		if _, err := ParseKerberosRules([]string{rule}, "R"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", rule, err, want)

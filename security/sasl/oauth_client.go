@@ -30,7 +30,7 @@ type TokenSource struct {
 	Extensions map[string]string
 	// TLS configures connections to the provider; nil trusts the system's CAs.
 	TLS *certificates.Config
-	// Now is the time; default time.Now.
+	// Now returns the current time. The default is time.Now.
 	Now func() time.Time
 }
 

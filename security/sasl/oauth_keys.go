@@ -32,7 +32,7 @@ type KeysConfig struct {
 	Logger *slog.Logger
 }
 
-// CheckKeysURL refuses an address that keys cannot be read from.
+// CheckKeysURL returns an error if address is not a supported JWKS URL.
 func CheckKeysURL(address string) error {
 	u, err := url.Parse(address)
 	switch {
@@ -158,7 +158,7 @@ func (k *Keys) read(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	case err != nil:
 		return nil, err
 	case len(text) > maxKeysBytes:
-		return nil, fmt.Errorf("more than %d bytes", maxKeysBytes)
+		return nil, fmt.Errorf("the JWKS has more than %d bytes", maxKeysBytes)
 	}
 	return parseKeys(text)
 }
@@ -180,7 +180,7 @@ func parseKeys(text []byte) (*jose.JSONWebKeySet, error) {
 		}
 	}
 	if len(set.Keys) == 0 {
-		return nil, errors.New("no key that can check a signature")
+		return nil, errors.New("the JWKS has no key that can check a signature")
 	}
 	return set, nil
 }

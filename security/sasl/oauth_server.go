@@ -20,7 +20,7 @@ type oauthServer struct {
 // NewOAuth begins a login with a token.
 func NewOAuth(v TokenVerifier) Exchange { return &oauthServer{verifier: v} }
 
-// The message of a client: its header, then pairs that end with \x01.
+// The format of a client message: a header, then key-value pairs that each end with \x01.
 var (
 	oauthFirst = regexp.MustCompile(`^n,(?:a=([^,]*))?,\x01((?:[A-Za-z]+=[\x20-\x7E\r\n\t]+\x01)*)\x01$`)
 	oauthToken = regexp.MustCompile(`^(?i:bearer) +([-_~+/.a-zA-Z0-9]+=*)$`)

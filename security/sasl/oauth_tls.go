@@ -36,7 +36,8 @@ func CheckProviderTLS(cfg *certificates.Config) error {
 	return nil
 }
 
-// providerClient returns the client for requests to a provider. With nil it trusts the system's authorities.
+// providerClient returns the HTTP client for requests to an identity provider. If cfg is nil, the
+// client trusts the system's CAs.
 func providerClient(cfg *certificates.Config) *http.Client {
 	if cfg == nil {
 		return http.DefaultClient
@@ -44,7 +45,8 @@ func providerClient(cfg *certificates.Config) *http.Client {
 	return &http.Client{Transport: providerTransport{cfg}}
 }
 
-// providerTransport reads the stores for each request. Requests are rare, and renewed files need no restart.
+// providerTransport reloads the key store and trust store for each request, so renewed files take
+// effect without a restart. The cost is small because requests are rare.
 type providerTransport struct{ cfg *certificates.Config }
 
 func (p providerTransport) RoundTrip(req *http.Request) (*http.Response, error) {

@@ -15,18 +15,18 @@ import (
 
 // OAuthConfig holds the requirements that tokens must meet.
 type OAuthConfig struct {
-	// Audiences are the names of this cluster, of which a signed token must have one. Without any,
-	// only tokens that name no audience are accepted.
+	// Audiences are the accepted audiences; a signed token must name at least one of them. If the list
+	// is empty, only tokens without an audience are accepted.
 	Audiences []string
 	// Issuer is the required issuer; "" accepts any issuer.
 	Issuer string
-	// ClockSkew is by how much the clocks of the issuer and this machine may differ.
+	// ClockSkew is the maximum allowed difference between the issuer's clock and this machine's clock.
 	ClockSkew time.Duration
 	// ScopeClaim and SubClaim are the names of the claims with the scope and the user; default "scope" and "sub".
 	ScopeClaim, SubClaim string
 	// RequiredScope must be in the token's scope.
 	RequiredScope []string
-	// Now is the time; default time.Now.
+	// Now returns the current time. The default is time.Now.
 	Now func() time.Time
 }
 
@@ -39,7 +39,7 @@ type verifier struct {
 	anyAudience bool
 }
 
-// NewVerifier accepts tokens that one of the keys has signed.
+// NewVerifier returns a verifier that accepts tokens signed with one of the keys.
 func NewVerifier(c OAuthConfig, keys *Keys) TokenVerifier { return newVerifier(c, keys.open) }
 
 // NewUnsecuredVerifier accepts unsigned tokens, as Kafka does for tests and development. Any client
@@ -75,7 +75,7 @@ func (v *verifier) Verify(token string) (Identity, error) {
 	}
 	var user string
 	if json.Unmarshal(claims[v.SubClaim], &user) != nil || strings.TrimSpace(user) == "" {
-		return Identity{}, fmt.Errorf("the claim %s names no user", v.SubClaim)
+		return Identity{}, fmt.Errorf("the claim %s does not contain a user name", v.SubClaim)
 	}
 	expires, err := v.checkTimes(claims)
 	if err != nil {
@@ -184,7 +184,7 @@ func (k *Keys) open(token string) ([]byte, error) {
 	id := signed.Signatures[0].Header.KeyID
 	candidates := k.find(id)
 	if len(candidates) == 0 {
-		return nil, fmt.Errorf("no key %.100q at %s", id, k.cfg.URL)
+		return nil, fmt.Errorf("no key %.100q in the JWKS at %s", id, k.cfg.URL)
 	}
 	for _, key := range candidates {
 		if payload, err := signed.Verify(key); err == nil {

@@ -11,7 +11,7 @@ import (
 // takes constant time.
 type Passwords map[string][sha256.Size]byte
 
-// NewPasswords takes users with their passwords.
+// NewPasswords creates Passwords from a map of user names to passwords.
 func NewPasswords(users map[string]string) Passwords {
 	p := make(Passwords, len(users))
 	for user, password := range users {

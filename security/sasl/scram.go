@@ -16,7 +16,8 @@ const (
 	MaxIterations = 16384
 )
 
-// ScramMechanism is one of SCRAM's hashes. The numbers are Kafka's (KIP-554).
+// ScramMechanism identifies a SCRAM mechanism by its hash function. The values are Kafka's codes
+// (KIP-554).
 type ScramMechanism int8
 
 // The mechanisms.
@@ -84,7 +85,7 @@ func (m ScramMechanism) Credential(salted, salt []byte, iterations int) ScramCre
 	return ScramCredential{Salt: salt, StoredKey: stored.Sum(nil), ServerKey: m.hmac(salted, "Server Key"), Iterations: iterations}
 }
 
-// NewCredential is Credential for a password, with a new salt.
+// NewCredential derives a credential from a password, with a new salt.
 func (m ScramMechanism) NewCredential(password string, iterations int) (ScramCredential, error) {
 	salt := []byte(randomText())
 	salted, err := m.SaltedPassword(password, salt, iterations)

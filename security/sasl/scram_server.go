@@ -30,7 +30,7 @@ type scramServer struct {
 	who        Identity
 	exists     bool
 	credential ScramCredential
-	ownNonce   string // the client's
+	ownNonce   string // the client's nonce
 	fullNonce  string // client nonce plus server nonce; "" before the first message
 	begin      string // start of the AuthMessage that both sides sign
 }
@@ -40,7 +40,7 @@ func NewScram(m ScramMechanism, c Credentials) Exchange {
 	return &scramServer{mechanism: m, credentials: c, nonce: randomText}
 }
 
-// The messages of a client. A client that offers channel binding is refused, as by Kafka.
+// The formats of the client messages. As in Kafka, a client that offers channel binding is rejected.
 var (
 	clientFirst = regexp.MustCompile(`^n,(?:a=([^,]*))?,(n=([^,]+),r=([!-+\--~]+)((?:,[A-Za-z]+=[^,]+)*))$`)
 	clientFinal = regexp.MustCompile(`^(c=[a-zA-Z0-9/+=]*,r=([!-+\--~]+)(?:,[A-Za-z]+=[^,]+)*),p=([a-zA-Z0-9/+=]+)$`)
@@ -67,7 +67,7 @@ func (s *scramServer) first(message string) ([]byte, error) {
 	authzid, bare, name, nonce, extensions := m[1], m[2], m[3], m[4], m[5]
 	user, ok := plainName(name)
 	if !ok {
-		return nil, refuse("the name %q is not encoded as RFC 5802 says", name)
+		return nil, refuse("the name %q is not encoded as RFC 5802 requires", name)
 	}
 	if id, ok := plainName(authzid); !ok || id != "" && id != user {
 		return nil, refusePublicly("Authentication failed: Client requested an authorization id that is different from username")

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Deny makes the three system calls of io_uring fail with errno in every thread
-// of this process, for the rest of its life: EPERM as the default profiles of
-// container runtimes do, ENOSYS as an old kernel does. It needs no privilege.
-// A test re-executes itself as a child process and calls Deny there.
+// Deny makes the three io_uring system calls fail with errno in every thread of this process, until
+// the process exits. Use EPERM to simulate the default profile of a container runtime, or ENOSYS to
+// simulate an old kernel. Deny needs no privileges. A test re-executes itself as a child process and
+// calls Deny there.
 func Deny(errno unix.Errno) error {
 	const (
 		load       = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS

@@ -22,10 +22,10 @@ const (
 	oidHMACSHA1 = "1.2.840.113549.2.7"
 )
 
-// Bounds on the work that a damaged file can ask for.
+// Limits on the work that a damaged file can cause.
 const (
 	maxIterations   = 5_000_000 // as in Java
-	maxScryptBytes  = 256 << 20 // over all its rounds
+	maxScryptBytes  = 256 << 20 // total over all rounds
 	maxScryptBlocks = 256       // r times p; openssl writes 8
 	maxKeyBytes     = 256
 )
@@ -48,7 +48,8 @@ func checkIterations(n int) error {
 	return nil
 }
 
-// deriveKey runs PBKDF2 (RFC 8018) or scrypt (RFC 7914). A length of 0 takes the one in the parameters of PBKDF2.
+// deriveKey runs PBKDF2 (RFC 8018) or scrypt (RFC 7914). If length is 0, the key length in the
+// PBKDF2 parameters is used.
 func deriveKey(kdf pkix.AlgorithmIdentifier, password string, length int) ([]byte, error) {
 	switch kdf.Algorithm.String() {
 	case oidPBKDF2:
@@ -88,8 +89,8 @@ func deriveKey(kdf pkix.AlgorithmIdentifier, password string, length int) ([]byt
 	return nil, unsupported(kdf)
 }
 
-// bmpForms returns a password as pkcs12KDF takes it: UTF-16 with a terminator. Programs disagree on
-// whether the empty password has the terminator, so it has two forms.
+// bmpForms encodes a password for pkcs12KDF: UTF-16 with a terminator. Programs disagree on whether
+// the empty password has the terminator, so both forms are returned for it.
 func bmpForms(password string) [][]byte {
 	var bmp []byte
 	for _, unit := range utf16.Encode([]rune(password + "\x00")) {
@@ -101,7 +102,7 @@ func bmpForms(password string) [][]byte {
 	return [][]byte{bmp}
 }
 
-// The purposes of pkcs12KDF.
+// The purpose IDs for pkcs12KDF, which select the kind of key to derive.
 const (
 	forKey = 1
 	forIV  = 2

@@ -28,7 +28,7 @@ type blockCipher struct {
 	create   func(key []byte) (cipher.Block, error)
 }
 
-// pkcs12Ciphers are those of the schemes in RFC 7292, appendix C. A nil create is RC4.
+// pkcs12Ciphers are the ciphers of the schemes in RFC 7292, appendix C. A nil create means RC4.
 var pkcs12Ciphers = map[string]blockCipher{
 	"1.2.840.113549.1.12.1.1": {16, nil},
 	"1.2.840.113549.1.12.1.2": {5, nil},
@@ -63,7 +63,7 @@ func decrypt(scheme pkix.AlgorithmIdentifier, data []byte, password string) ([]b
 		if err != nil && !errors.Is(err, ErrPassword) {
 			return nil, err
 		}
-		// A wrong password can give valid padding, and RC4 has none.
+		// Check the structure too: a wrong password can give valid padding, and RC4 has no padding.
 		var sequence []asn1.RawValue
 		if rest, err := asn1.Unmarshal(plain, &sequence); err == nil && len(rest) == 0 {
 			return plain, nil

@@ -21,7 +21,7 @@ const (
 // ErrNotPKCS12 means that the data does not have the outer structure of a PKCS #12 file.
 var ErrNotPKCS12 = errors.New("not a PKCS12 file")
 
-// Store has the keys and certificates of a PKCS #12 file, in its order. Other entries are left out.
+// Store holds the keys and certificates of a PKCS #12 file, in file order. Other entries are omitted.
 type Store struct {
 	Keys         []Key
 	Certificates []Certificate
@@ -41,10 +41,10 @@ func (k Key) Decrypt(password string) ([]byte, error) {
 	return DecryptKey(k.der, password)
 }
 
-// Certificate is an X.509 certificate. One that is neither Trusted nor OfKey is only part of a chain.
+// Certificate is an X.509 certificate. If neither Trusted nor OfKey is set, it is only part of a chain.
 type Certificate struct {
 	DER []byte
-	// Trusted is the mark of keytool -importcert.
+	// Trusted is true if the certificate is marked as trusted, as keytool -importcert does.
 	Trusted bool
 	// OfKey means that the file links the certificate to a private key.
 	OfKey bool
@@ -73,8 +73,9 @@ type safeBag struct {
 	} `asn1:"set,optional"`
 }
 
-// ReadStore reads a PKCS #12 file. The empty password also means no password: as in Java, the
-// integrity check may fail then, and a file without encrypted certificates can still be read.
+// ReadStore reads a PKCS #12 file. An empty password can also mean that no password was given. In
+// that case, as in Java, the integrity check is skipped, so a file without encrypted
+// certificates can still be read.
 func ReadStore(data []byte, password string) (*Store, error) {
 	var pfx struct {
 		Version int
