@@ -27,8 +27,8 @@ type Broker struct {
 	security  *transport.Security
 	front     *front.Front
 	endpoint  *metrics.Endpoint // nil without metrics.listeners
-	lag       *metrics.GroupLag // nil until the node has joined
-	sources   *metrics.Sources  // nil until the node has joined
+	lag       *metrics.GroupLag // nil until the node has joined the cluster
+	sources   *metrics.Sources  // nil until the node has joined the cluster
 	readiness readiness
 }
 

@@ -30,7 +30,7 @@ type Environment struct {
 	Configure   func(*configs.Network)
 	// CheckSecurity validates new security settings of the listeners. Nil allows every change.
 	CheckSecurity func(map[string]configs.Security) error
-	// Warm loads records into the page cache ahead of consumers. Nil disables that.
+	// Warm loads records into the page cache before consumers read them. Nil disables this.
 	Warm *pagecache.Warmer
 
 	Clock    clock.Clock

@@ -19,7 +19,8 @@ func (n *Node) openLogs() (err error) {
 	if err := n.cfg.metadataDir().Check(); err != nil {
 		return err
 	}
-	// An interval of 0 means continuous scrubbing here, but selects the default in the engine.
+	// A scrub interval of 0 means continuous scrubbing in the broker settings, but the engine treats 0
+	// as its default.
 	cfg.ScrubInterval = n.cfg.Broker.Scrub.Interval
 	if cfg.ScrubInterval == 0 {
 		cfg.ScrubInterval = 1
@@ -59,7 +60,7 @@ func (n *Node) dirFailed(dir string, err error) {
 	if !fatal && online > 0 {
 		n.logger.Error("log directory failed: its partitions are offline until the broker restarts", "dir", dir, "online", online)
 		if n.composed.Load() { // otherwise the first heartbeat reports the failure
-			n.control.Heartbeat() // now, so that other brokers take over
+			n.control.Heartbeat() // send a heartbeat now, so that other brokers take over
 		}
 		return
 	}

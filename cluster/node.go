@@ -50,7 +50,7 @@ type Node struct {
 	telemetry *telemetry.Manager
 	logins    *login.Logins
 	audit     *audit.Log       // nil if auditing is off
-	auditFile *audit.File      // nil without a file
+	auditFile *audit.File      // nil if there is no audit log file
 	requests  *handlers.Broker // the handlers' view of the node
 
 	composed atomic.Bool // NewNode has completed
@@ -139,7 +139,7 @@ func (n *Node) CloseThen(done func(error)) {
 	n.control.Close(func() { done(n.closeLogs()) })
 }
 
-// closeLogs closes the logs and the other components that control depends on.
+// closeLogs closes the logs and the other components that the control plane depends on.
 func (n *Node) closeLogs() error {
 	if n.logins != nil {
 		n.logins.Close()

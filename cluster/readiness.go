@@ -10,8 +10,8 @@ import (
 // The phases of a broker, in order. The initial phase is starting.
 const (
 	starting  int32 = iota
-	accepting       // since Start
-	stopping        // since Stop
+	accepting       // after Start is called
+	stopping        // after Stop is called
 )
 
 // readiness tells load balancers and Kubernetes whether to send clients to this broker.

@@ -14,8 +14,8 @@ import (
 	"kserver/engine/vfs"
 )
 
-// The range of metadata.version that can be adopted: from 3.7-IV2, the first level with log
-// directory ids, which the records written by GiveBack need, up to the level of Kafka 4.3.
+// The range of metadata.version that can be adopted: from 3.7-IV2 to the level of Kafka 4.3. 3.7-IV2
+// is the first level with log directory ids, which GiveBack needs for the records that it writes.
 const (
 	minMetadataVersion = 17
 	maxMetadataVersion = metadata.MetadataVersion

@@ -30,7 +30,7 @@ type controlRecord struct {
 // accepted, since they do not affect the metadata.
 func readControlRecord(key, value []byte) (controlRecord, error) {
 	if len(key) != 4 {
-		return controlRecord{}, fmt.Errorf("%w: key of %d bytes", errControlRecord, len(key))
+		return controlRecord{}, fmt.Errorf("%w: the key has %d bytes, expected 4", errControlRecord, len(key))
 	}
 	c := controlRecord{kind: int16(binary.BigEndian.Uint16(key[2:]))}
 	r := kbin.Reader{Src: value}
@@ -60,7 +60,7 @@ func readControlRecord(key, value []byte) (controlRecord, error) {
 		})
 	}
 	if !r.Ok() {
-		return c, fmt.Errorf("%w: type %d of %d bytes", errControlRecord, c.kind, len(value))
+		return c, fmt.Errorf("%w: cannot decode the value of type %d (%d bytes)", errControlRecord, c.kind, len(value))
 	}
 	return c, nil
 }

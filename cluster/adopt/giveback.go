@@ -138,9 +138,10 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 	return nil
 }
 
-// mayNotBeAdopted reports whether the entry that r removes may never have been adopted. Earlier releases
-// did not adopt ACLs, SCRAM credentials or delegation tokens, and Kafka must not lose them. That is
-// assumed if kserver has no entry of the kind, and its log does not show the removal.
+// mayNotBeAdopted reports whether the entry that r removes may never have been adopted. Earlier
+// releases did not adopt ACLs, SCRAM credentials or delegation tokens, and Kafka must not lose them.
+// An entry counts as never adopted if kserver has no entry of that kind, and kserver's log does not
+// show the removal.
 func mayNotBeAdopted(r metadata.Record, ours *kraftLog) bool {
 	image := ours.draft.Image()
 	switch r := r.(type) {
@@ -230,8 +231,8 @@ func (p *Plan) giveBack() error {
 	return errors.Join(fsys.RemoveAll(filepath.Join(place, scratchDir)), fsys.SyncDir(place))
 }
 
-// appendToKafkaLog writes the records as a new segment of Kafka's log, in its last epoch, as the only
-// voter would have done.
+// appendToKafkaLog writes the records as a new segment of Kafka's log, in the log's last epoch, as
+// Kafka would if it were the only voter.
 func (p *Plan) appendToKafkaLog() error {
 	if len(p.records) == 0 {
 		return nil

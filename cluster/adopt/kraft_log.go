@@ -104,7 +104,8 @@ func (l *kraftLog) readSegment(fsys vfs.FS, path string, base, next int64) error
 	at := base
 	err := eachBatch(fsys, path, func(b recordbatch.Batch) error {
 		if b.BaseOffset() != at || b.LastOffset() < at || b.PartitionLeaderEpoch() < 0 {
-			return fmt.Errorf("batch of offsets %d to %d, epoch %d: expected offset %d", b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch(), at)
+			return fmt.Errorf("batch with offsets %d to %d (epoch %d) does not start at the expected offset %d",
+				b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch(), at)
 		}
 		at = b.NextOffset()
 		switch {
@@ -113,7 +114,8 @@ func (l *kraftLog) readSegment(fsys vfs.FS, path string, base, next int64) error
 		case b.BaseOffset() < l.end:
 			return fmt.Errorf("the snapshot ends inside the batch of offsets %d to %d", b.BaseOffset(), b.LastOffset())
 		case b.PartitionLeaderEpoch() < l.epoch:
-			return fmt.Errorf("epoch %d at offset %d follows epoch %d", b.PartitionLeaderEpoch(), b.BaseOffset(), l.epoch)
+			return fmt.Errorf("leader epoch %d at offset %d is lower than the previous epoch %d",
+				b.PartitionLeaderEpoch(), b.BaseOffset(), l.epoch)
 		}
 		l.end, l.epoch = at, b.PartitionLeaderEpoch()
 		return l.apply(b)
@@ -176,7 +178,8 @@ func (l *kraftLog) apply(b recordbatch.Batch) error {
 	return l.draft.Apply(b)
 }
 
-// control reads the control records of a batch, of which there is at least one, and returns their types.
+// control reads the control records of a batch and returns their types. The batch must have at least
+// one record.
 func (l *kraftLog) control(b recordbatch.Batch) (kinds []int16, err error) {
 	for r, err := range b.Records(maxBatchBytes) {
 		if err != nil {
@@ -192,7 +195,7 @@ func (l *kraftLog) control(b recordbatch.Batch) (kinds []int16, err error) {
 		kinds = append(kinds, c.kind)
 	}
 	if len(kinds) == 0 {
-		return nil, fmt.Errorf("control batch at %d without records", b.BaseOffset())
+		return nil, fmt.Errorf("control batch at offset %d has no records", b.BaseOffset())
 	}
 	return kinds, nil
 }
@@ -220,7 +223,7 @@ func eachBatch(fsys vfs.FS, path string, visit func(recordbatch.Batch) error) er
 		if b != nil {
 			err = b.CheckCRC()
 		} else {
-			err = fmt.Errorf("%d bytes are not a valid batch", size-pos)
+			err = fmt.Errorf("the remaining %d bytes do not start with a valid batch", size-pos)
 		}
 		if err == nil {
 			err = visit(b)

@@ -23,7 +23,8 @@ const (
 	// scratchDir, inside the directory of Kafka's metadata, is where kserver's log is built, and
 	// where it is moved before deletion. Its contents can always be discarded.
 	scratchDir = "kserver-adopt.tmp"
-	// quorumStateFile is Kafka's quorum state. In kserver's log it holds the guard.
+	// quorumStateFile is Kafka's quorum state file. In kserver's metadata log directory it contains the
+	// constant guard.
 	quorumStateFile   = "quorum-state"
 	lockFile          = ".lock"
 	cleanShutdownFile = ".kafka_cleanshutdown"

@@ -17,7 +17,8 @@ import (
 type Options struct {
 	// FS holds the directories; default vfs.OS.
 	FS vfs.FS
-	// Dirs are all log directories of the node (log.dirs, and metadata.log.dir if that is another one).
+	// Dirs lists all log directories of the node: log.dirs, and metadata.log.dir if it is a separate
+	// directory.
 	Dirs []string
 	// Verify checks the checksum of every batch and every index entry of all partitions.
 	Verify bool
@@ -62,7 +63,7 @@ type Dir struct {
 	Path        string `json:"path"`
 	DirectoryID string `json:"directory_id"`
 	Partitions  int    `json:"partitions"`
-	Bytes       int64  `json:"bytes"` // of segments
+	Bytes       int64  `json:"bytes"` // total size of the segments
 	// MetadataOnly says that the directory has the metadata log and no partitions, like a separate metadata.log.dir.
 	MetadataOnly bool `json:"metadata_only,omitempty"`
 }
@@ -92,7 +93,7 @@ type Plan struct {
 	Done    bool     `json:"done"`
 
 	o       Options
-	metaDir string // which of the directories has the metadata
+	metaDir string // the directory that holds the metadata
 	records []metadata.Record
 	// brokerEpoch is the epoch of this node's registration in Kafka's metadata, or -1 if there is none.
 	brokerEpoch int64
@@ -189,7 +190,8 @@ func (p *Plan) dir(i int, d *inspect.Dir) {
 	}
 }
 
-// requireCleanShutdown requires that the last shutdown was clean. Kafka writes no marker in a separate metadata.log.dir.
+// requireCleanShutdown adds a refusal unless the last shutdown was clean. Kafka writes no clean
+// shutdown file in a separate metadata.log.dir.
 func (p *Plan) requireCleanShutdown(how string) error {
 	for i, path := range p.o.Dirs {
 		if p.Dirs[i].MetadataOnly {

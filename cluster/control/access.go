@@ -35,11 +35,11 @@ type Access struct {
 	quorum *QuorumView
 	loader *loader.MetadataLoader
 	log    *engine.Log // the metadata log
-	// stored has the ACLs and credentials of this node's own log. It is nil once the node is current.
+	// stored has the ACLs and credentials of this node's own log. It is nil once the node has caught up.
 	stored atomic.Pointer[metadata.MetadataImage]
 	// storedEpoch is the leader epoch of the last record in stored. It is set before the node starts.
 	storedEpoch int32
-	// learned holds the ACLs that other controllers sent while this node was not current.
+	// learned holds the ACLs that other controllers sent while this node was catching up.
 	learned learnedACLs
 	// loggedIn is set once another controller has responded, which proves that it accepts this
 	// node's credentials.
@@ -70,8 +70,8 @@ func (a *Access) Credentials() *metadata.MetadataImage {
 	return image
 }
 
-// OwnPasswordIsNewer reports whether the configured password of this node overrides the one in its
-// own log, which may have changed while the node was down. Another controller must have accepted
+// OwnPasswordIsNewer reports whether this node's configured password overrides the password in its own
+// log. The password may have changed while the node was down. Another controller must have accepted
 // the configured password first.
 func (a *Access) OwnPasswordIsNewer() bool {
 	return a.loggedIn.Load() && a.stored.Load() != nil
@@ -101,7 +101,7 @@ func (a *Access) metadataState(clusterID string) *protocol.MetadataState {
 	return new(a.stateOf(image, current))
 }
 
-// stateOf describes a result of the image method.
+// stateOf converts a result of the image method to a protocol.MetadataState.
 func (a *Access) stateOf(image *metadata.MetadataImage, current bool) protocol.MetadataState {
 	s := protocol.MetadataState{Offset: image.Version, Epoch: a.storedEpoch, Current: current}
 	if current && image.Version >= 0 {
@@ -112,8 +112,8 @@ func (a *Access) stateOf(image *metadata.MetadataImage, current bool) protocol.M
 	return s
 }
 
-// clusterACLs encodes this node's ACLs for the cluster resource for another controller. It returns nil if
-// the node has no metadata, or if they do not fit into one batch.
+// clusterACLs encodes this node's ACLs for the cluster resource, to send them to another controller.
+// It returns nil if the node has no metadata, or if the ACLs do not fit into one batch.
 func (a *Access) clusterACLs() []byte {
 	image, _ := a.image()
 	if image.Version < 0 {
@@ -145,7 +145,8 @@ func (a *Access) learnACLs(from quorum.Member, resp *protocol.RaftMessagesRespon
 		if resp.ErrorCode != 0 {
 			return
 		}
-		// An earlier release reports only whether it has metadata, which means at least the first record.
+		// An earlier release reports only whether it has metadata. If it has, it holds at least the first
+		// record.
 		if state = (&protocol.MetadataState{Offset: -1}); resp.Holds {
 			state.Offset = 0
 		}

@@ -18,7 +18,7 @@ const (
 type clockSkew struct {
 	cfg         *Config
 	quorum      *QuorumView
-	incarnation metadata.UUID // of this start; set before Plane.member
+	incarnation metadata.UUID // identifies this process start; set before Plane.member
 	warnings    loglimit.Limiter[struct{}]
 }
 

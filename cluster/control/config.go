@@ -108,7 +108,7 @@ func (c *Config) controllerNode(id int32, host string, port int32) peer.Node {
 }
 
 // findControllers fills cfg with the configured voters of a new cluster, or with the addresses at
-// which to look for an existing one. If neither is configured, this node is the only voter.
+// which to look for an existing cluster. If neither is configured, this node is the only voter.
 func (c *Config) findControllers(cfg *quorum.Config) {
 	q := &c.Broker.Quorum
 	for _, v := range q.Voters {

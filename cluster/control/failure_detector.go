@@ -42,14 +42,14 @@ func (d *failureDetector) probeAll() {
 	}
 }
 
-// probe checks whether a broker is alive. If it is down, the controller need not wait for its
-// session to expire. A dedicated controller does wait: as in Kafka, it has no inter-broker listener
+// probe checks whether a broker is alive. If the broker is down, the controller need not wait for its
+// session to expire. A dedicated controller always waits: as in Kafka, it has no inter-broker listener
 // and never connects to brokers.
 func (d *failureDetector) probe(id int32) {
 	if !d.cfg.Broker.Roles.Broker {
 		return
 	}
-	broker, registered := d.loader.Image().Broker(id) // first, so that the address is not older than the epoch
+	broker, registered := d.loader.Image().Broker(id) // read this first, so that the address is at least as new as the epoch
 	if node, ok := d.address(id); ok && registered && id != d.cfg.Broker.NodeID {
 		probe(d.cfg.Peers, d.cfg.Clock, node, func() { d.suspects.remove(id) }, func() { d.unreachable(id, broker.Epoch) })
 	}

@@ -19,11 +19,12 @@ import (
 )
 
 const (
-	// newClusterAge is the age up to which a cluster stops when another cluster lists its controllers.
+	// newClusterAge is the age up to which a cluster counts as new. A controller of a new cluster stops
+	// when another cluster lists it as a member.
 	newClusterAge = time.Hour
-	// secondClusterFile, beside the metadata log, holds the reason why the node must not start on
-	// these directories. Without it, a restarted node would accept writes until the others contact
-	// it again.
+	// secondClusterFile is stored next to the metadata log, and holds the reason why the node must not
+	// start on these directories. Without the file, a restarted node would accept writes until the other
+	// controllers contact it again.
 	secondClusterFile     = "kserver-second-cluster"
 	maxSecondClusterBytes = 64 << 10
 )
@@ -52,7 +53,7 @@ type Formation struct {
 	stopOnce, selfOnce sync.Once
 }
 
-// openFormation refuses log directories that are known to hold a second cluster.
+// openFormation returns an error if the log directories are known to hold a second cluster.
 func openFormation(cfg *Config, view *QuorumView, log *engine.Log) (*Formation, error) {
 	f := &Formation{cfg: cfg, quorum: view, self: cfg.self(log), dir: log.Dir()}
 	reason, err := vfs.ReadFile(cfg.FS, filepath.Join(f.dir, secondClusterFile), maxSecondClusterBytes)
@@ -91,8 +92,8 @@ func (f *Formation) noteFormed(batch metadata.Committed) {
 	}
 }
 
-// IsSecondCluster reports whether a message proves that this node belongs to the sender's cluster, and has
-// formed another by mistake.
+// IsSecondCluster reports whether a message proves that this node belongs to the sender's cluster, and
+// has formed a second cluster by mistake.
 func (f *Formation) IsSecondCluster(m *protocol.RaftMessagesRequest, now time.Time) bool {
 	at := slices.IndexFunc(m.Members, func(o protocol.RaftMember) bool { return o.ID == f.self.ID })
 	if m.Ask || m.Empty || at < 0 || len(m.Members) < 2 {
@@ -127,9 +128,9 @@ func (f *Formation) stopSecondCluster(m *protocol.RaftMessagesRequest) {
 		reason := fmt.Errorf("node %d is a controller of cluster %s, but has formed a second cluster on a new or outdated disk, "+
 			"and must not serve it. If its disk is just not mounted, mount it. Otherwise rejoin with empty log.dirs, "+
 			"controller.quorum.bootstrap.servers=%s and lost.log.dirs=%s (keep the present directories if you need the records "+
-			"written since). If that cluster is obsolete, stop its nodes and delete %s",
+			"written to the second cluster). If the original cluster is obsolete, stop its nodes and delete %s",
 			f.self.ID, m.ClusterID, strings.Join(servers, ","), lost, path)
-		f.cfg.Executor().Post(func() { // not on the thread that read the request
+		f.cfg.Executor().Post(func() { // do not block the thread that read the request
 			defer f.cfg.Fail(reason)
 			if err := vfs.ReplaceFileDurably(f.cfg.FS, f.dir, path, []byte(reason.Error()+"\n")); err != nil {
 				f.cfg.Logger.Error("cannot mark the log directory as belonging to a second cluster", "err", err)

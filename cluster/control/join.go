@@ -10,7 +10,7 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// errNoQuorum is the error of a start that finds no quorum in time.
+// errNoQuorum is returned when a starting node does not reach a quorum in time.
 var errNoQuorum = errors.New("could not reach a majority of the controllers within initial.broker.registration.timeout.ms: " +
 	"start them, or correct their addresses in controller.quorum.voters or controller.quorum.bootstrap.servers; " +
 	"a new cluster needs all of its controllers, listed in one of these settings or in cluster.initial.controllers")

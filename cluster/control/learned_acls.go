@@ -17,13 +17,13 @@ type learnedACLs struct {
 	state protocol.MetadataState
 	// states holds the last response of each controller, by node id.
 	states map[int32]protocol.MetadataState
-	// complete is set when no ACL can have been missed. It stays set while the other controllers'
-	// logs grow.
+	// complete is set when the responses prove that this node has missed no ACL. It stays set even if
+	// the other controllers' logs grow.
 	complete bool
 }
 
-// newest returns the newer of the learned ACLs and those of this node's log, which own describes.
-// It returns nil while the cluster may have committed later ones.
+// newest returns the newer of two ACL sets: the learned ACLs, or acls from this node's log, whose
+// state is own. It returns nil while the cluster may have committed even newer ACLs.
 func (l *learnedACLs) newest(acls *acl.Set, own protocol.MetadataState, self int32, voters []peer.Node) *acl.Set {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -38,10 +38,10 @@ func (l *learnedACLs) newest(acls *acl.Set, own protocol.MetadataState, self int
 	return acls
 }
 
-// coveredBy reports whether the metadata in state held contains everything committed before this
-// start. That is so if it is as new as the metadata of a current controller, of all voters, or of
-// half of the voters, since a half overlaps every majority. A voter with an empty log does not
-// count towards the half: it may have lost its disk.
+// coveredBy reports whether the metadata described by held contains everything that was committed
+// before this node started. This is true if held is at least as new as the metadata of a controller
+// that has caught up, of all voters, or of half of the voters (any half overlaps every majority). A
+// voter with an empty log does not count towards the half, because it may have lost its disk.
 func (l *learnedACLs) coveredBy(held protocol.MetadataState, voters []peer.Node) bool {
 	for _, s := range l.states {
 		if s.Current && !s.NewerThan(held) {

@@ -10,12 +10,12 @@ import (
 )
 
 // redirectTime is how long a broker keeps responding after other brokers have taken over its
-// partitions. Clients learn the new leaders from these responses (KIP-951). Many clients that find
-// a closed connection instead wait for seconds before they refresh their metadata.
+// partitions. Clients learn the new leaders from these responses (KIP-951). If the connection were
+// closed instead, many clients would wait for seconds before they refresh their metadata.
 const redirectTime = 500 * time.Millisecond
 
-// Leave hands leadership over before shutdown: first of the partitions, while the active
-// controller is unchanged, and then of the quorum. It calls done once, when the handover is
+// Leave hands leadership over before shutdown. Partition leadership moves first, while the active
+// controller is unchanged, and then quorum leadership. Leave calls done once, when the handover is
 // complete or no node can take over. done must not block.
 func (p *Plane) Leave(done func()) {
 	member := p.member.Load()
@@ -30,8 +30,8 @@ func (p *Plane) Leave(done func()) {
 	p.leaveWithoutController(false, replaced)
 }
 
-// leaveWithoutController calls done if there is no active controller at two checks one election
-// timeout apart, as when the other nodes are stopping too. wasLeaderless is the result of the
+// leaveWithoutController calls done if two checks, one election timeout apart, find no active
+// controller. This happens when the other nodes are stopping too. wasLeaderless is the result of the
 // previous check.
 func (p *Plane) leaveWithoutController(wasLeaderless bool, done func()) {
 	leaderless := p.Quorum.Status().Leader == quorum.NoLeader

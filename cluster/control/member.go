@@ -34,7 +34,8 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		Controller: &toController,
 		Published:  func() int64 { return p.Image().Version },
 		AwaitTopic: p.loader.AwaitTopic,
-		// An image that contains this registration has everything committed before this start.
+		// An image that contains this registration has everything that was committed before this node
+		// started.
 		Registered: func(epoch int64) {
 			p.loader.OpenAt(epoch)
 			p.loader.Await(epoch, func(error) { p.member.Load().Beat() })
@@ -49,7 +50,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 	}
 	cfg.LogDirs, cfg.MissingDirs, cfg.StartFenced = plan.Register, plan.MissingDirs, len(plan.Recreate) > 0
 	if _, known := image.Broker(cfg.NodeID); known && len(image.Brokers()) == 1 && p.cfg.Logs.CrashedUnsynced() {
-		cfg.StartFenced = true // a sole broker is not fenced when it registers, and would lead in its old epochs
+		cfg.StartFenced = true // a sole broker is not fenced when it registers, so it would keep its old leader epochs
 	}
 	if cfg.PreviousEpoch = -1; len(plan.MissingDirs)+len(plan.Recreate) == 0 {
 		cfg.PreviousEpoch = p.cfg.Logs.PreviousBrokerEpoch()
@@ -73,8 +74,8 @@ func (p *Plane) offlineDirs() (out []metadata.UUID) {
 	return out
 }
 
-// disksFull reports whether every log directory is full or offline while another broker is
-// unfenced. Other brokers should then lead until space is free again.
+// disksFull reports whether every log directory is full or offline while another broker is unfenced.
+// Other brokers should then lead this broker's partitions until space is freed.
 func (p *Plane) disksFull() bool {
 	for _, d := range p.cfg.Logs.PartitionDirs() {
 		if d.Err == nil && !d.Full {
@@ -84,7 +85,7 @@ func (p *Plane) disksFull() bool {
 	return replaceable(p.Image(), p.cfg.Broker.NodeID)
 }
 
-// BrokerEpoch returns the epoch of this broker's registration, or -1 before the first.
+// BrokerEpoch returns the epoch of this broker's registration, or -1 before it has registered.
 func (p *Plane) BrokerEpoch() int64 {
 	if m := p.member.Load(); m != nil {
 		return m.Epoch()
@@ -105,9 +106,10 @@ func (p *Plane) Heartbeat() {
 	}
 }
 
-// BrokersChanged is called while an image with changed broker registrations is published. It sends
-// a heartbeat afterwards in two cases: the controller waits until all brokers have seen a controlled
-// shutdown, and a sole voter must resume its heartbeats when another broker joins.
+// BrokersChanged is called while an image with changed broker registrations is published. It sends a
+// heartbeat afterwards in two cases: (1) a broker is in controlled shutdown, because the controller
+// waits until all brokers have seen this; (2) another broker joins a sole voter, which must then
+// resume its heartbeats.
 func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 	shuttingDown := func(b *metadata.Broker) bool {
 		return b.InControlledShutdown && !b.Fenced && b.ID != p.cfg.Broker.NodeID

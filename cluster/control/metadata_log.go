@@ -58,7 +58,7 @@ func (m observedLog) Append(batches []byte, epoch int32) error {
 	return err
 }
 
-// DropBefore implements observer.Log. The start of the log must not pass its durable end.
+// DropBefore implements observer.Log. The log start offset must not move past the durable end offset.
 func (m observedLog) DropBefore(offset int64) error {
 	if err := m.log.WaitDurable(context.Background(), offset); err != nil {
 		return err

@@ -164,7 +164,8 @@ func (p *Plane) foundCluster(id string) error {
 	return p.cfg.Logs.SetClusterID(id)
 }
 
-// checkClock looks for clock skew in a batch, unless the batch is older than this start.
+// checkClock uses the timestamp of a batch to detect clock skew, unless the batch was written before
+// this node started.
 func (p *Plane) checkClock(batch metadata.Committed) {
 	if p.member.Load() != nil {
 		p.skew.check(batch)

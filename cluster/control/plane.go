@@ -29,7 +29,7 @@ type Plane struct {
 	detector   *failureDetector
 	checks     *setupChecks
 	skew       *clockSkew
-	// missingLog is the error of a node that has partitions but no metadata log, or nil.
+	// missingLog is the error to report if this node has partitions but no metadata log; otherwise nil.
 	missingLog error
 
 	// member is nil until this broker has found its cluster, and always on a dedicated controller.
@@ -62,7 +62,7 @@ func (p *Plane) Close(done func()) {
 	p.controller.Follow()
 	p.Quorum.metadata().Close(func() {
 		p.controller.Close(func() {
-			p.closeMember() // it may have been created in the meantime
+			p.closeMember() // the member may have been created in the meantime
 			p.loader.Close(done)
 		})
 	})

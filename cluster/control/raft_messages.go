@@ -39,7 +39,7 @@ func (p *Plane) sendRaftMessage(to quorum.Member, m quorum.Message) {
 		}
 		p.Quorum.raft.SetLimit(to.ID, int(resp.MaxRequestBytes))
 		p.checks.noteResponse(to, protocol.ErrorCode(resp.ErrorCode))
-		if resp.ErrorCode == 0 && len(resp.Messages) > 0 { // an earlier release echoes what it refuses
+		if resp.ErrorCode == 0 && len(resp.Messages) > 0 { // an earlier release returns the messages that it rejects
 			p.Quorum.raft.Receive(quorum.Message{From: to.ID, Holds: resp.Holds, Raft: resp.Messages}, nil)
 		}
 	})
@@ -81,14 +81,14 @@ func (p *Plane) Receive(m *protocol.RaftMessagesRequest, done func(*protocol.Raf
 			return
 		}
 		if p.Quorum.raft.IsImpostor(message.Sender) {
-			p.Quorum.raft.Receive(message, nil) // the sender may be the only node with that id by now
+			p.Quorum.raft.Receive(message, nil) // the other node with that id may have stopped by now
 			done(&protocol.RaftMessagesResponse{ErrorCode: int16(protocol.DuplicateBrokerRegistration)})
 			return
 		}
 	}
 	resp := &protocol.RaftMessagesResponse{MaxRequestBytes: int32(p.cfg.Broker.Network.MaxRequestBytes)}
 	if m.Ask {
-		resp.Metadata = p.MetadataState(m.ClusterID) // first, so that the ACLs are not older
+		resp.Metadata = p.MetadataState(m.ClusterID) // read this first, so that the ACLs are at least as new as this state
 		resp.ClusterACLs = p.Access.clusterACLs()
 	}
 	p.Quorum.raft.Receive(message, func(raft [][]byte) {

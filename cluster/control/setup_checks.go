@@ -69,7 +69,7 @@ func (c *setupChecks) clusterRejection() error {
 	for _, code := range c.refused {
 		if code == protocol.InconsistentClusterID {
 			return fmt.Errorf("the log directories of this node belong to cluster %s, but another controller does not: correct "+
-				"controller.quorum.voters or cluster.id, or start the wrong node with empty directories in log.dirs",
+				"controller.quorum.voters or cluster.id, or start the misplaced node with empty directories in log.dirs",
 				c.cfg.Logs.ClusterID())
 		}
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 // StallGuard gives up this node's leadership of partitions and of the quorum while a disk hangs
-// (engine.LogManager.Stalled). The event loops, the quorum and the metadata may all be blocked
-// then, so nothing here waits for them. The heartbeat reports the stall, using its own timers and
+// (engine.LogManager.Stalled). A hung disk may block the event loops, the quorum and metadata loading,
+// so StallGuard never waits for them. The heartbeat reports the stall, using its own timers and
 // connections.
 type StallGuard struct {
 	cfg    *Config
@@ -31,21 +31,22 @@ func (g *StallGuard) ResignController() {
 	}
 }
 
-// longDiskWait returns the disk latency at which sessions are at risk: heartbeats may be half a
-// session apart.
+// longDiskWait returns the disk latency that can make a broker session expire. It allows for
+// heartbeats that are half a session timeout apart.
 func (g *StallGuard) longDiskWait() time.Duration { return g.cfg.Broker.Session.Timeout / 3 }
 
-// appendsBlocked reports whether event loops may be blocked on a disk, and so read no heartbeats.
+// appendsBlocked reports whether event loops may be blocked on a disk, and thus cannot read
+// heartbeats.
 func (g *StallGuard) appendsBlocked() bool {
 	appends, _ := g.cfg.Logs.DiskWait()
 	return appends >= g.longDiskWait()
 }
 
-// heartbeatController picks the controller for this broker's membership requests. A node that
-// cannot write does not learn of an election, so it tries the other voters in turn. It could be
-// fenced for missed heartbeats before the stall is confirmed. It therefore starts early if it
-// believes that it is the active controller, or if it knows of none because its blocked event loops
-// read no quorum messages.
+// heartbeatController picks the controller for this broker's membership requests. A node that cannot
+// write to its disk does not learn about elections, so it tries the other voters in turn. The broker
+// could be fenced for missed heartbeats before the stall is confirmed, so it tries them earlier in two
+// cases: this node believes that it is the active controller, or it knows no active controller because
+// its blocked event loops cannot read quorum messages.
 func (g *StallGuard) heartbeatController() (node peer.Node, here, ok bool) {
 	node, here, ok = g.quorum.activeController()
 	appends, commits := g.cfg.Logs.DiskWait()

@@ -103,8 +103,8 @@ func (s *suspects) remove(id int32) {
 	}
 }
 
-// wait registers known to be called when no suspect is left. If no broker is suspected, it
-// returns false and does not call known.
+// wait registers the callback known, which is called when no suspect is left. If no broker is
+// suspected, wait returns false and does not call the callback.
 func (s *suspects) wait(known func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -36,8 +36,8 @@ func (p *Plane) CreateTopic(t membership.Topic, done func(error)) {
 	p.member.Load().EnsureTopic(t, done)
 }
 
-// internalTopic returns the parameters for creating an internal topic. It fails while the cluster
-// has fewer brokers than an explicitly set replication factor. A default factor is lowered instead,
+// internalTopic returns the parameters for creating an internal topic. If the replication factor is
+// set explicitly, it fails while the cluster has too few brokers. A default factor is lowered instead,
 // and the controller raises it later.
 func (p *Plane) internalTopic(name string) (membership.Topic, error) {
 	brokers := 0

@@ -34,14 +34,16 @@ type Dir struct {
 type Plan struct {
 	// Strays are logs that the metadata does not assign to this broker. They are set aside.
 	Strays []engine.TopicPartition
-	// Offline are partitions that were not found because a directory is missing or unusable. They are
-	// offline until it is back.
+	// Offline lists the partitions that were not found because a directory is missing or unusable. They
+	// are offline until the directory is available again.
 	Offline []engine.TopicPartition
 	// MissingDirs are the ids of the missing directories.
 	MissingDirs []metadata.UUID
-	// Recreate are partitions that restart empty, because their directory is listed in lost.log.dirs.
+	// Recreate lists the partitions that are recreated empty, because their directory is listed in
+	// lost.log.dirs.
 	Recreate []engine.TopicPartition
-	// Register are the ids of the directories that the broker registers: those in use and the missing ones.
+	// Register lists the ids of the directories that the broker registers: both those in use and those
+	// that are missing.
 	Register []metadata.UUID
 }
 
@@ -86,7 +88,8 @@ func Compare(image *metadata.MetadataImage, broker int32, have Inventory, lostDi
 			gone = append(gone, id)
 		}
 	}
-	// A directory that could not be read at the last start has no id there. It may be back.
+	// A directory that could not be read at the last start has no id in that registration. It may be
+	// readable again now.
 	known := slices.DeleteFunc(slices.Clone(gone), metadata.UUID.IsZero)
 	if len(stale) > 0 && len(known) > offline {
 		return Plan{}, staleDir(stale, known)

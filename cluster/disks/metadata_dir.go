@@ -21,15 +21,16 @@ const (
 	maxPointerBytes = 4096
 )
 
-// MetadataDir guards against a start that does not find the node's metadata log, for example
-// because metadata.log.dir has changed or its disk is not mounted.
+// MetadataDir protects a node from starting without its metadata log, for example because
+// metadata.log.dir has changed or its disk is not mounted.
 type MetadataDir struct {
 	Broker *configs.Broker
 	FS     vfs.FS
 }
 
-// Check fails a start that would create an empty metadata log although the node has one
-// elsewhere. It runs before the directories are opened, so such a start changes nothing.
+// Check returns an error if startup would create an empty metadata log although the node has a
+// metadata log elsewhere. It runs before the directories are opened, so the failed start changes
+// nothing.
 func (m MetadataDir) Check() error {
 	s := &m.Broker.Storage
 	stat := func(dir, name string) error {
@@ -55,7 +56,8 @@ func (m MetadataDir) Check() error {
 				"or move %s there after a clean stop", s.MetadataDir, dir, filepath.Join(dir, log))
 		}
 	}
-	// A separate directory gets its meta.properties first, so an interrupted first start does not look like this.
+	// A separate metadata.log.dir gets its meta.properties first, so an interrupted first start does not
+	// trigger this check.
 	unused := errors.Is(stat(s.MetadataDir, identity), fs.ErrNotExist) && errors.Is(stat(s.MetadataDir, log), fs.ErrNotExist)
 	if !unused || m.separate() == "" {
 		return nil
@@ -66,8 +68,8 @@ func (m MetadataDir) Check() error {
 		case !m.Broker.JoinsCluster() && stat(dir, identity) == nil:
 			ifGone = "you can form a new cluster in empty directories"
 		case !m.Broker.Roles.Broker && m.readPointer(dir) != "":
-			// A dedicated controller has no partitions to stop it from forming an empty cluster
-			// with the old id.
+			// A dedicated controller has no partitions, so nothing would stop it from forming an empty
+			// cluster with the old cluster id.
 			ifGone = "and another controller has it, delete the file " + metadataPointer + " in each of log.dirs"
 		default:
 			continue
@@ -78,7 +80,7 @@ func (m MetadataDir) Check() error {
 	return nil
 }
 
-// separate returns metadata.log.dir, or "" if that is not set or one of log.dirs.
+// separate returns metadata.log.dir, or "" if it is not set or is one of log.dirs.
 func (m MetadataDir) separate() string {
 	if s := &m.Broker.Storage; !slices.Contains(s.Dirs, s.MetadataDir) {
 		return s.MetadataDir
@@ -86,7 +88,8 @@ func (m MetadataDir) separate() string {
 	return ""
 }
 
-// readPointer returns "" if there is no pointer. The engine reports a directory that cannot be read.
+// readPointer returns the path in the metadataPointer file of dir, or "" if there is no such file. The
+// engine reports a directory that cannot be read.
 func (m MetadataDir) readPointer(dir string) string {
 	text, _ := vfs.ReadFile(m.FS, filepath.Join(dir, metadataPointer), maxPointerBytes)
 	return string(text)

@@ -8,7 +8,7 @@ import (
 	"kserver/engine"
 )
 
-// noMetadata returns the error for a start that finds partitions but no cluster metadata.
+// noMetadata returns the startup error for a node that has partitions but no cluster metadata.
 func noMetadata(dirs []Dir, partitions []engine.TopicPartition) error {
 	var paths, empty []string
 	for _, d := range dirs {
@@ -27,7 +27,7 @@ func noMetadata(dirs []Dir, partitions []engine.TopicPartition) error {
 		strings.Join(paths, ", "), count(len(partitions)), Names(partitions), hint)
 }
 
-// notMounted returns the error for a start that finds an empty directory in place of one with partitions.
+// notMounted returns the startup error for a log directory that is empty although it had partitions.
 func notMounted(empty []string, all bool, gone []metadata.UUID, partitions []engine.TopicPartition, copied int) error {
 	dirs, id := strings.Join(empty, ","), list(gone)
 	without := fmt.Sprintf("\n  To start without these partitions until the disk is back, remove %s from log.dirs.", dirs)
@@ -48,8 +48,8 @@ func notMounted(empty []string, all bool, gone []metadata.UUID, partitions []eng
 		dirs, count(len(partitions)), Names(partitions), id, without, id, left)
 }
 
-// staleDir returns the error for a start that finds, in place of a directory, an older one of this
-// broker. An earlier start without the disk left the older directory under the mount point.
+// staleDir returns the startup error for a log directory that was replaced by an older directory of
+// this broker. An earlier start without the disk left the older directory under the mount point.
 func staleDir(dirs []string, gone []metadata.UUID) error {
 	return fmt.Errorf(`%s has outdated partitions of this broker, and the log directory with id %s, used at the last start, is missing
   Is its disk mounted? Mount it and start again. If the disk is permanently lost, start with --lost.log.dirs=%[2]s`, strings.Join(dirs, ","), list(gone))

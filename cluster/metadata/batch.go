@@ -54,7 +54,8 @@ func DecodeBatch(b recordbatch.Batch) (Committed, error) {
 		c.Records = append(c.Records, rec)
 	}
 	if got, want := int64(len(c.Records)), c.LastOffset-c.BaseOffset+1; got != want {
-		return c, fmt.Errorf("metadata batch at offset %d: %w: %d records for %d offsets", c.BaseOffset, ErrRecord, got, want)
+		return c, fmt.Errorf("metadata batch at offset %d: %w: the batch has %d records but spans %d offsets",
+			c.BaseOffset, ErrRecord, got, want)
 	}
 	return c, nil
 }
@@ -95,7 +96,7 @@ func EncodeBatches(records []Record, base int64, epoch int32, nowMs int64) ([]by
 	return out, nil
 }
 
-// Fits reports whether the records fit into one batch. It encodes no more of them than a batch holds.
+// Fits reports whether the records fit into one batch. It stops encoding when the batch is full.
 func Fits(records []Record) bool { return fitting(records) == len(records) }
 
 // fitting returns how many of the leading records fit in one batch, or 0 if the first alone is too large.

@@ -49,7 +49,7 @@ func (m *MetadataImage) DelegationToken(id string) (*DelegationToken, bool) {
 
 func compareTokens(a, b *DelegationToken) int { return strings.Compare(a.ID, b.ID) }
 
-// find looks for an item that is equal to like in a sorted list.
+// find searches a sorted list for an item that compares equal to the argument like.
 func find[T any](list []*T, like *T, compare func(a, b *T) int) (*T, bool) {
 	if at, ok := slices.BinarySearchFunc(list, like, compare); ok {
 		return list[at], true
@@ -57,7 +57,8 @@ func find[T any](list []*T, like *T, compare func(a, b *T) int) (*T, bool) {
 	return nil, false
 }
 
-// withItem puts an item into a sorted list, in the place of the one that is equal. It changes the list.
+// withItem inserts an item into a sorted list, replacing any item that compares equal. It modifies the
+// list in place.
 func withItem[T any](list []*T, item *T, compare func(a, b *T) int) []*T {
 	at, found := slices.BinarySearchFunc(list, item, compare)
 	if found {
@@ -67,7 +68,8 @@ func withItem[T any](list []*T, item *T, compare func(a, b *T) int) []*T {
 	return slices.Insert(list, at, item)
 }
 
-// withoutItem removes the item that is equal to like from a sorted list. It changes the list.
+// withoutItem removes from a sorted list the item that compares equal to the argument like. It
+// modifies the list in place.
 func withoutItem[T any](list []*T, like *T, compare func(a, b *T) int) []*T {
 	if at, found := slices.BinarySearchFunc(list, like, compare); found {
 		return slices.Delete(list, at, at+1)

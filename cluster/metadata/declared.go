@@ -42,8 +42,8 @@ func (b *Broker) DeclaredHeartbeat() (interval time.Duration, ok bool) {
 	return time.Duration(units) * heartbeatUnit, ok
 }
 
-// EarlyRelease reports whether the broker is a kserver that declares no settings yet. Those support a
-// single metadata.version, where Kafka supports a range.
+// EarlyRelease reports whether the broker runs an early kserver release that declares no settings.
+// Such a release supports a single metadata.version, whereas Kafka supports a range.
 func (b *Broker) EarlyRelease() bool {
 	_, declares := b.Declared(heartbeatKey)
 	_, followsQuorum := b.feature("kraft.version")

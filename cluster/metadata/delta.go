@@ -20,7 +20,8 @@ type Delta struct {
 
 	// owned holds the topics of Next that this delta created or copied, and may change in place.
 	owned map[UUID]*Topic
-	// touched are the topics created, changed or deleted, in order of first touch.
+	// touched lists the topics that were created, changed or deleted, in the order of their first
+	// change.
 	touched []UUID
 	seen    map[UUID]struct{} // touched, as a set
 
@@ -75,11 +76,11 @@ func (d *Delta) ApplyAll(records []Record) error {
 
 // Replay applies a committed batch. It skips the records that contradict the state before them, and
 // returns their errors; every node skips the same records. An earlier release could commit records
-// that were planned on a change that it then dropped, such as the deletion of a topic that was never
+// that depended on a change that it then dropped, such as the deletion of a topic that was never
 // created. No client got a success response for them.
 //
-// A record from another cluster or a misplaced transaction marker cannot be explained that way. Replay
-// returns it as err, and the delta is then unusable.
+// That bug does not explain a record from another cluster or a misplaced transaction marker. For
+// these, Replay returns err, and the delta is then unusable.
 func (d *Delta) Replay(c Committed) (skipped []error, err error) {
 	for i, r := range c.Records {
 		if err := d.Apply(c.BaseOffset+int64(i), r); err != nil {
@@ -206,7 +207,7 @@ func (d *Delta) setConfig(r ConfigResource, name string, value *string) error {
 	if r.Type == ResourceTopic {
 		old, ok := d.Next.Topic(r.Name)
 		if !ok {
-			return fmt.Errorf("%w: setting %s of unknown topic %s", ErrInconsistent, name, r.Name)
+			return fmt.Errorf("%w: cannot change setting %s: unknown topic %s", ErrInconsistent, name, r.Name)
 		}
 		t, err := d.topic(old.ID)
 		if err == nil {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Difference returns the records that turn one image into the other, in an order in which they can be
-// applied. It omits broker registrations, because each broker registers itself.
+// Difference returns the records that turn the image from into the image to, in an order in which they
+// can be applied. It omits broker registrations, because each broker registers itself.
 func Difference(from, to *MetadataImage) []Record {
 	var out []Record
 	for _, name := range sortedUnion(from.features, to.features) {

@@ -107,7 +107,7 @@ func (t *Topic) String() string { return fmt.Sprintf("%s (%s)", t.Name, t.ID) }
 // Reassigning reports whether a reassignment of the partition is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 
-// NoLeader is the leader of a partition that has none.
+// NoLeader is the leader id of a partition that has no leader.
 const NoLeader int32 = -1
 
 // Broker is one registered broker. It is immutable: a change replaces it.
@@ -193,7 +193,7 @@ func (m *MetadataImage) TopicByID(id UUID) (*Topic, bool) { return m.byID.get(id
 // Topics iterates over all topics, by name.
 func (m *MetadataImage) Topics() iter.Seq[*Topic] { return m.byName.from("") }
 
-// TopicsFrom iterates over the topics whose name is not below name, by name.
+// TopicsFrom iterates, in name order, over the topics whose name is greater than or equal to name.
 func (m *MetadataImage) TopicsFrom(name string) iter.Seq[*Topic] { return m.byName.from(name) }
 
 // TopicCount is the number of topics.
@@ -242,8 +242,8 @@ func (m *MetadataImage) ConfigResources(t ResourceType) (names []string) {
 	return names
 }
 
-// Collision returns a topic whose name differs from name at most in having '.'
-// where the other has '_', which would make their metrics the same.
+// Collision returns a topic whose name equals name when '.' and '_' are treated as the same character.
+// Two such topics would have the same metric names.
 func (m *MetadataImage) Collision(name string) (*Topic, bool) {
 	if !hasCollisionChars(name) {
 		return nil, false
@@ -273,11 +273,10 @@ func (m *MetadataImage) withoutTopic(t *Topic) {
 	}
 }
 
-// hasCollisionChars reports whether another name could differ from this one only
-// in '.' for '_'.
+// hasCollisionChars reports whether name contains '.' or '_', and so can collide with another name.
 func hasCollisionChars(name string) bool { return strings.ContainsAny(name, "._") }
 
-// collisionKey returns a key that sorts topics by protocol.CollisionKey, and is still distinct for
-// colliding topics, which one request can create together. The separator sorts before every character
-// of a topic name.
+// collisionKey returns a key that sorts topics by protocol.CollisionKey. Colliding topics still get
+// distinct keys, because one request can create them together. The separator sorts before every
+// character of a topic name.
 func collisionKey(name string) string { return protocol.CollisionKey(name) + "\x00" + name }

@@ -11,13 +11,14 @@ import (
 const maxChunk = 256
 
 // index is an immutable set of topics, sorted by a unique key and stored as a list of chunks. The
-// methods with and without return a new index that shares all chunks but one.
+// methods "with" and "without" return a new index, which shares all chunks except one with the old
+// index.
 type index[K any] struct {
 	// compare orders a topic against a key.
 	compare func(t *Topic, key K) int
 	// key returns the key of a topic.
 	key    func(t *Topic) K
-	chunks [][]*Topic // none empty
+	chunks [][]*Topic // no chunk is empty
 	count  int
 }
 
@@ -90,7 +91,7 @@ func (x index[K]) without(key K) index[K] {
 	return x
 }
 
-// from iterates over the topics whose key is not below key, in order.
+// from iterates, in order, over the topics whose key is greater than or equal to key.
 func (x index[K]) from(key K) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		c, at, _ := x.find(key)

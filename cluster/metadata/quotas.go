@@ -55,7 +55,7 @@ func (e *QuotaEntity) part(kind string) *QuotaName {
 	return nil
 }
 
-// Part returns the part of that type, which is not set when there is no such type.
+// Part returns the part of the given type. For an unknown type, it returns an unset QuotaName.
 func (e QuotaEntity) Part(kind string) QuotaName {
 	if p := e.part(kind); p != nil {
 		return *p

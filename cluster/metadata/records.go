@@ -114,7 +114,7 @@ func appendRecord(dst []byte, r Record) []byte {
 func decodeRecord(b []byte) (Record, error) {
 	r := flexible.NewReader(b)
 	if v := r.Uvarint(); r.Err() == nil && v != frameVersion {
-		return nil, fmt.Errorf("%w: frame version %d", ErrRecordType, v)
+		return nil, fmt.Errorf("%w: unsupported frame version %d", ErrRecordType, v)
 	}
 	t, version := recordType(r.Uvarint()), int16(min(r.Uvarint(), maxRecordVersion))
 	if r.Err() != nil {

@@ -7,8 +7,8 @@ import (
 	"kserver/protocol/flexible"
 )
 
-// RegisterBrokerRecord adds a broker, or replaces its registration after a
-// restart. Written in version 4, read from 0 on.
+// RegisterBrokerRecord adds a broker, or replaces its registration after a restart. It is written in
+// version 4. All versions from 0 are read.
 type RegisterBrokerRecord struct{ Broker }
 
 func (r *RegisterBrokerRecord) kind() (recordType, int16) { return typeRegisterBroker, 4 }
@@ -179,8 +179,8 @@ func readRegistrationChange(r *flexible.Reader, version int16) Record {
 	return out
 }
 
-// readFenceBroker and readUnfenceBroker read the records that Kafka wrote before 3.3 had
-// BrokerRegistrationChangeRecord.
+// readFenceBroker and readUnfenceBroker read the records that Kafka wrote before version 3.3, which
+// added BrokerRegistrationChangeRecord.
 func readFenceBroker(r *flexible.Reader, _ int16) Record { return readFence(r, true) }
 
 func readUnfenceBroker(r *flexible.Reader, _ int16) Record { return readFence(r, false) }
@@ -191,7 +191,7 @@ func readFence(r *flexible.Reader, fenced bool) Record {
 	return out
 }
 
-// readFencing reads what fencingChange writes; 0 is no change.
+// readFencing decodes a value from fencingChange; 0 means no change.
 func readFencing(f *flexible.Reader) *bool {
 	v := f.Int8()
 	switch v {
@@ -201,7 +201,7 @@ func readFencing(f *flexible.Reader) *bool {
 		fenced := v == 1
 		return &fenced
 	}
-	f.Fail("fencing change %d", v)
+	f.Fail("invalid fencing change %d", v)
 	return nil
 }
 

@@ -61,8 +61,8 @@ func (r *FeatureLevelRecord) apply(d *Delta, _ int64) error {
 	return nil
 }
 
-// ProducerIDsRecord hands a block of producer ids to a broker: those from the
-// previous NextProducerID up to, not including, this one.
+// ProducerIDsRecord allocates a block of producer ids to a broker. The block runs from the previous
+// NextProducerID (inclusive) to this record's NextProducerID (exclusive).
 type ProducerIDsRecord struct {
 	BrokerID       int32
 	BrokerEpoch    int64
@@ -83,7 +83,8 @@ func readProducerIDs(r *flexible.Reader, _ int16) Record {
 
 func (r *ProducerIDsRecord) apply(d *Delta, _ int64) error {
 	if r.NextProducerID <= d.Next.NextProducerID {
-		return fmt.Errorf("%w: next producer id %d after %d", ErrInconsistent, r.NextProducerID, d.Next.NextProducerID)
+		return fmt.Errorf("%w: next producer id %d does not advance past the previous value %d",
+			ErrInconsistent, r.NextProducerID, d.Next.NextProducerID)
 	}
 	d.Next.NextProducerID = r.NextProducerID
 	return nil
@@ -159,7 +160,7 @@ func (r *QuorumRecord) apply(d *Delta, _ int64) error {
 		return nil
 	}
 	if have := d.Next.ClusterID; have != "" && have != r.ClusterID {
-		return fmt.Errorf("%w: cluster %s in the log of cluster %s", ErrInconsistent, r.ClusterID, have)
+		return fmt.Errorf("%w: the record has cluster id %s, but the log belongs to cluster %s", ErrInconsistent, r.ClusterID, have)
 	}
 	d.Next.ClusterID = r.ClusterID
 	return nil

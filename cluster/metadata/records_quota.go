@@ -35,7 +35,7 @@ func readClientQuota(r *flexible.Reader, _ int16) Record {
 		kind, name := r.String(), r.NullableString()
 		r.Tags(nil)
 		if r.Err() == nil && !out.Entity.set(kind, name) {
-			r.Fail("quota entity %q", kind)
+			r.Fail("invalid quota entity type %q", kind)
 		}
 	}
 	out.Key = r.String()

@@ -34,7 +34,7 @@ func (r *TopicRecord) apply(d *Delta, _ int64) error {
 	_, sameName := d.Next.Topic(r.Name)
 	_, sameID := d.Next.TopicByID(r.ID)
 	if sameName || sameID {
-		return fmt.Errorf("%w: topic %s (%s) exists", ErrInconsistent, r.Name, r.ID)
+		return fmt.Errorf("%w: topic %s (%s) already exists", ErrInconsistent, r.Name, r.ID)
 	}
 	d.setTopic(&Topic{Name: r.Name, ID: r.ID, Internal: protocol.IsInternalTopic(r.Name)})
 	return nil
@@ -152,7 +152,8 @@ func (r *PartitionRecord) apply(d *Delta, _ int64) error {
 		t.Partitions = append(t.Partitions, nil)
 		t.setPartition(r.Index, &r.Partition)
 	default:
-		return fmt.Errorf("%w: partition %s-%d with %d partitions before it", ErrInconsistent, t.Name, r.Index, len(t.Partitions))
+		return fmt.Errorf("%w: partition %s-%d is out of sequence: the topic has %d partitions",
+			ErrInconsistent, t.Name, r.Index, len(t.Partitions))
 	}
 	return nil
 }
@@ -187,7 +188,7 @@ func (p *Partition) Check() error {
 	case p.Leader != NoLeader && !slices.Contains(p.Replicas, p.Leader):
 		return fmt.Errorf("leader %d is not one of the replicas %v", p.Leader, p.Replicas)
 	case p.Directories != nil && len(p.Directories) != len(p.Replicas):
-		return fmt.Errorf("%d directories for %d replicas", len(p.Directories), len(p.Replicas))
+		return fmt.Errorf("the number of directories (%d) differs from the number of replicas (%d)", len(p.Directories), len(p.Replicas))
 	}
 	for _, id := range p.ISR {
 		if !slices.Contains(p.Replicas, id) {
@@ -281,16 +282,15 @@ func readPartitionChange(r *flexible.Reader, version int16) Record {
 	return out
 }
 
-// apply follows Kafka's PartitionRegistration.merge: every change raises the
-// partition epoch, and a change of the leader (to the same one too) the leader
-// epoch.
+// apply follows Kafka's PartitionRegistration.merge. Every change increments the partition epoch. A
+// change that sets the leader, even to the same broker, also increments the leader epoch.
 func (r *PartitionChangeRecord) apply(d *Delta, _ int64) error {
 	t, err := d.topic(r.TopicID)
 	if err != nil {
 		return err
 	}
 	if r.Index < 0 || int(r.Index) >= len(t.Partitions) {
-		return fmt.Errorf("%w: change of partition %s-%d, which does not exist", ErrInconsistent, t.Name, r.Index)
+		return fmt.Errorf("%w: cannot change partition %s-%d: it does not exist", ErrInconsistent, t.Name, r.Index)
 	}
 	p := *t.Partitions[r.Index]
 	p.PartitionEpoch++

@@ -32,7 +32,7 @@ func (id SnapshotID) Compare(o SnapshotID) int {
 	return cmp.Or(cmp.Compare(id.EndOffset, o.EndOffset), cmp.Compare(id.Epoch, o.Epoch))
 }
 
-// ParseSnapshotName reads what FileName writes.
+// ParseSnapshotName parses the format that FileName returns.
 func ParseSnapshotName(name string) (id SnapshotID, ok bool) {
 	text, found := strings.CutSuffix(name, snapshotSuffix)
 	if !found || len(text) != 20+1+10 || text[20] != '-' {
@@ -154,11 +154,11 @@ func (d *SnapshotDecoder) add(b recordbatch.Batch) error {
 			return err
 		}
 		if len(r.Key) != 4 {
-			return fmt.Errorf("control record with a key of %d bytes", len(r.Key))
+			return fmt.Errorf("control record key has %d bytes, expected 4", len(r.Key))
 		}
 		d.kind = int16(binary.BigEndian.Uint16(r.Key[2:]))
 		if !d.begun && d.kind != snapshotHeader {
-			return fmt.Errorf("control record %d before the header", d.kind)
+			return fmt.Errorf("control record of type %d comes before the snapshot header", d.kind)
 		}
 		d.begun = true
 	}

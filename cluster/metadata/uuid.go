@@ -13,11 +13,11 @@ type UUID [16]byte
 // String returns Kafka's form: url-safe base64 without padding, 22 characters.
 func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]) }
 
-// ParseUUID reads what String writes.
+// ParseUUID parses the format that String returns.
 func ParseUUID(text string) (UUID, error) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(b) != len(UUID{}) {
-		return UUID{}, fmt.Errorf("%q is not a UUID of 22 characters", text)
+		return UUID{}, fmt.Errorf("%q is not a valid UUID: expected 22 base64 characters", text)
 	}
 	return UUID(b), nil
 }
@@ -44,7 +44,7 @@ func NewUUID(random io.Reader) (UUID, error) {
 	for {
 		var u UUID
 		if _, err := io.ReadFull(random, u[:]); err != nil {
-			return UUID{}, fmt.Errorf("metadata: random bytes: %w", err)
+			return UUID{}, fmt.Errorf("metadata: cannot generate a random UUID: %w", err)
 		}
 		u[6] = u[6]&0x0f | 0x40
 		u[8] = u[8]&0x3f | 0x80

@@ -81,7 +81,7 @@ func (s *sink) put(f *family, v float64, labels ...string) {
 	s.out <- prometheus.MustNewConstMetric(f.desc, t, v, labels...)
 }
 
-// count is put for an integer.
+// count is like put, for an integer value.
 func (s *sink) count(f *family, n int64, labels ...string) { s.put(f, float64(n), labels...) }
 
 // flag emits a gauge that is 1 if yes is true, and 0 otherwise.

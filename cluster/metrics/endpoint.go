@@ -147,7 +147,7 @@ func (e *Endpoint) Close() error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = e.server.Close()
 	}
-	err = errors.Join(err, e.closeListeners()) // listeners that the server had not started on yet
+	err = errors.Join(err, e.closeListeners()) // listeners that the server had not started to serve yet
 	e.serving.Wait()
 	return err
 }
@@ -162,7 +162,7 @@ func (e *Endpoint) closeListeners() error {
 	return errors.Join(errs...)
 }
 
-// boundedListener accepts while fewer than cap(free) of its connections are open.
+// boundedListener accepts new connections only while fewer than cap(free) of its connections are open.
 type boundedListener struct {
 	net.Listener
 	free   chan struct{} // a semaphore: one element per open connection

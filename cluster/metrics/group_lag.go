@@ -19,10 +19,11 @@ import (
 )
 
 const (
-	// lagClass is the connection class for requests to other leaders for offsets and timestamps.
+	// lagClass is the connection class for requests that get offsets and timestamps from other partition
+	// leaders.
 	lagClass = "lag"
-	// lagLoadTime limits the time that one round spends loading logs unused since startup. Later
-	// rounds load the rest.
+	// lagLoadTime limits the time that one round spends loading logs that have not been used since
+	// startup. Later rounds load the rest.
 	lagLoadTime = 500 * time.Millisecond
 	// lagRequestTimeout is the timeout of a request to another broker.
 	lagRequestTimeout = 5 * time.Second
@@ -93,7 +94,7 @@ func (s *GroupLag) Read(ctx context.Context) (lag.Report, error) {
 	return s.tracker.Read(ctx, groups)
 }
 
-// await calls ask and waits for its reply.
+// await calls ask, and waits until ask delivers its result.
 func await[T any](ctx context.Context, ask func(reply func(T))) (T, error) {
 	replies := make(chan T, 1)
 	ask(func(r T) { replies <- r })
@@ -165,7 +166,7 @@ func (s *GroupLag) Commits(ctx context.Context, groups []lag.Group) (map[string]
 	return commits, nil
 }
 
-// leader returns a partition that this broker leads.
+// leader returns the partition tp if this broker is its leader.
 func (s *GroupLag) leader(tp lag.TopicPartition) (*replica.Partition, bool) {
 	p, err := s.cfg.Replicas.Partition(tp.Topic, tp.Partition)
 	if err != nil || !p.Leadership().IsLeader {

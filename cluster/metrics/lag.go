@@ -13,8 +13,9 @@ import (
 
 // Limits on the work that a scrape does for consumer lag.
 const (
-	// lagWait is how long a scrape waits for a round. After that it uses the result of the previous
-	// round, unless that is older than lagAge. A round is cancelled after lagTimeout.
+	// lagWait is how long a scrape waits for a round of lag computation. After that, the scrape uses the
+	// result of the previous round, unless the result is older than lagAge. A round is cancelled after
+	// lagTimeout.
 	lagWait    = time.Second
 	lagTimeout = 20 * time.Second
 	lagAge     = 2 * time.Minute
@@ -73,9 +74,9 @@ func (r *lagRounds) run(ended chan struct{}) {
 // and the zero value means all remaining groups.
 type groupTopic struct{ group, topic string }
 
-// byTopic sums the lag of partitions by group and topic. The first limit pairs, in name order, get
-// their own sum. Further topics share one sum per group, and beyond 2*limit sums further groups
-// share a single sum. folded is the number of pairs merged in this way.
+// byTopic sums the lag of partitions by group and topic. The first group-topic pairs in name order, up
+// to limit, each get their own sum. Further topics share one sum per group. Once there are 2*limit
+// sums, all further groups share a single sum. folded is the number of pairs that share a sum.
 func byTopic(report lag.Report, limit int) (sums map[groupTopic]*lag.Summary, folded int) {
 	sums = make(map[groupTopic]*lag.Summary)
 	for _, group := range slices.Sorted(maps.Keys(report.Groups)) {

@@ -69,7 +69,7 @@ func (c *catalogue) partitions(src *Sources) {
 		}
 		var (
 			totals  [problems]int64
-			ofTopic [problems]int // topics named so far
+			ofTopic [problems]int // topics with their own series so far, by problem
 			rest    [problems]int64
 			others  int64 // bytes of topics without their own series
 			shown   int

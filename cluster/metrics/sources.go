@@ -56,7 +56,7 @@ type Sources struct {
 	Replicas          *replica.Manager
 	Sessions          *replica.SessionCache
 	Logs              *engine.LogManager
-	Warmer            *pagecache.Warmer // nil when ranges are not warmed
+	Warmer            *pagecache.Warmer // nil if page cache warming is disabled
 	Groups            *group.Coordinator
 	Transactions      *txn.Coordinator
 	Shares            *share.Manager

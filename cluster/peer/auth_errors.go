@@ -9,8 +9,8 @@ import (
 	"kserver/protocol"
 )
 
-// Configuration mismatches between two nodes, reported to Config.Failed. It also gets ErrLogin,
-// WrongNodeError and the errors of Config.Protect.
+// These errors describe configuration mismatches between two nodes, and are reported to Config.Failed.
+// Config.Failed also receives ErrLogin, WrongNodeError and the errors of Config.Protect.
 var (
 	// ErrSecurityProtocol means that only one of the two ends uses TLS, or only one uses SASL.
 	ErrSecurityProtocol = errors.New("the two nodes may map the listener to different protocols in listener.security.protocol.map")

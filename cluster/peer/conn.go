@@ -22,7 +22,7 @@ type versions map[int16]protocol.VersionRange
 // choose sets req to the newest version that both sides support.
 func (v versions) choose(req kmsg.Request) error {
 	if req.Key() == protocol.KeyRaftMessages {
-		return nil // has one version, and is not advertised
+		return nil // this request has only one version, and ApiVersions does not list it
 	}
 	known, ok := v[req.Key()]
 	version := min(known.Max, req.GetVersion())
@@ -97,7 +97,8 @@ func (l *link) handshake(ctx context.Context, conn net.Conn) (versions, error) {
 	return known, err
 }
 
-// withProtocolHint adds the likely cause to the error of a connection that closed at its first requests.
+// withProtocolHint adds the likely cause to the error of a connection that closed during its first
+// requests.
 func withProtocolHint(err error) error {
 	if errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w after the first request: %w", err, ErrSecurityProtocol)
@@ -111,7 +112,7 @@ func (l *link) versionsRequest(version int16) *kmsg.ApiVersionsRequest {
 	return req
 }
 
-// directRoundTripper returns an asker for a connection whose reader goroutine has not started.
+// directRoundTripper returns a roundTripper for a connection whose reader goroutine has not started.
 func (l *link) directRoundTripper(conn net.Conn) roundTripper {
 	correlation := int32(-1)
 	return func(req kmsg.Request) (kmsg.Response, error) {
@@ -127,7 +128,8 @@ func (l *link) directRoundTripper(conn net.Conn) roundTripper {
 	}
 }
 
-// sharedRoundTripper returns an asker for a connection that is in use. Only the writer goroutine may call the asker.
+// sharedRoundTripper returns a roundTripper for a connection that is in use. Only the writer goroutine
+// may call it.
 func (l *link) sharedRoundTripper(conn net.Conn, correlation *int32, lost <-chan struct{}) roundTripper {
 	return func(req kmsg.Request) (kmsg.Response, error) {
 		type result struct {
@@ -199,8 +201,8 @@ func (l *link) next() *call {
 // tlsAlert and tlsMajor are the first bytes that a TLS listener sends to a plaintext client.
 const tlsAlert, tlsMajor = 0x15, 0x03
 
-// readFrame reads one response, up to the size limit most, and returns it without the length prefix.
-// The caller owns the result.
+// readFrame reads one response and returns it without the length prefix. The parameter most is the
+// size limit in bytes. The caller owns the result.
 func readFrame(r io.Reader, most int) ([]byte, error) {
 	var length [4]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {

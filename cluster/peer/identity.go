@@ -63,7 +63,8 @@ func (l *link) verifyNode(known versions, ask roundTripper) error {
 		if own == "" {
 			return nil // the node id cannot be checked without the cluster id
 		}
-		// A node with a new disk has no cluster id either, and must be reached to get one.
+		// A node with a new disk has no cluster id either. It must be reachable so that it can learn the
+		// id.
 		for _, clusterID := range []string{own, ""} {
 			if is, err := l.isNodeOf(clusterID, ask); is || err != nil {
 				return err

@@ -40,7 +40,7 @@ func (l *link) run() {
 			if err == nil {
 				_ = conn.Close()
 			}
-			continue // needed fails the calls
+			continue // link.needed fails the pending calls
 		}
 		if err = l.p.recordAttempt(l.to, err); err != nil {
 			l.fail(fmt.Errorf("%w: node %d at %s: %w", ErrUnreachable, l.to.ID, l.to.Addr(), err))
@@ -92,7 +92,7 @@ func (l *link) serve(conn net.Conn, versions versions) (answered bool) {
 	_ = conn.Close()
 	<-lost
 	if l.p.closing.Err() != nil {
-		return answered // needed fails the calls
+		return answered // link.needed fails the pending calls
 	}
 	l.failInFlight(fmt.Errorf("%w: node %d at %s: %w", ErrDisconnected, l.to.ID, l.to.Addr(), err))
 	return answered
@@ -234,7 +234,7 @@ func (l *link) expire(c *call) {
 	l.p.mu.Lock()
 	if l.p.closed {
 		l.p.mu.Unlock()
-		return // run ends the call
+		return // link.run completes the call
 	}
 	wasInFlight := slices.Contains(l.inFlight, c)
 	if !l.remove(c) {
@@ -245,7 +245,7 @@ func (l *link) expire(c *call) {
 		_ = l.conn.Close()
 		l.conn = nil
 	}
-	l.p.running.Add(1) // safe: run is still running, or it would have ended the call
+	l.p.running.Add(1) // safe: link.run is still running, or it would have completed the call
 	l.p.mu.Unlock()
 	defer l.p.running.Done()
 	c.done(nil, fmt.Errorf("%w: node %d at %s", ErrTimeout, l.to.ID, l.to.Addr()))

@@ -19,10 +19,10 @@ type pool struct {
 	close     context.CancelFunc
 	running   sync.WaitGroup // goroutines that may run a done callback
 
-	mu     sync.Mutex // guards what follows, and all fields of links and calls
+	mu     sync.Mutex // guards the fields below, and all fields of links and calls
 	closed bool
 	links  map[linkKey]*link // each has a goroutine in run
-	// unreachable are the nodes whose last attempt to connect failed.
+	// unreachable holds the nodes to which the last connection attempt failed.
 	unreachable map[Node]outage
 }
 
@@ -114,7 +114,7 @@ func (p *pool) recordAttempt(to Node, err error) error {
 		p.cfg.Logger.Info("reconnected to the node", "node", to.ID, "address", to.Addr())
 	}
 	if before.misdirected && errors.Is(err, syscall.ECONNREFUSED) {
-		// Callers take a closed port as proof that the node is gone, so the cause is not wrapped.
+		// Callers treat a refused connection as proof that the node is down, so the cause is not wrapped.
 		return errors.New(err.Error() + "; a different node was at this address before")
 	}
 	return err

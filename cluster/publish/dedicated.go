@@ -8,11 +8,10 @@ import (
 	"kserver/engine"
 )
 
-// releaseReplicas handles a broker registration that remains from an earlier start of this
-// dedicated controller. A registration without listeners was made by mistake by an earlier release.
-// In that case the node reports replicas that never held a record as lost, so that the active
-// controller can move them even if no other replica is in sync. Replicas with records stay on disk
-// untouched.
+// releaseReplicas handles a broker registration that remains from an earlier start of this dedicated
+// controller. If the registration has no listeners, an earlier release made it by mistake. In that
+// case the node reports as lost the replicas that never held a record. The active controller can then
+// move them even if no other replica is in sync. Replicas with records stay on disk untouched.
 func (p *Publisher) releaseReplicas(image *metadata.MetadataImage) {
 	own, registered := image.Broker(p.cfg.NodeID)
 	if !registered {

@@ -8,8 +8,8 @@ import (
 	"kserver/engine"
 )
 
-// CheckLogDirs compares the metadata with the log directories, before this start changes either, and
-// returns the plan for the differences.
+// CheckLogDirs compares the metadata with the log directories, before startup changes either of them,
+// and returns the plan for the differences.
 func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, error) {
 	plan, err := disks.Compare(image, p.cfg.NodeID, disks.TakeInventory(p.cfg.Logs), p.cfg.Live.Current().Storage.LostDirs)
 	if err != nil {
@@ -27,15 +27,15 @@ func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, err
 	p.onLostDisk = make(map[engine.TopicPartition]bool)
 	for _, tp := range plan.Recreate {
 		p.onLostDisk[tp] = true
-		p.cfg.Logger.Warn("recreating a replica empty: its log directory is listed in lost.log.dirs",
+		p.cfg.Logger.Warn("recreating a replica with an empty log: its log directory is listed in lost.log.dirs",
 			"topic", tp.Topic, "partition", tp.Partition)
 	}
 	return plan, nil
 }
 
-// setStraysAside moves away the logs that are not replicas of this broker. The image must have the
-// registration of this start: an older one may lack a topic, or have one that was deleted and
-// created again under the same name.
+// setStraysAside sets aside the logs that are not replicas of this broker. The image must contain the
+// broker's new registration. An older image may lack a topic, or contain a topic that has since been
+// deleted and created again under the same name.
 func (p *Publisher) setStraysAside(image *metadata.MetadataImage) error {
 	plan, err := disks.Compare(image, p.cfg.NodeID, disks.TakeInventory(p.cfg.Logs), p.cfg.Live.Current().Storage.LostDirs)
 	if err != nil {
@@ -45,9 +45,9 @@ func (p *Publisher) setStraysAside(image *metadata.MetadataImage) error {
 }
 
 // unidentified lists the logs, other than strays, that have records but no topic id and must not be
-// used. A power loss can leave a new log in that state, and its records may belong to a deleted
-// topic with the same name. They do if the topic is newer than the metadata that this node had on
-// disk. Otherwise the log is kept only if there is no leader to copy it from.
+// used. A power loss can leave a new log in that state, and its records may belong to a deleted topic
+// with the same name. This is certain if the current topic is newer than the metadata that this node
+// had on disk. Otherwise the log is kept only if there is no leader to copy it from.
 func (p *Publisher) unidentified(image *metadata.MetadataImage, strays []engine.TopicPartition) (out []engine.TopicPartition) {
 	stored := p.cfg.Stored()
 	for _, l := range p.cfg.Logs.Logs() {
@@ -66,9 +66,9 @@ func (p *Publisher) unidentified(image *metadata.MetadataImage, strays []engine.
 	return out
 }
 
-// assignDirs reports the log directories of this broker's replicas to the controller, where the
-// metadata has a different directory or none. A broker with one log directory only corrects wrong
-// entries, so that the controller does not expect replicas on a disk that was replaced.
+// assignDirs reports the log directory of each local replica to the controller, if the metadata has a
+// different directory or none. A broker with one log directory only corrects wrong entries, so that
+// the controller does not expect replicas on a disk that was replaced.
 func (p *Publisher) assignDirs(t *metadata.Topic) {
 	dirs := p.cfg.Logs.PartitionDirs()
 	ids := make(map[string]metadata.UUID, len(dirs))

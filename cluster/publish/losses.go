@@ -7,9 +7,10 @@ import (
 	"kserver/engine"
 )
 
-// findLosses lists the replicas of this broker that could be elected although they may lack
-// committed records. The image contains the registration of this start, so the broker is fenced and
-// its other replicas must catch up with a leader first. findLosses runs before any log is created.
+// findLosses lists the replicas of this broker that could be elected although they may lack committed
+// records. The image contains the broker's new registration, so the broker is fenced, and its other
+// replicas must catch up with a leader before they can be elected. findLosses runs before any log is
+// created.
 func (p *Publisher) findLosses(image *metadata.MetadataImage) (losses []metadata.Loss) {
 	for t := range image.Topics() {
 		for i, state := range t.Partitions {
@@ -19,7 +20,8 @@ func (p *Publisher) findLosses(image *metadata.MetadataImage) (losses []metadata
 			}
 			tp := engine.TopicPartition{Topic: t.Name, Partition: int32(i)}
 			empty := p.onLostDisk[tp] || p.cfg.Logs.GivenUp(tp)
-			// A sole candidate remains a candidate unless it is empty, so its recovery can wait.
+			// The only leader candidate remains a candidate unless its log is empty, so its log recovery can
+			// wait.
 			others := slices.ContainsFunc(candidates, func(id int32) bool { return id != p.cfg.NodeID })
 			if empty || others && p.cfg.Logs.MayHaveLostRecords(tp) {
 				losses = append(losses, metadata.Loss{TopicID: t.ID, Index: int32(i), Empty: empty})

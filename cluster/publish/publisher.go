@@ -51,7 +51,7 @@ type Publisher struct {
 	coordinators map[string]shards
 	warnOfACLs   bool // there is no authorizer, and the warning about unenforced ACLs was not logged yet
 	started      bool // the first Publish, which carries the full image, has begun
-	// onLostDisk are the replicas that were in a log directory of lost.log.dirs.
+	// onLostDisk holds the replicas that were in a log directory listed in lost.log.dirs.
 	onLostDisk map[engine.TopicPartition]bool
 	losses     atomic.Pointer[[]metadata.Loss] // see findLosses
 }

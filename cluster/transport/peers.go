@@ -36,7 +36,7 @@ func NewPeers(b *configs.Broker, s *Security, hooks Hooks) peer.Client {
 		},
 		Protect: s.Handshake, Login: func(to peer.Node) sasl.Client { return n.Security[to.Listener].Login },
 		ConnectTimeout: n.ConnectTimeout, ConnectTimeoutMax: n.ConnectTimeoutMax,
-		// A single batch, of a topic or of the metadata log, may exceed the fetch size limit.
+		// A single record batch, from a topic or from the metadata log, may exceed the fetch size limit.
 		MaxResponseBytes: b.Replication.FetchResponseMaxBytes + max(n.MaxRequestBytes, 2*metadata.MaxBatchBytes),
 	})
 }

@@ -86,7 +86,7 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 	case !slices.Contains(isr, p.Leader) || len(isr) == 0:
 		return refuse(protocol.InvalidRequest)
 	case req.LeaderRecoveryState != 0 && (req.LeaderRecoveryState != p.RecoveryState || len(isr) > 1):
-		return refuse(protocol.InvalidRequest) // a leader can only end its recovery, and is the whole ISR until then (KIP-704)
+		return refuse(protocol.InvalidRequest) // a leader may only end its recovery, and until then it is the only ISR member (KIP-704)
 	}
 	for i, m := range members {
 		at := slices.Index(p.Replicas, m.BrokerID)

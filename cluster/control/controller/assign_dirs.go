@@ -84,7 +84,7 @@ func assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, inde
 		// The replica's disk is gone. It must not lead without its records: the followers would
 		// truncate their logs.
 		if slices.Equal(slices.Concat(p.ISR, p.ELR), []int32{broker}) {
-			return nil, &protocol.Error{Code: protocol.KafkaStorageError} // until an unclean election
+			return nil, &protocol.Error{Code: protocol.KafkaStorageError} // rejected until an unclean election picks another leader
 		}
 		if loss := changeAfterLoss(image, t, index, broker, true); loss != nil {
 			change, loss.Directories = loss, dirs

@@ -28,7 +28,7 @@ func changeEach[R any](c *Controller, timeout time.Duration, validateOnly bool, 
 	var results []R
 	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
 		var records []metadata.Record
-		if results, records = plan(image); tooLarge(records, true) { // also with validateOnly
+		if results, records = plan(image); tooLarge(records, true) { // check the size even with validateOnly
 			results, records = fail(errTooLarge), nil
 		}
 		if validateOnly {
@@ -37,7 +37,7 @@ func changeEach[R any](c *Controller, timeout time.Duration, validateOnly bool, 
 		return records
 	}, func(err error) {
 		if err != nil {
-			done(fail(err)) // plan may be writing results
+			done(fail(err)) // do not read results: plan may still be writing it
 			return
 		}
 		done(results)

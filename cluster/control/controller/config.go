@@ -29,7 +29,8 @@ type Config struct {
 	NodeID int32
 	// Dedicated is true if no broker runs in this process (process.roles=controller).
 	Dedicated bool
-	// InQuorum reports whether a node is a controller, voter or not. If nil, no node is.
+	// InQuorum reports whether a node is a quorum member, voting or not. If it is nil, no node is a
+	// member.
 	InQuorum func(id int32) bool
 	// ClusterID returns the id for a new cluster. It is called once, when the log is empty.
 	ClusterID func() string
@@ -56,8 +57,8 @@ type Config struct {
 	// SessionTimeout is how long a broker may send no heartbeat before it is fenced
 	// (broker.session.timeout.ms). Default 1.5 s.
 	SessionTimeout time.Duration
-	// ExtendSessions is true if SessionTimeout is a default value. Brokers whose heartbeat interval is
-	// too long for it then get a longer session.
+	// ExtendSessions is true if SessionTimeout was not set explicitly. A broker whose heartbeat interval
+	// is too long for the default timeout then gets a longer session.
 	ExtendSessions bool
 	// Blocked reports whether this node may be unable to read heartbeats because it is waiting for a disk. The
 	// controller then does not fence brokers with expired sessions, and calls HandOver to transfer leadership to

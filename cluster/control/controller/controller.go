@@ -80,8 +80,8 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 	})
 }
 
-// firstRecords returns the records that a newly active controller writes first: the abort of a
-// transaction that Kafka's controller left open, and the id, features and users of a new cluster.
+// firstRecords returns the records that a newly active controller writes first. They abort a
+// transaction that Kafka's controller left open, and set the id, features and users of a new cluster.
 func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []metadata.Record) {
 	if image.OpenTransaction() {
 		records = append(records, &metadata.AbortTransactionRecord{Reason: new("The controller that began the transaction is no longer active")})

@@ -137,8 +137,9 @@ func (r *retirement) move(image *metadata.MetadataImage, t *metadata.Topic, inde
 	return change
 }
 
-// nothingCommitted reports whether a partition without a leader is known to have no committed
-// records: all replicas that would have them are retired and have reported that they are empty.
+// nothingCommitted reports whether a partition without a leader is known to have no committed records.
+// This is the case if all replicas that could hold such records are retired and have reported that
+// they are empty.
 func (r *retirement) nothingCommitted(p *metadata.Partition) bool {
 	complete := slices.Concat(p.ISR, p.ELR)
 	if len(complete) == 0 {

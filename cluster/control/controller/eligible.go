@@ -27,7 +27,7 @@ func (c *Controller) addELRUpdates(image *metadata.MetadataImage, records []meta
 		}
 		t, ok := image.TopicByID(change.TopicID)
 		if !ok || int(change.Index) >= len(t.Partitions) {
-			continue // start rejects the invalid record
+			continue // Controller.start rejects the invalid record
 		}
 		switch p := t.Partitions[change.Index]; {
 		case keeps:
@@ -84,8 +84,9 @@ func (c *Controller) dropOutdatedELR(image *metadata.MetadataImage, t *metadata.
 	return &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(index), ELR: []int32{}, LastKnownELR: []int32{}}
 }
 
-// clearAffectedELRs clears the ELRs affected by changes to min.insync.replicas: leaders may then commit records
-// that the ELR members do not have. A partition with an empty ISR commits nothing, so it keeps its ELR.
+// clearAffectedELRs clears the ELRs that are affected by changes to min.insync.replicas. After such a
+// change, leaders may commit records that the ELR members do not have. A partition with an empty ISR
+// commits nothing, so it keeps its ELR.
 func clearAffectedELRs(image *metadata.MetadataImage, settings []metadata.Record) (changes []metadata.Record) {
 	all, topics := false, map[string]bool{}
 	for _, r := range settings {

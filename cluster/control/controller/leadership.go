@@ -38,8 +38,8 @@ func isHealthy(image *metadata.MetadataImage, p *metadata.Partition) bool {
 // repair returns the change that a partition needs after brokers joined or left, or nil. Unavailable
 // replicas leave the ISR, and an unavailable leader is replaced by the next ISR member or by an ELR
 // member. Without the ELR feature the ISR never becomes empty, because only its last members have all
-// records. If no candidate is available, the partition has no leader, unless unclean allows a leader
-// that may miss records.
+// records. If no candidate is available, the partition has no leader, unless unclean is true, which
+// allows a leader that may lack records.
 func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean bool) *metadata.PartitionChangeRecord {
 	p := t.Partitions[index]
 	isr := make([]int32, 0, len(p.ISR))
@@ -84,9 +84,10 @@ func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean
 	return change
 }
 
-// finishByElection completes a reassignment, if possible, in a change that elects a replica from
-// outside the ISR. If the other replicas never return, there is no later ISR change to complete it.
-// After an unclean election the other replicas have nothing worth keeping, so minISR does not apply.
+// finishByElection completes a reassignment, if possible, as part of a change that elects a replica
+// from outside the ISR. Otherwise, if the other replicas never return, no later ISR change would
+// complete the reassignment. After an unclean election the data of the other replicas is obsolete, so
+// minISR does not apply.
 func finishByElection(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord, minISR int) {
 	if !p.Reassigning() || change == nil || change.Leader == nil || change.ISR == nil {
 		return
@@ -128,7 +129,7 @@ func sameMembers(a, b []int32) bool {
 	return true
 }
 
-// repairs lists the changes of all partitions that need one.
+// repairs returns the changes for all partitions that need a repair.
 func (c *Controller) repairs(image *metadata.MetadataImage) (records []metadata.Record) {
 	for t := range image.Topics() {
 		for i := range t.Partitions {
@@ -154,7 +155,7 @@ func (c *Controller) repairOf(image *metadata.MetadataImage, t *metadata.Topic, 
 	return change
 }
 
-// repairAll proposes the changes of all partitions that need one.
+// repairAll proposes the changes for all partitions that need a repair.
 func (c *Controller) repairAll() {
 	c.start(&operation{plan: c.repairs, done: c.logFailure("elect leaders")})
 }
@@ -193,7 +194,7 @@ func (c *Controller) changeBroker(change func(*metadata.MetadataImage) metadata.
 			}
 			d := metadata.NewDelta(image)
 			if d.ApplyAll([]metadata.Record{r}) != nil {
-				return []metadata.Record{r} // start rejects the invalid record
+				return []metadata.Record{r} // Controller.start rejects the invalid record
 			}
 			return append([]metadata.Record{r}, c.repairs(d.Image())...)
 		},

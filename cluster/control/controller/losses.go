@@ -49,8 +49,8 @@ func (c *Controller) suspectAllReplicas(id int32, done func(error)) {
 	})
 }
 
-// commitLosses commits the loss report of a heartbeat, and then handles the rest of the heartbeat. So
-// after any successful response the broker may discard its evidence of the losses.
+// commitLosses commits the loss report of a heartbeat, and then handles the rest of the heartbeat.
+// After any successful response, the broker can therefore discard its own record of the losses.
 func (c *Controller) commitLosses(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg.BrokerHeartbeatResponse)) {
 	report, found := protocol.Tag(&req.UnknownTags, protocol.TagLosses)
 	if !found {

@@ -12,8 +12,8 @@ import (
 type Reassignment struct {
 	Topic      string
 	Partitions []PartitionReassignment
-	// KeepFactor rejects a target with another number of replicas than the partition has, or will have
-	// after its current reassignment (KIP-860).
+	// KeepFactor rejects a target that would change the replication factor (KIP-860). If the partition
+	// is being reassigned, its factor after that reassignment counts.
 	KeepFactor bool
 }
 
@@ -172,8 +172,8 @@ func (c *Controller) minISRToFinish(image *metadata.MetadataImage, t *metadata.T
 	return c.strictestMinISR(image, t)
 }
 
-// finishWaiting returns the change that completes a reassignment without an ISR change, or nil. That
-// becomes possible when min.insync.replicas is lowered.
+// finishWaiting returns the change that completes a reassignment without an ISR change, or nil. A
+// reassignment can complete in this way after min.insync.replicas is lowered.
 func (c *Controller) finishWaiting(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
 	if len(t.Partitions[index].Removing) == 0 {
 		return nil

@@ -43,7 +43,8 @@ func firstDirectory(image *metadata.MetadataImage, broker int32) metadata.UUID {
 	return metadata.DirectoryUnassigned
 }
 
-// placer places the replicas of one change. It counts what it has placed, which the image does not show yet.
+// placer places the replicas of one change. It counts the replicas that it has placed, because the
+// image does not show them yet.
 type placer struct {
 	image   *metadata.MetadataImage
 	brokers []placement.Broker
@@ -51,8 +52,9 @@ type placer struct {
 	added   int // replicas of new partitions
 }
 
-// maxAddedReplicas bounds the replicas of one change before they are placed, which takes time. More would
-// not fit into a batch: the record of a partition has a broker id and a directory id for each.
+// maxAddedReplicas limits the replicas that one change adds. It is checked before placement, which is
+// slow. More replicas would not fit into a batch, because a partition record has a broker id and a
+// directory id for each replica.
 const maxAddedReplicas = metadata.MaxBatchBytes / (4 + 16)
 
 // clusterLoad is the load of the brokers as last counted, plus what was placed since.
@@ -63,9 +65,10 @@ type clusterLoad struct {
 	uses       int64 // placers created since then
 }
 
-// recountPartitions limits the cost of recounting the load: on average, this many partitions are counted per
-// placement or metadata record. A larger cluster is not recounted every time. Its load may be slightly out of
-// date, which affects only the choice between brokers that are equally good for the topic.
+// recountPartitions limits the cost of recounting the broker load: on average, this many partitions
+// are counted per placement or metadata record. A cluster with more partitions is not recounted every
+// time, so its load may be slightly out of date. This affects only the choice between brokers that are
+// equally good for the topic.
 const recountPartitions = 512
 
 // newPlacer returns a placer for a change of image.
@@ -82,7 +85,7 @@ func (c *Controller) newPlacer(image *metadata.MetadataImage) *placer {
 		}
 	}
 	brokers := make([]placement.Broker, len(image.Brokers()))
-	first := c.randomBelow(len(brokers)) // ties do not always go to the lowest id
+	first := c.randomBelow(len(brokers)) // random, so that the lowest id does not win every tie
 	for i, b := range image.Brokers() {
 		to := &brokers[(first+i)%len(brokers)]
 		if to.ID = b.ID; b.Rack != nil {
@@ -107,8 +110,8 @@ func (pl *placer) count(state placement.State) (n int) {
 	return n
 }
 
-// add places count new partitions of a topic, given its existing partitions. The error message is
-// Kafka's, without the prefix.
+// add places count new partitions of a topic, given its existing partitions. The error has Kafka's
+// message, without the prefix.
 func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*metadata.Partition, *protocol.Error) {
 	refuse := func(format string, args ...any) ([]*metadata.Partition, *protocol.Error) {
 		return nil, protocol.Errorf(protocol.InvalidReplicationFactor, format, args...)
@@ -151,8 +154,8 @@ func (pl *placer) extend(replicas []int32, factor int) []int32 {
 	return extended
 }
 
-// randomBelow returns a number in [0, n). Without random bytes it is 0, which
-// only makes the spread less even.
+// randomBelow returns a random number in [0, n). If the random source fails it returns 0, which only
+// makes the placement less even.
 func (c *Controller) randomBelow(n int) int {
 	if n <= 1 {
 		return 0

@@ -21,7 +21,7 @@ type proposal struct {
 	waiting []func(error)
 }
 
-// start plans a change on top of all that were planned before it, and proposes its records. The draft
+// start plans a change on top of all changes planned earlier, and proposes its records. The draft
 // changes only after the records have passed every check.
 func (c *Controller) start(op *operation) {
 	if c.epoch == 0 {
@@ -61,7 +61,7 @@ func (c *Controller) start(op *operation) {
 	switch {
 	case len(batches) > 0:
 		for _, b := range batches[:len(batches)-1] {
-			c.propose(op, b, func(error) {}) // if one of these batches is lost, so is the last
+			c.propose(op, b, func(error) {}) // if one of these batches is lost, the last batch is lost too
 		}
 		c.propose(op, batches[len(batches)-1], finish)
 	case c.inFlight != nil: // the result is valid only if the draft it was planned on is committed
@@ -74,7 +74,7 @@ func (c *Controller) start(op *operation) {
 	}
 }
 
-// tooLarge reports whether records have to be refused for their size.
+// tooLarge reports whether records must be rejected because of their size.
 func tooLarge(records []metadata.Record, atomic bool) bool {
 	return atomic && !metadata.Fits(records) ||
 		slices.ContainsFunc(records, func(r metadata.Record) bool { return metadata.RecordBytes(r) > maxRecordBytes })

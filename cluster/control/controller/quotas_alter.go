@@ -21,7 +21,7 @@ const (
 // quotaKey describes the entities and values that a quota key accepts.
 type quotaKey struct {
 	ofIP     bool
-	integral string  // Kafka's name of the integer type, with its article; "" if fractions are allowed
+	integral string  // Kafka's name of the integer type, with "a" or "an"; "" if fractions are allowed
 	max      float64 // maximum value, if integral is set
 }
 

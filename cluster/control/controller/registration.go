@@ -12,8 +12,8 @@ import (
 
 // register handles BrokerRegistration (key 62). The broker epoch is the offset of the registration
 // record. A broker starts fenced, so that its partitions get other leaders and it returns as a
-// follower. The exception is the only broker of a cluster that runs in this process: it has nothing to
-// catch up with.
+// follower. The exception is a broker that runs in this process and is the only broker of the cluster:
+// it has nothing to catch up with.
 func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*kmsg.BrokerRegistrationResponse)) {
 	resp := kmsg.NewPtrBrokerRegistrationResponse()
 	resp.BrokerEpoch = -1
@@ -71,7 +71,8 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 			answer(err)
 			return
 		}
-		// Do this before responding: without its epoch the broker stays fenced and cannot be elected.
+		// Do this before responding. Until the broker gets its epoch, it stays fenced and cannot be
+		// elected.
 		c.cfg.Executor.Post(func() { c.suspectAllReplicas(b.ID, answer) })
 	})
 	if c.epoch == 0 { // the proposal failed and the controller resigned
@@ -82,9 +83,10 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	}
 }
 
-// restarted reports whether b is the broker registered as old, restarted after a crash. A shared log
-// directory shows this, because only one process can use a directory. If old registers again anyway,
-// one node is a copy of the other, and the newer incarnation keeps the registration.
+// restarted reports whether b is the same broker as old, restarted after a crash. This is the case if
+// both registrations have a log directory in common, because only one process can use a directory. If
+// old still registers again, one node is a copy of the other, and the newer incarnation keeps the
+// registration.
 func (c *Controller) restarted(old, b *metadata.Broker) bool {
 	return c.sessions.replaced[b.ID] != b.Incarnation && slices.ContainsFunc(b.LogDirs, func(dir metadata.UUID) bool { return slices.Contains(old.LogDirs, dir) })
 }

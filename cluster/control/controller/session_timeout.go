@@ -16,7 +16,7 @@ const slowHeartbeats = 2
 // heartbeatTiming tracks the heartbeat timing of one broker registration.
 type heartbeatTiming struct {
 	epoch int64
-	last  time.Time     // on Controller.awake
+	last  time.Time     // time of the last heartbeat, on the Controller.awake clock
 	late  int           // consecutive heartbeats that arrived after the session expired
 	gap   time.Duration // the shortest interval between the late heartbeats
 	// interval is the estimated heartbeat interval: 0 until slowHeartbeats heartbeats were late, then gap.

@@ -13,7 +13,7 @@ import (
 // sessions tracks the brokers that send heartbeats to this controller. A broker that sends none for
 // its sessionTimeout is fenced, and its partitions get new leaders.
 type sessions struct {
-	heard   map[int32]time.Time // the last heartbeat, by broker, on Controller.awake
+	heard   map[int32]time.Time // time of the last heartbeat, by broker, on the Controller.awake clock
 	timings map[int32]heartbeatTiming
 	// unanswered counts, by broker, the heartbeats whose responses are waiting for a commit.
 	unanswered map[int32]int
@@ -24,7 +24,7 @@ type sessions struct {
 	left     map[int32]int64
 	stop     func()    // cancels the next session check
 	balanced time.Time // time of the last complete leader rebalance
-	changed  time.Time // when a broker was last fenced or unfenced, on Controller.awake
+	changed  time.Time // when a broker was last fenced or unfenced, on the Controller.awake clock
 	// repaired is true once repairInherited has run.
 	repaired bool
 	// replaced holds, by broker, the incarnation that a newer registration displaced.
@@ -33,7 +33,7 @@ type sessions struct {
 	stalled map[int32]bool
 }
 
-// startSessions gives every unfenced broker a full session, in which it must find this controller.
+// startSessions gives every unfenced broker a full session timeout to find this controller.
 func (c *Controller) startSessions() {
 	c.sessions = sessions{
 		balanced: c.cfg.Clock.Now(), changed: c.awake.Now(), heard: map[int32]time.Time{}, unanswered: map[int32]int{},
@@ -56,9 +56,9 @@ func (c *Controller) stopSessions() {
 	c.sessions = sessions{}
 }
 
-// Heard reports when a broker was last heard from before this controller became active. The broker's
-// session then counts from that time. At least half of the session remains, so that a broker that had
-// no controller for a while can find this one.
+// Heard tells the controller when a broker was last heard from, before this controller became active.
+// The broker's session then counts from that time. At least half of the session timeout remains, so
+// that a broker that had no controller for a while can find this controller.
 func (c *Controller) Heard(id int32, at time.Time) {
 	c.cfg.Executor.Post(func() {
 		at := c.awake.Now().Add(at.Sub(c.cfg.Clock.Now()))
@@ -117,7 +117,7 @@ func (c *Controller) fenceExpired() {
 			c.sessions.heard[b.ID] = now
 		}
 		if heard, ok := c.sessions.heard[b.ID]; !b.Fenced && b.ID != c.localBroker() && (!ok || now.Sub(heard) >= c.sessionTimeout(b)) {
-			if c.cfg.Blocked() { // the heartbeat may be waiting here, unread
+			if c.cfg.Blocked() { // the heartbeat may have arrived, but this node cannot read it yet
 				c.sessions.heard[b.ID] = now
 				c.cfg.HandOver()
 				continue
@@ -128,8 +128,8 @@ func (c *Controller) fenceExpired() {
 	}
 }
 
-// repairInherited runs, once, the elections that the previous controller did not finish or that its
-// configs did not allow. It runs at the first session check, when live brokers have sent a heartbeat.
+// repairInherited runs the elections that the previous controller did not finish, or that its configs
+// did not allow. It runs once, at the first session check, when live brokers have sent a heartbeat.
 func (c *Controller) repairInherited() {
 	if c.epoch != 0 && !c.sessions.repaired {
 		c.sessions.repaired = true
@@ -233,7 +233,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		c.fence(b.ID, b.Epoch, after(true))
 		return
 	case req.WantShutdown && !b.InControlledShutdown:
-		c.log.Info("broker in controlled shutdown: moving its leaders to other brokers", "broker", b.ID)
+		c.log.Info("broker in controlled shutdown: moving its partition leadership to other brokers", "broker", b.ID)
 		c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
 			if now, ok := image.Broker(b.ID); !ok || now.Epoch != b.Epoch || now.InControlledShutdown {
 				return nil
@@ -249,7 +249,8 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		c.fence(b.ID, b.Epoch, after(true))
 		return
 	case len(dirs) < len(b.LogDirs):
-		c.log.Warn("broker has offline log directories: moving their leaders to other brokers", "broker", b.ID, "online", len(dirs))
+		c.log.Warn("broker has offline log directories: moving the leadership of their partitions to other brokers",
+			"broker", b.ID, "online", len(dirs))
 		c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
 			if now, ok := image.Broker(b.ID); !ok || now.Epoch != b.Epoch {
 				return nil

@@ -40,7 +40,8 @@ type TopicSetting struct {
 // TopicResult is the result for one topic.
 type TopicResult struct {
 	Name string
-	// Topic is the topic that was created, or would be without validateOnly. It is nil on error.
+	// Topic is the created topic or, with validateOnly, the topic that would have been created. It is
+	// nil on error.
 	Topic *metadata.Topic
 	Err   *protocol.Error
 }

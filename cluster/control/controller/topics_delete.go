@@ -80,8 +80,8 @@ func planDeletes(image *metadata.MetadataImage, refs []TopicRef, permit Permit) 
 }
 
 // findDeletable looks up the topic of ref. names and ids count how often the request mentions each
-// name and id. It makes the count of a duplicate negative, to mark that the duplicate has its result.
-// It may return both a topic and an error.
+// name and id. findDeletable negates the count of a duplicate, to mark that the duplicate already has
+// a result. It may return both a topic and an error.
 func findDeletable(image *metadata.MetadataImage, ref TopicRef, names map[string]int, ids map[metadata.UUID]int) (*metadata.Topic, *protocol.Error) {
 	switch {
 	case ref.Name == nil && ref.ID.IsZero():

@@ -74,8 +74,8 @@ func minDeclared(image *metadata.MetadataImage, key string) (lowest int) {
 	return lowest
 }
 
-// addReplicas starts reassignments that add replicas to the partitions with fewer than factor. It
-// skips partitions that are already being reassigned.
+// addReplicas starts reassignments that add replicas to the partitions that have fewer than factor
+// replicas. It skips partitions that are already being reassigned.
 func (c *Controller) addReplicas(image *metadata.MetadataImage, t *metadata.Topic, notes topicNotes, factor int) []metadata.Record {
 	if !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) < factor }) {
 		return nil
@@ -149,8 +149,8 @@ func (c *Controller) strictestMinISR(image *metadata.MetadataImage, t *metadata.
 	return n
 }
 
-// restoreMinISR restores the topic's min.insync.replicas to before, its value before addReplicas. ""
-// means that the topic had no override.
+// restoreMinISR resets the topic's min.insync.replicas to the value that it had before addReplicas.
+// The parameter before holds that value; "" means that the topic had no override.
 func (c *Controller) restoreMinISR(image *metadata.MetadataImage, t *metadata.Topic, notes topicNotes, before string) []metadata.Record {
 	restored := *t
 	if restored.Configs = nil; before != "" {

@@ -8,8 +8,9 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// topicNotes holds the state for growing an internal topic: the progress so far, and the operator
-// decisions that growth must not undo. The notes are stored as configs of type metadata.ResourceNotes.
+// topicNotes holds the state for adding replicas to an internal topic (see topics_grow.go): the
+// progress so far, and the operator decisions that the controller must not undo. The notes are stored
+// as configs of type metadata.ResourceNotes.
 type topicNotes struct {
 	resource metadata.ConfigResource
 	values   map[string]string
@@ -45,9 +46,9 @@ func (n topicNotes) declined(broker int32) bool {
 	return ok
 }
 
-// noteFewerReplicas returns the notes to write with an operator's reassignments. If these remove
-// replicas from an internal topic or cancel its growth, the topic later grows only onto brokers that
-// join afterwards. So a drained broker stays empty.
+// noteFewerReplicas returns the notes to write together with an operator's reassignments. If the
+// reassignments remove replicas from an internal topic, or cancel the addition of replicas, the topic
+// later gets replicas only on brokers that join afterwards. This keeps a drained broker empty.
 func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record) (records []metadata.Record) {
 	noted := map[metadata.UUID]bool{}
 	for _, r := range changes {
@@ -68,8 +69,8 @@ func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record)
 	return records
 }
 
-// forgetDeclined removes the notes about a broker that is being unregistered, because the next broker
-// with that id is a new one.
+// forgetDeclined removes the notes about a broker that is being unregistered, because a later broker
+// with the same id is a different broker.
 func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []metadata.Record) {
 	for _, keys := range configs.InternalTopics {
 		if t, ok := image.Topic(keys.Name); ok {
@@ -81,8 +82,9 @@ func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []meta
 	return records
 }
 
-// noteChosenMinISR returns the notes to write with an operator's config change. If the change covers
-// min.insync.replicas of an internal topic, growth no longer modifies that config.
+// noteChosenMinISR returns the notes to write together with an operator's config change. If the change
+// covers min.insync.replicas of an internal topic, the controller no longer adjusts that config by
+// itself.
 func noteChosenMinISR(image *metadata.MetadataImage, a *ConfigAlteration) []metadata.Record {
 	t, ok := image.Topic(a.Resource.Name)
 	if a.Resource.Type != metadata.ResourceTopic || !ok || !t.Internal {

@@ -48,10 +48,10 @@ type MetadataLoader struct {
 
 	mu      sync.Mutex
 	latest  *metadata.MetadataImage // with every committed record
-	stored  *metadata.MetadataImage // see Stored; nil until a batch reaches StoredEnd, and once published
-	sealed  bool                    // latest was handed out, so the next batch must build a new image
+	stored  *metadata.MetadataImage // see Stored; nil until a batch reaches StoredEnd, and again after it is published
+	sealed  bool                    // latest was returned to a caller, so the next batch must build a new image
 	changes []*metadata.Delta       // not published yet, in order
-	openAt  int64                   // OpenAt; publishing begins when latest has this offset
+	openAt  int64                   // set by OpenAt; publishing begins when latest reaches this offset
 	open    bool
 	busy    bool // a change is being published on the executor
 	failed  bool
@@ -67,12 +67,12 @@ type waiter struct {
 
 // Metrics holds the counters of a MetadataLoader since startup.
 type Metrics struct {
-	Records  atomic.Int64 // applied
+	Records  atomic.Int64 // records applied
 	Failures atomic.Int64 // changes that this node failed to apply
 }
 
-// maxChanges limits the queue of changes that are published one by one. Beyond it, new batches are
-// merged into the last change.
+// maxChanges limits the queue of changes that are published one by one. When the queue is full, new
+// batches are merged into the last change.
 const maxChanges = 64
 
 // New returns a MetadataLoader with an empty image.
@@ -129,7 +129,7 @@ func (l *MetadataLoader) Committed(c metadata.Committed) {
 	}
 	if len(skipped) > 0 {
 		l.cfg.Logger.Warn("skipping metadata records that conflict with earlier records (all nodes skip them): "+
-			"an earlier release wrote them after a change that it had discarded",
+			"an earlier release wrote them based on a change that it had discarded",
 			"offset", c.BaseOffset, "records", len(skipped), "first", skipped[0])
 	}
 	l.latest = d.Next

@@ -55,7 +55,7 @@ func (d *LogDirs) Assign(topic [16]byte, index int32, dir [16]byte) {
 	}
 	d.inFlight = true
 	d.mu.Unlock()
-	d.Clock.AfterFunc(0, d.sendQueued) // deferred, to batch the other partitions of the topic
+	d.Clock.AfterFunc(0, d.sendQueued) // send later, so that the other partitions of the topic go in the same request
 }
 
 // sendQueued sends the queued assignments.

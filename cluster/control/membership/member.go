@@ -27,16 +27,16 @@ type Config struct {
 	// Declared lists further configs for the registration; see metadata.Declare.
 	Declared []metadata.FeatureRange
 	// MissingDirs lists the LogDirs that are missing. StartFenced means that some partitions start empty
-	// or may have lost records. The broker then asks to be fenced in its first heartbeat, so that they
-	// get a new leader epoch.
+	// or may have lost records. The broker then asks to be fenced in its first heartbeat, so that these
+	// partitions get a new leader epoch.
 	MissingDirs []metadata.UUID
 	StartFenced bool
 	// PreviousEpoch is the broker epoch before this start, or -1 if records may have been lost since
 	// then (KIP-966).
 	PreviousEpoch int64
-	// Losses returns the replicas that may have lost records, which are known once the first image is
-	// published. The list is complete if TrackedEpoch is the broker epoch before this start. If Losses
-	// is nil, there are none.
+	// Losses returns the replicas that may have lost records. They are known once the first image is
+	// published. The list is complete if TrackedEpoch is the broker epoch before this start. A nil
+	// Losses means that no replica has lost records.
 	Losses       func() []metadata.Loss
 	TrackedEpoch int64
 	// LossesReported is called once per registration, when the controller has accepted the losses. It

@@ -6,7 +6,8 @@ import (
 	"kserver/protocol"
 )
 
-// producerIDs is the block of producer ids that this broker hands out. Ids left at shutdown are never used.
+// producerIDs is the block of producer ids that this broker assigns to clients. Ids that remain at
+// shutdown are never used.
 type producerIDs struct {
 	next, end int64
 	waiting   []func(int64, error) // callers waiting for the next block, which has been requested

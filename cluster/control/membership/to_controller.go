@@ -31,12 +31,13 @@ type ToController struct {
 	RetryPause time.Duration
 }
 
-// watchInterval is how often a pending request checks that its controller is still the active one. A
-// controller that is partitioned away never responds.
+// watchInterval is how often a pending request checks that its controller is still the active
+// controller. A controller that is cut off by a network partition never responds.
 const watchInterval = 500 * time.Millisecond
 
 // Forwarded requests from all clients share one connection, in Envelope requests. A client controls
-// the content and timeout of its request, and must not be able to keep that connection closed.
+// the content and timeout of its request. These limits stop one client from breaking the shared
+// connection again and again.
 const (
 	// maxForwardLosses limits how often a forwarded request may lose its connection. The request
 	// itself may be the cause: a controller closes the connection if a request is too large.
@@ -72,7 +73,8 @@ type attempts struct {
 	stopWatch func() // nil if no attempt went to another node
 }
 
-// begin starts the attempt after ended. It returns false if ended is not the current attempt.
+// begin starts the attempt that follows attempt number ended. It returns false if ended is not the
+// current attempt.
 func (a *attempts) begin(ended int) (number int, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -99,7 +101,7 @@ func (a *attempts) finish(number int, resp kmsg.Response, err error) {
 	}
 }
 
-// next sends the request to the active controller after attempt ended is over.
+// next sends the request to the active controller after attempt number ended is over.
 func (a *attempts) next(ended int) {
 	number, ok := a.begin(ended)
 	if !ok {

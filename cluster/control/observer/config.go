@@ -54,7 +54,8 @@ type Config struct {
 	// Snapshots says when snapshots are taken and how much of the log is kept.
 	Snapshots snapshots.Policy
 
-	// KnownCommitted is an offset below which Log was committed before this start, 0 if none is known.
+	// KnownCommitted is an offset below which Log is known to have been committed before this node
+	// started, or 0 if unknown.
 	KnownCommitted int64
 
 	// Found is called with the controllers' cluster id before the first fetch. It returns an error if

@@ -87,7 +87,7 @@ func (o *Observer) onFetch(from peer.Node, r kmsg.Response) {
 	var err error
 	switch code := protocol.ErrorCode(data.ErrorCode); {
 	case code == protocol.FencedLeaderEpoch, code == protocol.UnknownLeaderEpoch, code == protocol.NotLeaderOrFollower:
-		if from.Addr() == o.leader.Addr() { // it has just become, or ceased to be, the leader
+		if from.Addr() == o.leader.Addr() { // that controller has just gained or lost the leadership
 			o.scheduleNext()
 			return
 		}
@@ -112,9 +112,10 @@ func (o *Observer) onFetch(from peer.Node, r kmsg.Response) {
 	o.sendNext()
 }
 
-// divergesTooEarly reports whether a diverging epoch comes from a leader that has not yet committed in
-// its own epoch; otherwise its high watermark would be past the end of every earlier epoch. In release
-// 41a1711 such a leader reports its high watermark as its log end, so the divergence must be ignored.
+// divergesTooEarly reports whether a diverging epoch comes from a leader that has not yet committed an
+// entry in its own epoch. After such a commit, the high watermark would be past the end of every
+// earlier epoch. In release 41a1711 such a leader reports its high watermark as its log end offset, so
+// the divergence must be ignored.
 func divergesTooEarly(data *kmsg.FetchResponseTopicPartition) bool {
 	at := data.DivergingEpoch
 	return at.Epoch >= 0 && at.Epoch < data.CurrentLeader.LeaderEpoch && at.EndOffset == data.HighWatermark

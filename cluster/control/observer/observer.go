@@ -88,7 +88,7 @@ func (o *Observer) Start() {
 func (o *Observer) Close(done func()) {
 	o.cfg.Executor.Post(func() {
 		o.closed = true
-		o.cfg.Background.Post(func() { o.cfg.Executor.Post(done) }) // after a snapshot that is being written
+		o.cfg.Background.Post(func() { o.cfg.Executor.Post(done) }) // waits for a snapshot that is being written
 	})
 }
 
@@ -172,7 +172,7 @@ func (o *Observer) scheduleNext() {
 }
 
 // follow records the leader that a controller reports, and returns true. If the epoch is stale, or the
-// leader or its address is unknown, it calls lost and returns false.
+// leader or its address is unknown, it calls tryNextController and returns false.
 func (o *Observer) follow(from peer.Node, leader, epoch int32, endpoint func() (peer.Node, bool)) (leads bool) {
 	if epoch < o.epoch || leader < 0 {
 		o.tryNextController()
@@ -229,7 +229,7 @@ func (o *Observer) commit() error {
 				break
 			}
 			if batch.BaseOffset() != o.applied {
-				return fmt.Errorf("batch at offset %d begins at %d", o.applied, batch.BaseOffset())
+				return fmt.Errorf("expected a batch at offset %d, but its base offset is %d", o.applied, batch.BaseOffset())
 			}
 			if err := batch.CheckCRC(); err != nil {
 				return fmt.Errorf("batch at offset %d: %w", o.applied, err)

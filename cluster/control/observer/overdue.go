@@ -9,10 +9,11 @@ import (
 	"kserver/cluster/peer"
 )
 
-// A controller that hangs or is partitioned away does not close its connections. The voters replace it
-// long before a fetch times out, and the new leader fences the brokers that do not find it within
-// their session timeout. So while a fetch is overdue, the observer asks the other controllers for the
-// current leader. It also keeps waiting for the fetch, which may only be slow.
+// A controller that hangs or is cut off by a network partition does not close its connections. The
+// voters replace it long before a fetch times out, and the new leader fences the brokers that do not
+// find the new leader within their session timeout. So while a fetch is overdue, the observer asks the
+// other controllers for the current leader. It also keeps waiting for the fetch, which may only be
+// slow.
 
 const (
 	// overdueBackoff is how late a fetch must be before the first leader probe, and the interval between probes.
@@ -21,8 +22,8 @@ const (
 	overdueClass = "metadata-leader"
 )
 
-// watch probes the controllers other than silent, in turn. It starts after d, and stops when the given
-// request has ended.
+// watch probes the controllers in turn, except the controller silent. It starts after d, and stops
+// when the given request has ended.
 func (o *Observer) watch(request int, silent peer.Node, d time.Duration) {
 	o.stopWatch = o.cfg.Clock.AfterFunc(d, func() {
 		o.cfg.Executor.Post(func() {

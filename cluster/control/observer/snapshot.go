@@ -182,7 +182,7 @@ func (o *Observer) saveSnapshot(piece []byte, size int64) error {
 	}
 	if d.at += int64(len(piece)); d.at < size {
 		if len(piece) == 0 {
-			return fmt.Errorf("the controller's snapshot of %d bytes ends after %d bytes", size, d.at)
+			return fmt.Errorf("the controller's snapshot is truncated: expected %d bytes, received %d", size, d.at)
 		}
 		return nil
 	}
@@ -204,7 +204,7 @@ func (o *Observer) saveSnapshot(piece []byte, size int64) error {
 		return err
 	}
 	o.snapshot = d.SnapshotID
-	// Log records after that offset may be uncommitted records from an old leader.
+	// Log records after the snapshot's end offset may be uncommitted records from an old leader.
 	if err := o.cfg.Log.TruncateFullyAndStartAt(o.snapshot.EndOffset); err != nil {
 		return err
 	}

@@ -15,7 +15,8 @@ import (
 	"kserver/protocol"
 )
 
-// SourceLog is what a Source reads of the metadata log. Its methods are safe for concurrent use.
+// SourceLog is the part of the metadata log's interface that a Source uses. Its methods are safe for
+// concurrent use.
 type SourceLog interface {
 	Start() int64
 	Read(offset int64, maxBytes int) ([]byte, error)
@@ -24,8 +25,8 @@ type SourceLog interface {
 
 // Leadership is a controller's view of the quorum leader.
 type Leadership struct {
-	// Leader is the leader's id, or -1 if unknown. Here is true if this controller is the leader and
-	// has committed in its epoch. Before that, its high watermark may be lower than an observer's.
+	// Leader is the leader's id, or -1 if unknown. Here is true if this controller is the leader and has
+	// committed an entry in its epoch. Before that, its high watermark may be lower than an observer's.
 	Leader int32
 	Here   bool
 	Epoch  int32
@@ -62,8 +63,8 @@ type waitingFetch struct {
 }
 
 // Fetch serves an observer's fetch. It responds at once if it has anything new for the observer.
-// Otherwise it waits for new records, a leader change, the request's MaxWaitMillis, or a call to now.
-// done must not block.
+// Otherwise it waits for new records, a leader change, the request's MaxWaitMillis, or a call of the
+// function now. done must not block.
 func (s *Source) Fetch(req *kmsg.FetchRequest, done func(*kmsg.FetchResponse)) (now func()) {
 	s.recordFetch(req)
 	resp, isNews := s.buildResponse(req)
@@ -173,7 +174,8 @@ func (s *Source) fill(out *kmsg.FetchResponseTopicPartition, p *kmsg.FetchReques
 	if p.FetchOffset > 0 || p.LastFetchedEpoch > 0 || start > 0 {
 		epoch, end := s.Log.EndOffsetForEpoch(p.LastFetchedEpoch)
 		if start > 0 && (p.FetchOffset < start || epoch < 0) {
-			// The observer's log ends before this log starts, or exactly there with a snapshot.
+			// The observer's log ends before the start of this log, or the observer has a snapshot that
+			// ends exactly at the start.
 			newest, known, err := s.snapshots(metadata.SnapshotID{EndOffset: p.FetchOffset, Epoch: p.LastFetchedEpoch})
 			if err != nil {
 				return fail(protocol.KafkaStorageError)

@@ -14,7 +14,7 @@ import (
 	"kserver/protocol"
 )
 
-// snapshots returns the newest snapshot, and reports whether the snapshot asked exists.
+// snapshots returns the newest snapshot, and reports whether the requested snapshot exists.
 func (s *Source) snapshots(asked metadata.SnapshotID) (newest metadata.SnapshotID, known bool, err error) {
 	ids, err := snapshots.Dir{FS: s.FS, Path: s.Dir}.List()
 	if err != nil {
@@ -30,7 +30,7 @@ func (s *Source) snapshots(asked metadata.SnapshotID) (newest metadata.SnapshotI
 }
 
 // errNoSnapshot means that the start of the log is missing and no snapshot covers it.
-var errNoSnapshot = errors.New("observer: no metadata snapshot reaches the log start offset")
+var errNoSnapshot = errors.New("observer: no metadata snapshot covers the records before the log start offset")
 
 // FetchSnapshot returns one chunk of a snapshot to an observer. It blocks on disk reads.
 func (s *Source) FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapshotResponse {

@@ -172,7 +172,7 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 		return fail(err)
 	}
 	if confVoters(list) == 0 {
-		return fail(errors.New("no voter is left"))
+		return fail(errors.New("the change leaves no voter"))
 	}
 	at := position(list, q.cfg.Self.ID)
 	leads := q.role.leader == q.cfg.Self.ID
@@ -202,9 +202,9 @@ func (q *Quorum) changeMembers(e *pb.Entry) error {
 	return nil
 }
 
-// reconfigure changes Raft's configuration from the current members to list. This is a single step,
-// except on a controller with a new disk: it replays the changes on top of its configured voters,
-// which may differ from the cluster's initial voters.
+// reconfigure changes Raft's configuration from the current members to list. This normally takes a
+// single step. A controller with a new disk may need more, because it replays the changes on top of
+// its configured voters, which may differ from the cluster's initial voters.
 func (q *Quorum) reconfigure(list []Member) {
 	apply := func(kind pb.ConfChangeType, id int32) {
 		q.node.ApplyConfChange(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: kind.Enum(), NodeId: new(raftID(id))}}})

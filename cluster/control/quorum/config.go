@@ -78,7 +78,8 @@ type Config struct {
 	// MaxMessageBytes is the largest request that other controllers accept (socket.request.max.bytes).
 	// Quorum.SetLimit overrides it per node. Default 100 MiB.
 	MaxMessageBytes int
-	// Suggest asks the owner to call Quorum.Change, ordered with the metadata changes. It runs on the executor.
+	// Suggest asks the owner of the Quorum to call Quorum.Change, in sequence with the metadata changes.
+	// It runs on the executor.
 	Suggest func(Change)
 	// Changed is called on the executor when the members have changed.
 	Changed func()
@@ -153,7 +154,7 @@ func (c *Config) check() error {
 	need(c.Log != nil && c.FS != nil && c.StatePath != "" && c.Dir != "", "log")
 	need(c.Image != nil && c.Restored != nil && c.Background != nil, "snapshots")
 	need(c.Send != nil && c.Suggest != nil && c.Changed != nil && c.Committed != nil && c.Leading != nil && c.Current != nil && c.Following != nil && c.Failed != nil, "callbacks")
-	need(c.Clock != nil && c.Executor != nil && c.Random != nil, "clock, executor or random")
+	need(c.Clock != nil && c.Executor != nil && c.Random != nil, "a clock, an executor or a random source")
 	return errors.Join(errs...)
 }
 

@@ -90,15 +90,17 @@ func (q *Quorum) onTimer() {
 		spread = q.electionTime()
 		wait = spread
 	}
-	// A controller that has not caught up may reject the leader because of outdated ACLs, so it must ask first.
+	// A controller that has not caught up may reject the leader because of outdated ACLs, so it must
+	// contact the other controllers itself.
 	if !heard && (!q.votes || !q.current) || q.outdated() || q.cfg.AutoJoin && !q.votes {
 		q.join()
 	}
 	q.after(wait + q.randomUpTo(spread))
 }
 
-// electionTime returns the minimum time between two elections. It doubles with each term that has no
-// leader, up to LeaderTimeout, because votes may take longer to arrive than the first election allows.
+// electionTime returns the minimum time between two elections. The time doubles with each term that
+// has no leader, up to LeaderTimeout, because a slow network may delay the votes beyond the initial
+// value.
 func (q *Quorum) electionTime() time.Duration {
 	d := min(q.cfg.LeaderTimeout/4, electionBackoff)
 	for term := q.timing.term + 1; term < q.state.Term && d < q.cfg.LeaderTimeout; term++ {
@@ -202,7 +204,7 @@ func (q *Quorum) electionDelay() time.Duration {
 	return time.Duration(place)*part + q.randomUpTo(part/2)
 }
 
-// randomUpTo returns a duration in [0, d). Without random bytes it is 0.
+// randomUpTo returns a random duration in [0, d), or 0 if the random source fails.
 func (q *Quorum) randomUpTo(d time.Duration) time.Duration {
 	var b [8]byte
 	if _, err := q.cfg.Random.Read(b[:]); err != nil {

@@ -39,9 +39,11 @@ type Claim struct {
 // forming is the state of an empty controller that has no voter list yet.
 type forming struct {
 	claimed map[string]int32 // node ids by address
-	// exists is set when a controller with metadata has made contact, so this one must not form a cluster.
+	// exists is set when a controller that has metadata has contacted this controller. A cluster then
+	// exists, so this controller must not form a new one.
 	exists bool
-	// notBefore is the end of the wait for such contact, or zero if this controller does not wait.
+	// notBefore is the time until which this controller waits to hear from an existing cluster, or zero
+	// if it does not wait.
 	notBefore time.Time
 	formed    bool // see Status.Formed
 	warned    bool
@@ -107,7 +109,7 @@ func (q *Quorum) noteClaim(m Message) {
 	q.join()
 }
 
-// FormingAdvice tells the operator how to form a cluster where the bootstrap servers alone do not.
+// FormingAdvice tells the operator how to form a cluster when the bootstrap servers are not enough.
 const FormingAdvice = "to form a new cluster, set cluster.initial.controllers=ID@HOST:PORT,... (or controller.quorum.voters) on all " +
 	"controllers, or cluster.initial.controllers=standalone on exactly one"
 
@@ -117,7 +119,7 @@ func (q *Quorum) warnCannotForm(m Message, own Claim) {
 		return
 	}
 	q.forming.warned = true
-	why := "their controller.quorum.bootstrap.servers differ, or both identify themselves with the same entry"
+	why := "their controller.quorum.bootstrap.servers differ, or both take the same entry as their own address"
 	switch {
 	case own == (Claim{}):
 		why = "controller.quorum.bootstrap.servers does not have exactly one address of this node (see advertised.listeners)"

@@ -19,10 +19,10 @@ type joining struct {
 	forgot uint64         // the term whose leader relies on entries that this log has lost
 }
 
-// wasMultiNode reports whether a log without a state file may belong to a quorum of several nodes, in
-// which case the vote has been lost. A single combined node writes no state file, and stays leader
-// whatever its configuration says now. Its log identifies it: it is the only registered broker, or the
-// only controller in the snapshot.
+// wasMultiNode reports whether a log without a state file may belong to a quorum of several nodes. If
+// so, the stored vote has been lost. A single node with both roles writes no state file, and stays
+// leader whatever its configuration says now. The log shows this case: the node is the only registered
+// broker, or the only controller in the snapshot.
 func (q *Quorum) wasMultiNode() (bool, error) {
 	if len(q.cfg.Voters)+len(q.cfg.Addresses) == 1 {
 		return false, nil
@@ -74,7 +74,8 @@ func (q *Quorum) mayCommit(index, term uint64) bool {
 	return index <= q.applied || index <= last && (term < q.state.Term || q.matchedIn == term || q.hasEntry(last, term))
 }
 
-// forgot stops this voter from voting until it has caught up, because its disk was replaced by an older copy.
+// forgot stops this voter from voting until it has caught up. It is called when the voter's disk turns
+// out to have been replaced by an older copy.
 func (q *Quorum) forgot(term uint64) {
 	if !q.state.Remembers {
 		return
@@ -113,8 +114,9 @@ func (q *Quorum) join() {
 // may be out of date.
 func (q *Quorum) assumesVoters() bool { return q.isMember() && !q.changed() && !q.state.Remembers }
 
-// resendMembers sends the member list to those of ids that do not respond. A controller that has lost its
-// disk may know none of the current members, or may believe that it is the only one.
+// resendMembers sends the member list to each controller in ids that does not respond. A controller
+// that has lost its disk may know none of the current members, or may believe that it is the only
+// member.
 func (q *Quorum) resendMembers(ids []int32) {
 	if !q.changed() || !q.isMember() {
 		return
@@ -199,8 +201,9 @@ func (q *Quorum) membership() Message {
 	return m
 }
 
-// adoptMembers adopts a leader's member list if this controller has been added to it, or was removed while it was away.
-// Until this controller is in the list, it uses the list only to know which nodes to contact.
+// adoptMembers adopts a leader's member list if this controller has been added to the list, or was
+// removed while it was unreachable. Until this controller is in the list, it uses the list only to
+// know which nodes to contact.
 func (q *Quorum) adoptMembers(m Message) {
 	in := position(m.Members, q.cfg.Self.ID) >= 0
 	others := slices.DeleteFunc(slices.Clone(m.Members), func(o Member) bool { return o.ID == q.cfg.Self.ID })
@@ -268,7 +271,8 @@ func (q *Quorum) caughtUp(m *pb.Message) {
 	}
 }
 
-// becomeMember allows this voter to vote in all later terms. It may already have voted in the current term.
+// becomeMember allows this voter to vote in all later terms. The current term is excluded, because the
+// voter may already have voted in it.
 func (q *Quorum) becomeMember() {
 	q.state.Remembers, q.state.JoinedIn = true, q.state.Term
 	if err := q.writeState(); err != nil {
@@ -288,8 +292,8 @@ func (q *Quorum) mayVote(term uint64) bool {
 }
 
 // abstainTimeouts is how long, in units of Config.LeaderTimeout, a voter with a truncated log abstains
-// from elections. The other voters need two timeouts, unless the vote is split. Each of their
-// elections restarts the period.
+// from elections. The other voters need two timeouts to elect a leader, unless the vote is split. Each
+// election that they start restarts the period.
 const abstainTimeouts = 5
 
 // abstain keeps a voter whose log was truncated by recovery out of elections for a while. Its vote

@@ -107,8 +107,8 @@ func (q *Quorum) alwaysAlone() bool { return q.isOnlyMember() && !q.changed() }
 // sameVoters reports whether two lists have the same voters.
 func sameVoters(a, b []Member) bool { return slices.Equal(confState(a).Voters, confState(b).Voters) }
 
-// configured returns m with its address from Config.Voters, if that applies. An operator who lists the
-// voters in the configuration also changes their addresses there.
+// configured returns m with its address from Config.Voters, if that setting applies. An operator who
+// lists the voters in the configuration is expected to update their addresses there too.
 func (q *Quorum) configured(m Member) Member {
 	if at := position(q.cfg.Voters, m.ID); at >= 0 && !(q.cfg.InitialVoters && q.changed()) {
 		m.Host, m.Port = q.cfg.Voters[at].Host, q.cfg.Voters[at].Port

@@ -10,9 +10,9 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// Position tracks the Raft state that a controller needs in a snapshot, on a node that only copies the
-// log. It lets that node start as a controller after it has trimmed its log. The zero value is the
-// start of a log.
+// Position tracks, on a node that only copies the log, the Raft state that a controller needs in a
+// snapshot. With this state, the node can later start as a controller even if it has trimmed its log.
+// The zero value is the start of a log.
 type Position struct {
 	state   snapshotState
 	unknown bool // the log continues a snapshot written by Kafka, which has no entry index

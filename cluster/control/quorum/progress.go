@@ -11,9 +11,9 @@ type progress struct {
 	heard time.Time // time of its last message
 	gone  bool      // its connection has closed since then
 	holds time.Time // time of its last message with Holds set
-	// These fields are used while this controller leads. answered is the time of an earlier response,
-	// and last was the leader's last index at that time. caughtUp is the latest time at which the
-	// other controller had the leader's whole log.
+	// These fields are used while this controller is the leader. answered is the time of an earlier
+	// response, and last is the leader's last index at that time. caughtUp is the latest time at which
+	// the other controller had the leader's whole log.
 	answered time.Time
 	last     uint64
 	caughtUp time.Time
@@ -50,7 +50,7 @@ func (q *Quorum) answered(id int32) {
 	case one.last > 0 && p.Match >= one.last:
 		one.caughtUp = one.answered
 	case one.last > 0 && one.last <= last:
-		return // with high latency, several responses arrive before the controller has that entry
+		return // with high latency, several responses arrive before the controller has the entry at index last
 	}
 	one.answered, one.last = one.heard, last
 }
@@ -61,9 +61,10 @@ func (q *Quorum) isReachable(id int32) bool {
 	return p != nil && !p.gone && q.cfg.Clock.Now().Sub(p.heard) < 2*q.cfg.LeaderTimeout
 }
 
-// isDuplicateID reports whether a join message uses the id of a different, running controller. That is so
-// if the known controller has metadata, and the sender has another log directory or is empty.
-// Responses without metadata prove nothing: after a disk loss, they come from the sender itself.
+// isDuplicateID reports whether a join message uses the id of a different, running controller. This is
+// the case if the known controller has metadata, and the sender has another log directory or an empty
+// log. Responses without metadata prove nothing, because after a disk loss they come from the sender
+// itself.
 func (q *Quorum) isDuplicateID(m Message) bool {
 	p := q.progress[m.From]
 	if p == nil || !q.isReachable(m.From) {

@@ -27,9 +27,11 @@ var errNotLeader = errors.New("this voter is not the leader")
 // Message is what controllers send each other.
 type Message struct {
 	From int32
-	// Empty means that the sender has no metadata. Ask requests the receiver's Empty flag and member list.
+	// Empty means that the sender has no metadata. Ask asks the receiver to reply with its Empty flag
+	// and member list.
 	Empty, Ask bool
-	// Holds means that the sender has metadata. If neither Holds nor Empty is set, this is unknown.
+	// Holds means that the sender has metadata. If neither Holds nor Empty is set, the sender's state is
+	// unknown.
 	Holds bool
 	// Forgot means that the sender's log may lack entries that it acknowledged.
 	Forgot bool
@@ -95,7 +97,7 @@ type proposal struct {
 	epoch     int32 // the epoch in which it was planned
 	base, end int64 // its offsets; end is exclusive
 	data      []byte
-	change    *Change // instead of data
+	change    *Change // set instead of data for a membership change
 	refused   error   // why change was rejected
 	index     uint64
 	done      func(error)
@@ -255,7 +257,7 @@ func (q *Quorum) enqueue(p *proposal) {
 	q.proposals = append(q.proposals, p)
 	first := len(q.proposals) == 1
 	q.mu.Unlock()
-	if first { // later proposals join this one and share its flush
+	if first { // later proposals are written with this proposal and share its flush
 		q.cfg.Executor.Post(q.propose)
 	}
 }
@@ -356,7 +358,7 @@ func (q *Quorum) step(m *pb.Message) {
 	switch m.GetType() {
 	case pb.MsgPreVote, pb.MsgVote:
 		if m.GetType() == pb.MsgVote && q.abstains() {
-			q.prolongAbstention() // the candidate has won a pre-vote, so a majority can do without this voter
+			q.prolongAbstention() // the candidate has won a pre-vote, so there is a majority without this voter
 		}
 		if q.heardFromLeader() && string(m.GetContext()) != "CampaignTransfer" || !q.mayVote(m.GetTerm()) {
 			return
@@ -423,7 +425,7 @@ func (q *Quorum) hasEntry(index, term uint64) bool {
 func (q *Quorum) nowCurrent() {
 	if !q.current {
 		q.current = true
-		q.publishStatus() // first, because the callback asks for the leader at once
+		q.publishStatus() // publish the status first, because the callback reads the leader from it
 		q.cfg.Current()
 	}
 }
@@ -464,7 +466,8 @@ func (q *Quorum) persist(rd *raft.Ready) error {
 		term, vote := q.state.Term, q.state.Vote
 		q.state.Term, q.state.Vote = h.GetTerm(), h.GetVote()
 		if err := q.writeState(); err != nil {
-			// After a full disk raft restarts from q.state, and would grant a vote it finds there without a write.
+			// After a disk-full error, Raft restarts from q.state. It would grant a vote that it finds there
+			// without writing the vote to disk.
 			q.state.Term, q.state.Vote = term, vote
 			return err
 		}
@@ -483,8 +486,8 @@ func (q *Quorum) persist(rd *raft.Ready) error {
 	return q.store.append(rd.Entries)
 }
 
-// writeState writes the state file. The only member of a quorum skips this: no other node relies on
-// its vote, and its log gives the term.
+// writeState writes the state file. It does nothing if this node is the only quorum member: no other
+// node relies on its vote, and the term can be read from its log.
 func (q *Quorum) writeState() error {
 	if q.isOnlyMember() {
 		return nil
@@ -644,6 +647,7 @@ type timing struct {
 	gone   time.Time // when a connection to this epoch's leader closed
 	stop   func()    // cancels the timer
 	// waited is the sum of the heartbeat intervals since the last quorum check. It counts scheduled
-	// time, not elapsed time, so that a leader that was paused does not blame its followers.
+	// time, not elapsed time, so that a leader that was paused does not treat its followers as
+	// unreachable.
 	waited time.Duration
 }

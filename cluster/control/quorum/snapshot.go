@@ -34,7 +34,8 @@ type saved struct {
 	at       time.Time // when newest was taken, or the startup time
 	appended int64     // storage.appended at that time
 	writing  bool      // a snapshot is being written
-	// markedReplaced is true if the state file may have Replaced set. Quorum.state never has it set.
+	// markedReplaced is true if the state file may have Replaced set. Replaced is never set in
+	// Quorum.state.
 	markedReplaced bool
 }
 
@@ -190,7 +191,7 @@ func (q *Quorum) replaceSnapshot(damage error) {
 func unpackSnapshot(from *pb.Snapshot) (metadata.SnapshotID, []byte, error) {
 	data := from.GetData()
 	if len(data) < 8 {
-		return metadata.SnapshotID{}, nil, fmt.Errorf("%w: the leader sent %d bytes", metadata.ErrSnapshot, len(data))
+		return metadata.SnapshotID{}, nil, fmt.Errorf("%w: the leader sent only %d bytes", metadata.ErrSnapshot, len(data))
 	}
 	return metadata.SnapshotID{EndOffset: int64(binary.BigEndian.Uint64(data)), Epoch: int32(from.GetMetadata().GetTerm())}, data[8:], nil
 }
@@ -224,7 +225,8 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 	if err := q.dir().Write(id, b); err != nil {
 		return err
 	}
-	// After a full disk raft restarts from memory, so memory changes only together with the log.
+	// After a disk-full error, Raft restarts from the in-memory state. So that state must change only
+	// together with the log.
 	next := q.state
 	next.Members, next.Since, next.Applied, next.Replaced = s.Members, s.Index, 0, true
 	q.saved.markedReplaced = true
@@ -232,8 +234,8 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 		return err
 	}
 	if err := q.cfg.Log.TruncateFullyAndStartAt(id.EndOffset); err != nil {
-		// Not wrapped: the log may be half deleted, so even a full disk must stop this controller. The
-		// next start completes the replacement.
+		// The error is not wrapped: the log may be half deleted, so even a full disk must stop this
+		// controller. The next start completes the replacement.
 		return errors.New("quorum: cannot replace the metadata log with a snapshot: " + err.Error())
 	}
 	q.setMembers(s.Members)

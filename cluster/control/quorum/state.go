@@ -15,8 +15,9 @@ import (
 type state struct {
 	Term uint64 `json:"term"`
 	Vote uint64 `json:"vote"` // raft's id of the node voted for in Term; 0 for none
-	// Members is the member list after the last membership change committed here, which is entry
-	// Applied. A controller that joined later started with the list as of entry Since.
+	// Members is the member list after the last membership change that this node has committed; Applied
+	// is the index of that change. If this controller joined an existing cluster, Since is the index of
+	// the member list that it started with.
 	Members []Member `json:"members"`
 	Applied uint64   `json:"applied"`
 	Since   uint64   `json:"since,omitempty"`

@@ -22,8 +22,9 @@ type Status struct {
 	Voting bool
 	// AlwaysAlone means that this node is the only voter and there has never been another member.
 	AlwaysAlone bool
-	// Formed means that this node has formed the cluster since it started, alone or with Config.Addresses. In
-	// that case no member list of this cluster has an older directory id for the node.
+	// Formed means that this process formed the cluster, alone or with the controllers at
+	// Config.Addresses. In that case no member list of this cluster has an older directory id for this
+	// node.
 	Formed bool
 }
 

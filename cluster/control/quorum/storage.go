@@ -28,8 +28,8 @@ type entry struct {
 // storage is the log as raft sees it. It implements raft.Storage.
 type storage struct {
 	log Log
-	// base is the index just before the first of entries, and baseEpoch its epoch. They come from a
-	// snapshot or from the last deleted entry. Both are 0 while the log is complete.
+	// base is the index just before entries[0], and baseEpoch is the epoch at that index. They come from
+	// a snapshot or from the last deleted entry. Both are 0 while no entry has been deleted.
 	base      uint64
 	baseEpoch int32
 	entries   []entry
@@ -58,7 +58,7 @@ func openStorage(log Log, from *snapshot) (*storage, error) {
 				return nil, fmt.Errorf("quorum: batch at offset %d: %w", next, err)
 			}
 			if batch.BaseOffset() != next {
-				return nil, fmt.Errorf("quorum: batch at offset %d begins at %d", next, batch.BaseOffset())
+				return nil, fmt.Errorf("quorum: expected a batch at offset %d, but its base offset is %d", next, batch.BaseOffset())
 			}
 			s.entries = append(s.entries, entry{next, batch.PartitionLeaderEpoch()})
 			s.appended += int64(len(batch))
@@ -179,7 +179,7 @@ func membershipOf(b recordbatch.Batch) []byte {
 func (s *storage) append(entries []*pb.Entry) error {
 	first := entries[0].GetIndex()
 	if first <= s.base || first > s.last()+1 {
-		return fmt.Errorf("quorum: entry %d cannot follow entry %d", first, s.last())
+		return fmt.Errorf("quorum: cannot append entry %d: the last entry in the log is %d", first, s.last())
 	}
 	if first <= s.last() {
 		if err := s.log.Truncate(s.at(first).base); err != nil {
@@ -224,7 +224,7 @@ func batchOf(e *pb.Entry) ([]byte, error) {
 	}
 	b, rest, err := recordbatch.Next(e.Data)
 	if err == nil && len(rest) > 0 {
-		err = errors.New("more than one batch")
+		err = errors.New("the entry contains more than one batch")
 	}
 	if err == nil {
 		err = b.CheckCRC()
@@ -240,7 +240,7 @@ func (s *storage) batches(index, last uint64, fn func(metadata.Committed)) error
 	for index <= last {
 		maxBytes := readBytes
 		if index == last {
-			maxBytes = 1 // one batch: entries are applied one by one, and much of the log may follow
+			maxBytes = 1 // read one batch only: entries are applied one by one, and the rest of the log may be large
 		}
 		b, err := s.log.Read(s.at(index).base, maxBytes)
 		if err != nil {

@@ -2,8 +2,8 @@ package quorum
 
 import "kserver/cluster/metadata"
 
-// Stored reads what this controller has on disk: it calls restored with the newest snapshot, if
-// there is one, and then batch for each later entry. The last entries may never be committed. It
+// Stored reads what this controller has on disk: it calls restored with the newest snapshot, if there
+// is one, and then calls batch for each later entry. The last entries may never be committed. Stored
 // must be called before Start.
 func (q *Quorum) Stored(restored func(*metadata.MetadataImage), batch func(metadata.Committed)) error {
 	if n := q.saved.newest; n != nil {

@@ -200,7 +200,7 @@ func (c *conn) arrived(x *call) {
 		c.requests = append(c.requests, x)
 	case c.server == there:
 		c.requests = append(c.requests, x)
-	} // else the node has crashed since, and closed the connection
+	} // otherwise the node has crashed in the meantime, which closed the connection
 	c.n.mu.Unlock()
 	c.serve()
 }

@@ -32,7 +32,7 @@ type Network struct {
 	nodes    map[int32]*node
 	conns    []*conn                     // open ones, in the order they were made
 	cut      map[direction]bool          // the partitioned directions
-	held     []*pipe                     // pipes with messages that wait for a partition to heal
+	held     []*pipe                     // pipes with messages that wait for a network partition to heal
 	min, max time.Duration               // delay of a message
 	slow     map[slowness]time.Duration  // extra delay, from Slow
 	distance map[direction]time.Duration // extra delay, from SetDistance
@@ -177,7 +177,7 @@ type pipe struct {
 	class string
 	onWay []func()
 	held  []func()  // held back by a partition
-	last  time.Time // when the last of onWay arrives
+	last  time.Time // arrival time of the last message in onWay
 }
 
 // send schedules f to run at the other end. n.mu is held.
