@@ -183,13 +183,13 @@ func (ev *Event) buildBatch(producer *recordbatch.Producer, records []Record) (r
 			return nil, r.Err
 		}
 		if err := ev.sh.state.Check(r); err != nil {
-			return nil, fmt.Errorf("coordinator: a record for %s-%d does not decode: %v", ev.sh.topic, ev.sh.partition, err)
+			return nil, fmt.Errorf("coordinator: a new record for %s-%d cannot be decoded: %v", ev.sh.topic, ev.sh.partition, err)
 		}
 		b.Append(ev.NowMs(), r.Key, r.Value)
 	}
 	batch, err := b.Build()
 	if err != nil { // too large for a batch's length field
-		return nil, protocol.Errorf(protocol.MessageTooLarge, "%d records: %v", len(records), err)
+		return nil, protocol.Errorf(protocol.MessageTooLarge, "cannot build a batch of %d records: %v", len(records), err)
 	}
 	return batch, nil
 }

@@ -31,10 +31,10 @@ type Pattern struct {
 // CompilePattern compiles text. If text is invalid or too large, it returns an error meant for the client.
 func CompilePattern(text string) (Pattern, error) {
 	if len(text) > MaxPatternBytes {
-		return Pattern{}, errors.New("it is too long")
+		return Pattern{}, errors.New("the pattern is too long")
 	}
 	if ignoresCase.MatchString(text) && len(wideRange.FindAllStringIndex(text, -1)) > maxFoldedRanges {
-		return Pattern{}, errors.New("it has too many character ranges that ignore case")
+		return Pattern{}, errors.New("the pattern has too many case-insensitive character ranges")
 	}
 	parsed, err := syntax.Parse(text, syntax.Perl)
 	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
@@ -44,7 +44,7 @@ func CompilePattern(text string) (Pattern, error) {
 	}
 	size := programSize(parsed)
 	if size > maxPatternSize {
-		return Pattern{}, errors.New("it is too large")
+		return Pattern{}, errors.New("the compiled pattern is too large")
 	}
 	expr, err := regexp.Compile(`\A(?:` + text + `)\z`)
 	return Pattern{expr, size}, err

@@ -13,7 +13,7 @@ import (
 type response func(code protocol.ErrorCode)
 
 // entry is one event in the queue: its response callbacks and the number of its pending writes. The
-// event itself counts as one more while it runs.
+// event itself counts as one more pending write while it runs.
 type entry struct {
 	waits     int
 	running   bool // the event has not ended, so its callbacks are not known yet
@@ -51,7 +51,8 @@ func (q *responseQueue) failure() protocol.ErrorCode {
 	return q.failed
 }
 
-// push queues an entry with one wait: for an event at its first write (running is true), or for a load.
+// push queues an entry with one pending wait. The entry is for an event at its first write (running is
+// true), or for a load.
 func (q *responseQueue) push(now time.Time, running bool) *entry {
 	e := &entry{waits: 1, running: running, deadline: now.Add(q.timeout)}
 	q.mu.Lock()

@@ -36,7 +36,7 @@ type shard struct {
 	epoch atomic.Int32 // leader epoch of the partition
 
 	mu     sync.Mutex
-	status atomic.Int32 // a status; changes under mu
+	status atomic.Int32 // holds a value of type status; changes under mu
 	state  State        // guarded by mu; nil unless active
 }
 
@@ -48,7 +48,7 @@ func (sh *shard) statusError() protocol.ErrorCode {
 		return protocol.CoordinatorLoadInProgress
 	case statusActive:
 		if sh.responses.failure() != protocol.None {
-			return protocol.CoordinatorLoadInProgress // about to be replaced
+			return protocol.CoordinatorLoadInProgress // the shard is about to be replaced
 		}
 		return protocol.None
 	default:

@@ -30,7 +30,7 @@ type Wheel struct {
 	now      uint64                               // all earlier ticks have been processed
 	slots    [wheelLevels][wheelSlots]*wheelTimer // doubly linked lists
 	occupied [wheelLevels]uint64                  // bit per slot
-	nextTick uint64                               // when the clock timer fires; never if it is not set
+	nextTick uint64                               // when the clock timer fires; the constant never if no timer is set
 	stop     func()                               // cancels the clock timer
 	serving  sync.Mutex                           // held while functions run; taken before mu
 	closed   bool

@@ -20,10 +20,11 @@
 // A follower's fetch offset tells the leader how far the follower has synced. An append wakes waiting
 // followers before the leader syncs it, so the disks of all replicas work in parallel.
 //
-// Compaction removes expired tombstones and transaction markers only while all assigned replicas are in
-// sync (Partition.FullyReplicated). That holds on followers too, because any of them may lead later.
-// A replica that begins empty must copy such a partition within one leader epoch (Partition.mayContinue).
-// One that lost records in a crash copies it again if the leader has compacted any of them.
+// Compaction removes expired tombstones and transaction markers only while all assigned replicas are
+// in sync (Partition.FullyReplicated). That holds on followers too, because any of them may lead
+// later. A replica that begins empty must copy such a partition within one leader epoch
+// (Partition.mayContinue). A replica that lost records in a crash copies it again if the leader has
+// compacted any of them.
 //
 // # Notifications
 //

@@ -63,7 +63,7 @@ func tooLarge(s *FetchSession) *protocol.Error {
 	return protocol.Errorf(protocol.FetchSessionIDNotFound, "fetch session %d has become too large", s.ID)
 }
 
-// beginFull is Begin for a full fetch, which lists all its partitions.
+// beginFull implements Begin for a full fetch, which lists all its partitions.
 func (c *SessionCache) beginFull(h *FetchHead, x *FetchContext) {
 	if h.SessionID != InvalidSessionID {
 		c.Close(h.SessionID)
@@ -82,7 +82,7 @@ func (c *SessionCache) beginFull(h *FetchHead, x *FetchContext) {
 	x.Partitions = append(x.Partitions, h.Partitions...)
 }
 
-// begin is Begin for an incremental fetch, which lists only the changes to the session.
+// begin implements Begin for an incremental fetch, which lists only the changes to the session.
 func (s *FetchSession) begin(h *FetchHead, x *FetchContext) *protocol.Error {
 	s.mu.Lock()
 	if err := s.checkRequest(h); err != nil {

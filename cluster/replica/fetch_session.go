@@ -238,7 +238,7 @@ func forget(left []*sessionWatch) {
 		s.mu.Lock()
 		token := w.link
 		s.mu.Unlock()
-		w.on.Forget(s.reads, w, token) // a later add sees that the watch has ended, and removes it again
+		w.on.Forget(s.reads, w, token) // a concurrent add sees that the watch has ended, and removes it again
 	}
 }
 

@@ -43,7 +43,7 @@ type fetcher struct {
 	parts      map[partitionKey]*fetcherPartition
 	changed    []*fetcherPartition // partitions to list in the next request, each once
 	forgotten  []*fetcherPartition // partitions to remove from the session
-	outOfRange []*fetcherPartition // partitions whose next record the leader has deleted
+	outOfRange []*fetcherPartition // partitions whose fetch offset is below the leader's log start offset
 	// truncations lists the partitions that have diverged from the leader, with the offsets to truncate to.
 	// They are truncated together.
 	truncations []truncation
@@ -302,7 +302,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	if f.session == 0 {
 		req.SessionEpoch = InitialEpoch
 		if !f.sessionless {
-			req.MaxWaitMillis = 0 // without a session id, no later fetch can overtake this one
+			req.MaxWaitMillis = 0 // without a session id, no later fetch could interrupt this fetch's wait
 		}
 	} else if f.epoch++; f.epoch < 0 {
 		f.epoch = InitialEpoch + 1
@@ -332,7 +332,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	slices.SortFunc(f.forgotten, byKey)
 	for _, part := range f.forgotten {
 		if f.parts[part.partitionKey] != nil && f.parts[part.partitionKey].inSession {
-			continue // it was added again
+			continue // the partition was added again
 		}
 		if n := len(req.ForgottenTopics); n == 0 || req.ForgottenTopics[n-1].TopicID != part.topic {
 			t := kmsg.NewFetchRequestForgottenTopic()

@@ -14,8 +14,9 @@ import (
 // watermark within one leader epoch, and the log is marked until then. A log that ends below the high
 // watermark is not in sync, so it is safe to discard.
 //
-// A replica that lost records in a crash may have been in sync when the leader removed a tombstone among
-// them. Its mark has no epoch, and it continues only while the leader has every record that it lacks.
+// A replica that lost records in a crash may have been in sync when the leader removed a tombstone
+// among them. The mark of such a replica has no epoch, and the replica continues only while the leader
+// still has every record that the replica lacks.
 func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte) (bool, error) {
 	log := p.log
 	if !log.Config().Compact {
@@ -32,7 +33,7 @@ func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte
 		return true, log.BeginFirstCopy(epoch)
 	case marked && began == engine.UnknownCopyEpoch:
 		return !hasGap(batches, end), nil
-	case marked && log.LatestEpoch() > began: // this replica has led since
+	case marked && log.LatestEpoch() > began: // this replica has been the leader since it was marked
 		return true, log.EndFirstCopy()
 	}
 	return !marked || began == epoch, nil
@@ -59,8 +60,8 @@ func (m *Manager) mayBeShort(tp engine.TopicPartition) bool {
 	return logs.MayHaveLostRecords(tp) || logs.PreviousBrokerEpoch() < 0 && logs.TrackedBrokerEpoch() < 0
 }
 
-// markShort marks a compacted log that may have lost records, for mayContinue. The mark is on disk, because
-// the evidence of the loss is discarded once the controller has it.
+// markShort marks a compacted log that may have lost records, for mayContinue. The mark is on disk,
+// because the evidence of the loss is discarded once it has been reported to the controller.
 func (m *Manager) markShort(log *engine.Log, tp engine.TopicPartition) {
 	if log.LogEndOffset() == log.LogStartOffset() {
 		return

@@ -65,7 +65,7 @@ func (o *leaderState) review(end, now int64, eligible eligibility) (awaits bool)
 }
 
 // nextExpiry reports whether an in-sync follower reaches maxLag (ms) before the next periodic review.
-// wait is the time until it does, and followerWait at most.
+// wait is the time until then, capped at followerWait.
 func (o *leaderState) nextExpiry(now, maxLag int64) (wait time.Duration, expires bool) {
 	ms := followerWait.Milliseconds()
 	for i := range o.followers {
@@ -77,7 +77,8 @@ func (o *leaderState) nextExpiry(now, maxLag int64) (wait time.Duration, expires
 	return time.Duration(ms) * time.Millisecond, expires
 }
 
-// eligibility reports whether a broker of that epoch may be in an ISR (KIP-841, KIP-903).
+// eligibility reports whether a broker with the given broker epoch may be in an ISR (KIP-841,
+// KIP-903).
 type eligibility func(id int32, epoch int64) bool
 
 // nextISR returns the ISR to propose, or nil if no change is needed or a change is in flight. A
@@ -204,7 +205,8 @@ func (p *Partition) proposeISR(of *metadata.Partition, isr []BrokerState) {
 	p.m.cfg.Alter.AlterISR(change, func(r ISRResult) {
 		p.mu.Lock()
 		now := p.state.partition
-		if now.LeaderEpoch != of.LeaderEpoch || now.PartitionEpoch != of.PartitionEpoch || !p.state.leading || p.gone.Load() != 0 { // stale
+		// Drop a stale proposal.
+		if now.LeaderEpoch != of.LeaderEpoch || now.PartitionEpoch != of.PartitionEpoch || !p.state.leading || p.gone.Load() != 0 {
 			p.mu.Unlock()
 			p.reviewISR()
 			return
@@ -217,7 +219,7 @@ func (p *Partition) proposeISR(of *metadata.Partition, isr []BrokerState) {
 			next := *now
 			next.ISR, next.PartitionEpoch, next.RecoveryState = r.ISR, r.PartitionEpoch, r.LeaderRecoveryState
 			// The response lacks the ELR, which depends on the controller's min.insync.replicas. Until
-			// the metadata has it, every replica that may be a member counts as one.
+			// the metadata has it, every replica that may be a member is treated as an ELR member.
 			next.ELR = slices.DeleteFunc(slices.Concat(now.ISR, now.ELR), func(id int32) bool { return slices.Contains(r.ISR, id) })
 			l := *p.leadership.Load()
 			l.ISR = len(r.ISR)

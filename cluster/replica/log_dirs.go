@@ -28,8 +28,8 @@ type ReplicaSize struct {
 	Size int64
 }
 
-// LogDirs describes the log directories, in configured order, with the replicas that wanted selects.
-// It queries the file system.
+// LogDirs describes the log directories, in configured order, with the replicas for which wanted
+// returns true. It queries the file system.
 func (m *Manager) LogDirs(wanted func(engine.TopicPartition) bool) []LogDir {
 	byDir := map[string][]ReplicaSize{}
 	for _, p := range m.selected(wanted) {
@@ -61,7 +61,7 @@ func (m *Manager) LogDirs(wanted func(engine.TopicPartition) bool) []LogDir {
 	return out
 }
 
-// selected lists the partitions hosted here that wanted selects, in no order.
+// selected lists the partitions hosted here for which wanted returns true, in no particular order.
 func (m *Manager) selected(wanted func(engine.TopicPartition) bool) (out []*Partition) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

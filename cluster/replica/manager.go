@@ -265,7 +265,7 @@ func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, k
 }
 
 // assign makes a partition a leader or a follower according to the metadata. It returns the
-// partition's Leadership, which is the pointer shared if the two are equal.
+// partition's Leadership, and reuses the argument shared if the two are equal.
 func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shared *Leadership) *Leadership {
 	index := p.TopicPartition().Partition
 	l := Leadership{
@@ -273,7 +273,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 		Replicas: len(to.Replicas), ISR: len(to.ISR), MinISR: s.MinISR,
 		LeaderThrottled: s.ThrottledLeaders.Has(index, m.cfg.NodeID), FollowerThrottled: s.ThrottledFollowers.Has(index, m.cfg.NodeID),
 	}
-	if hasELR(to) { // nothing can be committed, even if only the controller's min.insync.replicas says so
+	if hasELR(to) { // nothing can be committed, even if the ISR is below only the controller's min.insync.replicas
 		l.MinISR = max(l.MinISR, l.ISR+1)
 	}
 	if shared == nil || *shared != l {
@@ -297,7 +297,8 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	return shared
 }
 
-// remove deletes the log of a partition that this broker no longer hosts. Clients get the error why.
+// remove deletes the log of a partition that this broker no longer hosts. why is the error code that
+// clients get.
 func (m *Manager) remove(p *Partition, why *protocol.Error) error {
 	m.fetchers.assign(p, p.leadership.Load().Leader, metadata.NoLeader, -1)
 	p.remove(why)
@@ -314,7 +315,7 @@ func (m *Manager) SetAside(strays []engine.TopicPartition) error {
 	for _, tp := range strays {
 		dir, err := m.cfg.Logs.SetAside(tp)
 		if err != nil {
-			return fmt.Errorf("replica: set %s aside: %w", tp, err)
+			return fmt.Errorf("replica: cannot move the stray log %s aside: %w", tp, err)
 		}
 		if dir != "" {
 			m.cfg.Logger.Warn("moved a stray log aside: it belongs to no topic", "topic", tp.Topic, "partition", tp.Partition, "dir", dir)
@@ -323,8 +324,8 @@ func (m *Manager) SetAside(strays []engine.TopicPartition) error {
 	return nil
 }
 
-// Remove deletes the replicas of a topic. Requests in flight keep the ranges
-// they have pinned. An unknown id is no error.
+// Remove deletes the replicas of a topic. Requests in flight keep the ranges they have pinned. An
+// unknown id is not an error.
 func (m *Manager) Remove(id [16]byte) error {
 	m.mu.Lock()
 	t := m.byID[id]

@@ -10,9 +10,9 @@ const leaderChangeWait = 20 * time.Millisecond
 // Their clients learned of the leader change from another broker before this broker did. An error
 // would cost them a retry backoff, often 100 ms.
 //
-//	MayLead --> AwaitLead --> the leader changes, or newsPatience expires
+//	MayLead --> AwaitLead --> the leader changes, or leaderChangeWait expires
 type earlyClients struct {
-	since   time.Time // when the first request arrived; requests after leaderChangeWait do not wait
+	since   time.Time // when the first request arrived; requests that arrive leaderChangeWait later do not wait
 	waiting []func()
 }
 

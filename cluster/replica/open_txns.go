@@ -11,8 +11,8 @@ type OpenTxn struct {
 	producer.Info
 }
 
-// OpenTxns lists the open transactions by partition. Partitions that nobody has used since the start
-// are left out.
+// OpenTxns lists the open transactions by partition. Partitions that have not been used since the
+// broker started are left out.
 func (m *Manager) OpenTxns() (out []OpenTxn) {
 	topics, _ := m.snapshot()
 	for _, t := range topics {

@@ -32,15 +32,15 @@ type Partition struct {
 	acked  purgatory.OffsetQueue // waiters for the high watermark
 
 	traffic   traffic
-	consumers purgatory.Watchers // wait for the high watermark to rise
-	followers purgatory.Watchers // wait for an append
+	consumers purgatory.Watchers // fetches that wait for the high watermark to rise
+	followers purgatory.Watchers // fetches that wait for an append
 }
 
 // Leadership is what requests need to know about a partition's leader and replicas.
 type Leadership struct {
 	Leader      int32
 	LeaderEpoch int32
-	IsLeader    bool // this broker is Leader
+	IsLeader    bool // this broker is the leader
 	Replicas    int  // number of assigned replicas
 	ISR         int  // number of in-sync replicas
 	// MinISR is the topic's min.insync.replicas.
@@ -301,7 +301,7 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 	o.LeaderEpoch = l.LeaderEpoch
 	info, err := p.log.AppendAsLeader(batch, o)
 	if errors.Is(err, engine.ErrFencedEpoch) && leaderEpoch == AnyEpoch && p.leadership.Load() != l {
-		return p.Append(batch, leaderEpoch, allAcks, o) // this broker may also lead the new epoch
+		return p.Append(batch, leaderEpoch, allAcks, o) // retry: this broker may also be the leader in the new epoch
 	}
 	if err == nil {
 		p.traffic.bytesIn.Add(int64(len(batch)))
@@ -331,7 +331,7 @@ func (p *Partition) WaitAppended(info engine.AppendInfo, allAcks bool, w purgato
 	if p.failed != nil {
 		return false, p.failed
 	}
-	if !p.state.leading || info.LeaderEpoch < p.state.since { // another record may be at the offset
+	if !p.state.leading || info.LeaderEpoch < p.state.since { // the log may have been truncated, so another record may be at the offset
 		return false, errNotLeader
 	}
 	queue, reached := &p.synced, p.state.durable
@@ -368,8 +368,8 @@ func (p *Partition) WaitCommitted(offset int64, w purgatory.Reached, token int32
 	return false, nil
 }
 
-// highWatermarkStale reports whether the high watermark may still be lower than one that a previous
-// leader exposed.
+// highWatermarkStale reports whether the high watermark may still be lower than a high watermark that
+// a previous leader exposed.
 func (p *Partition) highWatermarkStale() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

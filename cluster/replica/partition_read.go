@@ -61,8 +61,8 @@ func (p *Partition) watchers(iso Isolation) *purgatory.Watchers {
 type FetchRequest struct {
 	Offset             int64
 	MaxBytes           int   // byte limit of this partition
-	CurrentLeaderEpoch int32 // -1 unknown
-	LastFetchedEpoch   int32 // -1 unknown
+	CurrentLeaderEpoch int32 // -1 if unknown
+	LastFetchedEpoch   int32 // -1 if unknown
 	Isolation          Isolation
 	// AnyReplica says that a consumer may read from a follower (KIP-392).
 	AnyReplica bool
@@ -84,8 +84,8 @@ type FetchResult struct {
 	Diverging        *protocol.EpochEndOffset
 	// UnderReplicated tells a follower that a replica may lack records below HighWatermark.
 	UnderReplicated bool
-	// AtEnd means that there is nothing to read at the offset, whatever the byte limits, until the
-	// partition signals its watchers again. Signals is the partition's signal count when the read
+	// AtEnd means that there is nothing to read at the offset, regardless of the byte limits, until
+	// the partition signals its watchers again. Signals is the partition's signal count when the read
 	// began.
 	AtEnd bool
 	// Empty means that the range has no record for consumers, and that no record follows it.
@@ -103,8 +103,8 @@ type FetchResult struct {
 }
 
 // Read reads up to maxBytes from the partition, starting at the first batch that has records (see
-// engine.Log.ReadRecords). With atLeastOne, that batch is returned whatever its size (KIP-74). Read
-// may block on the disk. With noWait it returns ok == false instead, and pins nothing.
+// engine.Log.ReadRecords). With atLeastOne, that batch is returned regardless of its size (KIP-74).
+// Read may block on the disk. With noWait it returns ok == false instead, and pins nothing.
 func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait bool) (res FetchResult, ok bool) {
 	signals := p.watchers(req.Isolation).Signals()
 	if noWait && !p.Loaded() {
@@ -142,7 +142,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 			return FailedFetch(err), true
 		}
 		res.HighWatermark = p.log.HighWatermark()
-		l := p.leadership.Load() // in this order: the ISR shrinks before the high watermark passes a replica
+		l := p.leadership.Load() // the order matters: the ISR shrinks before the high watermark passes a replica
 		res.UnderReplicated = l.ISR < l.Replicas
 	}
 	bound := p.readBound(req.Isolation)
@@ -164,7 +164,8 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		return FailedFetch(KafkaError(err)), true
 	}
 	if committed && info.Range != nil && !planted.Is(planted.AbortsUntold) {
-		// A transaction that ended before the range is not aborted in it, whatever its producer did since.
+		// Transactions that ended before the range are left out, regardless of what their producers
+		// wrote later.
 		if res.Aborted, err = info.Range.AbortedTxns(max(req.Offset, info.StartOffset), bound); err != nil {
 			info.Range.Release()
 			return FailedFetch(KafkaError(err)), true

@@ -85,7 +85,8 @@ func (f *follower) counts() bool {
 // offset, -1 if not known yet; now is in ms.
 func (r *replication) lead(to *metadata.Partition, end, now int64) {
 	sameEpoch := r.leading && r.partition.LeaderEpoch == to.LeaderEpoch
-	// The AlterPartition response for this partition epoch carried the ISR, but not the replicas.
+	// An AlterPartition response may already have delivered this partition epoch, with the ISR but
+	// without the replicas.
 	sameState := sameEpoch && r.partition.PartitionEpoch == to.PartitionEpoch
 	if !r.leading {
 		r.since = to.LeaderEpoch
@@ -222,7 +223,7 @@ func (r *replication) fetched(id int32, epoch, start, offset, end, now int64) *p
 	if epoch >= 0 && epoch < f.epoch { // sent before the follower restarted
 		return errNotLeader
 	}
-	hadAll := f.end >= 0 && offset >= f.leaderEnd // it has all that the leader had at its previous fetch
+	hadAll := f.end >= 0 && offset >= f.leaderEnd // the follower has all records that the leader had at the previous fetch
 	switch {
 	case offset >= end:
 		f.caughtUp = max(f.caughtUp, now)

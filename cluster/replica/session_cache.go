@@ -91,7 +91,7 @@ func (c *SessionCache) get(id int32) *FetchSession {
 	return s
 }
 
-// Close drops a session. Unknown ids are no error.
+// Close drops a session. Unknown ids are not an error.
 func (c *SessionCache) Close(id int32) {
 	c.mu.Lock()
 	s := c.sessions[id]

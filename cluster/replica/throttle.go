@@ -2,8 +2,8 @@ package replica
 
 import "time"
 
-// throttled returns for how long a follower that catches up gets no records. It is 0 for a follower
-// that the high watermark waits for.
+// throttled returns how long records are withheld from a follower that is catching up. It returns 0 if
+// the high watermark depends on the follower.
 func (p *Partition) throttled(req *FetchRequest) time.Duration {
 	if req.Isolation != ReadLogEnd || !p.leadership.Load().LeaderThrottled {
 		return 0

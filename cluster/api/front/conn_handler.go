@@ -35,10 +35,10 @@ type connHandler struct {
 	throttled atomic.Int64
 
 	mu         sync.Mutex
-	conns      map[*netio.Conn]*conn // open ones
+	conns      map[*netio.Conn]*conn // open connections
 	shards     map[*netio.Loop]*shard
 	logins     list.List // unauthenticated connections, oldest first
-	loginBytes int       // reserved for their large frames
+	loginBytes int       // bytes reserved for the large frames of those connections
 }
 
 func newConnHandler(w *workers, watch *saturationMonitor, logger *slog.Logger) *connHandler {
@@ -60,14 +60,14 @@ const freeContexts = 1024
 // conn is the state of a connection. It belongs to the connection's loop.
 type conn struct {
 	client handlers.Client
-	header protocol.RequestHeader // of the last request; before the first its key is noRequest
-	shard  *shard                 // of the loop
+	header protocol.RequestHeader // header of the last request; its key is noRequest until a request arrives
+	shard  *shard                 // state of the connection's loop
 	// waiting is the request that blocks the connection's next request, or nil.
 	waiting  *requestContext
 	order    order
 	throttle throttle
 	login    *pendingLogin // nil after authentication, or if none is required
-	refused  error         // the session's Announced, copied on the loop: a worker may be using the session
+	refused  error         // copy of Session.Announced for the loop, because a worker may be using the session
 }
 
 // noRequest is an invalid API key that means no request has arrived yet.
@@ -207,7 +207,7 @@ func (k *conn) parse(api *handlers.API, frame []byte) (body []byte, err error) {
 	body, err = k.header.Parse(frame)
 	served := api.Serves(k.header.Version) || k.header.Key == protocol.KeyApiVersions
 	switch {
-	case served && errors.Is(err, protocol.ErrUnknownAPI): // ApiVersions newer than we know
+	case served && errors.Is(err, protocol.ErrUnknownAPI): // an ApiVersions version newer than this broker supports
 		return body, nil
 	case err == nil && !served:
 		err = fmt.Errorf("%w: key %d version %d", errUnsupportedAPI, k.header.Key, k.header.Version)

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Connections and log files share the process's file descriptors. Connections get what is left after
-// a reserve, so that the logs can always open their files, however many clients connect. A log that
-// cannot open its files is unavailable.
+// Connections and log files share the process's file descriptors. Connections get what is left after a
+// reserve, so that the logs can always open their files, no matter how many clients connect. A log
+// that cannot open its files is unavailable.
 
 // spareDescriptors is reserved in addition to the open segments: for listeners, rings, directories
 // and briefly opened files.

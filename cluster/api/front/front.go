@@ -24,7 +24,7 @@ type Config struct {
 	// TLS returns a listener's TLS configuration, or nil if it has none. The default is no TLS.
 	TLS func(listener string) *tls.Config
 	// MaxOpenFiles is how many files the logs keep open (log.max.open.files): connections get the
-	// descriptors that are left.
+	// remaining file descriptors.
 	MaxOpenFiles int
 	// Disks samples the load of the log directories.
 	Disks func() []DiskLoad

@@ -29,7 +29,7 @@ var handshakeAdvice = map[string]string{
 	"refused_by_client": "the certificate in ssl.keystore.location must name the host that the client connects to, " +
 		"and come from a CA in the client's ssl.truststore.location",
 	"client_certificate": "the client needs a certificate in its ssl.keystore.location from a CA in this node's ssl.truststore.location, " +
-		"because ssl.client.auth requests one",
+		"because ssl.client.auth requests a client certificate",
 	"negotiation": "ssl.enabled.protocols and ssl.cipher.suites must overlap with those of the client",
 }
 

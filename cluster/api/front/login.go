@@ -22,12 +22,12 @@ const (
 	loginTimeout = 10 * time.Second
 	// maxLogins is the maximum number of unauthenticated connections.
 	maxLogins = 1024
-	// maxLoginRequests limits the requests of an unauthenticated connection, and so the responses
-	// that it can leave unread. A login needs about five.
+	// maxLoginRequests limits the requests of an unauthenticated connection. This also limits the
+	// responses that it can leave unread. A login needs about five requests.
 	maxLoginRequests = 32
 	// An unauthenticated connection may always send frames of up to shortLoginFrame bytes. Larger
-	// frames, up to sasl.server.max.receive.size, share a budget of maxLoginBytes, which only a
-	// single frame may exceed.
+	// frames, up to sasl.server.max.receive.size, share a budget of maxLoginBytes. A frame may exceed
+	// the budget only if no other frame uses it.
 	shortLoginFrame = 16 << 10
 	maxLoginBytes   = 16 << 20
 )
@@ -41,9 +41,9 @@ var (
 // pendingLogin tracks the limits of an unauthenticated connection.
 type pendingLogin struct {
 	timer    *netio.Timer
-	place    *list.Element // of a *netio.Conn in connHandler.logins
+	place    *list.Element // the connection's element (a *netio.Conn) in connHandler.logins
 	requests int
-	reserved int // bytes of connHandler.loginBytes
+	reserved int // this connection's share of connHandler.loginBytes
 }
 
 // awaitLogin applies the limits for unauthenticated connections to a new connection.

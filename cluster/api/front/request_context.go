@@ -23,12 +23,12 @@ type requestContext struct {
 	done  bool
 	// pipelined requests are counted in the connection's order until they end.
 	pipelined bool
-	delayed   bool // it already held the connection when it started
+	delayed   bool // the request was throttled or queued, so it already holds the connection
 	detached  bool // Hold was called
 	onWorker  bool // Handle is called on a worker
 
-	// due and late are the callbacks of Await. timer and runDue, which run them, survive reuse of the
-	// context, as does spare, the previous handlers.Request.
+	// due and late are the callbacks of Await; timer and runDue run them. spare is the previous
+	// handlers.Request. timer, runDue and spare are kept when the context is reused.
 	due, late func()
 	timer     *netio.Timer
 	runDue    func()

@@ -10,9 +10,10 @@ import (
 	"kserver/internal/loglimit"
 )
 
-// Saturation monitoring shows what clients wait for when the broker cannot keep up. A metric names
-// the saturated resource, and the log adds since when and what helps. Existing counters are sampled
-// once per second, but only while clients send data, so that an idle broker does not wake up.
+// Saturation monitoring shows what clients wait for when the broker cannot keep up. A metric names the
+// saturated resource, and the log says when the saturation began and how to fix it. Existing counters
+// are sampled once per second, but only while clients send data, so that an idle broker does not wake
+// up.
 
 const (
 	sampleInterval = time.Second
@@ -107,7 +108,8 @@ func diskBusy(was, is *load, d time.Duration) string {
 }
 
 func memoryExhausted(was, is *load, _ time.Duration) string {
-	// Above three quarters, connections that hold a lot of memory are paused.
+	// When more than three quarters of the memory is in use, connections that hold a lot of memory are
+	// paused.
 	if pauses := is.memoryPauses - was.memoryPauses; pauses > 0 || is.memory >= is.memoryLimit/4*3 {
 		return fmt.Sprintf("%d of %d bytes are in use, %d connections had to wait", is.memory, is.memoryLimit, pauses)
 	}

@@ -28,7 +28,7 @@ type workers struct {
 	waiting     int
 	queued      int           // peak combined length of the queues
 	backlogTime time.Duration // total time with a non-empty queue, excluding the current period
-	since       time.Time     // start of the current such period
+	since       time.Time     // start of the current period with a non-empty queue
 	closed      bool
 	wake        *sync.Cond
 	wg          sync.WaitGroup
@@ -68,7 +68,8 @@ func (w *workers) Do(bytes int64, f func()) {
 	}
 	w.queued = max(w.queued, len(w.light)+len(w.heavy))
 	w.wake.Signal()
-	// A worker counts as waiting until it has woken up, so earlier tasks may have claimed all of them.
+	// A worker counts as waiting until it has woken up, so earlier tasks may have claimed all waiting
+	// workers.
 	if len(w.light)+len(w.heavy) > w.waiting && w.running < w.max {
 		w.running++
 		w.wg.Go(w.run)

@@ -18,11 +18,12 @@ import (
 
 // Produce (key 0), versions 3-13 (0-2 are advertised, as in Kafka, but rejected).
 //
-// Batches are appended in request order before the connection's next request starts, so that request
-// finds them in the log. The response waits, as a delayedProduce, until every append is acknowledged:
-// acks=1 means on the leader's stable storage, and acks=all on that of every in-sync replica. With
-// acks=0 there is no response; an error closes the connection, so that the client refreshes its
-// metadata. The bytes of an acks=0 request count toward the client's quota, but its time does not.
+// Batches are appended in request order before the connection's next request starts, so the next
+// request finds them in the log. The response waits, as a delayedProduce, until every append is
+// acknowledged: acks=1 waits for the leader's stable storage, and acks=all for the stable storage of
+// every in-sync replica. With acks=0 there is no response; an error closes the connection, so that the
+// client refreshes its metadata. The bytes of an acks=0 request count toward the client's quota, but
+// its time does not.
 //
 // The records of a batch must have the offset deltas 0 to n-1. Kafka stores other deltas unchanged
 // unless the batch is compressed, so two records can share an offset. kserver rejects such a batch.
@@ -72,10 +73,11 @@ const (
 	stopTooCostly             // the batch needs more decompression or recompression than the stage allows
 	stopNotLoaded             // the log must be loaded or recovered first
 	stopUnverified            // the batch starts a transaction, which the coordinator must confirm
-	stopLeadership            // this broker may be about to lead: the client's metadata may be newer
+	stopLeadership            // this broker may be about to become the leader: the client's metadata may be newer
 )
 
-// appendStop is the outcome of an attempt to append. The zero value means that nothing is in the way.
+// appendStop is the outcome of an attempt to append. The zero value means that the appends can
+// continue.
 type appendStop struct {
 	reason    stopReason
 	partition *replica.Partition // only for stopLeadership
@@ -101,16 +103,16 @@ type delayedProduce struct {
 	// txnDenied is set if the client is not authorized to use the request's transactional id.
 	txnDenied bool
 
-	waits     []producePart // by token
+	waits     []producePart // indexed by the token passed to Reached
 	delayed   purgatory.Delayed
 	pending   atomic.Int32
-	due, late func() // reply and expire
+	due, late func() // callbacks for Await: reply and expire
 }
 
 // producePart is one partition that waits for its acknowledgement.
 type producePart struct {
 	part *kmsg.ProduceResponseTopicPartition
-	// err is written before state becomes partDone and read after.
+	// err is written before state becomes partDone, and is read only afterwards.
 	err   error
 	state atomic.Uint32
 }
@@ -187,7 +189,7 @@ func handle00Produce(b *Broker, r *Request) {
 // charge records the request's bytes against the client's produce quota.
 func (d *delayedProduce) charge() { d.r.charge(quota.ProducerBytes, float64(len(d.r.Body))) }
 
-// resume waits for what stopped the appends, and then continues them on a worker.
+// resume waits until the reason for the stop is resolved, and then continues the appends on a worker.
 func (d *delayedProduce) resume(stop appendStop) {
 	if stop.reason == stopLeadership && stop.partition.AwaitLead(d.retry) {
 		return
@@ -365,7 +367,7 @@ func maxCompressionRatio(codec recordbatch.Codec) int64 {
 	case recordbatch.CodecLZ4:
 		return 255
 	}
-	return 0 // zstd's window
+	return 0 // zstd may need a large window
 }
 
 // topic looks up a topic of the request. It rejects internal topics and unauthorized writes.
@@ -522,8 +524,8 @@ func (d *delayedProduce) reply() {
 	d.finished()
 }
 
-// endWait undoes what wait did before it parked the request. It runs on the loop, for the caller that
-// won delayed.Complete.
+// endWait cleans up after wait. It runs on the loop, and only for the caller whose delayed.Complete
+// succeeded.
 func (d *delayedProduce) endWait() {
 	d.r.Metrics.waitingProduces(-1)
 	d.r.async = false

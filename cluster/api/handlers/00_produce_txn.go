@@ -29,7 +29,7 @@ type txnStart struct {
 	err   *protocol.Error // from the coordinator; nil if the partition belongs to the transaction
 }
 
-// txnOptions sets the transaction checks of an append. Only up to version 11 must the append guard
+// txnOptions sets the transaction checks of an append. Up to version 11 only, the append must guard
 // against a marker that arrives after the coordinator's response. Newer clients use a new epoch for
 // each transaction: a batch that follows its own transaction's marker is rejected by its epoch, and
 // the previous transaction's marker may legitimately still be in flight.
@@ -54,7 +54,8 @@ func (d *delayedProduce) release(where position) {
 }
 
 // addPartitionsToTxn asks the coordinator to add or verify all remaining partitions on which the
-// request starts a transaction. It calls then afterwards, on any goroutine. It may block on the disk.
+// request starts a transaction. Afterwards it calls the function then, on any goroutine. It may block
+// on the disk.
 func (d *delayedProduce) addPartitionsToTxn(then func()) {
 	a := txn.Addition{TransactionalID: string(d.req.TransactionID), ProducerID: recordbatch.NoProducerID, Broker: true}
 	var places []position

@@ -12,11 +12,11 @@ import (
 
 // Fetch (key 1), versions 4-18.
 //
-// The response consists of headers and file ranges: this handler reads no record bytes. Partitions
-// are read in request or session order, within the byte limits of the request and of each partition.
-// The first partition with records returns at least one whole batch (KIP-74). Empty batches are
-// skipped if other batches follow. Kafka can return a whole segment of them, and clients that stop at
-// the first empty poll then miss the rest.
+// The response consists of headers and file ranges: this handler reads no record bytes. Partitions are
+// read in request or session order, within the byte limits of the request and of each partition. The
+// first partition with records returns at least one whole batch (KIP-74). Empty batches are skipped if
+// other batches follow. Kafka can return a whole segment of empty batches, and clients that stop at
+// the first empty poll then miss the later records.
 //
 // A read_committed fetch stops at the last stable offset and lists the aborted transactions in its
 // range, so that the consumer can drop their records (KIP-98). If there are any, a worker looks them
@@ -50,8 +50,8 @@ type delayedFetch struct {
 	maxWait            time.Duration
 	rack               string               // the consumer's rack if replica selection is rack-aware, else ""
 	parts              []*replica.Partition // by index of ctx.Partitions; nil when not found
-	found              int                  // non-nil parts, plus the session's unchanged partitions
-	errs               []*protocol.Error    // why a part is nil
+	found              int                  // number of non-nil parts, plus the session's unchanged partitions
+	errs               []*protocol.Error    // the error for each nil entry in parts
 	results            []replica.FetchResult
 	bytes              int64 // returned by the last read
 	// failed is set if a known partition has an error, a diverging epoch or a preferred replica; the
@@ -64,7 +64,7 @@ type delayedFetch struct {
 	delayed   purgatory.Delayed
 	watched   bool
 	waiting   waitingBytes
-	due, late func() // finish and CompleteNow
+	due, late func() // callbacks for Await: finish and CompleteNow
 	aborted   []protocol.AbortedTxn
 }
 
@@ -279,7 +279,8 @@ func (f *delayedFetch) release() {
 	}
 }
 
-// finish reads again and responds. It runs on the loop, for the caller that won delayed.Complete.
+// finish reads again and responds. It runs on the loop, and only for the caller whose delayed.Complete
+// succeeded.
 func (f *delayedFetch) finish() {
 	f.unwatch()
 	if f.ctx.InSession() {

@@ -3,8 +3,8 @@ package handlers
 import "github.com/twmb/franz-go/pkg/kmsg"
 
 // fetchMetadata handles a Fetch on a controller listener, which observers use to replicate the
-// metadata log (KIP-595). The versions are those for clients; v17 the replica's directory (KIP-853) ·
-// v18 its high watermark (KIP-1166).
+// metadata log (KIP-595). It supports the same versions as a client's Fetch. v17 adds the replica's
+// directory (KIP-853), and v18 its high watermark (KIP-1166).
 func fetchMetadata(b *Broker, r *Request) {
 	req := kmsg.NewPtrFetchRequest()
 	if !r.Decode(req) {

@@ -52,8 +52,8 @@ func handle03Metadata(b *Broker, r *Request) {
 	respond()
 }
 
-// metadataOnLoop is the maximum number of topics described on the event loop. That many take well
-// under a millisecond.
+// metadataOnLoop is the maximum number of topics described on the event loop. Describing that many
+// topics takes well under a millisecond.
 const metadataOnLoop = 200
 
 // respondMetadata responds to the request. If create is set, it first creates the missing topics; done
@@ -283,7 +283,7 @@ func (m *metadataTopics) partition(topic string, index int32, p *metadata.Partit
 	return out
 }
 
-// reachable leaves out the brokers that cannot be reached; version 0 has no
+// reachable returns the ids of the reachable brokers. It is needed because version 0 has no field for
 // offline replicas.
 func (m *metadataTopics) reachable(ids []int32) []int32 {
 	var out []int32

@@ -45,7 +45,7 @@ func handle38CreateDelegationToken(b *Broker, r *Request) {
 	b.Controller.CreateToken(alterTimeout, wanted, respondWithToken(b, r, respond))
 }
 
-// tokenOwner is the owner that the request names, or else the client.
+// tokenOwner returns the owner that the request names, or else the client's principal.
 func tokenOwner(r *Request, req *kmsg.CreateDelegationTokenRequest) protocol.Principal {
 	if req.OwnerPrincipalName == nil || *req.OwnerPrincipalName == "" {
 		return r.Client.Principal
@@ -57,7 +57,7 @@ func tokenOwner(r *Request, req *kmsg.CreateDelegationTokenRequest) protocol.Pri
 	return owner
 }
 
-// noToken is a response that has the principals and no token.
+// noToken returns an error response, which has the owner and the requester but no token.
 func noToken(r *Request, owner protocol.Principal, code protocol.ErrorCode) *kmsg.CreateDelegationTokenResponse {
 	resp := kmsg.NewPtrCreateDelegationTokenResponse()
 	resp.ErrorCode, resp.PrincipalType, resp.PrincipalName = int16(code), owner.Type, owner.Name
@@ -66,7 +66,7 @@ func noToken(r *Request, owner protocol.Principal, code protocol.ErrorCode) *kms
 	return resp
 }
 
-// respondWithToken is respondOnWorker for a change of a token.
+// respondWithToken is like respondOnWorker, for an operation that changes a token.
 func respondWithToken(
 	b *Broker, r *Request, respond func(metadata.DelegationToken, *protocol.Error),
 ) func(metadata.DelegationToken, *protocol.Error) {

@@ -43,7 +43,8 @@ func handle41DescribeDelegationToken(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// tokenViewers are the principals that see a token without an ACL: its owner, requester and renewers.
+// tokenViewers returns the principals that may see a token without an ACL: its owner, requester and
+// renewers.
 func tokenViewers(t *metadata.DelegationToken) []string {
 	return append([]string{t.Owner, t.Requester}, t.Renewers...)
 }

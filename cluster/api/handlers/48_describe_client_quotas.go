@@ -54,7 +54,7 @@ func handle48DescribeClientQuotas(b *Broker, r *Request) {
 		resp.Entries = append(resp.Entries, entry)
 	}
 	if resp.Entries == nil {
-		resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // null is for errors
+		resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // the list is null only in an error response
 	}
 	r.Reply(resp)
 }

@@ -46,7 +46,7 @@ func handle55DescribeQuorum(b *Broker, r *Request) {
 	r.Reply(resp)
 }
 
-// quorumPartition is the state of the metadata log.
+// quorumPartition returns the state of the metadata log.
 func quorumPartition(b *Broker) kmsg.DescribeQuorumResponseTopicPartition {
 	q := b.Quorum()
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()

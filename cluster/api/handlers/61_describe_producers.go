@@ -34,7 +34,7 @@ func handle61DescribeProducers(b *Broker, r *Request) {
 			err := topicErr
 			switch {
 			case err != nil && len(out.Topic) > protocol.MaxTopicNameLength:
-				topicErr = &protocol.Error{Code: err.Code} // the message quotes the name: once is enough
+				topicErr = &protocol.Error{Code: err.Code} // the message contains the topic name, so send it only once
 			case err != nil:
 			case seen.excess(engine.TopicPartition{Topic: out.Topic, Partition: index}):
 				err = errRepeated
@@ -67,7 +67,7 @@ func producersTopic(b *Broker, topic string) (*replica.Topic, *protocol.Error) {
 	return t, nil
 }
 
-// partitionProducers are the producers of one partition. Its errors have no message, as in Kafka.
+// partitionProducers returns the producers of one partition. Its errors have no message, as in Kafka.
 func partitionProducers(t *replica.Topic, index int32) ([]producer.Info, *protocol.Error) {
 	p, err := t.Partition(index)
 	if err != nil {

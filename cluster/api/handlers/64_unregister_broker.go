@@ -10,7 +10,7 @@ import (
 //
 // Removes the registration of a broker that is permanently gone. Unlike Kafka, kserver returns
 // INVALID_REQUEST for the broker that runs on the active controller's own node: a single-node cluster
-// would have no broker until its restart.
+// would otherwise have no broker until its restart.
 func handle64UnregisterBroker(b *Broker, r *Request) {
 	var req kmsg.UnregisterBrokerRequest
 	if !r.Decode(&req) {

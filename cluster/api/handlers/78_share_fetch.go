@@ -39,7 +39,7 @@ type shareFetch struct {
 
 	pending atomic.Int32 // unfinished operations: the fetch and each acknowledgement
 	mu      sync.Mutex
-	acked   map[share.PartitionID]*protocol.Error // nil: the acknowledgement is stored
+	acked   map[share.PartitionID]*protocol.Error // the result of each acknowledgement; nil means that it is stored
 	refusal *protocol.Error                       // an error to return after max_wait_ms
 }
 

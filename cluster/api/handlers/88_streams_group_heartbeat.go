@@ -65,7 +65,7 @@ func badTopologyNames(t *kmsg.StreamsGroupHeartbeatRequestTopology) string {
 	return ""
 }
 
-// topologyNames are the topics that a topology names.
+// topologyNames returns the topics that a topology names.
 func topologyNames(t *kmsg.StreamsGroupHeartbeatRequestTopology) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := range t.Subtopologies {

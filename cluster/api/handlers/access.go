@@ -62,7 +62,7 @@ func notController(_ *Broker, r *Request) {
 //     resources.
 //
 // Whether an entry passes depends on the ACLs alone. Kafka often reports a duplicate or malformed
-// entry first; here that only selects the error of an entry that is denied anyway.
+// entry first; here such a fault only changes the error code of an entry that is denied anyway.
 type access struct {
 	// broker provides the authorizer and the ACLs. If it is nil, everything is allowed.
 	broker *Broker
@@ -108,7 +108,7 @@ func (r *Request) may(op acl.Operation, kind acl.Resource, name string) bool {
 	return false
 }
 
-// mayCluster is may for the cluster resource.
+// mayCluster is like may, for the cluster resource.
 func (r *Request) mayCluster(op acl.Operation) bool { return r.may(op, acl.Cluster, acl.ClusterName) }
 
 // operations returns the authorized operations bit field of a resource (KIP-430).
@@ -116,7 +116,8 @@ func (r *Request) operations(kind acl.Resource, name string) int32 {
 	return int32(r.permitted(kind, name) & kind.Supported())
 }
 
-// clusterOperations is operations for the cluster. It returns 0 if the client may not describe the cluster.
+// clusterOperations is like operations, for the cluster resource. It returns 0 if the client may not
+// describe the cluster.
 func (r *Request) clusterOperations() int32 {
 	if !r.mayCluster(acl.Describe) {
 		return 0
@@ -142,7 +143,7 @@ func (r *Request) admit(req kmsg.Request) bool {
 }
 
 // authorize runs the check of the request's API. An API without a check requires its Operation on the
-// cluster, so a missing check denies too much and never too little.
+// cluster, so a forgotten check can only make access stricter.
 func (r *Request) authorize(req kmsg.Request) kmsg.Response {
 	if r.access.broker == nil || r.access.forwarded {
 		return nil

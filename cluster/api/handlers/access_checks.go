@@ -13,7 +13,7 @@ import (
 // response is sent and the handler stops.
 type check func(*Request, kmsg.Request) kmsg.Response
 
-// of adapts a function for one request type to a check.
+// of converts a function for one request type into a check.
 func of[Q kmsg.Request](f func(*Request, Q) kmsg.Response) check {
 	return func(r *Request, req kmsg.Request) kmsg.Response { return f(r, req.(Q)) }
 }
@@ -85,7 +85,7 @@ func failed(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	return resp
 }
 
-// refused is Refusal with error messages.
+// refused is like Refusal, but also sets the error messages.
 func refused(req kmsg.Request, code protocol.ErrorCode) kmsg.Response {
 	resp := Refusal(req, code)
 	setDefaultMessages(reflect.ValueOf(resp).Elem())
@@ -133,8 +133,8 @@ func removeDenied[T any](r *Request, req kmsg.Request, list *[]T, code protocol.
 	return len(kept) > 0
 }
 
-// filterEntries is removeDenied for entries whose errors differ. refusal returns the result of an
-// entry that is refused, and nil for one that passes. results finds the list of results in a
+// filterEntries is like removeDenied, for entries whose errors differ. refusal returns the result of
+// an entry that is refused, and nil for one that passes. results finds the list of results in a
 // response. If the handler gives one result for each entry, the response is in the order of the
 // request.
 func filterEntries[T, A any, R kmsg.Response](r *Request, list *[]T, results func(R) *[]A, refusal func(*T) *A) (left bool) {
@@ -236,8 +236,8 @@ func checkDescribeCluster(r *Request, req kmsg.Request) kmsg.Response {
 }
 
 // checkCreateDelegationToken requires CreateTokens for a token of another owner. The token
-// authenticates as the user of that name whatever the owner's principal type, so the permission must
-// cover that user too.
+// authenticates as the user of that name regardless of the owner's principal type, so the permission
+// must cover that user too.
 func checkCreateDelegationToken(r *Request, req *kmsg.CreateDelegationTokenRequest) kmsg.Response {
 	owner := tokenOwner(r, req)
 	_, name := splitPrincipal(owner.String())
@@ -252,9 +252,8 @@ func checkCreateDelegationToken(r *Request, req *kmsg.CreateDelegationTokenReque
 	return noToken(r, owner, protocol.DelegationTokenAuthorizationFailed)
 }
 
-// checkRaftMessages requires ClusterAction. A denial still reports how recent this node's metadata
-// is, because starting controllers deny each other until one of them knows that it has the newest
-// ACLs.
+// checkRaftMessages requires ClusterAction. A denial still reports how recent this node's metadata is,
+// because starting controllers deny each other until one of them is sure that it has the newest ACLs.
 func checkRaftMessages(r *Request, req *protocol.RaftMessagesRequest) kmsg.Response {
 	if r.mayCluster(acl.ClusterAction) {
 		return nil

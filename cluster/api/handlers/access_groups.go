@@ -304,5 +304,5 @@ func checkFindCoordinator(r *Request, req *kmsg.FindCoordinatorRequest) kmsg.Res
 			}
 		})
 	}
-	return responseIfEmpty(req, len(req.CoordinatorKeys) > 0) // even without keys the handler would create the internal topic
+	return responseIfEmpty(req, len(req.CoordinatorKeys) > 0) // the handler would create the internal topic even for a request without keys
 }

@@ -133,7 +133,7 @@ func (r *Request) visibleTopic(image *metadata.MetadataImage, name string) (t *m
 	return t, false
 }
 
-// visibleTopicByID is visibleTopic for an id.
+// visibleTopicByID is like visibleTopic, but looks the topic up by id.
 func (r *Request) visibleTopicByID(image *metadata.MetadataImage, id metadata.UUID) (t *metadata.Topic, refused bool) {
 	t, ok := image.TopicByID(id)
 	if ok && !r.mayTopic(acl.Describe, t.Name) {
@@ -147,7 +147,7 @@ func (r *Request) mayCreateTopic(name string) bool {
 	return r.maySee(acl.Create, acl.Cluster, acl.ClusterName) || r.mayTopic(acl.Create, name)
 }
 
-// visibleTokens are the delegation tokens that the client holds or may describe.
+// visibleTokens returns the delegation tokens that the client holds or may describe.
 func (r *Request) visibleTokens(image *metadata.MetadataImage) iter.Seq[*metadata.DelegationToken] {
 	return func(yield func(*metadata.DelegationToken) bool) {
 		for _, t := range image.DelegationTokens() {

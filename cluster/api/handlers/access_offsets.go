@@ -9,7 +9,7 @@ import (
 	"kserver/security/acl"
 )
 
-// The offsets of groups.
+// Authorization of requests for group offsets.
 
 func checkOffsetCommit(r *Request, req *kmsg.OffsetCommitRequest) kmsg.Response {
 	if !r.may(acl.Read, acl.Group, req.Group) {
@@ -57,7 +57,7 @@ func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 		return checkOffsetFetchOne(r, req)
 	}
 	type result = kmsg.OffsetFetchResponseGroup
-	var refusedTopics [][]kmsg.OffsetFetchResponseGroupTopic // by index of the entries that pass: groups may repeat
+	var refusedTopics [][]kmsg.OffsetFetchResponseGroupTopic // indexed by authorized entry, because a group may occur twice
 	results := func(resp *kmsg.OffsetFetchResponse) *[]result { return &resp.Groups }
 	left := filterEntries(r, &req.Groups, results, func(g *kmsg.OffsetFetchRequestGroup) *result {
 		if !r.may(acl.Describe, acl.Group, g.Group) {
@@ -105,7 +105,7 @@ func noOffset(index int32, code protocol.ErrorCode) kmsg.OffsetFetchResponseGrou
 	}
 }
 
-// checkOffsetFetchOne is checkOffsetFetch of the versions that ask for one group.
+// checkOffsetFetchOne is like checkOffsetFetch, for the versions that ask for one group.
 func checkOffsetFetchOne(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	switch {
 	case !r.may(acl.Describe, acl.Group, req.Group) && r.Version < 2:
@@ -115,7 +115,7 @@ func checkOffsetFetchOne(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response
 	case req.Topics != nil:
 		removeDenied(r, req, &req.Topics, refusedTopic, func(t *kmsg.OffsetFetchRequestTopic) bool { return r.mayTopic(acl.Describe, t.Topic) })
 		if req.Topics == nil {
-			req.Topics = []kmsg.OffsetFetchRequestTopic{} // null asks for all
+			req.Topics = []kmsg.OffsetFetchRequestTopic{} // a null list would request all topics
 		}
 	default:
 		r.editResponse(func(resp kmsg.Response) {
@@ -128,7 +128,7 @@ func checkOffsetFetchOne(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response
 	return nil
 }
 
-// The offsets of share groups.
+// Authorization of requests for share group offsets.
 
 func checkDescribeShareGroupOffsets(r *Request, req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
 	if !r.access.broker.enabled(r.Key) {
@@ -144,7 +144,7 @@ func checkDescribeShareGroupOffsets(r *Request, req *kmsg.DescribeShareGroupOffs
 		refused = append(refused, out)
 		return true
 	})
-	withheld := make([][]kmsg.DescribeShareGroupOffsetsResponseGroupTopic, len(req.Groups)) // by index: groups may repeat
+	withheld := make([][]kmsg.DescribeShareGroupOffsetsResponseGroupTopic, len(req.Groups)) // by entry: a group may occur twice
 	for i := range req.Groups {
 		g := &req.Groups[i]
 		g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.DescribeShareGroupOffsetsRequestGroupTopic) bool {

@@ -139,7 +139,7 @@ func checkCreatePartitions(r *Request, req *kmsg.CreatePartitionsRequest) kmsg.R
 	}))
 }
 
-// deletion is an entry of DeleteTopics as a map key.
+// deletion is the map key for an entry of DeleteTopics.
 type deletion struct {
 	name  string
 	named bool
@@ -155,7 +155,8 @@ func deletionOf(t *kmsg.DeleteTopicsRequestTopic) deletion {
 
 func (d deletion) hasID() bool { return d.id != [16]byte{} }
 
-// checkDeleteTopics passes an entry that names exactly one topic, if the client may delete that topic.
+// checkDeleteTopics allows an entry if it names exactly one topic and the client may delete that
+// topic.
 func checkDeleteTopics(r *Request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
 	type entry = kmsg.DeleteTopicsRequestTopic
 	type result = kmsg.DeleteTopicsResponseTopic
@@ -188,8 +189,8 @@ func checkDeleteTopics(r *Request, req *kmsg.DeleteTopicsRequest) kmsg.Response 
 	return responseIfEmpty(req, left)
 }
 
-// whyNotDeleted is the error of a refused entry, and the topic name to report with it. Only a client that
-// may describe a topic learns its name, or that there is no such topic.
+// whyNotDeleted returns the error of a denied entry, and the topic name to report with it. Only a
+// client that may describe a topic learns its name, or that there is no such topic.
 func (r *Request) whyNotDeleted(d deletion, repeated bool) (*string, *protocol.Error) {
 	image := r.access.broker.Image()
 	if d.named {

@@ -29,7 +29,7 @@ type alteredResource struct {
 	err     *protocol.Error
 }
 
-// alteredEntry is one setting of such a request.
+// alteredEntry is one setting of an AlterConfigs or IncrementalAlterConfigs request.
 type alteredEntry struct {
 	name  string
 	op    int8
@@ -142,8 +142,8 @@ func (r *alteredResource) resource() metadata.ConfigResource {
 	return metadata.ConfigResource{Type: metadata.ResourceType(r.kind), Name: r.name}
 }
 
-// check validates the form of a resource, but not its config values. times counts how often each
-// resource occurs in the request.
+// check checks that a resource is well formed, but does not validate its config values. times counts
+// how often each resource occurs in the request.
 func (r *alteredResource) check(nodeID int32, times map[metadata.ConfigResource]int) *protocol.Error {
 	if times[r.resource()] > 1 {
 		return protocol.Errorf(protocol.InvalidRequest, "Each resource must appear at most once.")
@@ -171,7 +171,7 @@ func (r *alteredResource) check(nodeID int32, times map[metadata.ConfigResource]
 	return protocol.Errorf(protocol.InvalidRequest, "Unknown resource type %d", r.kind)
 }
 
-// checkEntries checks the form of the entries.
+// checkEntries checks that the entries are well formed.
 func (r *alteredResource) checkEntries() *protocol.Error {
 	seen := make(map[string]bool, len(r.entries))
 	var null []string

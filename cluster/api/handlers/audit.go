@@ -14,7 +14,7 @@ import (
 	"kserver/security/audit"
 )
 
-// event is an audit event of the request's client.
+// event returns a new audit event for the request's client.
 func (r *Request) event(kind string) audit.Event {
 	return audit.Event{
 		Event: kind, Principal: r.Client.Principal.String(), Address: r.Client.Addr.Addr().Unmap().String(), Listener: r.Client.Listener,
@@ -71,7 +71,8 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 	}
 }
 
-// maxResourceBytes bounds the resource of an event: the log keeps recent events in memory.
+// maxResourceBytes limits the length of an event's resource description, because the audit log keeps
+// recent events in memory.
 const maxResourceBytes = 1000
 
 // changedResources describes the resources that a request changes. It omits values, which may be secrets.
@@ -97,7 +98,7 @@ func changedResources(req kmsg.Request) string {
 	return clipped(strings.Join(words, ", "))
 }
 
-// clipped cuts a client's text to maxResourceBytes.
+// clipped truncates text from a client to maxResourceBytes.
 func clipped(text string) string {
 	if len(text) > maxResourceBytes {
 		return strings.ToValidUTF8(text[:maxResourceBytes], "") + "..."
@@ -105,7 +106,7 @@ func clipped(text string) string {
 	return text
 }
 
-// names calls add with the names in a request, until it returns false.
+// names calls add for each name in a request, until add returns false.
 func names(v reflect.Value, field string, add func(string) bool) bool {
 	switch v.Kind() {
 	case reflect.Pointer:

@@ -161,8 +161,8 @@ func endpoints(b *Broker, listener string, nodes []int32) []protocol.NodeEndpoin
 	return out
 }
 
-// advertised lists the APIs that an audience may use now: those whose feature is finalized, or that
-// need none.
+// advertised lists the APIs that an audience may use now: those whose feature is finalized, and those
+// that need no feature.
 func (b *Broker) advertised(to Audience) []protocol.VersionRange {
 	return slices.DeleteFunc(Advertised(to), func(v protocol.VersionRange) bool { return !b.enabled(v.Key) })
 }

@@ -25,7 +25,8 @@ type ControlPlane interface {
 	Offset() int64
 	Await(offset int64, done func(error))
 	// AwaitLeaders calls known when the metadata reflects the loss of a broker that has just gone
-	// down, or after a short timeout. If no broker has, it returns false and does not call known.
+	// down, or after a short timeout. If no broker has just gone down, it returns false and does not
+	// call known.
 	AwaitLeaders(known func()) bool
 	// Serve passes a broker's request to the controller on this node: AlterPartition,
 	// BrokerRegistration, BrokerHeartbeat, AllocateProducerIds or AssignReplicasToDirs.

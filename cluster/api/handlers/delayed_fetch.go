@@ -4,8 +4,8 @@ import "sync"
 
 // This file implements the wait of a delayed fetch. A partition with new data signals the fetch with
 // its index. The fetch keeps a running total of the available bytes, so each signal examines only one
-// partition, however many are watched. A fetch session watches its partitions itself and reports the
-// bytes to the fetch.
+// partition, no matter how many are watched. A fetch session watches its partitions itself and reports
+// the bytes to the fetch.
 //
 //	handle01Fetch -> wait -> Signal, Counted ... -> complete -> (loop) finish
 //	                      \-> deadline, connection closed

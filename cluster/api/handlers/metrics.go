@@ -136,11 +136,11 @@ func hasCode(resp kmsg.Response, code protocol.ErrorCode) (has bool) {
 
 // codes locates the error code fields of a struct type.
 type codes struct {
-	fields []int // of this struct
+	fields []int // indexes of this struct's own error code fields
 	nested []nestedCodes
 }
 
-// nestedCodes is a field that is a struct, or a slice of structs, with codes.
+// nestedCodes is a field that contains error codes: a struct, or a slice of structs.
 type nestedCodes struct {
 	field int
 	slice bool
@@ -181,7 +181,7 @@ func findCodes(t reflect.Type) *codes {
 	return c
 }
 
-// walk calls f for every code of v that is not 0.
+// walk calls f for every non-zero error code in v.
 func (c *codes) walk(v reflect.Value, f func(int64)) {
 	for _, i := range c.fields {
 		if code := v.Field(i).Int(); code != 0 {

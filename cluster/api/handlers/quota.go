@@ -86,8 +86,8 @@ type permit struct {
 	pause  atomic.Int64 // in nanoseconds
 }
 
-// mutations returns the permit of a request. From request version strict on, mutations above the
-// quota are rejected; older versions are only throttled.
+// mutations returns the permit of a request. If the request version is at least strict, mutations
+// above the quota are rejected; older versions are only throttled.
 func (r *Request) mutations(strict int16) *permit {
 	return &permit{client: r.use.client, strict: r.Version >= strict}
 }

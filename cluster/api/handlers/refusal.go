@@ -51,7 +51,7 @@ func refuseAll(resp, req reflect.Value, code protocol.ErrorCode) {
 			}
 		}
 		switch {
-		case name == "Offset" || name == "LowWatermark": // unknown
+		case name == "Offset" || name == "LowWatermark": // -1 means unknown
 			f.SetInt(-1)
 		case name == "Metadata" && !from.IsValid() && f.Kind() == reflect.Pointer: // empty, not null
 			f.Set(reflect.New(f.Type().Elem()))

@@ -41,8 +41,8 @@ func (n repeats[K]) excess(key K) bool {
 	return n[key] > maxRepeats
 }
 
-// limitRepeats removes excess entries from an authorized request. A response means that the request
-// is refused.
+// limitRepeats removes excess entries from an authorized request. If it returns a response, the whole
+// request is rejected.
 func (r *Request) limitRepeats(req kmsg.Request) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.OffsetFetchRequest:
@@ -95,7 +95,7 @@ func (r *Request) limitRepeats(req kmsg.Request) kmsg.Response {
 	return nil
 }
 
-// limitNames limits a list of names. refuse fills in the result of an excess one.
+// limitNames limits a list of names. refuse fills in the result for each excess name.
 func limitNames[A any, P interface {
 	*A
 	Default()
@@ -149,7 +149,7 @@ func describedGroupIDBytes(req *kmsg.DescribeShareGroupOffsetsRequest) (n int64)
 	return n
 }
 
-// groupIDBytes counts the GroupID of a request once for each of the Partitions of its Topics.
+// groupIDBytes returns the length of a request's GroupID times the number of its partition entries.
 func groupIDBytes(req kmsg.Request) (n int64) {
 	v := reflect.ValueOf(req).Elem()
 	id, topics := v.FieldByName("GroupID"), v.FieldByName("Topics")

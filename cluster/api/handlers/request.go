@@ -119,7 +119,7 @@ type Request struct {
 	checked   protocol.Checked
 	isChecked bool
 	access    access // authorization state
-	charged   int64  // bytes of memory
+	charged   int64  // bytes of memory charged to the request
 	gone      bool   // Cancel was called
 	// wait is the delayed operation that the request waits in, or nil.
 	wait Waiting
@@ -173,8 +173,8 @@ func (r *Request) ClientIDString() string {
 // response is sent.
 func (r *Request) Decode(msg kmsg.Request) bool { return r.decode(msg, protocol.Checked.Decode) }
 
-// DecodeAliased is Decode without copies: strings and byte slices of msg alias
-// Body and are valid as long as it is.
+// DecodeAliased is like Decode, but does not copy: strings and byte slices of msg alias Body and are
+// valid as long as Body is.
 func (r *Request) DecodeAliased(msg kmsg.Request) bool {
 	return r.decode(msg, protocol.Checked.DecodeAliased)
 }
@@ -271,8 +271,8 @@ func (r *Request) Await(d time.Duration, due, late func()) { r.w.Await(d, due, l
 // Due schedules the due callback of Await. Any goroutine may call it, once.
 func (r *Request) Due() { r.w.Due() }
 
-// Reply encodes resp in the request's version and sends it. After Async, any
-// goroutine may call it. Exactly once.
+// Reply encodes resp in the request's version and sends it. After Async, any goroutine may call it. It
+// must be called exactly once.
 func (r *Request) Reply(resp kmsg.Response) {
 	resp.SetVersion(r.Version)
 	for _, complete := range slices.Backward(r.access.edits) {
@@ -308,7 +308,7 @@ func (r *Request) sendBuffer(buf *[]byte) {
 	r.send(buf)
 }
 
-// send is sendBuffer on the loop.
+// send is like sendBuffer, but must run on the loop.
 func (r *Request) send(buf *[]byte) {
 	r.wait = nil
 	r.w.Write(*buf)

@@ -13,7 +13,7 @@ import (
 type shareFetchResponse struct {
 	lock      time.Duration // acquisition lock duration
 	topics    []shareFetchTopic
-	index     map[[16]byte]int // into topics
+	index     map[[16]byte]int // topic id -> index in topics
 	endpoints []protocol.NodeEndpoint
 }
 
@@ -28,8 +28,8 @@ type shareFetchTopic struct {
 type shareFetchPartition struct {
 	index       int32
 	err, ackErr *protocol.Error
-	leader      protocol.LeaderIDAndEpoch // of partitions that another broker leads, else zero as in Kafka
-	records     *engine.Range             // nil: none
+	leader      protocol.LeaderIDAndEpoch // set if another broker leads the partition; otherwise zero, as in Kafka
+	records     *engine.Range             // nil if there are no records
 	acquired    []share.Acquired
 }
 

@@ -135,8 +135,8 @@ var table = []API{
 // small estimates the memory of requests that have no arrays, or whose decoded form aliases the frame.
 func small(int) int64 { return 4 << 10 }
 
-// decoded estimates the memory of requests that are decoded into Go values. An element of two bytes
-// in the frame may need a hundred in memory, and as many again in the response. The number of
+// decoded estimates the memory of requests that are decoded into Go values. An element of two bytes in
+// the frame may need a hundred bytes in memory, and another hundred in the response. The number of
 // elements is bounded.
 func decoded(frameBytes int) int64 {
 	return min(perFrameByte*int64(frameBytes), perElement*protocol.MaxElements+int64(frameBytes)) + 4<<10

@@ -41,7 +41,8 @@ func HashOnce(users []configs.ScramUser) func() []metadata.ScramCredential {
 	})
 }
 
-// newCredentials returns the lookup for a mechanism, including the configured user own.
+// newCredentials returns the lookup for a mechanism, which also knows own, the user from the node's
+// configuration.
 func newCredentials(m sasl.ScramMechanism, own configs.Credential, l *Logins) credentials {
 	c := credentials{image: l.image, now: l.now, tokens: &l.tokens, preferOwn: l.preferOwn}
 	if own.User != "" && own.Password != "" {
@@ -67,7 +68,8 @@ func (c credentials) User(m sasl.ScramMechanism, name string) (sasl.ScramCredent
 	if found, ok := image.ScramCredential(name, int8(m)); ok {
 		return credential(found), true
 	}
-	if c.initial != nil && len(image.Features()) == 0 { // the controllers must log in before they can write the first records
+	// There is no metadata yet: the controllers must log in before they can write the first records.
+	if c.initial != nil && len(image.Features()) == 0 {
 		for _, user := range c.initial() {
 			if user.User == name && user.Mechanism == int8(m) {
 				return credential(&user), true

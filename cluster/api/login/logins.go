@@ -20,7 +20,7 @@ type Config struct {
 	// Image returns the metadata, which holds the SCRAM credentials.
 	Image func() *metadata.MetadataImage
 	// PreferOwn reports whether the SCRAM password in the node's configuration overrides the same
-	// user's credential in Image. If it is nil, it never does.
+	// user's credential in Image. If it is nil, the password never overrides the credential.
 	PreferOwn func() bool
 	// InitialUsers returns the credentials that are valid while Image is empty. It may be nil.
 	InitialUsers func() []metadata.ScramCredential
@@ -119,7 +119,7 @@ func (l *Logins) exchangeFactory(m configs.Mechanism, cfg Config) (func() sasl.E
 	return func() sasl.Exchange { return sasl.NewOAuth(verifier) }, nil
 }
 
-// kerberos is exchangeFactory for GSSAPI. It opens the keytab of the node's principal.
+// kerberos is like exchangeFactory, for GSSAPI. It opens the keytab of the node's principal.
 func (l *Logins) kerberos(k *configs.Kerberos) (func() sasl.Exchange, error) {
 	if k.Conf != "" {
 		if _, err := os.Stat(k.Conf); err != nil {

@@ -31,7 +31,7 @@ type Session struct {
 	principal protocol.Principal
 	done      bool      // the client has logged in
 	expires   time.Time // zero if the session never expires
-	err       error     // of a login that failed
+	err       error     // why the last login failed
 	announced error     // a failure that the client has not acknowledged yet
 }
 
@@ -165,7 +165,7 @@ func (s *Session) refuse(code protocol.ErrorCode, text, reason string) *protocol
 
 func (s *Session) fail(err error) {
 	s.err = err
-	if s.announced == nil { // else it is counted already
+	if s.announced == nil { // an announced failure is already counted
 		s.logins.refused.Add(1)
 	}
 }

@@ -62,7 +62,7 @@ type Connections struct {
 	listeners map[string]*arrivals
 	broker    bucket
 	rates     sensors[netip.Addr]
-	shared    bucket // for addresses that do not fit in rates
+	shared    bucket // used by all addresses for which rates has no space
 
 	// Metrics may be read at any time.
 	Metrics ConnectionMetrics

@@ -79,15 +79,15 @@ type Client struct {
 }
 
 // Take records a usage of n bytes, or n percent of a second, and returns the throttle time, which may
-// be 0. The usage always counts.
+// be 0. The usage is always recorded.
 func (c *Client) Take(k Kind, now time.Time, n float64) time.Duration {
 	pause, _ := c.take(k, now, n, never)
 	return pause
 }
 
-// TakeFetch is Take of ConsumerBytes for a response that can still be sent empty. If give is false,
-// the response must be empty, and its bytes are not recorded. A response larger than the burst size
-// is allowed when the bucket is full, because the client could never get it otherwise.
+// TakeFetch is like Take with ConsumerBytes, for a response that can still be sent empty. If give is
+// false, the response must be empty, and its bytes are not recorded. A response larger than the burst
+// size is allowed when the bucket is full, because the client could never get it otherwise.
 func (c *Client) TakeFetch(now time.Time, n float64) (pause time.Duration, give bool) {
 	return c.take(ConsumerBytes, now, n, whenOverCapacity)
 }
@@ -145,8 +145,8 @@ func (k Kind) bucketConfig(bound float64) bucketConfig {
 }
 
 // sensor returns the bucket of key. If the names are too long or there are too many buckets, it
-// returns the overflow bucket for the kind and quota value. Only administrators control how many of
-// those exist. The caller holds mu.
+// returns the overflow bucket for the kind and quota value. Only administrators control how many
+// overflow buckets exist. The caller holds mu.
 func (m *Manager) sensor(key sensorKey, bound float64, now time.Time) *bucket {
 	if len(key.user)+len(key.clientID) <= MaxNameBytes {
 		if found, ok := m.sensors.get(key, now); ok {

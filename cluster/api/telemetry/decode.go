@@ -31,9 +31,9 @@ type point struct {
 	name   string
 	kind   kind
 	labels []Label
-	value  float64 // of gauges and sums; the sum of a histogram
+	value  float64 // the value of a gauge or sum, or the sum of a histogram
 	bounds []float64
-	counts []int64 // of a histogram: one more than bounds, by bucket
+	counts []int64 // a histogram's count per bucket; one element more than bounds
 }
 
 // Label is one attribute of a series.
@@ -42,10 +42,10 @@ type Label struct{ Name, Value string }
 // Limits on one push.
 const (
 	maxPoints     = 4096 // data points
-	maxLabels     = 24   // of one data point, with those of its resource
-	maxNameBytes  = 256  // of a metric or an attribute
-	maxValueBytes = 1024 // of an attribute
-	maxBuckets    = 128  // of a histogram
+	maxLabels     = 24   // labels per data point, including the labels of its resource
+	maxNameBytes  = 256  // length of a metric or attribute name
+	maxValueBytes = 1024 // length of an attribute value
+	maxBuckets    = 128  // buckets per histogram
 )
 
 // errPayload is wrapped by decoding and decompression errors.
@@ -76,7 +76,8 @@ func decode(data []byte) (points []point, dropped int, err error) {
 	return d.points, d.dropped, nil
 }
 
-// field is one field's value: number for varint, fixed32 and fixed64, bytes for the rest.
+// field is the value of one protobuf field. number holds a varint, fixed32 or fixed64, and bytes holds
+// all other types.
 type field struct {
 	typ    protowire.Type
 	number uint64
@@ -102,7 +103,7 @@ func (f field) text() (string, error) {
 	return string(f.bytes), nil
 }
 
-// fields calls each for every field of a message, in order. A group is skipped.
+// fields calls the function each for every field of a message, in order. Protobuf groups are skipped.
 func fields(b []byte, each func(protowire.Number, field) error) error {
 	for len(b) > 0 {
 		num, typ, n := protowire.ConsumeTag(b)
@@ -342,7 +343,7 @@ func (d *decoder) histogramPoint(b []byte, p point, shared []Label) error {
 	return nil
 }
 
-// fixed64s calls each for every value of a repeated field, packed or not.
+// fixed64s calls the function each for every value of a repeated field, packed or not.
 func (f field) fixed64s(each func(uint64)) error {
 	switch f.typ {
 	case protowire.Fixed64Type:

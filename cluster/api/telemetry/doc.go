@@ -15,8 +15,9 @@
 //
 // Memory is bounded by limits on the number of instances, and on the number and bytes of series, per
 // instance and in total. At the limits, the least recently used instance is evicted, and new series
-// are dropped and counted. So are all series of a client without a subscription. telemetry.max.bytes
-// limits a payload before and after decompression, and decode.go limits the decoded data.
+// are dropped and counted. All series of a client without a subscription are also dropped and counted.
+// telemetry.max.bytes limits a payload before and after decompression, and decode.go limits the
+// decoded data.
 //
 // The package has no sockets and no clock: the caller provides connection keys and the time. A
 // Manager is safe for concurrent use. Push decompresses and decodes on the calling goroutine, so it

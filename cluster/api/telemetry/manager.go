@@ -35,7 +35,7 @@ type Manager struct {
 
 	mu            sync.Mutex
 	subscriptions []Subscription
-	version       int // of subscriptions
+	version       int // version of the subscriptions
 	instances     map[ID]*list.Element
 	recent        list.List // of *instance, most recently used first
 	connections   map[any]ID
@@ -65,7 +65,7 @@ type instance struct {
 	version int
 	// lastGet and lastPush are the times of the last accepted Get and Push, or zero.
 	lastGet, lastPush time.Time
-	terminating       bool // from the last push
+	terminating       bool // the Terminating flag of the last push
 	lastError         protocol.ErrorCode
 	expires           time.Time
 	connection        any // the connection on which the instance was created
@@ -244,7 +244,7 @@ func (m *Manager) instance(c *Client, connection any, id ID, now time.Time) *ins
 			in.client = &short
 		}
 		if earlier, ok := m.instances[m.connections[connection]]; ok {
-			earlier.Value.(*instance).connection = nil // it may outlive the connection, and must not pin it
+			earlier.Value.(*instance).connection = nil // the instance may outlive the connection, and must not keep it in memory
 		}
 		e = m.recent.PushFront(in)
 		m.instances[id], m.connections[connection] = e, id
@@ -258,7 +258,7 @@ func (m *Manager) instance(c *Client, connection any, id ID, now time.Time) *ins
 // expiry returns how long an instance and its metrics are kept after its last request.
 func expiry(interval time.Duration) time.Duration { return max(minExpiry, 3*interval) }
 
-// remove forgets an instance. Called with mu.
+// remove removes an instance. The caller holds mu.
 func (m *Manager) remove(e *list.Element) {
 	in := m.recent.Remove(e).(*instance)
 	delete(m.instances, in.id)
@@ -325,8 +325,8 @@ func (in *instance) mayGet(now time.Time) bool {
 	return true
 }
 
-// mayPush is mayGet for a push. A push may follow a Get at once, because clients spread their first
-// pushes over the interval.
+// mayPush is like mayGet, for a push. A push may follow a Get at once, because clients spread their
+// first pushes over the interval.
 func (in *instance) mayPush(now time.Time) bool {
 	if !in.lastGet.After(in.lastPush) && now.Sub(in.lastPush) < in.wanted.interval {
 		return false

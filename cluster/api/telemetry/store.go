@@ -11,7 +11,7 @@ import (
 const (
 	// MaxSeries bounds the series of all instances together. A bucket of a histogram counts as one.
 	MaxSeries = 50_000
-	// MaxInstanceSeries bounds those of one instance.
+	// MaxInstanceSeries bounds the series of one instance.
 	MaxInstanceSeries = 2_000
 	// maxStoreBytes and maxInstanceBytes are the corresponding limits in bytes, as estimated by
 	// seriesBytes.
@@ -68,7 +68,7 @@ type store struct {
 	swept     time.Time
 }
 
-// pushed is what one instance has pushed.
+// pushed holds the series that one instance has pushed.
 type pushed struct {
 	client  Client
 	expires time.Time
@@ -173,7 +173,7 @@ func (s *store) sweep(now time.Time) {
 	}
 }
 
-// drop is forget with mu held.
+// drop is like forget, but the caller holds mu.
 func (s *store) drop(id ID) {
 	in := s.instances[id]
 	if in == nil {
@@ -224,7 +224,7 @@ const (
 	labelInstanceID = "client_instance_id"
 )
 
-// prometheusName is the name and kind of a point's series.
+// prometheusName returns the name and kind of a point's series.
 func prometheusName(p *point) (string, Kind) {
 	name := namePrefix + clean(strings.TrimPrefix(p.name, kip714Prefix))
 	switch p.kind {

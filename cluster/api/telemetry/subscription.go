@@ -31,7 +31,7 @@ type ID [16]byte
 // String is Kafka's form of the id.
 func (id ID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// reserved reports whether Kafka reserves the id: the zero id and that of the metadata log.
+// reserved reports whether Kafka reserves the id: the zero id and the topic id of the metadata log.
 func (id ID) reserved() bool { return id == ID{} || id == ID{15: 1} }
 
 // hash is the id's Java hash code.

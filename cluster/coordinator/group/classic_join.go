@@ -136,7 +136,7 @@ func (s *shard) joinKnown(ev *coordinator.Event, g *classicGroup, r joinRequest)
 		s.rejoin(ev, g, m, r, "a member's metadata changed during CompletingRebalance")
 	case stateStable:
 		switch {
-		case g.leader == m.id: // how a leader asks for a new assignment
+		case g.leader == m.id: // a leader rejoins to request a new assignment
 			s.rejoin(ev, g, m, r, "the leader rejoined")
 		case !m.offers(r.Protocols):
 			s.rejoin(ev, g, m, r, "a member's metadata changed")
@@ -236,9 +236,9 @@ func (s *shard) replaceStaticMember(ev *coordinator.Event, g *classicGroup, old 
 		g.park(m, r.reply)
 		s.rebalanceOrComplete(ev, g, "a static member changed the group's protocol")
 	case g.state == stateCompletingRebalance:
-		// The leader may be assigning to the old id right now.
+		// The leader may be computing an assignment for the old id right now.
 		g.park(m, r.reply)
-		s.prepareRebalance(ev, g, "a static member was replaced before the assignment")
+		s.prepareRebalance(ev, g, "a static member was replaced before the assignment was complete")
 	default:
 		g.park(m, r.reply)
 		s.maybeCompleteJoin(ev, g)

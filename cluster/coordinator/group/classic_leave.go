@@ -14,7 +14,7 @@ const leaveBatch = 3
 // per member in the request.
 func (s *shard) leaveGroup(ev *coordinator.Event, group string, leaving []kmsg.LeaveGroupRequestMember) []kmsg.LeaveGroupResponseMember {
 	out := make([]kmsg.LeaveGroupResponseMember, len(leaving))
-	left := 0 // from a classic group
+	left := 0 // members that left a classic group
 	for i := range leaving {
 		l := &leaving[i]
 		code := protocol.UnknownMemberID

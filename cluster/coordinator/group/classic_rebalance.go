@@ -61,7 +61,8 @@ func (s *shard) awaitFirstMembers(ev *coordinator.Event, g *classicGroup, delay,
 // staticMembersWait is the minimum interval between checks whether a static member has rejoined.
 const staticMembersWait = time.Second
 
-// awaitMembers ends the join phase after the rebalance timeout, or after least if that is longer.
+// awaitMembers ends the join phase after the rebalance timeout, or after the duration least if that is
+// longer.
 func (s *shard) awaitMembers(ev *coordinator.Event, g *classicGroup, least time.Duration) {
 	s.setJoinTimer(ev, g, max(g.rebalanceTimeout(), least), func(ev *coordinator.Event) { s.completeJoin(ev, g) })
 }
@@ -110,8 +111,8 @@ func (s *shard) completeJoin(ev *coordinator.Event, g *classicGroup) {
 	if g.state == stateEmpty {
 		s.log.Info("group is empty", "group", g.id, "generation", g.generation)
 		if err := s.writeGroup(ev, g, (*member).currentAssignment); err != nil {
-			// After a restart the last stored generation would come back, with
-			// members that then time out. The expiry check tries again.
+			// After a restart, the last stored generation would be restored, and its members would
+			// then time out. The expiry check retries the write.
 			g.unstored = true
 			s.log.Warn("cannot write the metadata of an empty group", "group", g.id, "err", err)
 		}

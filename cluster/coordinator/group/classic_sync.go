@@ -32,7 +32,7 @@ func (s *shard) syncGroup(ev *coordinator.Event, req *kmsg.SyncGroupRequest, rep
 	case statePreparingRebalance:
 		respondToSync(ev, reply, syncError(protocol.RebalanceInProgress))
 	case stateCompletingRebalance:
-		s.failSync(ev, m, protocol.RebalanceInProgress) // superseded
+		s.failSync(ev, m, protocol.RebalanceInProgress) // the new request replaces an earlier SyncGroup
 		m.sync = reply
 		g.synced(m.id)
 		if g.leader == m.id {

@@ -55,7 +55,7 @@ func (s *shard) joinClassicMember(ev *coordinator.Event, g *consumerGroup, r joi
 	}
 	m := g.members[req.MemberID]
 	g.awaitHeartbeat(ev, m, s.sessionTimeout(g, m), s.consumerFence(g))
-	if s.mayDowngrade(g, nil) && s.downgrade(ev, g, nil) { // it replaced the last static member that used the consumer protocol
+	if s.mayDowngrade(g, nil) && s.downgrade(ev, g, nil) { // the member replaced the last static member that used the consumer protocol
 		r.MemberID = m.id
 		s.joinKnown(ev, s.classic(g.id), r)
 		return nil, nil
@@ -101,7 +101,7 @@ func (m *consumerMember) joined() *kmsg.JoinGroupResponse {
 // supports reports whether a classic member with these protocols can join. All classic members must
 // have a protocol in common, in case the group is downgraded.
 func (g *consumerGroup) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
-	classic, supported := 0, map[string]int{} // a member lists a protocol once
+	classic, supported := 0, map[string]int{} // a member lists each protocol only once
 	for _, m := range g.members {
 		if m.classic != nil {
 			classic++

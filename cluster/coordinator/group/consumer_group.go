@@ -148,7 +148,7 @@ func (g *consumerGroup) assignorName(def string) string {
 	votes := make(map[string]int)
 	best := ""
 	for _, m := range g.members {
-		if assignors[m.assignor] != nil { // records that Kafka wrote can name others
+		if assignors[m.assignor] != nil { // records written by Kafka may name other assignors
 			votes[m.assignor]++
 		}
 	}

@@ -46,7 +46,7 @@ func (s *shard) upgrade(g *classicGroup) (*consumerGroup, error) {
 		return refuse("the group size exceeds the consumer group maximum size")
 	}
 	name := g.protocol
-	if name == "" { // its first generation is not complete
+	if name == "" { // the group's first generation is not complete
 		name = g.selectProtocol()
 	}
 	next := newConsumerGroup(g.id)
@@ -108,8 +108,9 @@ func partitionsOf(list []heldPartition) assign.Partitions {
 	return set
 }
 
-// mayDowngrade reports whether g should become a classic group once the member without (which may
-// be nil) has left: only classic members remain, and the policy and size limit allow it.
+// mayDowngrade reports whether g should become a classic group after a member has left. The parameter
+// without is that member, or nil. It returns true if only classic members remain, and the policy and
+// size limit allow it.
 func (s *shard) mayDowngrade(g *consumerGroup, without *consumerMember) bool {
 	left := 0
 	for _, m := range g.members {
@@ -131,9 +132,9 @@ func (s *shard) mayDowngrade(g *consumerGroup, without *consumerMember) bool {
 	return true
 }
 
-// downgrade replaces g with a classic group that excludes the member without. The other members
-// keep their partitions and rejoin. It returns false if the classic group cannot be written, for
-// example because it is too large for one record; g then keeps serving its members.
+// downgrade replaces g with a classic group, leaving out the member given as without. The other
+// members keep their partitions and rejoin. It returns false if the classic group cannot be written,
+// for example because it is too large for one record; g then keeps serving its members.
 func (s *shard) downgrade(ev *coordinator.Event, g *consumerGroup, without *consumerMember) bool {
 	next := newClassicGroup(g.id, ev.NowMs())
 	next.state, next.generation = stateStable, g.epoch

@@ -34,7 +34,7 @@ func (g *consumerGroup) memberRecord(m *modernMember, said *consumerMetadata) co
 	v = flexible.AppendNullableString(v, nilIfEmpty(said.assignor))
 	var tags flexible.TagWriter
 	if c := said.classic; c != nil {
-		t := flexible.AppendInt32([]byte{1}, c.sessionTimeoutMs) // not null
+		t := flexible.AppendInt32([]byte{1}, c.sessionTimeoutMs) // the struct is not null
 		t = flexible.AppendLength(t, len(c.protocols))
 		for _, p := range c.protocols {
 			t = flexible.AppendString(t, p.name)
@@ -238,7 +238,7 @@ func (g *consumerGroup) replayMember(m *consumerMember, value []byte) error {
 }
 
 func readClassicMember(r *flexible.Reader) *classicMember {
-	if r.Int8() <= 0 { // null: Kafka writes 0
+	if r.Int8() <= 0 { // the struct is null; Kafka writes 0 for that
 		return nil
 	}
 	c := &classicMember{sessionTimeoutMs: r.Int32()}

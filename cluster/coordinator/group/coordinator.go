@@ -305,7 +305,7 @@ func (c *Coordinator) ListGroups(req *kmsg.ListGroupsRequest, reply func(*kmsg.L
 				all.done()
 			})
 		}, func(code protocol.ErrorCode) {
-			if code != protocol.NotCoordinator { // the partition moved away
+			if code != protocol.NotCoordinator { // NOT_COORDINATOR means that the partition has moved, so skip it
 				codes[i] = code
 			}
 			all.done()

@@ -86,7 +86,7 @@ func (s *shard) list(f listFilter) []kmsg.ListGroupsResponseGroup {
 // describer serves the describe request of one group type. G is the response's entry for one group.
 type describer[G any] struct {
 	describe func(s *shard, id string) (G, error)
-	// newEntry returns an entry with default values, and fields the fields that all entries have.
+	// newEntry returns an entry with default values. fields returns the fields that all entries have.
 	newEntry func() G
 	fields   func(*G) entryFields
 	// allowEmptyID is set for classic groups. Other types reject an empty id with INVALID_GROUP_ID.

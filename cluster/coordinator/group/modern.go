@@ -144,7 +144,8 @@ func (g *modernGroup[M]) mayAssign(nowMs int64, interval time.Duration) bool {
 	return g.assignedMs == 0 || interval == 0 || nowMs < g.assignedMs || nowMs >= g.assignedMs+interval.Milliseconds()
 }
 
-// Changes to a large group come in series, as in a rolling restart of its members.
+// Changes to a large group often come in a series, for example during a rolling restart of its
+// members.
 const (
 	largeGroup        = 20               // members
 	seriesPause       = 30 * time.Second // a series ends after this long without a change
@@ -161,9 +162,9 @@ func (g *modernGroup[M]) heartbeatInterval(nowMs int64, times configs.GroupTimes
 	return min(times.Heartbeat, max(times.Series, time.Duration(len(g.members))*intervalPerMember))
 }
 
-// checkEpoch returns FENCED_MEMBER_EPOCH if a heartbeat's epoch is invalid for m. A response may
-// have been lost, so the previous epoch is also valid if keeps reports that the member owns only
-// what is assigned to it.
+// checkEpoch returns FENCED_MEMBER_EPOCH if a heartbeat's epoch is invalid for m. A response may have
+// been lost, so the previous epoch is also valid if the callback keeps reports that the member owns
+// only what is assigned to it.
 func (m *modernMember) checkEpoch(k Kind, epoch int32, keeps func() bool) *protocol.Error {
 	relation := "greater"
 	switch {

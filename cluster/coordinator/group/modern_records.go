@@ -44,7 +44,7 @@ func tombstone(kind int16, names ...string) coordinator.Record { return newRecor
 // readRecordKey decodes the n strings that follow the type in a key.
 func readRecordKey(key []byte, n int) ([]string, error) {
 	r := flexible.NewReader(key)
-	r.Int16() // its type
+	r.Int16() // skip the record type
 	names := make([]string, n)
 	for i := range names {
 		names[i] = r.ClassicString()

@@ -193,8 +193,8 @@ func fetchResponse(version int16, results []kmsg.OffsetFetchResponseGroup) *kmsg
 	return resp
 }
 
-// fetchError maps the code of an OffsetFetch that could not run: consumers
-// before Kafka 3.9 retry NOT_COORDINATOR only.
+// fetchError maps the error code of an OffsetFetch that could not run, because consumers before Kafka
+// 3.9 retry only NOT_COORDINATOR.
 func fetchError(code protocol.ErrorCode) protocol.ErrorCode {
 	if code == protocol.CoordinatorNotAvailable {
 		return protocol.NotCoordinator

@@ -20,7 +20,7 @@ type committedOffset struct {
 	metadata    string
 	commitMs    int64
 	expireMs    int64    // noTimestamp unless the commit set a retention time
-	topicID     [16]byte // zero: not known, from records before Kafka 4.1
+	topicID     [16]byte // zero if unknown, as in records from before Kafka 4.1
 	logOffset   int64    // offset of the commit's record
 }
 

@@ -37,7 +37,7 @@ func readValue(schema *protocol.RecordSchema, value interface{ ReadFrom([]byte) 
 	return value.ReadFrom(b)
 }
 
-// offsetRecord makes the record that commits o; o nil makes the tombstone.
+// offsetRecord returns the record that commits o, or a tombstone if o is nil.
 func offsetRecord(group, topic string, partition int32, o *committedOffset) coordinator.Record {
 	if err := coordinator.CheckStrings(group, topic); err != nil {
 		return coordinator.Record{Err: err}
@@ -102,7 +102,7 @@ func groupRecord(g *classicGroup, assign func(*member) []byte) coordinator.Recor
 // keyType reads the type of a record's key.
 func keyType(key []byte) (int16, error) {
 	if len(key) < 2 {
-		return 0, fmt.Errorf("group: record key of %d bytes", len(key))
+		return 0, fmt.Errorf("group: record key is too short: %d bytes", len(key))
 	}
 	return int16(binary.BigEndian.Uint16(key)), nil
 }

@@ -37,7 +37,7 @@ func (s *session) arm(ev *coordinator.Event, timeout time.Duration, expired func
 	var h coordinator.Handle
 	h = ev.After(s.deadline.Sub(ev.Now()), func(ev *coordinator.Event) {
 		if s.timer != h {
-			return // stopped too late, or replaced
+			return // the timer was stopped too late, or was replaced
 		}
 		s.timer = nil
 		if !s.excused && !ev.Now().Before(s.deadline) && ev.Now().Sub(s.timerDue) > longestTimerDelay {

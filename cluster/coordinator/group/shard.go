@@ -69,10 +69,10 @@ func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	return err
 }
 
-// skipDamaged logs and skips an undecodable record. The state stays unchanged, so members that are
-// ahead of it are fenced and rejoin. A classic group's record describes the whole group, so that
-// group becomes Empty. It keeps its offsets, and the next expiry check writes a record that
-// supersedes the corrupt record.
+// skipDamaged logs and skips an undecodable record. The state stays unchanged, so members with a newer
+// epoch are fenced and rejoin. A classic group's record describes the whole group, so that group
+// becomes Empty. It keeps its offsets, and the next expiry check writes a record that supersedes the
+// corrupt record.
 func (s *shard) skipDamaged(r coordinator.ReplayedRecord, err error) {
 	key := flexible.NewReader(r.Key)
 	kind, id := key.Int16(), key.ClassicString()

@@ -33,8 +33,8 @@ type shareMember struct {
 	assigned     assign.Partitions // current assignment
 }
 
-// shareStates lists the partitions whose share state is initializing (beginning) or initialized
-// (begun), and the topics whose share state is being deleted.
+// shareStates lists the partitions whose share state is initializing or initialized, and the topics
+// whose share state is being deleted.
 type shareStates struct {
 	initializing, initialized assign.Partitions
 	deleting                  []assign.TopicID

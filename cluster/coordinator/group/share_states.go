@@ -22,7 +22,7 @@ type ShareStates interface {
 // ShareProgress is a share group's position in a partition.
 type ShareProgress struct {
 	Start       int64 // first offset that may still be delivered; -1 if the group has not read the partition yet
-	Done        int32 // records from Start on whose delivery is complete; -1 if unknown
+	Done        int32 // number of records at or after Start whose delivery is complete; -1 if unknown
 	LeaderEpoch int32
 	End         int64 // end offset of the partition; -1 if unknown
 }

@@ -305,7 +305,7 @@ func (s *shard) assignStreams(ev *coordinator.Event, g *streamsGroup) (*streams.
 	s.log.Info("computed a target assignment", "group", g.id, "epoch", g.epoch, "assignor", "sticky", "members", len(candidates),
 		"changed", len(records)-1, "took", s.cfg.Clock.Now().Sub(began))
 	if short > 0 {
-		s.log.Warn("too few instances of a Streams application for its standby tasks", "group", g.id, "missing", short)
+		s.log.Warn("cannot assign all standby tasks: the Streams application has too few instances", "group", g.id, "missing", short)
 	}
 	return nil, nil
 }

@@ -44,7 +44,7 @@ var (
 //
 // Errors: INVALID_RECORD_STATE for records that the member has not acquired or has already
 // acknowledged; INVALID_REQUEST for records that were never delivered. Acknowledgements of records
-// before start are ignored.
+// before f.start are ignored.
 func (f *inFlight) acknowledge(member string, acks []AckBatch, now time.Time, l *limits) (write uint32, _ *protocol.Error) {
 	last := f.start - 1 // offsets up to here are finished, or covered by an earlier batch
 	for i := range acks {
@@ -134,8 +134,8 @@ func (f *inFlight) expire(now time.Time, l *limits) bool {
 	return f.releaseIf(func(s *span) bool { return !s.until.After(now) }, l)
 }
 
-// releaseIf releases the held records that due selects. Other members may acquire them before the release
-// is stored. That is safe, because a new leader would redeliver them anyway.
+// releaseIf releases the held records for which due returns true. Other members may acquire them
+// before the release is stored. That is safe, because a new leader would redeliver them anyway.
 func (f *inFlight) releaseIf(due func(*span) bool, l *limits) (any bool) {
 	for i := range f.spans {
 		if s := &f.spans[i]; s.held() && due(s) {

@@ -116,9 +116,9 @@ func (f *inFlight) take(a *acquisition, l *limits, first, last int64) (more bool
 	return reach == last
 }
 
-// isSuspect reports whether records with this delivery count may be making consumers fail. Such records
-// are delivered in smaller and smaller batches, so that a bad record does not get its neighbours
-// archived too.
+// isSuspect reports whether records with this delivery count may be making consumers fail. Such
+// records are delivered in smaller and smaller batches, so that the neighbours of a bad record are not
+// archived with it.
 func (l *limits) isSuspect(deliveries int16) bool {
 	return int(deliveries) >= max(2, (l.deliveries+1)/2)
 }
@@ -146,8 +146,8 @@ func (a *acquisition) give(s *span) {
 	a.startsRun = false
 }
 
-// giveBack makes records available again that never reached the member, and restores their delivery
-// count. It reports whether there were any.
+// giveBack releases records that never reached the member, and restores their delivery count. It
+// reports whether there were any.
 func (f *inFlight) giveBack(member string, runs []Acquired) (any bool) {
 	for _, r := range runs {
 		spans := f.between(r.First, r.Last)

@@ -87,7 +87,8 @@ func (p *Partition) Fetch(req *Fetch) Fetched {
 	return Fetched{}
 }
 
-// follow advances the start offset to the log start offset, and reports whether that is above from.
+// follow advances the start offset to the log start offset, and reports whether the log start offset
+// is above the offset from.
 func (p *Partition) follow(from int64) bool {
 	start := p.log.Log().LogStartOffset()
 	p.mu.Lock()

@@ -27,8 +27,8 @@ type inFlight struct {
 	start, end int64 // end is exclusive
 	spans      []span
 
-	// gathering is the number of the write that will store new acknowledgements. storing is the number
-	// of the write in flight, or of the last write. Numbers begin at 1.
+	// gathering is the sequence number of the write that will store new acknowledgements. storing is
+	// the sequence number of the write in flight, or of the last write. Numbers begin at 1.
 	gathering, storing uint32
 	// unsaved is set if start has moved past records whose state change is not stored yet.
 	unsaved bool
@@ -44,7 +44,7 @@ type span struct {
 	member string    // the member that acquired the records
 	until  time.Time // when the lock expires
 	next   state.Delivery
-	write  uint32 // the write that stores next; 0 if not acknowledged yet
+	write  uint32 // sequence number of the write that stores the next state; 0 if not acknowledged yet
 
 	// unsaved is set if the state changed without waiting for a write. The next write stores it.
 	unsaved bool
@@ -61,7 +61,7 @@ func (s *span) held() bool { return s.state == state.Acquired && s.write == 0 }
 // missing reports whether the log has no records at these offsets, or none for consumers.
 func (s *span) missing() bool { return s.state == state.Archived && s.deliveries == 0 }
 
-// joins reports whether the span after s is in the same state.
+// joins reports whether the following span is in the same state as s, so that they can be merged.
 func (s *span) joins(after *span) bool {
 	same := *after
 	same.first, same.last, same.until = s.first, s.last, s.until
@@ -133,7 +133,8 @@ func (f *inFlight) cut(offset int64) int {
 	return i + 1
 }
 
-// between returns the spans of first to last, both inclusive. They are valid until the next cut.
+// between returns the spans that cover the offsets first to last, both inclusive. They are valid until
+// the next cut.
 func (f *inFlight) between(first, last int64) []span {
 	i := f.cut(max(first, f.start))
 	return f.spans[i:max(i, f.cut(last+1))]

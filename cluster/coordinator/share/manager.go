@@ -63,7 +63,7 @@ func (m *Manager) Partition(k state.Key) (*Partition, *protocol.Error) {
 	return p, nil
 }
 
-// errMoved closes a Partition of an older leader epoch.
+// errMoved is the error that closes a Partition of an older leader epoch.
 var errMoved = protocol.Errorf(protocol.NotLeaderOrFollower, "%s", protocol.NotLeaderOrFollower.Message())
 
 // leads returns the replica and the leader epoch of a partition that this broker leads.

@@ -109,7 +109,7 @@ func (m *Manager) Session(r *SessionRequest) ([]PartitionID, *protocol.Error) {
 	return s.rotated(), nil
 }
 
-// change adds partitions that the session does not have, and removes others.
+// change adds the partitions in add that the session does not have yet, and removes those in forget.
 func (s *session) change(add, forget []PartitionID) {
 	if len(add)+len(forget) == 0 {
 		return
@@ -202,8 +202,8 @@ func (m *Manager) hasMembers(group string) bool {
 	return m.members[group] > 0
 }
 
-// close closes a session. After a group's last session, its share-partitions are unloaded; the state
-// that matters is stored.
+// close closes a session. After a group's last session, its share-partitions are unloaded, because
+// their essential state is already stored.
 func (m *Manager) close(s *session) {
 	m.mu.Lock()
 	if m.sessions[s.sessionKey] != s {

@@ -8,8 +8,8 @@ import (
 
 // change is the content of one state write.
 type change struct {
-	// start is the start offset after the write, and done the number of records from start on that are
-	// in a final state.
+	// start is the start offset after the write, and done is the number of records at or after start
+	// that are in a final state.
 	start, done int64
 	batches     []state.Batch // the changed ranges from start on
 }

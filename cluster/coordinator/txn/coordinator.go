@@ -138,7 +138,8 @@ func firstError(failed, decided protocol.ErrorCode) protocol.ErrorCode {
 // versions allow longer strings than records do.
 func validID(id string) bool { return id != "" && len(id) <= math.MaxInt16 }
 
-// fencedBefore maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for request versions before since.
+// fencedBefore maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH if the request version is below the
+// parameter since.
 func fencedBefore(version, since int16, code protocol.ErrorCode) protocol.ErrorCode {
 	if code == protocol.ProducerFenced && version < since {
 		return protocol.InvalidProducerEpoch

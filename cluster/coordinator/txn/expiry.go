@@ -38,7 +38,7 @@ func (s *shard) abortTimedOut(ev *coordinator.Event) (open bool) {
 	for _, e := range late {
 		s.log.Info("aborting a transaction that has timed out", "transactionalId", e.id, "producerId", e.producerID, "epoch", e.epoch, "timeoutMs", e.timeoutMs)
 		if code := s.apply(ev, e.id, e.fence(version, now)); code != protocol.None {
-			s.log.Warn("cannot abort the transaction: will retry", "transactionalId", e.id, "err", code.String())
+			s.log.Warn("cannot abort a timed-out transaction: will retry", "transactionalId", e.id, "err", code.String())
 			open = true
 			continue
 		}
@@ -61,7 +61,8 @@ func (s *shard) scheduleExpiry(ev *coordinator.Event) {
 	})
 }
 
-// idle lists the ids that wanted selects and that have no transaction in progress, longest idle first.
+// idle lists the ids that have no transaction in progress and for which wanted returns true, longest
+// idle first.
 func (s *shard) idle(wanted func(*entry) bool) (out []*entry) {
 	for _, e := range s.ids {
 		if e.state != Ongoing && !e.state.preparing() && wanted(e) {
@@ -86,8 +87,8 @@ func (s *shard) removeIDs(ev *coordinator.Event, idle []*entry) {
 }
 
 // reserveID makes space for one more transactional id. At the broker's limit it removes a sixteenth of
-// this shard's idle ids. It returns false if it cannot remove any, unless there are no idle ids and
-// the shard holds less than its share of the limit.
+// this shard's idle ids. It returns false if it cannot remove any. As an exception, a shard without
+// idle ids may grow while it holds less than its share of the limit.
 func (s *shard) reserveID(ev *coordinator.Event) bool {
 	if s.c.metrics.IDs.Load() < int64(s.c.cfg.MaxIDs) {
 		return true

@@ -131,9 +131,9 @@ func (c *Coordinator) outcome(m *markerBatch, asked []engine.TopicPartition, res
 				case protocol.None, protocol.UnsupportedForMessageFormat:
 					done = append(done, tp)
 				case protocol.InvalidProducerEpoch:
-					// The transaction may still be open on that partition. Once it is complete here,
-					// the search for hanging transactions would abort it there, so a commit must stay
-					// incomplete.
+					// The transaction may still be open on that partition. If the coordinator
+					// completed it, the search for hanging transactions would abort it on that
+					// partition. So a commit must stay incomplete.
 					c.cfg.Logger.Warn("transaction marker rejected: the partition has a newer producer epoch", "commit", m.commit,
 						"transactionalId", m.entry.id, "producerId", m.producer.id, "epoch", m.producer.epoch, "topic", tp.Topic, "partition", tp.Partition)
 					if !m.commit {
@@ -149,8 +149,8 @@ func (c *Coordinator) outcome(m *markerBatch, asked []engine.TopicPartition, res
 	return done, without(asked, done)
 }
 
-// marked records that the partitions in done need no more markers, and schedules a retry for those in
-// again.
+// marked records that the partitions in done need no more markers, and schedules a retry for the
+// partitions in the list again.
 func (c *Coordinator) marked(partition int32, m *markerBatch, done, again []engine.TopicPartition) {
 	c.runtime.Continue(partition, func(ev *coordinator.Event, state coordinator.State) {
 		s := state.(*shard)

@@ -12,7 +12,7 @@ import (
 	"kserver/protocol"
 )
 
-// noTime is a time that is not set.
+// noTime means that a timestamp is not set.
 const noTime = -1
 
 // Versions of the record value. The later version has tagged fields.
@@ -25,8 +25,8 @@ const (
 // from Kafka's tags, and Kafka skips the field.
 const lastEpochTag = 7000
 
-// endingBytes bounds how much larger the record that ends a transaction is than its last Ongoing
-// record: it may have more tagged fields.
+// endingBytes is the maximum growth, in bytes, from a transaction's last Ongoing record to the record
+// that ends it, which may have more tagged fields.
 const endingBytes = 64
 
 var valueSchema = protocol.NewRecordSchema("TransactionLogValue", valueTagged, valueTagged,
@@ -73,7 +73,7 @@ func record(id string, t *transaction, featureLevel int16) coordinator.Record {
 // a type of record that is not known.
 func readRecord(r coordinator.ReplayedRecord) (id string, t *transaction, ok bool, err error) {
 	if len(r.Key) < 2 {
-		return "", nil, false, fmt.Errorf("txn: record key of %d bytes", len(r.Key))
+		return "", nil, false, fmt.Errorf("txn: record key is too short: %d bytes", len(r.Key))
 	}
 	if binary.BigEndian.Uint16(r.Key) != 0 {
 		return "", nil, false, nil
@@ -87,7 +87,7 @@ func readRecord(r coordinator.ReplayedRecord) (id string, t *transaction, ok boo
 	}
 	t, err = readValue(r.Value)
 	if err != nil {
-		return "", nil, false, fmt.Errorf("txn: state of %q: %w", key.TransactionalID, err)
+		return "", nil, false, fmt.Errorf("txn: cannot decode the state of %q: %w", key.TransactionalID, err)
 	}
 	return key.TransactionalID, t, true, nil
 }
@@ -106,7 +106,7 @@ func readValue(b []byte) (*transaction, error) {
 		timeoutMs: value.TimeoutMillis, startMs: value.StartTimestamp, updateMs: value.LastUpdateTimestamp,
 	}
 	if t.state < Empty || t.state > CompleteAbort {
-		return nil, fmt.Errorf("%w: state %d", protocol.ErrMalformed, t.state)
+		return nil, fmt.Errorf("%w: unknown transaction state %d", protocol.ErrMalformed, t.state)
 	}
 	if t.state.preparing() && t.epoch == math.MinInt16 { // an earlier kserver version bumped fencingEpoch, which overflowed
 		t.epoch = fencingEpoch

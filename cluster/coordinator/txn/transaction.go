@@ -20,9 +20,9 @@ type State int8
 // The states that are stored. Kafka's Dead and PrepareEpochFence exist in its memory only.
 const (
 	Empty          State = 0 // has a producer and no transaction yet
-	Ongoing        State = 1 // partitions belong to a transaction
-	PrepareCommit  State = 2 // is committed, and some partitions have no marker yet
-	PrepareAbort   State = 3 // is aborted, and some partitions have no marker yet
+	Ongoing        State = 1 // partitions have been added to the transaction
+	PrepareCommit  State = 2 // the commit is decided, but some partitions have no marker yet
+	PrepareAbort   State = 3 // the abort is decided, but some partitions have no marker yet
 	CompleteCommit State = 4
 	CompleteAbort  State = 5
 )
@@ -83,7 +83,7 @@ type transaction struct {
 	updateMs   int64 // time of the last transition
 }
 
-// to is a copy of t in another state.
+// to returns a copy of t in another state.
 func (t *transaction) to(state State, nowMs int64) *transaction {
 	next := *t
 	next.previousProducerID = t.producerID
@@ -100,12 +100,12 @@ func (t *transaction) isNextProducerID(id int64) bool {
 // exhausted reports whether the producer id has reached its last epoch.
 func (t *transaction) exhausted() bool { return t.epoch >= lastClientEpoch }
 
-// fence returns the state for an abort that the coordinator decides. It fences the producer with the
-// current epoch.
+// fence returns the state for an abort that the coordinator decides. The new state fences the producer
+// that has the current epoch.
 func (t *transaction) fence(version int16, nowMs int64) *transaction {
 	next := t.to(prepared(planted.Is(planted.FencedCommits)), nowMs)
 	next.version, next.lastEpoch = version, noEpoch
-	if version >= versionBumps { // the producer may ask for the new epoch, as after its own EndTxn
+	if version >= versionBumps { // the producer may then request the new epoch, as it does after its own EndTxn
 		next.lastEpoch = t.epoch
 	}
 	next.raiseEpoch()

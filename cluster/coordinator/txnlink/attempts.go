@@ -86,8 +86,8 @@ type latest struct {
 // maxSenders bounds the brokers whose attempts are remembered.
 const maxSenders = 10_000
 
-// begin reports whether a request may write its markers, which it may unless a later attempt is known.
-// If it returns true, the caller must call end.
+// begin reports whether a request may write its markers. That is allowed unless a later attempt is
+// known. If it returns true, the caller must call end.
 func (l *latest) begin(a attempt) bool {
 	for {
 		l.mu.RLock()
@@ -112,7 +112,8 @@ func (l *latest) begin(a attempt) bool {
 
 func (l *latest) end() { l.mu.RUnlock() }
 
-// leaderEpochsOf returns the leader epoch that the sender knew of each partition, or replica.AnyEpoch.
+// leaderEpochsOf returns the leader epoch of each partition as the sender knew it, or
+// replica.AnyEpoch.
 func leaderEpochsOf(t *kmsg.WriteTxnMarkersRequestMarkerTopic) []int32 {
 	epochs := make([]int32, len(t.Partitions))
 	for i := range epochs {

@@ -41,7 +41,7 @@ const (
 	hangingRounds = 2
 	// maxCheckedPerRound bounds the transactions that one round asks about.
 	maxCheckedPerRound = 1000
-	// roundBytes is about the memory that a round takes.
+	// roundBytes estimates the memory that a round uses.
 	roundBytes = 1 << 20
 )
 

@@ -21,7 +21,7 @@ type inquiry struct {
 	mu       sync.Mutex                 // guards the fields below until the last response arrives
 	left     int                        // outstanding responses
 	searched map[int32]bool             // partitions of __transaction_state that a report covers
-	open     map[txn.OpenPartition]bool // what the reports list
+	open     map[txn.OpenPartition]bool // the open partitions that the reports list
 	// idle holds the producers listed by coordinators that send no Report. The value is true if the
 	// producer has no transaction in progress.
 	idle map[int64]bool

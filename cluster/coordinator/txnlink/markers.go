@@ -46,7 +46,7 @@ type Markers struct {
 	latest latest
 }
 
-// markerBytes is about the memory that writing the markers of one request takes.
+// markerBytes estimates the memory needed to write the markers of one request.
 const markerBytes = 16 << 10
 
 // Serve handles WriteTxnMarkers v1-2. reply is called once, on any goroutine. The request must not
@@ -132,7 +132,7 @@ type writing struct {
 	resp    *kmsg.WriteTxnMarkersResponse // guarded by mu
 	results []*int16                      // the code of each partition in resp, by token
 	settled []bool                        // guarded by mu
-	left    int                           // guarded by mu; partitions without a result, plus one until sent
+	left    int                           // guarded by mu; partitions without a result, plus one until sent is called
 	timer   coordinator.Handle            // guarded by mu
 	reply   func(*kmsg.WriteTxnMarkersResponse)
 	// fromCoordinator is set if a kserver coordinator sent the request.
@@ -172,8 +172,8 @@ func (w *writing) Reached(token int32, err error) {
 }
 
 // refused records the result for a partition that rejected its marker. A coordinator retries a commit
-// marker until it succeeds, so a marker rejected for its epoch counts as a success if it has nothing
-// left to end. refused may block on the disk.
+// marker until it succeeds, so a marker rejected for its epoch counts as a success if its transaction
+// has already ended on the partition. refused may block on the disk.
 func (w *writing) refused(token int32, code protocol.ErrorCode, p *replica.Partition, marker Marker) {
 	if code == protocol.InvalidProducerEpoch && w.fromCoordinator && marker.obsolete(p.Log()) && p.Loaded() {
 		code = protocol.None
@@ -182,8 +182,9 @@ func (w *writing) refused(token int32, code protocol.ErrorCode, p *replica.Parti
 }
 
 // obsolete reports whether the marker's transaction is no longer open in log: the producer has no open
-// transaction there, or only a later one. A coordinator that has lost the end of its own log does not
-// know the later transaction, which Hanging aborts once the marker's transaction is complete.
+// transaction there, or only a later transaction. A coordinator that has lost the end of its own log
+// does not know the later transaction. Hanging aborts that transaction once the marker's transaction
+// is complete.
 func (m Marker) obsolete(log *engine.Log) bool {
 	open := log.OpenTxns()
 	i := slices.IndexFunc(open, func(o producer.Info) bool { return o.ProducerID == m.ProducerID })

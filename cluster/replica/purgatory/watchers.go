@@ -24,8 +24,8 @@ type watch struct {
 	token int32
 }
 
-// Watch adds w. The caller checks its condition once more afterwards: what
-// happened before Watch returned may not have been signalled.
+// Watch adds w. The caller checks its condition once more afterwards: a change before Watch returned
+// may not have been signalled.
 func (s *Watchers) Watch(w Watcher, token int32) {
 	s.mu.Lock()
 	s.list = append(s.list, watch{w, token})

@@ -200,7 +200,7 @@ func fill(base []int, n int, held func(at int) int) []int {
 func release(held []Partition, keep int, pool []Partition) (kept, grown []Partition) {
 	n := len(held)
 	kept = make([]Partition, 0, keep)
-	before := func(j int) int { return (j*keep + n - 1) / n } // how many of the first j stay
+	before := func(j int) int { return (j*keep + n - 1) / n } // how many of the first j partitions are kept
 	for j, p := range held {
 		if before(j+1) > before(j) {
 			kept = append(kept, p)

@@ -68,7 +68,7 @@ func (w *worker) lighter(o *worker) bool {
 	return cmp.Or(cmp.Compare(w.count, o.count), strings.Compare(w.id, o.id)) < 0
 }
 
-// lighter compares len(tasks)/len(workers) without a division.
+// lighter compares the loads of two processes, len(tasks)/len(workers), without a division.
 func (p *process) lighter(o *process) bool {
 	mine, others := len(p.tasks)*len(o.workers), len(o.tasks)*len(p.workers)
 	return cmp.Or(cmp.Compare(mine, others), strings.Compare(p.id, o.id)) < 0

@@ -127,7 +127,7 @@ func (p *planner) partitions(topic string) int32 {
 // once.
 func (p *planner) repartition() error {
 	subs := p.topology.Subtopologies
-	readers := make(map[string][]int) // of repartition topics
+	readers := make(map[string][]int) // the subtopologies that read each repartition topic
 	type seed struct {
 		sub        int
 		partitions int32

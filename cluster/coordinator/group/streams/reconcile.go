@@ -65,7 +65,8 @@ func (c Current) Step(process string, target Target, reported *Assignment, holde
 	return c.become(Current{Epoch: target.Epoch, State: state, Assigned: keeps.union(gets)})
 }
 
-// become sets next.PreviousEpoch, which the member still sends if it missed a response.
+// become returns next with its PreviousEpoch set. The member still sends that epoch if it missed a
+// response.
 func (c Current) become(next Current) Current {
 	next.PreviousEpoch = c.Epoch
 	if next.Epoch == c.Epoch {

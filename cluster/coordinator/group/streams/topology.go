@@ -18,14 +18,14 @@ type Topology struct {
 	readers map[string]*Subtopology // by source topic; nil until the first call of Reader
 }
 
-// Subtopology is a part of an application whose tasks share no topic with those of other parts.
+// Subtopology is a part of an application whose tasks share no topic with the tasks of other parts.
 type Subtopology struct {
 	ID           string
 	SourceTopics []string
 	// SourcePatterns are regular expressions for source topics. Kafka's format has them, but
 	// neither Kafka 4.3 nor this coordinator accepts them in a request.
 	SourcePatterns     []string
-	Changelogs         []InternalTopic // of its state stores; the broker creates them
+	Changelogs         []InternalTopic // changelog topics of its state stores; the broker creates them
 	RepartitionSinks   []string        // the repartition topics it writes
 	RepartitionSources []InternalTopic // the repartition topics it reads; the broker creates them
 	Copartitioned      []CopartitionGroup

@@ -42,7 +42,7 @@ type result struct {
 	message *string
 }
 
-// err is nil for a success.
+// err returns the result as an error, or nil on success.
 func (a result) err() *protocol.Error {
 	if a.code == 0 {
 		return nil
@@ -141,7 +141,7 @@ var noResult = result{code: int16(protocol.UnknownServerError)}
 type Change struct {
 	StateEpoch, LeaderEpoch int32
 	Start                   int64
-	Done                    int32 // records from Start on that are never delivered again
+	Done                    int32 // number of records at or after Start that will never be delivered again
 	Batches                 []Batch
 }
 
@@ -216,7 +216,7 @@ func (c *Client) Delete(k Key, done func(*protocol.Error)) {
 type Summary struct {
 	Epoch, LeaderEpoch int32
 	Start              int64 // start offset; -1 if the group has not read the partition yet
-	Done               int32 // records from Start on that are never delivered again; -1 unknown
+	Done               int32 // number of records at or after Start that will never be delivered again; -1 if unknown
 }
 
 // ReadSummary reads a group's progress on a partition.

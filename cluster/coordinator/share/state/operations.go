@@ -51,7 +51,7 @@ func (s *shard) initialize(ev *coordinator.Event, k *Key, p *kmsg.InitializeShar
 			return errOldState
 		}
 		if p.StateEpoch != -1 && p.StateEpoch == now.stateEpoch && p.StartOffset == -1 {
-			return nil // a repeated request, which may arrive after members have begun to read; Kafka would reset the state
+			return nil // a retry, which may arrive after members have begun to read; Kafka would reset the state
 		}
 		next.epoch, next.leaderEpoch = now.epoch+1, now.leaderEpoch
 	}

@@ -24,7 +24,7 @@ type snapshot struct {
 	stateEpoch         int32
 	leaderEpoch        int32 // epoch of the latest known leader
 	start              int64
-	done               int32 // records from start on that are never delivered again; -1 unknown
+	done               int32 // number of records at or after start that will never be delivered again; -1 if unknown
 	createdMs, savedMs int64
 	batches            []Batch
 }

@@ -131,7 +131,7 @@ func (s *shard) prune(ev *coordinator.Event) {
 	}
 	if needed > s.pruned {
 		s.pruned = needed
-		ev.Answer(func(code protocol.ErrorCode) { // all records before needed are committed
+		ev.Answer(func(code protocol.ErrorCode) { // all records before the offset needed are now committed
 			if code == protocol.None {
 				s.cfg.Prune(s.partition, needed)
 			}
