@@ -68,7 +68,7 @@ func (c Config) Options() []kgo.Opt {
 func ParseAddress(address string) (string, error) {
 	address = strings.TrimSpace(address)
 	if rest, ok := strings.CutPrefix(address, "PLAINTEXT://"); ok {
-		address = rest // as a listener is written in the configuration
+		address = rest // accept the NAME://host:port form of a listener
 	}
 	host, port, err := net.SplitHostPort(address)
 	if bare := strings.Trim(address, "[]"); err != nil && (!strings.Contains(bare, ":") || net.ParseIP(bare) != nil) {

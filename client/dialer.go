@@ -18,14 +18,16 @@ var errSilent = errors.New("no response")
 // DialFunc opens a connection, like net.Dialer.DialContext.
 type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// failFastDialer keeps one unresponsive broker from using up the timeout of a command. If a broker
-// hangs or its machine is gone, connections to it do not fail, and it stays in the metadata until the
-// controller fences it. But the client tries another broker only after a connection has failed.
+// failFastDialer keeps one unresponsive broker from using up the timeout of a command. The client
+// tries another broker only after a connection has failed. But if a broker hangs or its machine is
+// gone, connections to it do not fail, and it stays in the metadata until the controller fences it.
 type failFastDialer struct {
 	dial DialFunc
-	// silence is how long a new connection may stay silent, and how long its address is avoided then.
+	// silence is how long a new connection may go without a response. After such a timeout, the
+	// address is avoided for the same duration.
 	silence time.Duration
-	// exempt is the only bootstrap server, if there is just one: no other broker could be asked.
+	// exempt is the address of the bootstrap server if there is only one. It is exempt from the
+	// timeout, because there is no other broker to try.
 	exempt string
 
 	mu     sync.Mutex

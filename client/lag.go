@@ -18,7 +18,7 @@ import (
 // round uses the new leader.
 const metadataAge = 5 * time.Second
 
-// lagSource implements lag.Source. Extents and Times are those of lag.Leaders.
+// lagSource implements lag.Source. Its methods Extents and Times come from lag.Leaders.
 type lagSource struct {
 	lag.Leaders
 	admin *kadm.Client

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// Place is a resolved position: the offset At in a partition with the range Start (inclusive) to End
-// (exclusive).
+// Place is a position resolved to an offset (At), together with the partition's offset range [Start,
+// End).
 type Place struct {
 	Partition      int32
 	Start, End, At int64

@@ -53,8 +53,9 @@ func ListOffsets(ctx context.Context, list func(context.Context, ...string) (kad
 	return listed, nil
 }
 
-// KnownOffsets returns the listed offsets that have no error. It also returns the error of the lowest
-// failed partition among partitions, or among all if partitions is empty.
+// KnownOffsets returns the listed offsets that have no error. It also returns the error of the
+// lowest-numbered partition that failed. Only the given partitions count for that error, or all
+// partitions if none are given.
 func KnownOffsets(listed kadm.ListedOffsets, partitions []int32) (Offsets, error) {
 	o := make(Offsets)
 	var failed *kadm.ListedOffset

@@ -81,9 +81,9 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%q is not a time; give a date such as 2024-05-31T12:00:00Z, milliseconds since 1970, or an age such as 90m", text)
 }
 
-// In returns the position's offset in a partition with the range start (inclusive) to end (exclusive).
-// timed is the offset of the first record at or after the position's time. outside reports that an
-// explicit offset was out of range, and was replaced by start or end.
+// In returns the position's offset in a partition with the offset range [start, end). timed is the
+// offset of the first record at or after the position's time. outside is true if an explicit offset
+// was out of range and was replaced by start or end.
 func (p Position) In(start, end, timed int64) (offset int64, outside bool) {
 	switch p.Kind {
 	case AtEnd:

@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// LoadTimeout limits one load of a Cache. As the maxWait of Get, it means waiting for the result.
+	// LoadTimeout is the timeout of one load of a Cache. Pass it as maxWait to make Get wait for the
+	// result.
 	LoadTimeout = 30 * time.Second
 	// maxStaleAge is the age up to which Get returns a stale value while a load is in progress.
 	maxStaleAge = 2 * time.Minute

@@ -92,7 +92,7 @@ func (a *aclFlags) add(cmd *cobra.Command) {
 	f.BoolVar(&a.prefixed, "prefixed", false, "prefixed ACLs: treat the resource name as a prefix")
 }
 
-// resource returns the resource that the flags name. Without one, kind is ACLResourceTypeAny.
+// resource returns the resource that the flags name. If they name none, kind is ACLResourceTypeAny.
 func (a *aclFlags) resource() (kind kmsg.ACLResourceType, name *string, err error) {
 	kind = kmsg.ACLResourceTypeAny
 	for _, r := range []struct {

@@ -68,7 +68,7 @@ func (l aclLine) String() string {
 	return text + " " + l.Operation + " on " + l.on()
 }
 
-// on names the resource of the ACL.
+// on returns a description of the ACL's resource.
 func (l aclLine) on() string {
 	kind := strings.ReplaceAll(l.Resource, "_", " ")
 	switch {

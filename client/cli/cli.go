@@ -65,7 +65,8 @@ func short(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 
-// names requires at least one argument. what names the argument in the error.
+// names requires at least one argument. The parameter what is the argument's name in the error
+// message.
 func names(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -75,7 +76,7 @@ func names(what string) cobra.PositionalArgs {
 	}
 }
 
-// exactly requires one argument for each name in what.
+// exactly requires exactly one argument for each of the given argument names.
 func exactly(what ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {

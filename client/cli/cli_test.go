@@ -107,13 +107,13 @@ func TestUsage(t *testing.T) {
 		"consume t --property print.key=true":      "use --columns",
 		"consume --topic t":                        "give the topic as an argument: kserver consume TOPIC...",
 		"consume -t t":                             "give the topic as an argument: kserver consume TOPIC...",
-		"topic --create --topic t":                 "it is a command: kserver topic create TOPIC...",
+		"topic --create --topic t":                 "use a subcommand instead: kserver topic create TOPIC...",
 		"topic --topic t --create":                 "give the topic as an argument, without a flag",
 		"topic create t --replication-factor 1":    "use --replicas",
 		"topic list --command-config x.properties": "--command-config: open x.properties",
 		"produce t --producer.config x":            "use --command-config FILE",
-		"group --reset-offsets --group g":          "it is a command: kserver group reset-offsets GROUP",
-		"group list --describe --group g":          "it is a command: kserver group describe GROUP...",
+		"group --reset-offsets --group g":          "use a subcommand instead: kserver group reset-offsets GROUP",
+		"group list --describe --group g":          "use a subcommand instead: kserver group describe GROUP...",
 		"config --alter --add-config a=1":          "use kserver config set",
 	} {
 		if _, err := execute([]string{"KSERVER_BOOTSTRAP=127.0.0.1:1"}, strings.Fields(line)...); code(err) != client.ExitUsage || !strings.Contains(err.Error(), want) {

@@ -284,7 +284,8 @@ func untilReady(ctx context.Context, try func() error) error {
 // showNode prints the result of a command for a node.
 func (s *session) showNode(id int32, done string) error { return s.showNodeAs(id, done, done) }
 
-// showNodeAs is showNode with separate wording for the text output. Scripts may match done in the JSON.
+// showNodeAs is like showNode, but has separate wording for the text output. The JSON output keeps the
+// value of done, because scripts may depend on it.
 func (s *session) showNodeAs(id int32, done, text string) error {
 	result := struct {
 		ID   int32  `json:"id"`

@@ -47,7 +47,7 @@ func newFeaturesCommand(c *connection) *cobra.Command {
 			wanted[name] = int16(n)
 		}
 		if latest && len(args) > 0 {
-			return client.Usagef("give either levels or --latest")
+			return client.Usagef("give either feature levels or --latest")
 		}
 		return nil
 	}
@@ -80,7 +80,7 @@ const (
 	safeDowngradeFeature = 2
 )
 
-// finalize changes the finalized levels of features, all or none. With dryRun the controller only
+// finalize changes the finalized levels of features atomically. With dryRun, the controller only
 // validates the change.
 func (s *session) finalize(ctx context.Context, levels map[string]int16, downgrade, dryRun bool) error {
 	if len(levels) == 0 {

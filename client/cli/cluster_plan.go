@@ -94,7 +94,7 @@ func (s *session) planRemove(ctx context.Context, id int32, keepVoter bool) erro
 }
 
 // registered reports whether a broker is registered, even if it is down. Clusters before Kafka 4.0 do
-// not list brokers that are down, so these count as registered.
+// not list brokers that are down, so on such clusters every broker counts as registered.
 func (s *session) registered(ctx context.Context, id int32) (bool, error) {
 	brokers, known, err := s.registeredBrokers(ctx)
 	return !known || slices.ContainsFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }), err

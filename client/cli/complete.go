@@ -53,7 +53,8 @@ func (c *connection) ask(most int, question func(ctx context.Context, s *session
 	}
 }
 
-// topicNames completes topic names for the first most arguments, or for all if most is 0.
+// topicNames completes topic names. The parameter most limits how many arguments are completed; 0
+// means no limit.
 func (c *connection) topicNames(most int) completion {
 	return c.ask(most, func(ctx context.Context, s *session) ([]string, error) {
 		topics, err := s.adm.ListTopics(ctx)
@@ -61,7 +62,8 @@ func (c *connection) topicNames(most int) completion {
 	})
 }
 
-// groupNames completes group names for the first most arguments, or for all if most is 0.
+// groupNames completes group names. The parameter most limits how many arguments are completed; 0
+// means no limit.
 func (c *connection) groupNames(most int) completion {
 	return c.ask(most, func(ctx context.Context, s *session) ([]string, error) {
 		groups, err := s.adm.ListGroups(ctx)

@@ -50,8 +50,8 @@ func (c *connection) completeResource() completion {
 	}
 }
 
-// resourceAnd requires a resource, followed by a minimum number of arguments. what names them in the
-// error.
+// resourceAnd requires a resource (kind and name), followed by a minimum number of further arguments.
+// The parameter what is the name of those arguments in the error message.
 func resourceAnd(most int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < 2 {
@@ -109,8 +109,8 @@ with a single key the output is the value alone, for use in scripts.`,
 	return cmd
 }
 
-// selectEntries returns the entries with the given keys. Without keys it returns those set on the
-// resource itself, or all.
+// selectEntries returns the entries with the given keys. Without keys, it returns the entries set on
+// the resource itself, or every entry if all is true.
 func selectEntries(r resource, entries []configEntry, keys []string, all bool) ([]configEntry, error) {
 	selected := []configEntry{}
 	if len(keys) == 0 {

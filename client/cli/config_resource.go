@@ -133,7 +133,7 @@ func (s *session) checkBroker(ctx context.Context, r resource) error {
 			return nil
 		}
 	}
-	return client.Failf(client.ExitNotFound, "there is no broker %s; the cluster has %s", r.name, ids(m.Brokers.NodeIDs()))
+	return client.Failf(client.ExitNotFound, "there is no broker %s; the cluster has brokers %s", r.name, ids(m.Brokers.NodeIDs()))
 }
 
 // configValues returns the values of entries by name. A null value becomes "".
@@ -198,7 +198,8 @@ type configChange struct {
 	unset  []string
 }
 
-// newConfigChange parses a change from the command line. from names the source of set in errors.
+// newConfigChange parses a change from the command line. Error messages use the parameter from to say
+// where the key=value pairs came from.
 func newConfigChange(from string, set, unset []string) (configChange, error) {
 	keys, values, err := keyValues(from, set)
 	if err != nil {
@@ -266,7 +267,8 @@ func (s *session) topicDefaults(ctx context.Context) map[string]kadm.Config {
 	return answers[probeTopic].Configs
 }
 
-// probeTopic is the topic whose creation is validated, and never done, to learn the cluster's defaults.
+// probeTopic is the topic name in a validate-only CreateTopics request, which reveals the cluster's
+// defaults. The topic is never created.
 const probeTopic = "kserver-asks-for-the-defaults"
 
 // shown returns the entry's value for a plan, nil for a missing entry.
@@ -277,7 +279,7 @@ func (e configEntry) shown() *string {
 	return e.Value
 }
 
-// alterConfig changes the settings of a resource, all or none. With dryRun the broker only validates
+// alterConfig changes the settings of a resource atomically. With dryRun, the broker only validates
 // the change.
 func (s *session) alterConfig(ctx context.Context, r resource, change configChange, dryRun bool) error {
 	if err := s.need(ctx, "changing settings", kmsg.IncrementalAlterConfigs); err != nil {

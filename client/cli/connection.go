@@ -80,7 +80,7 @@ func newConnection(cmd *cobra.Command, environ []string) *connection {
 	return c
 }
 
-// where names the brokers in messages.
+// where returns the bootstrap servers as text, for messages.
 func (c *connection) where() string { return strings.Join(c.bootstrap, ", ") }
 
 // closedHint suggests why a broker closed a new connection.

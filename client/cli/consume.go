@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	// pollPause limits one poll, so that the command notices its end even if no records arrive.
+	// pollPause is the timeout of one poll, so that the command can check whether it is done even if
+	// no records arrive.
 	pollPause = time.Second
 	// quietLimit limits the wait for the last record, which compaction may have removed.
 	quietLimit = 30 * time.Second
@@ -111,7 +112,7 @@ type consumption struct {
 	group       string
 	partitions  []int32 // empty: all
 	from, until client.Position
-	bounded     bool // whether until applies
+	bounded     bool // true if consumption stops at the until position
 	committed   bool
 }
 
@@ -232,7 +233,7 @@ func (s *session) assign(c consumption) (*progress, error) {
 }
 
 // consumeAll prints records until the end is reached, the output is closed, or a signal arrives. If
-// there is an end, it calls follow in each iteration.
+// consumption is bounded, it calls follow in each iteration.
 func (s *session) consumeAll(c consumption, watched *progress, p *printer, follow func() error) error {
 	signal.Ignore(syscall.SIGPIPE) // a group member has to leave its group first
 	read, stop := whileRead(s.signals, s.cmd.OutOrStdout())
@@ -282,7 +283,7 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 // next commit.
 func (s *session) printFetches(fetches kgo.Fetches, watched *progress, p *printer) error {
 	var err error
-	var printed []*kgo.Record // the last one of each partition
+	var printed []*kgo.Record // the last printed record of each partition
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
 		var last *kgo.Record
 		for _, r := range f.Records {

@@ -49,7 +49,7 @@ func (a *assignment) change(list map[string][]int32, mine bool) {
 	}
 }
 
-// now returns a copy of the assignment, and whether there has been one.
+// now returns a copy of the current assignment, and whether the member has received an assignment yet.
 func (a *assignment) now() (mine map[partitionID]bool, joined bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -4,11 +4,11 @@ import "kserver/client"
 
 // progress tracks the position in each partition, and detects when all have reached their end.
 type progress struct {
-	// bounded is false when partitions are followed without end.
+	// bounded is false when the partitions are consumed indefinitely.
 	bounded bool
 	// started is false until the set of partitions is known.
 	started bool
-	until   client.Offsets // exclusive; of each partition that was added
+	until   client.Offsets // the end offset (exclusive) of each partition that was added
 	next    client.Offsets // the offset after the last record seen; initially the start offset
 }
 
@@ -16,8 +16,8 @@ func newProgress(bounded bool) *progress {
 	return &progress{bounded: bounded, until: make(client.Offsets), next: make(client.Offsets)}
 }
 
-// add registers a partition to read from from (inclusive) to until (exclusive). It reports whether
-// there is anything to read.
+// add registers a partition to read, with the offset range [from, until). It reports whether there is
+// anything to read.
 func (p *progress) add(topic string, partition int32, from, until int64) bool {
 	p.started = true
 	p.until.Set(topic, partition, until)
@@ -33,7 +33,8 @@ func (p *progress) has(topic string, partition int32) bool {
 	return ok
 }
 
-// retain drops the partitions that are not in mine, and marks the set of partitions as known.
+// retain drops the partitions that are not in the given assignment, and marks the set of partitions as
+// known.
 func (p *progress) retain(mine map[partitionID]bool) {
 	p.started = true
 	for topic, partitions := range p.until {
@@ -46,8 +47,8 @@ func (p *progress) retain(mine map[partitionID]bool) {
 	}
 }
 
-// saw registers a record. wanted reports that the record is before the end, and reached that no later
-// record is.
+// saw advances the partition's position past a record. wanted is true if the record is before the end
+// offset. reached is true if no more records are needed from this partition.
 func (p *progress) saw(topic string, partition int32, offset int64) (wanted, reached bool) {
 	p.next.Set(topic, partition, offset+1)
 	until, ok := p.until.Get(topic, partition)

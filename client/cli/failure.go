@@ -51,7 +51,7 @@ func deref(text *string) string {
 // tally collects the failures of a command that does several things.
 type tally struct{ errs []error }
 
-// add keeps err unless it is nil, and reports whether it is nil.
+// add records err if it is not nil. It returns true if err is nil.
 func (t *tally) add(err error) bool {
 	if err != nil {
 		t.errs = append(t.errs, err)

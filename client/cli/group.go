@@ -296,7 +296,7 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 	return nil
 }
 
-// ages returns the group's lag in time, for the partitions where it is known.
+// ages returns the group's time lag, for the partitions where it is known.
 func (s *session) ages(ctx context.Context, group string) map[partitionID]time.Duration {
 	ctx, cancel := s.optional(ctx)
 	defer cancel()

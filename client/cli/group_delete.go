@@ -73,7 +73,7 @@ func deleteGroupError(name string, err error, message string) error {
 	return client.ResponseError("group "+name, err, message)
 }
 
-// planGroupDelete shows what would be lost with groups. Kafka has no dry run for this.
+// planGroupDelete shows what would be lost by deleting the groups. Kafka has no dry run for this.
 func (s *session) planGroupDelete(ctx context.Context, names []string) error {
 	list, err := s.listGroups(ctx)
 	if err != nil {

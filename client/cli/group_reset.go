@@ -304,7 +304,8 @@ func (s *session) checkInactive(ctx context.Context, group string) error {
 		return err // the first commit creates a missing group
 	}
 	if g.active() {
-		return client.Failf(client.ExitFailed, "group %s is %s with %s; stop them first, they would overwrite the offsets", group, g.State, count(len(g.Members), "member"))
+		return client.Failf(client.ExitFailed, "group %s is %s with %s; stop them first, because they would overwrite the offsets",
+			group, g.State, count(len(g.Members), "member"))
 	}
 	return nil
 }

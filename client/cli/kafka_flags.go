@@ -10,8 +10,8 @@ import (
 	"kserver/client"
 )
 
-// kafkaFlags maps flags of Apache Kafka's tools to a hint on the equivalent here. Flags that are
-// commands here, such as --list, need no entry.
+// kafkaFlags maps flags of Apache Kafka's tools to a hint about the kserver equivalent. Flags that are
+// subcommands in kserver, such as --list, need no entry.
 var kafkaFlags = map[string]string{
 	"broker-list": "use --bootstrap-server",
 	"zookeeper":   "use --bootstrap-server",
@@ -70,7 +70,7 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	}
 	for _, other := range near {
 		if other.Name() == name {
-			return client.Usagef("%w; it is a command: %s", err, usage(other))
+			return client.Usagef("%w; use a subcommand instead: %s", err, usage(other))
 		}
 	}
 	if strings.Contains(cmd.Use, " "+strings.ToUpper(name)) {

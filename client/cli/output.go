@@ -27,7 +27,7 @@ func (s *session) checkOutput() error {
 	return nil
 }
 
-// show prints v as JSON if --output asks for that, and otherwise calls human.
+// show prints v as JSON with --output json. Otherwise it calls human to print the text form.
 func (s *session) show(v any, human func(w io.Writer) error) error {
 	out := s.cmd.OutOrStdout()
 	if s.conn.output == outputJSON {

@@ -14,8 +14,9 @@ import (
 // it is still needed.
 const readerCheck = time.Second
 
-// whileRead returns a context that also ends when the reader of w closes it, as "| head" does.
-// Otherwise a command that waits for records would notice only at its next write. stop ends the watch.
+// whileRead returns a context that is also cancelled when the reader of w closes the pipe, as "| head"
+// does. Otherwise a command that waits for records would notice only at its next write. Calling stop
+// stops watching the pipe.
 func whileRead(parent context.Context, w io.Writer) (ctx context.Context, stop context.CancelFunc) {
 	ctx, stop = context.WithCancel(parent)
 	f, ok := w.(*os.File)

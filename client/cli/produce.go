@@ -130,7 +130,7 @@ func (o produceOptions) check(output string) error {
 	case o.hasKeySepr && o.keySeparator == "":
 		return client.Usagef("--key-separator is empty")
 	case o.hasDelimiter && o.delimiter == "":
-		return client.Usagef("--delimiter is empty; --whole makes one record of everything")
+		return client.Usagef("--delimiter is empty; use --whole to send the entire input as one record")
 	case o.hasKeySepr && o.hasKey:
 		return client.Usagef("--key cannot be combined with --key-separator")
 	case o.hasKeySepr && (o.input == outputJSON || o.whole || o.hasValue):
@@ -193,7 +193,7 @@ func (o produceOptions) producerOptions() ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-// finish applies the flags that are common to all records.
+// finish applies to a record the flags that are common to all records.
 func (o produceOptions) finish(r *kgo.Record, topic string, headers []kgo.RecordHeader) {
 	r.Topic = topic
 	if o.hasKey && (!o.hasNull || o.key != o.null) {
@@ -267,7 +267,7 @@ func (s *session) produce(topic string, o produceOptions) error {
 	if failed != nil || err == nil {
 		return errors.Join(failed, err)
 	}
-	if sent.sent > 0 { // finish has waited for them
+	if sent.sent > 0 { // finish has waited for their acknowledgements
 		return client.Failf(client.ExitFailed, "%w; already sent: %s", err, count(sent.sent, "record"))
 	}
 	return err

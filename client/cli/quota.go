@@ -37,7 +37,7 @@ func quotaKeys() (keys []string) {
 	return keys
 }
 
-// defaultEntity names the default of users, client ids or addresses, as Kafka's own tools do.
+// defaultEntity is the name of the default user, client ID or IP address, as in Kafka's own tools.
 const defaultEntity = "<default>"
 
 func newQuotaCommand(environ []string) *cobra.Command {

@@ -83,7 +83,7 @@ func (s *session) reassignments(ctx context.Context) (map[topicPartition][]int32
 	return targets, brokerError("the cluster", resp.ErrorCode, resp.ErrorMessage)
 }
 
-// without returns the members of list that are not in others.
+// without returns the elements of list that are not in others.
 func without(list, others []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(others, id) })
 }
@@ -113,8 +113,9 @@ func (l *layout) target(p kadm.PartitionDetail) []int32 {
 	return p.Replicas
 }
 
-// place returns the moves that give each partition of topics factor replicas (0 keeps the number) and
-// remove all replicas from the leaving brokers. The moves are in the order of topics.
+// place returns the moves that give each partition of the topics the replication factor (0 keeps the
+// current factor), and that remove all replicas from the leaving brokers. The moves are in the same
+// order as the topics.
 func (l *layout) place(topics []string, factor int, leaving ...int32) (moves []move) {
 	var brokers []placement.Broker
 	for _, id := range leaving {
@@ -164,8 +165,8 @@ func (s *session) reassign(ctx context.Context, moves []move) (refused map[strin
 	return refused, nil
 }
 
-// awaitMoves waits until no partition is pending, however long copying takes. It fails if pending
-// partitions remain for --timeout while none of them is being reassigned.
+// awaitMoves waits until no partition is pending, however long copying takes. It fails if partitions
+// are still pending but none has had a reassignment in progress for the duration of --timeout.
 func (s *session) awaitMoves(pending func(*layout, kadm.PartitionDetail) bool) error {
 	told, lastMoving := time.Now(), time.Now()
 	for {
@@ -204,7 +205,7 @@ func (s *session) awaitMoves(pending func(*layout, kadm.PartitionDetail) bool) e
 		}
 		select {
 		case <-s.signals.Done():
-			return client.Failf(client.ExitInterrupted, "interrupted; the reassignment continues, and the same command waits for it again")
+			return client.Failf(client.ExitInterrupted, "interrupted; the reassignment continues: run the same command again to wait for it")
 		case <-time.After(retryPause):
 		}
 	}

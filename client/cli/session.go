@@ -15,7 +15,8 @@ import (
 	"kserver/internal/interrupt"
 )
 
-// session is one run of a command: its cluster, its output, and the context that a signal ends.
+// session is one run of a command. It holds the cluster connection, the output, and a context that is
+// cancelled by a signal.
 type session struct {
 	conn *connection
 	cmd  *cobra.Command
@@ -99,8 +100,8 @@ func (s *session) open(ctx context.Context, extra ...kgo.Opt) error {
 	return cl.UpdateSeedBrokers(up...)
 }
 
-// newClient closes the previous client and creates one. Under a Runner it returns the Target's client,
-// or a new one with the same options plus extra.
+// newClient closes the previous client and creates a new client. Under a Runner it returns the
+// Target's client, or a new client with the Target's options plus the extra options.
 func (s *session) newClient(extra []kgo.Opt) (*kgo.Client, error) {
 	if s.embedded != nil && len(extra) == 0 {
 		return s.embedded.Client, nil
@@ -125,13 +126,14 @@ func (s *session) close() {
 	s.cl = nil
 }
 
-// optional limits the wait for data that the command can do without, so that time remains for the
-// rest.
+// optional shortens the timeout for data that the command does not strictly need, so that time remains
+// for the other requests.
 func (s *session) optional(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, max(s.conn.timeout/3, client.MinSilence))
 }
 
-// need fails if the broker does not support all the APIs. doing names the operation in the error.
+// need fails unless the broker supports all the given APIs. The parameter doing describes the
+// operation in the error message.
 func (s *session) need(ctx context.Context, doing string, keys ...kmsg.Key) error {
 	if s.served == nil {
 		resp, err := s.versions(ctx)

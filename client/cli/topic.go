@@ -105,7 +105,8 @@ func newTopicLine(t kadm.TopicDetail) topicLine {
 	return line
 }
 
-// health lists the problems of the partitions, followed by more. Without any it returns "ok".
+// health lists the problems of the topic's partitions, followed by the additional problems given. It
+// returns "ok" if there are none.
 func (t topicLine) health(more ...string) string {
 	var problems []string
 	if t.Leaderless > 0 {
@@ -120,7 +121,7 @@ func (t topicLine) health(more ...string) string {
 	return cmp.Or(strings.Join(append(problems, more...), ", "), "ok")
 }
 
-// topicID prints a topic's id as Kafka does, "" for one that has none.
+// topicID formats a topic ID as Kafka does. It returns "" if the topic has no ID.
 func topicID(id kadm.TopicID) string {
 	if id == (kadm.TopicID{}) {
 		return ""
@@ -199,11 +200,11 @@ type topicDescription struct {
 	// Configs are the topic's own settings. A value that the broker hides is null.
 	Configs          map[string]*string     `json:"configs"`
 	PartitionDetails []partitionDescription `json:"partition_details"`
-	// Durability is what an acknowledgement promises, in words.
+	// Durability describes in words what an acknowledgement guarantees.
 	Durability string `json:"durability"`
 }
 
-// never is Kafka's "never" of flush.messages and flush.ms.
+// never is the value of flush.messages and flush.ms that disables flushing in Kafka.
 const never = "9223372036854775807"
 
 // topicDurability describes when each replica flushes, given flush.messages and flush.ms.

@@ -51,7 +51,8 @@ func newTopicDeleteCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-// planTopicDelete shows what would be lost with topics, and which groups read them. Kafka has no dry run for this.
+// planTopicDelete shows what would be lost by deleting the topics, and which groups consume them.
+// Kafka has no dry run for this.
 func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists bool) error {
 	details, err := s.adm.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx), names...)
 	if err != nil {
@@ -126,8 +127,8 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 	return errors.Join(s.showTopicPlan(plan, results), failures.err())
 }
 
-// checkAuthorized returns refusal if the authorized operations do not include op. An empty list means
-// unknown, and passes.
+// checkAuthorized returns the given refusal error if the authorized operations do not include op. An
+// empty list means that they are unknown, and the check passes.
 func checkAuthorized(allowed []kadm.ACLOperation, op kadm.ACLOperation, refusal error) error {
 	if len(allowed) == 0 || slices.Contains(allowed, op) {
 		return nil

@@ -19,8 +19,9 @@ type replicasChange struct {
 	all, noWait, dryRun bool
 }
 
-// alterReplicas gives all partitions of the topics the same number of replicas, by reassignments. It plans
-// from where reassignments in progress will end, so a repeated command changes nothing more and only waits.
+// alterReplicas sets the replication factor of all partitions of the topics by reassigning them. For a
+// reassignment in progress it plans from the target replicas, so repeating the command makes no
+// further change and only waits.
 func (s *session) alterReplicas(ctx context.Context, names []string, c replicasChange) error {
 	if !c.all {
 		if _, err := s.topics(ctx, names...); err != nil {
@@ -58,8 +59,8 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 		moves = append(moves, byTopic[name]...)
 		plan = append(plan, replicasPart(name, byTopic[name], minISR[name]))
 	}
-	// done returns the results, with Done set to what for the topics that change or are already being
-	// reassigned.
+	// done returns the results. It sets Done to the given text for the topics that change or are
+	// already being reassigned.
 	done := func(what string) (results []topicResult) {
 		for _, name := range names {
 			r := topicResult{Name: name, Partitions: int32(len(l.topics[name].Partitions)), Replicas: c.factor, Done: what}
@@ -107,8 +108,8 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 	return errors.Join(s.showTopicResults(done("altered")), failures.err())
 }
 
-// topicsUpTo returns the topics that --all alters. --all never removes replicas, because the warnings
-// about single replicas recommend it regardless of the other topics.
+// topicsUpTo returns the topics that --all alters. --all never removes replicas: the warnings about
+// single replicas recommend this flag even if other topics have a higher replication factor.
 func (s *session) topicsUpTo(l *layout, factor int) (names []string) {
 	for _, t := range l.topics.Sorted() {
 		if slices.ContainsFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(l.target(p)) > factor }) {
@@ -120,8 +121,8 @@ func (s *session) topicsUpTo(l *layout, factor int) (names []string) {
 	return names
 }
 
-// fallsShort reports whether the running brokers are too few to give some partition of the topic
-// factor replicas.
+// fallsShort reports whether some partition of the topic cannot reach the replication factor because
+// too few brokers are running.
 func (l *layout) fallsShort(topic string, factor int) bool {
 	running := l.running()
 	return slices.ContainsFunc(l.topics[topic].Partitions.Sorted(), func(p kadm.PartitionDetail) bool {
@@ -137,7 +138,8 @@ func (l *layout) checkMoves(moves []move, minISR int) error {
 			return client.Failf(client.ExitFailed, "topic %s: partition %d has no leader; first start a broker that has a replica (%s)", m.topic, m.index, ids(m.from))
 		}
 		if n := len(m.to); n < len(m.from) && n < minISR {
-			return client.Failf(client.ExitFailed, "topic %s: min.insync.replicas=%d needs more than %s; first: kserver topic alter %s -c min.insync.replicas=%d",
+			return client.Failf(client.ExitFailed, "topic %s: min.insync.replicas=%d needs more than %s; "+
+				"first run: kserver topic alter %s -c min.insync.replicas=%d",
 				m.topic, minISR, count(n, "replica"), m.topic, max(n-1, 1))
 		}
 	}
@@ -179,8 +181,8 @@ func (s *session) minISR(ctx context.Context, topics []string) (map[string]int, 
 	return values, err
 }
 
-// noteDefaultFactor warns if new topics would get fewer replicas than factor. It needs permission to
-// create topics, and is silent without it.
+// noteDefaultFactor warns if the default replication factor for new topics is lower than factor. The
+// check needs permission to create topics, and is skipped without that permission.
 func (s *session) noteDefaultFactor(ctx context.Context, factor int16) {
 	answers, err := s.adm.ValidateCreateTopics(ctx, 1, -1, nil, probeTopic)
 	if a := answers[probeTopic]; err == nil && a.Err == nil && a.ReplicationFactor > 0 && a.ReplicationFactor < factor {

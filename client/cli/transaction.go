@@ -139,7 +139,7 @@ func (s *session) describeTransaction(ctx context.Context, id string) (t transac
 	d := all[id]
 	switch {
 	case errors.Is(d.Err, kerr.TransactionalIDNotFound):
-		return t, client.Failf(client.ExitNotFound, "there is no transactional id %s; kserver transaction list lists all", id)
+		return t, client.Failf(client.ExitNotFound, "there is no transactional id %s; kserver transaction list lists all IDs", id)
 	case d.Err != nil:
 		return t, client.ResponseError("transaction "+id, d.Err, "")
 	}
@@ -255,7 +255,8 @@ func (s *session) abortTransaction(ctx context.Context, id string) error {
 	return nil
 }
 
-// transactionalIDs completes transactional IDs for the first most arguments, or for all if most is 0.
+// transactionalIDs completes transactional IDs. The parameter most limits how many arguments are
+// completed; 0 means no limit.
 func (c *connection) transactionalIDs(most int) completion {
 	return c.ask(most, func(ctx context.Context, s *session) ([]string, error) {
 		listed, err := s.adm.ListTransactions(ctx, nil, nil)

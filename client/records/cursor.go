@@ -10,8 +10,9 @@ import (
 
 // cursor reads one partition, forward or backward.
 //
-// It reads one piece at a time and reduces it to steps: one for each matching record, and one for each
-// run of other records. So its memory depends on the matches, not on the amount searched.
+// It reads one piece (one fetch) at a time and reduces the piece to steps: a step for each matching
+// record, and a step for each run of other records. So its memory use depends on the matches, not on
+// the amount of data searched.
 type cursor struct {
 	topic     *topic
 	partition int32
@@ -22,11 +23,11 @@ type cursor struct {
 
 	// start (inclusive) and end (exclusive) are the partition's offset range.
 	start, end int64
-	// read is the offset where the next piece begins, or ends when going backward. place is the same
-	// for the next step; a later search resumes there.
+	// read is the offset where the next piece begins (or ends, when reading backward). place is the
+	// corresponding offset for the next step; a later search resumes there.
 	read, place int64
 	steps       []step // in the direction of the search
-	held        int    // the limit for steps in bytes; a single step may exceed it
+	held        int    // the size limit of the buffered steps, in bytes; a single step may exceed it
 	window      int64  // how many offsets to read at once when going back
 }
 

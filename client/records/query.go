@@ -10,7 +10,7 @@ type Query struct {
 	// From is the start position, as for kserver consume --from, but a time may omit the @ and is in
 	// UTC. "" means the end for a backward search, and the start for a forward search.
 	From string
-	// At is Begin or Next of an earlier Result. It overrides From.
+	// At is the Begin or Next value of an earlier Result. It overrides From.
 	At string
 	// Back finds the newest records first.
 	Back bool
@@ -26,11 +26,12 @@ type Query struct {
 
 const (
 	maxLimit = 1000
-	// The limits of one search. It stops after the step that exceeds one of them, and can be continued.
+	// The limits of one search. The search stops after the step that exceeds a limit, and can be
+	// continued.
 	searchRecords = 2_000_000
 	searchBytes   = 256 << 20
 	searchTime    = 4 * time.Second
-	// searchesAtOnce bounds the searches of this process. Others wait.
+	// searchesAtOnce limits the concurrent searches in this process. Further searches wait.
 	searchesAtOnce = 4
 	// heldBytes limits the records buffered for merging, over all partitions of a search. Each
 	// partition buffers at least one.

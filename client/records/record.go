@@ -59,7 +59,7 @@ func newRecord(b recordbatch.Batch, r *recordbatch.Record, e extent) *Record {
 	return out
 }
 
-// of copies the beginning of b; null stays null.
+// of returns a copy of b, truncated to the limit. It returns nil if b is nil.
 func (e extent) of(b []byte) []byte { return bytes.Clone(b[:min(len(b), e.bytes)]) }
 
 // size is the length of b, -1 for null.

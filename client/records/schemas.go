@@ -39,10 +39,10 @@ type Schemas struct {
 	bytes    int
 	versions map[schemaVersion]*registered
 	byID     map[int32]*registered
-	withAvro []*registered // those of the kind AVRO, for fingerprints
+	withAvro []*registered // the Avro schemas, for lookup by fingerprint
 }
 
-// schemaVersion names a schema as others refer to it.
+// schemaVersion identifies a schema in references from other schemas.
 type schemaVersion struct {
 	subject string
 	version int
@@ -165,7 +165,7 @@ func (l lookup) learn(key, value []byte) {
 		r.Type = payload.KindAvro
 	}
 	l.versions[schemaVersion{r.Subject, r.Version}] = &r
-	if old := l.byID[r.ID]; old != nil && old.Schema == r.Schema { // another subject has the same one
+	if old := l.byID[r.ID]; old != nil && old.Schema == r.Schema { // another subject has the same schema
 		return
 	}
 	l.byID[r.ID] = &r
@@ -201,11 +201,11 @@ func (l lookup) references(r *registered) ([]string, error) {
 			needed := l.versions[schemaVersion{ref.Subject, ref.Version}]
 			switch {
 			case needed == nil:
-				return fmt.Errorf("it refers to version %d of %s, which does not exist", ref.Version, ref.Subject)
+				return fmt.Errorf("the schema refers to version %d of %s, which does not exist", ref.Version, ref.Subject)
 			case seen[needed]:
 				continue
 			case len(seen) == maxReferences:
-				return fmt.Errorf("it refers to more than %d other schemas", maxReferences)
+				return fmt.Errorf("the schema refers to more than %d other schemas", maxReferences)
 			}
 			seen[needed] = true
 			if err := visit(needed); err != nil {

@@ -22,8 +22,9 @@ const (
 	// for each partition.
 	firstBytes = 64 << 20
 	minPiece   = 16 << 10
-	// freeBytes are read without pausing, which is enough for a page. After that a search pauses as
-	// long as it reads, which leaves half of the brokers' disk time to others.
+	// freeBytes is how many bytes a search reads without throttling, which is enough for a page. After
+	// that, each read is followed by an equally long pause, which leaves half of the brokers' disk
+	// time to other clients.
 	freeBytes = 8 << 20
 	// maxPause limits one pause.
 	maxPause = 100 * time.Millisecond
@@ -135,7 +136,7 @@ func locate(ctx context.Context, cl *kgo.Client, q Query) ([]client.Place, error
 	return places, nil
 }
 
-// place is how far the search has come.
+// place returns the current position of the search, encoded as text.
 func (s *search) place() string {
 	p := make(place, len(s.cursors))
 	for _, c := range s.cursors {

@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	// pieceBytes is how much one fetch asks for, unless there are many partitions. A larger batch comes whole.
+	// pieceBytes is the fetch size, unless there are many partitions. A batch larger than this is
+	// still returned in full.
 	pieceBytes = 1 << 20
-	// batchBytes bounds what a batch may decompress to.
+	// batchBytes limits the decompressed size of a batch.
 	batchBytes = 128 << 20
 	// leaderTries limits the fetch attempts after a leader change, and leaderPause is the backoff.
 	leaderTries = 10
@@ -73,7 +74,8 @@ func (t *topic) read(ctx context.Context, partition int32, offset int64, visit v
 	for tries := 1; ; tries++ {
 		p, err := t.fetch(ctx, partition, offset, visit)
 		if err == nil && p.next <= offset {
-			err = fmt.Errorf("no broker returned records of %s/%d at offset %d, although that is before the end offset", t.detail.Topic, partition, offset)
+			err = fmt.Errorf("no broker returned records of %s/%d at offset %d, although that offset is before the end offset",
+				t.detail.Topic, partition, offset)
 		} else if err == nil || !movedAway(err) {
 			return p, err
 		}

@@ -4,9 +4,5 @@
 // prints a record with a format like kcat's. AppendJSON prints a record as one line of JSON, which a
 // Reader parses back without loss.
 //
-// It knows neither brokers nor flags. Reader takes records out of a stream of lines, plain or JSON; Formatter
-// prints a record by a format with percent signs in the manner of kcat; AppendJSON prints it as one line of JSON,
-// which a JSON Reader takes back without loss.
-//
-// None of the types may be used by several goroutines at once.
+// The types of this package are not safe for concurrent use.
 package recordtext

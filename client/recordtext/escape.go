@@ -23,10 +23,11 @@ func Unescape(text string) ([]byte, error) {
 	return out, nil
 }
 
-// escape reads the escape sequence text begins with and returns its byte and its length.
+// escape parses the escape sequence at the start of text. It returns the decoded byte and the length
+// of the sequence.
 func escape(text string) (b byte, n int, err error) {
 	if len(text) < 2 {
-		return 0, 0, fmt.Errorf("%q ends with a single backslash; write \\\\ for one", text)
+		return 0, 0, fmt.Errorf("%q ends with a single backslash; write \\\\ for a literal backslash", text)
 	}
 	switch text[1] {
 	case 'n':

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// FormatHelp lists what a format may hold.
+// FormatHelp describes the syntax of a format string.
 const FormatHelp = `  %s  value              %S  its length, -1 for null     %R  its length, 4 bytes big-endian
   %k  key                %K  its length, -1 for null     %h  headers, name=value,...
   %t  topic              %p  partition                   %o  offset
@@ -20,14 +20,15 @@ const FormatHelp = `  %s  value              %S  its length, -1 for null     %R 
 // dateLayout prints timestamps with all of their milliseconds, in UTC.
 const dateLayout = "2006-01-02T15:04:05.000Z"
 
-// Formatter prints records by a format.
+// Formatter prints records according to a format string.
 type Formatter struct {
 	parts []appender
 }
 
 type appender func(dst []byte, r *kgo.Record) []byte
 
-// NewFormatter reads a format; FormatHelp says what it may hold. null is printed for a key or value that is null.
+// NewFormatter parses a format string, as described by FormatHelp. The parameter null is the text to
+// print for a null key or value.
 func NewFormatter(format, null string) (*Formatter, error) {
 	var f Formatter
 	var literal []byte
@@ -43,7 +44,7 @@ func NewFormatter(format, null string) (*Formatter, error) {
 		case '%':
 			i++
 			if i == len(format) {
-				return nil, fmt.Errorf("format %q ends with a single percent sign; write %%%% for one", format)
+				return nil, fmt.Errorf("format %q ends with a single percent sign; write %%%% for a literal percent sign", format)
 			}
 			if format[i] == '%' {
 				literal = append(literal, '%')
@@ -147,8 +148,8 @@ func ColumnNames() []string {
 	return names
 }
 
-// ColumnFormat is the format that prints the named columns in order, with tabs between them, one record a line.
-// The name "all" stands for every column.
+// ColumnFormat returns a format string that prints the named columns in order, separated by tabs, with
+// one record per line. The name "all" means all columns.
 func ColumnFormat(names []string) (string, error) {
 	var verbs []string
 	for _, name := range names {

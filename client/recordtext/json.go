@@ -35,7 +35,7 @@ type jsonHeader struct {
 	ValueBase64 []byte          `json:"value_base64"`
 }
 
-// AppendJSON adds the record as one line of JSON, its end of line included.
+// AppendJSON appends the record as one line of JSON, including the newline.
 func AppendJSON(dst []byte, r *kgo.Record) ([]byte, error) {
 	dst = append(dst, `{"topic":`...)
 	dst, err := appendString(dst, []byte(r.Topic))
@@ -161,8 +161,8 @@ func decodeBytes(text json.RawMessage, raw []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// decodeTimestamp parses a timestamp. With stored, the record comes from AppendJSON, and a value that
-// looks like seconds is accepted.
+// decodeTimestamp parses a timestamp. If stored is true, the record was written by AppendJSON, so the
+// value is accepted even if it looks like seconds instead of milliseconds.
 func decodeTimestamp(text json.RawMessage, stored bool) (time.Time, error) {
 	if len(text) == 0 || string(text) == "null" {
 		return time.Time{}, nil
@@ -206,7 +206,8 @@ func decodeHeaders(text json.RawMessage) ([]kgo.RecordHeader, error) {
 	return headers, nil
 }
 
-// decodeHeaderObject keeps the order the headers are written in, which a map would lose.
+// decodeHeaderObject decodes headers from a JSON object. It preserves their order, which a map would
+// lose.
 func decodeHeaderObject(text json.RawMessage) ([]kgo.RecordHeader, error) {
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if _, err := dec.Token(); err != nil { // the brace

@@ -9,7 +9,7 @@ import (
 
 var errTooLong = errors.New("record too long")
 
-// blankBytes is the white space allowed before a value of the maximum length.
+// blankBytes is how many bytes of white space may precede a value that has the maximum length.
 const blankBytes = 4096
 
 // jsonStream reads JSON values from a stream, either in sequence or in arrays. A value may span lines.

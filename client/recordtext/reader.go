@@ -14,12 +14,13 @@ import (
 type Input struct {
 	// Name names the stream in errors, such as "standard input".
 	Name string
-	// JSON takes JSON objects, see ParseJSON, or arrays of them; Delimiter, KeySeparator and Null have no effect then.
+	// JSON means that the input consists of JSON objects (see ParseJSON) or arrays of objects.
+	// Delimiter, KeySeparator and Null are then ignored.
 	JSON bool
-	// Whole takes the whole stream as one record's value, byte by byte.
+	// Whole means that the entire stream, unmodified, is the value of one record.
 	Whole bool
-	// Delimiter ends each record but the last, which may lack it. Without one a record is a line, which ends with
-	// "\n" or "\r\n".
+	// Delimiter ends each record; it is optional after the last record. If Delimiter is empty, each
+	// record is a line that ends with "\n" or "\r\n".
 	Delimiter []byte
 	// KeySeparator splits key and value at its first occurrence. If it is empty, records have no keys.
 	KeySeparator []byte
@@ -72,8 +73,8 @@ func splitAt(delimiter []byte) bufio.SplitFunc {
 	}
 }
 
-// splitLines is bufio.ScanLines that refuses a file whose lines end with "\r" alone, instead of taking all of it for
-// one line.
+// splitLines is like bufio.ScanLines, but rejects a file whose lines end with "\r" alone, instead of
+// reading the whole file as one line.
 func splitLines() bufio.SplitFunc {
 	first := true
 	return func(data []byte, atEOF bool) (int, []byte, error) {
@@ -110,7 +111,8 @@ func (r *Reader) Next() (*kgo.Record, error) {
 	return rec, nil
 }
 
-// next is Next for records of text and JSON; its errors name neither stream nor record.
+// next implements Next for text and JSON records. Its errors do not include the stream name or record
+// number.
 func (r *Reader) next() (*kgo.Record, error) {
 	if r.in.JSON {
 		text, err := r.json.next(r.in.MaxBytes)
@@ -122,7 +124,7 @@ func (r *Reader) next() (*kgo.Record, error) {
 	for r.lines.Scan() {
 		line := r.lines.Bytes()
 		switch {
-		case len(line) > r.in.MaxBytes: // the last one, which needs no delimiter
+		case len(line) > r.in.MaxBytes: // the last record, which needs no delimiter
 			return nil, errTooLong
 		case len(r.in.KeySeparator) > 0 && len(bytes.TrimSpace(line)) == 0 && !bytes.Contains(line, r.in.KeySeparator):
 			continue // with a key separator, blank lines are skipped
@@ -177,7 +179,7 @@ func (r *Reader) orNull(b []byte) []byte {
 	return append([]byte{}, b...)
 }
 
-// clip shortens what an error quotes.
+// clip truncates input that is quoted in an error message.
 func clip(b []byte) []byte {
 	const most = 40
 	if len(b) > most {

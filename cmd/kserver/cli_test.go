@@ -281,7 +281,7 @@ func TestClusterCommands(t *testing.T) {
 	if text, _ := u.run(exitOK, "cluster", "features", "-b", address); !strings.Contains(text, "metadata.version") {
 		t.Error(text)
 	}
-	u.fails(client.ExitNotFound, "there is no broker 7; the cluster has 1", "config", "get", "broker", "7", "-b", address)
+	u.fails(client.ExitNotFound, "there is no broker 7; the cluster has brokers 1", "config", "get", "broker", "7", "-b", address)
 	u.fails(client.ExitNotFound, "there is no topic nope", "config", "get", "topic", "nope", "-b", address)
 }
 

@@ -38,7 +38,7 @@ func openConsole(b *configs.Broker) (*console.Console, error) {
 // password authentication, else the first without authentication. login is the SASL mechanism, or "".
 func consoleListener(b *configs.Broker) (listener, login string, err error) {
 	if !b.Roles.Broker {
-		return "", "", errors.New("console.listeners: a dedicated controller has no console: set it on a broker")
+		return "", "", errors.New("console.listeners: a dedicated controller has no console: set this key on a broker")
 	}
 	for _, l := range b.Network.Listeners {
 		security := b.Network.Security[l.Name]

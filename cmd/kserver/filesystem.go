@@ -14,8 +14,9 @@ import (
 )
 
 // prepareDirs creates the data directories and logs their problems. An unusable directory is an error
-// only if it is the first, which holds the metadata; otherwise the broker starts without it, as Kafka
-// does. A full disk is not an error, because only a running broker can delete records.
+// only if it is the first directory, which holds the metadata. The broker starts without any other
+// unusable directory, as Kafka does. A full disk is not an error, because only a running broker can
+// delete records.
 func prepareDirs(dirs []string, logger *slog.Logger) error {
 	for i, dir := range dirs {
 		err := prepareDir(dir)
@@ -62,14 +63,15 @@ func dirsAreDefault(b *configs.Broker) bool {
 func prepareDir(dir string) error {
 	shown := absolute(dir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("cannot create the data directory %s: %w; choose another", shown, reason(err))
+		return fmt.Errorf("cannot create the data directory %s: %w; choose another directory", shown, reason(err))
 	}
 	probe, err := os.CreateTemp(dir, ".kserver-write-check-")
 	if err != nil {
-		return fmt.Errorf("cannot write to the data directory %s: %w; give this user write permission, or choose another", shown, reason(err))
+		return fmt.Errorf("cannot write to the data directory %s: %w; give this user write permission, or choose another directory",
+			shown, reason(err))
 	}
 	if err := errors.Join(probe.Close(), os.Remove(probe.Name())); err != nil {
-		return fmt.Errorf("cannot write to the data directory %s: %w; choose another", shown, reason(err))
+		return fmt.Errorf("cannot write to the data directory %s: %w; choose another directory", shown, reason(err))
 	}
 	return nil
 }

@@ -125,8 +125,8 @@ func nearbyLogDir(dir string) string {
 	return ""
 }
 
-// printInspection prints the directory and its partitions: one line each, or with details their
-// segments.
+// printInspection prints the directory and one line per partition. With details, it prints the
+// segments of each partition.
 func printInspection(w io.Writer, d *inspect.Dir, details bool) error {
 	state := "shut down cleanly"
 	if !d.Clean {

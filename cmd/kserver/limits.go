@@ -13,7 +13,8 @@ import (
 // needs.
 const minOpenFiles = 10000
 
-// raiseOpenFiles lifts the soft limit of open files to the hard one and warns when that is still low.
+// raiseOpenFiles raises the soft limit of open files to the hard limit, and warns if the result is
+// still low.
 func raiseOpenFiles(logger *slog.Logger) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

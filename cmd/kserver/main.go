@@ -73,8 +73,8 @@ func exitCode(err error) int {
 	return exitFailed
 }
 
-// serves reports whether the command line can only mean to start the broker. Such a process does not
-// build the subcommands, which would stay in memory.
+// serves reports whether the command line can only mean "start the broker". In that case the process
+// does not build the subcommands, because they would stay in memory.
 func serves(args []string) bool {
 	return (len(args) == 0 || strings.HasPrefix(args[0], "-")) && !slices.Contains(args, "--help") && !slices.Contains(args, "-h")
 }
@@ -189,7 +189,7 @@ func printConfig(b *configs.Broker, defaults bool, stdout, stderr io.Writer) err
 	return b.Print(stdout, defaults)
 }
 
-// noArguments refuses what is neither a flag nor a command.
+// noArguments rejects arguments that are neither flags nor commands.
 func noArguments(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) == 0:
@@ -199,7 +199,8 @@ func noArguments(cmd *cobra.Command, args []string) error {
 	case slices.Contains([]string{"broker", "run", "serve", "server", "start"}, args[0]):
 		return usageError{fmt.Errorf("unknown command %q; kserver without a command starts the broker", "kserver "+args[0])}
 	case slices.Contains([]string{"format", "storage"}, args[0]):
-		return usageError{fmt.Errorf("unknown command %q; nothing needs to be formatted, kserver alone starts the broker", "kserver "+args[0])}
+		return usageError{fmt.Errorf("unknown command %q; nothing needs to be formatted, "+
+			"and kserver without a command starts the broker", "kserver "+args[0])}
 	}
 	return cli.UnknownCommand(cmd, args[0])
 }
@@ -216,9 +217,9 @@ func explainFlag(err error) error {
 	case unknown.GetSpecifiedShortnames() == "daemon":
 		return fmt.Errorf("%w; kserver always runs in the foreground: use a service manager or nohup", err)
 	case cli.IsConnectionFlag(name):
-		return fmt.Errorf("%w; it belongs after a command: kserver topic list --bootstrap-server 127.0.0.1:9092", err)
+		return fmt.Errorf("%w; this flag belongs after a command: kserver topic list --bootstrap-server 127.0.0.1:9092", err)
 	case near != "":
 		return fmt.Errorf("%w; did you mean --%s?", err, near)
 	}
-	return fmt.Errorf("%w; kserver --help and kserver keys list them", err)
+	return fmt.Errorf("%w; kserver --help and kserver keys list the flags", err)
 }

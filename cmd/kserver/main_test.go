@@ -198,7 +198,7 @@ func TestUsageErrors(t *testing.T) {
 		want string
 	}{
 		{[]string{"--num.partition", "3"}, nil, "kserver: unknown flag: --num.partition; did you mean --num.partitions?\n"},
-		{[]string{"--nonsense"}, nil, "kserver: unknown flag: --nonsense; kserver --help and kserver keys list them\n"},
+		{[]string{"--nonsense"}, nil, "kserver: unknown flag: --nonsense; kserver --help and kserver keys list the flags\n"},
 		{[]string{"--num.partitions", "x"}, nil, "kserver: --num.partitions: num.partitions=x: Not a number of type INT; give a value of type INT in [1,...], or delete the key for the default 1\n"},
 		{nil, []string{"KSERVER_NUM_PARTITIONS=0"}, "kserver: KSERVER_NUM_PARTITIONS: num.partitions=0: Value must be at least 1;"},
 		{[]string{"--config", "missing.properties"}, nil, "kserver: cannot read the configuration file of --config or KSERVER_CONFIG: open missing.properties: no such file or directory\n"},
@@ -209,8 +209,8 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"--override", "listener.name.plaintext.socket.request.max.bytes=3"}, nil, "set socket.request.max.bytes\n"},
 		{[]string{"--log-level", "loud"}, nil, "kserver: --log-level loud: give debug, info, warn or error"},
 		{[]string{"server.properties"}, nil, "kserver: server.properties: give the file as --config server.properties\n"},
-		{[]string{"--bootstrap-server", "h:1", "topic", "list"}, nil, "it belongs after a command: kserver topic list --bootstrap-server"},
-		{[]string{"-b", "h:1", "topic", "list"}, nil, "it belongs after a command: kserver topic list --bootstrap-server"},
+		{[]string{"--bootstrap-server", "h:1", "topic", "list"}, nil, "this flag belongs after a command: kserver topic list --bootstrap-server"},
+		{[]string{"-b", "h:1", "topic", "list"}, nil, "this flag belongs after a command: kserver topic list --bootstrap-server"},
 		{[]string{"-daemon", "server.properties"}, nil, "kserver always runs in the foreground"},
 		{[]string{"inspect", "--nonsense"}, nil, "kserver inspect --help lists the flags"},
 		{[]string{"vresion"}, nil, "kserver: unknown command \"kserver vresion\"; did you mean version?\n"},

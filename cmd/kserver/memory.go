@@ -36,24 +36,24 @@ func limitMemory(b *configs.Broker) {
 	}
 }
 
-// heapLimit returns the highest soft memory limit: three quarters of memory, less the bytes reserved
-// for requests (at most half of memory). The garbage of a burst is then collected before the kernel
-// kills the process.
+// heapLimit returns the highest soft memory limit: three quarters of memory, minus the bytes reserved
+// for requests (at most half of memory). With this limit, the garbage from a burst is collected before
+// the kernel kills the process.
 func heapLimit(memory, requests int64) int64 {
 	return max(minHeap, memory/4*3-min(requests, memory/2))
 }
 
 // heap keeps the soft memory limit close to the live heap. With GOGC alone, a burst of large requests
-// that is live during one collection allows as much garbage again afterwards. A fixed low limit would
-// make the collector run continuously once the live heap is large.
+// that is live during one collection raises the next heap target by twice the size of the burst. A
+// fixed low limit would make the collector run continuously once the live heap is large.
 type heap struct {
 	most    int64 // the highest limit
 	pace    bool  // whether to set GOGC too
 	percent int   // the current GOGC
 }
 
-// watched is an object that dies in every collection. The pointer keeps the allocator from packing it
-// with other tiny objects.
+// watched is an object that becomes garbage in every GC cycle. Its pointer field keeps the allocator
+// from packing it with other tiny objects.
 type watched struct{ _ *watched }
 
 // watch adjusts the limit after every collection.
@@ -89,18 +89,19 @@ func garbagePercent(live int64) int {
 	return max(collectPercent, int(100*minGarbage/max(live, minLive)))
 }
 
-// minLive is the smallest heap to which Go applies GOGC. It replaces a smaller or unknown live heap.
+// minLive is the smallest heap size to which Go applies GOGC. It is used if the live heap is smaller
+// or unknown.
 const minLive = 4 << 20
 
-// limit returns the soft memory limit for the given live heap and runtime overhead. It is minHeap
-// while that leaves a third for garbage, then grows with twice the live heap, up to most.
+// limit returns the soft memory limit for the given live heap and runtime overhead. The limit is
+// minHeap for a small live heap, where that leaves a third for garbage. Above that it grows twice as
+// fast as the live heap, up to h.most.
 func (h *heap) limit(live, overhead int64) int64 {
 	return min(h.most, max(minHeap, overhead+2*live-minHeap/3))
 }
 
-// memoryOf is the memory the process may use: the machine's, or that of its
-// control group (memory.max of cgroup version 2), in bytes. root is where the file
-// systems are mounted.
+// memoryOf returns the memory that the process may use, in bytes: the machine's memory, or the limit
+// of its cgroup (memory.max, cgroup v2). root is where the file systems are mounted.
 func memoryOf(root string) int64 {
 	memory := int64(math.MaxInt64)
 	var info unix.Sysinfo_t

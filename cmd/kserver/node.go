@@ -8,7 +8,7 @@ import (
 	"kserver/cluster/configs"
 )
 
-// composeCluster creates the broker. It gives up when asked is done.
+// composeCluster creates the broker. It gives up when the context is cancelled.
 func composeCluster(asked context.Context, b *configs.Broker, logger *slog.Logger) (node, error) {
 	n, err := cluster.New(cluster.Config{Broker: b, Until: asked, Logger: logger})
 	if err != nil {

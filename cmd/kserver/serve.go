@@ -45,7 +45,7 @@ func serve(b *configs.Broker, logger *slog.Logger, announce func([]fact) error) 
 	return err
 }
 
-// serveUntil runs the broker until asked is done, and then stops it.
+// serveUntil runs the broker until the context is cancelled, and then stops the broker.
 func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, announce func([]fact) error) error {
 	signal.Ignore(syscall.SIGPIPE)
 	ensureProcs(b.Network.EventLoops)

@@ -62,7 +62,7 @@ func (f *configFlags) addKeys(common []string) {
 	}
 }
 
-// keys are the settings of the keys that were given as flags.
+// keys returns the settings that were given as flags.
 func (f *configFlags) keys() []configs.Setting {
 	var settings []configs.Setting
 	for _, d := range configs.BrokerDefs() {
@@ -107,8 +107,9 @@ func (f *configFlags) read(environ []string) (*configs.Broker, error) {
 	return b, nil
 }
 
-// gather reads all layers. notices name unused environment variables. If the error is only in the
-// environment or in a variable within a value, the unexpanded settings are returned with it.
+// gather reads all configuration layers. notices lists unused environment variables. If the only error
+// is in the environment or in a variable within a value, gather returns the unexpanded settings
+// together with the error.
 func (f *configFlags) gather(environ []string) (settings []configs.Setting, notices []string, err error) {
 	in := images.Input{Environ: settingsOf(environ), Root: f.root}
 	if f.file != "" {

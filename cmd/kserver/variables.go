@@ -8,8 +8,8 @@ import (
 	"kserver/security/providers"
 )
 
-// expand resolves variables such as ${env:NAME} in settings. notices name the variables without a
-// provider.
+// expand resolves variables such as ${env:NAME} in settings. notices lists the variables that have no
+// config provider.
 func expand(settings []configs.Setting, environ []string) (out []configs.Setting, notices []string, err error) {
 	find := func(key string) (found configs.Setting) {
 		for _, s := range settings {

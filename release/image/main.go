@@ -33,9 +33,9 @@ const (
 	configFile = "/etc/kserver/server.properties"
 )
 
-// otherDataDirs are the mount points that compose files for other Kafka images use, parents first;
-// see cmd/kserver/internal/images. A new volume inherits its owner and mode from the image. A user
-// that a compose file gives by number is in group 0.
+// otherDataDirs are the mount points that compose files for other Kafka images use, parents first; see
+// cmd/kserver/internal/images. A new volume inherits its owner and mode from the image. If a compose
+// file sets a numeric user ID, that user is in group 0.
 var otherDataDirs = []string{
 	"/bitnami", "/bitnami/kafka", "/bitnami/kafka/data", "/var/lib/kafka", "/var/lib/kafka/data", "/tmp/kafka-logs", "/tmp/kraft-combined-logs",
 }

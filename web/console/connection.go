@@ -19,10 +19,11 @@ const (
 	// metadataAge and storageAge are how long metadata and sizes on disk are cached.
 	metadataAge = 2 * time.Second
 	storageAge  = 10 * time.Second
-	// Cache times grow by their base value for every smallCluster partitions, up to a factor of maxScale.
+	// Cache times increase by their base value for every smallCluster partitions in the cluster, up to
+	// maxScale times the base value.
 	smallCluster = 500
 	maxScale     = 10
-	// optionalWait is how long a page waits for data that it can be shown without.
+	// optionalWait is how long a page waits for optional data.
 	optionalWait = 75 * time.Millisecond
 )
 
@@ -33,8 +34,9 @@ type connection struct {
 	Admin  *kadm.Client
 	lag    *lag.Tracker
 
-	// bulk requests the sizes and the lag of all partitions. A broker responds to the requests of a
-	// connection in order, so these slow requests would delay pages if they used Client.
+	// bulk is the client for requesting the sizes and the lag of all partitions. A broker responds to
+	// the requests of a connection in order, so these slow requests would delay pages if they used
+	// Client.
 	bulk    *kgo.Client
 	bulkLag *lag.Tracker
 

@@ -161,7 +161,7 @@ const maxPlanRows = 100
 
 func planParts(plan command.Plan) (parts []planPart) {
 	for _, p := range plan {
-		title := strings.ToUpper(p.Title[:1]) + p.Title[1:] // the first word is ours, so it is ASCII
+		title := strings.ToUpper(p.Title[:1]) + p.Title[1:] // the first word is not user input, so it is ASCII
 		part := planPart{Title: title, Notes: p.Notes, More: max(0, len(p.Changes)-maxPlanRows)}
 		for _, c := range p.Changes[:min(len(p.Changes), maxPlanRows)] {
 			row := planRow{What: c.What, Note: c.Note}

@@ -49,7 +49,7 @@ func count(number any) string {
 	case int64:
 		n = number
 	default:
-		panic(fmt.Sprintf("console: count of a %T", number))
+		panic(fmt.Sprintf("console: count called with unsupported type %T", number))
 	}
 	if n < 0 {
 		return unknown

@@ -32,7 +32,7 @@ type groupLag struct {
 	Parts   int           // partitions with offsets
 }
 
-// highLag is the lag from which the console warns about a group.
+// highLag is the time lag at which the console starts to warn about a group.
 const highLag = 5 * time.Minute
 
 // High reports whether the lag deserves a warning.
@@ -71,7 +71,7 @@ func showGroups(v *visit) (any, error) {
 	return groupsPage{newList(v.URL, rows, func(g groupRow) string { return g.Name }, groupColumns), !known}, nil
 }
 
-// groupLines lists the groups, from a cache that is at most age old.
+// groupLines lists the groups. It uses the cached list unless that is older than the given age.
 func (c *connection) groupLines(ctx context.Context, commands command.Runner, age time.Duration) ([]groupLine, error) {
 	return c.groups.Get(ctx, age, web.LoadTimeout, func(ctx context.Context) ([]groupLine, error) {
 		return queryCluster[groupLine](ctx, commands, c, "group list")

@@ -19,7 +19,7 @@ type issue struct {
 const (
 	// certificateNotice is how long before a certificate expires the console warns about it.
 	certificateNotice = 30 * 24 * time.Hour
-	// maxMinISR bounds the topics whose min.insync.replicas is looked up for one page.
+	// maxMinISR limits the number of topics whose min.insync.replicas is looked up for one page.
 	maxMinISR = 200
 )
 

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// listedLine and listedText limit the bytes of a value in a list, collapsed and expanded.
+	// listedLine limits the bytes shown of a collapsed value in a list, and listedText those of an
+	// expanded value.
 	listedLine = 300
 	listedText = 8 << 10
 )
@@ -37,9 +38,9 @@ type messageSearch struct {
 	Rows []messageRow
 	// Problem says what is wrong with the form.
 	Problem string
-	// More is the URL that continues the search, or "" if nothing is left. Other searches from the
-	// same starting point in the opposite direction. Live fetches the messages after the newest
-	// message, and is "" if the list does not include the newest message.
+	// More, Other and Live are URLs. More continues the search, and is "" if nothing is left. Other
+	// searches from the same starting point in the opposite direction. Live fetches the messages after
+	// the newest message, and is "" if the list does not include the newest message.
 	More, Other, Live string
 }
 

@@ -22,7 +22,7 @@ type plot struct {
 // plotLine is a line with its name.
 type plotLine struct {
 	Name         string
-	Path         string // the d of an SVG path, in a box of plotWidth by plotHeight
+	Path         string // the d attribute of an SVG path, in a box of plotWidth by plotHeight
 	Now, Highest string
 
 	values []float64
@@ -46,7 +46,8 @@ var windows = []time.Duration{5 * time.Minute, 15 * time.Minute, historyLength}
 // line returns a named series, with the newest value last. NaN means unknown.
 func line(name string, values []float64) plotLine { return plotLine{Name: name, values: values} }
 
-// newPlot draws lines whose values were sampled at the interval every, the last one at end.
+// newPlot draws lines of sampled values. The parameter every is the sampling interval, and end is the
+// time of the last sample.
 func newPlot(id, title string, unit unit, end time.Time, every time.Duration, lines ...plotLine) *plot {
 	top, count := 0.0, 0
 	for _, l := range lines {
@@ -93,7 +94,8 @@ func newPlot(id, title string, unit unit, end time.Time, every time.Duration, li
 	return p
 }
 
-// path draws the values, step apart, with the newest at the right end. A value between unknown ones is a dot.
+// path draws the values at a horizontal distance of step, with the newest at the right end. A value
+// between two unknown values is drawn as a dot.
 func (l *plotLine) path(top, step float64) string {
 	var d strings.Builder
 	command := 'M'

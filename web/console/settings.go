@@ -38,7 +38,7 @@ func (s settingRow) overrideRank() int {
 // settingsPage is the data of settings.html.
 type settingsPage struct {
 	Of         string
-	Kind, Name string // for the forms that change them
+	Kind, Name string // identify the resource in the forms that change settings
 	List       list[settingRow]
 }
 

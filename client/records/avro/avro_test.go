@@ -133,7 +133,7 @@ func TestBounds(t *testing.T) {
 		{`{"type":"record","name":"r","fields":[{"name":"a","type":"r"},{"name":"b","type":"r"}]}`, "", "deep"},
 		{`"bytes"`, "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01", "too early"},
 		{`"bytes"`, "\x01", "too early"},
-		{`["null"]`, "\x02", "index 1 is out of range for 1"},
+		{`["null"]`, "\x02", "index 1 is out of range for a union or enum with 1"},
 	} {
 		s, err := Parse(c.schema)
 		if err != nil {

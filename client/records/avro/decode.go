@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// maxScale and maxDecimal limit decimals, in digits after the point and in bytes. Larger ones are
-	// shown as bytes.
+	// maxScale limits the digits after the point of a decimal, and maxDecimal limits its size in
+	// bytes. Larger decimals are shown as bytes.
 	maxScale   = 1000
 	maxDecimal = 1000
 )
@@ -28,7 +28,7 @@ var (
 )
 
 // JSON decodes the value at the start of b. It returns compact JSON and the remaining bytes. It fails
-// if the text exceeds about most bytes.
+// if the text exceeds the approximate size limit in bytes (most).
 func (s *Schema) JSON(b []byte, most int) (text, rest []byte, err error) {
 	d := decoder{in: b, most: most}
 	if err := d.value(s.root, 0); err != nil {
@@ -126,7 +126,8 @@ func (d *decoder) record(n *node, depth int) error {
 	return nil
 }
 
-// elements decodes an array or a map: blocks with their counts, until one is empty.
+// elements decodes an array or a map. Both are a sequence of blocks, each with an item count, ended by
+// an empty block.
 func (d *decoder) elements(n *node, depth int) error {
 	brackets := "[]"
 	if n.kind == "map" {
@@ -201,7 +202,7 @@ func (d *decoder) bytes() ([]byte, error) {
 func (d *decoder) index(choices int) (int64, error) {
 	i, err := d.long()
 	if err == nil && (i < 0 || i >= int64(choices)) {
-		err = fmt.Errorf("index %d is out of range for %d choices", i, choices)
+		err = fmt.Errorf("index %d is out of range for a union or enum with %d choices", i, choices)
 	}
 	return i, err
 }
@@ -241,7 +242,8 @@ func (d *decoder) float(f float64, bits int) {
 	}
 }
 
-// content writes bytes: by their logical type, else as text if they are text, else in hexadecimal.
+// content writes a bytes value according to its logical type. Without a logical type, it writes the
+// bytes as text if possible, and otherwise in hexadecimal.
 func (d *decoder) content(b []byte, n *node) {
 	switch {
 	case n.logical == "decimal" && len(b) <= maxDecimal:

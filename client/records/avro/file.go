@@ -16,9 +16,9 @@ const Magic = "Obj\x01"
 
 var errFile = errors.New("the file is corrupt")
 
-// File decodes an object container file, which includes its schema. It calls each with every object as
-// JSON, until each returns false. most limits the text of an object and the decompressed size of a
-// block.
+// File decodes an object container file, which includes its schema. It passes every object as JSON to
+// the callback, until the callback returns false. The parameter most limits the text of an object and
+// the decompressed size of a block.
 func File(b []byte, most int, each func(text []byte) bool) error {
 	d := decoder{in: bytes.TrimPrefix(b, []byte(Magic))}
 	meta, err := d.meta()

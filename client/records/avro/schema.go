@@ -40,7 +40,7 @@ func Parse(schema string, references ...string) (*Schema, error) {
 	var root *node
 	for _, text := range append(references[:len(references):len(references)], schema) {
 		if !json.Valid([]byte(text)) {
-			return nil, errors.New("it is not JSON")
+			return nil, errors.New("the text is not JSON")
 		}
 		var err error
 		if root, err = p.parse(json.RawMessage(text), "", 0); err != nil {
@@ -57,7 +57,7 @@ var primitives = map[string]*node{
 	"float": {kind: "float"}, "double": {kind: "double"}, "bytes": {kind: "bytes"}, "string": {kind: "string"},
 }
 
-// parse reads a type. Names without a namespace belong to the one given.
+// parse parses a type. Names without a namespace get the given namespace.
 func (p *parser) parse(text json.RawMessage, namespace string, depth int) (*node, error) {
 	if depth > maxDepth {
 		return nil, fmt.Errorf("types are nested more than %d deep", maxDepth)
@@ -238,7 +238,8 @@ func (s *Schema) Fingerprint() (fingerprint [8]byte) {
 	return fingerprint
 }
 
-// canonical adds the Parsing Canonical Form of the specification. written are the names whose types were defined before.
+// canonical appends the Parsing Canonical Form, as the Avro specification defines it. written holds
+// the names of the types that have already been defined.
 func (n *node) canonical(dst []byte, written map[string]bool) []byte {
 	quote := func(text string) { dst = append(append(append(dst, '"'), text...), '"') }
 	if written[n.name] {

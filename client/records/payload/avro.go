@@ -18,7 +18,7 @@ func (s *Schema) avroText(payload []byte) (string, error) {
 		return "", err
 	}
 	if len(rest) > 0 {
-		return "", fmt.Errorf("%d bytes are left over", len(rest))
+		return "", fmt.Errorf("%d bytes are left over after the Avro value", len(rest))
 	}
 	text, ok := indentJSON(compact)
 	if !ok {

@@ -37,7 +37,7 @@ type Input struct {
 const (
 	// maxBytes limits the input that is decoded. It exceeds a broker's default message.max.bytes.
 	maxBytes = 2 << 20
-	// maxText bounds the text of a decoded value, maxDump the bytes of a dump.
+	// maxText limits the text of a decoded value, and maxDump limits the bytes shown in a hex dump.
 	maxText = 4 << 20
 	maxDump = 4 << 10
 )
@@ -73,7 +73,7 @@ func Show(in Input, schemas Schemas) Shown {
 	if n, ok := number(b); in.Key && ok && s.Format == formatBytes {
 		return n
 	}
-	if s.Format == formatBytes { // text and JSON explain themselves
+	if s.Format == formatBytes { // text and JSON need no explanation
 		s.Problem = problem
 	}
 	return s

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-var errProtobuf = errors.New("it is not Protobuf")
+var errProtobuf = errors.New("the payload is not Protobuf")
 
 // protobufText decodes a Protobuf message after Confluent's header. It shows field numbers, like
 // protoc --decode_raw, because only the schema has the names.
@@ -95,7 +95,7 @@ func appendField(out *strings.Builder, v []byte, indent string, depth int) {
 func quote(text []byte) string {
 	var out strings.Builder
 	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false) // templates do that
+	encoder.SetEscapeHTML(false) // the templates escape HTML
 	if err := encoder.Encode(string(text)); err != nil {
 		panic(err) // every string has a JSON form
 	}

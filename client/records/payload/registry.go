@@ -66,7 +66,7 @@ func registered(b []byte, schemas Schemas) (Shown, bool) {
 		var ok bool
 		s.Format = "JSON"
 		if s.Text, ok = indentJSON(payload); !ok || !isText(payload) {
-			err = errors.New("it is not JSON")
+			err = errors.New("the payload is not JSON")
 		}
 	case KindProtobuf:
 		s.Format = "Protobuf"

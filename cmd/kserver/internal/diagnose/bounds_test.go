@@ -42,7 +42,7 @@ func TestPartBounds(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	hangs := part{"hangs.txt", "", func(context.Context, io.Writer) error { <-release; return nil }}
-	if g := gather(ended, hangs, newSecrets(Config{})); g.err == nil || !strings.Contains(g.text, "not complete: it took longer") {
+	if g := gather(ended, hangs, newSecrets(Config{})); g.err == nil || !strings.Contains(g.text, "not complete: collecting this part took longer") {
 		t.Errorf("%v, %q", g.err, g.text)
 	}
 	long := part{"long.txt", "", func(_ context.Context, w io.Writer) error {

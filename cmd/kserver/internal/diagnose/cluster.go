@@ -87,7 +87,7 @@ func connection(b *configs.Broker, file string, environ []string) (address strin
 	case len(b.Network.Listeners) == 0:
 		return "", nil, errors.New("this node is a dedicated controller: run this on a broker")
 	case client != nil:
-		return "", nil, fmt.Errorf("no listener has a port and the security.protocol of %s", file)
+		return "", nil, fmt.Errorf("no listener with a fixed port matches the security.protocol in %s", file)
 	}
 	return "", nil, errors.New("no listener has a fixed port and accepts clients without authentication: give a client properties file with --command-config")
 }

@@ -33,8 +33,9 @@ func parse(cfg Config) (b *configs.Broker, problems configs.Problems) {
 	return b, problems
 }
 
-// writeConfiguration writes the effective settings. It omits even the names of unknown keys: a line of
-// a private key without a continuation backslash before it parses as a key.
+// writeConfiguration writes the effective settings. It omits even the names of unknown keys, because
+// they may be secret: if a continuation backslash is missing, the next line of a private key is parsed
+// as a configuration key.
 func writeConfiguration(w io.Writer, b *configs.Broker, problems configs.Problems) error {
 	for _, p := range problems {
 		text := p.String()

@@ -139,7 +139,7 @@ func gather(ctx context.Context, p part, hide *secrets) gathered {
 	select {
 	case g = <-done:
 	case <-ctx.Done():
-		g = gathered{part: p, err: fmt.Errorf("it took longer than %s", partTime)}
+		g = gathered{part: p, err: fmt.Errorf("collecting this part took longer than %s", partTime)}
 	}
 	g.text = hide.text(g.text)
 	if len(g.text) > maxPart {
@@ -160,9 +160,9 @@ func checkTarget(path string, force bool) error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s is not a regular file: name another with -f", path)
+		return fmt.Errorf("%s is not a regular file: choose another file with -f", path)
 	case !force:
-		return fmt.Errorf("%s: %w: name another with -f, or replace it with --force", path, fs.ErrExist)
+		return fmt.Errorf("%s: %w: choose another file with -f, or replace it with --force", path, fs.ErrExist)
 	}
 	return nil
 }

@@ -111,7 +111,8 @@ type folderSize struct {
 	files []fs.DirEntry
 }
 
-// list reads up to most entries of a directory. more reports that there are further entries.
+// list reads the entries of a directory, up to the given limit. more is true if there are further
+// entries.
 func list(dir string, most int) (entries []fs.DirEntry, more bool, err error) {
 	f, err := os.Open(dir)
 	if err != nil {

@@ -34,8 +34,8 @@ func writeLog(ctx context.Context, w io.Writer, file string, hide *secrets) erro
 	return err
 }
 
-// readEnd returns the last complete lines of a file. A partial line could be a secret value without
-// its name.
+// readEnd returns the last complete lines of a file. It drops a partial line, which could contain a
+// secret value without the name that marks it as secret.
 func readEnd(file string) ([]byte, error) {
 	if file == "" {
 		return nil, nil
@@ -77,8 +77,8 @@ func readJournal(ctx context.Context) ([]byte, error) {
 }
 
 var (
-	// namedSecret matches the name of a secret and the rest of the line, and a value that precedes the
-	// name.
+	// namedSecret matches the name of a secret and the rest of the line. It also matches a value that
+	// precedes the name.
 	namedSecret = regexp.MustCompile(`(?i)(?:\bvalue\b.*?)?([\w.-]*` + secretName + `[\w.-]*).+`)
 	keyLine     = regexp.MustCompile(`\A[A-Za-z0-9+/=]+\z`)
 )

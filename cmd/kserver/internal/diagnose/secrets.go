@@ -10,8 +10,8 @@ import (
 	"kserver/cluster/configs"
 )
 
-// secrets removes the secrets of the configuration and the environment from texts such as errors and
-// logs.
+// secrets redacts text such as errors and logs. It removes the secrets found in the configuration and
+// the environment.
 type secrets struct{ replacer *strings.Replacer }
 
 const (

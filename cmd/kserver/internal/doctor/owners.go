@@ -35,8 +35,8 @@ type account struct {
 }
 
 // Permissions checks that the broker's user can write all data files and read the settings and
-// certificates. That user is the service's user. For root, which may do everything, it is the owner of
-// each log directory.
+// certificates. It checks the service's user if there is one, and otherwise the caller. If the caller
+// is root, which has all permissions, it checks the owner of each log directory instead.
 func Permissions(b *configs.Broker, service Service) (findings []Finding) {
 	var who account
 	for _, dir := range b.Storage.AllDirs() {
@@ -95,8 +95,9 @@ func findAccount(name, group string) (account, error) {
 	return a, nil
 }
 
-// may reports whether the account has the permissions want (R_OK, W_OK, X_OK) on a file. For a user
-// other than the caller it checks only the mode, not POSIX ACLs. A deleted file counts as permitted.
+// may reports whether the account has the requested permissions (R_OK, W_OK, X_OK) on a file. For a
+// user other than the caller it checks only the mode, not POSIX ACLs. A deleted file counts as
+// permitted.
 func (a account) may(path string, want uint32) bool {
 	if a.uid == strconv.Itoa(os.Getuid()) {
 		return !errors.Is(unix.Access(path, want), unix.EACCES)

@@ -39,7 +39,7 @@ func (c *container) isBitnami() bool {
 	}, isGiven)
 }
 
-// takeOrFile takes a variable. If NAME_FILE is set, the value is the text of that file.
+// takeOrFile is like take, but if NAME_FILE is set, the value is the content of that file.
 func (c *container) takeOrFile(name string) variable {
 	v := c.take(name)
 	if file := c.take(name + "_FILE"); file.value != "" {
@@ -141,7 +141,7 @@ func (c *container) bitnamiFile(name string) (path string, found bool) {
 // deriveBitnami derives the settings that Bitnami's script derives from its own variables.
 func (c *container) deriveBitnami(v bitnamiVariables) {
 	if scripts, _ := filepath.Glob(c.path("/docker-entrypoint-initdb.d/*.sh")); len(scripts) > 0 {
-		c.fail("%s: kserver runs no init scripts; run it from another container, and remove the mount", scripts[0])
+		c.fail("%s: kserver runs no init scripts; run this script from another container, and remove the mount", scripts[0])
 	}
 	if v.initialControllers.value != "" {
 		c.derive("cluster.initial.controllers", v.initialControllers.value, v.initialControllers.name)

@@ -19,10 +19,12 @@ const (
 	scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 )
 
-// login is a user from Bitnami's variables. where names the variable with the password.
+// login holds credentials from Bitnami's variables. The field where is the name of the variable that
+// holds the password.
 type login struct{ user, password, where string }
 
-// nodeLogin returns the login of the nodes. It has no password if the variable is not set.
+// nodeLogin returns the credentials that nodes use with each other. The password is empty if its
+// variable is not set.
 func nodeLogin(user, password variable, defaultUser, where string) login {
 	return login{cmp.Or(user.value, defaultUser), password.value, cmp.Or(password.name, where)}
 }

@@ -24,7 +24,8 @@ var dataDirs = []struct {
 	{"/tmp/kafka-logs", nil},
 }
 
-// chooseDataDir puts the data into the volume that is mounted for another image, if the operator named no directory.
+// chooseDataDir uses a volume mounted at another image's data path as the data directory, unless the
+// operator configured a directory.
 func (c *container) chooseDataDir() {
 	if c.isSet("log.dirs") || c.defaults == nil && (!c.foreign || c.isSet("log.dir")) {
 		return
@@ -36,7 +37,8 @@ func (c *container) chooseDataDir() {
 			c.notice("the volume for %s is not used, because %s already holds this node's data", dir, own)
 		}
 	case len(volumes) > 1:
-		c.fail("volumes are mounted for %s; set %s to the one for the data", strings.Join(volumes, " and "), configs.EnvName("log.dirs"))
+		c.fail("volumes are mounted for %s; set %s to the volume that should hold the data",
+			strings.Join(volumes, " and "), configs.EnvName("log.dirs"))
 	case len(volumes) == 1:
 		c.derive("log.dirs", volumes[0], "mounted volume")
 	case c.foreign && c.isSet("log.dir"):
@@ -91,7 +93,8 @@ func (c *container) takeClusterID() variable {
 		c.takeOrFile("KAFKA_KRAFT_CLUSTER_ID"), c.take("KAFKA_CFG_CLUSTER_ID"))
 }
 
-// deriveClusterID gives a new data directory the cluster id of the format step.
+// deriveClusterID gives a new data directory the cluster ID that the images' scripts would format it
+// with.
 func (c *container) deriveClusterID(id variable) {
 	if id.value == "" {
 		return
@@ -104,7 +107,7 @@ func (c *container) deriveClusterID(id variable) {
 			id.name, id.value, c.dataDir(), stored)
 	case invalid == nil:
 		c.derive("cluster.id", id.value, id.name)
-	case c.foreign && stored == "": // otherwise the variable may belong to another program
+	case c.foreign && stored == "": // if not foreign, the variable may belong to another program
 		c.notice("%s=%s is not used: a cluster id has %s; the controllers choose one", id.name, id.value, def.Valid)
 	}
 }

@@ -61,7 +61,8 @@ func (c *container) findCopiedFiles() {
 	}
 }
 
-// storeVariables name files in secretsDir, in the Apache and Confluent images: a store, or a file with a password.
+// storeVariables are the variables of the Apache and Confluent images that name a file in secretsDir:
+// a key store, a trust store or a password file.
 var storeVariables = []struct{ name, key, typeKey string }{
 	{"KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location", ""},
 	{"KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password", "ssl.keystore.type"},

@@ -24,7 +24,7 @@ type Input struct {
 // container holds the state of one Read.
 type container struct {
 	root string
-	// variables are those that no step has taken yet.
+	// variables holds the environment variables that have not been processed yet.
 	variables map[string]string
 	// settings holds the operator's settings and the derived ones. Within a layer, the last value of a
 	// key wins.
@@ -32,7 +32,8 @@ type container struct {
 	// defaults are the settings of kserver's own image. They apply only to keys that are not in
 	// settings.
 	defaults []configs.Setting
-	// foreign is set if the environment has variables of another image, and bitnami if that image is Bitnami's.
+	// foreign is set if the environment has variables of another image. bitnami is set if that image
+	// is Bitnami's.
 	foreign, bitnami bool
 	// mountedDir replaces bitnamiMountedDir, if set. mountedFile is set if Bitnami's server.properties is mounted there.
 	mountedDir  string
@@ -97,7 +98,7 @@ var ownFile = map[string]string{
 	"metrics.listeners":    "http://:9404",
 }
 
-// isOwnFile reports whether the configuration file is the unchanged one of kserver's image.
+// isOwnFile reports whether the configuration file is the unmodified default file of kserver's image.
 func isOwnFile(file []configs.Setting) bool {
 	values := make(map[string]string)
 	for _, s := range file {
@@ -144,7 +145,8 @@ func (c *container) value(key string) string { return strings.TrimSpace(c.find(k
 
 func (c *container) list(key string) []string { return split(c.value(key), ",") }
 
-// derive sets a key unless it is set already. where names the source for messages.
+// derive sets a key unless it is already set. The parameter where describes the value's source in
+// messages.
 func (c *container) derive(key, value, where string) {
 	if !c.isSet(key) {
 		c.settings = append(c.settings, configs.Setting{Key: key, Value: value, Layer: configs.FromEnvironment, Where: where})
@@ -164,8 +166,8 @@ func (c *container) path(elements ...string) string {
 	return filepath.Join(c.root, filepath.Join(elements...))
 }
 
-// readFile returns a file's text without trailing newlines, as a shell reads it. where names the
-// source of the path in errors.
+// readFile returns a file's text without trailing newlines, as a shell reads it. The parameter where
+// describes the source of the path in errors.
 func (c *container) readFile(path, where string) string {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	"kserver/cluster/configs"
 )
 
-// deriveListeners opens the advertised ports if no listeners are given, as the Apache and Confluent images do.
-// It also drops the advertised address of kserver's image where that does not fit.
+// deriveListeners opens the advertised ports if no listeners are given, as the Apache and Confluent
+// images do. It also drops the default advertised address of kserver's image if that address does not
+// match the listeners.
 func (c *container) deriveListeners() {
 	if !c.foreign {
 		return
@@ -93,8 +94,8 @@ func (c *container) protocol(listener string) string {
 	return listener
 }
 
-// listenersWith returns the listeners with one of the protocols that the node opens, or connects to as
-// a broker.
+// listenersWith returns the listeners that use one of the protocols. It considers the listeners that
+// the node opens, and the controller listeners that it connects to as a broker.
 func (c *container) listenersWith(protocols ...string) []string {
 	names := slices.Compact(slices.Sorted(slices.Values(append(c.listeners(), c.controllerListeners()...))))
 	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(protocols, c.protocol(name)) })

@@ -65,8 +65,8 @@ func words(text string) (out []string, unclosed bool) {
 	return out, quote != 0
 }
 
-// listValues returns the words of all assignments to a key. Like systemd, it drops a word with an
-// unclosed quote, which takes the rest of its line, and keeps the words before it.
+// listValues returns the words of all assignments to a key. A word with an unclosed quote extends to
+// the end of its line. Like systemd, listValues drops that word and keeps the words before it.
 func listValues(assignments []string) (out []string) {
 	for _, text := range assignments {
 		list, unclosed := words(text)
@@ -109,8 +109,9 @@ func cutValue(text string) (value, rest string) {
 	}
 }
 
-// cutEscaped cuts text at the first unescaped end, which is a double quote or a newline, and resolves
-// backslashes. Inside double quotes, a backslash escapes only the characters that it does in a shell.
+// cutEscaped cuts text at the first unescaped terminator (end), which is a double quote or a newline,
+// and resolves backslash escapes. Inside double quotes, a backslash escapes the same characters as in
+// a shell.
 func cutEscaped(text string, end byte) (before, after string) {
 	var out []byte
 	for i := 0; i < len(text); i++ {

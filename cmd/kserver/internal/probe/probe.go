@@ -48,7 +48,8 @@ func Live(ctx context.Context, b *configs.Broker) error {
 	return conn.Close()
 }
 
-// Get fetches a path from metrics.listeners, and returns up to most bytes of the body.
+// Get fetches a path from metrics.listeners and returns the body, truncated to the given number of
+// bytes.
 func Get(ctx context.Context, b *configs.Broker, path string, most int64) ([]byte, error) {
 	address, ok := own(b.Metrics.Listeners)
 	if !ok {
@@ -96,8 +97,8 @@ func Local(l configs.Listener) string {
 // maxResponse limits the health response that is read, in bytes.
 const maxResponse = 64 << 10
 
-// get returns up to most bytes of the body. For a status other than 200 it returns the body as an
-// error. It uses no proxy and follows no redirects.
+// get returns the response body, truncated to the given number of bytes. For a status other than 200
+// it returns the body as an error. It uses no proxy and follows no redirects.
 func get(ctx context.Context, url string, most int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

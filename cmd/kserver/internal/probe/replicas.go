@@ -13,7 +13,7 @@ import (
 	"kserver/cluster/configs"
 )
 
-// maxMetrics bounds what is read of the metrics, in bytes.
+// maxMetrics limits the size of the metrics response that is read, in bytes.
 const maxMetrics = 64 << 20
 
 // SingleReplicas returns the number of partitions with one replica, or 0 if the cluster has only one
@@ -50,7 +50,7 @@ func askSingleReplicas(ctx context.Context, address string) (single int, err err
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
 			if len(p.Replicas) == 1 {
-				brokers[p.Replicas[0]] = true // it may be down
+				brokers[p.Replicas[0]] = true // count this broker even if it is down
 				single++
 			}
 		}
