@@ -30,7 +30,7 @@ type order struct {
 // counts are the outcomes of the inputs of one kind.
 type counts struct {
 	Inputs, Answered, Closed, Silent, Refused int64
-	Strange                                   int64 // responses no broker may give
+	Strange                                   int64 // responses that are invalid for any broker
 	CPU                                       time.Duration
 }
 
@@ -45,7 +45,7 @@ func newAttackCommand() *cobra.Command {
 	})
 }
 
-// obey executes the orders that it reads.
+// obey reads orders and executes each.
 func obey(ctx context.Context, addr string, seed uint64, in io.Reader, out io.Writer) error {
 	holds := newHolds(ctx)
 	defer holds.release()

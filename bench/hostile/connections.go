@@ -17,7 +17,7 @@ const (
 	announced = 100 << 20 // declared size of the frames that are never sent: the broker's maximum
 	// slowInterval is the time between two bytes of a slow writer.
 	slowInterval = 20 * time.Millisecond
-	// mostSlow is how many peers are slow at the same time.
+	// mostSlow is the maximum number of concurrent slow peers.
 	mostSlow = 1000
 	// unreadRequests is the number of large responses that a non-reading peer requests.
 	unreadRequests = 200
@@ -113,7 +113,7 @@ func (a *attack) slow(n int) {
 			}
 			for i := range writers {
 				if w := &writers[i]; len(w.rest) > 0 {
-					_, _ = w.c.Write(w.rest[:1]) // refused is as good
+					_, _ = w.c.Write(w.rest[:1]) // a refused write is also a valid outcome
 					w.rest = w.rest[1:]
 				}
 			}
@@ -141,7 +141,7 @@ func (a *attack) unread(n int) {
 		req := []kmsg.Request{fetch, metadata, kmsg.NewPtrApiVersionsRequest()}[rng.IntN(3)]
 		for i := range int32(unreadRequests) {
 			if _, err := c.Write(malformed.Encode(req, i)); err != nil {
-				break // the broker has stopped reading, which is right
+				break // the broker has stopped reading, which is correct
 			}
 		}
 		a.silent.Add(1)

@@ -49,7 +49,7 @@ func kindNames() []string {
 	return names
 }
 
-// count is how many of all inputs are of this kind, at least one.
+// count returns this kind's share of all inputs, at least one.
 func (k *kind) count(inputs int) int { return max(1, inputs*k.weight/1000) }
 
 const (
@@ -74,7 +74,7 @@ type attack struct {
 	holds *holds
 
 	inputs, answered, closed, silent, refused atomic.Int64
-	strange                                   atomic.Int64 // responses no broker may give
+	strange                                   atomic.Int64 // responses that are invalid for any broker
 }
 
 // mostHeld limits the held connections, to stay below the open files limit. Above it, the oldest
@@ -118,7 +118,7 @@ func (h *holds) release() {
 	h.wg.Wait()
 }
 
-// rng returns the source of input i: the same for the same seed, kind and number.
+// rng returns the random source of input i. It depends only on the seed, the kind and i.
 func (a *attack) rng(i int) *rand.Rand {
 	h := fnv.New64a()
 	_, _ = io.WriteString(h, a.name) // never fails
@@ -220,7 +220,7 @@ func (s *session) receive(timeout time.Duration) error {
 	return err
 }
 
-// count notes how an input ended.
+// count counts the outcome of an input.
 func (a *attack) count(err error) {
 	switch {
 	case err == nil:

@@ -28,7 +28,7 @@ func (a *attack) garbage(n int) {
 	})
 }
 
-// damaged sends requests that were valid once.
+// damaged sends valid requests after corrupting them.
 func (a *attack) damaged(n int) {
 	a.each(n, func(s *session, rng *rand.Rand) {
 		body := malformed.Encode(malformed.Request(rng), rng.Int32())[4:]
@@ -74,9 +74,9 @@ func (a *attack) batches(n int) {
 
 // bombs sends decompression bombs and batches with false declared sizes.
 func (a *attack) bombs(n int) {
-	malformed.Bomb(rand.New(rand.NewPCG(1, 1))) // makes the packed ones
+	malformed.Bomb(rand.New(rand.NewPCG(1, 1))) // builds the compressed batches
 	a.each(n, func(s *session, rng *rand.Rand) {
-		s.responseTimeout = bombTimeout // every one deserves an error
+		s.responseTimeout = bombTimeout // each request must get an error response
 		s.send(malformed.Encode(malformed.Produce(malformed.Topic(rng), 1, malformed.Bomb(rng)), rng.Int32()))
 	})
 }

@@ -41,7 +41,7 @@ type result struct {
 	alarms     []string
 	alarmCount int
 	report     integrity.Report
-	errs       []error // what failed on the way
+	errs       []error // failures during the run
 }
 
 // verdict returns the failed checks, or nil.
@@ -63,11 +63,11 @@ func (r *result) verdict(o *options) error {
 	}
 	if r.after.More(r.before) {
 		added := r.after.Added(r.before)
-		errs = append(errs, fmt.Errorf("descriptors: %v before, %v after, among them %q",
+		errs = append(errs, fmt.Errorf("file descriptor leak: %v before the attack, %v after; new files: %q",
 			r.before, r.after, added[:min(len(added), observe.MaxFindings)]))
 	}
 	if r.alarmCount > 0 {
-		errs = append(errs, fmt.Errorf("%d alarming lines in the broker's log, the first: %q", r.alarmCount, r.alarms))
+		errs = append(errs, fmt.Errorf("the broker's log has %d lines that no client should cause; the first are %q", r.alarmCount, r.alarms))
 	}
 	for _, p := range r.phases {
 		if p.Strange > 0 {
@@ -83,7 +83,7 @@ func (r *result) times(h *hdrhistogram.Histogram) float64 {
 }
 
 func (r *result) write(out io.Writer, verdict error) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight) // keeps everything until Flush, which reports what fails
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight) // buffers until Flush, which returns any write error
 	fmt.Fprintln(w, "kind\tinputs\tanswered\tclosed\tsilent\trefused\tseconds\tper second\tbroker CPU\tothers' CPU\tRSS\tgood p50\tgood p99\tgood max\t")
 	row := func(name string, counts [5]int64, took, cpu, others time.Duration, rss int64, h *hdrhistogram.Histogram) {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%.1f\t%.0f\t%.1f\t%.1f\t%s\t%s\t%s\t%s\t\n",

@@ -34,12 +34,12 @@ const (
 	warmGroup = "warm-up"
 )
 
-// broker is what is attacked.
+// broker is the broker under attack.
 type broker struct {
 	addr    string
 	pid     int
 	log     string          // file name, "" when unknown
-	process *launch.Process // nil when somebody else started it
+	process *launch.Process // nil if this program did not start the broker
 }
 
 func run(ctx context.Context, o *options, out io.Writer) error {
@@ -135,7 +135,7 @@ func newMeter(pid int) *meter {
 func (m *meter) read(p *phase, attacker time.Duration) {
 	was := *m
 	m.began, m.broker, m.attacker, m.machine = time.Now(), observe.CPU(m.pid), attacker, observe.MachineCPU()
-	m.self, _ = process.Self() // which there is
+	m.self, _ = process.Self() // this process always exists
 	p.took, p.cpu = m.began.Sub(was.began), m.broker-was.broker
 	p.others = max(0, m.machine-was.machine-p.cpu-(m.attacker-was.attacker)-(m.self-was.self))
 }

@@ -18,8 +18,8 @@ const (
 	// unackedAtMost is how long a client's connection survives without TCP acknowledgements. The
 	// node's kernel sends them however busy the node is.
 	unackedAtMost = 250 * time.Millisecond
-	// dialTimeoutCluster limits a connection attempt. The client requests metadata from any node,
-	// and all its requests to an unreachable node queue up, each for its own attempt.
+	// dialTimeoutCluster limits a connection attempt. The client requests metadata from any node. Its
+	// requests to an unreachable node queue up, and each makes its own connection attempt.
 	dialTimeoutCluster = 50 * time.Millisecond
 )
 
@@ -51,7 +51,8 @@ func clientOptions(o *options, addrs []string) []kgo.Opt {
 	return append(opts, kgo.Dialer(dialWithUserTimeout), kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(300*time.Millisecond))
 }
 
-// dialWithUserTimeout connects; the connection closes when what was sent is not acknowledged for unackedAtMost.
+// dialWithUserTimeout opens a connection that closes if sent data gets no TCP acknowledgement for
+// unackedAtMost.
 func dialWithUserTimeout(ctx context.Context, network, addr string) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeoutCluster, Control: func(_, _ string, c syscall.RawConn) error {
 		var set error

@@ -49,7 +49,7 @@ type node struct {
 	process *launch.Process
 }
 
-// runCluster is run with several nodes.
+// runCluster is like run, for a cluster of several nodes.
 func runCluster(ctx context.Context, o *options, out io.Writer) error {
 	return o.InCluster("killloop", o.nodes, o.host, func(places []*launch.Place) error {
 		c := &cluster{o: o, out: out, rng: rand.New(rand.NewPCG(o.seed, 0)), res: result{Command: o.Command, Seed: o.seed, Nodes: o.nodes}}
@@ -238,7 +238,7 @@ func (c *cluster) settle(ctx context.Context) error {
 	return until(ctx, func() error {
 		return c.each(ctx, func(p kadm.PartitionDetail) error {
 			if p.Err != nil || len(p.ISR) < len(c.nodes) {
-				return fmt.Errorf("partition %d: the ISR is %v: %w", p.Partition, p.ISR, p.Err)
+				return fmt.Errorf("partition %d is not fully in sync, the ISR is %v: %w", p.Partition, p.ISR, p.Err)
 			}
 			return nil
 		})
@@ -253,7 +253,7 @@ func (c *cluster) each(ctx context.Context, f func(kadm.PartitionDetail) error) 
 	}
 	partitions := topics[topic].Partitions.Sorted()
 	if len(partitions) != c.o.partitions {
-		return fmt.Errorf("the metadata has %d partitions", len(partitions))
+		return fmt.Errorf("the metadata has the wrong number of partitions: %d", len(partitions))
 	}
 	for _, p := range partitions {
 		if err := f(p); err != nil {
@@ -298,11 +298,11 @@ func (c *cluster) quorumLeader(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, fmt.Errorf("quorum: error %d", resp.ErrorCode)
+		return 0, fmt.Errorf("describe the quorum: error code %d", resp.ErrorCode)
 	}
 	leader := int(resp.Topics[0].Partitions[0].LeaderID)
 	if leader < 1 || leader > len(c.nodes) {
-		return 0, fmt.Errorf("the quorum is led by %d", leader)
+		return 0, fmt.Errorf("the quorum has an unexpected leader: %d", leader)
 	}
 	return leader, nil
 }

@@ -76,7 +76,8 @@ func (l *loop) whole(ctx context.Context) (err error) {
 	return load.check(ctx, []string{l.spec.Addr()}, l.o.partitions, &l.res)
 }
 
-// cycle lets the broker serve for a random time, kills it and starts it again, at times in two attempts.
+// cycle lets the broker serve for a random time, kills it and restarts it. Sometimes it also kills
+// the broker during startup.
 func (l *loop) cycle(ctx context.Context, load *load) error {
 	up := l.o.minUp + time.Duration(l.rng.Int64N(int64(l.o.maxUp-l.o.minUp)+1))
 	if err := l.serveFor(ctx, up); err != nil {

@@ -55,7 +55,7 @@ func parseFaults(names []string, script string) ([]fault, error) {
 	return faults, nil
 }
 
-// begin makes the fault.
+// begin injects the fault.
 func (f *fault) begin(ctx context.Context, c *cluster, n *node) error {
 	switch f.act {
 	case actKill:
@@ -83,7 +83,8 @@ func (f *fault) begin(ctx context.Context, c *cluster, n *node) error {
 	return err
 }
 
-// end undoes the fault, and starts the node again if it has ended. It returns what shows that the fault had an effect.
+// end undoes the fault, and restarts the node if it has exited. It returns evidence that the fault
+// had an effect.
 func (f *fault) end(ctx context.Context, c *cluster, n *node) (e effect, err error) {
 	switch f.act {
 	case actKill, actStop:
@@ -117,7 +118,7 @@ func (f *fault) end(ctx context.Context, c *cluster, n *node) (e effect, err err
 	}
 }
 
-// effect is what shows that a fault had an effect, for example 153 packets dropped.
+// effect is evidence that a fault had an effect, for example 153 packets dropped.
 type effect struct {
 	Count int    `json:"count"`
 	What  string `json:"what"`
@@ -128,7 +129,7 @@ const processEnded = "process ended"
 
 func (e effect) String() string { return fmt.Sprintf("%d %s", e.Count, e.What) }
 
-// parseEffect reads a number and words.
+// parseEffect parses a number followed by text.
 func parseEffect(s string) (e effect, err error) {
 	count, what, _ := strings.Cut(s, " ")
 	if e.Count, err = strconv.Atoi(count); err != nil || what == "" {
@@ -156,7 +157,7 @@ func (n *node) restart() (err error) {
 	return err
 }
 
-// faultRun is what one fault did.
+// faultRun holds the measurements of one injected fault.
 type faultRun struct {
 	Fault  string    `json:"fault"`
 	Node   int       `json:"node"`
@@ -165,12 +166,13 @@ type faultRun struct {
 	// NewLeaders is the time until another node reported new leaders for all partitions; 0 if the
 	// leaders did not change.
 	NewLeaders time.Duration `json:"new_leaders_ns"`
-	// Gap is the longest time in which a partition took no writes, and Partitions that of each.
+	// Gap is the longest time in which any partition accepted no writes. Partitions holds this time for
+	// each partition.
 	Gap        time.Duration   `json:"gap_ns"`
 	Partitions []time.Duration `json:"partitions_ns"`
-	// Wait is the longest time from a record to its acknowledgement.
+	// Wait is the longest time from sending a record to its acknowledgement.
 	Wait time.Duration `json:"wait_ns"`
-	// Healing is Gap from the end of the fault until all replicas were in sync.
+	// Healing is like Gap, for the period from the end of the fault until all replicas were in sync.
 	Healing time.Duration `json:"healing_ns"`
 }
 
@@ -186,7 +188,8 @@ func (r *result) tooSlow(median, longest time.Duration) (errs []error) {
 	for _, kind := range r.kinds() {
 		s := kind.gap.Summary()
 		if limit := float64(median.Milliseconds()); limit > 0 && s.MedianMs > limit {
-			errs = append(errs, fmt.Errorf("%s: partitions took no writes for %.0f ms in the median, more than %.0f", kind.name, s.MedianMs, limit))
+			errs = append(errs, fmt.Errorf("%s: partitions accepted no writes for a median of %.0f ms (limit %.0f ms)",
+				kind.name, s.MedianMs, limit))
 		}
 		if limit := float64(longest.Milliseconds()); limit > 0 && s.MaxMs > limit {
 			errs = append(errs, fmt.Errorf("%s: a partition accepted no writes for %.0f ms (limit %.0f ms)", kind.name, s.MaxMs, limit))
@@ -198,7 +201,7 @@ func (r *result) tooSlow(median, longest time.Duration) (errs []error) {
 // faultKind is all runs of one fault.
 type faultKind struct {
 	name                           string
-	effect                         effect // of all
+	effect                         effect // total of all runs
 	newLeaders, gap, wait, healing launch.Durations
 }
 

@@ -29,7 +29,7 @@ type group struct {
 
 	mu        sync.Mutex
 	seen      []integrity.RangeSet // offsets that reached a member, by partition
-	again     int64                // records that reached one more than once
+	again     int64                // records that were consumed more than once
 	committed []int64              // acknowledged, by partition
 	wrong     error
 }
@@ -37,7 +37,7 @@ type group struct {
 type member struct {
 	client *kgo.Client
 	ended  chan struct{}
-	// floor is what was committed when the member was given its partitions.
+	// floor holds the offsets that were committed when the member was assigned its partitions.
 	floor []int64
 }
 
@@ -108,7 +108,7 @@ func (g *group) close() {
 func (m *member) leave() {
 	ctx, cancel := context.WithTimeout(context.Background(), memberTimeout)
 	defer cancel()
-	_ = m.client.LeaveGroupContext(ctx) // else its session ends
+	_ = m.client.LeaveGroupContext(ctx) // on failure, its session expires
 	m.client.Close()
 	<-m.ended
 }
@@ -178,7 +178,7 @@ func (g *group) check(ctx context.Context) error {
 		defer g.mu.Unlock()
 		for p, end := range ends {
 			if n := g.seen[p].Len(); n != end {
-				return fmt.Errorf("partition %d: %d of %d records have reached the group", p, n, end)
+				return fmt.Errorf("partition %d: the group has consumed only %d of %d records", p, n, end)
 			}
 		}
 		return nil

@@ -19,7 +19,7 @@ import (
 
 const (
 	topic = "killloop"
-	// drainTimeout is how long the producers may take, after the last restart, until all their records are answered.
+	// drainTimeout is how long the producers may wait for their outstanding responses after the last restart.
 	drainTimeout = 60 * time.Second
 )
 
@@ -41,7 +41,7 @@ type options struct {
 	diskBytes    int64
 	transactions int
 
-	// Of a cluster:
+	// These options apply only to a cluster.
 	nodes       int
 	host        string
 	faultNames  []string
@@ -64,7 +64,7 @@ func newCommand() *cobra.Command {
 				o.Command = launch.ClusterCommand
 			}
 			if o.duration > 0 && !cmd.Flags().Changed("cycles") {
-				o.cycles = 1 // the time decides
+				o.cycles = 1 // --duration ends the run
 			}
 			if err := o.validate(); err != nil {
 				return err
@@ -117,10 +117,10 @@ func (o *options) validate() error {
 	case o.recordSize < integrity.StampSize:
 		return fmt.Errorf("--record-size must be at least %d", integrity.StampSize)
 	case o.minUp < 0 || o.maxUp < o.minUp || o.rate <= 0 || o.early < 0 || o.early > 1:
-		return errors.New("--min-up and --max-up must be a range, --rate positive, --early 0 to 1")
+		return errors.New("--min-up and --max-up must be a valid range, --rate must be positive, and --early must be 0 to 1")
 	}
 	if o.powerLoss != "" && o.powerLoss != "ext4" && o.powerLoss != "xfs" {
-		return fmt.Errorf("--power-loss %s: ext4 or xfs", o.powerLoss)
+		return fmt.Errorf("--power-loss %s: must be ext4 or xfs", o.powerLoss)
 	}
 	if o.seed == 0 {
 		o.seed = rand.Uint64()
@@ -129,7 +129,7 @@ func (o *options) validate() error {
 		return nil
 	}
 	if o.nodes < 3 || o.powerLoss != "" {
-		return errors.New("--nodes must be 1, or at least 3 and without --power-loss")
+		return errors.New("--nodes must be 1 or at least 3, and must be 1 with --power-loss")
 	}
 	var err error
 	o.faults, err = parseFaults(o.faultNames, o.faultScript)
@@ -181,13 +181,13 @@ func (r *result) verdict(o *options) error {
 		errs = append(errs, fmt.Errorf("%d records failed in the client", r.Failed))
 	}
 	if limit := float64(o.maxRestart.Milliseconds()); limit > 0 && r.Serving.MaxMs > limit {
-		errs = append(errs, fmt.Errorf("a restart took %.0f ms until serving, more than %.0f", r.Serving.MaxMs, limit))
+		errs = append(errs, fmt.Errorf("the broker took %.0f ms to serve after a restart (limit %.0f ms)", r.Serving.MaxMs, limit))
 	}
 	return errors.Join(errs...)
 }
 
 func (r *result) write(out io.Writer, verdict error) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // keeps everything until Flush, which reports what fails
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // buffers until Flush, which returns any write error
 	i := &r.Integrity
 	if r.Nodes > 1 {
 		fmt.Fprintf(w, "faults\t%d under load, %d nodes; seed %d\n", len(r.Faults), r.Nodes, r.Seed)

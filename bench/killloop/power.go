@@ -29,12 +29,12 @@ const (
 	modeNoLogFlush = 2
 	// deadAtMost is the longest time that the broker keeps running after the power loss.
 	deadAtMost = 50 * time.Millisecond
-	// detachTries with detachPause between them bound an unmount.
+	// detachTries is the maximum number of unmount attempts, and detachPause is the time between them.
 	detachTries = 200
 	detachPause = 25 * time.Millisecond
 )
 
-// errNoPower says why this machine cannot make such disks; the run is skipped.
+// errNoPower means that this machine cannot create such disks; the run is skipped.
 var errNoPower = errors.New("cannot simulate a power loss here")
 
 // newDisk makes and mounts a file system of size bytes below dir.
@@ -79,7 +79,7 @@ func (d *disk) detach() (err error) {
 	return err
 }
 
-// lose takes the power away.
+// lose simulates the power loss.
 func (d *disk) lose(mode int) error {
 	dir, err := os.Open(d.mount)
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 	bufferedRecords = 2000
 	// sendInterval is the time between two bursts of one producer.
 	sendInterval = 5 * time.Millisecond
-	// maxErrorKinds bounds the failures that are kept by text.
+	// maxErrorKinds limits the number of distinct error messages that are counted separately.
 	maxErrorKinds = 16
 )
 
@@ -41,7 +41,7 @@ type load struct {
 	uncertain atomic.Int64
 
 	mu     sync.Mutex
-	waits  *waits    // nil when nobody measures
+	waits  *waits    // nil unless a measurement is in progress
 	first  time.Time // the first acknowledgement since the last call of firstAckSince; zero when none came
 	errors map[string]int64
 }
@@ -131,7 +131,8 @@ func (l *load) answered(stream integrity.Stream, seq int64, sent time.Time, err 
 	l.errors[text]++
 }
 
-// firstAckSince returns how long after t the first record was acknowledged, and looks for a new first one from now on.
+// firstAckSince returns the time from t to the first acknowledgement, and resets the first
+// acknowledgement for the next call.
 func (l *load) firstAckSince(t time.Time) (time.Duration, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,7 +141,7 @@ func (l *load) firstAckSince(t time.Time) (time.Duration, bool) {
 	return first.Sub(t), first.After(t)
 }
 
-// drain ends the load and waits until every record is answered.
+// drain stops the load and waits for all outstanding responses.
 func (l *load) drain(ctx context.Context, timeout time.Duration) error {
 	l.cancel()
 	l.wg.Wait()
@@ -174,7 +175,7 @@ func (l *load) counts(r *result) {
 	r.Attempted, r.Failed, r.Uncertain, r.Errors = l.attempted.Load(), l.failed.Load(), l.uncertain.Load(), l.errors
 }
 
-// close ends the clients; what is unanswered fails.
+// close closes the clients; unacknowledged records fail.
 func (l *load) close() {
 	l.cancel()
 	for _, client := range l.clients {

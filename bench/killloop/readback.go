@@ -48,7 +48,7 @@ func readBack(ctx context.Context, nodes []string, partitions int, m *integrity.
 				r.EndOffsets += end
 				sums[p] = sum
 			} else if sum != sums[p] {
-				return fmt.Errorf("read back: partition %d is not the same at %s and %s", p, addr, nodes[0])
+				return fmt.Errorf("read back: the replicas of partition %d at %s and %s differ", p, addr, nodes[0])
 			}
 		}
 	}
@@ -60,7 +60,7 @@ func readBack(ctx context.Context, nodes []string, partitions int, m *integrity.
 	return nil
 }
 
-// endOffsets asks the leaders of the partitions for their ends. All must begin at 0.
+// endOffsets asks the partition leaders for their end offsets. Every partition must start at offset 0.
 func endOffsets(ctx context.Context, addr string, partitions int) ([]int64, error) {
 	var leaders map[int32]string
 	err := withConn(ctx, addr, func(conn *wire.Conn) (err error) {
@@ -92,7 +92,7 @@ func endOffsets(ctx context.Context, addr string, partitions int) ([]int64, erro
 	return ends, nil
 }
 
-// withConn connects to addr for the time of f.
+// withConn calls f with a new connection to addr, and then closes the connection.
 func withConn(ctx context.Context, addr string, f func(*wire.Conn) error) error {
 	conn, err := wire.Dial(ctx, addr, "killloop", dialTimeout)
 	if err != nil {
@@ -137,16 +137,16 @@ func readTo(ctx context.Context, writer *wire.FetchWriter, reader *wire.FetchRea
 			return err
 		}
 		if len(parts) != 1 || parts[0].Err != nil {
-			return fmt.Errorf("fetch at %d: %+v", next, parts)
+			return fmt.Errorf("fetch at offset %d failed: %+v", next, parts)
 		}
 		if parts[0].Batches == 0 {
 			if empty++; empty > maxEmptyAnswers {
-				return fmt.Errorf("nothing at offset %d, although the end is %d", next, end)
+				return fmt.Errorf("fetch at offset %d returned no records, although the end offset is %d", next, end)
 			}
 			continue
 		}
 		if parts[0].NextOffset <= next {
-			return fmt.Errorf("fetch at %d ends at %d", next, parts[0].NextOffset)
+			return fmt.Errorf("fetch at offset %d made no progress: the response ends at offset %d", next, parts[0].NextOffset)
 		}
 		next, empty = parts[0].NextOffset, 0
 	}

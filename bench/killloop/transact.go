@@ -23,11 +23,11 @@ const (
 	accountsTopic = "killloop-accounts"
 	copyGroup     = "killloop-copies"
 
-	// inputRate is how many records a second wait for the transactions.
+	// inputRate is the number of input records per second for the transactions.
 	inputRate = 300
-	// readsAtMost is what one transaction copies.
+	// readsAtMost is the maximum number of records that one transaction copies.
 	readsAtMost = 100
-	// abortShare is how many transactions their client aborts.
+	// abortShare is the fraction of transactions that their client aborts.
 	abortShare = 0.1
 	// transactionTimeout is the time after which the coordinator aborts an abandoned transaction.
 	transactionTimeout = 10 * time.Second
@@ -53,7 +53,7 @@ type transact struct {
 
 	mu      sync.Mutex
 	history history.History
-	refused map[string]int64 // ends of transactions that failed, by reason
+	refused map[string]int64 // failed commits and aborts, by reason
 }
 
 // copier is one client with its transactional id.
@@ -137,7 +137,7 @@ func seen(r *kgo.Record) history.Record {
 	return history.Record{Partition: history.Partition{Topic: r.Topic, Index: r.Partition}, Offset: r.Offset, Value: string(r.Value)}
 }
 
-// watch reads what was committed, as it comes.
+// watch consumes the committed records as they arrive.
 func (t *transact) watch(ctx context.Context) {
 	client, err := kgo.NewClient(append(clientOptions(t.o, t.addrs), kgo.ConsumeTopics(outputTopic, accountsTopic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
@@ -178,7 +178,7 @@ func (t *transact) start(id string) *copier {
 	return c
 }
 
-// replace starts another client for one of the transactional ids, and may cut off the old one first.
+// replace starts a new client for one of the transactional ids, and may disconnect the old client first.
 func (t *transact) replace() {
 	i := t.rng.IntN(len(t.ids))
 	old := t.ids[i]
@@ -198,7 +198,7 @@ func (t *transact) refuse(err error) {
 	t.refused[text]++
 }
 
-// dial connects for as long as the copier lives.
+// dial opens a connection that closes when the copier's lives context ends.
 func (c *copier) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if err := c.lives.Err(); err != nil {
 		return nil, err
@@ -234,7 +234,7 @@ func (c *copier) run() error {
 			continue
 		}
 		if err := c.transaction(s, reads); err != nil {
-			return fmt.Errorf("end of a transaction: %w", err)
+			return fmt.Errorf("end a transaction: %w", err)
 		}
 	}
 	return nil

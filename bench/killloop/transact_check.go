@@ -16,7 +16,7 @@ import (
 	"kserver/internal/history"
 )
 
-// transactions is what a run found of them.
+// transactions holds the results of a run's transactions.
 type transactions struct {
 	Committed int              `json:"committed"`
 	Aborted   int              `json:"aborted"`
@@ -72,8 +72,8 @@ func (t *transact) close() {
 	t.wg.Wait()
 }
 
-// copied reports an error until the offsets that the copying group has committed are the ends of its input, and
-// none waits for the end of a transaction.
+// copied returns an error until the copying group has committed the end offsets of its input, and no
+// offset commit is pending in an open transaction.
 func copied(ctx context.Context, client *kgo.Client, admin *kadm.Client) error {
 	ends, err := admin.ListEndOffsets(ctx, inputTopic)
 	if err = errors.Join(err, ends.Error()); err != nil {
@@ -115,13 +115,14 @@ func closed(ctx context.Context, admin *kadm.Client) error {
 	err = errors.Join(err, stable.Error())
 	all.Each(func(o kadm.ListedOffset) {
 		if s, _ := stable.Lookup(o.Topic, o.Partition); s.Offset != o.Offset {
-			err = errors.Join(err, fmt.Errorf("%s-%d: a transaction is open at offset %d, the end is %d", o.Topic, o.Partition, s.Offset, o.Offset))
+			err = errors.Join(err, fmt.Errorf("%s-%d: a transaction is still open at offset %d (end offset %d)",
+				o.Topic, o.Partition, s.Offset, o.Offset))
 		}
 	})
 	return err
 }
 
-// readCommitted reads what read_committed consumers find.
+// readCommitted reads the records that read_committed consumers see.
 func readCommitted(ctx context.Context, client *kgo.Client, admin *kadm.Client) (map[history.Partition][]history.Record, error) {
 	ends, err := admin.ListEndOffsets(ctx, inputTopic, outputTopic, accountsTopic)
 	if err = errors.Join(err, ends.Error()); err != nil {

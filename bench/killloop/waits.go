@@ -24,7 +24,7 @@ type waits struct {
 	over    chan struct{} // closed when all have resumed
 }
 
-// watch begins to measure; resumed ends it. One measurement at a time.
+// watch starts a measurement, and resumed ends it. Only one measurement may run at a time.
 func (l *load) watch(partitions int) *waits {
 	w := &waits{
 		gaps: make([]time.Duration, partitions), last: slices.Repeat([]time.Time{time.Now()}, partitions),
@@ -49,7 +49,7 @@ func (w *waits) acked(partition int32, sent, now time.Time) {
 	}
 }
 
-// resumed ends the measurement when every partition has taken a record that was sent after this call.
+// resumed ends the measurement when every partition has accepted a record that was sent after this call.
 func (l *load) resumed(ctx context.Context, w *waits, timeout time.Duration) error {
 	l.mu.Lock()
 	w.since = time.Now()
@@ -62,13 +62,13 @@ func (l *load) resumed(ctx context.Context, w *waits, timeout time.Duration) err
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-timer.C:
-		err = fmt.Errorf("after %v writes have not resumed everywhere", timeout)
+		err = fmt.Errorf("after %v, writes have not resumed on all partitions", timeout)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.waits = nil
 	if err != nil {
-		err = fmt.Errorf("%w; partitions that take records: %v", err, w.resumed)
+		err = fmt.Errorf("%w; partitions that accept writes: %v", err, w.resumed)
 	}
 	return err
 }

@@ -27,13 +27,13 @@ const (
 type publisher interface {
 	// publish hands one message over; it may block.
 	publish(ctx context.Context, body []byte) error
-	// confirms delivers, in the order of publishing, how many of the oldest unconfirmed messages are confirmed, or
-	// refused by the broker. It is closed when the connection is.
+	// confirms delivers the broker's confirms and rejections in publishing order, each for a number of
+	// the oldest unconfirmed messages. The channel closes with the connection.
 	confirms() <-chan confirm
 	close() error
 }
 
-// confirm is about the n oldest unconfirmed messages.
+// confirm confirms or rejects the n oldest unconfirmed messages.
 type confirm struct {
 	n       int
 	refused bool
@@ -58,21 +58,21 @@ type producer struct {
 	// token is taken before a time is added, and returned after the time is removed.
 	sent chan time.Time
 
-	// Of the goroutine that takes confirms, until it has ended.
+	// These fields belong to the goroutine that receives confirms, until it exits.
 	records, failed int64
 	latency         *hdrhistogram.Histogram
 }
 
 var errUnconfirmed = errors.New("messages were not confirmed in time")
 
-// run publishes with all producers and returns what came of it.
+// run publishes with all producers and returns the result.
 func run(ctx context.Context, o *options, connect connect) (*result, error) {
 	id := time.Now().UnixNano()
 	producers := make([]*producer, o.producers)
 	defer func() {
 		for _, p := range producers {
 			if p != nil {
-				_ = p.publisher.close() // all that counts is confirmed
+				_ = p.publisher.close() // all measured messages are already confirmed
 			}
 		}
 	}()
@@ -135,7 +135,7 @@ func (p *producer) send(ctx context.Context) error {
 		select {
 		case p.room <- struct{}{}:
 		case <-ctx.Done():
-			return nil // take says why
+			return nil // take returns the cause
 		}
 		now := time.Now()
 		if !now.Before(p.window.end) {
@@ -148,7 +148,7 @@ func (p *producer) send(ctx context.Context) error {
 	}
 }
 
-// take takes confirms until everything sent is confirmed and nothing more will be.
+// take receives confirms until publishing has ended and all messages are confirmed.
 func (p *producer) take(ctx context.Context) error {
 	confirms := p.publisher.confirms()
 	var due confirm
@@ -192,7 +192,8 @@ type usage struct {
 	maxRSS         int64
 }
 
-// watch samples in a goroutine and returns how to get what it found, once the window is over.
+// watch samples resource usage in a goroutine. The returned function gives the result after the
+// window has ended.
 func watch(ctx context.Context, pid int, w window) func() (usage, error) {
 	var u usage
 	done := make(chan error, 1)

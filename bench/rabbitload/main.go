@@ -101,7 +101,8 @@ func (o *options) validate() error {
 	rule(o.warmUp >= 0 && o.duration > 0, "--warm-up must not be negative, --duration must be positive")
 	rule(o.producers >= 1 && o.producers <= maxProducers, "--producers must be 1 to %d", maxProducers)
 	rule(o.queues >= 1 && o.queues <= maxProducers, "--partitions must be 1 to %d", maxProducers)
-	rule(o.pipeline >= 1 && o.batchRecords >= 1 && o.pipeline*o.batchRecords <= maxInFlight, "--pipeline and --batch-records must be positive, %d together", maxInFlight)
+	rule(o.pipeline >= 1 && o.batchRecords >= 1 && o.pipeline*o.batchRecords <= maxInFlight,
+		"--pipeline and --batch-records must be positive, and their product at most %d", maxInFlight)
 	rule(o.recordSize >= 1 && o.recordSize <= maxRecordSize, "--record-size must be 1 to %d", maxRecordSize)
 	return errors.Join(errs...)
 }
@@ -109,7 +110,8 @@ func (o *options) validate() error {
 // inFlight is how many messages a producer may have unconfirmed.
 func (o *options) inFlight() int { return max(leastInFlight, o.pipeline*o.batchRecords) }
 
-// queue names the queue of a producer. Runs do not share queues, so that none begins with what another left.
+// queue returns the name of a producer's queue. Runs do not share queues, so that no run starts with
+// messages from an earlier run.
 func (o *options) queue(producer int, run int64) string {
 	return fmt.Sprintf("rabbitload-%s-%d-%d", o.kind, run, producer%o.queues)
 }

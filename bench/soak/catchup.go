@@ -29,13 +29,13 @@ type catchUp struct {
 	bytes     atomic.Int64 // since the last call of next
 	passes    atomic.Int64
 	records   atomic.Int64
-	overtaken atomic.Int64 // how often retention deleted what was about to be read
+	overtaken atomic.Int64 // how often retention deleted the reader's position
 }
 
 // next returns the bytes read since the last call.
 func (c *catchUp) next() int64 { return c.bytes.Swap(0) }
 
-// run reads until ctx ends. Its error is the first record that is not what was written, or a request that failed.
+// run reads until ctx ends. It returns an error for the first wrong record or failed request.
 func (c *catchUp) run(ctx context.Context, run uint64) (err error) {
 	conn, err := wire.Dial(ctx, c.addr, "soak-catch-up", requestTimeout)
 	if err != nil {
@@ -180,7 +180,7 @@ func (v *visitor) batch(partition int32, batch []byte) error {
 			return nil
 		}
 		if offset > v.next[partition] {
-			return fmt.Errorf("partition %d: offset %d where %d was expected", partition, offset, v.next[partition])
+			return fmt.Errorf("partition %d: got offset %d, expected %d", partition, offset, v.next[partition])
 		}
 		s, err := integrity.ParseChecked(value)
 		if err != nil {
@@ -201,7 +201,7 @@ type pace struct {
 	began time.Time
 }
 
-// wait returns when n more bytes are due.
+// wait blocks until the rate allows n more bytes.
 func (p *pace) wait(ctx context.Context, n int64) error {
 	p.began = p.began.Add(time.Duration(float64(n) / p.rate * float64(time.Second)))
 	now := time.Now()

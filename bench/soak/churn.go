@@ -104,7 +104,7 @@ func (c *churn) produce(ctx context.Context, client *kgo.Client, run uint64, par
 		}
 		s.Put(value)
 		records[i] = &kgo.Record{Partition: s.Partition, Value: value}
-		ledger.Ack(integrity.Stream{Partition: s.Partition}, s.Sequence, 1) // or the next line fails
+		ledger.Ack(integrity.Stream{Partition: s.Partition}, s.Sequence, 1) // on a failure, the next line returns the error
 	}
 	return ledger, client.ProduceSync(ctx, records...).FirstErr()
 }

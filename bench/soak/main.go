@@ -80,7 +80,7 @@ func (o *options) validate() error {
 			return fmt.Errorf("--%s: %w", s.flag, err)
 		}
 		if n < 1 || n > 1<<40 {
-			return fmt.Errorf("--%s %s: from 1 B to 1 TiB", s.flag, s.text)
+			return fmt.Errorf("--%s %s: must be from 1 B to 1 TiB", s.flag, s.text)
 		}
 		*s.bytes = int64(n)
 	}

@@ -164,7 +164,7 @@ func TestVisitor(t *testing.T) {
 	}{
 		{"good", 0, batch(same, false), 4, ""},
 		{"from inside", 2, batch(same, false), 2, ""},
-		{"behind a hole", -1, batch(same, false), 0, "offset 0 where -1 was expected"},
+		{"behind a hole", -1, batch(same, false), 0, "got offset 0, expected -1"},
 		{"damaged", 0, batch(same, true), 2, "offset 2: record hash"},
 		{"repeated", 0, batch(third(func(s *integrity.Stamp) { s.Sequence = 1 }), false), 2, "Sequence:1"},
 		{"of another partition", 0, batch(third(func(s *integrity.Stamp) { s.Partition = 0 }), false), 2, "Partition:0"},

@@ -30,7 +30,7 @@ func (r *result) verdict(b bounds) error {
 		errs = append(errs, errors.New("retention has deleted nothing"))
 	}
 	if r.alarmCount > 0 {
-		errs = append(errs, fmt.Errorf("%d alarming lines in the broker's log, the first: %q", r.alarmCount, r.alarms))
+		errs = append(errs, fmt.Errorf("the broker's log has %d lines that no client should cause; the first are %q", r.alarmCount, r.alarms))
 	}
 	for _, t := range trends(r.rows, b) {
 		if !t.held() {
@@ -59,7 +59,7 @@ func (r *result) write(out io.Writer, b bounds, verdict error) error {
 	return w.err
 }
 
-// lines keeps the first error of many lines.
+// lines writes lines of output and keeps the first write error.
 type lines struct {
 	out io.Writer
 	err error

@@ -53,7 +53,7 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 	})
 }
 
-// createTail waits for the broker and creates the topic that stays.
+// createTail waits for the broker and creates the main topic, which exists for the whole run.
 func createTail(ctx context.Context, o *options, p *launch.Place, process *launch.Process) error {
 	conn, err := process.Connect(ctx, p.Addr(), startTimeout)
 	if err != nil {
@@ -86,7 +86,7 @@ type result struct {
 	report     integrity.Report
 	alarms     []string
 	alarmCount int
-	errs       []error // what failed on the way
+	errs       []error // failures during the run
 }
 
 // load runs the load and prints its rows. An error means that the run is invalid.
@@ -161,7 +161,7 @@ func (r *result) watch(ctx context.Context, o *options, p *launch.Place, process
 	return nil
 }
 
-// group is goroutines that work until they are stopped, or one fails.
+// group is a set of goroutines that run until they are stopped or one of them fails.
 type group struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -189,7 +189,7 @@ func (g *group) start(work func(context.Context) error) {
 	})
 }
 
-// stop ends all.
+// stop stops all goroutines of the group.
 func (g *group) stop() {
 	g.cancel()
 	g.wg.Wait()

@@ -26,8 +26,8 @@ const (
 
 // sample is the broker's resource usage since the previous sample.
 type sample struct {
-	rss, rssPeak int64   // bytes, resident: now, and the largest since
-	cores        float64 // CPU time over time
+	rss, rssPeak int64   // resident bytes: current, and the peak since the previous sample
+	cores        float64 // CPU time divided by elapsed time
 	heap         int64   // bytes of its Go heap in use, garbage included; 0 of a broker without metrics
 	goroutines   int64   // 0 of a broker without metrics
 	descriptors  int64
@@ -88,7 +88,7 @@ func (s *sampler) scrape(ctx context.Context, w *sample) (err error) {
 	return err
 }
 
-// parseMetrics finds metrics without labels in the text format of Prometheus. All must be there.
+// parseMetrics finds metrics without labels in the Prometheus text format. A missing metric is an error.
 func parseMetrics(r io.Reader, names ...string) (map[string]float64, error) {
 	values := make(map[string]float64, len(names))
 	lines := bufio.NewScanner(r)
@@ -117,7 +117,7 @@ func parseMetrics(r io.Reader, names ...string) (map[string]float64, error) {
 	return values, nil
 }
 
-// diskUsage adds up the blocks of a directory's files. Files come and go meanwhile.
+// diskUsage sums the blocks of a directory's files. Files may be created or deleted concurrently.
 func diskUsage(dir string) (bytes int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		var info fs.FileInfo

@@ -17,7 +17,7 @@ type row struct {
 	at           time.Duration // its end, since the warm-up
 	latencies    steady.Latencies
 	catchUpBytes int64
-	topics       int64 // that have come and gone
+	topics       int64 // topics created and deleted
 	sample
 }
 
@@ -34,7 +34,7 @@ func (b *bounds) addFlags(f *pflag.FlagSet) {
 	f.Float64Var(&b.disk, "max-disk-growth", 1.25, "maximum growth factor of disk usage, 0 for no limit")
 }
 
-// trend is a figure of the first sixth of the rows, and of the last.
+// trend holds a metric's values in the first and the last sixth of the rows.
 type trend struct {
 	name        string
 	first, last float64

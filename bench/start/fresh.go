@@ -20,10 +20,10 @@ import (
 	"kserver/cmd/kbench/process"
 )
 
-// recordBytes is the size of the batch that a start is asked to acknowledge.
+// recordBytes is the size of the batch that is produced after each start.
 const recordBytes = 200
 
-// freshOptions are those of the command without a subcommand.
+// freshOptions holds the options of the root command.
 type freshOptions struct {
 	launch.Options
 	runs         int
@@ -56,7 +56,7 @@ func (o *freshOptions) addFlags(cmd *cobra.Command) {
 	f.Float64Var(&o.maxBinaryMiB, "max-binary-mib", 0, "fail when the executable is larger; 0 is no limit")
 }
 
-// result is what all runs gave.
+// result holds the results of all runs.
 type result struct {
 	Command     string         `json:"command"`
 	Executable  *executable    `json:"executable,omitempty"`
@@ -124,14 +124,14 @@ func (o *freshOptions) judge(r *result) error {
 	if r.Executable != nil && o.maxBinaryMiB > 0 {
 		large("executable", r.Executable.Bytes, o.maxBinaryMiB)
 		if !r.Executable.Static || !r.Executable.Stripped {
-			errs = append(errs, errors.New("executable: not static or not stripped"))
+			errs = append(errs, errors.New("the executable is not statically linked or not stripped"))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 func (r *result) write(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // keeps everything until Flush, which reports what fails
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // buffers until Flush, which returns any write error
 	fmt.Fprintln(w, "from exec, ms\tmin\tmedian\tmax\truns")
 	fmt.Fprintf(w, "answers ApiVersions\t%s\n", r.Connect.Row())
 	fmt.Fprintf(w, "topic created\t%s\n", r.Created.Row())

@@ -27,14 +27,15 @@ const (
 	dialers = 32
 	// fetchWait is how long fetches wait: longer than they are measured.
 	fetchWait = 5 * time.Minute
-	// writers are the connections that write to partitions, and batchValueBytes the value in each of their batches.
+	// writers is the number of connections that write to partitions. batchValueBytes is the size of the
+	// value in each of their batches.
 	writers         = 8
 	batchValueBytes = 1000
 	// heartbeats is the number of heartbeats that each member sends during the measurement.
 	heartbeats = 2
 )
 
-// idleOptions are those of the command idle.
+// idleOptions holds the options of the idle command.
 type idleOptions struct {
 	launch.Options
 	partitions, batches, connections, members, waits int
@@ -69,7 +70,7 @@ func newIdleCommand() *cobra.Command {
 	return cmd
 }
 
-// broker is the one that is measured.
+// broker is the broker being measured.
 type broker struct {
 	addr string
 	pid  int
@@ -80,7 +81,7 @@ type kind struct {
 	name  string
 	n     int
 	open  func(ctx context.Context, b *broker, n int) (io.Closer, error)
-	stays bool // it is no connection
+	stays bool // the resource is not a connection
 }
 
 func (o *idleOptions) run(ctx context.Context, place *launch.Place, out io.Writer) (err error) {
@@ -95,7 +96,7 @@ func (o *idleOptions) run(ctx context.Context, place *launch.Place, out io.Write
 		return err
 	}
 	defer first.Close()
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight) // Flush reports what fails
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight) // Flush returns any write error
 	fmt.Fprintln(w, "kind\tnumber\tRSS before\tRSS with\tbytes each\tthreads before\tthreads with\tRSS after\t")
 	var failed error
 	for _, k := range []kind{
@@ -111,7 +112,7 @@ func (o *idleOptions) run(ctx context.Context, place *launch.Place, out io.Write
 			return fmt.Errorf("%s: %w", k.name, err)
 		}
 		if o.maxBytes > 0 && each > o.maxBytes && !k.stays {
-			failed = errors.Join(failed, fmt.Errorf("%s: %d bytes each, more than %d", k.name, each, o.maxBytes))
+			failed = errors.Join(failed, fmt.Errorf("%s: %d bytes of memory each (limit %d)", k.name, each, o.maxBytes))
 		}
 	}
 	return errors.Join(w.Flush(), failed)
@@ -153,7 +154,7 @@ func measure(ctx context.Context, o *idleOptions, b *broker, k *kind, w io.Write
 	return each, nil
 }
 
-// connections are open ones.
+// connections is a list of open connections.
 type connections []*wire.Conn
 
 // Close implements io.Closer.
@@ -200,7 +201,7 @@ func open(ctx context.Context, b *broker, n int, each func(i int, c *wire.Conn) 
 	return all, nil
 }
 
-// nothing closes nothing.
+// nothing is an io.Closer that does nothing.
 type nothing struct{}
 
 // Close implements io.Closer.
@@ -214,7 +215,7 @@ func openPartitions(ctx context.Context, b *broker, n int) (io.Closer, error) {
 	return nothing{}, errors.Join(c.CreateTopic(topic, n), c.Close())
 }
 
-// writePartitions has idempotent producers write batches to each of the n partitions.
+// writePartitions writes batches to each of the n partitions with idempotent producers.
 func (o *idleOptions) writePartitions(ctx context.Context, b *broker, n int) (io.Closer, error) {
 	var wg sync.WaitGroup
 	errs := make([]error, writers)
@@ -231,7 +232,7 @@ func (o *idleOptions) writePartitions(ctx context.Context, b *broker, n int) (io
 	return nothing{}, errors.Join(errs...)
 }
 
-// write is what one producer writes: to every writers-th partition from first on.
+// write runs one producer. It writes to the partitions first, first+writers, first+2*writers and so on.
 func (o *idleOptions) write(ctx context.Context, conn *wire.Conn, first, n int) error {
 	id, epoch, err := conn.InitProducerID()
 	if err != nil {

@@ -20,14 +20,14 @@ import (
 
 const (
 	produceTimeoutMs = 60_000
-	// lengthBytes is the most by which the lengths in a record grow with its value.
+	// lengthBytes is the maximum number of bytes that a record's length fields grow with its value.
 	lengthBytes = 8
 )
 
 // latencies of requests, sorted.
 type latencies []time.Duration
 
-// at is a quantile, 0 when there are none.
+// at returns a quantile of the latencies, or 0 if there are none.
 func (l latencies) at(q float64) time.Duration {
 	if len(l) == 0 {
 		return 0
@@ -144,7 +144,7 @@ func fill(ctx context.Context, o *partitionsOptions, p *launch.Place) (err error
 	})
 }
 
-// endOffsets asks for the number of records of each partition, which begin at 0.
+// endOffsets returns the end offset of each partition. Logs start at 0, so this is also the record count.
 func endOffsets(conn *wire.Conn, partitions int) (ends []int64, err error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	t := kmsg.NewListOffsetsRequestTopic()
@@ -173,7 +173,7 @@ func endOffsets(conn *wire.Conn, partitions int) (ends []int64, err error) {
 	return ends, nil
 }
 
-// createTopic makes a topic whose segments hold so many batches.
+// createTopic creates a topic whose segments hold the configured number of batches.
 func (o *partitionsOptions) createTopic(conn *wire.Conn) error {
 	bytes, name := o.segmentBatches*o.batchBytes, "segment.bytes"
 	if bytes < 1<<20 {
@@ -182,7 +182,7 @@ func (o *partitionsOptions) createTopic(conn *wire.Conn) error {
 	return conn.CreateTopicWith(topic, o.partitions, map[string]string{name: strconv.Itoa(bytes)})
 }
 
-// load writes to the hot partitions for so long, and returns the latency of each request.
+// load writes to the hot partitions for the given time, and returns the latency of each request.
 func load(ctx context.Context, o *partitionsOptions, p *launch.Place, d time.Duration) (all latencies, err error) {
 	until := time.Now().Add(d)
 	var mu sync.Mutex

@@ -14,7 +14,7 @@ import (
 	"kserver/bench/internal/launch"
 )
 
-// partitionsOptions are those of the command partitions.
+// partitionsOptions holds the options of the partitions command.
 type partitionsOptions struct {
 	launch.Options
 	partitions, segments, segmentBatches, batchBytes int
@@ -78,7 +78,7 @@ type table struct {
 }
 
 func (o *partitionsOptions) run(ctx context.Context, p *launch.Place, out io.Writer) error {
-	t := &table{w: tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)} // Flush reports what fails
+	t := &table{w: tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)} // Flush returns any write error
 	fmt.Fprintln(t.w, "start\tms: connected\tmetadata\tack, written\tack, other\tfetch, written\tfetch, other\tRSS then\tfiles then\tidle after s\tRSS when idle\teach\tfiles\tload ms: median\tp99\tmax\t")
 	t.idle = idleMemory(ctx, o, p)
 	if err := fill(ctx, o, p); err != nil {
@@ -93,7 +93,7 @@ func (o *partitionsOptions) run(ctx context.Context, p *launch.Place, out io.Wri
 	return errors.Join(t.w.Flush(), t.failed)
 }
 
-// row judges and prints one start.
+// row checks one start against the limits and prints it.
 func (t *table) row(o *partitionsOptions, name string, s *start) {
 	ms := func(d time.Duration) string { return fmt.Sprintf("%.0f", float64(d.Microseconds())/1e3) }
 	each := (s.rested.rss - t.idle) / int64(o.partitions)
@@ -103,10 +103,10 @@ func (t *table) row(o *partitionsOptions, name string, s *start) {
 		ms(s.latency.at(0.5)), ms(s.latency.at(0.99)), ms(s.latency.at(1)))
 	for _, d := range []time.Duration{s.metadata, s.ackHot, s.ackCold, s.fetchHot, s.fetchCold} {
 		if o.maxRestart > 0 && d > o.maxRestart {
-			t.failed = errors.Join(t.failed, fmt.Errorf("%s: serving after %v, more than %v", name, d, o.maxRestart))
+			t.failed = errors.Join(t.failed, fmt.Errorf("%s: the broker took %v to serve (limit %v)", name, d, o.maxRestart))
 		}
 	}
 	if o.maxBytes > 0 && each > o.maxBytes {
-		t.failed = errors.Join(t.failed, fmt.Errorf("%s: %d bytes each, more than %d", name, each, o.maxBytes))
+		t.failed = errors.Join(t.failed, fmt.Errorf("%s: %d bytes of memory each (limit %d)", name, each, o.maxBytes))
 	}
 }

@@ -20,7 +20,7 @@ import (
 // usage is a broker's resource usage.
 type usage struct {
 	rss   int64 // bytes
-	files int   // descriptors that are no sockets
+	files int   // descriptors other than sockets
 }
 
 func readUsage(pid int) (u usage, err error) {
@@ -42,7 +42,7 @@ type start struct {
 	latency                                                   latencies // of the load that began with the start
 }
 
-// idleMemory is what a broker without a topic takes, in a directory of its own.
+// idleMemory measures the memory of a broker without topics, in a separate directory.
 func idleMemory(ctx context.Context, o *partitionsOptions, p *launch.Place) int64 {
 	spec := p.Spec
 	spec.Dir += "-idle"
@@ -107,7 +107,7 @@ func serve(ctx context.Context, o *partitionsOptions, p *launch.Place) (s *start
 	err = s.process.Until(ctx, timeout, func() error {
 		leaders, err := conn.Leaders(topic)
 		if err == nil && len(leaders) != o.partitions {
-			err = fmt.Errorf("%d partitions of %d", len(leaders), o.partitions)
+			err = fmt.Errorf("the metadata has %d partitions, expected %d", len(leaders), o.partitions)
 		}
 		return err
 	})
@@ -173,7 +173,7 @@ func (s *start) fetch(ctx context.Context, p *launch.Place, partition int32) err
 		case err != nil:
 			return err
 		case len(parts) != 1:
-			return fmt.Errorf("the response has %d partitions", len(parts))
+			return fmt.Errorf("the response has the wrong number of partitions: %d", len(parts))
 		case parts[0].Err != nil:
 			return parts[0].Err
 		case parts[0].Batches == 0:
@@ -234,7 +234,7 @@ func (t *table) afterKill(ctx context.Context, o *partitionsOptions, p *launch.P
 	if err != nil {
 		return err
 	}
-	defer func() { _ = s.process.Kill() }() // no one needs its end
+	defer func() { _ = s.process.Kill() }() // the result is not needed
 	if s.latency, err = load(ctx, o, p, o.load); err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ type runningBroker struct {
 	log     *os.File
 }
 
-// runningBrokers are those of one scenario.
+// runningBrokers holds the running brokers of one scenario.
 type runningBrokers struct {
 	dir      string
 	programs *programs
@@ -83,7 +83,7 @@ func (b *runningBroker) wait(ctx context.Context) error {
 	return c.Close()
 }
 
-// stop ends all of them.
+// stop stops all brokers.
 func (r *runningBrokers) stop() error {
 	var errs []error
 	for _, b := range r.list {
@@ -95,7 +95,7 @@ func (r *runningBrokers) stop() error {
 	return errors.Join(errs...)
 }
 
-// logTails is an error with the ends of the brokers' logs.
+// logTails returns an error that contains the last lines of the brokers' logs.
 func (r *runningBrokers) logTails() error {
 	var errs []error
 	for _, b := range r.list {

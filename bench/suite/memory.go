@@ -12,7 +12,7 @@ import (
 
 const (
 	pageBytes = 4 << 10
-	// touchChunk is how much memory is mapped and touched at a time, between two looks at the clock.
+	// touchChunk is how much memory is mapped and touched between two checks of the timeout.
 	touchChunk = 256 << 20
 	// touchTimeout bounds the touching.
 	touchTimeout = 30 * time.Second
@@ -35,7 +35,7 @@ func touchMemory(most int64) error {
 	for left := min(most, free); left >= touchChunk && time.Now().Before(deadline); left -= touchChunk {
 		m, err := unix.Mmap(-1, 0, touchChunk, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 		if err != nil {
-			break // as much as there is
+			break // no more memory is available
 		}
 		for i := 0; i < len(m); i += pageBytes {
 			m[i] = 1
@@ -53,8 +53,8 @@ func touchMemory(most int64) error {
 // spareMemory is left untouched for other processes.
 const spareMemory = 1 << 30
 
-// freeMemory reads from the text of /proc/meminfo how many bytes are free, less what is spared. Memory that holds cached
-// files is not free: it has been used.
+// freeMemory parses /proc/meminfo and returns the free bytes minus spareMemory. The page cache does
+// not count as free, because its pages have already been touched.
 func freeMemory(meminfo string) (int64, error) {
 	for line := range strings.Lines(meminfo) {
 		rest, ok := strings.CutPrefix(line, "MemFree:")

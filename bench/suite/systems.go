@@ -15,7 +15,7 @@ import (
 	"kserver/cmd/kbench/scenario"
 )
 
-// What an acknowledgement promises.
+// Descriptions of the durability that an acknowledgement guarantees.
 const (
 	synced    = "on stable storage"
 	pageCache = "in the page cache of one machine (lost on power failure)"
@@ -62,7 +62,7 @@ type system struct {
 	topic      []string // configuration of its topics, key=value
 	queue      string   // kind of RabbitMQ's queues
 	noVerify   bool
-	prime      time.Duration // how long it warms up; 0 for as long as the others
+	prime      time.Duration // warm-up time; 0 uses the default
 }
 
 // jvmPrime is the warm-up time of a JVM, which is several times faster after JIT compilation.
@@ -70,7 +70,7 @@ const jvmPrime = 6 * time.Second
 
 var kafkaSettings = []string{"one KRaft node, broker and controller", "heap 1 GiB, G1 with the flags of Kafka's start script"}
 
-// threeSettings are those of a cluster of three nodes on one machine and one disk.
+// threeSettings describes a cluster of three nodes on one machine and one disk.
 var threeSettings = []string{"three nodes, broker and controller each", "replication factor 3, min.insync.replicas=2"}
 
 var systems = map[string]system{
@@ -103,7 +103,7 @@ func systemOf(name string) (system, error) {
 	return s, nil
 }
 
-// entry is what kbench compare reads of a system.
+// entry is the description of a system that kbench compare reads.
 type entry struct {
 	Name       string              `json:"name"`
 	Durability string              `json:"durability"`
@@ -122,7 +122,8 @@ type entry struct {
 // running broker.
 const startCommand = "start"
 
-// writeSystems starts the brokers of a scenario and writes what kbench compare needs to know of its systems.
+// writeSystems starts the brokers of a scenario and writes the descriptions of its systems for
+// kbench compare.
 func (o *options) writeSystems(ctx context.Context, s *scenario.Scenario, running *runningBrokers, file string) error {
 	var list []entry
 	for _, name := range s.Systems {
@@ -149,7 +150,7 @@ func (o *options) writeSystems(ctx context.Context, s *scenario.Scenario, runnin
 		list = append(list, e)
 	}
 	if len(list) == 0 {
-		return fmt.Errorf("--systems leaves no system")
+		return fmt.Errorf("--systems matches no system of the scenario")
 	}
 	b, err := json.MarshalIndent(list, "", "  ")
 	if err != nil {

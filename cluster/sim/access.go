@@ -46,7 +46,7 @@ func (w *world) grantBrokers() {
 			w.call(c.id, controllerPort, req)
 		}
 		if w.checks.newest.ACLs().Len() < len(req.Creations) {
-			return "the controller has not committed them"
+			return "the controller has not committed the ACLs"
 		}
 		return w.unrecovered()
 	})

@@ -60,7 +60,7 @@ func (a *admin) order(requests ...kmsg.Request) {
 	})
 }
 
-// lazy is formatted with its field names, and only if there is a log.
+// lazy formats a value with its field names, and only when it is actually logged.
 type lazy struct{ any }
 
 func (l lazy) String() string { return fmt.Sprintf("%+v", l.any) }

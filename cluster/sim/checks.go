@@ -66,7 +66,7 @@ func (c *checks) afterEvent() {
 		}
 		select {
 		case err := <-m.Failed():
-			c.w.failf("node %d gives up: %w", m.id, err)
+			c.w.failf("node %d exits with a fatal error: %w", m.id, err)
 		default:
 		}
 		c.metadata(m)
@@ -118,7 +118,7 @@ func (c *checks) metadata(m *machine) {
 	m.shown = max(m.shown, image.Version)
 	if known, ok := c.images[image.Version]; ok {
 		if changes := differences(known, image); len(changes) > 0 {
-			c.w.failf("node %d: version %d of the metadata is another one than elsewhere: %T %+[3]v", m.id, image.Version, changes[0])
+			c.w.failf("node %d: metadata version %d differs from that on other nodes: %T %+[3]v", m.id, image.Version, changes[0])
 		}
 		return
 	}
@@ -160,7 +160,7 @@ func (c *checks) brokers(image *metadata.MetadataImage) {
 			c.w.failf("node %d is a dedicated controller and is registered as a broker", b.ID)
 		}
 		if c.onlyFault != nil && m != c.onlyFault && !m.retired && b.Fenced && image == c.newest {
-			c.w.failf("broker %d is fenced, and the only fault is on node %d", b.ID, c.onlyFault.id)
+			c.w.failf("broker %d is fenced, although the only fault is on node %d", b.ID, c.onlyFault.id)
 		}
 	}
 }
@@ -211,7 +211,7 @@ func (c *checks) logOf(t *metadata.Topic, index int) *committedLog {
 			state: t.Partitions[index], suspects: map[int32]suspicion{}, deposed: map[int32]time.Duration{},
 		}
 		for _, replica := range t.Partitions[index].ISR {
-			if !c.w.machine(replica).up() { // it crashed before the partition was made, and is not fenced yet
+			if !c.w.machine(replica).up() { // the broker crashed before the partition was created, and is not fenced yet
 				c.logs[id].suspects[replica] = suspicion{crashed, c.newest.Version, true}
 			}
 		}
@@ -231,14 +231,14 @@ func (c *checks) logNamed(name partition) *committedLog {
 func (c *checks) assignment(image *metadata.MetadataImage, name partition, p *metadata.Partition) {
 	for _, id := range p.ISR {
 		if !slices.Contains(p.Replicas, id) {
-			c.w.failf("%s: node %d is in sync and has no replica: %+v", name, id, p)
+			c.w.failf("%s: node %d is in the ISR but is not a replica: %+v", name, id, p)
 		}
 	}
 	if p.Leader == metadata.NoLeader {
 		return
 	}
 	if !slices.Contains(p.ISR, p.Leader) {
-		c.w.failf("%s: its leader is not in sync: %+v", name, p)
+		c.w.failf("%s: the leader is not in the ISR: %+v", name, p)
 	}
 	if b, ok := image.Broker(p.Leader); ok && b.Fenced {
 		c.w.failf("%s: its leader is fenced: %+v", name, p)
@@ -255,7 +255,7 @@ func (c *checks) election(t *metadata.Topic, index int) {
 		known.passedOver = 0
 	case known.passedOver == 0 || c.w.elapsed()-known.passedOverAt >= pause:
 		if known.passedOver++; known.passedOver > mostChanges {
-			c.w.failf("%s-%d: no leader is elected, and %s: %+v", t.Name, index, reason, known.state)
+			c.w.failf("%s-%d: no leader is elected, although %s: %+v", t.Name, index, reason, known.state)
 		}
 		known.passedOverAt = c.w.elapsed()
 	}
@@ -273,7 +273,7 @@ func needsElection(image *metadata.MetadataImage, t *metadata.Topic, p *metadata
 		switch b, ok := image.Broker(id); {
 		case !ok || !b.Active() || p.Directories != nil && !slices.Contains(b.LogDirs, p.Directories[at]):
 		case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id):
-			return "a candidate is there"
+			return "an eligible replica is available"
 		case t.Configs["unclean.leader.election.enable"] == "true":
 			return "unclean elections are enabled"
 		}
@@ -281,20 +281,20 @@ func needsElection(image *metadata.MetadataImage, t *metadata.Topic, p *metadata
 	return ""
 }
 
-// quorum checks that each epoch of the quorum has one leader, which has all that was committed.
+// quorum checks that each quorum epoch has one leader, and that the leader has all committed records.
 func (c *checks) quorum(m *machine) {
 	s := m.Requests().Quorum()
 	if m.role.controller() && s.LogEnd <= m.shown { // a broker does not sync its copy
-		c.w.failf("node %d has shown version %d of the metadata, and its log ends at %d", m.id, m.shown, s.LogEnd)
+		c.w.failf("node %d has published metadata version %d, but its log ends at offset %d", m.id, m.shown, s.LogEnd)
 	}
 	if s.Voting && s.LogEnd <= m.owes {
-		c.w.failf("node %d votes after its disk lost data, and its metadata ends at %d; version %d was committed before", m.id, s.LogEnd, m.owes)
+		c.w.failf("node %d votes after a data loss, although its metadata log ends at %d and version %d was committed", m.id, s.LogEnd, m.owes)
 	}
 	if s.Leader == quorum.NoLeader {
 		return
 	}
 	if other, ok := c.active[s.Epoch]; ok && other != s.Leader {
-		c.w.failf("nodes %d and %d lead the quorum in epoch %d", other, s.Leader, s.Epoch)
+		c.w.failf("nodes %d and %d both lead the quorum in epoch %d", other, s.Leader, s.Epoch)
 	} else if !ok {
 		c.w.counts.Elections++
 		c.active[s.Epoch] = s.Leader

@@ -52,7 +52,7 @@ func (c *committedReader) take(p *kmsg.FetchResponseTopicPartition) {
 		if batch, rest, err = recordbatch.Next(rest); errors.Is(err, recordbatch.ErrTruncated) {
 			break
 		} else if err != nil {
-			c.w.failf("%s: batch behind offset %d: %w", c.from, c.next, err)
+			c.w.failf("%s: invalid batch at or after offset %d: %w", c.from, c.next, err)
 		}
 		for len(aborted) > 0 && aborted[0].FirstOffset <= batch.LastOffset() {
 			ends[aborted[0].ProducerID], aborted = true, aborted[1:]
@@ -68,7 +68,7 @@ func (c *committedReader) take(p *kmsg.FetchResponseTopicPartition) {
 	c.w.promises.Polls = append(c.w.promises.Polls, poll)
 	c.records = append(c.records, poll.Records...)
 	if p.LastStableOffset < p.HighWatermark {
-		c.empty = -1 // a transaction is open: this is not the end
+		c.empty = -1 // a transaction is open, so more records may follow
 	}
 }
 
@@ -77,10 +77,10 @@ func (c *committedReader) appendNew(to []promises.Record, batch recordbatch.Batc
 	for record, err := range batch.Records(0) {
 		offset := batch.BaseOffset() + int64(record.OffsetDelta)
 		if err != nil {
-			c.w.failf("%s: batch behind offset %d: %w", c.from, c.next, err)
+			c.w.failf("%s: invalid batch at or after offset %d: %w", c.from, c.next, err)
 		}
 		if offset >= stable {
-			c.w.failf("%s: a committed record at offset %d, the last stable offset is %d", c.from, offset, stable)
+			c.w.failf("%s: a read_committed consumer got offset %d, but the last stable offset is %d", c.from, offset, stable)
 		}
 		if offset >= c.next {
 			to = append(to, promises.Record{Partition: promises.Partition{Topic: c.from.topic, Index: c.from.index}, Offset: offset, Value: string(record.Value)})

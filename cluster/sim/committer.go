@@ -91,7 +91,7 @@ func (c *committer) read(group int) {
 		}
 		offset := max(0, r.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset) // -1 is none
 		if offset != g.acked && !(g.lost && offset == g.acked+1) {
-			c.w.failf("%s has offset %d, and %d was stored last", g.group, offset, g.acked)
+			c.w.failf("group %s has offset %d, but the last acknowledged commit was %d", g.group, offset, g.acked)
 		}
 		c.read(group + 1)
 	})

@@ -11,8 +11,8 @@ import (
 // compactedTopic is the topic in which transactions set and delete keys.
 const compactedTopic = "c"
 
-// table is what a read_committed consumer of a compacted partition has in the end: for each key
-// that is not deleted, its latest committed record.
+// table is the final state that a read_committed consumer builds from a compacted partition: the
+// latest committed record of each key that is not deleted.
 type table map[string]entry
 
 type entry struct {

@@ -62,7 +62,7 @@ func (c *consumer) askLatest() {
 			case code == protocol.None:
 				c.latest = p.Offset
 			case !elsewhere(code):
-				c.w.failf("%s: a consumer that asks for the latest offset is told %s", c.from, code)
+				c.w.failf("%s: ListOffsets for the latest offset returns the unexpected error %s", c.from, code)
 			default:
 				delete(c.leaders, c.from)
 			}
@@ -108,10 +108,11 @@ func (c *consumer) got(r *kmsg.FetchResponse, read func(*kmsg.FetchResponseTopic
 		return false
 	}
 	if code != protocol.None {
-		c.w.failf("%s: a consumer at offset %d is told %s", c.from, c.next, code)
+		c.w.failf("%s: a fetch at offset %d returns the unexpected error %s", c.from, c.next, code)
 	}
 	if p.DivergingEpoch.EndOffset >= 0 {
-		c.w.failf("%s: what a consumer read up to offset %d has gone: epoch %d ends at %d", c.from, c.next, p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset)
+		c.w.failf("%s: the log was truncated after a consumer read up to offset %d: epoch %d ends at %d",
+			c.from, c.next, p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset)
 	}
 	before := c.next
 	read(p)
@@ -134,18 +135,18 @@ func (c *consumer) read(records []byte, highWatermark int64) {
 			err = batch.CheckCRC()
 		}
 		if err != nil {
-			c.w.failf("%s: batch behind offset %d: %w", c.from, c.next, err)
+			c.w.failf("%s: invalid batch at or after offset %d: %w", c.from, c.next, err)
 		}
 		for record, err := range batch.Records(0) {
 			if err != nil {
-				c.w.failf("%s: batch behind offset %d: %w", c.from, c.next, err)
+				c.w.failf("%s: invalid batch at or after offset %d: %w", c.from, c.next, err)
 			}
 			offset := batch.BaseOffset() + int64(record.OffsetDelta)
 			if offset < c.next {
 				continue
 			}
 			if offset >= highWatermark {
-				c.w.failf("%s: a consumer reads offset %d, the high watermark is %d", c.from, offset, highWatermark)
+				c.w.failf("%s: a consumer reads offset %d, but the high watermark is %d", c.from, offset, highWatermark)
 			}
 			c.w.history.saw(c.from, offset, string(record.Value))
 		}

@@ -14,7 +14,7 @@ import (
 const (
 	// maxDamage is how many bytes at the end of a log are damaged at most.
 	maxDamage = 4096
-	// repairTime is how long a node may take to copy from the others what its disk has lost.
+	// repairTime is how long a node may take to replicate the data that its disk has lost.
 	repairTime = 20 * time.Second
 )
 
@@ -100,7 +100,7 @@ func (m *machine) overwriteEndOfALog() (dir string, err error) {
 	if err != nil {
 		return "", err
 	}
-	name := files[m.w.rand.IntN(len(files))] // there is the metadata at least
+	name := files[m.w.rand.IntN(len(files))] // the metadata log always exists
 	f, err := m.disk.OpenReadWrite(name, false)
 	if err != nil {
 		return "", err

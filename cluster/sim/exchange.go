@@ -119,7 +119,7 @@ func (x *exchange) File(r *engine.Range) {
 	defer r.Release()
 	b := make([]byte, r.Len())
 	if _, err := r.ReadAt(b, r.Offset()); err != nil && !x.c.r.fault.Crashed() {
-		x.c.r.w.failf("node %d: a range of a fetch cannot be read: %w", x.c.r.machine.id, err)
+		x.c.r.w.failf("node %d: cannot read a file range of a fetch response: %w", x.c.r.machine.id, err)
 	}
 	x.out.Write(b)
 }
@@ -130,7 +130,7 @@ func (x *exchange) Send() {
 		return
 	}
 	if err := x.kind.ReadFrom(x.out.Bytes()[x.head:]); err != nil {
-		x.c.r.w.failf("node %d: the answer to %s cannot be read: %w", x.c.r.machine.id, protocol.APIName(x.kind.Key()), err)
+		x.c.r.w.failf("node %d: cannot decode the response to %s: %w", x.c.r.machine.id, protocol.APIName(x.kind.Key()), err)
 	}
 	x.answer(x.kind)
 }
@@ -167,5 +167,5 @@ func (x *exchange) NoResponse() { x.end() }
 // Close implements handlers.Responder. It fails the simulation: no simulated client gives a broker a
 // reason to close its connection.
 func (x *exchange) Close(err error) {
-	x.c.r.w.failf("node %d closes a connection over %s: %w", x.c.r.machine.id, protocol.APIName(x.kind.Key()), err)
+	x.c.r.w.failf("node %d closes a connection because of a %s request: %w", x.c.r.machine.id, protocol.APIName(x.kind.Key()), err)
 }

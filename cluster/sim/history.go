@@ -37,7 +37,7 @@ func (h *history) of(name partition) *partitionHistory {
 // producerID notes that a producer was given an id.
 func (h *history) producerID(id int64) {
 	if h.producers[id] {
-		h.w.failf("two producers have the id %d", id)
+		h.w.failf("two producers were given the same producer id %d", id)
 	}
 	h.producers[id] = true
 }
@@ -59,15 +59,15 @@ func (h *history) saw(name partition, offset int64, value string) {
 	h.w.counts.Read++
 }
 
-// place checks that an offset has one value and a value one offset.
+// place checks that each offset has only one value, and that each value has only one offset.
 func (h *history) place(p *partitionHistory, offset int64, value, how string) {
 	for _, known := range []map[int64]string{p.acked, p.read} {
 		if other, ok := known[offset]; ok && other != value {
-			h.w.failf("%s: offset %d had %s and %s is %s there", p.name, offset, other, value, how)
+			h.w.failf("%s: offset %d had the value %s, but now %s is %s at the same offset", p.name, offset, other, value, how)
 		}
 	}
 	if at, ok := p.at[value]; ok && at != offset {
-		h.w.failf("%s: %s is at offset %d and is %s at %d", p.name, value, at, how, offset)
+		h.w.failf("%s: duplicate value: %s is at offset %d and is also %s at offset %d", p.name, value, at, how, offset)
 	}
 	p.at[value] = offset
 }
@@ -90,10 +90,10 @@ func (h *history) complete() {
 			producer, text, _ := strings.Cut(p.read[offset], "/")
 			var number int
 			if _, err := fmt.Sscan(text, &number); err != nil {
-				h.w.failf("%s: offset %d has %q", p.name, offset, p.read[offset])
+				h.w.failf("%s: offset %d has the malformed value %q", p.name, offset, p.read[offset])
 			}
 			if before, ok := last[producer]; ok && ordered[producer] && number <= before {
-				h.w.failf("%s: offset %d has %s, behind number %d", p.name, offset, p.read[offset], before)
+				h.w.failf("%s: values are out of order: offset %d has %s, which follows number %d", p.name, offset, p.read[offset], before)
 			}
 			last[producer] = number
 		}

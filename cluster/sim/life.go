@@ -131,7 +131,7 @@ type executor struct {
 	posted  []func()
 	running bool
 	blocked time.Time // runs nothing before this time
-	turn    func()    // step, once the node is awake
+	turn    func()    // calls step once the node is not frozen
 }
 
 // Post implements serial.Executor.

@@ -43,15 +43,15 @@ func (w *world) ageTransactionalIDs() {
 		m := w.machine(w.checks.logNamed(partition{txn.TopicName, index}).state.Leader)
 		p, refused := m.Requests().Replicas.Partition(txn.TopicName, index)
 		if refused != nil {
-			w.failf("aging %s: %v", key.TransactionalID, refused)
+			w.failf("advance the producer epoch of %s: %v", key.TransactionalID, refused)
 		}
 		batch := w.batch(recordbatch.BuilderConfig{}, key.AppendTo(nil), value.AppendTo(nil))
 		if _, err := p.Append(batch, replica.AnyEpoch, false, engine.AppendOptions{Origin: engine.OriginCoordinator}); err != nil {
-			w.failf("aging %s: %w", key.TransactionalID, err)
+			w.failf("advance the producer epoch of %s: %w", key.TransactionalID, err)
 		}
 		leaders = append(leaders, m)
 	}
-	w.expect("the aged transactional ids are not replicated", w.unequalReplicas)
+	w.expect("the advanced producer epochs are not replicated", w.unequalReplicas)
 	for _, m := range leaders {
 		m.ifUp(func() { m.die(false) })
 	}

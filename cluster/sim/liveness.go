@@ -48,10 +48,10 @@ func (w *world) unrecovered() string {
 	image := w.checks.newest
 	for _, m := range w.withRole(combined) {
 		if !m.up() || !m.serves() {
-			return fmt.Sprintf("node %d does not serve", m.id)
+			return fmt.Sprintf("node %d is not serving clients", m.id)
 		}
 		if v := m.Requests().Image().Version; v != image.Version {
-			return fmt.Sprintf("node %d shows version %d of the metadata, not %d", m.id, v, image.Version)
+			return fmt.Sprintf("node %d has published metadata version %d, expected %d", m.id, v, image.Version)
 		}
 		if b, ok := image.Broker(m.id); m.role.broker() && (!ok || !b.Active()) {
 			return fmt.Sprintf("broker %d is fenced or not registered", m.id)
@@ -78,7 +78,7 @@ func (w *world) degraded() string {
 	}
 	for _, v := range w.voters() {
 		if m := w.machine(v.ID); !m.up() || !m.Requests().Quorum().Voting {
-			return fmt.Sprintf("node %d does not vote", v.ID)
+			return fmt.Sprintf("voter %d is down or cannot vote yet", v.ID)
 		}
 	}
 	return ""
@@ -117,14 +117,14 @@ func (w *world) openTransactions() string {
 	for _, m := range w.withRole(brokerRole) {
 		r, _ := w.call(m.id, clientPort, req).(*kmsg.ListTransactionsResponse)
 		if r == nil || r.ErrorCode != 0 || len(r.TransactionStates) > 0 || !m.up() {
-			return fmt.Sprintf("node %d lists %+v", m.id, r)
+			return fmt.Sprintf("node %d is down, or ListTransactions fails or lists open transactions: %+v", m.id, r)
 		}
 		for _, r := range m.checked.replicas {
 			if r.known.lost && r.known.compacted && !r.Leadership().IsLeader {
 				continue // it may differ from its leader (see compareAtEnd), and aborts hanging transactions once it leads
 			}
 			if open := r.Log().OpenTxns(); len(open) > 0 {
-				return fmt.Sprintf("%s on node %d has %+v", r.name, m.id, open)
+				return fmt.Sprintf("%s on node %d has open transactions: %+v", r.name, m.id, open)
 			}
 		}
 	}
@@ -146,9 +146,9 @@ func (w *world) unequalReplicas() (missing string) {
 			case err != nil:
 				missing = fmt.Sprintf("%s on node %d: %v", r.name, m.id, err)
 			case ok && other != end:
-				missing = fmt.Sprintf("%s ends at %d on node %d, and at %d on another", r.name, end, m.id, other)
+				missing = fmt.Sprintf("%s ends at %d on node %d, but at %d on another node", r.name, end, m.id, other)
 			case r.HighWatermark() != end:
-				missing = fmt.Sprintf("%s ends at %d on node %d, and its high watermark is %d", r.name, end, m.id, r.HighWatermark())
+				missing = fmt.Sprintf("%s ends at %d on node %d, but its high watermark is %d", r.name, end, m.id, r.HighWatermark())
 			}
 			ends[r.name] = end
 		}
@@ -156,13 +156,14 @@ func (w *world) unequalReplicas() (missing string) {
 	return missing
 }
 
-// untrimmed is met when every node has deleted the first segment of its metadata log, in a cluster
-// that keeps little of it. Nodes trim the log as it grows, so the operator keeps changing a setting.
+// untrimmed is met when every node has deleted the first segment of its metadata log, if
+// shape.Snapshots is set. Nodes trim the log only as it grows, so the operator keeps changing a
+// setting.
 func (w *world) untrimmed() string {
 	for _, m := range w.withRole(combined) {
 		if _, err := m.disk.Stat(path.Join(dataDir, "__cluster_metadata-0", "00000000000000000000.log")); err == nil && w.shape.Snapshots {
 			w.call(w.operator.anyNode(), clientPort, alterTopic("last", "retention.ms", fmt.Sprint(w.Now().UnixMilli())))
-			return fmt.Sprintf("node %d has its first segment", m.id)
+			return fmt.Sprintf("node %d still has the first segment of its metadata log", m.id)
 		}
 	}
 	return ""

@@ -34,7 +34,7 @@ const (
 // suspicion records why one replica may lack committed records.
 type suspicion struct {
 	cause     cause
-	since     int64 // metadata version at the event; a broker epoch up to it is from before the event
+	since     int64 // metadata version at the event; broker epochs up to this value predate the event
 	candidate bool  // the replica has been a candidate since then
 }
 
@@ -93,7 +93,7 @@ func (c *checks) follow(t *metadata.Topic, index int) {
 	known.state = p
 	known.weighSuspects()
 	if noCandidates(p) && !known.mayLose && t.Name != uncleanTopic {
-		c.w.failf("%s-%d: nobody may lead it: %+v", t.Name, index, p)
+		c.w.failf("%s-%d: no replica is eligible to be the leader: %+v", t.Name, index, p)
 	}
 	maps.DeleteFunc(known.suspects, func(id int32, s suspicion) bool {
 		if !slices.Contains(p.Replicas, id) {
@@ -112,7 +112,7 @@ func (c *checks) lostf(r *checkedReplica, format string, args ...any) {
 	if !r.known.mayLose && r.name.topic != uncleanTopic {
 		c.w.failf(format, args...)
 	}
-	c.w.note("a loss that is allowed: "+format, args...)
+	c.w.note("allowed data loss: "+format, args...)
 	r.known.lost = true
 	if !isScratch(r.name.topic) && !c.w.hushed {
 		c.w.hushed = true

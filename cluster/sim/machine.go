@@ -138,7 +138,7 @@ func (r *running) leave() {
 		return
 	}
 	r.leaving = true
-	r.w.note("node %d leaves", r.machine.id)
+	r.w.note("node %d begins a controlled shutdown", r.machine.id)
 	r.w.checks.ran[r.machine.id] = true
 	r.Leave(func() {
 		r.CloseThen(func(err error) {

@@ -114,7 +114,7 @@ func (m *member) take(r *kmsg.ConsumerGroupHeartbeatResponse) {
 	for _, p := range assigned {
 		for _, other := range m.w.members {
 			if other != m && slices.Contains(other.owns, p) && m.w.elapsed() < other.session.until {
-				m.w.failf("%s is given partition %d, which %s owns", m.name, p, other.name)
+				m.w.failf("%s is assigned partition %d, which %s still owns", m.name, p, other.name)
 			}
 		}
 	}

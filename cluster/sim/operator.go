@@ -32,7 +32,7 @@ func (w *world) operate(name string, step func() (done bool)) bool {
 	var next func()
 	next = func() {
 		if w.operator.waiting == 0 && step() {
-			w.note("the operator is done: %s", name)
+			w.note("the operator has finished: %s", name)
 			w.procedure = ""
 			return
 		}

@@ -20,11 +20,11 @@ type committedLog struct {
 	// compacted is set if compaction removes records from the replicas.
 	compacted bool
 
-	// state and minISR are those of the newest image.
+	// state and minISR are copied from the newest image.
 	state    *metadata.Partition
 	minISR   int
 	suspects map[int32]suspicion
-	// deposed says when each former leader lost the partition, which it may not know yet.
+	// deposed holds the time at which each former leader lost the partition. That node may not know it yet.
 	deposed map[int32]time.Duration
 	// mayLose is set while a loss is allowed (see losses.go), until a leader has exposed all batches.
 	// lost is set if a loss has happened.
@@ -41,8 +41,9 @@ func (l *committedLog) end() int64 {
 	return l.batches[len(l.batches)-1].NextOffset()
 }
 
-// accepts reports whether a batch below the end is the committed one, or what compaction has left of it.
-// A leader may commit and compact in one event, so a batch may be seen late: it fills its gap.
+// accepts reports whether a batch below the end offset equals the committed batch, or its compacted
+// form. A leader may commit and compact in one event, so a batch may first be seen late; accepts
+// then inserts it into the gap.
 func (l *committedLog) accepts(b recordbatch.Batch) bool {
 	at, ok := slices.BinarySearchFunc(l.batches, b.BaseOffset(), func(b recordbatch.Batch, offset int64) int {
 		return cmp.Compare(b.BaseOffset(), offset)
@@ -80,12 +81,12 @@ func (c *checks) replica(m *machine, r *checkedReplica) {
 		if other := known.leaders[l.LeaderEpoch]; other == nil {
 			known.leaders[l.LeaderEpoch], known.latest = m.running, max(known.latest, l.LeaderEpoch)
 		} else if other != m.running && !keepsEpoch(other, m, r) {
-			c.w.failf("%s: node %d leads it in epoch %d, and node %d did before", r.name, m.id, l.LeaderEpoch, other.machine.id)
+			c.w.failf("%s: node %d leads in epoch %d, but node %d has already led in this epoch", r.name, m.id, l.LeaderEpoch, other.machine.id)
 		} else if m.serves() {
 			known.leaders[l.LeaderEpoch] = m.running
 		}
 		if end := r.Log().LogEndOffset(); l.LeaderEpoch == known.latest && end < known.end() && !known.lost {
-			c.lostf(r, "%s: node %d leads it in epoch %d with %d records, and %d are committed", r.name, m.id, l.LeaderEpoch, end, known.end())
+			c.lostf(r, "%s: node %d leads in epoch %d with only %d records, but %d are committed", r.name, m.id, l.LeaderEpoch, end, known.end())
 		}
 	}
 	c.inSync(m, r)
@@ -97,8 +98,9 @@ func (c *checks) replica(m *machine, r *checkedReplica) {
 	}
 }
 
-// keepsEpoch reports whether a node may lead in the same epoch after a restart. The only replica
-// may if it has lost no record that a client has seen, and in any case until it serves clients.
+// keepsEpoch reports whether a node may lead in the same epoch after a restart. Only a partition's
+// sole replica may do so: before it serves clients, or if it has lost no record that a client has
+// seen.
 func keepsEpoch(before *running, m *machine, r *checkedReplica) bool {
 	return before.machine == m && len(r.state.Replicas) == 1 && (!before.unsynced || before.closed || !m.serves())
 }
@@ -114,7 +116,7 @@ func (c *checks) inSync(m *machine, r *checkedReplica) {
 		end = r.Log().LogEndOffset()
 	}
 	if end < r.known.end() {
-		c.lostf(r, "%s: node %d is in sync with %d records on its disk, and %d are committed: %+v", r.name, m.id, end, r.known.end(), r.state)
+		c.lostf(r, "%s: node %d is in the ISR with only %d records on disk, but %d are committed: %+v", r.name, m.id, end, r.known.end(), r.state)
 	}
 }
 
@@ -161,7 +163,7 @@ func (c *checks) read(m *machine, r *checkedReplica, from int64) (batches []reco
 	return batches
 }
 
-// readBytes is one read of a replica's committed records.
+// readBytes is the size of one read of a replica's committed records.
 func (c *checks) readBytes(m *machine, r *checkedReplica, from int64) (records []byte) {
 	info, err := r.Log().Read(from, 1<<20, r.HighWatermark(), true)
 	if err == nil && info.Range != nil {
@@ -178,8 +180,8 @@ func (c *checks) readBytes(m *machine, r *checkedReplica, from int64) (records [
 	return nil
 }
 
-// compareAtEnd checks the replicas when all have caught up. After a loss that was allowed, they
-// must at least be equal. Replicas that compacted different histories need not be.
+// compareAtEnd checks the replicas when all have caught up. After an allowed loss, the replicas must
+// at least equal each other, unless they have compacted different histories.
 func (c *checks) compareAtEnd() {
 	first := map[partition][]recordbatch.Batch{}
 	for _, m := range c.w.withRole(brokerRole) {
@@ -192,7 +194,7 @@ func (c *checks) compareAtEnd() {
 				batches := c.read(m, r, 0)
 				equal := func(a, b recordbatch.Batch) bool { return bytes.Equal(a, b) }
 				if other, ok := first[r.name]; ok && !slices.EqualFunc(other, batches, equal) {
-					c.w.failf("%s: node %d has other records than another replica in the ISR", r.name, m.id)
+					c.w.failf("%s: the records on node %d differ from those of another in-sync replica", r.name, m.id)
 				}
 				first[r.name] = batches
 			}

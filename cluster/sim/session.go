@@ -22,9 +22,10 @@ func (s *session) send(c *client, groupID string) {
 	s.sent, s.node = c.w.elapsed(), c.coordinators[coordinated{coordinator.KeyGroup, groupID}]
 }
 
-// renew notes that the last heartbeat succeeded. A heartbeat that changes nothing is not replicated, so, as in Kafka, a
-// coordinator that has not yet learned of its successor still accepts it. The successor counts the session from when it
-// loaded the group, so such a heartbeat counts as sent when the old coordinator lost the partition.
+// renew records that the last heartbeat succeeded. A heartbeat that changes nothing is not
+// replicated. So, as in Kafka, a coordinator that has not yet learned of its successor still accepts
+// it. The successor starts the session timer when it loads the group. Such a heartbeat therefore
+// counts as sent at the time the old coordinator lost the partition.
 func (s *session) renew(w *world, groupID string) {
 	began := s.sent
 	if at, ok := w.deposed(s.node, groupID); ok {
@@ -33,7 +34,7 @@ func (s *session) renew(w *world, groupID string) {
 	s.until = max(s.until, began+sessionTimeout)
 }
 
-// deposed returns when a node stopped being the coordinator of a group, if it was that and is not now.
+// deposed returns when a node stopped being the coordinator of a group, if the node is a former coordinator.
 func (w *world) deposed(node int32, groupID string) (at time.Duration, ok bool) {
 	if log := w.checks.logNamed(partition{group.TopicName, protocol.CoordinatorPartition(groupID, partitions)}); log != nil {
 		at, ok = log.deposed[node]

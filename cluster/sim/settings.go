@@ -22,7 +22,8 @@ type tuning struct {
 	Unsynced bool
 }
 
-// drawTuning draws the settings of a node. Its heartbeats suit the session timeout of any controller.
+// drawTuning chooses random settings for a node. The heartbeat interval is short enough for the
+// session timeout of any controller.
 func (w *world) drawTuning(r role) tuning {
 	t := tuning{timeouts: pick(w, w.shape.Timeouts...), Unsynced: r.broker() && w.chance(w.shape.Unsynced)}
 	for _, other := range w.shape.Timeouts {
@@ -56,7 +57,7 @@ func (m *machine) config() *configs.Broker {
 	}
 	cfg, err := configs.ParseBroker(s...)
 	if err != nil {
-		m.w.failf("node %d refuses its settings: %w", m.id, err)
+		m.w.failf("node %d rejects its configuration: %w", m.id, err)
 	}
 	return cfg
 }

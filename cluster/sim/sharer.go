@@ -28,7 +28,7 @@ type sharer struct {
 	takes []int32 // assigned partitions
 }
 
-// shared is what the members know of one partition.
+// shared holds the share group members' observations of one partition.
 type shared struct {
 	from     int64 // the lowest offset delivered to any member, -1 if none
 	accepted map[int64]bool
@@ -123,7 +123,7 @@ func (s *sharer) got(from partition, r *kmsg.ShareFetchResponse) bool {
 		s.expect(from, protocol.ErrorCode(p.ErrorCode))
 		return false
 	}
-	s.w.note("client %d: is given %v of %s", s.id, p.AcquiredRecords, from)
+	s.w.note("client %d: acquired %v of %s", s.id, p.AcquiredRecords, from)
 	all := s.w.sharedOf(from.index)
 	for _, offset := range s.offsets(from, p) {
 		if all.accepted[offset] {
@@ -151,7 +151,7 @@ func (s *sharer) expect(from partition, code protocol.ErrorCode) {
 		return
 	}
 	if !elsewhere(code) {
-		s.w.failf("%s: a member of a share group is told %s", from, code)
+		s.w.failf("%s: a share group member gets the unexpected error %s", from, code)
 	}
 }
 
@@ -163,11 +163,11 @@ func (s *sharer) offsets(from partition, p *kmsg.ShareFetchResponseTopicPartitio
 		if batch, rest, err = recordbatch.Next(rest); errors.Is(err, recordbatch.ErrTruncated) {
 			break
 		} else if err != nil {
-			s.w.failf("%s: records of a share group: %w", from, err)
+			s.w.failf("%s: invalid records in a share fetch response: %w", from, err)
 		}
 		for record, err := range batch.Records(0) {
 			if err != nil {
-				s.w.failf("%s: records of a share group: %w", from, err)
+				s.w.failf("%s: invalid records in a share fetch response: %w", from, err)
 			}
 			offset := batch.BaseOffset() + int64(record.OffsetDelta)
 			for _, a := range p.AcquiredRecords {

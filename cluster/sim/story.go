@@ -114,13 +114,13 @@ func (w *world) createTopic(t kmsg.CreateTopicsRequestTopic) {
 
 // end stops the faults, and checks that the cluster recovers without losing acknowledged data.
 func (w *world) end() {
-	w.note("all goes well from now on")
+	w.note("no more faults are injected from now on")
 	w.healing = true
 	w.relieve()
 	w.expect("the operator cannot finish", w.unfinished)
 	w.expect("the cluster does not recover", w.unrecovered)
 	w.createTopic(newTopic("last", 1, 1))
-	w.expect("clients do not come to an end", w.waitingClients)
+	w.expect("clients do not finish", w.waitingClients)
 	if !w.hushed {
 		w.history.complete()
 		if found := w.judged(); len(found) > 0 {
@@ -134,7 +134,7 @@ func (w *world) end() {
 	w.expect("the metadata log is not trimmed", w.untrimmed)
 }
 
-// writing reports whether any client may still produce. Until none does, no reader has finished.
+// writing reports whether any client may still produce. Readers cannot finish while it is true.
 func (w *world) writing() bool {
 	return slices.ContainsFunc(w.clients, func(c *client) bool { return c.writes && !c.idle })
 }

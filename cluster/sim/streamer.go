@@ -27,7 +27,7 @@ type streamer struct {
 	*client
 	name  string
 	epoch int32
-	owns  []partition // the input of its tasks
+	owns  []partition // the input partitions of its tasks
 	// next are the offsets to commit, for the tasks whose committed offset the member has read.
 	next map[partition]int64
 	// told is set if the coordinator knows what the member owns. Otherwise the next heartbeat reports it.
@@ -131,7 +131,7 @@ func (s *streamer) take(r *kmsg.StreamsGroupHeartbeatResponse) {
 	for _, p := range assigned {
 		for _, other := range s.w.streamers {
 			if other != s && slices.Contains(other.owns, p) && s.w.elapsed() < other.session.until {
-				s.w.failf("%s is given the task of %s, which %s has", s.name, p, other.name)
+				s.w.failf("%s is assigned the task of %s, which %s still owns", s.name, p, other.name)
 			}
 		}
 	}
@@ -197,7 +197,7 @@ func (s *streamer) read(p partition) {
 		case offset == known.acked, known.lost && offset == known.acked+1:
 			s.next[p], s.w.streamed[p] = offset+1, stored{acked: offset}
 		case offset > known.acked || s.w.healing:
-			s.w.failf("the task of %s has offset %d, and %d was committed last", p, offset, known.acked)
+			s.w.failf("the task of %s has offset %d, but the last committed offset is %d", p, offset, known.acked)
 		}
 		s.heartbeat()
 	})
@@ -226,11 +226,11 @@ func (s *streamer) commit(p partition) {
 		switch code {
 		case protocol.None:
 			if offset <= known.acked {
-				s.w.failf("%s commits offset %d of %s, which it has no more: %d was committed since", s.name, offset, p, known.acked)
+				s.w.failf("%s commits offset %d of %s, a task that it no longer owns: offset %d was committed since", s.name, offset, p, known.acked)
 			}
 			s.next[p], s.w.streamed[p] = offset+1, stored{acked: offset}
 			s.w.counts.Commits++
-		case protocol.StaleMemberEpoch, protocol.UnknownMemberID: // the next heartbeat tells why
+		case protocol.StaleMemberEpoch, protocol.UnknownMemberID: // the next heartbeat returns the reason
 		case protocol.RequestTimedOut, protocol.NotCoordinator, protocol.CoordinatorNotAvailable, protocol.CoordinatorLoadInProgress:
 			known.lost = true
 			s.w.streamed[p] = known

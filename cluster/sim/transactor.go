@@ -101,7 +101,7 @@ func (t *transactor) begin() {
 		}
 		if served, over := t.judge("begin", code); !served {
 			if over {
-				t.w.failf("%s: nobody else has this id, and it is fenced when it begins", t.id)
+				t.w.failf("%s: InitProducerId is fenced, although no other client uses this transactional id", t.id)
 			}
 			t.lose(coordinator.KeyTransaction, t.id)
 			t.again(t.begin)
@@ -423,13 +423,13 @@ func (t *transactor) checkOffset() {
 		}
 		got := max(0, r.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset)
 		if _, deposed := t.w.deposed(t.coordinators[coordinated{coordinator.KeyGroup, t.id}], t.id); deposed && got < t.offset {
-			// As in Kafka, a coordinator that has not learned of its successor returns the offsets that it has.
+			// As in Kafka, a coordinator that has not learned of its successor may return stale offsets.
 			t.lose(coordinator.KeyGroup, t.id)
 			t.again(t.checkOffset)
 			return
 		}
 		if got != t.offset && !t.maybe[got] {
-			t.w.failf("%s: its group has offset %d, and %d was committed last", t.id, got, t.offset)
+			t.w.failf("%s: its group has offset %d, but the last committed offset is %d", t.id, got, t.offset)
 		}
 		t.idle = true
 	})

@@ -146,7 +146,7 @@ func (w *world) upTo(d time.Duration) time.Duration { return time.Duration(w.ran
 // chance is true with probability p.
 func (w *world) chance(p float64) bool { return w.rand.Float64() < p }
 
-// pick draws one of the choices.
+// pick returns one of the choices at random.
 func pick[T any](w *world, choices ...T) T { return choices[w.rand.IntN(len(choices))] }
 
 // machine finds a node by its id.

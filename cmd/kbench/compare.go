@@ -18,7 +18,7 @@ import (
 // maxRounds bounds the rounds of a comparison.
 const maxRounds = 1000
 
-// compareOptions are those of kbench compare.
+// compareOptions holds the options of kbench compare.
 type compareOptions struct {
 	systems     []string
 	systemsFile string
@@ -95,7 +95,7 @@ func (o *compareOptions) run(cmd *cobra.Command, files []string) error {
 	c.rule(o.rounds >= 1 && o.rounds <= maxRounds, "--rounds must be 1 to %d", maxRounds)
 	c.rule(o.duration > 0 && o.prime > 0 && o.limitsTime > 0, "--duration, --prime and --limits-time must be positive")
 	c.rule(o.warmUp >= 0 && o.maxOthers >= 0, "--warm-up and --max-others must not be negative")
-	c.rule(len(o.systems) > 0 || o.systemsFile != "", "--system or --systems is missing")
+	c.rule(len(o.systems) > 0 || o.systemsFile != "", "--system or --systems is required")
 	if err := c.err(); err != nil {
 		return err
 	}

@@ -79,7 +79,8 @@ func runConsume(cmd *cobra.Command, common *commonOptions, o *load.ConsumeOption
 	var arrivals *load.Arrivals
 	if common.verify {
 		if o.Consumers > len(o.Leaders) {
-			return fmt.Errorf("%w: --verify with %d consumers needs as many partitions, the topic has %d", errUsage, o.Consumers, len(o.Leaders))
+			return fmt.Errorf("%w: --verify with %d consumers needs as many partitions, but the topic has only %d",
+				errUsage, o.Consumers, len(o.Leaders))
 		}
 		var run uint64
 		if manifest != nil {
@@ -128,7 +129,7 @@ func readManifest(common *commonOptions) (m *integrity.Manifest, err error) {
 		return nil, fmt.Errorf("--manifest %s: %w", common.manifest, err)
 	}
 	if m.Topic != common.topic {
-		return nil, fmt.Errorf("%w: --manifest is of topic %s, not %s", errUsage, m.Topic, common.topic)
+		return nil, fmt.Errorf("%w: --manifest is for topic %s, not %s", errUsage, m.Topic, common.topic)
 	}
 	return m, nil
 }

@@ -58,7 +58,7 @@ func runE2E(cmd *cobra.Command, common *commonOptions, produce *produceOptions, 
 	defer s.target.close()
 	po.Leaders, co.Leaders = s.target.leaders, s.target.leaders
 	if co.Consumers > len(co.Leaders) {
-		return fmt.Errorf("%w: %d consumers, the topic has %d partitions", errUsage, co.Consumers, len(co.Leaders))
+		return fmt.Errorf("%w: there are %d consumers, but the topic has only %d partitions", errUsage, co.Consumers, len(co.Leaders))
 	}
 	if _, co.From, err = s.target.offsets(cmd.Context()); err != nil {
 		return err

@@ -58,7 +58,7 @@ func TestWrongUsage(t *testing.T) {
 		{[]string{"rebalance", "-p", "0", "--verify"}, "rebalance sends no records"},
 		{[]string{"consume", "--broker-cpus", "0"}, "--broker-cpus needs --broker-pid"},
 		{[]string{"consume", "--cpus", "0,-1"}, "--cpus and --broker-cpus must be"},
-		{[]string{"compare", "x.scenario"}, "--system or --systems is missing"},
+		{[]string{"compare", "x.scenario"}, "--system or --systems is required"},
 		{[]string{"compare", "--system", "a=h:1"}, "arg"},
 		{[]string{"compare", "--system", "a", "x.scenario"}, "no address and no program"},
 		{[]string{"compare", "--system", "a=h:1", "--rounds", "0", "x.scenario"}, "--rounds must be"},

@@ -47,11 +47,11 @@ func (b *bytesFlag) Set(s string) error {
 	return nil
 }
 
-// commonOptions are those of every command that drives an endpoint.
+// commonOptions holds the options of every command that sends load to an endpoint.
 type commonOptions struct {
 	brokers     []string
 	connection  string   // file that says how to connect
-	via         wire.Via // what it says
+	via         wire.Via // the connection settings from that file
 	clientID    string
 	topic       string
 	partitions  int
@@ -100,7 +100,7 @@ func registerLimits(f *pflag.FlagSet, dir *string, each *time.Duration) {
 	f.DurationVar(each, "limits-time", 500*time.Millisecond, "duration of each measurement of a machine limit")
 }
 
-// produceOptions are those of producers.
+// produceOptions holds the producer options.
 type produceOptions struct {
 	recordSize  bytesFlag
 	batchSize   bytesFlag
@@ -118,7 +118,7 @@ type produceOptions struct {
 	drain       time.Duration
 	random      float64
 	roundRobin  bool
-	transaction int // records of each; 0 for none
+	transaction int // records per transaction; 0 disables transactions
 }
 
 func (o *produceOptions) register(f *pflag.FlagSet, linger time.Duration, batch int) {
@@ -142,7 +142,7 @@ func (o *produceOptions) register(f *pflag.FlagSet, linger time.Duration, batch 
 	f.BoolVar(&o.roundRobin, "round-robin", false, "real driver: switch partitions after every record instead of every batch")
 }
 
-// consumeOptions are those of consumers.
+// consumeOptions holds the consumer options.
 type consumeOptions struct {
 	consumers    int
 	minBytes     bytesFlag
@@ -200,7 +200,8 @@ func (o *commonOptions) validate(c *check) {
 
 func (o *commonOptions) raw() bool { return o.driver == "raw" }
 
-// build validates the options and turns them into those of package load. stamp says that records must carry stamps.
+// build validates the options and converts them for package load. If stamp is set, records must
+// carry stamps.
 func (o *produceOptions) build(c *check, common *commonOptions, stamp bool, run uint64) *load.ProduceOptions {
 	acks, ok := map[string]int16{"all": -1, "-1": -1, "1": 1, "0": 0}[o.acks]
 	c.rule(ok, "--acks must be all, 1 or 0")

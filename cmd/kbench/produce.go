@@ -18,7 +18,7 @@ const (
 	produceBatch  = 16 << 10
 )
 
-// unlimited is the time of a run that ends when there is nothing left to read.
+// unlimited is the duration of a run that ends only when all records are read.
 const unlimited = 24 * time.Hour
 
 func newProduceCommand() *cobra.Command {

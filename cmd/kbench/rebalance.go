@@ -18,7 +18,7 @@ import (
 	"kserver/cmd/kbench/internal/report"
 )
 
-// rebalanceOptions are those of kbench rebalance.
+// rebalanceOptions holds the options of kbench rebalance.
 type rebalanceOptions struct {
 	members   int
 	protocol  string
@@ -26,7 +26,7 @@ type rebalanceOptions struct {
 	heartbeat time.Duration
 }
 
-// assignors are those of the classic protocol.
+// assignors holds the assignors of the classic protocol, by name.
 var assignors = map[string]func() kgo.GroupBalancer{
 	"range": kgo.RangeBalancer, "cooperative-sticky": kgo.CooperativeStickyBalancer,
 }

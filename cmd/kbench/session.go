@@ -235,7 +235,7 @@ func clock(w load.Window) string {
 	return fmt.Sprintf("%.0f/%.0fs", seconds(now-w.From), seconds(w.End-w.From))
 }
 
-// writeManifest writes what was acknowledged to the file that --manifest names, if it does.
+// writeManifest writes the acknowledged ranges to the --manifest file, if that flag is set.
 func (s *session) writeManifest(m *integrity.Manifest) (err error) {
 	if s.o.manifest == "" || m == nil {
 		return nil

@@ -76,7 +76,7 @@ func (t *target) open(ctx context.Context, o *commonOptions) error {
 	return nil
 }
 
-// describe asks the endpoint for its APIs, which tell its generation, and for its brokers.
+// describe asks the endpoint for its brokers and its API versions, which indicate its Kafka release.
 func (t *target) describe(ctx context.Context, o *commonOptions) error {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "kbench", "1"
@@ -125,7 +125,7 @@ func (t *target) create(ctx context.Context, o *commonOptions) error {
 		return t.checkConfig(ctx, o)
 	}
 	if o.partitions == 0 {
-		return fmt.Errorf("it does not exist, and --partitions 0 needs an existing topic")
+		return fmt.Errorf("the topic does not exist, and --partitions 0 needs an existing topic")
 	}
 	configs := make(map[string]*string, len(o.topicConfig))
 	for k, v := range o.topicConfig {
@@ -153,7 +153,7 @@ func (t *target) checkConfig(ctx context.Context, o *commonOptions) error {
 	}
 	r, err := resources.On(o.topic, nil)
 	if err = errors.Join(err, r.Err); err != nil {
-		return fmt.Errorf("describe its configuration: %w", err)
+		return fmt.Errorf("describe the topic's configuration: %w", err)
 	}
 	return differing(r.Configs, o.topicConfig)
 }
@@ -168,9 +168,9 @@ func differing(have []kadm.Config, want map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		switch v := values[key]; {
 		case v == nil:
-			errs = append(errs, fmt.Errorf("it exists without %s, not with %s", key, want[key]))
+			errs = append(errs, fmt.Errorf("the topic exists without %s, expected the value %s", key, want[key]))
 		case *v != want[key]:
-			errs = append(errs, fmt.Errorf("it exists with %s=%s, not %s", key, *v, want[key]))
+			errs = append(errs, fmt.Errorf("the topic exists with %s=%s, not %s", key, *v, want[key]))
 		}
 	}
 	return errors.Join(errs...)

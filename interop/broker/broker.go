@@ -216,9 +216,9 @@ func (b *Broker) awaitAnswer(ctx context.Context) error {
 		select {
 		case <-tick.C:
 		case <-b.done:
-			return fmt.Errorf("the broker ended at start (%v), see %s", b.exit, b.LogFile())
+			return fmt.Errorf("the broker exited during startup (%v), see %s", b.exit, b.LogFile())
 		case <-ctx.Done():
-			return fmt.Errorf("the broker does not answer (%v), see %s: %w", err, b.LogFile(), ctx.Err())
+			return fmt.Errorf("the broker does not respond (%v), see %s: %w", err, b.LogFile(), ctx.Err())
 		}
 	}
 }

@@ -20,9 +20,9 @@ var fewPartitions = map[string]string{
 	"offsets.topic.num.partitions":     "4",
 	"offsets.topic.replication.factor": "1",
 	"group.initial.rebalance.delay.ms": "0",
-	// Consumer group members learn of changes through heartbeats. The interval must not be shorter:
-	// librdkafka reports no owned partitions until it has applied its first assignment, so with any broker a
-	// change during that time gives those partitions to other members immediately.
+	// Consumer group members learn of changes through heartbeats. The interval must not be shorter,
+	// because librdkafka reports no owned partitions until it has applied its first assignment. If the
+	// group changes during that time, any broker gives those partitions to other members immediately.
 	"group.consumer.min.heartbeat.interval.ms": "100",
 	"group.consumer.heartbeat.interval.ms":     "500",
 }

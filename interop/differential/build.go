@@ -72,7 +72,7 @@ func (b *builder) assign(dst reflect.Value, v value) error {
 		return b.assign(p.Elem(), v)
 	case reflect.Struct:
 		if v.kind != object {
-			return fmt.Errorf("{...} is needed for %s", dst.Type().Name())
+			return fmt.Errorf("expected {...} for %s", dst.Type().Name())
 		}
 		if d, ok := dst.Addr().Interface().(interface{ Default() }); ok {
 			d.Default()
@@ -120,7 +120,7 @@ func (b *builder) assign(dst reflect.Value, v value) error {
 		dst.SetFloat(f)
 		return err
 	default:
-		return fmt.Errorf("a %s cannot be given", dst.Kind())
+		return fmt.Errorf("a script cannot set a field of kind %s", dst.Kind())
 	}
 }
 
@@ -135,7 +135,7 @@ func (b *builder) id(v value) (id [16]byte, err error) {
 	}
 	p, err := hex.DecodeString(v.text)
 	if err == nil && len(p) != 16 {
-		err = fmt.Errorf("an id has 32 digits")
+		err = fmt.Errorf("an id must have 32 hexadecimal digits")
 	}
 	copy(id[:], p)
 	return id, err
@@ -150,7 +150,7 @@ func (b *builder) bytes(v value) ([]byte, error) {
 		return []byte(b.names.expand(v.text)), nil
 	}
 	if v.kind != call {
-		return nil, fmt.Errorf("a text is needed")
+		return nil, fmt.Errorf("expected a string")
 	}
 	switch v.text {
 	case "batch":
@@ -192,7 +192,7 @@ func (b *builder) bytes(v value) ([]byte, error) {
 		n, err := b.names.integer(v.items[1].text)
 		return bytes.Repeat([]byte(v.items[0].text), int(max(n, 0))), err
 	}
-	return nil, fmt.Errorf("there is no %s(...)", v.text)
+	return nil, fmt.Errorf("unknown function %s(...)", v.text)
 }
 
 // batchTime is the default record timestamp. It is fixed so that responses do not depend on the clock.
@@ -245,7 +245,7 @@ func (b *builder) batchOf(v value) (*wire.Batch, error) {
 		case "maxtime":
 			maxTime = &n
 		default:
-			return nil, fmt.Errorf("a batch has no %s", f.name)
+			return nil, fmt.Errorf("unknown batch argument %s", f.name)
 		}
 	}
 	for i, item := range v.items {

@@ -31,7 +31,7 @@ func findPlace(brokers []kmsg.MetadataResponseBroker, port int) (p *place, err e
 		}
 	}
 	if p.node < 0 {
-		return p, errors.New("the broker is not in its own list")
+		return p, errors.New("the broker is missing from the broker list in its own metadata")
 	}
 	return p, nil
 }

@@ -63,7 +63,7 @@ func LoadDifferences(path string) (*Differences, error) {
 		case name != "" && (line[0] == '-' || line[0] == '+'):
 			d.cases[name] = append(d.cases[name], line)
 		default:
-			return nil, fmt.Errorf("%s:%d: neither more, text, case, alone, - nor +", path, i+1)
+			return nil, fmt.Errorf("%s:%d: the line must begin with more, text, case, alone, - or +", path, i+1)
 		}
 	}
 	return d, nil
@@ -202,9 +202,9 @@ func (d *Differences) Check(name string, diff []string) string {
 	case slices.Equal(listed, diff):
 		return ""
 	case len(diff) == 0:
-		return "is listed as a difference, and there is none any more"
+		return "is listed as a difference, but no longer differs"
 	case len(listed) > 0:
-		return "differs otherwise than it is listed:\n" + formatDifference(name, diff)
+		return "differs from Kafka, but not in the listed way:\n" + formatDifference(name, diff)
 	}
 	return "differs from Kafka:\n" + formatDifference(name, diff)
 }

@@ -47,7 +47,7 @@ func (t *Target) addRule(from net.IP, permission kmsg.ACLPermissionType, op kmsg
 		return err
 	}
 	if code := resp.(*kmsg.CreateACLsResponse).Results[0].ErrorCode; code != 0 {
-		return fmt.Errorf("rule for %s: code %d", name, code)
+		return fmt.Errorf("create an ACL for %s: error code %d", name, code)
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (t *Target) addRule(from net.IP, permission kmsg.ACLPermissionType, op kmsg
 // rule runs an allow or deny step. words are the operation, the resource type and the resource name.
 func (r *run) rule(verb string, words []string) error {
 	if r.target.from == nil || len(words) < 3 {
-		return errors.New("allow OPERATION KIND name, in testdata/acls")
+		return errors.New("usage: allow OPERATION KIND name, only in testdata/acls")
 	}
 	op, err := kmsg.ParseACLOperation(words[0])
 	if err != nil {

@@ -238,7 +238,7 @@ func (t *Target) metadata(name string) (topic kmsg.MetadataResponseTopic, err er
 	}
 	m := resp.(*kmsg.MetadataResponse)
 	if len(m.Topics) != 1 {
-		return topic, fmt.Errorf("metadata of %q: %d topics", name, len(m.Topics))
+		return topic, fmt.Errorf("metadata of %q: the response has %d topics, expected 1", name, len(m.Topics))
 	}
 	return m.Topics[0], nil
 }
@@ -510,10 +510,10 @@ func (r *run) learn(resp kmsg.Response) error {
 // let captures a value from the last response: let $x = Topics.0.Partitions.0.Offset.
 func (r *run) let(words []string) error {
 	if len(words) != 3 {
-		return errors.New("let $name = Path")
+		return errors.New("usage: let $name = Path")
 	}
 	if r.last == nil {
-		return errors.New("there is no answer to take it from")
+		return errors.New("there is no previous response to capture a value from")
 	}
 	v := reflect.ValueOf(r.last).Elem()
 	for _, part := range strings.Split(words[2], ".") {
@@ -525,7 +525,7 @@ func (r *run) let(words []string) error {
 		} else if v.Kind() == reflect.Struct {
 			v = v.FieldByName(part)
 		} else {
-			return fmt.Errorf("the answer has no %s", words[2])
+			return fmt.Errorf("the response has no field %s", words[2])
 		}
 	}
 	if v.Kind() == reflect.Pointer {
@@ -545,7 +545,7 @@ func (r *run) let(words []string) error {
 	return nil
 }
 
-var errNotSettled = errors.New("not in time")
+var errNotSettled = errors.New("timed out waiting for the condition")
 
 // settle waits until ready returns true for a topic or group.
 func (r *run) settle(name string, ready func(name string) (bool, error)) error {
@@ -663,7 +663,7 @@ func (r *run) createTopic(words []string) error {
 		return err
 	}
 	if t := resp.(*kmsg.CreateTopicsResponse).Topics[0]; t.ErrorCode != 0 {
-		return fmt.Errorf("create topic: code %d", t.ErrorCode)
+		return fmt.Errorf("create topic: error code %d", t.ErrorCode)
 	}
 	return r.settle(words[0], r.target.usable)
 }
@@ -687,7 +687,7 @@ func (r *run) produce(words []string) error {
 			return err
 		}
 		if p := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]; p.ErrorCode != 0 {
-			return fmt.Errorf("produce: code %d", p.ErrorCode)
+			return fmt.Errorf("produce: error code %d", p.ErrorCode)
 		}
 	}
 	return nil

@@ -95,7 +95,7 @@ func parseScript(text string) (*Script, error) {
 		switch {
 		case strings.HasPrefix(line, "<"):
 			if c == nil || len(c.Steps) == 0 {
-				return nil, fail(i, fmt.Errorf("an answer without a request"))
+				return nil, fail(i, fmt.Errorf("a response must follow a request"))
 			}
 			if err := c.Steps[len(c.Steps)-1].addAnswer(line, c.Versions); err != nil {
 				return nil, fail(i, err)
@@ -117,12 +117,12 @@ func parseScript(text string) (*Script, error) {
 		case strings.HasPrefix(line, "define "):
 			name, text, ok := strings.Cut(line[len("define "):], " = ")
 			if !ok {
-				return nil, fail(i, fmt.Errorf("define name = text"))
+				return nil, fail(i, fmt.Errorf("usage: define name = text"))
 			}
 			defines[name] = text
 		case strings.HasPrefix(line, "> "):
 			if c == nil {
-				return nil, fail(i, fmt.Errorf("a request without a case"))
+				return nil, fail(i, fmt.Errorf("a request must be inside a case"))
 			}
 			whole := line[2:]
 			first := i
@@ -140,7 +140,7 @@ func parseScript(text string) (*Script, error) {
 			c.Steps = append(c.Steps, step)
 			continue
 		case line != "" && !strings.HasPrefix(line, "#"):
-			return nil, fail(i, fmt.Errorf("neither case, versions, define, request, answer nor comment: %q", line))
+			return nil, fail(i, fmt.Errorf("expected case, versions, define, a request, a response or a comment: %q", line))
 		}
 		s.lines = append(s.lines, line)
 	}
@@ -152,7 +152,7 @@ func (s *Script) check() error {
 	seen := make(map[string]bool)
 	for _, c := range s.Cases {
 		if len(c.Versions) == 0 || len(c.Steps) == 0 || seen[c.Name] {
-			return fmt.Errorf("case %q: no versions, no steps, or its name is used twice", c.Name)
+			return fmt.Errorf("case %q has no versions, no steps, or a duplicate name", c.Name)
 		}
 		seen[c.Name] = true
 	}
@@ -191,7 +191,7 @@ func parseStep(line string, defines map[string]string) (s Step, err error) {
 	}
 	key, ok := apiKeys[word]
 	if !ok {
-		return s, fmt.Errorf("there is no API %q", word)
+		return s, fmt.Errorf("unknown API %q", word)
 	}
 	s.verb, s.api = word, key
 	for {
@@ -247,7 +247,7 @@ func (s *Step) addAnswer(line string, versions []int16) error {
 	}
 	head, text, ok := strings.Cut(line[1:], " ")
 	if !ok {
-		return fmt.Errorf("an answer without text")
+		return fmt.Errorf("the recorded response has no text")
 	}
 	if head != "" {
 		var err error

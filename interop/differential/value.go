@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// kind of a value.
+// kind is the type of a value.
 type kind uint8
 
 const (
@@ -119,7 +119,7 @@ func (p *parser) value() (v value, err error) {
 	case '"':
 		quoted, err := strconv.QuotedPrefix(p.in[p.pos:])
 		if err != nil {
-			return v, p.errorf("an unfinished text")
+			return v, p.errorf("unterminated string")
 		}
 		p.pos += len(quoted)
 		v.quoted = true

@@ -115,7 +115,7 @@ func (v *jvm) call(stdin, class string, args []string) (Result, error) {
 	}
 	fields := strings.Fields(answer)
 	if len(fields) != 3 {
-		return Result{}, fmt.Errorf("answer %q", answer)
+		return Result{}, fmt.Errorf("malformed response from the tool driver: %q", answer)
 	}
 	var r Result
 	if r.Status, err = strconv.Atoi(strings.TrimSuffix(fields[0], ".")); err != nil {

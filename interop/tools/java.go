@@ -27,7 +27,7 @@ var ErrUnavailable = errors.New("a program is not installed")
 type Java struct {
 	classPath string
 	logConfig string
-	archive   string      // class data archive, which halves a tool's start; the first Driver makes it
+	archive   string      // class data archive, which halves a tool's startup time; the first Driver creates it
 	archiving atomic.Bool // only one Driver creates the archive
 }
 

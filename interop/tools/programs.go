@@ -16,7 +16,7 @@ func root() string { return filepath.Dir(SourceDir()) }
 func installed(parts ...string) (string, error) {
 	path := filepath.Join(append([]string{root()}, parts...)...)
 	if _, err := os.Stat(path); err != nil {
-		return "", fmt.Errorf("%w: %s is not there: %s", ErrUnavailable, path, installer)
+		return "", fmt.Errorf("%w: %s does not exist: %s", ErrUnavailable, path, installer)
 	}
 	return path, nil
 }

@@ -21,7 +21,7 @@ const DefaultTimeout = 45 * time.Second
 
 // ErrCorrelation is returned when a response has an unexpected correlation id: the broker responded out
 // of order or lost a response.
-var ErrCorrelation = errors.New("response carries another correlation id")
+var ErrCorrelation = errors.New("response has an unexpected correlation id")
 
 // ErrNotCanonical is returned when a decoded response does not encode to the bytes it came from.
 var ErrNotCanonical = errors.New("response does not encode to the bytes received")
@@ -118,7 +118,7 @@ func (c *Conn) ReadFrame() ([]byte, error) {
 	}
 	size := int32(binary.BigEndian.Uint32(head[:]))
 	if size < 4 || size > MaxFrameBytes {
-		return nil, fmt.Errorf("response frame of %d bytes", size)
+		return nil, fmt.Errorf("invalid response frame size of %d bytes", size)
 	}
 	frame := make([]byte, size)
 	if _, err := io.ReadFull(c.nc, frame); err != nil {

@@ -82,9 +82,9 @@ func Produce(topic string, acks int16, records []byte) kmsg.Request {
 func DamagedBatch(rng *rand.Rand) []byte {
 	b := RecordBatch(rng, rng.IntN(Codecs))
 	switch rng.IntN(8) {
-	case 0: // the count lies
+	case 0: // false record count
 		binary.BigEndian.PutUint32(b[batchCount:], uint32(largeCounts[rng.IntN(len(largeCounts))]))
-	case 1: // so does the last offset, which may fit
+	case 1: // false last offset delta, which may match the count
 		lie := uint32(largeCounts[rng.IntN(len(largeCounts))])
 		binary.BigEndian.PutUint32(b[batchDelta:], lie)
 		binary.BigEndian.PutUint32(b[batchCount:], lie+1)
@@ -92,11 +92,11 @@ func DamagedBatch(rng *rand.Rand) []byte {
 		b = append(append(b[:batchAttrs:batchAttrs], RandomBytes(rng, batchRecords-batchAttrs)...), b[batchRecords:]...)
 	case 3: // records
 		b = append(b[:batchRecords:batchRecords], Damage(rng, slices.Clone(b[batchRecords:]))...)
-	case 4: // huge variable integers
+	case 4: // huge varints
 		b = append(b[:batchRecords:batchRecords], PutCount(rng, b[batchRecords:], rng.IntN(len(b)-batchRecords))...)
 	case 5: // a codec that does not match the records, or an unknown one
 		b[batchAttrs+1] = b[batchAttrs+1]&^7 | byte(rng.IntN(8))
-	case 6: // control, transactional, attributes nobody defined
+	case 6: // control, transactional or undefined attributes
 		binary.BigEndian.PutUint16(b[batchAttrs:], uint16(rng.Uint32()))
 	default: // several batches, or half of one
 		if b = append(b, b...); rng.IntN(2) == 0 {

@@ -37,13 +37,13 @@ func Damage(rng *rand.Rand, p []byte) []byte {
 	return p
 }
 
-// mostElements is the logarithm of the length of the longest arrays that are really sent.
+// mostElements is the base-2 logarithm of the maximum length of the arrays that are sent in full.
 const mostElements = 17
 
 // largeCounts are unusually large element or byte counts.
 var largeCounts = []int64{-1, -2, math.MinInt32, math.MaxInt32, math.MaxInt32 - 1, 1 << 24, 1 << 20, 20_000_000, math.MaxInt16, 1000, math.MaxUint32}
 
-// PutCount overwrites p from at with a count, as fixed integers or variable ones write it.
+// PutCount writes a count into p at position at, as a fixed-size integer or a varint.
 func PutCount(rng *rand.Rand, p []byte, at int) []byte {
 	c := largeCounts[rng.IntN(len(largeCounts))]
 	var w []byte
@@ -70,7 +70,8 @@ func header(key, version int16, rng *rand.Rand) []byte {
 	return append(p, 0xff, 0xff) // no client id
 }
 
-// ManyTags declares tags in the header: far more than follow, or very many, or one longer than the frame.
+// ManyTags returns a request with abusive header tags: a count that is far too high, very many tags,
+// or one tag that is longer than the frame.
 func ManyTags(rng *rand.Rand) []byte {
 	p := header(18, 3, rng)
 	switch rng.IntN(3) {
@@ -91,7 +92,8 @@ func ManyTags(rng *rand.Rand) []byte {
 	}
 }
 
-// ManyElements sends a Metadata, Fetch or OffsetFetch request with as many elements as it says: each of them tiny.
+// ManyElements returns a Metadata, Fetch or OffsetFetch request with many tiny elements and a
+// correct element count.
 func ManyElements(rng *rand.Rand) []byte {
 	n := rng.IntN(1 << (1 + rng.IntN(mostElements)))
 	switch rng.IntN(3) {

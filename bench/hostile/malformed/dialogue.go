@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Positions of what identifies a producer inside a record batch.
+// Positions of the fields that identify a producer in a record batch.
 const (
 	batchProducerID    = 43
 	batchProducerEpoch = 51
@@ -35,7 +35,7 @@ type Dialogue struct {
 		id      int64
 		epoch   int16
 		next    int32 // sequence
-		records int32 // of the batch under way
+		records int32 // of the batch in flight
 	}
 
 	// Accepted is how many requests were answered without an error.
@@ -170,7 +170,7 @@ func (d *Dialogue) asProducer(rng *rand.Rand) kmsg.Request {
 func (d *Dialogue) Observe(resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
-		return // others create the same
+		return // other clients create the same topic
 	case *kmsg.JoinGroupResponse:
 		if r.MemberID != "" {
 			d.member = r.MemberID

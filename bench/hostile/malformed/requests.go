@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// topics is how many names of topics are used.
+	// topics is the number of topic names in use.
 	topics = 8
-	// BeyondVersions is how many versions above those we know are tried.
+	// BeyondVersions is the number of versions to try above the highest known version.
 	BeyondVersions = 3
 	// maxElements is the length of a generated array, maxDepth how deep arrays nest with more than one element.
 	maxElements = 3
 	// maxOdd is the length of arrays that are meant to be long; nested ones are shorter.
 	maxOdd   = 2000
 	maxDepth = 4
-	// commonKeys are those most brokers serve: 0 up to here, which are tried more often.
+	// commonKeys bounds the API keys that most brokers serve, counting from 0. These keys are tried more often.
 	commonKeys = 50
 )
 
@@ -114,7 +114,7 @@ func (g *generator) fill(v reflect.Value, depth int, name string) {
 	case reflect.Uint16, reflect.Uint32:
 		v.SetUint(g.rng.Uint64() & 0xffff)
 	default:
-		panic(fmt.Sprintf("field %s of kind %v", name, v.Kind()))
+		panic(fmt.Sprintf("field %s has the unsupported kind %v", name, v.Kind()))
 	}
 }
 
@@ -138,7 +138,7 @@ func (g *generator) integer(bits int) int64 {
 	}
 }
 
-// text returns a string fit for the field, or not.
+// text returns a string for the field, which may be valid or invalid.
 func (g *generator) text(name string) string {
 	if g.isOdd() {
 		switch g.rng.IntN(6) {
@@ -147,7 +147,7 @@ func (g *generator) text(name string) string {
 		case 1:
 			n := 300 // longer than a topic's name
 			if g.rng.IntN(10) == 0 {
-				n = 40_000 // than an int16 says
+				n = 40_000 // longer than an int16 length allows
 			}
 			return strings.Repeat("x", g.rng.IntN(n))
 		case 2:

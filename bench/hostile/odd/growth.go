@@ -11,9 +11,9 @@ import (
 	"kserver/protocol"
 )
 
-// growth chooses arrays of req and returns the function that grows them, nil if there are none.
-// Now and then a string becomes long too: inside the entries it makes them large, and outside
-// it shows whether the broker copies it for each entry.
+// growth chooses arrays of req and returns a function that grows them, or nil if there are none.
+// Sometimes it also makes a string long. A long string inside the entries makes them large; a long
+// string outside shows whether the broker copies it for each entry.
 func (s *Scene) growth(req kmsg.Request) func(n, maxBytes int) bool {
 	var arrays, texts []site
 	for _, at := range sitesOf(nil, reflect.ValueOf(req), "") {
@@ -99,7 +99,7 @@ func vary(v reflect.Value, i int) {
 	}
 }
 
-// isSent reports whether the request's version has the site.
+// isSent reports whether the site exists in the request's version.
 func isSent(req kmsg.Request, at site) bool {
 	old := reflect.ValueOf(at.Interface())
 	defer at.Set(old)

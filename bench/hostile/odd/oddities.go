@@ -38,7 +38,7 @@ func sitesOf(sites []site, v reflect.Value, field string) []site {
 	return sites
 }
 
-// embed encodes a message that travels inside another, now and then with something odd in it.
+// embed encodes a message that is nested in another message, sometimes with an odd value.
 func (s *Scene) embed(message interface{ AppendTo([]byte) []byte }) []byte {
 	if s.oneIn(8) {
 		s.makeOdd(reflect.ValueOf(message))
@@ -88,7 +88,7 @@ func isString(t reflect.Type) bool {
 	return t.Kind() == reflect.String || t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.String
 }
 
-// detach returns the string in v so that it can be set: a pointer gets a string of its own.
+// detach returns the string in v as a settable value. A pointer gets its own copy of the string.
 func detach(v reflect.Value) reflect.Value {
 	if v.Kind() != reflect.Pointer {
 		return v

@@ -14,7 +14,7 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// This file builds the messages that travel inside fields of bytes.
+// This file builds the messages that are nested in bytes fields.
 
 // codecs is the number of compression formats, including none.
 const codecs = 5

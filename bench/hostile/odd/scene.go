@@ -11,7 +11,8 @@ import (
 	"kserver/protocol"
 )
 
-// The prefixes of resource names. They say what a principal with some permissions should be granted.
+// The prefixes of resource names. Each prefix says which permissions a test should grant to a
+// restricted principal.
 const (
 	Own    = "own-"    // every operation
 	Shown  = "shown-"  // Describe and DescribeConfigs
@@ -156,8 +157,8 @@ type Request struct {
 	ClientID string
 	// Actor numbers the client within its scene.
 	Actor int
-	// Grow is nil for most requests. It gives the chosen arrays n entries and returns true, or fewer
-	// if an array would take more than maxBytes.
+	// Grow is nil for most requests. It grows the chosen arrays to n entries and returns true. An array
+	// gets fewer entries if it would exceed maxBytes.
 	Grow func(n, maxBytes int) bool
 }
 

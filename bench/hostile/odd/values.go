@@ -121,7 +121,7 @@ func (b *builder) value(field string) any {
 	return b.learned[field]
 }
 
-// name is for the fields that name a resource or a member.
+// name returns values for the fields that name a resource or a member.
 func (b *builder) name(field string) any {
 	switch field {
 	case "Topic":
@@ -151,7 +151,7 @@ func (b *builder) name(field string) any {
 	return nil
 }
 
-// number is for numbers, flags and ids.
+// number returns values for numbers, flags and ids.
 func (b *builder) number(field string) any {
 	g := b.Generator
 	switch field {
@@ -231,7 +231,7 @@ func (b *builder) victim() int32 {
 	return b.cfg.NodeID
 }
 
-// text is for the other strings, and bytes.
+// text returns values for the other string fields and for bytes fields.
 func (b *builder) text(field string) any {
 	g := b.Generator
 	switch field {
@@ -269,7 +269,7 @@ func (b *builder) text(field string) any {
 	return nil
 }
 
-// ofThisAPI is for the fields whose meaning depends on the API.
+// ofThisAPI returns values for the fields whose meaning depends on the API.
 func (b *builder) ofThisAPI(field string) any {
 	g := b.Generator
 	switch b.req.(type) {
@@ -365,9 +365,9 @@ func (b *builder) ofTopology(field string) any {
 	return nil
 }
 
-// reconcile makes fields agree that constrain each other.
+// reconcile makes dependent fields consistent with each other.
 func (b *builder) reconcile() {
-	// The newer group protocols have the client choose its member id.
+	// In the newer group protocols, the client chooses its member id.
 	member := b.member
 	if member == "" {
 		member = fmt.Sprint("member", b.rng.IntN(4))

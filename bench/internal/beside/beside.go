@@ -26,7 +26,7 @@ func Command(name string, args cobra.PositionalArgs, run func(cmd *cobra.Command
 				// The process group contains only this process. PRIO_PROCESS would affect only the
 				// calling thread.
 				if err := unix.Setpriority(unix.PRIO_PGRP, 0, nice); err != nil {
-					return fmt.Errorf("niceness %d: %w", nice, err)
+					return fmt.Errorf("set niceness to %d: %w", nice, err)
 				}
 			}
 			return run(cmd, args)
@@ -38,8 +38,7 @@ func Command(name string, args cobra.PositionalArgs, run func(cmd *cobra.Command
 
 const niceFlag = "nice"
 
-// Process is the parent's handle of such a process. The process exits with its parent at the
-// latest.
+// Process is the parent's handle of a process that Start has started. The process never outlives its parent.
 type Process struct {
 	In  io.WriteCloser // its standard input
 	Out io.Reader      // its standard output
@@ -64,7 +63,7 @@ func Start(nice int, name string, args ...string) (*Process, error) {
 		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start of %s: %w", name, err)
+		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
 	return &Process{In: in, Out: out, cmd: cmd}, nil
 }

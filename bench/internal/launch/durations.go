@@ -9,7 +9,7 @@ import (
 // Durations are measurements of the same thing.
 type Durations []time.Duration
 
-// Summary is their spread, in milliseconds.
+// Summary is the spread of Durations, in milliseconds.
 type Summary struct {
 	Runs     int     `json:"runs"`
 	MinMs    float64 `json:"min_ms"`
@@ -17,7 +17,7 @@ type Summary struct {
 	MaxMs    float64 `json:"max_ms"`
 }
 
-// Summary returns the spread; zero when there is none.
+// Summary returns the spread, or zero if there are no measurements.
 func (d Durations) Summary() Summary {
 	if len(d) == 0 {
 		return Summary{}

@@ -53,15 +53,15 @@ const dialTimeout = 5 * time.Second
 type Spec struct {
 	Command string // template
 	Binary  string
-	Script  string // that runs Binary, where the command says {script}
+	Script  string // runs Binary; replaces {script} in the command
 	Dir     string
 	Host    string // empty for the loopback address
 	Port    int
 	Metrics int // port of the broker's metrics, 0 for none
 	Backend string
-	Output  io.Writer // of the broker, both streams; nil drops it
+	Output  io.Writer // receives the broker's stdout and stderr; nil discards them
 
-	// Of a node of a cluster:
+	// These fields apply only to a node of a cluster.
 	Node       int
 	Controller int
 	Voters     string
@@ -153,7 +153,7 @@ func (p *Process) Terminate(timeout time.Duration) error {
 	}
 }
 
-// Signal sends a signal to the broker's process group, if it is there.
+// Signal sends a signal to the broker's process group, if it still exists.
 func (p *Process) Signal(sig syscall.Signal) error {
 	err := syscall.Kill(-p.PID(), sig)
 	if errors.Is(err, syscall.ESRCH) {
@@ -206,7 +206,7 @@ func nap(d time.Duration) {
 // binding it.
 const firstPort, lastPort = 12000, 32000
 
-// FreePort returns a TCP port of 127.0.0.1 that nobody listens on now.
+// FreePort returns a TCP port of 127.0.0.1 that is currently unused.
 func FreePort() (int, error) {
 	var err error
 	for range 100 {

@@ -14,7 +14,7 @@ import (
 // logTailBytes of the broker's log are shown after a failure.
 const logTailBytes = 4 << 10
 
-// Options are what the programs that start a broker have in common on their command lines.
+// Options holds the command line options shared by the programs that start a broker.
 type Options struct {
 	Spec
 	BaseDir string
@@ -103,7 +103,7 @@ func (o *Options) inPlaces(program string, n int, f func([]*Place) error) (err e
 	return f(places)
 }
 
-// place makes what one broker needs in dir.
+// place prepares the directory and ports of one broker in dir.
 func (o *Options) place(dir string) (*Place, *os.File, error) {
 	p := &Place{Spec: o.Spec, Log: filepath.Join(dir, "broker.log")}
 	p.Dir = filepath.Join(dir, "data")

@@ -150,7 +150,8 @@ func ReadDescriptors(pid int) (d Descriptors, err error) {
 		case strings.HasPrefix(filepath.Base(filepath.Dir(to)), "__"):
 			// The logs of internal topics already exist, but are opened on first use.
 		case filepath.Ext(to) == ".index", filepath.Ext(to) == ".timeindex":
-			// Opened when their first block is written, long after the log, which is counted.
+			// These index files are opened when their first block is written, long after their log. Only the log
+			// is counted.
 		default:
 			d.Files = append(d.Files, to)
 		}
@@ -164,7 +165,8 @@ func CountDescriptors(pid int) (int64, error) {
 	return int64(len(entries)), err
 }
 
-// Settle waits until no more descriptors are open than before, and returns what is left in any case.
+// Settle waits until no more descriptors are open than before. It returns the open descriptors even
+// if the wait times out.
 func Settle(ctx context.Context, pid int, before Descriptors, timeout time.Duration) (Descriptors, error) {
 	deadline := time.Now().Add(timeout)
 	for {
@@ -202,5 +204,5 @@ func Find(name string, what *regexp.Regexp) (lines []string, n int, err error) {
 	return lines, n, s.Err()
 }
 
-// SearchLog is Find of alarming lines.
+// SearchLog calls Find with the alarming pattern.
 func SearchLog(name string) (lines []string, n int, err error) { return Find(name, alarming) }

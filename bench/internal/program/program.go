@@ -33,7 +33,7 @@ func execute(ctx context.Context, cmd *cobra.Command, errors io.Writer) int {
 	return 0
 }
 
-// Sleep waits for d, or until ctx ends, and returns why it ended then.
+// Sleep waits for d. If ctx ends first, it returns the reason.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

@@ -29,7 +29,8 @@ const (
 	burstInterval = 5 * time.Millisecond
 	// fetchMaxWait is how long a fetch of the consumer waits for a record.
 	fetchMaxWait = 100 * time.Millisecond
-	// drainTimeout is how long records may take to be answered and read once no more are sent.
+	// drainTimeout is how long the outstanding records may take to be acknowledged and consumed after
+	// the producer stops.
 	drainTimeout = 30 * time.Second
 	// longestLatencyUs is the largest latency that is recorded accurately.
 	longestLatencyUs = 60_000_000
@@ -61,7 +62,7 @@ type Client struct {
 	cfg    Config
 	client *kgo.Client
 	run    uint64
-	began  time.Time // what the times in stamps count from
+	began  time.Time // the times in stamps are relative to this
 	ledger *integrity.Ledger
 	cancel context.CancelFunc // ends the producer
 
@@ -72,7 +73,7 @@ type Client struct {
 	acked     int64
 	read      int64
 	failed    int64
-	err       error // the first
+	err       error // the first error
 	checker   *integrity.Checker
 }
 
@@ -102,7 +103,7 @@ func Start(ctx context.Context, cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Run is the run its records are stamped with.
+// Run returns the run id in the stamps of the client's records.
 func (c *Client) Run() uint64 { return c.run }
 
 // Phase begins a new measurement and returns the latencies of the one before.
@@ -229,7 +230,7 @@ func (c *Client) Finish(ctx context.Context) (integrity.Report, error) {
 	return c.checker.Report(manifest), errors.Join(err, c.err)
 }
 
-// caughtUp: everything acknowledged so far was read.
+// caughtUp reports whether all records acknowledged so far were consumed.
 func (c *Client) caughtUp() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

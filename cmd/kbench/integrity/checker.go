@@ -54,7 +54,8 @@ func (r *Report) note(format string, args ...any) {
 	}
 }
 
-// NewChecker returns a checker for the records of run. Run 0 takes the run of the first stamped record it sees.
+// NewChecker returns a checker for the records of run. If run is 0, the checker uses the run id of
+// the first stamped record.
 func NewChecker(run uint64) *Checker {
 	return &Checker{run: run, streams: make(map[Stream]*seen), partitions: make(map[int32]int64)}
 }
@@ -65,7 +66,7 @@ func (c *Checker) Observe(partition int32, offset int64, value []byte) error {
 	if next, ok := c.partitions[partition]; ok && offset != next {
 		c.report.OffsetGaps++
 		if !c.Transactions {
-			c.report.note("partition %d: offset %d where %d was expected", partition, offset, next)
+			c.report.note("partition %d: got offset %d, expected %d", partition, offset, next)
 		}
 	}
 	c.partitions[partition] = offset + 1
@@ -178,6 +179,7 @@ func (c *Checker) settle(r *Report, stream Stream, st *seen, ms ManifestStream) 
 	r.Unacked += present - (acked - lost)
 	if st.next > ms.Attempted {
 		r.Corrupt += st.next - ms.Attempted
-		r.note("producer %d partition %d: sequence %d read, only %d attempted", stream.Producer, stream.Partition, st.next-1, ms.Attempted)
+		r.note("producer %d partition %d: read sequence %d, but only %d records were sent",
+			stream.Producer, stream.Partition, st.next-1, ms.Attempted)
 	}
 }

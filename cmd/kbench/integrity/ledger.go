@@ -99,7 +99,8 @@ func (m *Manifest) Write(w io.Writer) error {
 	return nil
 }
 
-// ReadManifest reads what Write wrote and checks that its ranges are sorted and inside what was attempted.
+// ReadManifest reads a manifest and checks that its ranges are sorted and within the attempted
+// sequence numbers.
 func ReadManifest(r io.Reader) (*Manifest, error) {
 	m := new(Manifest)
 	if err := json.NewDecoder(r).Decode(m); err != nil {
@@ -109,7 +110,7 @@ func ReadManifest(r io.Reader) (*Manifest, error) {
 		last := int64(-1)
 		for _, a := range s.Acked {
 			if a[0] <= last || a[1] < a[0] || a[1] >= s.Attempted {
-				return nil, fmt.Errorf("manifest: producer %d partition %d: range %v is out of order or beyond the %d attempted",
+				return nil, fmt.Errorf("manifest: producer %d partition %d: range %v is out of order or beyond the %d records sent",
 					s.Producer, s.Partition, a, s.Attempted)
 			}
 			last = a[1]

@@ -21,7 +21,7 @@ type RangeSet struct {
 // ErrTooManyRanges is returned when a set would need more than MaxRanges intervals.
 var ErrTooManyRanges = fmt.Errorf("more than %d separate ranges of sequence numbers", MaxRanges)
 
-// Add puts the closed interval [from, to] into the set. Adding what is there already changes nothing.
+// Add adds the closed interval [from, to] to the set. Numbers that are already in the set are ignored.
 func (s *RangeSet) Add(from, to int64) error {
 	if from > to {
 		panic(fmt.Sprintf("integrity: range [%d, %d] is empty", from, to))

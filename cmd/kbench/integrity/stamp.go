@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 )
 
-// StampSize is the number of bytes a Stamp takes at the beginning of a record value, so the smallest record that can
+// StampSize is the size of a Stamp at the start of a record value, in bytes. Smaller records cannot
 // be verified.
 const StampSize = 40
 
@@ -76,7 +76,8 @@ func Parse(value []byte) (Stamp, error) {
 	}, nil
 }
 
-// ParseChecked is Parse followed by the hash of the whole value: ErrForeign or ErrCorrupt.
+// ParseChecked is like Parse, but also verifies the hash of the whole value. It fails with
+// ErrForeign or ErrCorrupt.
 func ParseChecked(value []byte) (Stamp, error) {
 	s, err := Parse(value)
 	if err != nil {

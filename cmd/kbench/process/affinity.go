@@ -23,7 +23,7 @@ func Pin(pid int, cpus []int) (release func() error, err error) {
 	var set unix.CPUSet
 	for _, n := range cpus {
 		if n < 0 || n > MaxCPU {
-			return nil, fmt.Errorf("processor %d: want 0 to %d", n, MaxCPU)
+			return nil, fmt.Errorf("invalid CPU number %d: must be 0 to %d", n, MaxCPU)
 		}
 		set.Set(n)
 	}
@@ -57,7 +57,7 @@ func Pin(pid int, cpus []int) (release func() error, err error) {
 	return nil, errors.Join(fmt.Errorf("pin process %d: it keeps starting threads", pid), release())
 }
 
-// unpin binds the threads of pid and its descendants to what they were bound to before.
+// unpin restores the previous CPU affinity of the threads of pid and its descendants.
 func unpin(pid int, before map[int]unix.CPUSet) error {
 	found, err := threads(pid)
 	if errors.Is(err, ErrGone) {
@@ -86,7 +86,7 @@ func threads(pid int) ([]int, error) {
 		entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", queue[i]))
 		switch {
 		case errors.Is(err, os.ErrNotExist) && i > 0:
-			continue // a descendant that ended while we looked
+			continue // a descendant exited during the scan
 		case errors.Is(err, os.ErrNotExist):
 			return nil, fmt.Errorf("process %d: %w", pid, ErrGone)
 		case err != nil:

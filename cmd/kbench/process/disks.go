@@ -45,7 +45,7 @@ func DisksOf(pid int) Disks {
 		for _, file := range files {
 			var st unix.Stat_t
 			if unix.Stat(file, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || seen[st.Dev] {
-				continue // closed meanwhile, or no file on a disk
+				continue // closed meanwhile, or not a file on a disk
 			}
 			seen[st.Dev] = true
 			if dir := deviceDir(st.Dev); exists(filepath.Join(dir, "stat")) {
@@ -68,12 +68,12 @@ func (d Disks) Transferred() (read, written int64, err error) {
 		}
 		f := strings.Fields(string(text))
 		if len(f) < 7 {
-			return 0, 0, fmt.Errorf("%s does not parse: %.80q", file, text)
+			return 0, 0, fmt.Errorf("cannot parse %s: %.80q", file, text)
 		}
 		for i, sum := range map[int]*int64{2: &read, 6: &written} {
 			sectors, err := strconv.ParseInt(f[i], 10, 64)
 			if err != nil {
-				return 0, 0, fmt.Errorf("%s does not parse: %w", file, err)
+				return 0, 0, fmt.Errorf("cannot parse %s: %w", file, err)
 			}
 			*sum += sectors * sectorBytes
 		}

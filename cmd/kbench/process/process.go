@@ -47,7 +47,7 @@ func Read(pid int) (Usage, error) {
 		u, err := readOne(queue[i])
 		if err != nil {
 			if i > 0 && errors.Is(err, ErrGone) {
-				continue // a descendant that ended while we looked
+				continue // a descendant exited during the scan
 			}
 			return Usage{}, fmt.Errorf("process %d: %w", queue[i], err)
 		}
@@ -74,7 +74,7 @@ func RunTime(pid int) (time.Duration, error) {
 	for _, e := range entries {
 		text, err := readFile(tasks + "/" + e.Name() + "/schedstat")
 		if errors.Is(err, ErrGone) {
-			continue // it ended while we looked
+			continue // the thread exited during the scan
 		}
 		if err != nil {
 			return 0, err
@@ -82,7 +82,7 @@ func RunTime(pid int) (time.Duration, error) {
 		first, _, _ := strings.Cut(text, " ") // time on a processor, in ns (Documentation/scheduler/sched-stats.rst)
 		ns, err := strconv.ParseInt(first, 10, 64)
 		if err != nil {
-			return 0, fmt.Errorf("schedstat of thread %s does not parse: %.80q", e.Name(), text)
+			return 0, fmt.Errorf("cannot parse the schedstat file of thread %s: %.80q", e.Name(), text)
 		}
 		sum += time.Duration(ns)
 	}
@@ -116,12 +116,12 @@ func parseMachine(text string) (m MachineTime, err error) {
 	line, _, _ := strings.Cut(text, "\n")
 	f := strings.Fields(line)
 	if len(f) < 9 || f[0] != "cpu" {
-		return m, fmt.Errorf("/proc/stat does not parse: %.80q", line)
+		return m, fmt.Errorf("cannot parse /proc/stat: %.80q", line)
 	}
 	for _, i := range []int{1, 2, 3, 6, 7, 8} { // user, nice, system, irq, softirq, steal; 4 and 5 are idle and iowait
 		n, err := strconv.ParseInt(f[i], 10, 64)
 		if err != nil {
-			return m, fmt.Errorf("/proc/stat does not parse: %w", err)
+			return m, fmt.Errorf("cannot parse /proc/stat: %w", err)
 		}
 		to := &m.Used
 		if i == 8 {
@@ -174,13 +174,13 @@ func parseStat(stat string) (Usage, error) {
 	i := strings.LastIndexByte(stat, ')')
 	f := strings.Fields(stat[i+1:])
 	if i < 0 || len(f) < 18 {
-		return Usage{}, fmt.Errorf("stat does not parse: %.80q", stat)
+		return Usage{}, fmt.Errorf("cannot parse the stat file: %.80q", stat)
 	}
 	var v [18]int64
 	for _, n := range []int{11, 12, 13, 14, 17} { // utime, stime, cutime, cstime, num_threads
 		var err error
 		if v[n], err = strconv.ParseInt(f[n], 10, 64); err != nil {
-			return Usage{}, fmt.Errorf("stat does not parse: %w", err)
+			return Usage{}, fmt.Errorf("cannot parse the stat file: %w", err)
 		}
 	}
 	const tick = time.Second / ticksPerSecond

@@ -72,21 +72,21 @@ func (r Ref) String() string { return r.Figure + "@" + r.Run }
 // Show is one line of the result.
 type Show struct {
 	Of  Ref
-	Per *Ref // what Of is divided by; nil for Of itself
+	Per *Ref // the divisor of Of; nil if the line is not a ratio
 	// Headline is the line's name in the summary of many scenarios; empty for lines that are not in it.
 	Headline string
 	Targets  []Target
 }
 
-// Target is what a line of the result should be.
+// Target is the goal for a line of the result.
 type Target struct {
 	System string
-	Base   string // the system that System is divided by; empty for System itself
+	Base   string // the system whose figure divides that of System; empty for no ratio
 	Op     string
 	Value  float64
 }
 
-// Met reports whether v is what the target asks for.
+// Met reports whether v meets the target.
 func (t Target) Met(v float64) bool {
 	switch t.Op {
 	case "<":
@@ -142,7 +142,7 @@ func Read(file string) (*Scenario, error) {
 	}
 	name, ok := strings.CutSuffix(filepath.Base(file), Extension)
 	if !ok {
-		return nil, fmt.Errorf("%s: the name of a scenario ends in %s", file, Extension)
+		return nil, fmt.Errorf("%s: the name of a scenario file must end in %s", file, Extension)
 	}
 	s, err := Parse(name, string(text))
 	if err != nil {
@@ -156,7 +156,7 @@ func Parse(name, text string) (*Scenario, error) {
 	p := parser{s: &Scenario{Name: name, Text: text}}
 	lines := strings.Split(text, "\n")
 	if len(lines) > maxLines {
-		return nil, fmt.Errorf("%d lines, more than %d", len(lines), maxLines)
+		return nil, fmt.Errorf("the file has %d lines, more than %d", len(lines), maxLines)
 	}
 	for i, line := range lines {
 		line = strings.TrimSpace(line)
@@ -177,7 +177,7 @@ func Parse(name, text string) (*Scenario, error) {
 // parser holds the state of parsing one file.
 type parser struct {
 	s     *Scenario
-	evict bool // seen, and no run since
+	evict bool // an evict directive is waiting for the next run
 	errs  []error
 }
 
@@ -252,7 +252,7 @@ func (p *parser) run(words []string) error {
 
 func (p *parser) beside(words []string) error {
 	if len(p.s.Runs) == 0 {
-		return errors.New("beside must follow a run")
+		return errors.New("beside must follow a run directive")
 	}
 	name, command, err := p.named(words)
 	if err != nil {
@@ -295,7 +295,7 @@ func (p *parser) ref(word string) (Ref, error) {
 		run = runs[0]
 	}
 	if !slices.Contains(runs, run) {
-		return Ref{}, fmt.Errorf("%s: no run %q before it", word, run)
+		return Ref{}, fmt.Errorf("%s: run %q is not defined before this line", word, run)
 	}
 	if figure == "" {
 		return Ref{}, fmt.Errorf("%s names no figure", word)
@@ -305,7 +305,7 @@ func (p *parser) ref(word string) (Ref, error) {
 
 func (p *parser) headline(text string) error {
 	if len(p.s.Shows) == 0 {
-		return errors.New("headline must follow a show")
+		return errors.New("headline must follow a show directive")
 	}
 	last := &p.s.Shows[len(p.s.Shows)-1]
 	if last.Headline != "" {
@@ -317,7 +317,7 @@ func (p *parser) headline(text string) error {
 
 func (p *parser) target(words []string) error {
 	if len(p.s.Shows) == 0 {
-		return errors.New("target must follow a show")
+		return errors.New("target must follow a show directive")
 	}
 	if len(words) != 3 {
 		return fmt.Errorf("target %s: want SYSTEM[/SYSTEM] OP NUMBER", strings.Join(words, " "))

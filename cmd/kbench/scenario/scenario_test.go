@@ -101,10 +101,10 @@ func TestParseRefuses(t *testing.T) {
 		"run x produce\nbeside x consume":      "line 2: duplicate run x",
 		"show f":                               "line 1: f: add @RUN to select one of the 0 runs",
 		"run x produce\nrun y produce\nshow f": "line 3: f: add @RUN to select one of the 2 runs",
-		"run x produce\nshow f@y":              `line 2: f@y: no run "y"`,
+		"run x produce\nshow f@y":              `line 2: f@y: run "y" is not defined`,
 		"run x produce\nshow @x":               "line 2: @x names no figure",
 		"run x produce\nshow f g":              "line 2: show f g: want FIGURE",
-		"run x produce\nshow f / g@y":          `line 2: g@y: no run "y"`,
+		"run x produce\nshow f / g@y":          `line 2: g@y: run "y" is not defined`,
 		"headline x":                           "line 1: headline must follow a show",
 		"run x produce\nshow f\nheadline a\nheadline b": "line 4: duplicate headline",
 		"target a < 1":                                     "line 1: target must follow a show",
@@ -114,7 +114,7 @@ func TestParseRefuses(t *testing.T) {
 		"run x produce\nshow f\ntarget a < NaN":            `"NaN" is not a positive number`,
 		"systems b\nrun x produce\nshow f\ntarget a/b < 1": "target a/b < 1: no system a",
 		"systems a\nrun x produce\nshow f\ntarget a/b < 1": "target a/b < 1: no system b",
-		strings.Repeat("\n", maxLines):                     "1001 lines, more than 1000",
+		strings.Repeat("\n", maxLines):                     "the file has 1001 lines, more than 1000",
 	} {
 		_, err := Parse("x", text)
 		if err == nil || !strings.Contains(err.Error(), want) {

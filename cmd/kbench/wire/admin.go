@@ -42,7 +42,7 @@ func (c *Conn) CreateTopicWith(topic string, partitions int, settings map[string
 	}
 	topics := resp.(*kmsg.CreateTopicsResponse).Topics
 	if len(topics) != 1 {
-		return fmt.Errorf("create topic %s: the response has %d topics", topic, len(topics))
+		return fmt.Errorf("create topic %s: the response has %d topics, expected 1", topic, len(topics))
 	}
 	if err := kerr.ErrorForCode(topics[0].ErrorCode); err != nil {
 		if topics[0].ErrorMessage != nil {
@@ -72,7 +72,7 @@ func (c *Conn) growTopic(topic string, partitions int) error {
 	}
 	topics := resp.(*kmsg.CreatePartitionsResponse).Topics
 	if len(topics) != 1 {
-		return fmt.Errorf("grow topic %s: the response has %d topics", topic, len(topics))
+		return fmt.Errorf("grow topic %s: the response has %d topics, expected 1", topic, len(topics))
 	}
 	if err := kerr.ErrorForCode(topics[0].ErrorCode); err != nil {
 		return fmt.Errorf("grow topic %s: %w", topic, err)
@@ -92,7 +92,7 @@ func (c *Conn) Leaders(topic string) (map[int32]string, error) {
 	}
 	resp := r.(*kmsg.MetadataResponse)
 	if len(resp.Topics) != 1 {
-		return nil, fmt.Errorf("metadata of %s: the response has %d topics", topic, len(resp.Topics))
+		return nil, fmt.Errorf("metadata of %s: the response has %d topics, expected 1", topic, len(resp.Topics))
 	}
 	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
 		return nil, fmt.Errorf("metadata of %s: %w", topic, err)
@@ -116,7 +116,7 @@ func (c *Conn) Leaders(topic string) (map[int32]string, error) {
 	return leaders, nil
 }
 
-// ListOffsets timestamps with a meaning of their own.
+// Special ListOffsets timestamps.
 const (
 	EarliestOffset = -2
 	LatestOffset   = -1

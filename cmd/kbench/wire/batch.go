@@ -55,7 +55,7 @@ func ParseCodec(name string) (Codec, error) {
 	return 0, fmt.Errorf("codec %q is not one of %q", name, codecNames)
 }
 
-// ErrCompressed is returned where records are wanted one by one and the batch is compressed.
+// ErrCompressed is returned when individual records are requested from a compressed batch.
 var ErrCompressed = errors.New("record batch is compressed")
 
 // Batch is one encoded record batch (magic 2). With CodecNone its values can be changed in place; call Seal after.
@@ -70,7 +70,7 @@ type Batch struct {
 // and no producer id. fill writes the value of record i, which starts zeroed.
 func EncodeBatch(count, size int, codec Codec, timestampMs int64, fill func(i int, value []byte)) (*Batch, error) {
 	if count < 1 || size < 0 {
-		return nil, fmt.Errorf("a batch of %d records of %d bytes", count, size)
+		return nil, fmt.Errorf("cannot encode a batch of %d records of %d bytes", count, size)
 	}
 	b := &Batch{size: size, count: count, values: make([]int, count)}
 	b.bytes = make([]byte, batchHeaderSize, batchHeaderSize+count*(size+16))
@@ -179,7 +179,7 @@ func compress(codec Codec, p []byte) ([]byte, error) {
 // slices of batch. It checks the batch's checksum and shape, and returns ErrCompressed when there is a codec.
 func VisitRecords(batch []byte, f func(offset int64, value []byte) error) error {
 	if len(batch) < batchHeaderSize || batch[batchMagicOffset] != 2 {
-		return fmt.Errorf("record batch of %d bytes is too short or not of magic 2", len(batch))
+		return fmt.Errorf("record batch of %d bytes is too short, or its magic is not 2", len(batch))
 	}
 	if got, want := crc32.Checksum(batch[batchAttrOffset:], castagnoli), binary.BigEndian.Uint32(batch[batchCRCOffset:]); got != want {
 		return fmt.Errorf("record batch checksum is %08x, header says %08x", got, want)
@@ -211,9 +211,10 @@ func VisitRecords(batch []byte, f func(offset int64, value []byte) error) error 
 	return nil
 }
 
-var errBadRecord = errors.New("record does not parse")
+var errBadRecord = errors.New("malformed record")
 
-// recordValue picks offset delta and value out of a record without its length. A null value is nil.
+// recordValue extracts the offset delta and the value from a record that has no length prefix. A
+// null value is nil.
 func recordValue(rec []byte) (delta int64, value []byte, err error) {
 	rec = rec[1:] // attributes
 	field := func() int64 {

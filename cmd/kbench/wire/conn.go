@@ -71,7 +71,8 @@ func (c *Conn) Version(key, lowest, highest int16) (int16, error) {
 	served, ok := c.versions[key]
 	v := min(highest, served[1])
 	if !ok || v < lowest || v < served[0] {
-		return 0, fmt.Errorf("%s versions %d-%d, served %v: %w", kmsg.NameForKey(key), lowest, highest, served, ErrUnsupported)
+		return 0, fmt.Errorf("%s: the client needs versions %d-%d, the broker supports %v: %w",
+			kmsg.NameForKey(key), lowest, highest, served, ErrUnsupported)
 	}
 	return v, nil
 }
@@ -137,7 +138,7 @@ func (c *Conn) readFrame(buf []byte) (corr int32, rest []byte, err error) {
 		return 0, nil, err
 	}
 	if n > maxFrameBytes {
-		return 0, nil, fmt.Errorf("response of %d bytes, more than %d", n, maxFrameBytes)
+		return 0, nil, fmt.Errorf("response of %d bytes exceeds the limit of %d", n, maxFrameBytes)
 	}
 	if n > cap(buf) {
 		buf = make([]byte, n)
@@ -193,11 +194,11 @@ func (c *Conn) WriteFrame(frame []byte, corr int32) error {
 	return err
 }
 
-// joinBytes is the longest write of frames that are copied together.
+// joinBytes is the maximum size of a write that combines several frames.
 const joinBytes = 64 << 10
 
-// QueueFrame is WriteFrame for one of several frames: short ones leave together in one write, at the latest when Flush is
-// called. A frame may be used again when QueueFrame returns.
+// QueueFrame is like WriteFrame, but buffers short frames and sends them in one write, at the latest
+// on Flush. The frame may be reused when QueueFrame returns.
 func (c *Conn) QueueFrame(frame []byte, corr int32) error {
 	if len(c.out)+len(frame) > joinBytes {
 		if err := c.Flush(); err != nil {
@@ -212,7 +213,7 @@ func (c *Conn) QueueFrame(frame []byte, corr int32) error {
 	return nil
 }
 
-// Flush writes what QueueFrame has kept.
+// Flush writes the frames that QueueFrame has buffered.
 func (c *Conn) Flush() error {
 	if len(c.out) == 0 {
 		return nil
@@ -225,8 +226,8 @@ func (c *Conn) Flush() error {
 // SetDeadline sets the deadline of pending and future reads and writes; the zero time removes it.
 func (c *Conn) SetDeadline(t time.Time) error { return c.c.SetDeadline(t) }
 
-// SetReadBuffer changes the size of the read buffer. Nothing may be unread, as after Dial, and no field of a response may
-// be larger.
+// SetReadBuffer changes the size of the read buffer. The buffer must be empty, as it is after Dial.
+// No field of a response may be larger than the new size.
 func (c *Conn) SetReadBuffer(bytes int) { c.r.init(c.c, bytes, &c.bytesRead) }
 
 // BytesRead returns how many bytes were received so far, dropped ones included. Safe for concurrent use.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fetchVersion is the one version of Fetch spoken: the last that names topics, in every broker since Kafka 2.7.
+// fetchVersion is the only Fetch version used: the last one with topic names. Kafka supports it since 2.7.
 const fetchVersion = 12
 
 // FetchPosition is where one partition is read from.
@@ -212,7 +212,7 @@ func (f *FetchReader) records(p *FetchedPartition, size int) error {
 		}
 		total := int64(int32(binary.BigEndian.Uint32(h[batchLengthOffset:]))) + batchLengthPreamble
 		if total < batchHeaderSize || h[batchMagicOffset] != 2 {
-			return fmt.Errorf("record batch announces %d bytes, magic %d", total, h[batchMagicOffset])
+			return fmt.Errorf("invalid record batch header: size %d bytes, magic %d", total, h[batchMagicOffset])
 		}
 		if total > int64(size) {
 			break

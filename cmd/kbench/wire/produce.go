@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Produce versions spoken: record batches from 3 on, topic ids from 13 on.
+// The supported Produce versions. Record batches need version 3, and version 13 needs topic ids.
 const (
 	minProduceVersion = 3
 	maxProduceVersion = 12

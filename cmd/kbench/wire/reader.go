@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// truncateThreshold is the number of bytes from which dropping them in the kernel (one extra system call) is cheaper
-// than copying them out with the rest of the buffer.
+// truncateThreshold is the minimum number of bytes to discard in the kernel. From this size on, the
+// extra system call is cheaper than copying the bytes into the buffer.
 const truncateThreshold = 32 << 10
 
 // reader is a buffered reader that decodes Kafka's primitive types, never reads past the frame it is in, and drops
@@ -44,7 +44,7 @@ func (r *reader) peek(n int) ([]byte, error) {
 		return nil, errFrameEnd
 	}
 	if n > len(r.buf) {
-		return nil, fmt.Errorf("field of %d bytes, buffer holds %d", n, len(r.buf))
+		return nil, fmt.Errorf("field of %d bytes does not fit in the read buffer of %d bytes", n, len(r.buf))
 	}
 	if r.r+n > len(r.buf) {
 		r.w = copy(r.buf, r.buf[r.r:r.w])
@@ -61,7 +61,7 @@ func (r *reader) peek(n int) ([]byte, error) {
 	return r.buf[r.r : r.r+n], nil
 }
 
-// take is peek that consumes.
+// take is like peek, but consumes the bytes.
 func (r *reader) take(n int) ([]byte, error) {
 	b, err := r.peek(n)
 	if err != nil {
@@ -148,7 +148,7 @@ func (r *reader) uvarint() (uint32, error) {
 			return uint32(v), nil
 		}
 	}
-	return 0, errors.New("varint of more than 32 bits")
+	return 0, errors.New("varint is longer than 32 bits")
 }
 
 // compactLen reads the length of a compact string, bytes or array; null is -1.

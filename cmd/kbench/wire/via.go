@@ -16,13 +16,13 @@ import (
 // Via configures connections to brokers. The zero value is TCP without encryption or
 // authentication.
 type Via struct {
-	// Connect opens a connection, and encrypts it where that is wanted.
+	// Connect opens a connection, with encryption if it is configured.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Login is the client's side of SASL, nil without.
+	// Login is the SASL client, or nil without authentication.
 	Login sasl.Mechanism
 }
 
-// Options make a client of franz-go connect in the same way.
+// Options returns the options that make a franz-go client connect in the same way.
 func (v Via) Options() (opts []kgo.Opt) {
 	if v.Connect != nil {
 		opts = append(opts, kgo.Dialer(v.Connect))
@@ -68,7 +68,7 @@ func (c *Conn) login(ctx context.Context, mechanism sasl.Mechanism, addr string,
 		return err
 	}
 	if r := resp.(*kmsg.SASLHandshakeResponse); r.ErrorCode != 0 {
-		return fmt.Errorf("%w; it has %v", kerr.ErrorForCode(r.ErrorCode), r.SupportedMechanisms)
+		return fmt.Errorf("%w; the broker supports %v", kerr.ErrorForCode(r.ErrorCode), r.SupportedMechanisms)
 	}
 	session, message, err := mechanism.Authenticate(ctx, addr)
 	for done := false; err == nil && !done; {

@@ -256,7 +256,7 @@ func TestCheckRefuses(t *testing.T) {
 		edit func(o *Options)
 		want string
 	}{
-		"nobody":           {func(o *Options) { o.Systems = nil }, "there is none"},
+		"nobody":           {func(o *Options) { o.Systems = nil }, "no system was given"},
 		"twice":            {func(o *Options) { o.Systems[1].Name = "ours" }, "duplicate name ours"},
 		"nothing to evict": {func(o *Options) { o.Systems[0].Dir = "" }, "directory is unknown"},
 		"unknown figure":   {func(o *Options) { o.Scenario.Shows[0].Of.Figure = "x" }, `unknown figure "x"`},

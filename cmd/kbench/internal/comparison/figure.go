@@ -13,7 +13,7 @@ type Figure struct {
 	Name  string // in scenario files
 	Label string
 	Unit  string
-	path  string  // into the JSON, by dots
+	path  string  // dot-separated path in the JSON result
 	scale float64 // from the JSON's unit to Unit
 	// More is set if higher values are better.
 	More bool
@@ -81,7 +81,7 @@ func (f Figure) in(result json.RawMessage) (v float64, ok bool) {
 	return v * f.scale, true
 }
 
-// lookUp follows a path of field names into JSON; null counts as nothing.
+// lookUp follows a path of field names into JSON; null counts as missing.
 func lookUp(raw json.RawMessage, path string) (json.RawMessage, bool) {
 	for name := range strings.SplitSeq(path, ".") {
 		var fields map[string]json.RawMessage

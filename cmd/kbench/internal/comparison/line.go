@@ -11,8 +11,8 @@ type Line struct {
 	Label string
 	// Headline is the line's name in the summary; if it is empty, the summary omits the line.
 	Headline string
-	Unit     string // empty for what is divided
-	More     bool   // more is better
+	Unit     string // empty for a ratio
+	More     bool   // higher values are better
 	// Values and Ratios are in the order of the outcome's systems. A ratio is the first system's
 	// figure divided by the other system's, per round; the first system has none. A system without
 	// the figure has a Spread with zero rounds.

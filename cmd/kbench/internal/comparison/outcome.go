@@ -31,7 +31,7 @@ type Outcome struct {
 	Machine  report.Machine `json:"machine"`
 	Disk     string         `json:"disk,omitempty"` // file system of the systems' data
 	Limits   *limits.Limits `json:"limits,omitempty"`
-	Rounds   int            `json:"rounds"` // those that count
+	Rounds   int            `json:"rounds"` // number of measured rounds
 	Duration time.Duration  `json:"duration_ns"`
 	WarmUp   time.Duration  `json:"warm_up_ns"`
 	Systems  []Side         `json:"systems"`
@@ -69,7 +69,7 @@ func (o *Outcome) ParsedScenario() (*scenario.Scenario, error) {
 	return scenario.Parse(o.Scenario, o.Text)
 }
 
-// ReadResults reads a file that Write wrote; a file that does not exist holds nothing.
+// ReadResults reads a file that Write wrote. A missing file gives empty results.
 func ReadResults(file string) (*Results, error) {
 	b, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -85,7 +85,7 @@ func ReadResults(file string) (*Results, error) {
 	return r, nil
 }
 
-// Put adds an outcome, in the order of the scenarios' names; one of the same scenario is replaced.
+// Put adds an outcome in scenario name order. It replaces an earlier outcome of the same scenario.
 func (r *Results) Put(o *Outcome) {
 	i, found := slices.BinarySearchFunc(r.Outcomes, o.Scenario, func(x *Outcome, name string) int { return strings.Compare(x.Scenario, name) })
 	if found {

@@ -240,7 +240,7 @@ func (o *Outcome) coursePlots(run, in string) []template.HTML {
 func (o *Outcome) costPlot(run, in string) []template.HTML {
 	cost, err := FigureOf("broker.cpu_gb")
 	if err != nil {
-		panic(err) // it is in the table
+		panic(err) // the figure is always defined
 	}
 	var bars []bar
 	measured := false

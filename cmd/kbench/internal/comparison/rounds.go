@@ -35,9 +35,9 @@ type Exec func(ctx context.Context, program []string) (result json.RawMessage, f
 type Options struct {
 	Scenario *scenario.Scenario
 	Systems  []System // in the order of each round
-	Rounds   int      // that count
+	Rounds   int      // number of measured rounds
 	Duration time.Duration
-	Short    bool          // even where the scenario wants longer runs
+	Short    bool          // ignore the scenario's minimum run duration
 	WarmUp   time.Duration // duration of unmeasured load at the start of each run
 	Prime    time.Duration // duration of each run in the unmeasured first round
 	KBench   string        // the program to run commands with
@@ -116,7 +116,7 @@ func (o *Options) counted() time.Duration {
 // unknown.
 func (o *Options) Check() error {
 	if len(o.Systems) == 0 {
-		return fmt.Errorf("%w: there is none", ErrSystem)
+		return fmt.Errorf("%w: no system was given", ErrSystem)
 	}
 	if err := checkNames(o.Systems); err != nil {
 		return err
@@ -134,7 +134,8 @@ func (o *Options) Check() error {
 	for _, r := range o.Scenario.Runs {
 		for i := range o.Systems {
 			if s := &o.Systems[i]; r.Evict && s.Dir == "" {
-				return fmt.Errorf("%w %s: scenario %s evicts its files, and its directory is unknown", ErrSystem, s.Name, o.Scenario.Name)
+				return fmt.Errorf("%w %s: scenario %s evicts files from the page cache, but the system's data directory is unknown",
+					ErrSystem, s.Name, o.Scenario.Name)
 			}
 		}
 	}
@@ -222,7 +223,7 @@ func (c *comparison) measure(ctx context.Context, round int, s *System, r *scena
 	wg.Wait()
 	grace.Stop()
 	if ctx.Err() != nil {
-		return nil, ctx.Err() // what was written is cut off
+		return nil, ctx.Err() // the output is truncated
 	}
 	return ended, nil
 }

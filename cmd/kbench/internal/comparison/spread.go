@@ -2,7 +2,7 @@ package comparison
 
 import "slices"
 
-// Spread is a figure over the rounds; nothing was measured when Rounds is 0.
+// Spread summarizes a figure over all rounds. Rounds is 0 if nothing was measured.
 type Spread struct {
 	Rounds int     `json:"rounds"`
 	Min    float64 `json:"min"`

@@ -220,7 +220,7 @@ func (d *drawing) line(c curve, a axis, x func(int) float64) {
 	}
 }
 
-// band fills the range around a curve, over the places that have one.
+// band fills the range around a curve, at the points that have a range.
 func (d *drawing) band(c curve, a axis, x func(int) float64) {
 	var there, back []string
 	for i := range min(len(c.low), len(c.high)) {

@@ -18,7 +18,7 @@ type System struct {
 	// Durability describes where a record is when it is acknowledged.
 	Durability string `json:"durability,omitempty"`
 	Version    string `json:"version,omitempty"`
-	// Settings are those that differ from the defaults, for the reader.
+	// Settings lists the non-default settings, for display in the report.
 	Settings []string `json:"settings,omitempty"`
 
 	Address string `json:"address,omitempty"` // host:port of a Kafka endpoint
@@ -79,7 +79,7 @@ func (s *System) validate() error {
 		return fmt.Errorf("%w: %q is not a valid name", ErrSystem, s.Name)
 	}
 	if s.Address == "" && len(s.Programs) == 0 {
-		return fmt.Errorf("%w %s: no address and no program", ErrSystem, s.Name)
+		return fmt.Errorf("%w %s: it has no address and no program", ErrSystem, s.Name)
 	}
 	if s.Address != "" {
 		if _, _, err := net.SplitHostPort(s.Address); err != nil {
@@ -87,10 +87,10 @@ func (s *System) validate() error {
 		}
 	}
 	if s.Prime < 0 {
-		return fmt.Errorf("%w %s: %v to warm up", ErrSystem, s.Name, s.Prime)
+		return fmt.Errorf("%w %s: negative warm-up time %v", ErrSystem, s.Name, s.Prime)
 	}
 	if s.PID < 0 {
-		return fmt.Errorf("%w %s: process id %d", ErrSystem, s.Name, s.PID)
+		return fmt.Errorf("%w %s: negative process id %d", ErrSystem, s.Name, s.PID)
 	}
 	return nil
 }

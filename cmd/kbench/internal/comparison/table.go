@@ -59,7 +59,7 @@ func (o *Outcome) WriteTable(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // keeps everything until Flush, which reports what fails
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // buffers until Flush, which returns any write error
 	fmt.Fprintf(w, "%s: %s, %d rounds\n", o.Scenario, sc.Title, o.Rounds)
 	row := []string{""}
 	for _, s := range o.Systems {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// served are the requests understood, with the versions: lowest and highest.
+// served holds the lowest and highest version of each supported API.
 var served = map[kmsg.Key][2]int16{
 	kmsg.Produce:      {produceVersion, produceVersion},
 	kmsg.Fetch:        {fetchVersion, fetchVersion},
@@ -23,7 +23,7 @@ func (c *conn) admin(key, version int16, corr uint32, body []byte) error {
 	req := kmsg.RequestForKey(key)
 	v, ok := served[kmsg.Key(key)]
 	if req == nil || !ok || version < v[0] || version > v[1] {
-		return fmt.Errorf("request %d of version %d cannot be decoded", key, version)
+		return fmt.Errorf("cannot decode a request with API key %d, version %d", key, version)
 	}
 	req.SetVersion(version)
 	if req.IsFlexible() {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fetchVersion is the one version served: the last that names topics.
+// fetchVersion is the only supported Fetch version: the last one that uses topic names.
 const fetchVersion = 12
 
 // fetch responds with the records of the first partition that has any, and with no records for the
@@ -81,7 +81,8 @@ func (c *conn) look(req *kmsg.FetchRequest) (*kmsg.FetchResponse, records) {
 	return resp, found
 }
 
-// fetchTail is what follows the records of the last partition: no tags of the partition, the topic, the response.
+// fetchTail follows the records of the last partition: the empty tag sections of the partition, the
+// topic and the response.
 var fetchTail = []byte{0, 0, 0}
 
 // sendRecords sends the response, with the found records in its last partition.

@@ -34,8 +34,8 @@ type journal struct {
 	spare   []byte
 	used    int
 	began   uint64 // rounds so far
-	durable uint64 // of them
-	err     error  // ends everything
+	durable uint64 // rounds that are durable
+	err     error  // fatal error
 	closed  bool
 }
 
@@ -54,7 +54,7 @@ func openJournal(dir string) (j *journal, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, b := range []*[]byte{&j.filling, &j.spare} { // whole pages, as direct I/O asks for
+	for _, b := range []*[]byte{&j.filling, &j.spare} { // direct I/O requires whole pages
 		if *b, err = unix.Mmap(-1, 0, journalRoundBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON); err != nil {
 			return nil, errors.Join(fmt.Errorf("mmap: %w", err), j.file.Close())
 		}

@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// produceVersion is the one version served.
+// produceVersion is the only supported Produce version.
 const produceVersion = 9
 
-// produce appends one batch to one partition, which is what the raw driver sends; franz-go's requests have more and
-// are refused.
+// produce appends one batch to one partition, as the raw driver requests. Requests with more
+// partitions, such as franz-go's, are rejected.
 func (c *conn) produce(corr uint32, body []byte) error {
 	r := &c.reader
 	r.Src = body
@@ -58,7 +58,7 @@ func (c *conn) produce(corr uint32, body []byte) error {
 	}
 	t := &c.produced.Topics[0]
 	if t.Topic != name {
-		t.Topic = string([]byte(name)) // it lives in the buffer
+		t.Topic = string([]byte(name)) // the name points into the read buffer
 	}
 	t.Partitions[0].Partition, t.Partitions[0].BaseOffset, t.Partitions[0].ErrorCode = index, offset, code
 	c.answer(corr, c.produced)

@@ -197,7 +197,7 @@ func (c *conn) serve() error {
 		if err := c.flush(); err != nil {
 			return err
 		}
-		if from > 0 { // what is left of a request goes to the front
+		if from > 0 { // move the partial request to the front of the buffer
 			to = copy(c.in, c.in[from:to])
 			from = 0
 		}
@@ -230,7 +230,7 @@ func (c *conn) request(frame []byte) error {
 	corr := binary.BigEndian.Uint32(frame[4:])
 	client := max(0, int(int16(binary.BigEndian.Uint16(frame[8:]))))
 	if headBytes+client > len(frame) {
-		return fmt.Errorf("request %d: the header is truncated", key)
+		return fmt.Errorf("request with API key %d has a truncated header", key)
 	}
 	body := frame[headBytes+client:]
 	switch {

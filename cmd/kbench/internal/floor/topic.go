@@ -43,7 +43,7 @@ type partition struct {
 	size   int64
 }
 
-// append checks one batch, gives it the next offset, in place, and writes it.
+// append validates one batch, sets its base offset in place, and writes it.
 func (p *partition) append(batch []byte) (offset int64, err error) {
 	if len(batch) < batchHeadBytes || batch[batchMagicAt] != 2 || int(binary.BigEndian.Uint32(batch[batchLengthAt:]))+batchLengthAt+4 != len(batch) {
 		return 0, errBatch
@@ -78,7 +78,7 @@ func (p *partition) find(offset int64) (position, size, next int64) {
 	return p.places[i-1].position, p.size, p.next
 }
 
-// topic is its partitions.
+// topic holds the partitions of a topic.
 type topic []*partition
 
 func newTopic(dir, name string, partitions int) (topic, error) {

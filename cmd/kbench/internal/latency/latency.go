@@ -26,7 +26,7 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(lowest, int64(MaxTrackable), significantDigits)
 }
 
-// Recorder counts latencies. Rotate takes what came since the last Rotate; Total is everything.
+// Recorder records latencies. Rotate returns those since the last Rotate, and Total returns all.
 type Recorder struct {
 	mu      sync.Mutex
 	current *hdrhistogram.Histogram

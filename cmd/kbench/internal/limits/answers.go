@@ -61,7 +61,7 @@ func (a *Answers) measure(ctx context.Context, f *os.File, each time.Duration) e
 	if err != nil {
 		return err
 	}
-	defer ln.Close() // nothing is lost with it
+	defer ln.Close() // a close error loses no data
 	s := answerServer{file: int(f.Fd()), bytes: a.Bytes}
 	defer s.close()
 	var clients []*net.TCPConn
@@ -146,7 +146,7 @@ type answerConn struct {
 	end  bool  // the client has closed its side
 }
 
-// accept takes the next connection over.
+// accept accepts the next connection and adds it to the epoll set.
 func (s *answerServer) accept(ln net.Listener) error {
 	c, err := ln.Accept()
 	if err != nil {
@@ -156,7 +156,7 @@ func (s *answerServer) accept(ln net.Listener) error {
 	if err = errors.Join(err, c.Close()); err != nil {
 		return err
 	}
-	defer file.Close() // the copy below lives on
+	defer file.Close() // the duplicated descriptor stays open
 	raw, err := file.SyscallConn()
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ type Limits struct {
 	Dir string `json:"dir"` // where the disk was measured
 	// SyncAppends is how often 4 KiB can be appended to a growing file with an fdatasync each.
 	SyncAppends float64 `json:"sync_appends_per_second"`
-	// SyncOverwrites is the same over blocks written before.
+	// SyncOverwrites is like SyncAppends, for overwriting existing blocks.
 	SyncOverwrites float64 `json:"sync_overwrites_per_second"`
 	// SyncedBytes is the rate of 1 MiB appends with an fdatasync each.
 	SyncedBytes float64 `json:"synced_bytes_per_second"`

@@ -18,9 +18,9 @@ import (
 // start.
 type AtEnd string
 
-// The ends.
+// The values of AtEnd.
 const (
-	AtEndStop   AtEnd = "stop"   // leave the partition alone; the run ends when all are read
+	AtEndStop   AtEnd = "stop"   // stop reading the partition; the run ends when all are read
 	AtEndWait   AtEnd = "wait"   // wait for more
 	AtEndRewind AtEnd = "rewind" // start over
 )
@@ -35,7 +35,7 @@ type ConsumeOptions struct {
 	Consumers int
 	FanOut    bool            // every consumer reads all partitions instead of its share
 	From      map[int32]int64 // first offset per partition
-	To        map[int32]int64 // offset per partition at which AtEnd counts, exclusive
+	To        map[int32]int64 // exclusive end offset per partition, at which AtEnd applies
 	AtEnd     AtEnd
 
 	// ReadCommitted makes the real driver skip the records of open and aborted transactions.
@@ -126,7 +126,7 @@ func (o *ConsumeOptions) positions(partitions []int32) map[int32]*position {
 	return ps
 }
 
-// atEnd says what to do with p now.
+// atEnd returns the AtEnd action that applies to p now.
 func (p *position) atEnd(rule AtEnd) (done, rewind bool) {
 	if p.next < p.to {
 		return false, false
@@ -174,7 +174,7 @@ func (a *Arrivals) Visit(worker int, partition int32, offset int64, value []byte
 	return nil
 }
 
-// Count returns how many records of the run arrived; only with a meter.
+// Count returns the number of the run's records that have arrived. It requires a meter.
 func (a *Arrivals) Count() int64 { return a.count.Load() }
 
 // Report closes the checker. No Visit call may be in progress.

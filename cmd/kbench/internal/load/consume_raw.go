@@ -136,7 +136,7 @@ func (c *rawConsumer) advance(parts []wire.FetchedPartition, g int, now int64) e
 			continue
 		}
 		if f.NextOffset <= p.next {
-			return fmt.Errorf("fetch %s-%d at %d: the response ends at %d", c.o.Topic, f.Partition, p.next, f.NextOffset)
+			return fmt.Errorf("fetch %s-%d at offset %d made no progress: the response ends at %d", c.o.Topic, f.Partition, p.next, f.NextOffset)
 		}
 		records += f.Records
 		bytes += f.Bytes

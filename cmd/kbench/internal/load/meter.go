@@ -23,7 +23,7 @@ func NewWindow(warmUp, measured time.Duration) Window {
 
 func (w Window) contains(t int64) bool { return t >= w.From && t < w.End }
 
-// maxErrorKinds bounds the different failures that are kept by text.
+// maxErrorKinds limits the number of distinct error messages that are counted separately.
 const maxErrorKinds = 32
 
 // Meter collects what workers did. It is safe for concurrent use; each worker has recorders of its own.
@@ -33,8 +33,8 @@ type Meter struct {
 	// accepted the record. Their difference is how far the client lagged behind its schedule.
 	Latency, Service latency.Set
 
-	records, bytes       atomic.Int64 // answered inside the window
-	allRecords, allBytes atomic.Int64 // answered at any time
+	records, bytes       atomic.Int64 // completed within the window
+	allRecords, allBytes atomic.Int64 // completed at any time
 	failed, unsent       atomic.Int64
 	lastAnswer           atomic.Int64
 	course               []interval // time series of the measured window; nil if the window is too long
@@ -146,8 +146,8 @@ func (m *Meter) Unsent(n int64) { m.unsent.Add(n) }
 
 // Counts is what a Meter counted.
 type Counts struct {
-	Records, Bytes       int64 // answered inside the window
-	AllRecords, AllBytes int64 // answered at any time
+	Records, Bytes       int64 // completed within the window
+	AllRecords, AllBytes int64 // completed at any time
 	Failed, Unsent       int64
 	Last                 int64 // time of the last response; 0 if there was none
 	Errors               map[string]int64

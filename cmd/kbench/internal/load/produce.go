@@ -38,7 +38,7 @@ type ProduceOptions struct {
 	Drain        time.Duration // how long to wait for responses after the window
 	RoundRobin   bool          // real driver: change the partition with every record instead of every batch
 	Payload      *Payload
-	Ledger       *integrity.Ledger // nil when nobody will check
+	Ledger       *integrity.Ledger // nil without verification
 
 	// TransactionRecords is how many records a real producer sends in each transaction; 0 is without transactions.
 	TransactionRecords int
@@ -61,7 +61,7 @@ func (o *ProduceOptions) recordsPerBatch() int {
 	return max(1, tooMany)
 }
 
-// LedgerStream names the stream of a producer and a partition.
+// ledgerStream returns the stream of a producer and a partition.
 func ledgerStream(producer int, partition int32) integrity.Stream {
 	return integrity.Stream{Producer: uint32(producer), Partition: partition}
 }

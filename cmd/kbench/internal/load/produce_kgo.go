@@ -107,7 +107,7 @@ func (p *kgoProducer) send(ctx, drain context.Context) {
 		if !ok {
 			return
 		}
-		if drain.Err() != nil { // hopelessly behind the schedule
+		if drain.Err() != nil { // too far behind the schedule
 			p.m.Unsent(1)
 			continue
 		}
@@ -170,7 +170,7 @@ func (p *kgoProducer) produce(ctx context.Context, to place, due int64) {
 	p.o.Payload.Fill(value, integrity.Stamp{Producer: uint32(p.index), Partition: to.partition, Sequence: to.seq, Time: due})
 	if p.o.Ledger != nil {
 		if first := p.o.Ledger.Next(ledgerStream(p.index, to.partition), 1); first != to.seq {
-			panic(fmt.Sprintf("load: sequence %d, ledger says %d", to.seq, first))
+			panic(fmt.Sprintf("load: sequence is %d, but the ledger expects %d", to.seq, first))
 		}
 	}
 	sent := pace.Now()

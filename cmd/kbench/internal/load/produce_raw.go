@@ -165,7 +165,7 @@ func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 		err = p.exchange(ctx)
 	}
 	for _, l := range p.links {
-		for range l.flying { // closed; what a failed reader left
+		for range l.flying { // the channel is closed; drain what a failed reader left
 			p.m.Fail(int64(p.count), errUnanswered)
 		}
 	}
@@ -296,7 +296,7 @@ func (p *rawProducer) next(corr int32, due int64) (*rawFrame, flight) {
 // batchBytes is the size of the values of one batch.
 func (p *rawProducer) batchBytes() int64 { return int64(p.count) * int64(p.o.RecordSize) }
 
-// patch brings a frame up to date: stamps and base sequence, where they are asked for, and then the checksum.
+// patch updates a frame: its stamps and base sequence, if enabled, and then its checksum.
 func (p *rawProducer) patch(f *rawFrame, due int64) {
 	stream := ledgerStream(p.lane.worker, f.Partition)
 	if p.o.Payload.Stamped() {
@@ -336,7 +336,8 @@ func (p *rawProducer) answered(l *rawLink, f flight) error {
 	res, err := l.reader.Next()
 	now := pace.Now()
 	if err == nil && (res.Correlation != f.corr || res.Partition != f.partition) {
-		err = fmt.Errorf("response %d for partition %d, expected %d for %d", res.Correlation, res.Partition, f.corr, f.partition)
+		err = fmt.Errorf("got response %d for partition %d, expected response %d for partition %d",
+			res.Correlation, res.Partition, f.corr, f.partition)
 	}
 	if err != nil {
 		p.m.Fail(int64(p.count), errUnanswered)

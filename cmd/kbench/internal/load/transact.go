@@ -26,7 +26,7 @@ func (p *kgoProducer) transact(ctx, drain context.Context) error {
 		if !ok {
 			return nil
 		}
-		if drain.Err() != nil { // hopelessly behind the schedule
+		if drain.Err() != nil { // too far behind the schedule
 			p.m.Unsent(int64(each))
 			p.o.Transactions.Unsent(1)
 			continue

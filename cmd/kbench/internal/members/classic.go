@@ -60,7 +60,7 @@ func (c *classic) join() error {
 	o := c.group.o
 	owned := map[string][]int32{o.Topic: c.partitions}
 	if !o.Assignor.IsCooperative() {
-		c.partitions, owned = nil, nil // given up before
+		c.partitions, owned = nil, nil // revoked before joining
 	}
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.MemberID, req.ProtocolType = o.Group, c.id, "consumer"
@@ -148,7 +148,7 @@ func (c *classic) quit() error {
 	return kerr.ErrorForCode(resp.(*kmsg.LeaveGroupResponse).ErrorCode)
 }
 
-// lost reports whether before has a partition that now lacks.
+// lost reports whether a partition in before is missing from now.
 func lost(before, now []int32) bool {
 	return slices.ContainsFunc(before, func(p int32) bool { return !slices.Contains(now, p) })
 }

@@ -21,7 +21,7 @@ type consumer struct {
 	reported bool
 }
 
-// Member epochs with a meaning of their own.
+// Special member epochs.
 const (
 	joinEpoch  = 0
 	leaveEpoch = -1
@@ -62,7 +62,7 @@ func (c *consumer) step() (pause time.Duration, err error) {
 	return time.Duration(resp.HeartbeatIntervalMillis) * time.Millisecond, nil
 }
 
-// take makes the assignment the member's own.
+// take applies an assignment to the member.
 func (c *consumer) take(topics []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic) {
 	c.partitions, c.reported = nil, false
 	for _, t := range topics {

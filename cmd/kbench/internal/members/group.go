@@ -23,7 +23,7 @@ const (
 // retryPause is how long a member waits before it repeats a request that the coordinator could not serve yet.
 const retryPause = 100 * time.Millisecond
 
-// Options say what a group is.
+// Options configure a Group.
 type Options struct {
 	Via         wire.Via
 	Coordinator string // its address
@@ -48,7 +48,7 @@ type Group struct {
 	after  int32 // the latest assignment before the current rebalance
 	err    error
 	change chan struct{} // closed when the current rebalance has reached all members, or err is set
-	at     int64         // when that was, of pace.Now
+	at     int64         // when change was closed, in pace.Now time
 }
 
 // holding is a member's assignment and its number, which is the classic generation or the member
@@ -157,7 +157,7 @@ func (g *Group) holding(m *member, h holding, asked int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if _, known := g.holds[m]; !known {
-		return // it leaves
+		return // the member is leaving
 	}
 	if h.assignment != g.holds[m].assignment {
 		g.waits[0].Record(time.Duration(pace.Now()-asked), 1)

@@ -20,7 +20,7 @@ import (
 // base is the zero of the clock.
 var base = time.Now()
 
-// Now returns monotonic time in nanoseconds since the process started. All times of a run are in it.
+// Now returns monotonic time in nanoseconds since the process started. All times of a run use this clock.
 func Now() int64 { return int64(time.Since(base)) }
 
 // Schedule is when events are due, in nanoseconds of Now's clock.
@@ -45,7 +45,7 @@ func (s Schedule) Due(i int64) int64 { return s.Start + int64(float64(i)*s.Inter
 // Clock is a Pacer's source of time.
 type Clock interface {
 	Now() int64
-	// SleepUntil returns at about time t or earlier; callers look at Now again.
+	// SleepUntil returns at about time t or earlier; callers must check Now again.
 	SleepUntil(t int64)
 }
 
@@ -87,8 +87,9 @@ func (p *Pacer) Wait(ctx context.Context, end int64) (due int64, ok bool) {
 	}
 }
 
-// ThreadClock is the real clock with sleeps of the kernel's precision. Go's own timers round up to about a
-// millisecond when the process is idle, which would show in every latency. Take it with LockThread.
+// ThreadClock is the real clock, and sleeps with the kernel's precision. Go's own timers round up to
+// about a millisecond when the process is idle, which would show in every latency. LockThread
+// returns one.
 type ThreadClock struct{}
 
 // maxProcs is the most that LockThread raises GOMAXPROCS to.

@@ -27,8 +27,9 @@ func IsTerminal(f *os.File) bool {
 	return err == nil
 }
 
-// StartLive calls state about once a second and shows what it returns on out until Stop. state gets the time since
-// its last call and is called from one goroutine; it is not called at all when out is no terminal.
+// StartLive calls state about once a second and shows the returned text on out, until Stop. state
+// receives the time since its last call, and is called from one goroutine. It is never called if out
+// is not a terminal.
 func StartLive(out *os.File, state func(since time.Duration) string) *Live {
 	l := &Live{out: out, stop: make(chan struct{})}
 	if !IsTerminal(out) {

@@ -60,9 +60,9 @@ type Result struct {
 	Integrity     *integrity.Report `json:"integrity,omitempty"`
 }
 
-// Flow is one direction of a run.
+// Flow holds the results of the produce side or the consume side of a run.
 type Flow struct {
-	Records          int64   `json:"records"` // answered in the measured window
+	Records          int64   `json:"records"` // completed within the measured window
 	Bytes            int64   `json:"bytes"`   // record values; raw consume: whole record batches
 	RecordsPerSecond float64 `json:"records_per_second"`
 	BytesPerSecond   float64 `json:"bytes_per_second"`
@@ -80,7 +80,7 @@ type Flow struct {
 	Errors map[string]int64 `json:"errors,omitempty"`
 }
 
-// Transactions are those of producers.
+// Transactions holds the results of the producers' transactions.
 type Transactions struct {
 	Committed int64            `json:"committed"` // in the measured window
 	PerSecond float64          `json:"per_second"`
@@ -90,7 +90,8 @@ type Transactions struct {
 	Errors    map[string]int64 `json:"errors,omitempty"`
 }
 
-// Rebalances are those of one consumer group, each because one member joined or left.
+// Rebalances holds the results of one consumer group's rebalances. Each is caused by one member
+// joining or leaving.
 type Rebalances struct {
 	Protocol string        `json:"protocol"` // classic or consumer
 	Members  int           `json:"members"`
@@ -110,7 +111,7 @@ type Rebalances struct {
 // Series is the time series of a flow, in equal intervals from the start of the measured window.
 type Series struct {
 	Interval time.Duration   `json:"interval_ns"`
-	Bytes    []int64         `json:"bytes"`    // answered in each interval
+	Bytes    []int64         `json:"bytes"`    // bytes completed in each interval
 	Worst    []time.Duration `json:"worst_ns"` // maximum latency in each interval; 0 without responses
 }
 
@@ -125,7 +126,7 @@ type Cost struct {
 	CPUPerMillion  float64 `json:"cpu_seconds_per_million_records,omitempty"`
 	RSSBytes       int64   `json:"rss_bytes,omitempty"`      // mean of the samples
 	MaxRSSBytes    int64   `json:"max_rss_bytes,omitempty"`  // highest sample
-	PeakRSSBytes   int64   `json:"peak_rss_bytes,omitempty"` // the kernel's own mark, since the process began
+	PeakRSSBytes   int64   `json:"peak_rss_bytes,omitempty"` // the kernel's high-water mark since the process started
 	Threads        int     `json:"threads,omitempty"`
 	WrittenBytes   int64   `json:"written_bytes,omitempty"` // by the disks that hold the broker's files, for all processes
 	ReadBytes      int64   `json:"read_bytes,omitempty"`
