@@ -66,7 +66,7 @@ func TestStartOnKafkasDirectory(t *testing.T) {
 	dir := kafkaDirectory(t)
 	var out, errs bytes.Buffer
 	code := run([]string{"--log.dirs", dir, "--listeners", "PLAINTEXT://127.0.0.1:0"}, nil, &out, &errs)
-	if code != exitFailed || !strings.Contains(errs.String(), "last used by Apache Kafka: kserver adopt "+dir) {
+	if code != exitFailed || !strings.Contains(errs.String(), "last used by Apache Kafka: run kserver adopt "+dir) {
 		t.Errorf("exit code %d:\n%s", code, &errs)
 	}
 }
