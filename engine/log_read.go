@@ -97,11 +97,10 @@ func (l *Log) readOnce(offset int64, maxBytes int, upTo int64, minOneBatch, noWa
 		return none, err
 	}
 	s := p.segment
-	f, err := s.acquire()
-	if err != nil {
+	if _, err := s.acquire(); err != nil {
 		return none, l.readFailed(err)
 	}
-	info, err := l.readPinned(p, readArgs{f, offset, int64(maxBytes), upTo, minOneBatch, noWait})
+	info, err := l.readPinned(p, readArgs{offset, int64(maxBytes), upTo, minOneBatch, noWait})
 	if err != nil || info.Range == nil {
 		s.release()
 	}
@@ -227,10 +226,6 @@ func segmentFor(segments []*LogSegment, offset int64) int {
 }
 
 type readArgs struct {
-	f interface {
-		ReadAt(p []byte, off int64) (int, error)
-		Fd() int
-	}
 	offset, maxBytes, upTo int64
 	minOneBatch, noWait    bool
 }
