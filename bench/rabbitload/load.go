@@ -53,7 +53,7 @@ type producer struct {
 	publisher publisher
 	window    window
 	course    []atomic.Int64 // bytes by interval, shared by all
-	room      chan struct{}  // a token per unconfirmed message; its capacity is the in-flight limit
+	slots     chan struct{}  // a token per unconfirmed message; its capacity is the in-flight limit
 	// sent holds the publish times of the unconfirmed messages, oldest first. It never overflows: a
 	// token is taken before a time is added, and returned after the time is removed.
 	sent chan time.Time
@@ -103,7 +103,7 @@ func run(ctx context.Context, o *options, connect connect) (*result, error) {
 
 func newProducer(o *options, pub publisher, course []atomic.Int64) *producer {
 	return &producer{
-		o: o, publisher: pub, course: course, room: make(chan struct{}, o.inFlight()), sent: make(chan time.Time, o.inFlight()),
+		o: o, publisher: pub, course: course, slots: make(chan struct{}, o.inFlight()), sent: make(chan time.Time, o.inFlight()),
 		latency: hdrhistogram.New(int64(time.Microsecond), int64(longestLatency), 2),
 	}
 }
@@ -133,7 +133,7 @@ func (p *producer) send(ctx context.Context) error {
 	}
 	for {
 		select {
-		case p.room <- struct{}{}:
+		case p.slots <- struct{}{}:
 		case <-ctx.Done():
 			return nil // take returns the cause
 		}
@@ -165,7 +165,7 @@ func (p *producer) take(ctx context.Context) error {
 			}
 		}
 		due.n--
-		<-p.room
+		<-p.slots
 		if due.refused {
 			p.failed++
 			continue

@@ -58,7 +58,7 @@ func TestTake(t *testing.T) {
 	p := newProducer(o, pub, make([]atomic.Int64, 100))
 	p.window = window{from, from.Add(time.Hour)}
 	for range 6 {
-		p.room <- struct{}{}
+		p.slots <- struct{}{}
 		p.sent <- time.Now()
 		if err := pub.publish(t.Context(), nil); err != nil {
 			t.Fatal(err)
@@ -72,8 +72,8 @@ func TestTake(t *testing.T) {
 	for i := range p.course {
 		bytes += p.course[i].Load()
 	}
-	if p.records != 2 || p.failed != 4 || bytes != 20 || p.latency.TotalCount() != 2 || len(p.room) != 0 {
-		t.Errorf("%d records, %d failed, %d bytes, %d latencies, %d in flight", p.records, p.failed, bytes, p.latency.TotalCount(), len(p.room))
+	if p.records != 2 || p.failed != 4 || bytes != 20 || p.latency.TotalCount() != 2 || len(p.slots) != 0 {
+		t.Errorf("%d records, %d failed, %d bytes, %d latencies, %d in flight", p.records, p.failed, bytes, p.latency.TotalCount(), len(p.slots))
 	}
 	r := newResult(o, []*producer{p}, usage{})
 	if err := r.write(&strings.Builder{}, ""); err == nil || !strings.Contains(err.Error(), "4 messages were refused") {
@@ -97,7 +97,7 @@ func TestTakeGivesUp(t *testing.T) {
 		}
 		p := newProducer(o, pub, nil)
 		ctx, cancel := context.WithCancel(t.Context())
-		p.room <- struct{}{}
+		p.slots <- struct{}{}
 		p.sent <- time.Now()
 		tt.end(tt.f, cancel)
 		if err := p.take(ctx); err == nil || !strings.Contains(err.Error(), tt.want) {

@@ -102,8 +102,8 @@ func comparePermissions(acls, before, after []aclLine) []command.Change {
 		r := l.rule()
 		kind, name, _ := strings.Cut(r.Principal, ":")
 		host, _ := netip.ParseAddr(l.Host) // the zero address if the ACL is for all hosts
-		who := acl.Requester{Type: kind, Name: name, Host: host}
-		c := command.Change{What: what, Old: permissions(a.Permitted(&old, &who, r.Resource, r.Name), r.Resource), New: permissions(a.Permitted(&now, &who, r.Resource, r.Name), r.Resource)}
+		caller := acl.Requester{Type: kind, Name: name, Host: host}
+		c := command.Change{What: what, Old: permissions(a.Permitted(&old, &caller, r.Resource, r.Name), r.Resource), New: permissions(a.Permitted(&now, &caller, r.Resource, r.Name), r.Resource)}
 		if deref(c.Old) == deref(c.New) {
 			c.Note = "unchanged because of other ACLs"
 		}

@@ -47,12 +47,12 @@ func (p *parser) buildAuthorizer() *acl.Authorizer {
 		if text = strings.TrimSpace(text); text == "" {
 			continue
 		}
-		who, err := acl.ParsePrincipal(text)
+		principal, err := acl.ParsePrincipal(text)
 		if err != nil {
 			p.fail("super.users", "names "+err.Error(), "correct it")
 			continue
 		}
-		a.SuperUsers = append(a.SuperUsers, who)
+		a.SuperUsers = append(a.SuperUsers, principal)
 	}
 	return a
 }

@@ -59,9 +59,9 @@ func (r Record) size() int { return recordOverhead + len(r.Key) + len(r.Value) }
 // batches as needed. After an error, a prefix of the records may have been written.
 func (ev *Event) WriteInParts(records []Record) error {
 	for len(records) > 0 {
-		n, room := 1, ev.sh.storage.MaxBatchBytes(ev.sh.partition)-batchOverhead-records[0].size()
-		for ; n < len(records) && records[n].size() <= room; n++ {
-			room -= records[n].size()
+		n, available := 1, ev.sh.storage.MaxBatchBytes(ev.sh.partition)-batchOverhead-records[0].size()
+		for ; n < len(records) && records[n].size() <= available; n++ {
+			available -= records[n].size()
 		}
 		if err := ev.Write(records[:n]...); err != nil {
 			return err

@@ -165,9 +165,9 @@ func (c *SessionCache) addFollower(parts []FetchPartition, usesTopicID bool) *Fe
 		}
 	}
 	slices.SortFunc(followers, func(a, b *FetchSession) int { return a.lastUsed.Compare(b.lastUsed) })
-	now, room := c.now(), c.followerLimit(c.followerParts+len(parts))
+	now, maxParts := c.now(), c.followerLimit(c.followerParts+len(parts))
 	for i, s := range followers {
-		full := len(followers)-i >= maxFollowerSessions || c.followerParts+len(parts) > room
+		full := len(followers)-i >= maxFollowerSessions || c.followerParts+len(parts) > maxParts
 		if !full && now.Sub(s.lastUsed) <= sessionEvictionAge {
 			break
 		}

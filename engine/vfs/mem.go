@@ -482,8 +482,8 @@ func (h *memHandle) WriteAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	var full error
-	if room := h.m.room(int64(len(h.f.data))); off+int64(len(p)) > room {
-		p = p[:max(0, min(int64(len(p)), room-off))]
+	if maxSize := h.m.maxSize(int64(len(h.f.data))); off+int64(len(p)) > maxSize {
+		p = p[:max(0, min(int64(len(p)), maxSize-off))]
 		full = pathErr("write", h.path, syscall.ENOSPC)
 	}
 	if len(p) > 0 {
@@ -495,8 +495,8 @@ func (h *memHandle) WriteAt(p []byte, off int64) (int, error) {
 	return len(p), full
 }
 
-// room returns the size to which a file of size bytes may grow.
-func (m *Mem) room(size int64) int64 {
+// maxSize returns the size to which a file of size bytes may grow.
+func (m *Mem) maxSize(size int64) int64 {
 	if m.capacity == 0 {
 		return memUnlimited
 	}

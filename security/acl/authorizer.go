@@ -45,9 +45,9 @@ type Authorizer struct {
 }
 
 // IsSuperUser reports whether the principal may do everything.
-func (a *Authorizer) IsSuperUser(who *Requester) bool {
+func (a *Authorizer) IsSuperUser(caller *Requester) bool {
 	for i := range a.SuperUsers {
-		if s := &a.SuperUsers[i]; s.Name == who.Name && s.Type == who.Type {
+		if s := &a.SuperUsers[i]; s.Name == caller.Name && s.Type == caller.Type {
 			return true
 		}
 	}
@@ -56,14 +56,14 @@ func (a *Authorizer) IsSuperUser(who *Requester) bool {
 
 // Permitted returns the operations that the client may perform on a resource. A nil set means that the
 // ACLs are not loaded yet: only super users are allowed, regardless of Open.
-func (a *Authorizer) Permitted(s *Set, who *Requester, kind Resource, name string) Operations {
-	if a.IsSuperUser(who) {
+func (a *Authorizer) Permitted(s *Set, caller *Requester, kind Resource, name string) Operations {
+	if a.IsSuperUser(caller) {
 		return everything
 	}
 	if s == nil {
 		return 0
 	}
-	allowed, denied := s.evaluate(who, kind, name)
+	allowed, denied := s.evaluate(caller, kind, name)
 	if a.Open && allowed|denied == 0 && !s.hasACL(kind, name) {
 		return everything
 	}
@@ -71,14 +71,14 @@ func (a *Authorizer) Permitted(s *Set, who *Requester, kind Resource, name strin
 }
 
 // evaluate returns the operations that the ACLs matching the client and the resource allow and deny.
-func (s *Set) evaluate(who *Requester, kind Resource, name string) (allowed, denied Operations) {
+func (s *Set) evaluate(caller *Requester, kind Resource, name string) (allowed, denied Operations) {
 	var buf [keyBytes]byte
-	for _, p := range [...]Principal{{who.Type, who.Name}, wildcardPrincipal} {
+	for _, p := range [...]Principal{{caller.Type, caller.Name}, wildcardPrincipal} {
 		key := appendKey(buf[:0], kind, p.Type, p.Name, name)
 		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledACL]) bool {
 			for h := range list.values {
 				switch {
-				case h.exact && length < len(key), !h.from(who.Host):
+				case h.exact && length < len(key), !h.from(caller.Host):
 				case h.binding.Permission == Deny:
 					denied |= h.ops
 				default:
@@ -96,18 +96,18 @@ func (h *compiledACL) from(host netip.Addr) bool { return h.all || h.host == hos
 
 // PermittedSomewhere reports whether the client may perform op on at least one resource of a type,
 // including a resource that does not exist yet (Kafka's authorizeByResourceType).
-func (a *Authorizer) PermittedSomewhere(s *Set, who *Requester, op Operation, kind Resource) (found bool) {
+func (a *Authorizer) PermittedSomewhere(s *Set, caller *Requester, op Operation, kind Resource) (found bool) {
 	const any = "hardcode" // the resource name that Kafka uses to probe for unrestricted access
-	if a.Permitted(s, who, kind, any).Has(op) {
+	if a.Permitted(s, caller, kind, any).Has(op) {
 		return true
 	}
 	if s == nil {
 		return false
 	}
-	for _, p := range [...]Principal{{who.Type, who.Name}, wildcardPrincipal} {
+	for _, p := range [...]Principal{{caller.Type, caller.Name}, wildcardPrincipal} {
 		s.byPrincipal.under(string(appendKey(nil, kind, p.Type, p.Name, "")), func(name string, list *tree[compiledACL]) bool {
 			for h := range list.values {
-				if h.binding.Permission == Allow && h.from(who.Host) && (h.binding.Operation == op || h.binding.Operation == All) && !s.deniedEverywhere(who, op, kind, name, h.exact) {
+				if h.binding.Permission == Allow && h.from(caller.Host) && (h.binding.Operation == op || h.binding.Operation == All) && !s.deniedEverywhere(caller, op, kind, name, h.exact) {
 					found = true
 				}
 			}
@@ -118,12 +118,12 @@ func (a *Authorizer) PermittedSomewhere(s *Set, who *Requester, op Operation, ki
 }
 
 // deniedEverywhere reports whether ACLs deny op on every resource that the name or prefix covers.
-func (s *Set) deniedEverywhere(who *Requester, op Operation, kind Resource, name string, exact bool) (denied bool) {
-	for _, p := range [...]Principal{{who.Type, who.Name}, wildcardPrincipal} {
+func (s *Set) deniedEverywhere(caller *Requester, op Operation, kind Resource, name string, exact bool) (denied bool) {
+	for _, p := range [...]Principal{{caller.Type, caller.Name}, wildcardPrincipal} {
 		key := appendKey(nil, kind, p.Type, p.Name, name)
 		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledACL]) bool {
 			for h := range list.values {
-				denied = denied || h.binding.Permission == Deny && h.ops.Has(op) && h.from(who.Host) && (!h.exact || exact && length == len(key))
+				denied = denied || h.binding.Permission == Deny && h.ops.Has(op) && h.from(caller.Host) && (!h.exact || exact && length == len(key))
 			}
 			return !denied
 		})

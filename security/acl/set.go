@@ -55,8 +55,8 @@ func (r *Binding) scope() (name string, exact bool) {
 // keys returns the ACL's keys in byPrincipal and byName.
 func (r *Binding) keys() (byPrincipal, byName string) {
 	name, _ := r.scope()
-	kind, who, _ := strings.Cut(r.Principal, ":")
-	return string(appendKey(nil, r.Resource, kind, who, name)), string([]byte{byte(r.Resource)}) + name
+	kind, user, _ := strings.Cut(r.Principal, ":")
+	return string(appendKey(nil, r.Resource, kind, user, name)), string([]byte{byte(r.Resource)}) + name
 }
 
 // entry distinguishes an ACL from others with the same principal and resource.

@@ -17,9 +17,9 @@ const (
 // Exchange is the server's side of one login.
 type Exchange interface {
 	// Next processes a client message. The response must be sent to the client, even if it is empty.
-	// who is nil until authentication succeeds. Success or an error ends the exchange; every error
+	// identity is nil until authentication succeeds. Success or an error ends the exchange; every error
 	// that a client can cause is a *Refusal.
-	Next(message []byte) (response []byte, who *Identity, err error)
+	Next(message []byte) (response []byte, identity *Identity, err error)
 }
 
 // Refuser is an Exchange that sends a refusal as a response, and fails only when the client

@@ -62,11 +62,11 @@ func NewGSSAPI(cfg KerberosConfig) Exchange {
 }
 
 // Next implements Exchange.
-func (s *gssapiServer) Next(message []byte) (response []byte, who *Identity, err error) {
+func (s *gssapiServer) Next(message []byte) (response []byte, identity *Identity, err error) {
 	defer func() {
 		// The Kerberos library panics on some truncated messages.
 		if wrong := recover(); wrong != nil {
-			response, who, err = nil, nil, refuse("the message cannot be read: %v", wrong)
+			response, identity, err = nil, nil, refuse("the message cannot be read: %v", wrong)
 		}
 	}()
 	return s.next(message)

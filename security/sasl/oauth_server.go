@@ -47,13 +47,13 @@ func (s *oauthServer) Next(message []byte) ([]byte, *Identity, error) {
 	if token == nil {
 		return nil, nil, refuse("the first message has no bearer token")
 	}
-	who, err := s.verifier.Verify(token[1])
+	identity, err := s.verifier.Verify(token[1])
 	if err != nil {
 		s.refusal = &Refusal{Public: `{"status":"invalid_token"}`, Reason: err.Error()}
 		return []byte(s.refusal.Public), nil, nil
 	}
-	if id, ok := plainName(m[1]); !ok || id != "" && id != who.User {
-		return nil, nil, refusePublicly("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", id, who.User)
+	if id, ok := plainName(m[1]); !ok || id != "" && id != identity.User {
+		return nil, nil, refusePublicly("Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)", id, identity.User)
 	}
-	return []byte{}, &who, nil
+	return []byte{}, &identity, nil
 }

@@ -27,7 +27,7 @@ type scramServer struct {
 	credentials Credentials
 	nonce       func() string
 
-	who        Identity
+	identity   Identity
 	exists     bool
 	credential ScramCredential
 	ownNonce   string // the client's nonce
@@ -72,9 +72,9 @@ func (s *scramServer) first(message string) ([]byte, error) {
 	if id, ok := plainName(authzid); !ok || id != "" && id != user {
 		return nil, refusePublicly("Authentication failed: Client requested an authorization id that is different from username")
 	}
-	s.who = Identity{User: user, Token: strings.Contains(strings.ToLower(extensions)+",", ",tokenauth=true,")}
-	if s.who.Token {
-		s.credential, s.who.User, s.who.Expires, s.exists = s.credentials.Token(s.mechanism, user)
+	s.identity = Identity{User: user, Token: strings.Contains(strings.ToLower(extensions)+",", ",tokenauth=true,")}
+	if s.identity.Token {
+		s.credential, s.identity.User, s.identity.Expires, s.exists = s.credentials.Token(s.mechanism, user)
 	} else {
 		s.credential, s.exists = s.credentials.User(s.mechanism, user)
 	}
@@ -110,15 +110,15 @@ func (s *scramServer) final(message string) ([]byte, *Identity, error) {
 	stored.Write(key)
 	right := hmac.Equal(stored.Sum(nil), s.credential.StoredKey)
 	switch {
-	case !s.exists && s.who.Token:
+	case !s.exists && s.identity.Token:
 		return nil, nil, refuse("there is no such delegation token")
 	case !s.exists:
-		return nil, nil, refuse("user %q has no credential for %s", s.who.User, s.mechanism)
+		return nil, nil, refuse("user %q has no credential for %s", s.identity.User, s.mechanism)
 	case !right:
-		return nil, nil, refuse("wrong password for user %q", s.who.User)
+		return nil, nil, refuse("wrong password for user %q", s.identity.User)
 	}
 	signature := s.mechanism.hmac(s.credential.ServerKey, signed)
-	return bytes.Join([][]byte{[]byte("v="), base64.StdEncoding.AppendEncode(nil, signature)}, nil), &s.who, nil
+	return bytes.Join([][]byte{[]byte("v="), base64.StdEncoding.AppendEncode(nil, signature)}, nil), &s.identity, nil
 }
 
 // plainName decodes the escaped '=' and ',' in a name.

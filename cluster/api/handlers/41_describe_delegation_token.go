@@ -35,7 +35,7 @@ func handle41DescribeDelegationToken(b *Broker, r *Request) {
 			return protocol.Principal{Type: o.PrincipalType, Name: o.PrincipalName}.String()
 		})
 		for t := range r.visibleTokens(b.Image()) {
-			if t.Expires >= now && (req.Owners == nil || slices.ContainsFunc(tokenViewers(t), func(who string) bool { return owners[who] > 0 })) {
+			if t.Expires >= now && (req.Owners == nil || slices.ContainsFunc(tokenViewers(t), func(principal string) bool { return owners[principal] > 0 })) {
 				resp.TokenDetails = append(resp.TokenDetails, describeToken(t, secret))
 			}
 		}
@@ -55,9 +55,9 @@ func describeToken(t *metadata.DelegationToken, secret string) kmsg.DescribeDele
 	d.TokenRequesterPrincipalType, d.TokenRequesterPrincipalName = splitPrincipal(t.Requester)
 	d.IssueTimestamp, d.ExpiryTimestamp, d.MaxTimestamp = t.Issued, t.Expires, t.Max
 	d.TokenID, d.HMAC = t.ID, sasl.TokenHMAC(secret, t.ID)
-	for _, who := range t.Renewers {
+	for _, principal := range t.Renewers {
 		renewer := kmsg.NewDescribeDelegationTokenResponseTokenDetailRenewer()
-		renewer.PrincipalType, renewer.PrincipalName = splitPrincipal(who)
+		renewer.PrincipalType, renewer.PrincipalName = splitPrincipal(principal)
 		d.Renewers = append(d.Renewers, renewer)
 	}
 	return d

@@ -96,12 +96,12 @@ func (p *describePage) named(topics []kmsg.DescribeTopicPartitionsRequestTopic) 
 	slices.Sort(names)
 	names = slices.Compact(names)
 	var refused []kmsg.DescribeTopicPartitionsResponseTopic // returned on every page, as in Kafka
-	room := true
+	fits := true
 	for _, name := range names {
 		if t, hidden := p.r.visibleTopic(p.image, name); hidden {
 			refused = append(refused, describedTopic(&name, refusedTopic))
-		} else if room {
-			room = p.add(name, t)
+		} else if fits {
+			fits = p.add(name, t)
 		}
 	}
 	p.resp.Topics = append(p.resp.Topics, refused...)

@@ -83,8 +83,8 @@ func (r *Request) permitted(kind acl.Resource, name string) acl.Operations {
 	if b == nil {
 		return kind.Supported()
 	}
-	who := r.requester()
-	return b.Configs.Authorizer.Permitted(b.ACLs(r.Key), &who, kind, name)
+	caller := r.requester()
+	return b.Configs.Authorizer.Permitted(b.ACLs(r.Key), &caller, kind, name)
 }
 
 func (r *Request) requester() acl.Requester {

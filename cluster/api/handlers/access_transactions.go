@@ -27,9 +27,9 @@ func checkInitProducerID(r *Request, req *kmsg.InitProducerIDRequest) kmsg.Respo
 			return nil
 		}
 	} else {
-		b, who := r.access.broker, r.requester()
+		b, caller := r.access.broker, r.requester()
 		if r.maySee(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) ||
-			b.Configs.Authorizer.PermittedSomewhere(b.ACLs(r.Key), &who, acl.Write, acl.Topic) {
+			b.Configs.Authorizer.PermittedSomewhere(b.ACLs(r.Key), &caller, acl.Write, acl.Topic) {
 			return nil
 		}
 		code = protocol.ClusterAuthorizationFailed

@@ -31,7 +31,7 @@ func tokenMillis(ms int64) time.Duration {
 }
 
 // expiryChange is a controller method that changes a token's expiry time: RenewToken or ExpireToken.
-type expiryChange func(timeout time.Duration, hmac []byte, who string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error))
+type expiryChange func(timeout time.Duration, hmac []byte, principal string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error))
 
 // changeTokenExpiry changes a token's expiry time through the controller, and replies with the new time, or
 // with an error and -1.

@@ -127,18 +127,18 @@ func (s *Session) Next(message []byte) (challenge []byte, lifetime time.Duration
 		text := fmt.Sprintf("The SASL message has %d bytes, more than sasl.server.max.receive.size.", len(message))
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, text, text)
 	}
-	challenge, who, err := s.exchange.Next(message)
+	challenge, identity, err := s.exchange.Next(message)
 	switch {
 	case err != nil:
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, s.public(err), err.Error())
-	case who == nil:
+	case identity == nil:
 		if r, ok := s.exchange.(sasl.Refuser); ok && r.Refusal() != nil {
 			s.announced = fmt.Errorf("%w: %s: %s", ErrRefused, s.mechanism.name, r.Refusal().Reason)
 			s.logins.refused.Add(1)
 		}
 		return challenge, 0, nil
 	}
-	principal := protocol.Principal{Type: protocol.UserType, Name: who.User, TokenAuthenticated: who.Token}
+	principal := protocol.Principal{Type: protocol.UserType, Name: identity.User, TokenAuthenticated: identity.Token}
 	if s.done && (principal.Type != s.principal.Type || principal.Name != s.principal.Name) {
 		text := fmt.Sprintf("Cannot change principals during re-authentication from %s.%s: %s.%s",
 			s.principal.Type, s.principal.Name, principal.Type, principal.Name)
@@ -150,7 +150,7 @@ func (s *Session) Next(message []byte) (challenge []byte, lifetime time.Duration
 		s.logins.first.Add(1)
 	}
 	s.principal, s.done, s.exchange = principal, true, nil
-	return challenge, s.setExpiry(who.Expires), nil
+	return challenge, s.setExpiry(identity.Expires), nil
 }
 
 // refuse fails the login. text is for the client, and reason for the log.

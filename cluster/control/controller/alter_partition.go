@@ -48,8 +48,8 @@ func (c *Controller) alterPartition(req *kmsg.AlterPartitionRequest, done func(*
 }
 
 // planISR validates a leader's request for one partition. It returns the partition's response and the
-// record to write, if any. room is false when the batch is full.
-func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic [16]byte, req *kmsg.AlterPartitionRequestTopicPartition, room bool) (kmsg.AlterPartitionResponseTopicPartition, metadata.Record) {
+// record to write, if any. fits is false when the batch is full.
+func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic [16]byte, req *kmsg.AlterPartitionRequestTopicPartition, fits bool) (kmsg.AlterPartitionResponseTopicPartition, metadata.Record) {
 	out := kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition = req.Partition
 	refuse := func(code protocol.ErrorCode) (kmsg.AlterPartitionResponseTopicPartition, metadata.Record) {
@@ -73,7 +73,7 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 		isr = append(isr, m.BrokerID)
 	}
 	switch {
-	case !room:
+	case !fits:
 		return refuse(protocol.RequestTimedOut)
 	case req.LeaderEpoch > p.LeaderEpoch || req.PartitionEpoch > p.PartitionEpoch:
 		return refuse(protocol.NotController) // the broker has newer metadata than this controller

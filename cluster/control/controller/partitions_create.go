@@ -72,8 +72,8 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 }
 
 // planAddedPartitions validates one topic and returns the records of its new partitions. It returns errTooLarge
-// if there would be more than room records.
-func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartitions, room int, permit Permit) ([]metadata.Record, *protocol.Error) {
+// if there would be more records than available.
+func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartitions, available int, permit Permit) ([]metadata.Record, *protocol.Error) {
 	topic, ok := image.Topic(t.Name)
 	if !ok {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicOrPartition}
@@ -91,7 +91,7 @@ func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartit
 		return nil, protocol.Errorf(protocol.InvalidReplicaAssignment,
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", more, len(t.Assignments))
 	}
-	if more > room {
+	if more > available {
 		return nil, errTooLarge
 	}
 	if err := permit.check(more); err != nil {

@@ -87,10 +87,10 @@ func (c *Controller) CreateToken(timeout time.Duration, t NewToken, done func(me
 }
 
 // RenewToken sets the token with this HMAC to expire after period, or after TokenConfig.Lifetime if
-// period is longer or not positive. who must be the token's owner or one of its renewers.
-func (c *Controller) RenewToken(timeout time.Duration, hmac []byte, who string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error)) {
+// period is longer or not positive. principal must be the token's owner or one of its renewers.
+func (c *Controller) RenewToken(timeout time.Duration, hmac []byte, principal string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error)) {
 	c.changeToken(timeout, func(image *metadata.MetadataImage, now int64) (metadata.DelegationToken, []metadata.Record, *protocol.Error) {
-		token, err := c.tokenOf(image, hmac, who)
+		token, err := c.tokenOf(image, hmac, principal)
 		switch {
 		case err != nil:
 			return token, nil, err
@@ -107,10 +107,10 @@ func (c *Controller) RenewToken(timeout time.Duration, hmac []byte, who string, 
 }
 
 // ExpireToken sets the token with this HMAC to expire after period, or deletes it if period is
-// negative. who must be the token's owner or one of its renewers.
-func (c *Controller) ExpireToken(timeout time.Duration, hmac []byte, who string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error)) {
+// negative. principal must be the token's owner or one of its renewers.
+func (c *Controller) ExpireToken(timeout time.Duration, hmac []byte, principal string, period time.Duration, done func(metadata.DelegationToken, *protocol.Error)) {
 	c.changeToken(timeout, func(image *metadata.MetadataImage, now int64) (metadata.DelegationToken, []metadata.Record, *protocol.Error) {
-		token, err := c.tokenOf(image, hmac, who)
+		token, err := c.tokenOf(image, hmac, principal)
 		switch {
 		case err != nil:
 			return token, nil, err
@@ -143,11 +143,11 @@ func (c *Controller) changeToken(timeout time.Duration,
 	}, func(err error) []outcome { return []outcome{{err: asError(err)}} }, func(o []outcome) { done(o[0].token, o[0].err) })
 }
 
-// tokenOf finds a token by its HMAC, and checks that who is its owner or one of its renewers.
-func (c *Controller) tokenOf(image *metadata.MetadataImage, shown []byte, who string) (metadata.DelegationToken, *protocol.Error) {
+// tokenOf finds a token by its HMAC, and checks that principal is its owner or one of its renewers.
+func (c *Controller) tokenOf(image *metadata.MetadataImage, shown []byte, principal string) (metadata.DelegationToken, *protocol.Error) {
 	for _, t := range image.DelegationTokens() {
 		if hmac.Equal(sasl.TokenHMAC(c.cfg.Tokens.Secret, t.ID), shown) {
-			if t.Owner != who && !slices.Contains(t.Renewers, who) {
+			if t.Owner != principal && !slices.Contains(t.Renewers, principal) {
 				return *t, errNotRenewer
 			}
 			return *t, nil

@@ -40,13 +40,13 @@ func wireBytes(raft [][]byte) (n int) {
 
 // transmit sends m, in several parts if it is too large.
 func (q *Quorum) transmit(to Member, m Message) {
-	room := q.payloadLimit(to.ID)
-	if wireBytes(m.Raft) <= room {
+	maxBytes := q.payloadLimit(to.ID)
+	if wireBytes(m.Raft) <= maxBytes {
 		q.cfg.Send(to, m)
 		return
 	}
 	for _, whole := range m.Raft {
-		for _, part := range fragments(whole, room) {
+		for _, part := range fragments(whole, maxBytes) {
 			q.cfg.Send(to, Message{From: m.From, Empty: m.Empty, Raft: [][]byte{part}})
 		}
 	}

@@ -83,11 +83,11 @@ func (f *inFlight) extend(last int64) {
 func (f *inFlight) take(a *acquisition, l *limits, first, last int64) (more bool) {
 	reach := last
 	if last >= f.end {
-		switch room := int64(l.locks) - f.locked(); {
-		case room <= 0:
+		switch available := int64(l.locks) - f.locked(); {
+		case available <= 0:
 			reach = f.end - 1
 		case a.exact:
-			reach = min(last, f.end+room-1)
+			reach = min(last, f.end+available-1)
 		}
 		f.extend(reach)
 	}

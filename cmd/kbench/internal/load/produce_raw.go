@@ -64,7 +64,7 @@ type rawProducer struct {
 type rawLink struct {
 	conn   *wire.Conn
 	reader *wire.ProduceReader
-	room   chan struct{} // one token per unanswered request; its capacity is the pipeline
+	slots  chan struct{} // one token per unanswered request; its capacity is the pipeline
 	// flying holds the in-flight requests, in order. It never overflows: the writer takes a token
 	// before it adds a request, and the reader returns the token after it removes one.
 	flying chan flight
@@ -119,7 +119,7 @@ func newRawLink(ctx context.Context, o *ProduceOptions, addr string) (*rawLink, 
 	if o.InFlight > 0 {
 		inFlight = o.InFlight
 	}
-	return &rawLink{conn: conn, reader: reader, room: make(chan struct{}, inFlight), flying: make(chan flight, inFlight)}, nil
+	return &rawLink{conn: conn, reader: reader, slots: make(chan struct{}, inFlight), flying: make(chan flight, inFlight)}, nil
 }
 
 // prepare encodes the frames. They are valid on every link, because all links go to the same
@@ -259,7 +259,7 @@ func (p *rawProducer) send(ctx context.Context) error {
 		link := p.links[int(corr)%len(p.links)]
 		if p.o.Acks != 0 {
 			select {
-			case link.room <- struct{}{}:
+			case link.slots <- struct{}{}:
 			case <-ctx.Done():
 				p.m.Unsent(int64(p.count))
 				return nil
@@ -326,7 +326,7 @@ func (p *rawProducer) receive(l *rawLink) error {
 		if err := p.answered(l, f); err != nil {
 			return err
 		}
-		<-l.room
+		<-l.slots
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ type account struct {
 // certificates. It checks the service's user if there is one, and otherwise the caller. If the caller
 // is root, which has all permissions, it checks the owner of each log directory instead.
 func Permissions(b *configs.Broker, service Service) (findings []Finding) {
-	var who account
+	var runAs account
 	for _, dir := range b.Storage.AllDirs() {
 		dir, _ = filepath.Abs(dir) // logDir reports an error
 		name := cmp.Or(service.User, strconv.Itoa(os.Getuid()))
@@ -46,10 +46,10 @@ func Permissions(b *configs.Broker, service Service) (findings []Finding) {
 			name = strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid))
 		}
 		var err error
-		if who, err = findAccount(name, service.Group); err != nil {
+		if runAs, err = findAccount(name, service.Group); err != nil {
 			return []Finding{{Problem, "user", err.Error(), "create the user, or change User= of the service"}}
 		}
-		findings = append(findings, who.dataFiles(dir, service.StateDirs)...)
+		findings = append(findings, runAs.dataFiles(dir, service.StateDirs)...)
 	}
 	files := []string{service.Config}
 	for _, s := range b.Network.Security {
@@ -60,8 +60,8 @@ func Permissions(b *configs.Broker, service Service) (findings []Finding) {
 	slices.Sort(files)
 	for _, path := range slices.Compact(files) {
 		if path, err := filepath.Abs(path); err == nil && service.User != "" && isFile(path) {
-			if at := who.obstacle(path, unix.R_OK); at != "" {
-				findings = append(findings, Finding{Problem, "file " + path, "user " + who.name + " cannot read " + at,
+			if at := runAs.obstacle(path, unix.R_OK); at != "" {
+				findings = append(findings, Finding{Problem, "file " + path, "user " + runAs.name + " cannot read " + at,
 					"give that user or its group permission to read it"})
 			}
 		}
