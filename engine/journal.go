@@ -258,7 +258,7 @@ func (j *commitJournal) abandon() {
 type JournalStats struct {
 	Rounds uint64 // rounds made durable by the journal
 	Bytes  uint64 // bytes written, including frame headers and padding
-	// Refused counts the rounds that did not fit in the journal and synced their segments instead.
+	// Refused counts commit rounds too large for the journal's free space. Their segments were synced instead.
 	Refused uint64
 	Flushes uint64 // times that the journaled segments were synced
 	Size    int64  // bytes of its files

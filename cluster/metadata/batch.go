@@ -63,7 +63,7 @@ func DecodeBatch(b recordbatch.Batch) (Committed, error) {
 // EncodeBatch encodes records as one batch of the metadata log.
 func EncodeBatch(records []Record, nowMs int64) (recordbatch.Batch, error) {
 	if len(records) > MaxRecordsPerBatch {
-		panic(fmt.Sprintf("metadata: batch of %d records", len(records)))
+		panic(fmt.Sprintf("metadata: invalid number of records in a batch: %d", len(records)))
 	}
 	builder := recordbatch.NewBuilder(recordbatch.BuilderConfig{PartitionLeaderEpoch: QuorumEpoch})
 	var value []byte

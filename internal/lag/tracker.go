@@ -131,8 +131,8 @@ func (l *Lag) next() (p Position, ok bool) {
 	return p, l.Records > 0 && p.Offset < l.End
 }
 
-// missing returns the positions whose timestamps this round looks up: the longest waiting first, and
-// among those the greatest lag first.
+// missing returns the positions that need a timestamp lookup in this round. They are sorted by
+// waiting time and then by lag, both descending.
 func (t *Tracker) missing(now time.Time, groups map[string][]Lag) []Position {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -283,7 +283,7 @@ func TestNewKeys(t *testing.T) {
 	if _, err := newKerberosClient(path).login(t, cfg); err != nil {
 		t.Error(err)
 	}
-	for principal, want := range map[string]string{"kafka/other@R": "has no key of kafka/other@R", "kafka/@R": "is not of the form"} {
+	for principal, want := range map[string]string{"kafka/other@R": "has no key for kafka/other@R", "kafka/@R": "is not of the form"} {
 		if _, err := OpenKeytab(path, principal, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", principal, err)
 		}

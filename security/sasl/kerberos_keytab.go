@@ -70,7 +70,7 @@ func (k *Keytab) read() (*keytab.Keytab, error) {
 			return keys, nil
 		}
 	}
-	return k.keys, fmt.Errorf("%s has no key of %s", k.path, k.Principal())
+	return k.keys, fmt.Errorf("%s has no key for %s", k.path, k.Principal())
 }
 
 // parseKeytab parses a keytab. It hides the library's errors, which contain the file's bytes and thus

@@ -143,8 +143,8 @@ func newProduce(b *Broker, r *Request) *delayedProduce {
 	return d
 }
 
-// markReusable marks the request as reusable. The next call to its Responder must end the request, and only
-// the caller may still refer to it.
+// markReusable allows reuse of the request. The caller must hold the only reference to it, and the
+// next call to the Responder must complete the request.
 func (d *delayedProduce) markReusable() {
 	if cap(d.appended) > keptParts || cap(d.req.Topics) > keptParts || cap(d.resp.Topics) > keptParts {
 		d.r.produce = nil
@@ -257,8 +257,8 @@ type appended struct {
 	info      engine.AppendInfo
 }
 
-// append appends to each partition and fills in the results known so far. It stops at a partition
-// that is too expensive or must wait; the next call resumes there.
+// append appends to each partition and fills in the results known so far. It stops when an append
+// must wait or is too expensive to run here. The next call resumes at that partition.
 func (d *delayedProduce) append() appendStop {
 	topics := d.req.Topics
 	if len(d.resp.Topics) == 0 {

@@ -74,8 +74,8 @@ type Client struct {
 	Telemetry atomic.Bool
 	// Shares is set if the share manager must be notified when the connection closes.
 	Shares atomic.Bool
-	// broker is the node id plus 1 of the peer that sends broker heartbeats or Raft messages on this
-	// connection, and 0 for all other connections.
+	// broker is the peer's node id plus 1 if this connection carries broker heartbeats or Raft
+	// messages. Otherwise it is 0.
 	broker atomic.Int32
 }
 

@@ -14,8 +14,8 @@ type credentials struct {
 	image  func() *metadata.MetadataImage
 	now    func() time.Time
 	tokens *tokens
-	// own is the user from the node's configuration, or "". Its password is accepted as long as the
-	// metadata has no credential for that user.
+	// own is the username in the node's JAAS configuration, or "". Its configured password works while
+	// the metadata has no credential for that user.
 	own           string
 	ownCredential sasl.ScramCredential
 	preferOwn     func() bool // see Config.PreferOwn

@@ -53,7 +53,7 @@ type Config struct {
 	// InitialVoters means that the addresses in Voters apply only until the log has a member list.
 	InitialVoters bool
 	// Founder, if set, is this controller's own entry among the bootstrap servers. It allows the
-	// controller to form a new cluster with those at Addresses.
+	// controller to form a new cluster with the controllers in Addresses.
 	Founder Member
 	// JoinOnly means that this controller is expected to wait until others have formed a cluster.
 	JoinOnly bool

@@ -87,8 +87,8 @@ func newSecrets(cfg Config) *secrets {
 	return &secrets{strings.NewReplacer(pairs...)}
 }
 
-// ofPlainSetting reports whether a variable sets a key that is not secret, such as the lifetime of
-// tokens.
+// ofPlainSetting reports whether an environment variable sets a configuration key that is not
+// secret, such as the lifetime of tokens.
 func ofPlainSetting(name string) bool {
 	settings, _ := configs.ParseEnvironment([]string{name + "="})
 	if len(settings) == 0 {
