@@ -161,7 +161,7 @@ func texts(raw json.RawMessage) (out []string, err error) {
 func openUnsecured(token string) ([]byte, error) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 || parts[2] != "" {
-		return nil, errors.New("the token is not an unsigned JWT of the form header.claims.")
+		return nil, errors.New("the token does not have the form header.claims. of an unsigned JWT")
 	}
 	var header struct{ Alg string }
 	if raw, err := base64.RawURLEncoding.DecodeString(parts[0]); err != nil || json.Unmarshal(raw, &header) != nil || header.Alg != "none" {
