@@ -37,9 +37,9 @@
 // Clients check that acknowledged records are present exactly once and in order, and that the latest
 // offset never decreases. Other clients run transactions; internal/history checks what they and the
 // read_committed consumers saw. Members of consumer and streams groups check that no other member owns
-// their assignment. Members of share groups check that an accepted record is never redelivered. A user
-// without ACLs must always be denied. At the end, each replica of a compacted partition must yield the
-// latest committed record of each key and nothing else (compacted.go).
+// their assignment. Members of share groups check that the latest leader never redelivers an accepted
+// record. A user without ACLs must always be denied. At the end, each replica of a compacted partition
+// must yield the latest committed record of each key and nothing else (compacted.go).
 //
 // Some histories contain more faults than a cluster guarantees to survive. losses.go defines exactly
 // when records may be lost.

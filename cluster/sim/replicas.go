@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -39,6 +40,14 @@ func (l *committedLog) end() int64 {
 		return 0
 	}
 	return l.batches[len(l.batches)-1].NextOffset()
+}
+
+// superseded reports whether m has led the partition since it started, and another node has led after it.
+func (l *committedLog) superseded(m *machine) bool {
+	if l == nil || !m.up() || l.leaders[l.latest] == m.running {
+		return false
+	}
+	return slices.Contains(slices.Collect(maps.Values(l.leaders)), m.running)
 }
 
 // accepts reports whether a batch below the end offset equals the committed batch, or its compacted

@@ -18,8 +18,8 @@ const (
 )
 
 // sharer is a member of a share group (KIP-932). It fetches from one partition at a time, and accepts
-// or releases the records. A record whose acceptance was confirmed must never be redelivered, and at
-// the end all records must be accepted.
+// or releases the records. A record whose acceptance was confirmed must never be redelivered by the
+// latest leader, and at the end all records must be accepted.
 type sharer struct {
 	*client
 	name  string
@@ -90,7 +90,9 @@ func (s *sharer) take() {
 		return
 	}
 	from := partition{topicName, s.takes[s.w.rand.IntN(len(s.takes))]}
-	s.ask(from, func(leader) kmsg.Request {
+	var stale bool
+	s.ask(from, func(to leader) kmsg.Request {
+		stale = s.w.checks.logNamed(from).superseded(s.w.machine(to.node))
 		group := shareGroup
 		req := kmsg.NewPtrShareFetchRequest()
 		req.Version, req.GroupID, req.MemberID = 1, &group, &s.name
@@ -101,7 +103,7 @@ func (s *sharer) take() {
 		req.Topics = append(req.Topics, t)
 		return req
 	}, func(r kmsg.Response) {
-		if r == nil || !s.got(from, r.(*kmsg.ShareFetchResponse)) {
+		if r == nil || !s.got(from, r.(*kmsg.ShareFetchResponse), stale) {
 			delete(s.leaders, from)
 			s.again(s.take)
 		}
@@ -109,7 +111,10 @@ func (s *sharer) take() {
 }
 
 // got checks and acknowledges the records in a response. It returns false if the response has an error.
-func (s *sharer) got(from partition, r *kmsg.ShareFetchResponse) bool {
+//
+// stale means that the node was a former leader. Until it learns that, it delivers from its own state, as
+// in Kafka: ShareFetch carries no leader epoch, and acquiring records does not involve the coordinator.
+func (s *sharer) got(from partition, r *kmsg.ShareFetchResponse, stale bool) bool {
 	if r.ErrorCode != 0 {
 		s.expect(from, protocol.ErrorCode(r.ErrorCode))
 		return false
@@ -126,7 +131,7 @@ func (s *sharer) got(from partition, r *kmsg.ShareFetchResponse) bool {
 	s.w.note("client %d: acquired %v of %s", s.id, p.AcquiredRecords, from)
 	all := s.w.sharedOf(from.index)
 	for _, offset := range s.offsets(from, p) {
-		if all.accepted[offset] {
+		if all.accepted[offset] && !stale {
 			s.w.failf("%s: offset %d was accepted, and is delivered again", from, offset)
 		}
 		if all.from < 0 || offset < all.from {
