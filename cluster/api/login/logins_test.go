@@ -19,7 +19,7 @@ func TestKrb5Conf(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for path, want := range map[string]string{conf: "no key of kafka/h@OURS.EXAMPLE", conf + ".missing": "java.security.krb5.conf"} {
+	for path, want := range map[string]string{conf: "no key for kafka/h@OURS.EXAMPLE", conf + ".missing": "java.security.krb5.conf"} {
 		mechanism := configs.Mechanism{Name: sasl.GSSAPI, Kerberos: &configs.Kerberos{Keytab: keytab, Principal: "kafka/h", Conf: path}}
 		_, err := New(Config{Security: map[string]configs.Security{"A": {SASL: &configs.SASL{Mechanisms: []configs.Mechanism{mechanism}}}}})
 		if err == nil || !strings.Contains(err.Error(), want) {
