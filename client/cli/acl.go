@@ -84,7 +84,7 @@ func (a *aclFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&a.user, "user", "", "ACLs for the user with this `name`; * means all users")
-	f.StringVar(&a.host, "host", "", "ACLs for clients at this IP `address` only")
+	f.StringVar(&a.host, "host", "", "ACLs for clients at this IP `address` or in this subnet only")
 	f.StringVar(&a.topic, "topic", "", "ACLs on the topic with this `name`; * means all topics")
 	f.StringVar(&a.group, "group", "", "ACLs on the group with this `name`; * means all groups")
 	f.StringVar(&a.transaction, "transactional-id", "", "ACLs on this transactional `id`; * means all ids")

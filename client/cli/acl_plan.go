@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -101,7 +100,7 @@ func comparePermissions(acls, before, after []aclLine) []command.Change {
 		seen[what] = true
 		r := l.rule()
 		kind, name, _ := strings.Cut(r.Principal, ":")
-		host, _ := netip.ParseAddr(l.Host) // the zero address if the ACL is for all hosts
+		host := r.Hosts().Addr() // the zero address if the ACL is for all hosts
 		caller := acl.Requester{Type: kind, Name: name, Host: host}
 		c := command.Change{What: what, Old: permissions(a.Permitted(&old, &caller, r.Resource, r.Name), r.Resource), New: permissions(a.Permitted(&now, &caller, r.Resource, r.Name), r.Resource)}
 		if deref(c.Old) == deref(c.New) {

@@ -92,7 +92,7 @@ func (s *Set) evaluate(caller *Requester, kind Resource, name string) (allowed, 
 }
 
 // from reports whether the ACL applies to clients with this address.
-func (h *compiledACL) from(host netip.Addr) bool { return h.all || h.host == host && host.IsValid() }
+func (h *compiledACL) from(host netip.Addr) bool { return h.all || h.hosts.Contains(host) }
 
 // PermittedSomewhere reports whether the client may perform op on at least one resource of a type,
 // including a resource that does not exist yet (Kafka's authorizeByResourceType).

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -14,7 +15,7 @@ type Binding struct {
 	Pattern Pattern
 	// Principal has the form Type:Name. User:* matches all clients.
 	Principal string
-	// Host is the client's address, or "*".
+	// Host is the client's address, a subnet in CIDR notation, or "*".
 	Host       string
 	Operation  Operation
 	Permission Permission
@@ -25,6 +26,20 @@ func (r Binding) Compare(o Binding) int {
 	return cmp.Or(cmp.Compare(r.Resource, o.Resource), strings.Compare(r.Name, o.Name), cmp.Compare(r.Pattern, o.Pattern),
 		strings.Compare(r.Principal, o.Principal), strings.Compare(r.Host, o.Host), cmp.Compare(r.Operation, o.Operation), cmp.Compare(r.Permission, o.Permission))
 }
+
+// Hosts returns the addresses that Host names: one address, or a subnet. The result is invalid for any other
+// host, also for Wildcard.
+func (r *Binding) Hosts() netip.Prefix {
+	if host, err := netip.ParseAddr(r.Host); err == nil {
+		host = host.Unmap().WithZone("")
+		return netip.PrefixFrom(host, host.BitLen())
+	}
+	subnet, _ := netip.ParsePrefix(r.Host)
+	return subnet
+}
+
+// ForSubnet reports whether Host is meant as a subnet, valid or not.
+func (r *Binding) ForSubnet() bool { return strings.Contains(r.Host, "/") }
 
 // Wildcard matches all hosts and, with Literal, all resource names.
 const Wildcard = "*"

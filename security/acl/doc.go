@@ -5,7 +5,7 @@
 // # How a decision is made
 //
 // A super user may do everything. For other clients, an ACL applies if it matches the resource (by
-// name, prefix or "*"), the principal (or User:*) and the host (or "*"). Deny takes precedence over
+// name, prefix or "*"), the principal (or User:*) and the host (address, subnet or "*"). Deny takes precedence over
 // allow. An operation that no ACL allows is denied, unless the resource has no ACL at all and
 // Authorizer.Open is set.
 //

@@ -26,8 +26,8 @@ type Set struct {
 // compiledACL is an ACL in the form that authorization needs.
 type compiledACL struct {
 	binding *Binding
-	host    netip.Addr // invalid if the host is not an IP address
-	all     bool       // matches all hosts
+	hosts   netip.Prefix // see Binding.Hosts
+	all     bool         // matches all hosts
 	// exact is true for a literal name and false for a prefix.
 	exact bool
 	ops   Operations
@@ -80,10 +80,7 @@ func (s Set) With(id ID, r Binding) Set {
 		s, _ = s.Without(id)
 	}
 	_, exact := r.scope()
-	h := compiledACL{binding: &r, all: r.Host == Wildcard, exact: exact, ops: r.granted()}
-	if host, err := netip.ParseAddr(r.Host); err == nil {
-		h.host = host.Unmap().WithZone("")
-	}
+	h := compiledACL{binding: &r, hosts: r.Hosts(), all: r.Host == Wildcard, exact: exact, ops: r.granted()}
 	byPrincipal, byName := r.keys()
 	s.count++
 	s.bytes += r.Bytes()
