@@ -2,14 +2,13 @@ package observer
 
 import "kserver/protocol/recordbatch"
 
-// batchesBelow returns the leading batches of b whose records are all below offset.
-func batchesBelow(b []byte, offset int64) []byte {
-	n := 0
-	for {
+// batchesBelow returns the leading batches of b whose records are all below offset, and the offset after them.
+func batchesBelow(b []byte, offset int64) (batches []byte, next int64) {
+	for n := 0; ; {
 		batch, _, err := recordbatch.Next(b[n:])
 		if err != nil || batch.NextOffset() > offset {
-			return b[:n]
+			return b[:n], next
 		}
-		n += len(batch)
+		n, next = n+len(batch), batch.NextOffset()
 	}
 }

@@ -209,10 +209,27 @@ func (s *Source) fill(
 	if p.FetchOffset >= committed {
 		return p.HighWatermark < committed
 	}
-	b, err := s.Log.Read(p.FetchOffset, max(1, min(maxBytes, maxFetchBytes)))
+	b, err := s.read(p.FetchOffset, committed, max(1, min(maxBytes, maxFetchBytes)))
 	if err != nil {
 		return fail(protocol.KafkaStorageError)
 	}
-	out.RecordBatches = batchesBelow(b, committed)
+	out.RecordBatches = b
 	return true
+}
+
+// read returns the batches from offset to end (exclusive) that fit in maxBytes, and at least one. It continues
+// across segments, because a Kafka broker takes the end of a response for the high watermark. The first segment
+// of a log holds only a leader's empty entry, and the broker would find no metadata.version there.
+func (s *Source) read(offset, end int64, maxBytes int) (batches []byte, _ error) {
+	for offset < end && len(batches) < maxBytes {
+		b, err := s.Log.Read(offset, maxBytes-len(batches))
+		if err != nil {
+			return nil, err
+		}
+		if b, offset = batchesBelow(b, end); len(b) == 0 || len(batches) > 0 && len(batches)+len(b) > maxBytes {
+			break
+		}
+		batches = append(batches, b...)
+	}
+	return batches, nil
 }
