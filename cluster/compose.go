@@ -101,8 +101,8 @@ func (n *Node) handlers() *handlers.Broker {
 		Coordinators: handlers.Coordinators{Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates},
 		Metadata: handlers.Metadata{
 			Image: n.control.Image, Quorum: n.control.Quorum.Status, Control: n.control, Controller: n.control.Controller(),
-			DescribeLogs: n.control.DescribeLogs,
-			EnsureTopic:  n.control.EnsureTopic, NewProducerID: n.control.NewProducerID, DescribeStatus: n.control.DescribeStatus,
+			DescribeLogs: n.control.DescribeLogs, ControllerAPIs: n.control.ControllerAPIs,
+			EnsureTopic: n.control.EnsureTopic, NewProducerID: n.control.NewProducerID, DescribeStatus: n.control.DescribeStatus,
 		},
 		Security: handlers.Security{
 			Logins: n.logins, ACLs: n.control.Access.ACLs, Quotas: n.quotas, Audit: n.audit, CheckSecurity: n.env.CheckSecurity,

@@ -30,7 +30,8 @@ func newFeaturesCommand(c *connection) *cobra.Command {
 		Use:   "features [NAME=LEVEL...]",
 		Short: "Show the supported features and the levels in use, or change the levels",
 		Long: "Show which features a broker supports, and the levels that the cluster uses. A new cluster uses the latest levels. A cluster\n" +
-			"created by an older version, or taken over from Kafka, keeps its levels until you change them here.",
+			"created by an older version, or taken over from Kafka, keeps its levels until you change them here. Most levels of\n" +
+			"metadata.version cannot be lowered again, and nodes of a release that lacks the level can then no longer join.",
 		Example: "  kserver cluster features\n  kserver cluster features group.version=1\n  kserver cluster features --latest",
 	}
 	cmd.Flags().BoolVar(&latest, "latest", false, "use the latest level of every feature")
@@ -99,6 +100,11 @@ func (s *session) finalize(ctx context.Context, levels map[string]int16, downgra
 	resp, err := req.RequestWith(ctx, s.cl)
 	if err != nil {
 		return err
+	}
+	for _, r := range resp.Results { // Kafka 3 accepts or refuses each feature separately
+		if resp.ErrorCode == 0 && r.ErrorCode != 0 {
+			return brokerError("feature "+r.Feature, r.ErrorCode, r.ErrorMessage)
+		}
 	}
 	return brokerError("feature levels", resp.ErrorCode, resp.ErrorMessage)
 }

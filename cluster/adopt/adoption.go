@@ -14,12 +14,10 @@ import (
 	"kserver/engine/vfs"
 )
 
-// The range of metadata.version that can be adopted: from 3.7-IV2 to the level of Kafka 4.3. 3.7-IV2
-// is the first level with log directory ids, which GiveBack needs for the records that it writes.
-const (
-	minMetadataVersion = 17
-	maxMetadataVersion = metadata.MetadataVersion
-)
+// minMetadataVersion is the oldest metadata.version that can be adopted, 3.7-IV2. It is the first level with
+// log directory ids, which GiveBack needs for the records that it writes. Its records are the same as
+// those of metadata.MinMetadataVersion.
+const minMetadataVersion = 17
 
 // PlanAdoption reports what Adopt would do, or why it would refuse. It changes nothing.
 //
@@ -114,15 +112,15 @@ func (p *Plan) probeLocks() error {
 // checkMetadata adds findings for the parts of Kafka's metadata that kserver cannot adopt or does not use.
 func (p *Plan) checkMetadata(log *kraftLog) {
 	image := log.draft.Image()
-	level := image.Features()[metadata.MetadataVersionFeature]
+	level := image.MetadataVersion()
 	p.MetadataVersion = level
 	switch {
 	case level == 0:
 		p.addFinding(Refusal, "metadata", "has no %s: this directory was formatted but never used; start kserver on an empty directory instead", metadata.MetadataVersionFeature)
 	case level < minMetadataVersion:
 		p.addFinding(Refusal, "metadata", "has %s %d, which is older than 3.7-IV2 (%d): raise it with kafka-features.sh upgrade first", metadata.MetadataVersionFeature, level, minMetadataVersion)
-	case level > maxMetadataVersion:
-		p.addFinding(Refusal, "metadata", "has %s %d; this release supports levels up to %d (Kafka 4.3)", metadata.MetadataVersionFeature, level, maxMetadataVersion)
+	case level > metadata.MetadataVersion:
+		p.addFinding(Refusal, "metadata", "%v", metadata.CheckMetadataVersion(level))
 	}
 	var others []string
 	for _, name := range slices.Sorted(maps.Keys(image.Features())) {
@@ -243,7 +241,8 @@ func firstMagic(fsys vfs.FS, path string) (magic byte, ok bool, err error) {
 // with this node as the leader of every partition in a new epoch.
 func (p *Plan) adoptedRecords(image *metadata.MetadataImage, found map[engine.TopicPartition]foundPartition) []metadata.Record {
 	names := make(map[metadata.UUID]string)
-	records := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: metadata.MetadataVersion}}
+	level := max(image.MetadataVersion(), metadata.MinMetadataVersion)
+	records := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: level}}
 	for _, r := range metadata.Difference(metadata.NewDraft(p.ClusterID).Image(), image) {
 		switch r := r.(type) {
 		case *metadata.FeatureLevelRecord:

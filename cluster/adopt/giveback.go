@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"kserver/cluster/metadata"
@@ -53,7 +55,8 @@ func PlanReturn(o Options) (*Plan, error) {
 	if err != nil || p.Refused() {
 		return p, err
 	}
-	p.MetadataVersion = theirs.draft.Image().Features()[metadata.MetadataVersionFeature]
+	p.MetadataVersion = theirs.draft.Image().MetadataVersion()
+	p.checkLevels(theirs.draft.Image(), ours.draft.Image())
 	p.checkPartitions(ours.draft.Image(), found)
 	if p.Refused() {
 		return p, nil
@@ -96,6 +99,38 @@ func (p *Plan) requireNoJournal() error {
 	return nil
 }
 
+// checkLevels reports what depends on the feature levels that were raised since the adoption. Kafka keeps its own.
+func (p *Plan) checkLevels(theirs, ours *metadata.MetadataImage) {
+	var raised []string
+	for _, name := range slices.Sorted(maps.Keys(ours.Features())) {
+		own := name == metadata.KServerFeature || name == metadata.MetadataVersionFeature
+		if level := theirs.Features()[name]; level < ours.Features()[name] && !own {
+			raised = append(raised, fmt.Sprintf("%s=%d", name, level))
+		}
+	}
+	if len(raised) > 0 {
+		p.addFinding(Warning, "metadata", "Kafka keeps its lower feature levels (%s): clients that need the higher levels stop working",
+			strings.Join(raised, ", "))
+	}
+	if theirs.MetadataVersion() >= metadata.SubnetACLLevel {
+		return
+	}
+	for _, r := range ours.ACLs().All() {
+		if r.ForSubnet() && !theirs.ACLs().Has(*r) {
+			p.addFinding(Refusal, "metadata", "an ACL is for the subnet %s, which Kafka's %s %d does not allow: delete the ACL first",
+				r.Host, metadata.MetadataVersionFeature, theirs.MetadataVersion())
+		}
+	}
+}
+
+// dropELR prepares a partition for a controller without eligible leader replicas, which elects only from the ISR.
+func dropELR(p *metadata.Partition) {
+	if len(p.ISR) == 0 {
+		p.ISR = p.ELR
+	}
+	p.ELR, p.LastKnownELR = nil, nil
+}
+
 // returnedRecords computes the records that bring Kafka's metadata up to date with kserver's. Every
 // partition ends without a leader and in a new epoch, as after a shutdown of Kafka.
 func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
@@ -106,6 +141,9 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 			part.Leader = metadata.NoLeader
 			part.LeaderEpoch++
 			part.PartitionEpoch++
+			if theirs.draft.Image().Features()[metadata.EligibleReplicasFeature] == 0 {
+				dropELR(&part.Partition)
+			}
 		}
 	}
 	left, err := imageOf(p.ClusterID, records)

@@ -96,7 +96,7 @@ func TestDryRunsChangeNothing(t *testing.T) {
 	fsys := goldenFS(t)
 	before := contents(t, fsys, goldenDir)
 	p := carry(t, PlanAdoption, fsys)
-	if p.Done || len(p.Steps) != 3 || p.NodeID != 1 || p.MetadataVersion != metadata.MetadataVersion || len(p.Topics) != 7 || p.Records < 30 {
+	if p.Done || len(p.Steps) != 3 || p.NodeID != 1 || p.MetadataVersion != 30 || len(p.Topics) != 7 || p.Records < 30 {
 		t.Errorf("%+v", p)
 	}
 	if !reflect.DeepEqual(before, contents(t, fsys, goldenDir)) {

@@ -120,8 +120,8 @@ func TestAdoptionRefuses(t *testing.T) {
 			appendKafkaBatch(t, fsys, recordbatch.BuilderConfig{Control: true}, key, value)
 		}, "the quorum has 3 voters"},
 		"newer metadata.version": {func(t *testing.T, fsys *vfs.Mem) {
-			appendKafka(t, fsys, &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: 31})
-		}, "has metadata.version 31"},
+			appendKafka(t, fsys, &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: metadata.MetadataVersion + 1})
+		}, "install a newer kserver"},
 		"older metadata.version": {func(t *testing.T, fsys *vfs.Mem) {
 			appendKafka(t, fsys, &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: 16})
 		}, "kafka-features.sh upgrade"},

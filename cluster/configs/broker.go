@@ -19,6 +19,8 @@ type Broker struct {
 
 	// InitialUsers are the first SCRAM users of a new cluster (cluster.initial.scram.users).
 	InitialUsers []ScramUser
+	// InitialRelease is the Kafka release whose feature levels a new cluster gets (cluster.initial.release.version).
+	InitialRelease string
 
 	Quorum      Quorum
 	Replication Replication

@@ -153,7 +153,7 @@ func (p *parser) buildCluster(b *Broker) {
 	}
 	p.buildInitialControllers(b)
 	p.checkQuorum(b)
-	b.InitialUsers = p.initialUsers()
+	b.InitialUsers, b.InitialRelease = p.initialUsers(), p.text(initialReleaseKey)
 	b.Replication = Replication{
 		LagTimeMax:             p.duration("replica.lag.time.max.ms"),
 		FetchWaitMax:           max(0, p.duration("replica.fetch.wait.max.ms")),

@@ -15,6 +15,7 @@ import (
 // cluster.
 const (
 	initialControllersKey = "cluster.initial.controllers"
+	initialReleaseKey     = "cluster.initial.release.version"
 	initialUsersKey       = "cluster.initial.scram.users"
 )
 

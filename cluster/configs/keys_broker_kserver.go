@@ -6,6 +6,8 @@ var kserverKeys = []*Def{
 		"Cluster id: 22 characters of URL-safe base64, as printed by kafka-storage random-uuid. If not set, the id stored in the log directory is used, or a new id is generated if the directory is empty."),
 	own(List, initialControllersKey, "", emptyable(),
 		"Initial voters of a new cluster, as in kafka-storage.sh format: ID@HOST:PORT[:DIRECTORY] separated by commas (--initial-controllers), standalone for this node alone (--standalone), or none for a node that only joins (--no-initial-controllers). An existing cluster keeps its voters."),
+	own(String, initialReleaseKey, "4.4", choice("3.9", "4.0", "4.1", "4.2", "4.3", "4.4"),
+		"Kafka release whose metadata.version and feature levels a new cluster gets, as in kafka-storage.sh format --release-version. Apache Kafka brokers of an earlier release cannot join the cluster. Set the same value on all controllers. An existing cluster keeps its levels."),
 	own(Password, initialUsersKey, null, nil,
 		"Initial SCRAM users of a new cluster, as in kafka-storage.sh format --add-scram, separated by commas: SCRAM-SHA-512=[name=NAME,password=PASSWORD]. Set the same value on all controllers. An existing cluster keeps its users."),
 	own(String, "io.backend", "auto", choice("auto", "io_uring", "epoll"),

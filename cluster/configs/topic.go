@@ -43,6 +43,12 @@ func ValidateTopic(overrides map[string]string) error {
 	})
 }
 
+// ValidTopicSetting reports whether key is a topic setting and value is valid for it, whatever the other settings are.
+func ValidTopicSetting(key, value string) bool {
+	_, err := parseTopic(map[string]string{key: value})
+	return err == nil
+}
+
 // kafkaDefault is the parsed default of a key, nil for null.
 func kafkaDefault(d *Def) any {
 	if d.Default == nil {

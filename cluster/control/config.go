@@ -76,7 +76,8 @@ func (c *Config) controllerConfig() controller.Config {
 		DisableDelete: !b.Topics.Delete, ValidateTopic: configs.ValidateTopic, SessionTimeout: b.Session.Timeout,
 		Tokens: controller.TokenConfig(b.Tokens), Dedicated: !b.Roles.Broker, ExtendSessions: !b.Session.TimeoutSet,
 		ClusterID: c.newClusterID, InitialUsers: c.InitialUsers, MaxPending: c.MaxPending, FirstLeaderEpoch: c.FirstLeaderEpoch,
-		Settings: settingRules{c.Live}, Unclean: topicSettings{b}.uncleanElection, MinISR: topicSettings{b}.minISR,
+		InitialMetadataVersion: metadata.ReleaseLevel(b.InitialRelease),
+		Settings:               settingRules{c.Live}, Unclean: topicSettings{b}.uncleanElection, MinISR: topicSettings{b}.minISR,
 		Balancer: func() configs.Balancer { return c.Live.Current().Balancer }, Planner: c.Executor(),
 		Clock: c.Clock, Executor: c.Executor(), Random: c.Random, Logger: c.Logger,
 	}

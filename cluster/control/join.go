@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/control/recovery"
@@ -80,22 +79,7 @@ func (p *Plane) checkFeatures(image *metadata.MetadataImage) error {
 	if p.Quorum.observer == nil {
 		return nil
 	}
-	if level := image.Features()[metadata.MetadataVersionFeature]; level != metadata.MetadataVersion {
-		return fmt.Errorf("the cluster has metadata.version %d, but this release needs %d: "+
-			"run kafka-features.sh upgrade --feature metadata.version=%[2]d",
-			level, metadata.MetadataVersion)
-	}
-	finalized, lower := image.Beyond(), ""
-	if len(finalized) == 0 {
-		return nil
-	}
-	for _, f := range finalized {
-		name, _, _ := strings.Cut(f, "=")
-		lower += " --feature " + name + "=0"
-	}
-	return fmt.Errorf("the cluster has finalized features that this release does not support (%s): "+
-		"disable them with kafka-features.sh downgrade%s",
-		strings.Join(finalized, ", "), lower)
+	return image.CheckSupported()
 }
 
 // startDedicated publishes the metadata of a dedicated controller, which has just become current.

@@ -42,7 +42,10 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		// started.
 		Registered: func(epoch int64) {
 			p.loader.OpenAt(epoch)
-			p.loader.Await(epoch, func(error) { p.member.Load().Beat() })
+			p.loader.Await(epoch, func(error) {
+				p.ControllerAPIs() // ask before the first client needs the answer
+				p.member.Load().Beat()
+			})
 		},
 		Serving:           func() { close(p.serving) },
 		Alone:             p.onlyNode,

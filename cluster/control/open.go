@@ -68,7 +68,7 @@ func (p *Plane) openController() (err error) {
 	cfg.Await, cfg.Blocked, cfg.HandOver = p.loader.Await, p.Stalls.appendsBlocked, p.Stalls.ResignController
 	p.background = p.cfg.Executor()
 	cfg.Members, cfg.Background = p.members, p.background
-	cfg.LocalDirs = p.cfg.Logs.PartitionDirs
+	cfg.LocalDirs, cfg.AskFeatures = p.cfg.Logs.PartitionDirs, p.askFeatures
 	cfg.Serving = func() bool { return p.Unready() == "" }
 	p.controller, err = controller.New(cfg)
 	return err

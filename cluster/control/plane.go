@@ -44,6 +44,7 @@ type Plane struct {
 	// this node started. serving is closed when the controller has unfenced this broker.
 	current, serving chan struct{}
 	tooFewBrokers    loglimit.Limiter[string] // by internal topic
+	controllerAPIs   controllerAPIs
 }
 
 // New returns a Plane whose methods can be passed to the other components of the node. Only

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"maps"
 	"strconv"
 	"strings"
 
@@ -40,6 +41,10 @@ func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.Con
 		if key := configs.DefaultBatchValidation; after[key] == "header" && before[key] != "header" && image.KServerVersion() < 1 {
 			return controller.ErrBatchValidationLevel
 		}
+		if key := configs.CordonedDirsKey; after[key] != "" && image.MetadataVersion() < metadata.CordonedDirsLevel {
+			return protocol.Errorf(protocol.InvalidConfig, "The %s configuration value cannot be set because it requires metadata.version >= %s",
+				key, metadata.LevelName(metadata.CordonedDirsLevel))
+		}
 		if resource.Name == "" {
 			return r.live.CheckDynamic(false, before, after, nil)
 		}
@@ -64,7 +69,8 @@ func checkTopicSettings(image *metadata.MetadataImage, name string, after map[st
 	if err := protocol.ValidateTopicName(name); err != nil {
 		return err
 	}
-	if err := configs.ValidateTopic(after); err != nil {
+	before := image.Configs(metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name})
+	if err := configs.ValidateTopic(withoutLegacySettings(before, after)); err != nil {
 		return err
 	}
 	if err := controller.CheckBatchValidation(image, after); err != nil {
@@ -74,6 +80,17 @@ func checkTopicSettings(image *metadata.MetadataImage, name string, after map[st
 		return protocol.Errorf(protocol.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 	}
 	return nil
+}
+
+// withoutLegacySettings returns a topic's new settings, except the unchanged ones that have an unknown key or an
+// invalid value. Kafka 3 accepted some, such as message.format.version, and they must not block other changes.
+func withoutLegacySettings(before, after map[string]string) map[string]string {
+	after = maps.Clone(after)
+	maps.DeleteFunc(after, func(key, value string) bool {
+		old, was := before[key]
+		return was && old == value && !configs.ValidTopicSetting(key, value)
+	})
+	return after
 }
 
 // topicSettings resolves the topic settings that the controller acts on.

@@ -1,6 +1,8 @@
 package control
 
 import (
+	"maps"
+	"strings"
 	"testing"
 
 	"kserver/cluster/configs"
@@ -47,5 +49,36 @@ func TestControllerReadsSettingsFromItsImage(t *testing.T) {
 	}
 	if s.uncleanElection(image, &metadata.Topic{Configs: map[string]string{"unclean.leader.election.enable": "false"}}) {
 		t.Error("the topic's own setting is ignored")
+	}
+}
+
+// TestSettingsInAClusterOfKafka3: settings that only Kafka 3 accepted do not block other changes, and settings
+// that need a newer metadata.version are refused.
+func TestSettingsInAClusterOfKafka3(t *testing.T) {
+	cfg, err := configs.ParseBroker()
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic := metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "t"}
+	d := metadata.NewDelta(metadata.NewImage(""))
+	if err := d.ApplyAll(append(metadata.InitialFeatures(metadata.MinMetadataVersion), &metadata.TopicRecord{Name: "t", ID: metadata.UUID{1}},
+		&metadata.ConfigRecord{Resource: topic, Name: "message.format.version", Value: new("3.0")},
+		&metadata.ConfigRecord{Resource: topic, Name: "segment.bytes", Value: new("1000")},
+	)); err != nil {
+		t.Fatal(err)
+	}
+	rules, image := settingRules{configs.NewLive(cfg)}, d.Image()
+	for change, valid := range map[[2]string]bool{
+		{"retention.ms", "5"}: true, {"retention.ms", "x"}: false, {"segment.bytes", "1001"}: false, {"message.format.version", "2.8"}: false,
+	} {
+		after := maps.Clone(image.Configs(topic))
+		after[change[0]] = change[1]
+		if err := rules.Check(image, topic, after); (err == nil) != valid {
+			t.Errorf("%v: %v", change, err)
+		}
+	}
+	err = rules.Check(image, metadata.BrokerResource("1"), map[string]string{configs.CordonedDirsKey: "*"})
+	if err == nil || !strings.Contains(err.Error(), "requires metadata.version >= 4.3-IV0") {
+		t.Errorf("cordoned.log.dirs: %v", err)
 	}
 }

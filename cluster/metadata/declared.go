@@ -42,20 +42,19 @@ func (b *Broker) DeclaredHeartbeat() (interval time.Duration, ok bool) {
 	return time.Duration(units) * heartbeatUnit, ok
 }
 
-// EarlyRelease reports whether the broker runs an early kserver release that declares no settings.
-// Such a release supports a single metadata.version, whereas Kafka supports a range.
-func (b *Broker) EarlyRelease() bool {
-	_, declares := b.Declared(heartbeatKey)
-	_, followsQuorum := b.feature("kraft.version")
+// RunsKafka reports whether the broker is Apache Kafka. A kserver broker either supports kserver.version
+// or, in the releases before that feature, a single metadata.version, whereas Kafka supports a range.
+func (b *Broker) RunsKafka() bool {
+	_, own := b.feature(KServerFeature)
 	versions, ok := b.feature(MetadataVersionFeature)
-	return !declares && followsQuorum && ok && versions.Min == versions.Max
+	return !own && (!ok || versions.Min < versions.Max)
 }
 
-func (b *Broker) feature(name string) (FeatureRange, bool) {
-	for _, f := range b.Features {
-		if f.Name == name {
-			return f, true
-		}
-	}
-	return FeatureRange{}, false
+// EarlyRelease reports whether the broker runs an early kserver release that declares no settings.
+func (b *Broker) EarlyRelease() bool {
+	_, declares := b.Declared(heartbeatKey)
+	_, followsQuorum := b.feature(kraftFeature)
+	return !declares && followsQuorum && !b.RunsKafka()
 }
+
+func (b *Broker) feature(name string) (FeatureRange, bool) { return FindFeature(b.Features, name) }

@@ -9,7 +9,7 @@ import (
 )
 
 // Difference returns the records that turn the image from into the image to, in an order in which they
-// can be applied. It omits broker registrations, because each broker registers itself.
+// can be applied. It omits the registrations of nodes, because each node registers itself.
 func Difference(from, to *MetadataImage) []Record {
 	var out []Record
 	for _, name := range sortedUnion(from.features, to.features) {
@@ -108,12 +108,17 @@ func sortedUnion[V any](a, b map[string]V) []string {
 	return slices.Compact(keys)
 }
 
-// Changes is like Difference, but also covers the cluster id and broker registrations.
+// Changes is like Difference, but also covers the cluster id and the registrations of nodes.
 func Changes(from, to *MetadataImage) []Record {
 	var out []Record
 	if to.ClusterID != "" && to.ClusterID != from.ClusterID { // Kafka's snapshots have none
 		out = append(out, &QuorumRecord{ClusterID: to.ClusterID})
 	}
+	return append(appendNodes(out, from, to), Difference(from, to)...)
+}
+
+// appendNodes appends the changes to the registrations, and to the state of a migration from ZooKeeper.
+func appendNodes(out []Record, from, to *MetadataImage) []Record {
 	for _, b := range from.Brokers() {
 		if _, ok := to.Broker(b.ID); !ok {
 			out = append(out, &UnregisterBrokerRecord{ID: b.ID, Epoch: b.Epoch})
@@ -124,5 +129,18 @@ func Changes(from, to *MetadataImage) []Record {
 			out = append(out, &RegisterBrokerRecord{*b})
 		}
 	}
-	return append(out, Difference(from, to)...)
+	for _, c := range from.controllers {
+		if _, ok := to.Controller(c.ID); !ok {
+			out = append(out, &UnregisterControllerRecord{c.ID})
+		}
+	}
+	for _, c := range to.controllers {
+		if old, ok := from.Controller(c.ID); !ok || !reflect.DeepEqual(old, c) {
+			out = append(out, &RegisterControllerRecord{*c})
+		}
+	}
+	if from.zkState != to.zkState {
+		out = append(out, &ZKMigrationStateRecord{to.zkState})
+	}
+	return out
 }

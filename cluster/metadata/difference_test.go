@@ -121,7 +121,7 @@ func state(t *testing.T, m *MetadataImage) map[string]any {
 	return map[string]any{
 		"topics": topics, "features": empty(len(m.features), m.features), "configs": empty(len(m.configs), m.configs),
 		"quotas": empty(len(m.quotas), maps.Clone(m.quotas)), "producer ids": m.NextProducerID, "brokers": empty(len(m.brokers), m.brokers),
-		"rules":       rules,
+		"rules": rules, "controllers": empty(len(m.controllers), m.controllers), "ZooKeeper": m.zkState,
 		"credentials": empty(len(m.scram), m.scram), "tokens": empty(len(m.tokens), m.tokens),
 	}
 }

@@ -9,5 +9,6 @@
 //
 // The package does not know how the log is replicated or stored.
 //
-// Records with state that kserver does not use are skipped.
+// The records are those of Kafka 3.9 to 4.4. Each is written in the lowest version that holds its fields,
+// and RequiredLevel tells which metadata.version allows it.
 package metadata

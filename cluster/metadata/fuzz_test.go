@@ -3,7 +3,6 @@ package metadata
 import (
 	"errors"
 	"reflect"
-	"slices"
 	"testing"
 
 	"kserver/internal/fuzzing"
@@ -23,9 +22,6 @@ func FuzzDecodeRecord(f *testing.F) {
 			if !errors.Is(err, ErrRecord) && !errors.Is(err, ErrRecordType) {
 				t.Fatal(err)
 			}
-			return
-		}
-		if _, ok := r.(*SkippedRecord); ok {
 			return
 		}
 		again, err := decodeRecord(appendRecord(nil, r))
@@ -60,7 +56,7 @@ func FuzzReplay(f *testing.F) {
 	var kafka []Record
 	for _, b := range kafkaLog(f) {
 		if c, err := DecodeBatch(b); err == nil {
-			kafka = append(kafka, slices.DeleteFunc(c.Records, func(r Record) bool { _, skipped := r.(*SkippedRecord); return skipped })...)
+			kafka = append(kafka, c.Records...)
 		}
 	}
 	for at := 0; at < len(kafka); at += 20 {

@@ -35,6 +35,9 @@ type MetadataImage struct {
 	scram    []*ScramCredential // by user and mechanism
 	tokens   []*DelegationToken // by id
 
+	controllers []*Controller // by id
+	zkState     int8          // of the last ZKMigrationStateRecord
+
 	// pending are the records of an open transaction (KIP-868), which only Kafka's controllers write.
 	transaction bool
 	pending     []pendingRecord

@@ -13,7 +13,7 @@ var (
 	ErrRecord = flexible.ErrMalformed
 	// ErrRecordType means that a metadata record has a type or version from a newer release. Skipping
 	// it could lose state, so replay stops there.
-	ErrRecordType = errors.New("metadata: metadata record of an unknown type or version")
+	ErrRecordType = errors.New("metadata: metadata record of an unknown type or version (install a newer kserver)")
 )
 
 // recordType is Kafka's api key of a metadata record
@@ -40,20 +40,16 @@ const (
 	typeAccessControlEntry       recordType = 18
 	typeRemoveAccessControlEntry recordType = 19
 	typeNoOp                     recordType = 20
+	typeZKMigrationState         recordType = 21
 	typeRemoveScramCredential    recordType = 22
 	typeBeginTransaction         recordType = 23
 	typeEndTransaction           recordType = 24
 	typeAbortTransaction         recordType = 25
 	typeRemoveDelegationToken    recordType = 26
+	typeRegisterController       recordType = 27
+	typeClearELR                 recordType = 28
+	typeUnregisterController     recordType = 29
 )
-
-// skippedTypes lists the record types that kserver ignores. They decode to a SkippedRecord.
-var skippedTypes = map[recordType]string{
-	21: "ZK_MIGRATION_STATE_RECORD",
-	27: "REGISTER_CONTROLLER_RECORD",
-	28: "CLEAR_ELR_RECORD",
-	29: "UNREGISTER_CONTROLLER_RECORD",
-}
 
 // frameVersion begins every record, before its type (Kafka's
 // AbstractApiMessageSerde).
@@ -93,11 +89,15 @@ var decoders = map[recordType]struct {
 	typeAccessControlEntry:       {0, readAccessControlEntry},
 	typeRemoveAccessControlEntry: {0, readRemoveAccessControlEntry},
 	typeNoOp:                     {0, readNoOp},
+	typeZKMigrationState:         {0, readZKMigrationState},
 	typeRemoveScramCredential:    {0, readRemoveScramCredential},
 	typeBeginTransaction:         {0, readBeginTransaction},
 	typeEndTransaction:           {0, readEndTransaction},
 	typeAbortTransaction:         {0, readAbortTransaction},
 	typeRemoveDelegationToken:    {0, readRemoveDelegationToken},
+	typeRegisterController:       {0, readRegisterController},
+	typeClearELR:                 {0, readClearELR},
+	typeUnregisterController:     {0, readUnregisterController},
 }
 
 // appendRecord appends r as the value of a record of the metadata log.
@@ -120,9 +120,6 @@ func decodeRecord(b []byte) (Record, error) {
 	if r.Err() != nil {
 		return nil, r.Err()
 	}
-	if name, ok := skippedTypes[t]; ok {
-		return &SkippedRecord{Name: name}, nil
-	}
 	d, ok := decoders[t]
 	if !ok || version > d.maxVersion {
 		return nil, fmt.Errorf("%w: type %d version %d", ErrRecordType, t, version)
@@ -139,16 +136,3 @@ func decodeRecord(b []byte) (Record, error) {
 
 // maxRecordVersion is higher than any real record version.
 const maxRecordVersion = 1 << 14
-
-// SkippedRecord is a placeholder for a Kafka record that kserver ignores. It cannot be encoded.
-type SkippedRecord struct{ Name string }
-
-func (r *SkippedRecord) kind() (recordType, int16) {
-	panic("metadata: cannot write skipped record " + r.Name)
-}
-
-func (r *SkippedRecord) appendFields([]byte) []byte {
-	panic("metadata: cannot write skipped record " + r.Name)
-}
-
-func (r *SkippedRecord) apply(*Delta, int64) error { return nil }

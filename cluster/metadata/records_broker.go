@@ -8,28 +8,22 @@ import (
 )
 
 // RegisterBrokerRecord adds a broker, or replaces its registration after a restart. It is written in
-// version 4. All versions from 0 are read.
+// version 3, or 4 if it has cordoned log directories. All versions from 0 are read.
 type RegisterBrokerRecord struct{ Broker }
 
-func (r *RegisterBrokerRecord) kind() (recordType, int16) { return typeRegisterBroker, 4 }
+func (r *RegisterBrokerRecord) kind() (recordType, int16) {
+	if r.CordonedLogDirs != nil {
+		return typeRegisterBroker, 4
+	}
+	return typeRegisterBroker, 3
+}
 
 func (r *RegisterBrokerRecord) appendFields(dst []byte) []byte {
 	dst = flexible.AppendInt32(dst, r.ID)
 	dst = flexible.AppendBool(dst, false) // is migrating from ZooKeeper
 	dst = append(dst, r.Incarnation[:]...)
 	dst = flexible.AppendInt64(dst, r.Epoch)
-	dst = binary.AppendUvarint(dst, uint64(len(r.Endpoints))+1)
-	for _, e := range r.Endpoints {
-		dst = flexible.AppendString(dst, e.Name)
-		dst = flexible.AppendString(dst, e.Host)
-		dst = flexible.AppendInt16(dst, int16(e.Port))
-		dst = flexible.NoTags(flexible.AppendInt16(dst, e.SecurityProtocol))
-	}
-	dst = binary.AppendUvarint(dst, uint64(len(r.Features))+1)
-	for _, f := range r.Features {
-		dst = flexible.AppendString(dst, f.Name)
-		dst = flexible.NoTags(flexible.AppendInt16(flexible.AppendInt16(dst, f.Min), f.Max))
-	}
+	dst = appendFeatures(appendEndpoints(dst, r.Endpoints), r.Features)
 	dst = flexible.AppendNullableString(dst, r.Rack)
 	dst = flexible.AppendBool(dst, r.Fenced)
 	dst = flexible.AppendBool(dst, r.InControlledShutdown)
@@ -51,14 +45,8 @@ func readRegisterBroker(r *flexible.Reader, version int16) Record {
 	}
 	b.Incarnation = r.UUID()
 	b.Epoch = r.Int64()
-	for range r.Length(7) {
-		b.Endpoints = append(b.Endpoints, Endpoint{r.String(), r.String(), uint16(r.Int16()), r.Int16()})
-		r.Tags(nil)
-	}
-	for range r.Length(6) {
-		b.Features = append(b.Features, FeatureRange{r.String(), r.Int16(), r.Int16()})
-		r.Tags(nil)
-	}
+	b.Endpoints = readEndpoints(r)
+	b.Features = readFeatures(r)
 	b.Rack = r.NullableString()
 	b.Fenced = r.Bool()
 	if version >= 1 {
@@ -76,6 +64,42 @@ func readRegisterBroker(r *flexible.Reader, version int16) Record {
 		return true
 	})
 	return &RegisterBrokerRecord{b}
+}
+
+func appendEndpoints(dst []byte, endpoints []Endpoint) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(endpoints))+1)
+	for _, e := range endpoints {
+		dst = flexible.AppendString(dst, e.Name)
+		dst = flexible.AppendString(dst, e.Host)
+		dst = flexible.AppendInt16(dst, int16(e.Port))
+		dst = flexible.NoTags(flexible.AppendInt16(dst, e.SecurityProtocol))
+	}
+	return dst
+}
+
+func readEndpoints(r *flexible.Reader) (endpoints []Endpoint) {
+	for range r.Length(7) {
+		endpoints = append(endpoints, Endpoint{r.String(), r.String(), uint16(r.Int16()), r.Int16()})
+		r.Tags(nil)
+	}
+	return endpoints
+}
+
+func appendFeatures(dst []byte, features []FeatureRange) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(features))+1)
+	for _, f := range features {
+		dst = flexible.AppendString(dst, f.Name)
+		dst = flexible.NoTags(flexible.AppendInt16(flexible.AppendInt16(dst, f.Min), f.Max))
+	}
+	return dst
+}
+
+func readFeatures(r *flexible.Reader) (features []FeatureRange) {
+	for range r.Length(6) {
+		features = append(features, FeatureRange{r.String(), r.Int16(), r.Int16()})
+		r.Tags(nil)
+	}
+	return features
 }
 
 func (r *RegisterBrokerRecord) apply(d *Delta, _ int64) error {

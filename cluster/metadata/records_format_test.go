@@ -23,7 +23,11 @@ func allRecords() []Record {
 		&BrokerRegistrationChangeRecord{ID: 1, Epoch: 5, Fenced: &yes},
 		&BrokerRegistrationChangeRecord{ID: 1, Epoch: 5, Fenced: &no, InControlledShutdown: true, LogDirs: dirs, CordonedLogDirs: []UUID{}},
 		&BrokerRegistrationChangeRecord{ID: 1, Epoch: 5, LogDirs: dirs},
+		&RegisterControllerRecord{Controller{1, UUID{7}, true, []Endpoint{{"C", "h", 65535, 3}}, []FeatureRange{{"f", 1, 2}}}},
+		&UnregisterControllerRecord{1},
+		&ZKMigrationStateRecord{3},
 		&TopicRecord{"t", UUID{3}},
+		&ClearELRRecord{"t"}, &ClearELRRecord{},
 		&RemoveTopicRecord{UUID{3}},
 		&PartitionRecord{UUID{3}, 4, Partition{
 			Leader: 1, LeaderEpoch: 2, PartitionEpoch: 3, RecoveryState: 1, Replicas: []int32{1, 2}, ISR: []int32{1},

@@ -94,16 +94,10 @@ func inKafkasWords(r Record) (name string, data map[string]any) {
 	switch r := r.(type) {
 	case *RegisterBrokerRecord:
 		name = "REGISTER_BROKER_RECORD"
-		endpoints, features := []any{}, []any{}
-		for _, e := range r.Endpoints {
-			endpoints = append(endpoints, map[string]any{"name": e.Name, "host": e.Host, "port": e.Port, "securityProtocol": e.SecurityProtocol})
-		}
-		for _, f := range r.Features {
-			features = append(features, map[string]any{"name": f.Name, "minSupportedVersion": f.Min, "maxSupportedVersion": f.Max})
-		}
 		data = map[string]any{
 			"brokerId": r.ID, "isMigratingZkBroker": false, "incarnationId": r.Incarnation.String(), "brokerEpoch": r.Epoch,
-			"endPoints": endpoints, "features": features, "rack": r.Rack, "fenced": r.Fenced, "inControlledShutdown": r.InControlledShutdown,
+			"endPoints": endpointsInKafkasWords(r.Endpoints), "features": featuresInKafkasWords(r.Features),
+			"rack": r.Rack, "fenced": r.Fenced, "inControlledShutdown": r.InControlledShutdown,
 		}
 		set("logDirs", texts(r.LogDirs), len(r.LogDirs) > 0)
 		set("cordonedLogDirs", texts(r.CordonedLogDirs), r.CordonedLogDirs != nil)
@@ -155,10 +149,32 @@ func inKafkasWords(r Record) (name string, data map[string]any) {
 		name, data = "BEGIN_TRANSACTION_RECORD", map[string]any{"name": r.Name}
 	case EndTransactionRecord:
 		name = "END_TRANSACTION_RECORD"
-	case *SkippedRecord:
-		return r.Name, nil
+	case *RegisterControllerRecord:
+		name = "REGISTER_CONTROLLER_RECORD"
+		data = map[string]any{
+			"controllerId": r.ID, "incarnationId": r.Incarnation.String(), "zkMigrationReady": r.ZKMigrationReady,
+			"endPoints": endpointsInKafkasWords(r.Endpoints), "features": featuresInKafkasWords(r.Features),
+		}
+	case *ClearELRRecord:
+		name, data = "CLEAR_ELR_RECORD", map[string]any{"topicName": r.Topic}
 	}
 	return name, data
+}
+
+func endpointsInKafkasWords(endpoints []Endpoint) []any {
+	out := []any{}
+	for _, e := range endpoints {
+		out = append(out, map[string]any{"name": e.Name, "host": e.Host, "port": e.Port, "securityProtocol": e.SecurityProtocol})
+	}
+	return out
+}
+
+func featuresInKafkasWords(features []FeatureRange) []any {
+	out := []any{}
+	for _, f := range features {
+		out = append(out, map[string]any{"name": f.Name, "minSupportedVersion": f.Min, "maxSupportedVersion": f.Max})
+	}
+	return out
 }
 
 func texts(ids []UUID) []string {
@@ -186,9 +202,6 @@ func TestRecordsOfKafka(t *testing.T) {
 		name, data := inKafkasWords(r)
 		if name != d.Type {
 			t.Errorf("offset %d: %s, Kafka says %s", raw.offset, name, d.Type)
-		}
-		if _, ok := r.(*SkippedRecord); ok {
-			continue
 		}
 		text, err := json.Marshal(data)
 		if err != nil {

@@ -323,3 +323,44 @@ func replace[T any](field *[]T, v []T) {
 		*field = v
 	}
 }
+
+// ClearELRRecord empties the ELR and the last known ELR of a topic's partitions, or of all partitions if
+// Topic is "". Kafka's controllers write it when min.insync.replicas changes. kserver's controller writes
+// a PartitionChangeRecord for each partition instead.
+type ClearELRRecord struct{ Topic string }
+
+func (r *ClearELRRecord) kind() (recordType, int16) { return typeClearELR, 0 }
+
+func (r *ClearELRRecord) appendFields(dst []byte) []byte {
+	return flexible.NoTags(flexible.AppendString(dst, r.Topic))
+}
+
+func readClearELR(r *flexible.Reader, _ int16) Record {
+	out := &ClearELRRecord{r.String()}
+	r.Tags(nil)
+	return out
+}
+
+// apply increments the partition epoch of the partitions that it changes, and of no others, as Kafka does.
+func (r *ClearELRRecord) apply(d *Delta, offset int64) error {
+	var topics []*Topic
+	if r.Topic == "" {
+		topics = slices.Collect(d.Next.Topics())
+	} else if t, ok := d.Next.Topic(r.Topic); ok {
+		topics = []*Topic{t}
+	} else {
+		return fmt.Errorf("%w: cannot clear the ELR of unknown topic %s", ErrInconsistent, r.Topic)
+	}
+	for _, t := range topics {
+		for i, p := range t.Partitions {
+			if len(p.ELR)+len(p.LastKnownELR) == 0 {
+				continue
+			}
+			change := PartitionChangeRecord{TopicID: t.ID, Index: int32(i), ELR: []int32{}, LastKnownELR: []int32{}}
+			if err := change.apply(d, offset); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -90,9 +90,7 @@ func (s Snapshot) Encode(id SnapshotID, nowMs int64, write func(recordbatch.Batc
 // records returns the records that build the image from an empty log.
 func (s Snapshot) records() []Record {
 	records := Difference(NewImage(""), s.Image)
-	for _, b := range s.Image.Brokers() {
-		records = append(records, &RegisterBrokerRecord{*b})
-	}
+	records = appendNodes(records, NewImage(""), s.Image)
 	return append(records, &QuorumRecord{ClusterID: s.Image.ClusterID, Snapshot: s.Quorum})
 }
 

@@ -85,6 +85,9 @@ func damaged(problems []Problem) bool {
 	return false
 }
 
+// remoteIndexCacheDir is where Kafka caches the indexes of tiered storage. kserver leaves it alone.
+const remoteIndexCacheDir = "remote-log-index-cache"
+
 // LogDir describes the log directory at path, which may also be one written by Kafka. It opens
 // files read-only and takes no lock, so the writes of a running broker may look torn.
 //
@@ -125,7 +128,7 @@ func LogDir(fsys vfs.FS, path string, o Options) (*Dir, error) {
 			})
 		case e.Name == journal.DirName:
 			d.inspectJournal(fsys)
-		case !ok && strings.Contains(e.Name, "-"):
+		case !ok && strings.Contains(e.Name, "-") && e.Name != remoteIndexCacheDir:
 			d.SetAside = append(d.SetAside, e.Name)
 		}
 	}

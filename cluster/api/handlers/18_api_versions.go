@@ -10,7 +10,8 @@ import (
 
 // ApiVersions (key 18), versions 0-5.
 //
-// The response is built from the API table, so it advertises what the client's listener serves. An
+// The response is built from the API table, so it advertises what the client's listener serves.
+// Forwarded APIs are limited to the versions of an older active controller. An
 // unsupported version gets a version 0 response with UNSUPPORTED_VERSION and this API's own range,
 // without its body being read; the client then retries (KIP-511). Another kserver node gets a
 // protocol.NodeIdentity in return for its own. Only kserver's own clients are told the private APIs.

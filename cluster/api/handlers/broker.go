@@ -90,6 +90,9 @@ type Metadata struct {
 	Quorum func() quorum.Status
 	// Control connects this node to the controller quorum.
 	Control ControlPlane
+	// ControllerAPIs returns the API versions of an active controller that may run an older release, by
+	// key, or nil if there is none. It may be nil itself.
+	ControllerAPIs func() map[int16]protocol.VersionRange
 	// Controller changes the metadata while this node leads the quorum.
 	Controller *controller.Controller
 	// DescribeStatus passes the status of the cluster to done, which may modify it.
@@ -172,7 +175,11 @@ func endpoints(b *Broker, listener string, nodes []int32) []protocol.NodeEndpoin
 // advertised lists the APIs that an audience may use now: those whose feature is finalized, and those
 // that need no feature. The private APIs are listed only if private is true.
 func (b *Broker) advertised(to Audience, private bool) []protocol.VersionRange {
-	return slices.DeleteFunc(Advertised(to), func(v protocol.VersionRange) bool {
+	apis := Advertised(to)
+	if to == Clients && b.ControllerAPIs != nil {
+		apis = forwardable(apis, b.ControllerAPIs())
+	}
+	return slices.DeleteFunc(apis, func(v protocol.VersionRange) bool {
 		return !b.enabled(v.Key) || protocol.IsPrivate(v.Key) && !private
 	})
 }

@@ -131,14 +131,14 @@ func TestUpdateFeaturesVersions(t *testing.T) {
 	b := newAdminBroker(t, nil)
 	for version := int16(0); version <= 2; version++ {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
-		req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "metadata.version", MaxVersionLevel: 30, UpgradeType: 1}}
+		req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "metadata.version", MaxVersionLevel: 33, UpgradeType: 1}}
 		r := ask[*kmsg.UpdateFeaturesResponse](t, b, req, version)
 		if r.ErrorCode != 0 || version < 2 && (len(r.Results) != 1 || message(r.Results[0].ErrorMessage) != "NONE") {
 			t.Errorf("v%d: %+v", version, r)
 		}
 		req.FeatureUpdates[0].MaxVersionLevel = 99
 		r = ask[*kmsg.UpdateFeaturesResponse](t, b, req, version)
-		const want = "The update failed for all features since the following feature had an error: Invalid update version 99 for feature metadata.version. Local controller 1 only supports versions 30-30"
+		const want = "The update failed for all features since the following feature had an error: Invalid update version 99 for feature metadata.version. Local controller 1 only supports versions 21-33"
 		if r.ErrorCode != 95 || message(r.ErrorMessage) != want || len(r.Results) != 0 {
 			t.Errorf("v%d: %+v", version, r)
 		}

@@ -92,3 +92,20 @@ func lastChange(e *kmsg.EnvelopeResponse) int64 {
 	})
 	return offset
 }
+
+// forwardable limits the forwarded APIs among apis to the versions that the active controller supports too,
+// because it gets a client's request unchanged. It modifies apis. If controller is nil, there is no limit.
+// The private APIs stay, so that their clients get UNSUPPORTED_VERSION and can say what they need.
+func forwardable(apis []protocol.VersionRange, controller map[int16]protocol.VersionRange) []protocol.VersionRange {
+	out := apis[:0]
+	for _, v := range apis {
+		if controller != nil && Lookup(v.Key).Controller && !protocol.IsPrivate(v.Key) {
+			theirs, ok := controller[v.Key]
+			if v.Min, v.Max = max(v.Min, theirs.Min), min(v.Max, theirs.Max); !ok || v.Min > v.Max {
+				continue
+			}
+		}
+		out = append(out, v)
+	}
+	return out
+}

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"reflect"
@@ -290,6 +291,23 @@ func fillOne(v reflect.Value) {
 		f.Set(reflect.MakeSlice(f.Type(), 1, 1))
 		if f.Type().Elem().Kind() == reflect.Struct {
 			fillOne(f.Index(0))
+		}
+	}
+}
+
+// Under an older controller, clients are offered only the versions of forwarded APIs that it understands.
+func TestVersionsOfAnOlderController(t *testing.T) {
+	b := newAdminBroker(t, nil)
+	b.ControllerAPIs = func() map[int16]protocol.VersionRange {
+		return map[int16]protocol.VersionRange{19: {Key: 19, Max: 7}, 45: {Key: 45}, 20: {Key: 20}, 1: {Key: 1, Max: 17}}
+	}
+	got := map[int16]string{}
+	for _, v := range b.advertised(Clients, true) {
+		got[v.Key] = fmt.Sprint(v.Min, "-", v.Max)
+	}
+	for key, want := range map[int16]string{1: "4-18", 19: "2-7", 45: "0-0", 20: "", 57: "", protocol.KeyAlterNodeState: "0-0"} {
+		if got[key] != want {
+			t.Errorf("%s: %q, want %q", protocol.APIName(key), got[key], want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,7 +30,7 @@ func (c *Controller) planACLs(image *metadata.MetadataImage, rules []acl.Binding
 		"A cluster holds at most %d ACLs, with a total size of %d bytes. Delete some, or use prefixed ACLs.", c.cfg.MaxACLs, c.cfg.MaxACLBytes)
 	var records []metadata.Record
 	for i, r := range rules {
-		if results[i] = checkACL(&r); results[i] != nil || planned[r] || image.ACLs().Has(r) {
+		if results[i] = cmp.Or(checkACL(&r), checkSubnet(image, &r)); results[i] != nil || planned[r] || image.ACLs().Has(r) {
 			continue
 		}
 		if count >= c.cfg.MaxACLs || bytes+r.Bytes() > c.cfg.MaxACLBytes {
@@ -64,6 +65,20 @@ func checkACL(r *acl.Binding) *protocol.Error {
 		return protocol.Errorf(protocol.InvalidRequest, "Invalid permissionType %s", r.Permission)
 	case !strings.Contains(r.Principal, ":"):
 		return protocol.Errorf(protocol.InvalidRequest, "Could not parse principal from `%s` (no colon is present separating the principal type from the principal name)", r.Principal)
+	}
+	return nil
+}
+
+// checkSubnet rejects an ACL for a subnet that is invalid, or that older brokers would not enforce.
+func checkSubnet(image *metadata.MetadataImage, r *acl.Binding) *protocol.Error {
+	switch subnet := r.Hosts(); {
+	case !r.ForSubnet():
+		return nil
+	case image.MetadataVersion() < metadata.SubnetACLLevel:
+		return protocol.Errorf(protocol.UnsupportedVersion, "CIDR-based ACL host patterns require metadata version %s or higher.",
+			metadata.LevelName(metadata.SubnetACLLevel))
+	case !subnet.IsValid() || subnet.Addr().Is4In6():
+		return protocol.Errorf(protocol.InvalidRequest, "Invalid CIDR notation '%s': use a form such as 10.0.0.0/8 or 2001:db8::/32.", r.Host)
 	}
 	return nil
 }

@@ -148,9 +148,9 @@ func TestUpdateFeatures(t *testing.T) {
 	}{
 		{FeatureUpdate{metadata.MetadataVersionFeature, metadata.MetadataVersion, Upgrade}, ""},
 		{FeatureUpdate{metadata.MetadataVersionFeature, metadata.MetadataVersion, SafeDowngrade}, ""},
-		{FeatureUpdate{metadata.MetadataVersionFeature, metadata.MetadataVersion, 0}, "30 for feature metadata.version. The controller does not support the given upgrade type."},
+		{FeatureUpdate{metadata.MetadataVersionFeature, metadata.MetadataVersion, 0}, "33 for feature metadata.version. The controller does not support the given upgrade type."},
 		{FeatureUpdate{metadata.MetadataVersionFeature, -1, Upgrade}, "-1 for feature metadata.version. A feature version cannot be less than 0."},
-		{FeatureUpdate{metadata.MetadataVersionFeature, 99, Upgrade}, "99 for feature metadata.version. Local controller 1 only supports versions 30-30"},
+		{FeatureUpdate{metadata.MetadataVersionFeature, 99, Upgrade}, "99 for feature metadata.version. Local controller 1 only supports versions 21-33"},
 		{FeatureUpdate{"nope", 1, Upgrade}, "1 for feature nope. Local controller 1 does not support this feature."},
 		{FeatureUpdate{"nope", 0, SafeDowngrade}, "0 for feature nope. Feature nope not found."},
 	} {

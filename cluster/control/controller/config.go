@@ -37,6 +37,9 @@ type Config struct {
 	InQuorum func(id int32) bool
 	// Members returns the members of the quorum and their state. By default there are none.
 	Members func() []health.Controller
+	// AskFeatures asks a member for the feature levels that it supports. It must not block, and must call done within
+	// seconds. If it is nil, the members are taken to run this release.
+	AskFeatures func(member health.Controller, done func([]metadata.FeatureRange, error))
 	// Serving reports whether the broker in this process serves clients. It has no session that could tell.
 	// By default it returns true.
 	Serving func() bool
@@ -44,6 +47,9 @@ type Config struct {
 	LocalDirs func() []engine.DirInfo
 	// ClusterID returns the id for a new cluster. It is called once, when the log is empty.
 	ClusterID func() string
+	// InitialMetadataVersion is the metadata.version of a new cluster, which also selects the levels of its other
+	// features (cluster.initial.release.version). The default is the newest.
+	InitialMetadataVersion int16
 	// InitialUsers returns the SCRAM credentials that a new cluster starts with; nil for none.
 	InitialUsers func() []metadata.ScramCredential
 
@@ -109,6 +115,9 @@ type Config struct {
 
 // EnsureDefaults fills in every unset field that has a default.
 func (c *Config) EnsureDefaults() {
+	if c.InitialMetadataVersion == 0 {
+		c.InitialMetadataVersion = metadata.MetadataVersion
+	}
 	if c.NumPartitions == 0 {
 		c.NumPartitions = 1
 	}

@@ -67,9 +67,8 @@ func New(cfg Config) (*Controller, error) {
 // replaying the whole log.
 func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 	c.cfg.Executor.Post(func() {
-		if level, ok := image.Features()[metadata.MetadataVersionFeature]; ok && level != metadata.MetadataVersion {
-			c.log.Error("unsupported metadata.version in the metadata log: this controller accepts no changes",
-				"feature", metadata.MetadataVersionFeature, "log", level, "release", metadata.MetadataVersion)
+		if err := metadata.CheckMetadataVersion(image.MetadataVersion()); err != nil && image.MetadataVersion() != 0 {
+			c.log.Error("unsupported metadata.version in the metadata log: this controller accepts no changes", "err", err)
 			return
 		}
 		c.epoch, c.draft, c.inFlight = epoch, image, nil
@@ -92,10 +91,8 @@ func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []meta
 	if image.ClusterID == "" {
 		records = append(records, &metadata.QuorumRecord{ClusterID: c.cfg.ClusterID()})
 	}
-	if _, ok := image.Features()[metadata.MetadataVersionFeature]; !ok {
-		for _, f := range metadata.SupportedFeatures() {
-			records = append(records, &metadata.FeatureLevelRecord{Name: f.Name, Level: f.Max})
-		}
+	if image.MetadataVersion() == 0 {
+		records = append(records, metadata.InitialFeatures(c.cfg.InitialMetadataVersion)...)
 		records = append(records, balancerNotesOf(image).set(noteOnByDefault, ""))
 		if c.cfg.InitialUsers != nil {
 			for _, user := range c.cfg.InitialUsers() {

@@ -50,9 +50,9 @@
 //
 //   - Results are in request order. Kafka shuffles them for DeleteTopics, and uses hash table order
 //     for other requests.
-//   - A new cluster finalizes only two features: metadata.version, at the level of Kafka 4.3, and
-//     eligible.leader.replicas.version. The controller cannot write records of another
-//     metadata.version, so it refuses a log at another level.
+//   - The lowest metadata.version is that of Kafka 3.9.
+//   - Controllers do not register. Before a feature level is raised, the active controller asks the
+//     dedicated controllers what they support (features_update.go).
 //   - A broker that crashed stays an eligible leader replica unless it reports lost records
 //     (losses.go), because the data it flushed is still on disk. A replica that may have lost records
 //     stays only if it is the last candidate; Kafka elects the last known leader in that case. An

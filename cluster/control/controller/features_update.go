@@ -1,12 +1,14 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/internal/health"
 	"kserver/protocol"
 )
 
@@ -30,79 +32,153 @@ type FeatureUpdate struct {
 // UpdateFeatures changes finalized feature levels atomically. done gets nil when the new levels are in
 // effect. With validateOnly nothing is changed.
 func (c *Controller) UpdateFeatures(timeout time.Duration, updates []FeatureUpdate, validateOnly bool, done func(*protocol.Error)) {
-	var refused *protocol.Error
-	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
-		var records []metadata.Record
-		for _, u := range updates {
-			if refused = c.checkFeature(image, u); refused != nil {
+	c.askDedicatedControllers(func(controllers []nodeFeatures) {
+		var refused *protocol.Error
+		c.execute(timeout, func(image *metadata.MetadataImage) (records []metadata.Record) {
+			if records, refused = c.planFeatures(image, updates, controllers); validateOnly {
 				return nil
 			}
-			if image.Features()[u.Name] != u.Level {
-				records = append(records, &metadata.FeatureLevelRecord{Name: u.Name, Level: u.Level})
+			return records
+		}, func(err error) {
+			if err != nil {
+				done(asError(err))
+				return
 			}
-		}
-		if validateOnly {
-			return nil
-		}
-		return records
-	}, func(err error) {
-		if err != nil {
-			done(asError(err))
-			return
-		}
-		done(refused)
+			done(refused)
+		})
 	})
 }
 
-// checkFeature rejects a level that this controller or a registered broker does not support, or that
-// contradicts the upgrade type.
-func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate) *protocol.Error {
-	refuse := func(format string, args ...any) *protocol.Error {
-		return protocol.Errorf(protocol.InvalidUpdateVersion, "Invalid update version %d for feature %s. %s", u.Level, u.Name, fmt.Sprintf(format, args...))
+// nodeFeatures is what another node supports.
+type nodeFeatures struct {
+	name      string // for messages, such as "Broker 2"
+	supported []metadata.FeatureRange
+	err       error // why supported is unknown
+}
+
+// askDedicatedControllers calls done, on the executor, with the features of the other voters that are not
+// brokers. These nodes do not register, and one that runs an older release could not lead at a newer level.
+func (c *Controller) askDedicatedControllers(done func([]nodeFeatures)) {
+	c.cfg.Executor.Post(func() {
+		if c.epoch == 0 || c.cfg.AskFeatures == nil {
+			done(nil)
+			return
+		}
+		members := slices.DeleteFunc(c.cfg.Members(), func(m health.Controller) bool {
+			b, registered := c.draft.Broker(m.ID)
+			return !m.Voter || m.ID == c.cfg.NodeID || registered && !c.misregistered(b)
+		})
+		nodes, waiting := make([]nodeFeatures, len(members)), len(members)
+		if waiting == 0 {
+			done(nil)
+		}
+		for i, m := range members {
+			c.cfg.AskFeatures(m, func(supported []metadata.FeatureRange, err error) {
+				c.cfg.Executor.Post(func() {
+					nodes[i] = nodeFeatures{fmt.Sprint("Controller ", m.ID), supported, err}
+					if waiting--; waiting == 0 {
+						done(nodes)
+					}
+				})
+			})
+		}
+	})
+}
+
+// planFeatures returns the records of the updates, or the reason why one of them is refused.
+func (c *Controller) planFeatures(image *metadata.MetadataImage, updates []FeatureUpdate, controllers []nodeFeatures) (
+	records []metadata.Record, _ *protocol.Error,
+) {
+	var nodes []nodeFeatures
+	for _, b := range image.Brokers() {
+		nodes = append(nodes, nodeFeatures{name: fmt.Sprint("Broker ", b.ID), supported: b.Features})
 	}
+	nodes = append(nodes, controllers...)
+	proposed := image.MetadataVersion()
+	for _, u := range updates {
+		if u.Name == metadata.MetadataVersionFeature {
+			proposed = u.Level
+		}
+	}
+	for _, u := range updates {
+		current := image.Features()[u.Name]
+		if err := cmp.Or(c.checkFeature(image, u), checkNodes(nodes, u, current), checkMetadataVersion(u, current, proposed)); err != nil {
+			return nil, err
+		}
+		if u.Level != current {
+			records = append(records, &metadata.FeatureLevelRecord{Name: u.Name, Level: u.Level})
+		}
+	}
+	return records, nil
+}
+
+func (u FeatureUpdate) refuse(format string, args ...any) *protocol.Error {
+	return protocol.Errorf(protocol.InvalidUpdateVersion, "Invalid update version %d for feature %s. %s", u.Level, u.Name, fmt.Sprintf(format, args...))
+}
+
+// checkFeature rejects a level that this controller does not support, that contradicts the upgrade type,
+// or that is too low for what the cluster uses.
+func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate) *protocol.Error {
 	current := image.Features()[u.Name]
-	supported, ok := supportedFeature(u.Name)
+	supported, ok := metadata.FindFeature(metadata.SupportedFeatures(), u.Name)
 	switch {
 	case u.Type != Upgrade && u.Type != SafeDowngrade && u.Type != UnsafeDowngrade:
-		return refuse("The controller does not support the given upgrade type.")
+		return u.refuse("The controller does not support the given upgrade type.")
 	case u.Level < 0:
-		return refuse("A feature version cannot be less than 0.")
+		return u.refuse("A feature version cannot be less than 0.")
 	case !ok && u.Level == 0:
-		return refuse("Feature %s not found.", u.Name)
+		return u.refuse("Feature %s not found.", u.Name)
 	case !ok:
-		return refuse("Local controller %d does not support this feature.", c.cfg.NodeID)
+		return u.refuse("Local controller %d does not support this feature.", c.cfg.NodeID)
 	case u.Level < supported.Min || u.Level > supported.Max:
-		return refuse("Local controller %d only supports versions %d-%d", c.cfg.NodeID, supported.Min, supported.Max)
+		return u.refuse("Local controller %d only supports versions %d-%d", c.cfg.NodeID, supported.Min, supported.Max)
 	case u.Level < current && u.Type == Upgrade:
-		return refuse("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
+		return u.refuse("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
 	case u.Level > current && u.Type != Upgrade:
-		return refuse("Can't downgrade to a newer version.")
+		return u.refuse("Can't downgrade to a newer version.")
 	case u.Name == metadata.KServerFeature && u.Level == 0 && len(image.NodesOutOfService()) > 0:
-		return refuse("Node %d is in maintenance or draining. Put it back in service first.", image.NodesOutOfService()[0])
+		return u.refuse("Node %d is in maintenance or draining. Put it back in service first.", image.NodesOutOfService()[0])
 	}
 	if u.Name == metadata.KServerFeature && u.Level == 0 {
 		if topic, ok := topicWithBatchValidation(image); ok {
-			return refuse("Topic %s sets %s. Delete that setting first.", topic, configs.BatchValidation)
-		}
-	}
-	for _, b := range image.Brokers() {
-		at := slices.IndexFunc(b.Features, func(f metadata.FeatureRange) bool { return f.Name == u.Name })
-		switch {
-		case u.Level == 0 || u.Level == current:
-		case at < 0:
-			return refuse("Broker %d does not support this feature.", b.ID)
-		case u.Level < b.Features[at].Min || u.Level > b.Features[at].Max:
-			return refuse("Broker %d only supports versions %d-%d", b.ID, b.Features[at].Min, b.Features[at].Max)
+			return u.refuse("Topic %s sets %s. Delete that setting first.", topic, configs.BatchValidation)
 		}
 	}
 	return nil
 }
 
-func supportedFeature(name string) (metadata.FeatureRange, bool) {
-	for _, f := range metadata.SupportedFeatures() {
-		if f.Name == name {
-			return f, true
+// checkNodes rejects a new level that another node does not support. A node that does not respond prevents
+// only a higher level.
+func checkNodes(nodes []nodeFeatures, u FeatureUpdate, current int16) *protocol.Error {
+	if u.Level == 0 || u.Level == current {
+		return nil
+	}
+	for _, n := range nodes {
+		switch f, ok := metadata.FindFeature(n.supported, u.Name); {
+		case n.err != nil && u.Level > current:
+			return u.refuse("%s may not support this level, and does not respond (%v). Start it, or remove it from the quorum.", n.name, n.err)
+		case n.err != nil:
+		case !ok:
+			return u.refuse("%s does not support this feature.", n.name)
+		case u.Level < f.Min || u.Level > f.Max:
+			return u.refuse("%s only supports versions %d-%d", n.name, f.Min, f.Max)
 		}
 	}
-	return metadata.FeatureRange{}, false
+	return nil
+}
+
+// checkMetadataVersion rejects a downgrade of metadata.version across a change of the metadata format, and a
+// feature that needs a higher metadata.version than proposed, the level after all updates of the request.
+func checkMetadataVersion(u FeatureUpdate, current, proposed int16) *protocol.Error {
+	switch {
+	case u.Name == metadata.MetadataVersionFeature && metadata.FormatChanges(u.Level, current):
+		why := "Refusing to perform the requested downgrade because it might delete metadata information."
+		if u.Type == UnsafeDowngrade {
+			why = "Unsafe metadata downgrade is not supported in this version."
+		}
+		return protocol.Errorf(protocol.InvalidUpdateVersion, "Unsupported metadata.version downgrade from %d to %d. %s", current, u.Level, why)
+	case u.Name == metadata.EligibleReplicasFeature && u.Level > 0 && proposed < metadata.EligibleReplicasLevel:
+		return u.refuse("%s could not be set to %d because it depends on metadata.version level %d", u.Name, u.Level, metadata.EligibleReplicasLevel)
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
 
 	"kserver/cluster/metadata"
@@ -99,6 +100,9 @@ func (c *Controller) encode(groups ...[]metadata.Record) (batches []recordbatch.
 			if err == nil {
 				err = d.ApplyAll(decoded.Records)
 			}
+			if err == nil {
+				err = checkLevel(d.Next.MetadataVersion(), decoded.Records)
+			}
 			if err != nil {
 				return nil, nil, err
 			}
@@ -109,6 +113,16 @@ func (c *Controller) encode(groups ...[]metadata.Record) (batches []recordbatch.
 		return nil, c.draft, nil
 	}
 	return batches, d.Image(), nil
+}
+
+// checkLevel rejects records that the cluster's metadata.version does not allow. Kafka's brokers would stop at them.
+func checkLevel(level int16, records []metadata.Record) error {
+	for _, r := range records {
+		if required := metadata.RequiredLevel(r); required > level {
+			return fmt.Errorf("%T needs metadata.version %d, but the cluster has %d", r, required, level)
+		}
+	}
+	return nil
 }
 
 // propose passes one batch of op to the quorum. done gets the outcome, on the quorum's goroutine.

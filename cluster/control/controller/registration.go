@@ -160,13 +160,10 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 // missingFeatures lists the feature levels of the cluster that keep a broker from registering.
 //
 // An Apache Kafka broker needs no kserver.version: it reports nothing that the feature adds, and can never
-// become the controller. An earlier kserver can. Unlike Kafka, it supports only one metadata.version.
+// become the controller. An earlier kserver can.
 func missingFeatures(image *metadata.MetadataImage, b *metadata.Broker) []string {
 	supported := b.Features
-	own := slices.ContainsFunc(supported, func(f metadata.FeatureRange) bool {
-		return f.Name == metadata.KServerFeature || f.Name == metadata.MetadataVersionFeature && f.Min == f.Max
-	})
-	if !own {
+	if b.RunsKafka() {
 		supported = append(slices.Clip(supported), metadata.FeatureRange{Name: metadata.KServerFeature, Max: image.KServerVersion()})
 	}
 	return image.Unsupported(supported)

@@ -273,7 +273,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 			return &metadata.BrokerRegistrationChangeRecord{ID: b.ID, Epoch: b.Epoch, LogDirs: dirs}
 		}, after(b.Fenced))
 		return
-	case req.Version >= 2 && !sameDirs(b.CordonedLogDirs, req.CordonedLogDirs):
+	case req.Version >= 2 && c.draft.MetadataVersion() >= metadata.CordonedDirsLevel && !sameDirs(b.CordonedLogDirs, req.CordonedLogDirs):
 		cordoned := make([]metadata.UUID, len(req.CordonedLogDirs))
 		for i, d := range req.CordonedLogDirs {
 			cordoned[i] = d

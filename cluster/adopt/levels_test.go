@@ -1,0 +1,66 @@
+package adopt
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"kserver/cluster/metadata"
+	"kserver/engine/vfs"
+	"kserver/security/acl"
+)
+
+func level(name string, n int16) metadata.Record {
+	return &metadata.FeatureLevelRecord{Name: name, Level: n}
+}
+
+func TestAdoptionKeepsTheLevels(t *testing.T) {
+	for kafka, want := range map[int16]int16{minMetadataVersion: metadata.MinMetadataVersion, 25: 25, 33: 33} {
+		fsys := goldenFS(t)
+		appendKafka(t, fsys, level(metadata.MetadataVersionFeature, kafka), level(metadata.ShareFeature, 2))
+		carry(t, Adopt, fsys)
+		if got := readLog(t, fsys, metadataDir).draft.Image().Features(); got[metadata.MetadataVersionFeature] != want || got[metadata.ShareFeature] != 2 {
+			t.Errorf("from metadata.version %d: %v", kafka, got)
+		}
+	}
+}
+
+func TestAdoptionAcceptsWhatKafkaLeaves(t *testing.T) {
+	fsys := goldenFS(t)
+	must(t, fsys.MkdirAll(filepath.Join(goldenDir, "remote-log-index-cache")))
+	must(t, fsys.MkdirAll(filepath.Join(goldenDir, "lost+found")))
+	must(t, vfs.WriteFile(fsys, filepath.Join(goldenDir, "bootstrap.checkpoint"), []byte{1}))
+	carry(t, Adopt, fsys)
+	carry(t, GiveBack, fsys)
+}
+
+// Kafka 3.9 gets only records that it can read, also after the levels were raised in kserver.
+func TestGivingBackToALowerLevel(t *testing.T) {
+	fsys := goldenFS(t)
+	appendKafka(t, fsys, level(metadata.MetadataVersionFeature, 21), level(metadata.EligibleReplicasFeature, 0))
+	carry(t, Adopt, fsys)
+	topic, _ := readLog(t, fsys, metadataDir).draft.Image().Topic("txns")
+	subnet := acl.Binding{
+		Resource: acl.Topic, Name: "t", Pattern: acl.Literal, Principal: "User:*", Host: "10.0.0.0/8", Operation: acl.Read, Permission: acl.Deny,
+	}
+	appendKafka(t, fsys, level(metadata.MetadataVersionFeature, 33), level(metadata.EligibleReplicasFeature, 1),
+		&metadata.PartitionChangeRecord{TopicID: topic.ID, Leader: new(metadata.NoLeader), ISR: []int32{}, ELR: []int32{1}, LastKnownELR: []int32{1}},
+		&metadata.AccessControlEntryRecord{ID: metadata.UUID{1}, Rule: subnet})
+	refused(t, GiveBack, fsys, "an ACL is for the subnet 10.0.0.0/8")
+
+	appendKafka(t, fsys, &metadata.RemoveAccessControlEntryRecord{ID: metadata.UUID{1}})
+	p := carry(t, GiveBack, fsys)
+	if !slices.ContainsFunc(p.Findings, func(f Finding) bool { return strings.Contains(f.Text, "(eligible.leader.replicas.version=0)") }) {
+		t.Errorf("no warning among %+v", p.Findings)
+	}
+	for _, r := range p.records {
+		if metadata.RequiredLevel(r) > 21 {
+			t.Errorf("Kafka 3.9 cannot read %+v", r)
+		}
+	}
+	image := readLog(t, fsys, metadataDir).draft.Image()
+	if topic, _ = image.Topic("txns"); image.MetadataVersion() != 21 || !slices.Equal(topic.Partitions[0].ISR, []int32{1}) {
+		t.Errorf("metadata.version %d, partition %+v", image.MetadataVersion(), topic.Partitions[0])
+	}
+}

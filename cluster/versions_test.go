@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+)
+
+// A cluster at the level of Kafka 3.9 works, and is raised to the newest level once every controller confirms it.
+func TestClusterAtOldestLevel(t *testing.T) {
+	t.Parallel()
+	c := newRestartable(t, "PLAINTEXT", []string{"controller", "controller", "controller", "broker"}, "cluster.initial.release.version", "3.9")
+	c.start(1, 2, 3, 4)
+	broker := c.nodes[3]
+	cl := client(t, broker)
+	createOnNodes(t, c.nodes[3:], cl, "t", 1, 1, nil)
+	if level := broker.image().MetadataVersion(); level != metadata.MinMetadataVersion {
+		t.Fatalf("metadata.version is %d", level)
+	}
+	waitFor(t, "the controller's API versions", func() bool { return broker.control.ControllerAPIs() != nil })
+
+	raise := func() (refusal string) {
+		req := kmsg.NewPtrUpdateFeaturesRequest()
+		req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+			{Feature: metadata.MetadataVersionFeature, MaxVersionLevel: metadata.MetadataVersion, UpgradeType: 1},
+		}
+		if resp := exchange[*kmsg.UpdateFeaturesResponse](dialRaw(t, broker), 2, req); resp.ErrorCode != 0 {
+			return protocol.ErrorCode(resp.ErrorCode).String() + ": " + *resp.ErrorMessage
+		}
+		return ""
+	}
+	follower := int(broker.control.Quorum.Status().Leader)%3 + 1
+	c.stop(follower)
+	if refusal := raise(); !strings.Contains(refusal, "does not respond") {
+		t.Errorf("with a controller down: %q", refusal)
+	}
+	c.start(follower)
+	waitFor(t, "the new level", func() bool { return raise() == "" })
+	if level := broker.image().MetadataVersion(); level != metadata.MetadataVersion {
+		t.Errorf("metadata.version is %d", level)
+	}
+}
+
+// A Kafka broker uses the metadata after its first fetch, and fails if that has no metadata.version.
+func TestFirstMetadataFetchHasTheLevel(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "epoll", t.TempDir())
+	req := kmsg.NewPtrFetchRequest()
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.LastFetchedEpoch = 0
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: protocol.ClusterMetadataTopic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	responses := make(chan *kmsg.FetchResponse, 1)
+	b.control.FetchMetadata(req, func(resp *kmsg.FetchResponse) { responses <- resp })
+	draft := metadata.NewDraft("")
+	for data := (<-responses).Topics[0].Partitions[0].RecordBatches; len(data) > 0; {
+		batch, rest, err := recordbatch.Next(data)
+		if err == nil {
+			err = draft.Apply(batch)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		data = rest
+	}
+	if image := draft.Image(); image.MetadataVersion() != metadata.MetadataVersion {
+		t.Errorf("metadata.version is %d at offset %d", image.MetadataVersion(), image.Version)
+	}
+}
