@@ -170,12 +170,13 @@ var everyAPI = map[int16]judged{
 	91: needs(readGroup, noGroup),
 	92: needs(deleteGroup, noGroup),
 
-	protocol.KeyDescribeHistory: needs(describe, noCluster),
-	protocol.KeyAlterBalancer:   needs(alterCluster, noCluster),
-	protocol.KeyDescribeStatus:  needs(describe, noCluster),
-	protocol.KeyAlterNodeState:  needs(alterCluster, noCluster),
-	protocol.KeyDescribeLogs:    needs(action, noCluster),
-	protocol.KeyRaftMessages:    needs(action, noCluster),
+	protocol.KeyDescribeHistory:  needs(describe, noCluster),
+	protocol.KeyAlterBalancer:    needs(alterCluster, noCluster),
+	protocol.KeyDescribeStatus:   needs(describe, noCluster),
+	protocol.KeyAlterNodeState:   needs(alterCluster, noCluster),
+	protocol.KeyDescribeTakeover: needs(action, noCluster),
+	protocol.KeyDescribeLogs:     needs(action, noCluster),
+	protocol.KeyRaftMessages:     needs(action, noCluster),
 }
 
 func anyACL(req kmsg.Request, _ int16) {

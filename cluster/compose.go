@@ -101,7 +101,7 @@ func (n *Node) handlers() *handlers.Broker {
 		Coordinators: handlers.Coordinators{Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates},
 		Metadata: handlers.Metadata{
 			Image: n.control.Image, Quorum: n.control.Quorum.Status, Control: n.control, Controller: n.control.Controller(),
-			DescribeLogs: n.control.DescribeLogs, ControllerAPIs: n.control.ControllerAPIs,
+			DescribeLogs: n.control.DescribeLogs, DescribeTakeover: n.control.DescribeTakeover, ControllerAPIs: n.control.ControllerAPIs,
 			EnsureTopic: n.control.EnsureTopic, NewProducerID: n.control.NewProducerID, DescribeStatus: n.control.DescribeStatus,
 		},
 		Security: handlers.Security{

@@ -12,7 +12,8 @@ import (
 func (n *Node) openLogs() (err error) {
 	cfg := n.cfg.engineConfig(n.env.Warm)
 	if n.cfg.Broker.Roles.Controller { // a broker-only node keeps a copy of the controllers' log, as in Kafka
-		if err := adopt.CheckStart(n.cfg.fs(), n.cfg.Broker.Storage.AllDirs()); err != nil {
+		b := n.cfg.Broker
+		if err := adopt.CheckStart(n.cfg.fs(), b.Storage.AllDirs(), b.JoinsCluster() || b.Quorum.Takeover); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,8 @@ func APIName(key int16) string {
 	switch key {
 	case KeyDescribeHistory:
 		return "DescribeHistory"
+	case KeyDescribeTakeover:
+		return "DescribeTakeover"
 	case KeyAlterBalancer:
 		return "AlterBalancer"
 	case KeyDescribeLogs:

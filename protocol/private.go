@@ -11,11 +11,12 @@ import (
 // responses carry the types of package operations as JSON, so that a release can add fields without a
 // new version.
 const (
-	KeyDescribeLogs    int16 = 121
-	KeyDescribeHistory int16 = 122
-	KeyAlterBalancer   int16 = 124
-	KeyDescribeStatus  int16 = 125
-	KeyAlterNodeState  int16 = 126
+	KeyDescribeLogs     int16 = 121
+	KeyDescribeHistory  int16 = 122
+	KeyDescribeTakeover int16 = 123
+	KeyAlterBalancer    int16 = 124
+	KeyDescribeStatus   int16 = 125
+	KeyAlterNodeState   int16 = 126
 )
 
 // PrivateSoftwareName is the ClientSoftwareName that a client must send in ApiVersions to find the
@@ -26,41 +27,45 @@ const PrivateSoftwareName = "kserver"
 const MaxArgumentsBytes = 4 << 10
 
 // PrivateKeys lists the private APIs for operators.
-var PrivateKeys = []int16{KeyDescribeLogs, KeyDescribeHistory, KeyAlterBalancer, KeyDescribeStatus, KeyAlterNodeState}
+var PrivateKeys = []int16{KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer, KeyDescribeStatus, KeyAlterNodeState}
 
 // IsPrivate reports whether key is in PrivateKeys.
 func IsPrivate(key int16) bool { return slices.Contains(PrivateKeys, key) }
 
 // The messages of the private APIs.
 type (
-	DescribeLogsRequest     = PrivateRequest[describeLogs]
-	DescribeLogsResponse    = PrivateResponse[describeLogs]
-	DescribeHistoryRequest  = PrivateRequest[describeHistory]
-	DescribeHistoryResponse = PrivateResponse[describeHistory]
-	AlterBalancerRequest    = PrivateRequest[alterBalancer]
-	AlterBalancerResponse   = PrivateResponse[alterBalancer]
-	DescribeStatusRequest   = PrivateRequest[describeStatus]
-	DescribeStatusResponse  = PrivateResponse[describeStatus]
-	AlterNodeStateRequest   = PrivateRequest[alterNodeState]
-	AlterNodeStateResponse  = PrivateResponse[alterNodeState]
+	DescribeLogsRequest      = PrivateRequest[describeLogs]
+	DescribeLogsResponse     = PrivateResponse[describeLogs]
+	DescribeHistoryRequest   = PrivateRequest[describeHistory]
+	DescribeHistoryResponse  = PrivateResponse[describeHistory]
+	DescribeTakeoverRequest  = PrivateRequest[describeTakeover]
+	DescribeTakeoverResponse = PrivateResponse[describeTakeover]
+	AlterBalancerRequest     = PrivateRequest[alterBalancer]
+	AlterBalancerResponse    = PrivateResponse[alterBalancer]
+	DescribeStatusRequest    = PrivateRequest[describeStatus]
+	DescribeStatusResponse   = PrivateResponse[describeStatus]
+	AlterNodeStateRequest    = PrivateRequest[alterNodeState]
+	AlterNodeStateResponse   = PrivateResponse[alterNodeState]
 )
 
 // PrivateAPI gives each private API its own request and response type.
 type PrivateAPI interface{ key() int16 }
 
 type (
-	describeLogs    struct{}
-	describeHistory struct{}
-	alterBalancer   struct{}
-	describeStatus  struct{}
-	alterNodeState  struct{}
+	describeLogs     struct{}
+	describeHistory  struct{}
+	describeTakeover struct{}
+	alterBalancer    struct{}
+	describeStatus   struct{}
+	alterNodeState   struct{}
 )
 
-func (describeHistory) key() int16 { return KeyDescribeHistory }
-func (alterBalancer) key() int16   { return KeyAlterBalancer }
-func (describeLogs) key() int16    { return KeyDescribeLogs }
-func (describeStatus) key() int16  { return KeyDescribeStatus }
-func (alterNodeState) key() int16  { return KeyAlterNodeState }
+func (describeHistory) key() int16  { return KeyDescribeHistory }
+func (describeTakeover) key() int16 { return KeyDescribeTakeover }
+func (alterBalancer) key() int16    { return KeyAlterBalancer }
+func (describeLogs) key() int16     { return KeyDescribeLogs }
+func (describeStatus) key() int16   { return KeyDescribeStatus }
+func (alterNodeState) key() int16   { return KeyAlterNodeState }
 
 // PrivateRequest is a request of a private API. It implements kmsg.Request. There is only version 0,
 // which is flexible.

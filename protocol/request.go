@@ -155,6 +155,8 @@ func NewRequest(key, version int16) kmsg.Request {
 	switch key {
 	case KeyDescribeHistory:
 		return &DescribeHistoryRequest{}
+	case KeyDescribeTakeover:
+		return &DescribeTakeoverRequest{}
 	case KeyAlterBalancer:
 		return &AlterBalancerRequest{}
 	case KeyDescribeLogs:

@@ -114,6 +114,7 @@ var shapes = [...]shape{
 	{94, 0, 0, 0, `i`}, // UnregisterController
 	{KeyDescribeLogs, 0, 0, 0, `y`},
 	{KeyDescribeHistory, 0, 0, 0, `y`},
+	{KeyDescribeTakeover, 0, 0, 0, `y`},
 	{KeyAlterBalancer, 0, 0, 0, `y`},
 	{KeyDescribeStatus, 0, 0, 0, `y`},
 	{KeyAlterNodeState, 0, 0, 0, `y`},

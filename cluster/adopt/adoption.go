@@ -38,6 +38,8 @@ func PlanAdoption(o Options) (*Plan, error) {
 		p.addFinding(Refusal, metaDir, "is already adopted: kserver can start on it")
 	case ownedByKserver:
 		p.addFinding(Refusal, metaDir, "was created by kserver: there is nothing to adopt")
+	case takenOver:
+		p.addFinding(Refusal, metaDir, "belongs to a quorum that kserver has taken over: there is nothing to adopt")
 	case interrupted:
 		from = keptDir
 		p.addFinding(Note, metaDir, "an earlier migration was interrupted and will be rolled back first")

@@ -30,6 +30,8 @@ func PlanReturn(o Options) (*Plan, error) {
 		p.addFinding(Refusal, strings.Join(o.Dirs, ", "), "no directory contains cluster metadata (%s): list all directories of log.dirs", metadataDir)
 	case ownedByKafka:
 		p.addFinding(Refusal, metaDir, "already belongs to Kafka: Kafka can start on it")
+	case takenOver:
+		p.addFinding(Refusal, metaDir, "belongs to a quorum that kserver has taken over: there is no way back to Kafka")
 	case interrupted:
 		p.addFinding(Note, metaDir, "an earlier migration was interrupted: Kafka's metadata is already up to date")
 		p.step("rename %s to %s", filepath.Join(metaDir, keptDir), filepath.Join(metaDir, metadataDir))

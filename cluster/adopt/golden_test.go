@@ -118,14 +118,14 @@ func TestThereAndBack(t *testing.T) {
 	fsys := goldenFS(t)
 	before := contents(t, fsys, goldenDir)
 	theirs := readLog(t, fsys, metadataDir)
-	if err := CheckStart(fsys, []string{goldenDir}); !errors.Is(err, ErrKafkas) {
+	if err := CheckStart(fsys, []string{goldenDir}, false); !errors.Is(err, ErrKafkas) {
 		t.Errorf("a start on Kafka's directory: %v", err)
 	}
 
 	if p := carry(t, Adopt, fsys); !p.Done {
 		t.Errorf("%+v", p)
 	}
-	if err := CheckStart(fsys, []string{goldenDir}); err != nil {
+	if err := CheckStart(fsys, []string{goldenDir}, false); err != nil {
 		t.Error(err)
 	}
 	after := contents(t, fsys, goldenDir)
@@ -257,7 +257,7 @@ func finish(t *testing.T, fsys *vfs.Mem, name string, direction func(Options) (*
 	if owner != want {
 		carry(t, direction, fsys)
 	}
-	if got, _, err := ownerOf(fsys, []string{goldenDir}); err != nil || got != want {
+	if got, _, err := ownerOf(fsys, []string{goldenDir}, false); err != nil || got != want {
 		t.Fatalf("owner %d, want %d: %v", got, want, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/cluster/control/takeover"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
@@ -25,7 +26,7 @@ const (
 	scratchDir = "kserver-adopt.tmp"
 	// quorumStateFile is Kafka's quorum state file. In kserver's metadata log directory it contains the
 	// constant guard.
-	quorumStateFile   = "quorum-state"
+	quorumStateFile   = takeover.QuorumStateFile
 	lockFile          = ".lock"
 	cleanShutdownFile = ".kafka_cleanshutdown"
 	// journalDir is kserver's commit journal. A clean shutdown renames it to deletedJournalDir, then
@@ -39,9 +40,6 @@ const (
 const guard = `{"data_version":32767,"clusterId":"","leaderId":-1,"leaderEpoch":0,"votedId":-1,"appliedOffset":0,"currentVoters":[],` +
 	`"owner":"kserver","note":"kserver adopt --back returns this directory to Kafka"}`
 
-// maxQuorumStateBytes limits how much of quorum-state is read. The file is one line with the voters.
-const maxQuorumStateBytes = 1 << 20
-
 // ownership says which broker owns a node's directories.
 type ownership int
 
@@ -50,6 +48,7 @@ const (
 	ownedByKafka                    // metadataDir holds Kafka's metadata
 	adopted                         // metadataDir holds kserver's metadata, keptDir Kafka's
 	ownedByKserver                  // metadataDir holds kserver's metadata; never used by Kafka
+	takenOver                       // metadataDir holds the log of a Kafka quorum that kserver has taken over
 	interrupted                     // only keptDir exists: stopped between the two renames
 )
 
@@ -71,7 +70,8 @@ func ownerOf(fsys vfs.FS, dirs []string) (owner ownership, metaDir string, err e
 			return unused, "", fmt.Errorf("%w: both %s and %s contain cluster metadata", errAmbiguous, metaDir, dir)
 		}
 		metaDir = dir
-		guarded, written, err := readGuard(fsys, dir)
+		state, written, err := readQuorumState(fsys, dir)
+		guarded := state == guard
 		switch {
 		case err != nil:
 			return unused, "", err
@@ -81,7 +81,9 @@ func ownerOf(fsys vfs.FS, dirs []string) (owner ownership, metaDir string, err e
 			owner = adopted
 		case kept:
 			return unused, "", fmt.Errorf("%w: %s has Kafka's metadata twice, in %s and %s", errAmbiguous, dir, metadataDir, keptDir)
-		case written || !guarded && kraftFiles(fsys, filepath.Join(dir, metadataDir)):
+		case state == takeover.LockedOut:
+			owner = takenOver
+		case !guarded && (written || kraftFiles(fsys, filepath.Join(dir, metadataDir))):
 			owner = ownedByKafka
 		default:
 			owner = ownedByKserver
@@ -90,18 +92,13 @@ func ownerOf(fsys vfs.FS, dirs []string) (owner ownership, metaDir string, err e
 	return owner, metaDir, nil
 }
 
-// readGuard reports whether the quorum-state of a directory is the guard or was written by Kafka.
-// Both results are false if the file does not exist.
-func readGuard(fsys vfs.FS, dir string) (guarded, written bool, err error) {
-	b, err := vfs.ReadFile(fsys, filepath.Join(dir, metadataDir, quorumStateFile), maxQuorumStateBytes)
+// readQuorumState returns the content of a directory's quorum-state, if the file exists.
+func readQuorumState(fsys vfs.FS, dir string) (content string, found bool, err error) {
+	b, err := vfs.ReadFile(fsys, filepath.Join(dir, metadataDir, quorumStateFile), takeover.MaxQuorumStateBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, false, nil
+		return "", false, nil
 	}
-	if err != nil {
-		return false, false, err
-	}
-	guarded = string(b) == guard
-	return guarded, !guarded, nil
+	return string(b), err == nil, err
 }
 
 // kraftFiles reports whether a metadata log has the bootstrap snapshot with which Kafka formats a
@@ -119,8 +116,8 @@ var ErrKafkas = errors.New("last used by Apache Kafka")
 
 // CheckStart returns an error if Kafka owns the directories: kserver would miss Kafka's snapshots
 // and treat partitions as strays. It skips unreadable directories, which are reported when they are
-// opened.
-func CheckStart(fsys vfs.FS, dirs []string) error {
+// opened. If standby is true, the directories of a node on which Kafka has run are accepted; see package takeover.
+func CheckStart(fsys vfs.FS, dirs []string, standby bool) error {
 	readable := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool {
 		_, err := exists(fsys, filepath.Join(dir, metadataDir))
 		return err != nil
@@ -132,7 +129,11 @@ func CheckStart(fsys vfs.FS, dirs []string) error {
 	case err != nil:
 		return err
 	case owner == ownedByKafka:
-		return fmt.Errorf("%s was %w: run kserver adopt %s to see the migration plan", metaDir, ErrKafkas, strings.Join(dirs, " "))
+		if _, ran, err := takeover.KafkaEpoch(fsys, filepath.Join(metaDir, metadataDir)); standby && (ran || err != nil) {
+			return err
+		}
+		return fmt.Errorf("%s was %w: run kserver adopt %s to see the migration plan; if this is the only controller of several brokers, "+
+			"see docs/cluster/replace-kafka.md", metaDir, ErrKafkas, strings.Join(dirs, " "))
 	case owner == interrupted:
 		return fmt.Errorf("%s was %w, and a migration was interrupted: run kserver adopt again", metaDir, ErrKafkas)
 	}

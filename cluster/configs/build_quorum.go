@@ -33,6 +33,7 @@ type Quorum struct {
 	InitialVoters, Standalone, JoinOnly bool
 
 	AutoJoin        bool          // controller.quorum.auto.join.enable
+	Takeover        bool          // controller.takeover.enable
 	ElectionTimeout time.Duration // controller.quorum.election.timeout.ms
 	Metadata        MetadataLog
 	RequestTimeout  time.Duration // controller.quorum.request.timeout.ms
@@ -137,6 +138,7 @@ func (p *parser) buildCluster(b *Broker) {
 			SegmentAge:       p.duration("metadata.log.segment.ms"),
 		},
 		AutoJoin:        p.boolean("controller.quorum.auto.join.enable"),
+		Takeover:        p.boolean("controller.takeover.enable"),
 		ElectionTimeout: max(leastTimeout, p.duration("controller.quorum.election.timeout.ms")),
 		RequestTimeout:  max(leastTimeout, p.duration("controller.quorum.request.timeout.ms")),
 		RetryBackoff:    min(longestBackoff, p.duration("controller.quorum.retry.backoff.ms")),

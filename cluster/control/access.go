@@ -31,7 +31,8 @@ import (
 // not super users could never form a quorum. The node uses the newest ACLs from its own log or from
 // the responses of other controllers, once the responses prove that it has missed none.
 //
-// DescribeLogs is needed exactly when there is no quorum, so the ACLs in the node's own log apply to it.
+// DescribeLogs and DescribeTakeover are needed exactly when there is no quorum, so the ACLs in the node's own
+// log apply to them.
 type Access struct {
 	cfg    *Config
 	quorum *QuorumView
@@ -57,7 +58,7 @@ func newAccess(cfg *Config, view *QuorumView, l *loader.MetadataLoader, log *eng
 // ACLs returns the ACLs for requests with the given API key, or nil while only super users may send them.
 func (a *Access) ACLs(key int16) *acl.Set {
 	image, current := a.image()
-	if current || key == protocol.KeyDescribeLogs {
+	if current || key == protocol.KeyDescribeLogs || key == protocol.KeyDescribeTakeover {
 		return image.ACLs()
 	}
 	if key != protocol.KeyRaftMessages {

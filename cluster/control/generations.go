@@ -17,8 +17,8 @@ import (
 	"kserver/protocol"
 )
 
-// ErrRestart is passed to Config.Fail when the node must be started again to follow a recovered quorum.
-var ErrRestart = errors.New("this node restarts to fetch the recovered metadata")
+// ErrRestart is passed to Config.Fail when the node must be started again to follow another quorum.
+var ErrRestart = errors.New("this node restarts to follow that quorum")
 
 // generations keeps this node apart from nodes whose metadata has another history, and stops it when
 // its own history has been replaced; see package recovery.
@@ -136,7 +136,7 @@ func (p *Plane) DropOutdatedMetadata() error {
 		if err != nil {
 			return err
 		}
-		p.cfg.Logger.Warn("moved the metadata log aside: it is from before the recovery of the quorum", "dir", aside)
+		p.cfg.Logger.Warn("moved the metadata log aside: it is from before the recovery or takeover of the quorum", "dir", aside)
 	}
 	if err := p.cfg.FS.Remove(filepath.Join(dir, quorum.StateFile)); err != nil && !vfs.IsNotExist(err) {
 		return err

@@ -37,7 +37,7 @@ func laggingReplicas(image *metadata.MetadataImage, self int32, onlyOwnFault boo
 // LaggingVoter says why this node is a voter that cannot vote yet, or returns "". A voter that has lost its
 // disk does not vote until it has copied the metadata log.
 func (p *Plane) LaggingVoter() string {
-	if p.Quorum.raft == nil {
+	if p.Quorum.observing() != nil {
 		return ""
 	}
 	s := p.Quorum.raft.Status()

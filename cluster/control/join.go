@@ -16,7 +16,12 @@ var errNoQuorum = errors.New("could not reach a majority of the controllers with
 	"a new cluster needs all of its controllers, listed in one of these settings or in cluster.initial.controllers")
 
 // Start begins to follow the metadata log and to join the cluster. It does not block.
-func (p *Plane) Start() { p.Quorum.metadata().Start() }
+func (p *Plane) Start() {
+	p.Quorum.start()
+	if p.standby != nil {
+		p.standby.Start()
+	}
+}
 
 // Serving returns a channel that is closed when this broker is ready for client requests.
 func (p *Plane) Serving() <-chan struct{} { return p.serving }
@@ -26,7 +31,7 @@ func (p *Plane) Serving() <-chan struct{} { return p.serving }
 func (p *Plane) Join(ctx context.Context, failed <-chan error) error {
 	p.Start()
 	finding := ctx
-	if !p.Quorum.soleVoter() {
+	if !p.Quorum.soleVoter() && p.standby == nil { // a standby may wait for the operator's next step
 		var cancel context.CancelFunc
 		finding, cancel = context.WithTimeoutCause(ctx, p.cfg.Broker.Session.RegistrationTimeout, errNoQuorum)
 		defer cancel()
@@ -57,6 +62,9 @@ func awaitStep(ctx context.Context, step <-chan struct{}, failed <-chan error) e
 
 // register joins the cluster once the metadata has caught up. Only a broker registers with the controller.
 func (p *Plane) register() {
+	if p.registering.Swap(true) { // a standby catches up twice: with Kafka, and after the takeover
+		return
+	}
 	p.Access.stored.Store(nil)
 	p.checks.checkVoters()
 	p.checks.warnIfNoOtherController()
@@ -119,7 +127,7 @@ func (p *Plane) Unready() string {
 		return m.Unready(p.cfg.Broker.Session.Timeout)
 	case p.cfg.Broker.Roles.Broker:
 		return "no controller has been found yet"
-	case p.Quorum.raft.Status().Leader == quorum.NoLeader:
+	case p.Quorum.leadership().Leader == quorum.NoLeader:
 		return "the quorum has no leader"
 	case !closed(p.serving):
 		return "this controller is catching up with the cluster metadata"

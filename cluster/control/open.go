@@ -5,6 +5,7 @@ import (
 	"kserver/cluster/control/loader"
 	"kserver/cluster/control/observer"
 	"kserver/cluster/control/quorum"
+	"kserver/cluster/control/takeover"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/engine"
@@ -66,6 +67,7 @@ func (p *Plane) openController() (err error) {
 		cfg.Propose, cfg.Resign = func(_ recordbatch.Batch, done func(error)) { done(quorum.ErrNotCommitted) }, func(int32) {}
 	}
 	cfg.Await, cfg.Blocked, cfg.HandOver = p.loader.Await, p.Stalls.appendsBlocked, p.Stalls.ResignController
+	cfg.TakenOver = func() bool { return p.Quorum.raft.Status().TakeoverEpoch > 0 }
 	p.background = p.cfg.Executor()
 	cfg.Members, cfg.Background = p.members, p.background
 	cfg.LocalDirs, cfg.AskFeatures = p.cfg.Logs.PartitionDirs, p.askFeatures
@@ -115,6 +117,17 @@ func (p *Plane) openQuorum(log *engine.Log) (err error) {
 		LeaderTimeout: p.cfg.Broker.Quorum.ElectionTimeout,
 	}
 	p.cfg.findControllers(&cfg)
+	p.announcer = takeover.NewAnnouncer(takeover.AnnouncerConfig{
+		NodeID: p.cfg.Broker.NodeID, Cluster: p.cfg.Logs.ClusterID, Timeout: p.cfg.Broker.Quorum.RequestTimeout,
+		Status: func() quorum.Status { return p.Quorum.raft.Status() }, Outbid: func(epoch int32) { p.Quorum.raft.Outbid(epoch) },
+		Peers: p.cfg.Peers, Clock: p.cfg.Clock, Logger: p.cfg.Logger,
+	})
+	switch epoch, found, err := takeover.KafkaEpoch(p.cfg.FS, cfg.Dir); {
+	case err != nil:
+		return err
+	case found:
+		return p.openStandby(log, cfg, epoch)
+	}
 	if p.Quorum.raft, err = quorum.Open(cfg); err != nil || !guardsControllerListeners(p.cfg.Broker) {
 		return err
 	}
@@ -126,6 +139,14 @@ func (p *Plane) openQuorum(log *engine.Log) (err error) {
 
 // openObserver opens the observer through which a broker-only node fetches the metadata log.
 func (p *Plane) openObserver(log *engine.Log) (err error) {
+	if err := quorum.MarkCopy(p.cfg.FS, quorumPath(log)); err != nil {
+		return err
+	}
+	p.Quorum.observer, err = observer.Open(p.observerConfig(log))
+	return err
+}
+
+func (p *Plane) observerConfig(log *engine.Log) observer.Config {
 	q := &p.cfg.Broker.Quorum
 	cfg := observer.Config{
 		NodeID: p.cfg.Broker.NodeID, Log: observedLog{metadataLog{log}}, Dir: metadataLogDir(log), FS: p.cfg.FS,
@@ -150,11 +171,7 @@ func (p *Plane) openObserver(log *engine.Log) (err error) {
 		cfg.Bootstrap = append(cfg.Bootstrap, p.cfg.controllerNode(int32(-1-i), a.Host, a.Port))
 	}
 	cfg.DirectoryID = p.cfg.directoryOf(log)
-	if err := quorum.MarkCopy(p.cfg.FS, quorumPath(log)); err != nil {
-		return err
-	}
-	p.Quorum.observer, err = observer.Open(cfg)
-	return err
+	return cfg
 }
 
 // restored replaces the metadata with the image from a snapshot.

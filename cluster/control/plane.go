@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/control/controller"
 	"kserver/cluster/control/loader"
 	"kserver/cluster/control/membership"
+	"kserver/cluster/control/takeover"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/internal/loglimit"
@@ -35,6 +36,9 @@ type Plane struct {
 	// generations and lostVoters handle a lost quorum.
 	generations *generations
 	lostVoters  *lostVoters
+	// standby is nil unless this controller started on the directory of a Kafka voter. announcer is nil on a broker-only node.
+	standby   *takeover.Watcher
+	announcer *takeover.Announcer
 	// missingLog is the error to report if this node has partitions but no metadata log; otherwise nil.
 	missingLog error
 
@@ -45,6 +49,8 @@ type Plane struct {
 	current, serving chan struct{}
 	tooFewBrokers    loglimit.Limiter[string] // by internal topic
 	controllerAPIs   controllerAPIs
+
+	registering, closing atomic.Bool // register and Close have been called
 }
 
 // New returns a Plane whose methods can be passed to the other components of the node. Only
@@ -65,9 +71,13 @@ func (p *Plane) Close(done func()) {
 		done()
 		return
 	}
+	p.closing.Store(true)
+	if p.standby != nil {
+		p.standby.Stop()
+	}
 	p.closeMember()
 	p.controller.Follow()
-	p.Quorum.metadata().Close(func() {
+	p.Quorum.close(func() {
 		p.controller.Close(func() {
 			p.closeMember() // the member may have been created in the meantime
 			p.loader.Close(done)

@@ -2,6 +2,7 @@ package control
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"kserver/cluster/control/observer"
 	"kserver/cluster/control/quorum"
@@ -11,15 +12,24 @@ import (
 
 // QuorumView is what this node knows about the metadata quorum, as a member or as an observer.
 type QuorumView struct {
-	cfg      *Config
-	raft     *quorum.Quorum     // nil on a broker-only node
-	source   *observer.Source   // serves the metadata log to observers; nil on a broker-only node
-	observer *observer.Observer // nil on a controller
+	cfg        *Config
+	raft       *quorum.Quorum     // nil on a broker-only node
+	source     *observer.Source   // serves the metadata log to observers; nil on a broker-only node
+	observer   *observer.Observer // nil on a controller, unless it started as a standby
+	standingBy atomic.Bool        // a standby has not become a voter yet
+}
+
+// observing returns the observer while this node gets the metadata from it, and otherwise nil.
+func (q *QuorumView) observing() *observer.Observer {
+	if q.raft != nil && !q.standingBy.Load() {
+		return nil
+	}
+	return q.observer
 }
 
 // Status returns this node's view of the quorum.
 func (q *QuorumView) Status() quorum.Status {
-	if q.raft != nil {
+	if q.observing() == nil {
 		s := q.raft.Status()
 		for _, f := range q.source.Followers() {
 			s.Followers = append(s.Followers, quorum.MemberStatus{
@@ -38,7 +48,7 @@ func (q *QuorumView) Status() quorum.Status {
 
 // activeController finds the controller that leads the quorum.
 func (q *QuorumView) activeController() (node peer.Node, here, ok bool) {
-	if o := q.observer; o != nil {
+	if o := q.observing(); o != nil {
 		s := o.Status()
 		return s.Leader, false, s.Known
 	}
@@ -103,6 +113,10 @@ func (q *QuorumView) isMember(id int32) bool {
 
 // leadership returns the quorum leader and epoch that this controller reports to observers.
 func (q *QuorumView) leadership() observer.Leadership {
+	if q.observing() != nil {
+		s := q.Status()
+		return observer.Leadership{Leader: s.Leader, Epoch: s.Epoch}
+	}
 	s := q.raft.Status()
 	return observer.Leadership{Leader: s.Leader, Here: s.Active, Epoch: s.Epoch}
 }
@@ -122,15 +136,23 @@ func (q *QuorumView) handOver(done func()) {
 	q.raft.HandOver(done)
 }
 
-// metadataSource is where committed metadata comes from: the quorum, or an observer of it.
-type metadataSource interface {
-	Start()
-	Close(done func())
+// start starts the source of committed metadata: the observer if there is one, and otherwise the quorum.
+func (q *QuorumView) start() {
+	if q.observer != nil {
+		q.observer.Start()
+		return
+	}
+	q.raft.Start()
 }
 
-func (q *QuorumView) metadata() metadataSource {
-	if q.observer != nil {
-		return q.observer
+// close calls done when neither the observer nor the quorum uses the log any more.
+func (q *QuorumView) close(done func()) {
+	switch {
+	case q.observer == nil:
+		q.raft.Close(done)
+	case q.raft == nil:
+		q.observer.Close(done)
+	default:
+		q.observer.Close(func() { q.raft.Close(done) })
 	}
-	return q.raft
 }

@@ -1,9 +1,12 @@
 package control
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/control/quorum"
+	"kserver/cluster/peer"
 	"kserver/protocol"
 )
 
@@ -29,7 +32,9 @@ func (p *Plane) sendRaftMessage(to quorum.Member, m quorum.Message) {
 	node := p.cfg.controllerNode(to.ID, to.Host, to.Port)
 	p.cfg.Peers.Send(node, raftClass, req, p.cfg.Broker.Quorum.RequestTimeout, func(r kmsg.Response, err error) {
 		if err != nil {
-			p.lostVoters.missing(to.ID, false)
+			if p.lostVoters.missing(to.ID, false); errors.Is(err, peer.ErrUnsupported) {
+				p.announcer.RunsKafka(node)
+			}
 			return
 		}
 		resp := r.(*protocol.RaftMessagesResponse)

@@ -81,6 +81,11 @@ func (p *Plane) describeReplicas() (out []recovery.Replica) {
 // PlanRecovery examines this controller and the nodes that it can reach, and plans a recovery from a lost
 // quorum. It is called instead of Start. done is called once, on any goroutine.
 func (p *Plane) PlanRecovery(done func(*recovery.Plan, error)) {
+	if p.standby != nil {
+		done(nil, errors.New("this node's metadata log belongs to a quorum of Apache Kafka, which kserver has not taken over: "+
+			"start Kafka or kserver on a majority of the voters; see docs/cluster/replace-kafka.md"))
+		return
+	}
 	self, err := p.DescribeLogs(recovery.Request{})
 	if err != nil {
 		done(nil, err)

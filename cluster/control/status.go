@@ -62,7 +62,7 @@ func (p *Plane) ownStatus(quorum *kmsg.DescribeQuorumResponse) *operations.Statu
 
 // members returns the members of the quorum that this node knows. Only the leader knows their state.
 func (p *Plane) members() (out []health.Controller) {
-	if p.Quorum.raft == nil {
+	if p.Quorum.observing() != nil {
 		return nil
 	}
 	s, now := p.Quorum.raft.Status(), p.cfg.Clock.Now()

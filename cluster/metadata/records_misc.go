@@ -108,12 +108,14 @@ func readNoOp(r *flexible.Reader, _ int16) Record {
 			q.Membership = bytes.Clone(f.Take(uint64(f.Len()), "membership"))
 		case tagSnapshot:
 			q.Snapshot = bytes.Clone(f.Take(uint64(f.Len()), "quorum state"))
+		case tagTakeover:
+			q.Takeover = true
 		default:
 			return false
 		}
 		return true
 	})
-	if q.ClusterID == "" && q.Membership == nil && q.Snapshot == nil {
+	if q.ClusterID == "" && q.Membership == nil && q.Snapshot == nil && !q.Takeover {
 		return NoOpRecord{}
 	}
 	return &q
@@ -130,6 +132,8 @@ type QuorumRecord struct {
 	Membership []byte
 	// Snapshot is the Raft state that a controller needs to resume from the snapshot containing this record.
 	Snapshot []byte
+	// Takeover marks the first record that kserver's controllers add to a log of Kafka's controllers.
+	Takeover bool
 }
 
 // The tags of QuorumRecord's fields, far above any that Kafka is likely to use.
@@ -137,6 +141,7 @@ const (
 	tagClusterID  = 10000
 	tagMembership = 10001
 	tagSnapshot   = 10002
+	tagTakeover   = 10003
 )
 
 func (r *QuorumRecord) kind() (recordType, int16) { return typeNoOp, 0 }
@@ -151,6 +156,9 @@ func (r *QuorumRecord) appendFields(dst []byte) []byte {
 	}
 	if r.Snapshot != nil {
 		tags.Add(tagSnapshot, r.Snapshot)
+	}
+	if r.Takeover {
+		tags.Add(tagTakeover, nil)
 	}
 	return tags.AppendTo(dst)
 }

@@ -21,7 +21,7 @@ type versions map[int16]protocol.VersionRange
 
 // choose sets req to the newest version that both sides support.
 func (v versions) choose(req kmsg.Request) error {
-	if req.Key() == protocol.KeyRaftMessages {
+	if _, kafka := v[int16(kmsg.BeginQuorumEpoch)]; req.Key() == protocol.KeyRaftMessages && !kafka {
 		return nil // this request has only one version, and ApiVersions does not list it
 	}
 	known, ok := v[req.Key()]

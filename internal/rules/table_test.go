@@ -90,6 +90,9 @@ var allowed = []rule{
 		"cluster/control/quorum", "cluster/control/recovery",
 		"cluster/control/snapshots", "cluster/metadata", "cluster/peer", "engine/vfs", "protocol/...",
 	}},
+	{"cluster/control/takeover", []string{
+		"cluster/control/quorum", "cluster/control/snapshots", "cluster/metadata", "cluster/peer", "engine/vfs", "protocol/...",
+	}},
 	{"cluster/control/controller", []string{
 		"cluster/configs", "cluster/metadata", "engine", "internal/balance", "protocol/...", "security/acl", "security/sasl",
 	}},
@@ -98,7 +101,9 @@ var allowed = []rule{
 		"cluster/configs", "cluster/control/...", "cluster/disks", "cluster/metadata", "cluster/peer", "engine/...", "protocol/...",
 		"security/acl",
 	}},
-	{"cluster/adopt/...", []string{"cluster/configs", "cluster/control/quorum", "cluster/metadata", "engine/...", "protocol/..."}},
+	{"cluster/adopt/...", []string{
+		"cluster/configs", "cluster/control/quorum", "cluster/control/takeover", "cluster/metadata", "engine/...", "protocol/...",
+	}},
 
 	// From the socket to the response.
 	{"cluster/api/quota", nil},
@@ -106,7 +111,7 @@ var allowed = []rule{
 	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "security/sasl"}},
 	{"cluster/api/handlers", []string{
 		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller",
-		"cluster/control/quorum", "cluster/control/recovery",
+		"cluster/control/quorum", "cluster/control/recovery", "cluster/control/takeover",
 		"cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica/...",
 		"engine/...", "protocol/...", "security/acl", "security/audit", "security/sasl",
 	}},

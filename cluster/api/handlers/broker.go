@@ -13,6 +13,7 @@ import (
 	"kserver/cluster/control/controller"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/control/recovery"
+	"kserver/cluster/control/takeover"
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/coordinator/share"
 	"kserver/cluster/coordinator/share/state"
@@ -103,6 +104,8 @@ type Metadata struct {
 	NewProducerID func(done func(id int64, err error))
 	// DescribeLogs returns what this node has on its disks. It may block.
 	DescribeLogs func(recovery.Request) (recovery.Report, error)
+	// DescribeTakeover tells how far this controller is in taking over from Kafka.
+	DescribeTakeover func() takeover.Report
 }
 
 // Security authenticates, authorizes, throttles and audits clients. The authorizer is

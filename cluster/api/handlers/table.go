@@ -132,6 +132,7 @@ var table = []API{
 	{Key: protocol.KeyDescribeHistory, Min: 0, Max: 0, From: Clients, Operation: acl.Describe, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle122DescribeHistory},
 	{Key: protocol.KeyAlterBalancer, Min: 0, Max: 0, From: Everybody, Controller: true, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle124AlterBalancer},
 	{Key: protocol.KeyDescribeLogs, Min: 0, Max: 0, From: Everybody, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle121DescribeLogs},
+	{Key: protocol.KeyDescribeTakeover, Min: 0, Max: 0, From: Controllers, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnLoop, Estimate: small, Handle: handle123DescribeTakeover},
 	{Key: protocol.KeyDescribeStatus, Min: 0, Max: 0, From: Everybody, Operation: acl.Describe, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle125DescribeStatus},
 	{Key: protocol.KeyAlterNodeState, Min: 0, Max: 0, From: Everybody, Controller: true, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle126AlterNodeState},
 	{Key: protocol.KeyRaftMessages, Min: 0, Max: 0, From: Controllers, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnLoop, Estimate: decoded, Handle: handle127RaftMessages},

@@ -35,6 +35,8 @@ type Config struct {
 	// InQuorum reports whether a node is a quorum member, voting or not. If it is nil, no node is a
 	// member.
 	InQuorum func(id int32) bool
+	// TakenOver reports whether the log since the last snapshot was begun by Kafka. Optional.
+	TakenOver func() bool
 	// Members returns the members of the quorum and their state. By default there are none.
 	Members func() []health.Controller
 	// AskFeatures asks a member for the feature levels that it supports. It must not block, and must call done within

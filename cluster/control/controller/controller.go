@@ -88,7 +88,8 @@ func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []meta
 	if image.OpenTransaction() {
 		records = append(records, &metadata.AbortTransactionRecord{Reason: new("The controller that began the transaction is no longer active")})
 	}
-	if image.ClusterID == "" {
+	// Kafka's log has no cluster id. After a takeover, the image has it only from this node's directories.
+	if image.ClusterID == "" || c.cfg.TakenOver != nil && c.cfg.TakenOver() {
 		records = append(records, &metadata.QuorumRecord{ClusterID: c.cfg.ClusterID()})
 	}
 	if image.MetadataVersion() == 0 {

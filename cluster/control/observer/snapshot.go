@@ -99,6 +99,7 @@ func (o *Observer) restore() error {
 	o.applied = o.snapshot.EndOffset
 	o.highWatermark = max(o.highWatermark, o.applied)
 	o.cfg.Restored(snapshot.Image)
+	o.publishStatus()
 	return nil
 }
 

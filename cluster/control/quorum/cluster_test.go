@@ -122,7 +122,9 @@ type testNode struct {
 	busyUntil  time.Time
 	// beforeReset, unless nil, is called before the log is emptied.
 	beforeReset func()
-	last        struct { // the result of LastLeader
+	// kafka, unless nil, is the state of a Kafka voter that has not been locked out. The node then starts as a standby.
+	kafka *kafkaVoter
+	last  struct { // the result of LastLeader
 		id    int32
 		heard time.Time
 	}
@@ -222,12 +224,16 @@ func (w *world) add(voters []quorum.Member) *testNode {
 }
 
 func (n *testNode) newDisk() {
-	n.fs, n.log = vfs.NewMem(), &quorumtest.Log{}
+	n.fs, n.log, n.kafka = vfs.NewMem(), &quorumtest.Log{}, nil
 	n.directory[0]++
 }
 
 func (n *testNode) start() {
 	n.w.t.Helper()
+	if n.kafka != nil {
+		n.takeOver()
+		return
+	}
 	if err := n.open(); err != nil {
 		n.w.t.Fatal(err)
 	}
@@ -235,13 +241,19 @@ func (n *testNode) start() {
 }
 
 func (n *testNode) open() (err error) {
+	n.q, err = quorum.Open(n.boot())
+	return err
+}
+
+// boot begins a new incarnation of the node, and returns its configuration.
+func (n *testNode) boot() quorum.Config {
 	n.life++
 	n.up, n.applied, n.leading, n.current = true, 0, 0, false
 	n.image = metadata.NewImage("")
 	if err := n.fs.MkdirAll("/d"); err != nil {
-		return err
+		n.w.t.Fatal(err)
 	}
-	n.q, err = quorum.Open(quorum.Config{
+	return quorum.Config{
 		Self: quorum.Member{ID: n.id, Directory: n.directory, Host: fmt.Sprint("c", n.id), Port: 9093}, Voters: n.voters, Addresses: n.addresses(), Founder: n.founder(),
 		Log: slowLog{n.log, n}, FS: n.fs, StatePath: "/d/quorum", Dir: "/d", Clock: n, Executor: n, Background: n, Random: n,
 		Image: func() *metadata.MetadataImage { return n.image }, Restored: n.restored,
@@ -260,8 +272,7 @@ func (n *testNode) open() (err error) {
 		Following: func(int32, int32) { n.leading = 0 },
 		Current:   func() { n.current = true },
 		Failed:    func(err error) { n.w.t.Fatalf("node %d: %v", n.id, err) },
-	})
-	return err
+	}
 }
 
 // batch encodes records for an offset and an epoch.
@@ -381,6 +392,7 @@ func (n *testNode) committed(c metadata.Committed) {
 		n.w.t.Fatal(err)
 	}
 	n.image = d.Image()
+	n.image.Version = c.LastOffset // a control batch has offsets without records
 	n.w.values[c.LastOffset+1] = n.value()
 	n.applied++
 }
@@ -527,6 +539,9 @@ func (w *world) compare(acknowledged map[string]int64) {
 		c, err := metadata.DecodeBatch(b)
 		if err != nil {
 			w.t.Fatal(err)
+		}
+		if len(c.Records) == 0 {
+			continue
 		}
 		if r, ok := c.Records[0].(*metadata.ConfigRecord); ok {
 			found[*r.Value] = c.LastOffset

@@ -60,6 +60,10 @@
 // Recover makes a stopped controller the only voter of a new log. The owner of the Quorum must then keep
 // messages of the old voters away from it; see package recovery.
 //
+// # Taking over from Kafka
+//
+// OpenStandby and TakeOver continue the log of a quorum of Apache Kafka, with the same voters; see takeover.go.
+//
 // # Concurrency
 //
 // All state is owned by Config.Executor. The methods of Quorum post work to the executor and may be

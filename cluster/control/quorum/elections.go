@@ -155,17 +155,24 @@ func (q *Quorum) campaign() {
 	q.work()
 }
 
-// campaignAgain ends this leader's epoch and starts an election for the next. The Raft library has no
-// call to step down, so the node is recreated from the state on disk.
+// campaignAgain ends this leader's epoch and starts an election for the next.
 func (q *Quorum) campaignAgain() {
+	if q.stepDown() {
+		q.campaign()
+	}
+}
+
+// stepDown makes this leader a follower, and reports whether it succeeded. The Raft library has no call
+// for that, so the node is recreated from the state on disk.
+func (q *Quorum) stepDown() bool {
 	q.role = role{leader: NoLeader, epoch: q.role.epoch}
 	q.cfg.Following(NoLeader, q.role.epoch)
 	q.abandon(ErrNotCommitted)
 	if err := q.newNode(q.applied); err != nil {
 		q.fail(err)
-		return
+		return false
 	}
-	q.campaign()
+	return true
 }
 
 // heardFromLeader reports whether a leader has been active recently. If so, this voter grants no votes.

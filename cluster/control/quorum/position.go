@@ -15,7 +15,7 @@ import (
 // The zero value is the start of a log.
 type Position struct {
 	state   snapshotState
-	unknown bool // the log continues a snapshot written by Kafka, which has no entry index
+	unknown bool // the last snapshot or batch was written by Kafka
 }
 
 // PositionOf returns the position at the end of a snapshot.
@@ -32,8 +32,12 @@ func PositionOf(s metadata.Snapshot) (p Position, err error) {
 // Advance moves the position past the next committed batch.
 func (p *Position) Advance(c metadata.Committed) error {
 	p.state.Index++
+	p.unknown = p.unknown || len(c.Records) == 0 // each epoch of Kafka begins with a control batch
 	for _, r := range c.Records {
-		if q, ok := r.(*metadata.QuorumRecord); ok && q.Membership != nil {
+		switch q, ok := r.(*metadata.QuorumRecord); {
+		case ok && q.Takeover:
+			p.state.Index, p.unknown = uint64(c.LastOffset+1), false
+		case ok && q.Membership != nil:
 			var change pb.ConfChangeV2
 			err := proto.Unmarshal(q.Membership, &change)
 			if err == nil {

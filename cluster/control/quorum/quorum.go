@@ -85,6 +85,8 @@ type Quorum struct {
 	saved     saved
 	arriving  assembly
 	recovery  metadata.Recovery // of the log
+	// lockOutKafka is Takeover.LockOutKafka, until it has succeeded.
+	lockOutKafka func() error
 	// hasStateFile is true if the state file existed at startup, or recordMultiNode has written it.
 	hasStateFile bool
 	// answering is the controller whose request is being handled, if it waits for a response;
@@ -114,21 +116,40 @@ type role struct {
 
 // Open reads the log and the state file. No message is sent and no callback is called before Start.
 func Open(cfg Config) (*Quorum, error) {
+	q, err := newQuorum(cfg)
+	if err != nil {
+		return nil, err
+	}
+	s, found, err := readState(cfg.FS, cfg.StatePath)
+	if err != nil {
+		return nil, err
+	}
+	if err := q.openLog(s, found); err != nil {
+		return nil, err
+	}
+	if err := q.openNode(max(q.state.Applied, q.store.base)); err != nil {
+		return nil, err
+	}
+	return q, nil
+}
+
+func newQuorum(cfg Config) (*Quorum, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	q := &Quorum{cfg: cfg, role: role{leader: NoLeader}, answering: NoLeader, progress: map[int32]*progress{}}
-	if err := q.openLog(); err != nil {
-		return nil, err
+	return &Quorum{cfg: cfg, role: role{leader: NoLeader}, answering: NoLeader, progress: map[int32]*progress{}}, nil
+}
+
+// openNode creates the first Raft node of this process.
+func (q *Quorum) openNode(applied uint64) error {
+	if err := q.newNode(applied); err != nil {
+		return err
 	}
-	if err := q.newNode(max(q.state.Applied, q.store.base)); err != nil {
-		return nil, err
-	}
-	if cfg.TailCut && !q.isOnlyVoter() && !planted.Is(planted.CutLogVotes) {
+	if q.cfg.TailCut && !q.isOnlyVoter() && !planted.Is(planted.CutLogVotes) {
 		q.abstain()
 	}
 	q.publishStatus()
-	return q, nil
+	return nil
 }
 
 // newNode creates the Raft node from the state on disk. Entries up to applied have been passed to
@@ -153,13 +174,9 @@ func raftID(node int32) uint64 { return uint64(node) + 1 }
 
 func nodeID(raft uint64) int32 { return int32(raft) - 1 }
 
-// openLog loads the state file and the newest snapshot, and indexes the log after the snapshot.
-func (q *Quorum) openLog() error {
-	s, found, err := readState(q.cfg.FS, q.cfg.StatePath)
-	if err != nil {
-		return err
-	}
-	if q.saved.newest, err = q.openSnapshots(s.Replaced); err != nil {
+// openLog loads the newest snapshot, and indexes the log after it. s is the state file, if that was found.
+func (q *Quorum) openLog(s state, found bool) (err error) {
+	if q.saved.newest, err = q.openSnapshots(&s); err != nil {
 		return err
 	}
 	if q.store, err = openStorage(q.cfg.Log, q.saved.newest); err != nil {
@@ -241,15 +258,20 @@ func (q *Quorum) Start() {
 			return
 		}
 		q.applied = max(q.state.Applied, q.store.base)
-		if q.isOnlyVoter() {
-			q.campaign()
-			return
-		}
-		q.startTiming()
-		if !q.state.Remembers {
-			q.join()
-		}
+		q.participate()
 	})
+}
+
+// participate starts the election timer, or the election of a sole voter.
+func (q *Quorum) participate() {
+	if q.isOnlyVoter() {
+		q.campaign()
+		return
+	}
+	q.startTiming()
+	if !q.state.Remembers {
+		q.join()
+	}
 }
 
 // Propose proposes a batch without blocking. done is called once, on the executor, with nil when the
@@ -470,6 +492,9 @@ func (q *Quorum) work() {
 
 // persist durably writes the term, vote, snapshot and entries of rd.
 func (q *Quorum) persist(rd *raft.Ready) error {
+	if err := q.leaveKafka(rd); err != nil {
+		return err
+	}
 	if h := rd.HardState; h != nil && (h.GetTerm() != q.state.Term || h.GetVote() != q.state.Vote) {
 		term, vote := q.state.Term, q.state.Vote
 		q.state.Term, q.state.Vote = h.GetTerm(), h.GetVote()
@@ -626,10 +651,13 @@ func (q *Quorum) fail(err error) {
 // fullDiskBackoff is the time between two attempts to write to a full disk.
 const fullDiskBackoff = 200 * time.Millisecond
 
-func (q *Quorum) stopped() bool {
+// stopped reports whether Raft does not run: not any more, or not yet, on a standby.
+func (q *Quorum) stopped() bool { return q.isClosed() || q.failed || q.node == nil }
+
+func (q *Quorum) isClosed() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.closed || q.failed
+	return q.closed
 }
 
 // Close stops the quorum and fails pending proposals. done is called on the executor when the log is
@@ -639,7 +667,9 @@ func (q *Quorum) Close(done func()) {
 	q.closed = true
 	q.mu.Unlock()
 	q.cfg.Executor.Post(func() {
-		q.propose()
+		if q.node != nil {
+			q.propose()
+		}
 		q.abandon(ErrNotCommitted)
 		q.stopTiming()
 		q.handedOver()

@@ -19,7 +19,8 @@ import (
 type snapshot struct {
 	id metadata.SnapshotID
 	snapshotState
-	image *metadata.MetadataImage // nil once passed to Config.Restored
+	image   *metadata.MetadataImage // nil once passed to Config.Restored
+	byKafka bool
 }
 
 // snapshotState is what metadata.Snapshot.Quorum holds, as JSON.
@@ -43,9 +44,9 @@ type saved struct {
 var errNoSnapshot = errors.New("quorum: the beginning of the metadata log was deleted, and no snapshot covers it")
 
 // openSnapshots returns the newest usable snapshot, or nil if the log is complete without one.
-// replaces means that this snapshot was about to replace the log when the process stopped.
-func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
+func (q *Quorum) openSnapshots(stored *state) (*snapshot, error) {
 	q.saved.at = q.cfg.Clock.Now()
+	replaces := stored.Replaced
 	ids, err := q.dir().List()
 	if err != nil {
 		return nil, err
@@ -59,7 +60,7 @@ func (q *Quorum) openSnapshots(replaces bool) (*snapshot, error) {
 			continue
 		case err != nil:
 			return nil, err
-		case s.Index == 0: // written by Kafka; the log has all later records
+		case id.EndOffset == 0, s.byKafka && !stored.FromKafka: // the log has all later records
 			continue
 		case log.Start() > id.EndOffset && !replaces:
 			return nil, errNoSnapshot
@@ -93,7 +94,11 @@ func decodeSnapshot(id metadata.SnapshotID, b []byte) (*snapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", id.FileName(), err)
 	}
-	return &snapshot{id: id, snapshotState: position.state, image: whole.Image}, nil
+	s := &snapshot{id: id, snapshotState: position.state, image: whole.Image, byKafka: position.unknown}
+	if s.byKafka {
+		s.Index = uint64(id.EndOffset)
+	}
+	return s, nil
 }
 
 // considerSnapshot takes a snapshot if the snapshot policy says that one is due.
@@ -104,8 +109,9 @@ func (q *Quorum) considerSnapshot() {
 }
 
 // takeSnapshot writes a snapshot of the committed state, unless nothing has changed or one is being written.
+// A snapshot never ends among Kafka's entries.
 func (q *Quorum) takeSnapshot() {
-	if q.saved.writing || q.applied == 0 || q.saved.newest != nil && q.applied <= q.saved.newest.Index {
+	if q.saved.writing || q.applied < max(1, q.store.firstOwn) || q.saved.newest != nil && q.applied <= q.saved.newest.Index {
 		return
 	}
 	epoch, err := q.store.Term(q.applied)
@@ -240,7 +246,7 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 	}
 	q.setMembers(s.Members)
 	q.state.Since, q.state.Applied = s.Index, 0
-	q.store.base, q.store.baseEpoch, q.store.entries = s.Index, id.Epoch, nil
+	q.store.base, q.store.baseEpoch, q.store.entries, q.store.firstOwn = s.Index, id.Epoch, nil, 0
 	q.applied = s.Index
 	image := s.image
 	s.image, q.recovery = nil, image.Recovery()

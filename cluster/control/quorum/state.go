@@ -27,6 +27,8 @@ type state struct {
 	Remembers bool `json:"remembers"`
 	// JoinedIn is the term in which Remembers became true after a disk loss. The node votes only in later terms.
 	JoinedIn uint64 `json:"joined_in,omitempty"`
+	// FromKafka means that this voter was one of Kafka's, and that Kafka's snapshots end among Kafka's entries.
+	FromKafka bool `json:"from_kafka,omitempty"`
 }
 
 // stateFile is the state on disk: one line of JSON and its checksum.

@@ -25,6 +25,10 @@ type Status struct {
 	Remembers, Voting bool
 	// Recovery is the recovery from a lost quorum with which the local log began, if any.
 	Recovery metadata.Recovery
+	// KafkaOnly means that Kafka wrote the whole log. TakeoverEpoch is the epoch of the first entry that
+	// Kafka did not write, or 0 if the log has no such entry after its snapshot.
+	KafkaOnly     bool
+	TakeoverEpoch int32
 	// AlwaysAlone means that this node is the only voter and there has never been another member.
 	AlwaysAlone bool
 	// Formed means that this process formed the cluster, alone or with the controllers at
@@ -50,6 +54,7 @@ func (q *Quorum) publishStatus() {
 	s := &Status{Leader: q.role.leader, Epoch: q.role.epoch, LogEnd: q.store.log.End(), Voting: q.state.Remembers && q.votes && !q.abstains()}
 	s.Active, s.AlwaysAlone, s.Formed = q.role.leading, q.alwaysAlone(), q.forming.formed
 	s.LogEpoch, s.Remembers, s.Recovery = q.store.lastEpoch(), q.state.Remembers, q.recovery
+	s.KafkaOnly, s.TakeoverEpoch = q.store.firstOwn == notTakenOver, q.store.takeoverEpoch()
 	if q.applied > 0 {
 		s.Committed = q.store.end(q.applied)
 	}

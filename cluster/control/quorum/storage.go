@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,7 +20,7 @@ const (
 	membershipBytes = 16 << 10
 )
 
-// entry locates the batch of one Raft entry in the log.
+// entry locates the batch of one Raft entry in the log. The entries of a batch of Kafka are all equal.
 type entry struct {
 	base  int64 // offset of its first record
 	epoch int32
@@ -33,11 +34,14 @@ type storage struct {
 	base      uint64
 	baseEpoch int32
 	entries   []entry
-	appended  int64 // bytes found at startup or appended since; never decreases
-	hard      pb.HardState
-	conf      *pb.ConfState
-	snapshot  func() (*pb.Snapshot, error) // for a controller that needs deleted entries
-	buf       []byte                       // for Append
+	// firstOwn is the index of the first entry that Kafka did not write: notTakenOver if Kafka wrote all
+	// of them, and 0 if it wrote none. See takeover.go.
+	firstOwn uint64
+	appended int64 // bytes found at startup or appended since; never decreases
+	hard     pb.HardState
+	conf     *pb.ConfState
+	snapshot func() (*pb.Snapshot, error) // for a controller that needs deleted entries
+	buf      []byte                       // for Append
 }
 
 // openStorage indexes the batches after the snapshot from, or all batches if from is nil.
@@ -46,6 +50,9 @@ func openStorage(log Log, from *snapshot) (*storage, error) {
 	next := int64(0)
 	if from != nil {
 		s.base, s.baseEpoch, next = from.Index, from.id.Epoch, from.id.EndOffset
+		if from.byKafka {
+			s.firstOwn = notTakenOver
+		}
 	}
 	for next < log.End() {
 		b, err := log.Read(next, readBytes)
@@ -60,12 +67,23 @@ func openStorage(log Log, from *snapshot) (*storage, error) {
 			if batch.BaseOffset() != next {
 				return nil, fmt.Errorf("quorum: expected a batch at offset %d, but its base offset is %d", next, batch.BaseOffset())
 			}
-			s.entries = append(s.entries, entry{next, batch.PartitionLeaderEpoch()})
+			if err := s.index(batch); err != nil {
+				return nil, err
+			}
 			s.appended += int64(len(batch))
 			next = batch.NextOffset()
 		}
 	}
 	return s, nil
+}
+
+// index adds the entries of the next batch of the log.
+func (s *storage) index(b recordbatch.Batch) error {
+	n, err := s.countEntries(b)
+	for range n {
+		s.entries = append(s.entries, entry{b.BaseOffset(), b.PartitionLeaderEpoch()})
+	}
+	return err
 }
 
 func (s *storage) last() uint64 { return s.base + uint64(len(s.entries)) }
@@ -150,6 +168,12 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 			if size += uint64(len(batch)); size > maxSize && len(out) > 0 {
 				return out, nil
 			}
+			for ; s.isPlaceholder(lo); lo++ {
+				out = append(out, &pb.Entry{Index: new(lo), Term: new(uint64(s.at(lo).epoch)), Data: placeholder})
+				if lo+1 == hi {
+					return out, nil
+				}
+			}
 			e := &pb.Entry{Index: new(lo), Term: new(uint64(s.at(lo).epoch)), Data: batch}
 			if change := membershipOf(batch); change != nil {
 				e.Type, e.Data = pb.EntryConfChangeV2.Enum(), change
@@ -161,18 +185,21 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 }
 
 // membershipOf returns the membership change that a batch encodes, or nil for any other batch.
-func membershipOf(b recordbatch.Batch) []byte {
+func membershipOf(b recordbatch.Batch) []byte { return quorumRecordOf(b).Membership }
+
+// quorumRecordOf returns the only record of a batch if it is a QuorumRecord, and otherwise the zero value.
+func quorumRecordOf(b recordbatch.Batch) (none metadata.QuorumRecord) {
 	if b.Count() != 1 || len(b) > membershipBytes {
-		return nil
+		return none
 	}
 	c, err := metadata.DecodeBatch(b)
 	if err != nil || len(c.Records) != 1 {
-		return nil
+		return none
 	}
 	if q, ok := c.Records[0].(*metadata.QuorumRecord); ok {
-		return q.Membership
+		return *q
 	}
-	return nil
+	return none
 }
 
 // append durably writes entries. It first truncates any existing entries at or after the first new index.
@@ -185,13 +212,35 @@ func (s *storage) append(entries []*pb.Entry) error {
 		if err := s.log.Truncate(s.at(first).base); err != nil {
 			return err
 		}
-		s.entries = s.entries[:first-s.base-1]
+		if s.entries = s.entries[:first-s.base-1]; first <= s.firstOwn {
+			s.firstOwn = notTakenOver
+		}
 	}
+	kept, firstOwn := len(s.entries), s.firstOwn
+	err := s.encode(entries)
+	if err == nil {
+		err = s.log.Append(s.buf)
+	}
+	if err != nil {
+		s.entries, s.firstOwn = s.entries[:kept], firstOwn
+		return err
+	}
+	s.appended += int64(len(s.buf))
+	if cap(s.buf) > readBytes {
+		s.buf = nil
+	}
+	return nil
+}
+
+// encode puts the batches of the next entries into s.buf, and indexes them.
+func (s *storage) encode(entries []*pb.Entry) error {
 	next := s.log.End()
 	s.buf = s.buf[:0]
-	added := make([]entry, 0, len(entries))
-	for _, e := range entries {
-		data, err := batchOf(e)
+	for i, e := range entries {
+		if bytes.Equal(e.Data, placeholder) && i+1 < len(entries) {
+			continue
+		}
+		data, err := s.batchOf(e)
 		if err != nil {
 			return err
 		}
@@ -200,24 +249,24 @@ func (s *storage) append(entries []*pb.Entry) error {
 		b := recordbatch.Batch(s.buf[at:])
 		b.SetBaseOffset(next)
 		b.SetPartitionLeaderEpoch(int32(e.GetTerm()))
-		added = append(added, entry{next, int32(e.GetTerm())})
+		if err := s.index(b); err != nil {
+			return err
+		}
+		if s.last() != e.GetIndex() {
+			return fmt.Errorf("quorum: the batch at offset %d is entry %d for the leader, but entry %d here", next, e.GetIndex(), s.last())
+		}
 		next = b.NextOffset()
-	}
-	if err := s.log.Append(s.buf); err != nil {
-		return err
-	}
-	s.entries = append(s.entries, added...)
-	s.appended += int64(len(s.buf))
-	if cap(s.buf) > readBytes {
-		s.buf = nil
 	}
 	return nil
 }
 
 // batchOf returns the batch that represents an entry in the log. The result is the same on every voter.
-func batchOf(e *pb.Entry) ([]byte, error) {
+func (s *storage) batchOf(e *pb.Entry) ([]byte, error) {
 	if e.GetType() != pb.EntryNormal {
 		return metadata.EncodeBatch([]metadata.Record{&metadata.QuorumRecord{Membership: e.Data}}, 0)
+	}
+	if len(e.Data) == 0 && s.firstOwn == notTakenOver {
+		return metadata.EncodeBatch([]metadata.Record{&metadata.QuorumRecord{Takeover: true}}, 0)
 	}
 	if len(e.Data) == 0 { // a new leader's first entry, or a rejected membership change
 		return metadata.EncodeBatch([]metadata.Record{metadata.NoOpRecord{}}, 0)
@@ -235,9 +284,14 @@ func batchOf(e *pb.Entry) ([]byte, error) {
 	return e.Data, nil
 }
 
-// batches calls fn for each entry from index to last, inclusive.
+// batches calls fn for the batch of each entry from index to last, inclusive.
 func (s *storage) batches(index, last uint64, fn func(metadata.Committed)) error {
-	for index <= last {
+	skipPlaceholders := func() {
+		for index <= last && s.isPlaceholder(index) {
+			index++
+		}
+	}
+	for skipPlaceholders(); index <= last; {
 		maxBytes := readBytes
 		if index == last {
 			maxBytes = 1 // read one batch only: entries are applied one by one, and the rest of the log may be large
@@ -257,6 +311,7 @@ func (s *storage) batches(index, last uint64, fn func(metadata.Committed)) error
 			}
 			fn(c)
 			b, index = rest, index+1
+			skipPlaceholders()
 		}
 	}
 	return nil
